@@ -231,6 +231,9 @@ func (h stepHandler) runCompensation(ctx context.Context, cmd *command) error {
 			row, err = l.find(ctx)
 		}
 		switch {
+		case added && !task.Manual && task.Output != nil:
+			// An output proves that the step had a row. Failing rolls back the new one, so that retries fail too.
+			return errStepRowLost.with(cmd.Resource)
 		case err != nil || row.state == "cancelled":
 			return err
 		case row.state == "attempting" && task.Manual:

@@ -16,6 +16,7 @@
 //                committed             returns the stored output
 //                cancelled             refuses the step
 //    compensate  none                  inserts `cancelled`, which blocks a late step
+//                lost                  fails: there is no row, but the coordinator has the step's output
 //                committed             runs the callback, sets `cancelled` *
 //                cancelled             none
 //

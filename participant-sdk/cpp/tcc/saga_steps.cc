@@ -124,7 +124,12 @@ void Actions::compensate_step(const StepRequest& request) {
     const bool is_new = table.add({request.id, record::kind::step, request.name,
                                    request.manual ? state::committed : state::cancelled,
                                    request.manual ? step_output : std::string()});
-    if (is_new && !request.manual) return;
+    if (is_new && !request.manual) {
+      // An output proves that the step had a row. Throwing rolls back the new one, so that retries fail too.
+      if (request.output) throw step_row_lost(request.id, request.name);
+      return;
+    }
+
     const auto found = table.find(request.id);
     // An operator has resolved the in-doubt step.
     const bool is_resolved = found && found->state == state::attempting && request.manual;

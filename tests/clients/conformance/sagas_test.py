@@ -53,6 +53,28 @@ class Sagas(ConformanceTest):
             self.assertNotIn(transfer.id, second.database.effects())
 
     @on_each_database
+    def test_compensation_fails_while_its_row_is_lost(self, bank, first, _):
+        transfer = bank.transfer("saga")
+        definition = transfer.definition(refuse=True)
+        definition["steps"].insert(1, {"name": "approval", "wait_for": "approval"})
+        saga = transfer.start(first, definition)
+
+        def debit():
+            return bank.cluster.get(f"/v1/sagas/{saga}")["steps"][0]
+
+        wait_until("the debit has completed", lambda: debit()["state"] == "completed")
+        rows = f"FROM vow_branch WHERE xid = '{saga}'"
+        first.database.query(f"CREATE TABLE lost_row AS SELECT * {rows}; DELETE {rows}")
+        first.post("/signal", id=saga, signal="approval", body=APPROVAL)
+
+        wait_until("the compensation has run", lambda: debit().get("last_error") or debit()["state"] == "compensated")
+        self.assertIn("VOW-5037", debit().get("last_error", ""))
+        self.assertEqual(first.database.query(f"SELECT state {rows}"), [], "a retry would succeed")
+
+        first.database.query("INSERT INTO vow_branch SELECT * FROM lost_row")
+        self.assertEqual(transfer.wait(first, saga).get("state"), "compensated")
+
+    @on_each_database
     def test_lost_response_starts_one_saga(self, bank, first, _):
         transfer = bank.transfer("saga")
         saga = with_fault(first.trap("after", MESSAGES["start_saga"], lambda: False),

@@ -60,6 +60,17 @@ TEST_P(StepsContract, RefusesExecutionAfterCompensation) {
   EXPECT_EQ(cancelled_, 0);
 }
 
+TEST_P(StepsContract, CompensationOfCompletedStepFailsWithoutRecord) {
+  (void)actions_.add(step(10));
+  StepRequest request = step_request();
+  for (const char* output : {"12", "null", ""}) {
+    request.output = output;
+    EXPECT_THROW(actions_.compensate_step(request), error) << output;
+    EXPECT_EQ(ledger_->row_state(request.id), "") << "a retry would succeed";
+  }
+  EXPECT_EQ(cancelled_, 0);
+}
+
 TEST_P(StepsContract, CompensatesManualStepWithoutRecord) {
   (void)actions_.add(step(10));
   StepRequest request = step_request();

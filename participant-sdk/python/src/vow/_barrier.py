@@ -273,6 +273,9 @@ class DatabaseStep(Step):
             if manual:
                 self._add(work, xid, "committed", to_json(task.get("output")))
             elif self._add(work, xid, "cancelled"):
+                # An output proves that the step had a row. Raising rolls back the new one, so that retries fail too.
+                if "output" in task:
+                    raise fail("step_row_lost", self.name)
                 return
             row = self._rows.find(work, xid)
             if row is None or (row.state == "attempting" and not manual):
