@@ -5,8 +5,11 @@
 #include <functional>
 #include <map>
 
-#include "coordinator/node/node.h"
 #include "coordinator/service/types/interfaces.h"
+
+namespace vow::node {
+class Node;
+}
 
 namespace vow::services {
 

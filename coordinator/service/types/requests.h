@@ -19,7 +19,7 @@
 #include "coordinator/service/types/work_key.h"
 #include "coordinator/state/machine/members.h"
 #include "coordinator/state/saga/records.h"
-#include "coordinator/state/txn/open_transactions.h"
+#include "coordinator/state/txn/messages.h"
 #include "thrift/gen/client/client_types.h"
 
 namespace vow::services {

@@ -51,56 +51,12 @@
 #include "common/base/slot_map.h"
 #include "common/types/verdict.h"
 #include "coordinator/state/txn/decisions.h"
+#include "coordinator/state/txn/messages.h"
 
 namespace vow::txn {
 
 enum class State : std::uint8_t { open, preparing, deciding, committing, rolling_back, rolled_back };
 [[nodiscard]] std::string_view name(State state);
-
-enum class VoteKind : std::uint8_t { prepared = 1, read_only = 2, refused = 3 };
-
-struct Vote {
-  Xid xid;
-  Preparation preparation;
-  std::string resource;
-  VoteKind vote_kind = VoteKind::prepared;
-  SessionNumber session;         // the voter, which may hold the connection; 0 if it does not poll
-  std::uint64_t enlistment = 0;  // the enlistment number, if the branch is shared
-};
-
-// A branch that several calls share. It votes when it receives a prepare command.
-struct Enlistment {
-  Xid xid;
-  BranchName branch;
-  std::string resource;
-  SessionNumber session;
-  std::uint64_t enlistment = 0;  // chosen by the instance that holds the branch; differs for each attempt
-};
-
-// The action of a command to a participant. Saga steps are delivered in the same way as phase two.
-enum class Action : std::uint8_t {
-  prepare = 1,
-  commit = 2,
-  rollback = 3,
-  execute_step = 4,
-  compensate_step = 5,
-  run_saga = 6
-};
-[[nodiscard]] std::string_view name(Action action);
-
-struct Instruction {
-  Action action = Action::commit;
-  Xid xid;
-  Preparation preparation;  // has no nonce for prepare
-  std::string resource;
-  SessionNumber session;  // the session that voted or enlisted
-};
-
-// The role of a caller that queries an outcome.
-enum class CallerRole : std::uint8_t {
-  involved,  // a prepared branch, or the initiator while finishing; aborts an unseen transaction
-  watcher,   // any other caller; the query has no effect
-};
 
 struct TransactionLimits {
   // The next four limits are shared among principals and among sessions (fair_share.h). The first three count weights.
