@@ -23,6 +23,9 @@ add_dependencies(vow_bench_processes vow)
 add_executable(bench_failover failover.cc)
 target_link_libraries(bench_failover PRIVATE vow_bench_processes)
 
+# The tests build these too.
+set_target_properties(vow_bench_calls vow_bench_load vow_bench_processes bench_failover PROPERTIES VOW_PRECOMPILED services)
+
 add_executable(bench_waiting_sagas waiting_sagas.cc)
 target_link_libraries(bench_waiting_sagas PRIVATE vow_bench_processes)
 

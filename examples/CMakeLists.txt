@@ -4,6 +4,6 @@ if(VOW_SANITIZED)
 endif()
 
 # Users copy the examples, so they must compile without warnings.
-add_compile_options(-Wall -Wextra $<$<BOOL:${VOW_BUILD_TESTS}>:-Werror>)
+add_compile_options(-Wall -Wextra $<$<BOOL:${VOW_WERROR}>:-Werror>)
 add_subdirectory(order-payment)
 add_subdirectory(sagas)

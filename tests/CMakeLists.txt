@@ -1,3 +1,19 @@
+# The GoogleTest executables. The directories below add their tests to them.
+vow_test_executable(common PRECOMPILED services)
+vow_test_executable(storage OPTIMIZED)
+vow_test_executable(node)
+vow_test_executable(state PRECOMPILED services)
+vow_test_executable(injected) # links the libraries with injected bugs
+vow_test_executable(cluster PRECOMPILED services)
+vow_test_executable(service PRECOMPILED services)
+vow_test_executable(api PRECOMPILED services)
+vow_test_executable(server PRECOMPILED services)
+vow_test_executable(cli PRECOMPILED services)
+vow_test_executable(process PRECOMPILED services) # starts the `vow` binary
+vow_test_executable(sdk PRECOMPILED services)
+vow_test_executable(adapters PRECOMPILED services) # one database at a time
+vow_test_executable(databases PRECOMPILED services) # transactions across databases
+
 add_subdirectory(common/base)
 add_subdirectory(common/json)
 add_subdirectory(common/types)
@@ -23,7 +39,7 @@ add_subdirectory(api/seata)
 add_subdirectory(api/thrift)
 add_subdirectory(api/http)
 add_subdirectory(api/access)
-add_subdirectory(api/console)
+add_subdirectory(api/console EXCLUDE_FROM_ALL)
 add_subdirectory(server)
 add_subdirectory(server/seata)
 add_subdirectory(cli)
@@ -31,7 +47,7 @@ add_subdirectory(upgrade)
 add_subdirectory(faults)
 add_subdirectory(fuzz)
 add_subdirectory(sdk)
-add_subdirectory(clients/conformance)
+add_subdirectory(clients/conformance EXCLUDE_FROM_ALL)
 add_subdirectory(package)
 add_subdirectory(guide)
 add_subdirectory(examples)

@@ -18,12 +18,11 @@ vow_library(cli
     errors/catalog.cc errors/error.cc errors/explanations.cc
     format/cluster.cc format/json.cc format/saga.cc format/table.cc format/tx.cc client/addresses.cc
     client/listing.cc client/routing.cc commands/cluster_placement.cc inspect/outcome_router.cc
+  PRECOMPILED services
   DEPENDS calls certificates config server service_types history rpc_client txn
   LINKS CLI11::CLI11 CURL::libcurl Poco::JSON Poco::Net Poco::Foundation Threads::Threads
     vow_sdk_postgres vow_sdk_mysql vow_sdk_sqlite)
-if(VOW_SANITIZED)
-  target_compile_options(vow_cli PRIVATE -O0) # optimizing takes far longer than running the tests
-elseif(VOW_BUILD_TESTS AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
+if(VOW_BUILD_TESTS AND VOW_OPTIMIZED AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   target_compile_options(vow_cli PRIVATE -O1 -Wno-maybe-uninitialized) # saves 40% of the compile time; nothing here is hot
 endif()
 target_compile_definitions(vow_cli PRIVATE VOW_VERSION="${PROJECT_VERSION}")

@@ -1,6 +1,7 @@
 # Request and response types, for targets that do not need the services.
 vow_library(service_types
   SOURCES types/call_budget.cc types/limits.cc types/recent_transactions.cc
+  PRECOMPILED services
   DEPENDS machine node
   LINKS vow_thrift_client)
 
@@ -28,4 +29,5 @@ vow_library(service
     session/session_service.cc
     status/contention.cc status/diagnostics.cc status/metrics.cc status/monitor.cc status/recovery_findings.cc status/registered_findings.cc status/registered_status.cc status/saga_findings.cc status/status_service.cc status/time_series.cc
     txn/commit_quotas.cc txn/deadlock_detector.cc txn/outcome_waiters.cc txn/registered_view.cc txn/txn_background.cc txn/txn_service.cc txn/txn_view.cc
+  PRECOMPILED services
   DEPENDS delivery service_types machine node)

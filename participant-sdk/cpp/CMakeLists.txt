@@ -16,6 +16,7 @@ vow_library(sdk
     databases/sqlite/authorizer.cc databases/sqlite/branch_table.cc databases/sqlite/database.cc databases/sqlite/encoding.cc
     databases/sqlite/tables.cc databases/sqlite/write_set.cc databases/sqlite/write_transaction.cc databases/sqlite/xa/foreign_keys.cc
     databases/sqlite/xa/guard_triggers.cc databases/sqlite/xa/phase_two.cc databases/sqlite/xa/row_images.cc databases/sqlite/xa/xa_branch.cc
+  PRECOMPILED sdk
   DEPENDS json_text rpc_client types)
 find_path(VOW_SQLITE_HEADER sqlite3.h REQUIRED)
 mark_as_advanced(VOW_SQLITE_HEADER)

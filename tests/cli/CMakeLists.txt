@@ -1,4 +1,4 @@
-vow_test(cli
+vow_test(cli IN cli
   SOURCES
     client/ids_test.cc
     commands/cert_test.cc
@@ -23,18 +23,18 @@ vow_test(cli
   LABELS asan)
 
 # Tests against an in-process cluster.
-vow_test(cli_cluster
+vow_test(cli_cluster IN cli
   SOURCES backup/snapshot_test.cc client/endpoints_test.cc commands/audit_test.cc commands/check_test.cc commands/history_test.cc
     commands/saga_cluster_test.cc inspect/orphans_test.cc inspect/outcome_query_test.cc commands/several_clusters_test.cc
   DEPENDS cli in_process_cluster rest_service)
 
 # Tests against real database servers.
-vow_test(cli_servers
+vow_test(cli_servers IN cli
   SOURCES backup/recover_test.cc commands/audit_servers_test.cc commands/doctor_servers_test.cc inspect/seata_branches_test.cc
   DEPENDS cli in_process_cluster postgres_server mysql_server
+  RUNS VOW_BUYER=buyer
   LABELS slow
   SHARDS 2)
-vow_test_runs(cli_servers_test VOW_BUYER buyer)
 
 if(NOT VOW_SANITIZED)
   add_test(NAME cli_lock COMMAND tests/cli/lock_test $<TARGET_FILE:vow> WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})

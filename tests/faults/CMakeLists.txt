@@ -1,8 +1,8 @@
 find_package(Poco REQUIRED COMPONENTS Net)
 
-vow_test_program(http_steps SOURCES http_steps.cc DEPENDS bench_processes rest_service)
-vow_test_program(lock_faults SOURCES lock_faults.cc DEPENDS bench_processes LINKS Poco::Net)
-vow_test_program(lock_pauses SOURCES lock_pauses.cc
+vow_test_program(http_steps SOURCES http_steps.cc PRECOMPILED services DEPENDS bench_processes rest_service)
+vow_test_program(lock_faults SOURCES lock_faults.cc PRECOMPILED services DEPENDS bench_processes LINKS Poco::Net)
+vow_test_program(lock_pauses SOURCES lock_pauses.cc PRECOMPILED services
   DEPENDS bench_processes sdk_postgres sdk_mysql sdk_sqlite postgres_server mysql_server)
 
 add_test(NAME http_steps COMMAND http_steps --seconds 10)

@@ -1,3 +1,7 @@
+# The cases that every adapter must pass; see tcc/contract.h.
+set(action_contracts hook_contract.cc step_contract.cc table_contract.cc tcc_contract.cc)
+list(TRANSFORM action_contracts PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/tcc/)
+
 add_subdirectory(client)
 add_subdirectory(clusters)
 add_subdirectory(tcc)

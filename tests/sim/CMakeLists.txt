@@ -12,21 +12,23 @@ vow_library(simulator SIMULATES
     log_image.cc memory_medium.cc nemesis.cc network.cc operator.cc options.cc bug_catalog.cc register_machine.cc
     register_scenario.cc report.cc runner.cc safety_checker.cc scenario.cc shrink.cc sim_disk.cc simulation.cc
     sqlite_medium.cc workload.cc
+  PRECOMPILED services
   DEPENDS base json_text raft txn storage node service test_support
   LINKS fmt::fmt)
 
 add_executable(vow_sim main.cc)
 target_link_libraries(vow_sim PRIVATE vow_simulator_injected)
 
-vow_test(sim_parts
+vow_test_executable(sim OPTIMIZED)
+vow_test(sim_parts IN sim
   SOURCES catch_up_test.cc coordinator/database_test.cc coordinator/outcome_checker_test.cc coordinator/process_test.cc event_queue_test.cc ledger_test.cc
     linearizability_test.cc machine_clock_test.cc network_test.cc bug_catalog_test.cc register_machine_test.cc saga/effect_checker_test.cc
     registered/registered_checker_test.cc
   DEPENDS simulator_injected)
-vow_test(sim_smoke OPTIMIZED SOURCES smoke_test.cc DEPENDS simulator_injected LABELS asan)
+vow_test(sim_smoke IN sim SOURCES smoke_test.cc DEPENDS simulator_injected LABELS asan)
 # It starts first, because it is the slowest test under sanitizers.
 set_tests_properties(sim_smoke PROPERTIES COST 100 TIMEOUT 1800)
-vow_test(sim_injected_bugs OPTIMIZED SOURCES injected_bugs_test.cc DEPENDS simulator_injected LABELS slow)
+vow_test(sim_injected_bugs IN sim SOURCES injected_bugs_test.cc DEPENDS simulator_injected LABELS slow)
 add_test(NAME sim COMMAND vow_sim --seeds 200 --jobs 2)
 set_tests_properties(sim PROPERTIES LABELS slow)
 

@@ -36,14 +36,14 @@ build_sdk_programs() {
   fi
 }
 
-build_seata_programs() { # release|quick
+build_seata_programs() { # dev|quick
   local versions=(2.6.0 1.8.0)
   [ "$1" = quick ] || versions+=(2.0.0)
   need_packages_of java
   required_step "build the Seata clients" build_seata_clients "${versions[@]}"
 }
 
-test_clients() { # release|quick FILTER
+test_clients() { # dev|quick FILTER
   local options=(--filter "$2") selected_tests
   [ "$1" != quick ] || options+=(--quick)
   mkdir -p build/clients

@@ -16,20 +16,11 @@ count_tests() { # EXIT_STATUS, ctest's output on standard input: prints "PASSED 
     }'
 }
 
-# GCC 12's ThreadSanitizer cannot map its shadow memory if address space layout randomization uses more than 28 bits.
-with_limited_aslr() { # COMMAND...
-  if (($(cat /proc/sys/vm/mmap_rnd_bits 2>/dev/null || echo 0) > 28)) && setarch -R true 2>/dev/null; then
-    setarch -R "$@"
-  else
-    "$@"
-  fi
-}
-
 # Runs more tests in parallel than there are CPUs, because many of them wait for databases and timers.
 run_tests() { # TEST_PRESET [CTEST_ARGUMENT...]
   local log status=0 passed failed
   log=$(mktemp "${TMPDIR:-/tmp}/vow-ctest.XXXXXX")
-  with_limited_aslr ctest --preset "$1" --parallel "$(($(nproc) * 4))" "${@:2}" 2>&1 | tee "$log" || status=$?
+  ctest --preset "$1" --parallel "$(($(nproc) * 4))" "${@:2}" 2>&1 | tee "$log" || status=$?
   read -r passed failed < <(count_tests "$status" <"$log")
   rm -f "$log"
   tests_passed=$((tests_passed + passed))
@@ -40,10 +31,14 @@ run_tests() { # TEST_PRESET [CTEST_ARGUMENT...]
 # Builds the executables of the selected tests, or the default target if one of the tests is a script.
 build_tests() { # TEST_PRESET [CTEST_ARGUMENT...]
   local build_preset=$1 targets
-  case $1 in quick | full | heavy | simulation) build_preset=release ;; esac
+  case $1 in
+    quick) build_preset=dev ;;
+    full | heavy | simulation) build_preset=release ;;
+  esac
+
   # An existing build directory lists new tests only after it has been regenerated.
-  if configure "$build_preset" && ninja -C "build/$build_preset" build.ninja >&2; then
-    mapfile -t targets < <(targets_of_tests "build/$build_preset" "$@")
+  if build "$build_preset" build.ninja; then
+    mapfile -t targets < <(targets_of_tests "$PWD/build/$build_preset" --preset "$@")
     if ((${#targets[@]} == 0)) || build "$build_preset" "${targets[@]}"; then return; fi
   fi
   tests_failed=$((tests_failed + 1))
@@ -52,9 +47,9 @@ build_tests() { # TEST_PRESET [CTEST_ARGUMENT...]
 
 # Prints the targets that the selected tests need. CTestTestfile.cmake has each test's command, and the path of an
 # executable within the build directory is also a Ninja target.
-targets_of_tests() { # BUILD_DIR TEST_PRESET [CTEST_ARGUMENT...]
-  ctest --preset "$2" --show-only "${@:3}" | sed -n 's/^ *Test *#[0-9]*: //p' |
-    awk -v build="$PWD/$1/" '
+targets_of_tests() { # ABSOLUTE_BUILD_DIR CTEST_ARGUMENT...
+  ctest --show-only "${@:2}" | sed -n 's/^ *Test *#[0-9]*: //p' |
+    awk -v build="$1/" '
       FILENAME == "-" { selected[$1]; next }
       /^add_test/ && match($0, /\[=\[.*\]=\]/) && substr($0, RSTART + 3, RLENGTH - 6) in selected {
         split($0, quoted, "\"")

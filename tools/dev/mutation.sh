@@ -3,6 +3,9 @@
 # seed and minutes.
 # shellcheck disable=SC2154
 
+# shellcheck source=tools/dev/ctest.sh
+source "$(dirname "${BASH_SOURCE[0]}")/ctest.sh"
+
 mutation_dir=$PWD/build/mutate
 max_mutants_per_file=20
 
@@ -58,7 +61,7 @@ make_copy() { # COPY
   find "$1" -mindepth 1 -maxdepth 1 ! -name build -exec rm -rf {} +
   git ls-files -z --cached --others --exclude-standard | tar --null --files-from - --ignore-failed-read -c 2>/dev/null | tar -x --touch -C "$1"
   # Without a unity build, each mutant recompiles only its own source.
-  run_logged "configuring a copy" "$1/configure.log" cmake -S "$1" --preset release -DCMAKE_UNITY_BUILD=OFF
+  run_logged "configuring a copy" "$1/configure.log" cmake -S "$1" --preset dev -DCMAKE_UNITY_BUILD=OFF
 }
 
 mutate_file() { # COPY FILE SECONDS
@@ -76,19 +79,19 @@ mutate_file() { # COPY FILE SECONDS
 
   build_tests_of "$copy" "$tests" || { error "$tests does not build: see $copy/build.log" && return 1; }
   # Include slow tests if there are no others, as for the adapters that need database servers.
-  ! ctest --test-dir "$copy/build/release/$tests" --label-exclude "$excluded_labels" --show-only | grep -q 'Total Tests: 0' || excluded_labels='^full$'
+  ! ctest --test-dir "$copy/build/dev/$tests" --label-exclude "$excluded_labels" --show-only | grep -q 'Total Tests: 0' || excluded_labels='^full$'
   from=$SECONDS
   if ! tests_pass "$copy" "$tests" 600; then
     error "$tests fails without a mutation: see $copy/test.log"
     return 1
   fi
   limit=$((2 * (SECONDS - from) + 10))
-  original_checksum=$(checksum_of_tests "$copy" "$tests")
+  original_checksum=$(checksum_of_tests "$copy")
   # Start a mutant only if there is time to compile and test it.
   while read -r mutant && ((tested < max_mutants_per_file && SECONDS < until && SECONDS + 20 + limit < deadline)); do
     cp "$mutant" "$copy/$file"
     build_tests_of "$copy" "$tests" || continue
-    [ "$(checksum_of_tests "$copy" "$tests")" != "$original_checksum" ] || continue
+    [ "$(checksum_of_tests "$copy")" != "$original_checksum" ] || continue
     tested=$((tested + 1))
     ! tests_pass "$copy" "$tests" "$limit" || survivors+=("$(changed_line "$PWD/$file" "$mutant")")
   done < <(find "$mutants" -type f | sort -V | shuffled "$seed")
@@ -111,10 +114,11 @@ new_lines() { # FILE
     while read -r first count; do seq "$first" $((first + ${count:-1} - 1)); done
 }
 
-build_tests_of() { ninja -C "$1/build/release" "$2/all" &>"$1/build.log" </dev/null; } # COPY TESTS
-checksum_of_tests() { find "$1/build/release/$2" -name '*_test' -type f -exec sha256sum {} + | sort | sha256sum; } # COPY TESTS
+targets_in() { targets_of_tests "$1/build/dev" --test-dir "$1/build/dev/$2"; } # COPY TESTS
+build_tests_of() { targets_in "$1" "$2" | xargs ninja -C "$1/build/dev" &>"$1/build.log"; } # COPY TESTS
+checksum_of_tests() { find "$1/build/dev/tests" -name '*_test' -type f -exec cksum {} + | sort | cksum; } # COPY
 # A mutant may hang, so the tests have a timeout.
 tests_pass() { # COPY TESTS SECONDS
   build_tests_of "$1" "$2" &&
-    GTEST_FAIL_FAST=1 ctest --parallel 3 --timeout "$3" --test-dir "$1/build/release/$2" --label-exclude "$excluded_labels" --stop-on-failure --no-tests=error &>"$1/test.log" </dev/null
+    GTEST_FAIL_FAST=1 ctest --parallel 3 --timeout "$3" --test-dir "$1/build/dev/$2" --label-exclude "$excluded_labels" --stop-on-failure --no-tests=error &>"$1/test.log" </dev/null
 }

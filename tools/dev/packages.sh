@@ -8,7 +8,7 @@ packages_of() { # COMMAND
     libtomlplusplus-dev libpqxx-dev libmariadb-dev
   )
   local build=(
-    g++ cmake ninja-build ccache mold pkg-config python3 thrift-compiler "${libraries[@]}"
+    g++ clang-19 cmake ninja-build ccache mold pkg-config python3 thrift-compiler "${libraries[@]}"
     libgtest-dev libgmock-dev librapidcheck-dev libbenchmark-dev libnghttp2-dev curl
   )
   # Tests start private database servers.
@@ -43,15 +43,14 @@ packages_of() { # COMMAND
     bench_compare) echo gnuplot-nox ;;
     bench_locks) echo etcd-server ;;
     mutate) echo "${build[@]}" "${databases[@]}" python3-venv ;;
-    # Each check of these commands installs only its own tools, so that CI does not need Clang.
+    # Each check of these commands installs only its own tools.
     lint | nightly) ;;
     generate | lint_generated | lint_layering) echo python3 ;;
     format | lint_format) echo clang-format-19 ;;
     lint_shell) echo shellcheck ;;
-    clang) echo "${build[@]}" clang-14 ;;
-    lint_headers) echo "${build[@]}" clang-14 libgrpc++-dev ;;
-    fuzz) echo "${build[@]}" clang-14 libclang-rt-14-dev llvm-14 ;; # llvm-14 has the symbolizer
-    lint_tidy) echo "${build[@]}" clang-14 clang-tidy-14 ;;
+    lint_headers) echo "${build[@]}" libgrpc++-dev ;;
+    fuzz | sanitizers) echo "${build[@]}" libclang-rt-19-dev llvm-19 ;; # llvm-19 has the symbolizer
+    lint_tidy) echo "${build[@]}" clang-tidy-19 ;;
     docs) echo doxygen ;;
     *) die "tools/dev/packages.sh has no package list for '$1'" ;;
   esac

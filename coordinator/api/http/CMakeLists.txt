@@ -5,5 +5,6 @@ find_package(prometheus-cpp REQUIRED CONFIG)
 vow_library(http
   SOURCES connection.cc metrics.cc health.cc message.cc request_parser.cc relay.cc router.cc server.cc calls.cc
           console.cc client.cc host_resolver.cc allowed_hosts.cc exchange.cc
+  PRECOMPILED services
   DEPENDS calls console net_server
   LINKS Poco::Net Poco::Foundation prometheus-cpp::core CURL::libcurl)

@@ -14,8 +14,9 @@ import time
 import urllib.error
 import urllib.request
 
-VOW = os.path.abspath("build/release/coordinator/cli/vow")
-SERVICE = "build/release/tests/api/console/console_service"
+BUILD = os.environ.get("VOW_BUILD_DIR", "build/dev")
+VOW = os.path.abspath(f"{BUILD}/coordinator/cli/vow")
+SERVICE = f"{BUILD}/tests/api/console/console_service"
 
 
 def until(condition, describe_failure, seconds=60):

@@ -11,7 +11,7 @@ import time
 import unittest
 
 from browser import Browser
-from cluster import SERVICE, VOW, Cluster, Service, Steps, start, until
+from cluster import BUILD, SERVICE, VOW, Cluster, Service, Steps, start, until
 
 
 def setUpModule():
@@ -461,7 +461,7 @@ class Files(unittest.TestCase):
 class Demo(unittest.TestCase):
     def test_recovers_from_killed_processes(self):
         demo = start(
-            "build/release/examples/order-payment/demo/demo",
+            f"{BUILD}/examples/order-payment/demo/demo",
             "--watch",
             "--dir",
             os.path.abspath("build/console/demo"),

@@ -11,7 +11,7 @@ using ::testing::AnyOf;
 using ::testing::Eq;
 using ::testing::HasSubstr;
 
-constexpr std::chrono::milliseconds wait_limit{10'000};
+constexpr std::chrono::milliseconds response_timeout{10'000};
 
 Options short_read_timeout() {
   Options options = test_options();
@@ -213,7 +213,7 @@ TEST(Hostile, ReleasesAbortedConnections) {
     return metrics.find("vow_http_connections 1\n") != std::string::npos &&
            metrics.find("vow_http_requests_in_progress 1\n") != std::string::npos;
   };
-  const auto deadline = std::chrono::steady_clock::now() + wait_limit;
+  const auto deadline = std::chrono::steady_clock::now() + response_timeout;
   std::string metrics = server.get("/metrics").body;
   while (!is_drained(metrics) && std::chrono::steady_clock::now() < deadline)
     metrics = server.get("/metrics").body;

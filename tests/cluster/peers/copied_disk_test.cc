@@ -10,10 +10,8 @@ namespace {
 
 using ::testing::HasSubstr;
 
-const NodeId a(1);
-const NodeId b(2);
-constexpr std::uint64_t original = 1000;
-constexpr std::uint64_t copy = 2000;
+constexpr std::uint64_t original_process = 1000;
+constexpr std::uint64_t copy_process = 2000;
 
 PeerLinkOptions fast() {
   PeerLinkOptions options;
@@ -52,9 +50,9 @@ class CopiedDisk : public ::testing::Test {
 };
 
 TEST_F(CopiedDisk, IsRejectedWhileOriginalRuns) {
-  const auto member = start_b(original);
+  const auto member = start_b(original_process);
   ASSERT_TRUE(delivers_heartbeat(*member, 1));
-  const auto second = start_b(copy);
+  const auto second = start_b(copy_process);
   ASSERT_TRUE(second->wait([&] {
     second->links->send(heartbeat(b, a, 666));
     return second->links->replaced_by().has_value();
@@ -77,19 +75,19 @@ TEST_F(CopiedDisk, IsRejectedWhileOriginalRuns) {
 }
 
 TEST_F(CopiedDisk, RestartIsNotMistakenForCopy) {
-  auto member = start_b(original);
+  auto member = start_b(original_process);
   ASSERT_TRUE(delivers_heartbeat(*member, 1));
   const std::uint16_t port = member->port;
   member.reset();
-  member = start_b(original + 1, port);
+  member = start_b(original_process + 1, port);
   EXPECT_TRUE(delivers_heartbeat(*member, 2));
 }
 
 TEST_F(CopiedDisk, MoveIsNotMistakenForCopy) {
-  auto member = start_b(original);
+  auto member = start_b(original_process);
   ASSERT_TRUE(delivers_heartbeat(*member, 1));
   member.reset();
-  member = start_b(original + 1);
+  member = start_b(original_process + 1);
   ASSERT_NE(member->address(), known_b);
   EXPECT_TRUE(delivers_heartbeat(*member, 2));
   EXPECT_EQ(host_a.links->advertised_addresses().at(b).peer, member->address());
@@ -97,9 +95,9 @@ TEST_F(CopiedDisk, MoveIsNotMistakenForCopy) {
 }
 
 TEST_F(CopiedDisk, SingleNodeDetectsItsOwnCopy) {
-  PeerHost alone({.id = b, .link = fast(), .process_id = original});
+  PeerHost alone({.id = b, .link = fast(), .process_id = original_process});
   alone.listen();
-  PeerHost second({.id = b, .link = fast(), .process_id = copy});
+  PeerHost second({.id = b, .link = fast(), .process_id = copy_process});
   second.links->set_peers({{b, alone.address()}});
   EXPECT_FALSE(second.links->is_old_address_vacated());
   ASSERT_TRUE(second.wait([&] { return second.links->replaced_by().has_value(); }));
@@ -108,7 +106,7 @@ TEST_F(CopiedDisk, SingleNodeDetectsItsOwnCopy) {
 }
 
 TEST_F(CopiedDisk, HostAliasIsNotMistakenForCopy) {
-  PeerHost alone({.id = b, .link = fast(), .process_id = original});
+  PeerHost alone({.id = b, .link = fast(), .process_id = original_process});
   alone.listen();
   alone.links->set_peers({{b, "localhost:" + std::to_string(alone.port)}});
   EXPECT_TRUE(alone.wait([&] { return alone.links->is_old_address_vacated(); }));

@@ -18,6 +18,10 @@
 
 namespace vow::peers {
 
+inline const NodeId a(1);
+inline const NodeId b(2);
+inline const NodeId c(3);
+
 inline constexpr std::chrono::seconds wait_timeout{60};
 
 // A monitor for waiting on state that other threads change.

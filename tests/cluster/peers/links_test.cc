@@ -15,10 +15,6 @@ namespace {
 
 using ::testing::HasSubstr;
 
-const NodeId a(1);
-const NodeId b(2);
-const NodeId c(3);
-
 // Returns short backoffs, for tests that wait for a failure.
 PeerLinkOptions fast_retry() {
   PeerLinkOptions options;

@@ -16,7 +16,7 @@ using ::testing::IsEmpty;
 const NodeId from(1);
 const NodeId to(2);
 
-PeerMessage heartbeat(std::uint64_t index) {
+PeerMessage heartbeat_message(std::uint64_t index) {
   return raft::Message{from, to, Term(1), raft::Heartbeat{Index(), index}};
 }
 PeerMessage append(std::uint64_t index, std::size_t bytes = 10) {
@@ -54,9 +54,9 @@ TEST(PeerQueue, OrdersSmallMessagesThenAppendsThenChunks) {
   PeerQueue queue = online();
   queue.push(chunk(1));
   queue.push(append(1));
-  queue.push(heartbeat(1));
+  queue.push(heartbeat_message(1));
   queue.push(append(2));
-  queue.push(heartbeat(2));
+  queue.push(heartbeat_message(2));
   EXPECT_THAT(take(queue), ElementsAre("heartbeat 1", "heartbeat 2", "append 1", "append 2", "chunk 1"));
   EXPECT_THAT(take(queue), IsEmpty());
   EXPECT_EQ(queue.bytes(), 0U);
@@ -65,7 +65,7 @@ TEST(PeerQueue, OrdersSmallMessagesThenAppendsThenChunks) {
 TEST(PeerQueue, BatchTakesFromEveryLane) {
   PeerQueue queue = online();
   for (std::uint64_t i = 1; i <= 3; ++i) {
-    queue.push(heartbeat(i));
+    queue.push(heartbeat_message(i));
     queue.push(append(i, 1000));
     queue.push(chunk(i, 1000));
   }
@@ -78,7 +78,7 @@ TEST(PeerQueue, BatchTakesFromEveryLane) {
 TEST(PeerQueue, HoldsBackChunksAtInFlightLimit) {
   PeerQueue queue = online();
   queue.push(chunk(1));
-  queue.push(heartbeat(1));
+  queue.push(heartbeat_message(1));
   EXPECT_THAT(take(queue, 1000, false), ElementsAre("heartbeat 1"));
   EXPECT_THAT(take(queue, 1000, true), ElementsAre("chunk 1"));
 }
@@ -96,7 +96,7 @@ TEST(PeerQueue, ReportsBatchSize) {
 
 TEST(PeerQueue, DropsQueuedMessagesWhenFull) {
   PeerQueue queue = online({.max_messages = 4, .max_bytes = 1u << 20, .max_offline_messages = 2});
-  queue.push(heartbeat(1));
+  queue.push(heartbeat_message(1));
   queue.push(append(1));
   queue.push(append(2));
   queue.push(chunk(1));
@@ -117,7 +117,7 @@ TEST(PeerQueue, IsBoundedInBytes) {
 
 TEST(PeerQueue, DropsSmallMessagesAsLastResort) {
   PeerQueue queue = online({.max_messages = 3, .max_bytes = 1u << 20, .max_offline_messages = 2});
-  for (std::uint64_t i = 1; i <= 4; ++i) queue.push(heartbeat(i));
+  for (std::uint64_t i = 1; i <= 4; ++i) queue.push(heartbeat_message(i));
   EXPECT_THAT(take(queue), ElementsAre("heartbeat 4"));
   EXPECT_EQ(queue.dropped(), 3U);
 }
@@ -126,7 +126,7 @@ TEST(PeerQueue, KeepsNewestSmallMessagesWhileOffline) {
   PeerQueue queue({.max_messages = 100, .max_bytes = 1u << 20, .max_offline_messages = 2});
   queue.push(append(1));
   queue.push(chunk(1));
-  for (std::uint64_t i = 1; i <= 5; ++i) queue.push(heartbeat(i));
+  for (std::uint64_t i = 1; i <= 5; ++i) queue.push(heartbeat_message(i));
   EXPECT_EQ(queue.dropped(), 5U);
   EXPECT_THAT(take(queue), ElementsAre("heartbeat 4", "heartbeat 5"));
 }
@@ -134,7 +134,7 @@ TEST(PeerQueue, KeepsNewestSmallMessagesWhileOffline) {
 TEST(PeerQueue, DropsAppendsAndChunksOnDisconnect) {
   PeerQueue queue = online({.max_messages = 100, .max_bytes = 1u << 20, .max_offline_messages = 2});
   for (std::uint64_t i = 1; i <= 3; ++i) {
-    queue.push(heartbeat(i));
+    queue.push(heartbeat_message(i));
     queue.push(append(i));
     queue.push(chunk(i));
   }

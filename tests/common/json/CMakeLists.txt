@@ -1,4 +1,4 @@
-vow_test(json
+vow_test(json IN common
   SOURCES json_test.cc
   DEPENDS json
   LABELS asan)

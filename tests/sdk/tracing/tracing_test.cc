@@ -22,7 +22,8 @@ using ::testing::IsSupersetOf;
 using ::testing::UnorderedElementsAre;
 
 constexpr const char* outside = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
-constexpr const char* booking = R"({"name": "trip", "steps": [{"name": "book", "call": "hotels/book"}]})";
+constexpr const char* traced_booking =
+    R"({"name": "trip", "steps": [{"name": "book", "call": "hotels/book"}]})";
 
 class TracingTest : public ::testing::Test {
  protected:
@@ -168,7 +169,7 @@ TEST_F(TracingTest, RepeatedStartWithAnotherTraceIsTheSameSaga) {
   const auto start = [&](const char* span_name) {
     const auto request = tracer_->start_span(span_name, "");
     const auto scope = request->activate();
-    return shop_.start_saga(booking, "", {.key = "trip-1"}).id;
+    return shop_.start_saga(traced_booking, "", {.key = "trip-1"}).id;
   };
   const std::string saga = start("app.first");
   EXPECT_EQ(start("app.second"), saga);
@@ -206,7 +207,7 @@ TEST_F(TracingTest, ThrowingTracerChangesNoOutcome) {
   hotels.saga_step("book", [](const branch_info&, std::string&) {}, [](const branch_info&, std::string&) {});
   const std::string saga = service.run("trip", {.retry = retry::never()}, [&](tx& txn) {
     hotels.enlist(txn).add("rooms", 1);
-    return txn.start_saga(booking);
+    return txn.start_saga(traced_booking);
   });
   EXPECT_EQ(store.stock("rooms"), 1);
   EXPECT_EQ(service.wait_for_saga(saga, 20s).state, saga_state::completed);

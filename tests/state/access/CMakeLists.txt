@@ -1,1 +1,1 @@
-vow_test(grants SOURCES grants_test.cc DEPENDS access)
+vow_test(grants IN state SOURCES grants_test.cc DEPENDS access)

@@ -1,1 +1,1 @@
-vow_test(lock SOURCES lock_table_test.cc DEPENDS machine LABELS asan)
+vow_test(lock IN state SOURCES lock_table_test.cc DEPENDS machine LABELS asan)

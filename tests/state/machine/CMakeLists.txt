@@ -1,1 +1,1 @@
-vow_test(machine SOURCES codec_test.cc machine_test.cc round_trip_test.cc DEPENDS machine LABELS asan)
+vow_test(machine IN state SOURCES codec_test.cc machine_test.cc round_trip_test.cc DEPENDS machine LABELS asan)

@@ -122,7 +122,7 @@ std::unique_ptr<Machine> restore_from_snapshot(Machine& machine) {
   return reader.finish();
 }
 
-TEST(Commands, RoundTrip) {
+TEST(MachineCommands, RoundTrip) {
   Random random(1);
   for (const Command& command : random_commands(random, 2'000)) {
     const auto read = decode(encode(command));
@@ -131,7 +131,7 @@ TEST(Commands, RoundTrip) {
   }
 }
 
-TEST(Commands, RejectTruncatedOrTrailingBytes) {
+TEST(MachineCommands, RejectTruncatedOrTrailingBytes) {
   Random random(2);
   for (const Command& command : random_commands(random, 60)) {
     const std::string bytes = encode(command);
@@ -141,7 +141,7 @@ TEST(Commands, RejectTruncatedOrTrailingBytes) {
   }
 }
 
-TEST(Commands, RejectUnknownKind) { EXPECT_FALSE(decode(std::string("\x63\0\0\0\0", 5)).has_value()); }
+TEST(MachineCommands, RejectUnknownKind) { EXPECT_FALSE(decode(std::string("\x63\0\0\0\0", 5)).has_value()); }
 
 TEST(Machine, AppliesDecisionOnceAndOnlyInItsTerm) {
   Machine machine;
@@ -253,7 +253,7 @@ TEST(Machine, FrozenStateIsUnaffectedByLaterCommands) {
   EXPECT_EQ(digest_of(*reader.finish()), frozen_digest);
 }
 
-TEST(Snapshots, RestoreSparseResourceNumbers) {
+TEST(MachineSnapshots, RestoreSparseResourceNumbers) {
   Machine machine;
   machine.apply(position(1), Bootstrap{cluster_id, incarnation});
   std::vector<txn::Xid> finished;
@@ -269,7 +269,7 @@ TEST(Snapshots, RestoreSparseResourceNumbers) {
   EXPECT_EQ(digest_of(*restored), digest_of(machine));
 }
 
-TEST(Snapshots, RejectInvalidChunks) {
+TEST(MachineSnapshots, RejectInvalidChunks) {
   Machine machine;
   machine.apply(position(1), Bootstrap{cluster_id, incarnation});
   for (std::uint32_t i = 1; i < 50; ++i) machine.apply(position(i + 1), make_decide(make_xid(i)));

@@ -1,4 +1,4 @@
-vow_test(txn
+vow_test(txn IN state
   SOURCES
     commit_test.cc
     committed_bits_test.cc

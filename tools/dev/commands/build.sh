@@ -1,13 +1,19 @@
 # shellcheck shell=bash
-# ./dev build [debug|release|asan|tsan|clang]
-# Builds one preset into build/PRESET; the default is release.
+# ./dev build [dev|release|debug|asan|tsan|plain]
+# Builds one preset into build/PRESET; the default is dev.
+#
+#   dev         Clang, unoptimized: the fastest build, which the tests and the demo share
+#   release     GCC, optimized: the build that is installed, packaged, simulated and benchmarked
+#   debug       like dev, with debug information and one translation unit for each source
+#   asan, tsan  like dev, with sanitizers
+#   plain       like dev, without unity builds or precompiled headers, which hide missing includes
 
-preset=${1:-release}
+preset=${1:-dev}
 [ $# -le 1 ] || usage_error "build takes one preset, not '$*'"
 case $preset in
-  debug | release | asan | tsan) need_packages_of build ;;
-  clang) need_packages_of clang ;;
-  *) usage_error "unknown preset '$preset'; choose from: debug release asan tsan clang" ;;
+  dev | release | debug | plain) need_packages_of build ;;
+  asan | tsan) need_packages_of sanitizers ;;
+  *) usage_error "unknown preset '$preset'; choose from: dev release debug asan tsan plain" ;;
 esac
 
 build "$preset" || die "the $preset build failed; see the errors above"

@@ -3,16 +3,16 @@
 # Tests the web console in Chromium against real nodes, services and databases, with injected failures.
 #
 #   --full         also time each page with 100,000 open transactions and a million in the history, and the failover
-#                  to another node; needs an idle machine
+#                  to another node; uses the optimized build, and needs an idle machine
 #   --filter TEXT  run only the tests whose name contains TEXT
 #   --pictures     update the screenshots in docs/pictures
 #
 # Screenshots of all pages are written to build/console.
 
-filter=() pictures=''
+filter=() pictures='' preset=dev
 while [ $# -gt 0 ]; do
   case $1 in
-    --full) export VOW_FULL=1 ;;
+    --full) export VOW_FULL=1 && preset=release ;;
     --pictures) pictures=1 ;;
     --filter)
       [ $# -ge 2 ] || usage_error "--filter needs a value"
@@ -31,7 +31,8 @@ if [ ! -f build/console/package/axe.min.js ]; then
   (cd build/console && tar -xf "$(npm pack --loglevel error axe-core@4.10.3)" package/axe.min.js) ||
     die "cannot download the accessibility checker axe-core; see the errors above"
 fi
-build release console_service demo || die "cannot build the console tests; see the errors above"
+export VOW_BUILD_DIR=build/$preset
+build "$preset" console_service demo || die "cannot build the console tests; see the errors above"
 # Debian's Selenium package needs Debian's Python, which may not be the first one in PATH.
 command -p python3 -B -W ignore -m unittest discover -v -s tests/api/console -p '*_test.py' "${filter[@]}" ||
   die "the console tests failed; see the output above"

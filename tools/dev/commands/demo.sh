@@ -41,12 +41,12 @@ if [[ " $* " == *' --seata '* ]]; then
   [ $# -eq 1 ] || usage_error "--seata cannot be combined with other options"
   need_packages_of demo_with_servers
   need_packages_of java
-  build release seata_example || die "cannot build the demo; see the errors above"
+  build dev seata_example || die "cannot build the demo; see the errors above"
   # shellcheck source=tools/dev/maven.sh
   source tools/dev/maven.sh
   run_maven examples/seata/pom.xml package || die "cannot build examples/seata; see the errors above"
   rm -rf .demo
-  build/release/tests/examples/seata_example || die "the demo failed; its logs are in .demo"
+  build/dev/tests/examples/seata_example || die "the demo failed; its logs are in .demo"
   report_success "the demo passed" "read docs/guide/migrating-from-seata.md"
   exit 0
 fi
@@ -88,9 +88,9 @@ case $database$runs in
     ;;
 esac
 if $polyglot; then use_polyglot_services; fi
-build release demo || die "cannot build the demo; see the errors above"
+build dev demo || die "cannot build the demo; see the errors above"
 rm -rf .demo
-demo=build/release/examples/order-payment/demo/demo
+demo=build/dev/examples/order-payment/demo/demo
 if [ -n "$runs" ]; then
   examples/order-payment/demo/repeat "$runs" "$demo" "$PWD/.demo" "${arguments[@]}" || die "the demo failed; the failed run is in .demo"
   report_success "the demo passed $runs times" "./dev demo"

@@ -15,7 +15,7 @@ source tools/dev/steps.sh
 lint_format() { tools/lint/sources | xargs clang-format-19 --dry-run -Werror --ferror-limit=5; }
 lint_generated() { python3 -B common/errors/generate.py --check; }
 lint_layering() { tools/lint/layering; }
-lint_headers() { tools/lint/headers g++ && tools/lint/headers clang++-14; }
+lint_headers() { tools/lint/headers g++ && tools/lint/headers clang++-19; }
 lint_tidy() { configure tidy && tools/lint/tidy build/tidy; }
 lint_shell() { tools/lint/shell; }
 

@@ -1,9 +1,10 @@
 # shellcheck shell=bash
-# ./dev test [--quick|--full|--heavy|--simulation|--asan|--tsan] [--clients] [--filter REGEX]
+# ./dev test [--quick|--release|--full|--heavy|--simulation|--asan|--tsan] [--clients] [--filter REGEX]
 # Builds Vow and runs its tests.
 #
 #   --quick         skip the tests labelled `slow`
-#   --full          include the simulation and the heavy tests, which are skipped by default
+#   --release       test the optimized GCC build, which is shipped, instead of the faster Clang build
+#   --full          like --release, with the simulation and the heavy tests, which are skipped by default
 #   --heavy         run only the heavy tests, labelled `full`
 #   --simulation    run only the deterministic simulator and the exhaustive explorer
 #   --asan          build with AddressSanitizer and UndefinedBehaviorSanitizer, and run the tests labelled `asan`
@@ -13,11 +14,11 @@
 #
 # The last line of output is "N passed, N failed". A failed build counts as one failure, and so does a run without tests.
 
-preset=release clients=false filter=()
+preset=dev clients=false filter=()
 while [ $# -gt 0 ]; do
   case $1 in
-    --quick | --full | --heavy | --simulation | --asan | --tsan)
-      [ "$preset" = release ] || usage_error "--$preset and $1 are mutually exclusive"
+    --quick | --release | --full | --heavy | --simulation | --asan | --tsan)
+      [ "$preset" = dev ] || usage_error "--$preset and $1 are mutually exclusive"
       preset=${1#--}
       ;;
     --clients) clients=true ;;
@@ -40,8 +41,9 @@ source tools/dev/ctest.sh
 # shellcheck source=tools/dev/clients.sh
 source tools/dev/clients.sh
 
-! $clients || [[ $preset =~ ^(release|quick)$ ]] || usage_error "--clients and --$preset are mutually exclusive"
+! $clients || [[ $preset =~ ^(dev|quick)$ ]] || usage_error "--clients and --$preset are mutually exclusive"
 need_packages_of test
+[[ $preset != ?san ]] || need_packages_of sanitizers
 if $clients; then
   test_clients "$preset" "${filter[1]:-}"
 else

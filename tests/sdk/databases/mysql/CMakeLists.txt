@@ -7,14 +7,15 @@ vow_library(mysql_server
   DEPENDS base
   LINKS PkgConfig::libmariadb)
 
-vow_test(mysql_server
+vow_test(mysql_server IN adapters
   SOURCES ${CMAKE_SOURCE_DIR}/tests/support/mysql_server_test.cc
   DEPENDS mysql_server
   LABELS slow)
 
-vow_test(sdk_mysql
-  SOURCES actions_test.cc detach_test.cc reuse_test.cc one_phase_test.cc begin_test.cc check_test.cc phase_two_test.cc loss_test.cc pool_test.cc record_test.cc xa_branch_test.cc
+vow_test(sdk_mysql IN adapters
+  SOURCES actions_test.cc detach_test.cc reuse_test.cc one_phase_test.cc begin_test.cc check_test.cc phase_two_test.cc loss_test.cc pool_test.cc record_test.cc xa_branch_test.cc ${action_contracts}
+  INSTANCES InMariadb
   DEPENDS sdk_mysql sdk_testing mysql_server
   LABELS slow asan
   SHARDS 2)
-vow_test_on_mysql(sdk_mysql 2 slow sdk_mysql_test)
+vow_test_on_mysql(sdk_mysql 2 slow adapters_test sdk_mysql)

@@ -16,9 +16,9 @@ using vow::testing::CuttingProxy;
 using Cut = CuttingProxy::Cut;
 using Notice = CuttingProxy::Notice;
 
-class OnePhase : public OnSharedServer {
+class MysqlOnePhase : public OnSharedServer {
  protected:
-  OnePhase() { database_.adapter().records()->create_table(); }
+  MysqlOnePhase() { database_.adapter().records()->create_table(); }
   static preparation current_preparation(std::chrono::milliseconds timeout = 60s) {
     static std::uint32_t sequence = 0;
     txn::Xid xid;
@@ -39,7 +39,7 @@ class OnePhase : public OnSharedServer {
   }
 };
 
-TEST_F(OnePhase, CommitsWithRowAndWithoutPrepare) {
+TEST_F(MysqlOnePhase, CommitsWithRowAndWithoutPrepare) {
   const preparation id = current_preparation();
   const auto branch = database_.begin_payment(id);
   branch->commit_one_phase(id);
@@ -50,7 +50,7 @@ TEST_F(OnePhase, CommitsWithRowAndWithoutPrepare) {
   EXPECT_EQ(error_of([&] { (void)db(*branch); }).code(), "VOW-5247");
 }
 
-TEST_F(OnePhase, ReadOnlyLeavesNoRow) {
+TEST_F(MysqlOnePhase, ReadOnlyLeavesNoRow) {
   const preparation id = current_preparation();
   const auto branch = database_.work(id);
   run(db(*branch), "SELECT * FROM accounts");
@@ -59,7 +59,7 @@ TEST_F(OnePhase, ReadOnlyLeavesNoRow) {
   EXPECT_EQ(row(id), "");
 }
 
-TEST_F(OnePhase, FallsBackToPrepareWithoutTable) {
+TEST_F(MysqlOnePhase, FallsBackToPrepareWithoutTable) {
   if (!prepared_stays_attached()) GTEST_SKIP() << "the table always exists on MySQL";
   const Database without(shared_server());
   without.adapter().records()->detect_table();
@@ -70,14 +70,14 @@ TEST_F(OnePhase, FallsBackToPrepareWithoutTable) {
   EXPECT_EQ(without.cents(1), "99");
 }
 
-TEST_F(OnePhase, NewProcessDetectsTable) {
+TEST_F(MysqlOnePhase, NewProcessDetectsTable) {
   const auto later = database_.open_adapter({});
   EXPECT_FALSE(later->records()->table_exists());
   later->records()->detect_table();
   EXPECT_TRUE(later->records()->table_exists());
 }
 
-TEST_F(OnePhase, FindsTableAfterUseStatement) {
+TEST_F(MysqlOnePhase, FindsTableAfterUseStatement) {
   const preparation id = current_preparation();
   const auto branch = database_.begin_payment(id);
   run(db(*branch), "USE mysql");
@@ -86,7 +86,7 @@ TEST_F(OnePhase, FindsTableAfterUseStatement) {
   EXPECT_EQ(database_.cents(1), "99");
 }
 
-TEST_F(OnePhase, RejectsCommitAfterDeadline) {
+TEST_F(MysqlOnePhase, RejectsCommitAfterDeadline) {
   const preparation id = current_preparation(-1ms);
   const auto branch = database_.begin_payment(id);
   EXPECT_EQ(error_of([&] { branch->commit_one_phase(id); }).code(), "VOW-5272");
@@ -94,7 +94,7 @@ TEST_F(OnePhase, RejectsCommitAfterDeadline) {
   EXPECT_EQ(row(id), "");
 }
 
-TEST_F(OnePhase, RejectsCommitAfterResolvedAsRolledBack) {
+TEST_F(MysqlOnePhase, RejectsCommitAfterResolvedAsRolledBack) {
   const preparation id = current_preparation();
   const auto branch = database_.begin_payment(id);
   EXPECT_EQ(record::resolve_one_phase(*database_.adapter().records(), id), outcome::rolled_back);
@@ -103,7 +103,7 @@ TEST_F(OnePhase, RejectsCommitAfterResolvedAsRolledBack) {
   EXPECT_EQ(row(id), "cancelled");
 }
 
-TEST_F(OnePhase, DeadlockIsRetryable) {
+TEST_F(MysqlOnePhase, DeadlockIsRetryable) {
   const preparation one = current_preparation();
   const auto branch = database_.begin_payment(one, 1);
   const auto other = database_.begin_payment(current_preparation(), 2);
@@ -117,7 +117,7 @@ TEST_F(OnePhase, DeadlockIsRetryable) {
   winner.commit_one_phase(current_preparation());
 }
 
-class OnePhaseCutConnection : public OnePhase {
+class OnePhaseCutConnection : public MysqlOnePhase {
  protected:
   OnePhaseCutConnection() { pool_->records()->detect_table(); }
   [[nodiscard]] std::unique_ptr<branch> paid(const preparation& id) {

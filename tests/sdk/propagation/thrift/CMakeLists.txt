@@ -12,7 +12,7 @@ add_library(vow_test_payments STATIC EXCLUDE_FROM_ALL ${sources})
 target_include_directories(vow_test_payments SYSTEM PUBLIC ${out})
 target_compile_options(vow_test_payments PRIVATE -w)
 
-vow_test(sdk_thrift
+vow_test(sdk_thrift IN sdk
   SOURCES thrift_test.cc
   DEPENDS sdk_thrift test_payments sdk_poco in_process_cluster
   LABELS asan)

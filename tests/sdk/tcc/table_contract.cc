@@ -1,7 +1,5 @@
 // Contract tests for the branch table.
-#pragma once
-
-#include "tests/sdk/tcc/ledger.h"
+#include "tests/sdk/tcc/contract.h"
 
 namespace vow::sdk {
 

@@ -1,7 +1,5 @@
 // Contract tests for TCC actions, whose try, confirm and cancel run in local transactions.
-#pragma once
-
-#include "tests/sdk/tcc/ledger.h"
+#include "tests/sdk/tcc/contract.h"
 
 namespace vow::sdk {
 

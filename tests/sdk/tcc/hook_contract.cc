@@ -1,26 +1,7 @@
 // Contract tests for hooks, whose effects are outside the database.
-#pragma once
-
-#include "tests/sdk/tcc/ledger.h"
+#include "tests/sdk/tcc/contract.h"
 
 namespace vow::sdk {
-
-class HookContract : public ActionsContract {
- protected:
-  ActionDefinition hook() {
-    const auto tracing = [this](const char* prefix) {
-      return [this, prefix](void*, const branch_info&, std::string& payload) {
-        trace_ += prefix + payload + ' ';
-      };
-    };
-    return {.name = "take",
-            .kind = record::kind::hooks,
-            .on_try = tracing("prepare:"),
-            .on_confirm = tracing("commit:"),
-            .on_cancel = tracing("rollback:")};
-  }
-  std::string trace_;
-};
 
 TEST_P(HookContract, DefersPrepareHookUntilCommit) {
   (void)actions_.add(hook());
