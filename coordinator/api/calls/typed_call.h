@@ -91,7 +91,7 @@ class TypedCall final : public Call {
   static constexpr bool is_batch = is_list<decltype(Arguments::request)>;
   using WireRequest = decltype(element_of(Arguments().request));
   using WireResponse = decltype(element_of(Results().success));
-  using Request = std::remove_cvref_t<decltype(*from_wire(std::declval<WireRequest&>()))>;
+  using Request = typename Converted<WireRequest>::Type;
   // Frequent responses are converted on the writing thread, off the event loop.
   static constexpr bool is_verdict = std::is_same_v<WireResponse, wire::TransactionResponse>;
   static constexpr bool is_poll = std::is_same_v<WireResponse, wire::PollResponse>;
@@ -167,9 +167,14 @@ class TypedCall final : public Call {
       wait = std::chrono::milliseconds(from.wait_finished_ms);
     if constexpr (is_poll) poll = &exchanges_[index].request;
     if constexpr (std::is_null_pointer_v<decltype(handler)>) --pending_;
-    auto request = from_wire(from);
-    if (!request) return error.set(request.error());
-    exchanges_[index].request = *std::move(request);
+
+    if constexpr (requires { api::from_wire(from); }) {
+      auto request = from_wire(from);
+      if (!request) return error.set(request.error());
+      exchanges_[index].request = *std::move(request);
+    } else {
+      exchanges_[index].request = std::move(from);
+    }
     return true;
   }
 

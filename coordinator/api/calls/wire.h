@@ -33,11 +33,17 @@ Result<services::SignalRequest, std::string> from_wire(wire::SignalSagaByKeyRequ
 Result<wire::RegisterBranchRequest, std::string> from_wire(wire::RegisterBranchRequest& from);
 Result<wire::QueryRowsRequest, std::string> from_wire(wire::QueryRowsRequest& from);
 Result<wire::ForceBranchRequest, std::string> from_wire(wire::ForceBranchRequest& from);
-// Other requests are passed to their handler unchanged.
-template <class T>
-Result<T, std::string> from_wire(T& from) {
-  return std::move(from);
-}
+
+// The type that the handler of a request receives. A request without from_wire() is passed unchanged.
+template <class WireRequest>
+struct Converted {
+  using Type = WireRequest;
+};
+template <class WireRequest>
+  requires requires(WireRequest request) { api::from_wire(request); }
+struct Converted<WireRequest> {
+  using Type = std::remove_cvref_t<decltype(*from_wire(std::declval<WireRequest&>()))>;
+};
 
 wire::PollResponse to_wire(const services::PollResponse& from);
 
