@@ -19,9 +19,6 @@ function(vow_thrift name service)
   # Suppress warnings in generated code and in Thrift's headers.
   target_include_directories(vow_thrift_${name} SYSTEM PUBLIC ${PROJECT_BINARY_DIR}/generated)
   target_compile_options(vow_thrift_${name} PRIVATE -w)
-  if(VOW_SANITIZED)
-    target_compile_options(vow_thrift_${name} PRIVATE -O0)
-  endif()
   # Thrift stores any received number in an enum; the value is validated afterwards.
   if(VOW_SANITIZE_ADDRESS)
     target_compile_options(vow_thrift_${name} PUBLIC -fno-sanitize=enum)
