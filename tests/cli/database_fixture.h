@@ -49,7 +49,7 @@ class DatabaseServersTest : public ::testing::Test {
     return result.empty() || result[0][0].is_null() ? "" : result[0][0].as<std::string>();
   }
   std::string query_mysql(const std::string& sql) const {
-    const auto rows = mysql::session(mysql_connector()()).run(sql).rows;
+    const auto rows = mysql::Session(mysql_connector()()).run(sql).rows;
     return rows.empty() ? "" : rows[0].at(0).value_or("");
   }
 
@@ -69,14 +69,14 @@ class DatabaseServersTest : public ::testing::Test {
 
   // Prepares a branch and disconnects. Updates `id`, because the adapter chooses the nonce.
   void prepare_in_postgres(preparation& id) {
-    postgres::server server(postgres_connector(), {});
+    postgres::Server server(postgres_connector(), {});
     const auto branch = server.begin(begin_options(id));
     static_cast<pqxx::dbtransaction*>(branch->handle())->exec("insert into purchase values (1)");
     EXPECT_EQ(branch->prepare(), prepare_result::prepared);
     id = branch->prepared_id(id);
   }
   void prepare_in_mysql(preparation& id) {
-    mysql::server server(mysql_connector(), {});
+    mysql::Server server(mysql_connector(), {});
     const auto branch = server.begin(begin_options(id));
     mysql::run(static_cast<MYSQL*>(branch->handle()), "INSERT INTO account VALUES (1)");
     EXPECT_EQ(branch->prepare(), prepare_result::prepared);
@@ -90,7 +90,7 @@ class DatabaseServersTest : public ::testing::Test {
   ~DatabaseServersTest() override {
     for (const std::string& branch : postgres_prepared_names())
       query_postgres("rollback prepared '" + branch + "'");
-    mysql::session connection(mysql_connector()());
+    mysql::Session connection(mysql_connector()());
     for (const preparation& branch : mysql::list_prepared_branches(connection))
       connection.run("XA ROLLBACK " + mysql::xa_name(branch));
   }
@@ -104,7 +104,7 @@ class DatabaseServersTest : public ::testing::Test {
     return names;
   }
   [[nodiscard]] std::size_t mysql_prepared_count() const {
-    return mysql::session(mysql_connector()()).run("XA RECOVER").rows.size();
+    return mysql::Session(mysql_connector()()).run("XA RECOVER").rows.size();
   }
 
   vow::testing::PostgresServer& postgres_ = postgres_server();

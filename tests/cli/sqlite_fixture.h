@@ -22,14 +22,14 @@ class TestSqlite {
 
   [[nodiscard]] std::string url() const { return "sqlite:" + path_; }
   void prepare(const preparation& id) {
-    sqlite::database db(path_);
-    sqlite::xa_branch work(db, id, sqlite::database::clock::now() + std::chrono::seconds(10));
+    sqlite::Database db(path_);
+    sqlite::XaBranch work(db, id, sqlite::Database::Clock::now() + std::chrono::seconds(10));
     sqlite::run(work.connection(), "INSERT INTO item DEFAULT VALUES");
     EXPECT_EQ(work.prepare(), prepare_result::prepared);
   }
   void commit(const preparation& id) {
     prepare(id);
-    sqlite::database db(path_);
+    sqlite::Database db(path_);
     sqlite::commit_prepared(db, id);
   }
   // Inserts a branch record without any data changes.

@@ -42,7 +42,7 @@ finding to_finding(const std::exception& exception) {
 // Creates the missing tables and examines the database again. Each failure becomes an error finding.
 void fix(ParticipantDatabase& database, DatabaseReport& report) {
   std::vector<finding> failures;
-  for (const sql::table_schema* schema : sql::table_schemas) {
+  for (const sql::TableSchema* schema : sql::table_schemas) {
     const auto missing = std::ranges::find_if(
         report.findings, [&](const finding& item) { return sdk::reports_missing(item, *schema); });
     if (missing == report.findings.end()) {
@@ -142,7 +142,7 @@ Exit examine_all(const Context& context, const DoctorFlags& flags) {
 }
 
 Exit print_sql(const Context& context, const std::string& dialect) {
-  for (const sql::table_schema* schema : sql::table_schemas) {
+  for (const sql::TableSchema* schema : sql::table_schemas) {
     if (dialect != "sqlite")
       fmt::print(context.out, "-- Grant {} on {} to the application's user.\n", schema->privileges,
                  schema->name);

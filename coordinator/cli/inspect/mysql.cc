@@ -16,7 +16,7 @@ ServerAccess mysql_database(const DatabaseUrl& url) {
   params.password = url.password;
   params.database = url.database;
   const sql::connect_function connect = mysql::adapt(mysql::connect_to(params));
-  return {std::make_unique<mysql::server>(connect, mysql::options()), connect};
+  return {std::make_unique<mysql::Server>(connect, mysql::options()), connect};
 }
 
 }  // namespace vow::cli

@@ -15,7 +15,7 @@ class ServerDatabase final : public ParticipantDatabase {
 
   std::vector<finding> examine() override { return adapter_->diagnose(); }
 
-  void create_table(const sql::table_schema& schema) override {
+  void create_table(const sql::TableSchema& schema) override {
     if (schema.name == sql::branch_schema.name) return adapter_->records()->create_table();
     (void)adapter_->create_fence_table();
   }

@@ -60,7 +60,7 @@ class ParticipantDatabase {
 
   virtual std::vector<finding> examine() = 0;
   // Creates one of Vow's tables and its indexes, unless it exists.
-  virtual void create_table(const sql::table_schema& schema) = 0;
+  virtual void create_table(const sql::TableSchema& schema) = 0;
   // Returns the prepared branches, oldest first if ages are known.
   virtual std::vector<PreparedBranch> prepared() = 0;
   // Returns finished branches or saga steps, newest first. A cancelled step was refused or compensated.

@@ -12,7 +12,7 @@ namespace vow::cli {
 ServerAccess postgres_database(const DatabaseUrl& url) {
   const sql::connect_function connect =
       postgres::adapt([uri = url.connection_uri] { return std::make_unique<pqxx::connection>(uri); });
-  return {std::make_unique<postgres::server>(connect, postgres::options()), connect};
+  return {std::make_unique<postgres::Server>(connect, postgres::options()), connect};
 }
 
 }  // namespace vow::cli

@@ -38,11 +38,11 @@ class Connection {
   }
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
-  [[nodiscard]] sqlite::engine& get() { return *engine_; }
+  [[nodiscard]] sqlite::Engine& get() { return *engine_; }
 
  private:
   sqlite3* handle_ = nullptr;
-  std::optional<sqlite::engine> engine_;
+  std::optional<sqlite::Engine> engine_;
 };
 
 class SqliteDatabase final : public ParticipantDatabase {
@@ -51,9 +51,9 @@ class SqliteDatabase final : public ParticipantDatabase {
 
   std::vector<finding> examine() override { return sqlite::check(open_read_only().get()); }
 
-  void create_table(const sql::table_schema& schema) override {
+  void create_table(const sql::TableSchema& schema) override {
     Connection connection(path_, SQLITE_OPEN_READWRITE);
-    sqlite::transaction transaction(connection.get());
+    sqlite::Transaction transaction(connection.get());
     sqlite::execute(connection.get(), std::string(schema.sqlite));
     transaction.commit();
   }
@@ -84,7 +84,7 @@ class SqliteDatabase final : public ParticipantDatabase {
 
   void roll_back(const preparation& id) override {
     (void)open_read_only();  // throws if the file is missing; the next line would create it
-    sqlite::database db(path_);
+    sqlite::Database db(path_);
     sqlite::rollback_prepared(db, id);
   }
 

@@ -108,12 +108,12 @@ vow::outcome client::wait(const std::string& xid, std::chrono::milliseconds time
 // The thread that drops the last handle must not block on databases, so a background task destroys the
 // transaction.
 tx client::begin(std::string_view name, const run_options& options) {
-  const auto destroy_in_background = [core = core_](sdk::transaction* dropped) {
-    std::shared_ptr<sdk::transaction> last(dropped);
+  const auto destroy_in_background = [core = core_](sdk::Transaction* dropped) {
+    std::shared_ptr<sdk::Transaction> last(dropped);
     if (core->is_owner_process()) core->tasks().post([last = std::move(last)] {});
   };
   const sdk::Target target{.home = options.home, .routing_key = options.routing_key};
-  tx txn(std::shared_ptr<sdk::transaction>(new sdk::transaction(*core_, std::string(name), options, target),
+  tx txn(std::shared_ptr<sdk::Transaction>(new sdk::Transaction(*core_, std::string(name), options, target),
                                            destroy_in_background));
   txn.impl().start_span("vow.transaction", sdk::choose_parent(core_->tracer(), options.traceparent));
   return txn;
@@ -188,7 +188,7 @@ reply client::serve_erased(std::string_view name, const headers& request,
   std::optional<sdk::Context> context = sdk::find_context(request);
   if (!context) throw sdk::bad_context(name);
   const auto run = [&]() -> sdk::DedupCache::Response {
-    const auto participant = std::make_shared<sdk::transaction>(*core_, std::string(name), options, *context);
+    const auto participant = std::make_shared<sdk::Transaction>(*core_, std::string(name), options, *context);
     if (tracer* const source = core_->tracer())
       participant->start_span("vow.serve", sdk::choose_parent(source, sdk::find_traceparent(request)));
     try {

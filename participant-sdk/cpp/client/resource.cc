@@ -13,9 +13,9 @@
 namespace vow {
 namespace {
 
-class no_database final : public database {
+class NoDatabase final : public database {
  public:
-  explicit no_database(std::string name) : name_(std::move(name)) {}
+  explicit NoDatabase(std::string name) : name_(std::move(name)) {}
 
   [[nodiscard]] std::unique_ptr<branch> begin(const begin_request&) override { throw no_database_error(); }
   void commit_prepared(const preparation&) override { throw no_database_error(); }
@@ -50,7 +50,7 @@ resource::resource(client& owner, std::string name, std::unique_ptr<database> db
   core_->add({name_, *database_, *actions_, has_actions_});
 }
 resource::resource(client& owner, const std::string& name)
-    : resource(owner, name, std::make_unique<no_database>(name)) {}
+    : resource(owner, name, std::make_unique<NoDatabase>(name)) {}
 // A forked child must not close its parent's connections.
 resource::~resource() {
   core_->remove(name_);
@@ -87,14 +87,14 @@ action resource::add_action(record::kind kind, std::string name, raw_step on_try
 
 namespace {
 
-sdk::ActionDefinition::function without_handle(hook callback) {
+sdk::ActionDefinition::Function without_handle(hook callback) {
   if (!callback) return {};
   return [callback = std::move(callback)](void*, const branch_info& info, std::string& payload) {
     callback(info, payload);
   };
 }
 
-sdk::ActionDefinition::function in_transaction(resource::transaction_step callback) {
+sdk::ActionDefinition::Function in_transaction(resource::transaction_step callback) {
   if (!callback) return {};
   return [callback = std::move(callback)](void* handle, const branch_info& info, std::string& payload) {
     callback(*static_cast<tx*>(handle), info, payload);
@@ -138,7 +138,7 @@ void resource::saga_transaction(std::string name, transaction_step execute, tran
 }
 
 void action::operator()(tx& txn, std::string_view payload) const {
-  sdk::transaction& state = txn.impl();
+  sdk::Transaction& state = txn.impl();
   state.enlist_barrier(*resource_, [&](const preparation& id) {
     return resource_->actions().begin(definition_, id, payload, &state);
   });

@@ -14,7 +14,7 @@
 
 namespace vow {
 
-using kind = row_request::kind;
+using Kind = row_request::kind;
 
 bool branch::access_row(const row_request& request) { throw sdk::no_rows(request.table); }
 void branch::commit_one_phase(const preparation& /*record_id*/) {
@@ -59,7 +59,7 @@ void resource::require_version(row_scope scope, const row_request& request) {
 }
 
 bool resource::lock(row_scope scope, const std::string& table, const row_key& key) {
-  return access_row(scope, {.operation = kind::lock, .table = table, .key = key});
+  return access_row(scope, {.operation = Kind::lock, .table = table, .key = key});
 }
 
 std::size_t resource::lock_all(row_scope scope, const std::string& table, std::vector<row_key> keys) {
@@ -71,14 +71,14 @@ std::size_t resource::lock_all(row_scope scope, const std::string& table, std::v
 
 void resource::expect_version(row_scope scope, const std::string& table, const row_key& key,
                               const column_value& version) {
-  const row_request request{kind::expect, table, key, version};
+  const row_request request{Kind::expect, table, key, version};
   if (scope.transaction_ == nullptr) return require_version(scope, request);
   scope.transaction_->before_prepare([this, scope, request] { require_version(scope, request); });
 }
 
 void resource::advance_version(row_scope scope, const std::string& table, const row_key& key,
                                const column_value& version) {
-  require_version(scope, {kind::advance, table, key, version});
+  require_version(scope, {Kind::advance, table, key, version});
 }
 
 std::string database::create_fence_table() { return "vow_fence"; }

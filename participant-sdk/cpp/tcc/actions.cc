@@ -89,13 +89,13 @@ void Actions::run(Completion completion, void* handle, const row& found, record:
 }
 
 std::unique_ptr<branch> Actions::begin(const std::shared_ptr<const ActionDefinition>& definition,
-                                       const preparation& id, std::string_view payload, transaction* txn) {
+                                       const preparation& id, std::string_view payload, Transaction* txn) {
   if (definition->kind == record::kind::tcc) run_try(*definition, id, std::string(payload), txn);
   return std::make_unique<ActionBranch>(*this, definition, id, std::string(payload));
 }
 
 void Actions::run_try(const ActionDefinition& definition, const preparation& id, std::string payload,
-                      transaction* txn) {
+                      Transaction* txn) {
   bool callback_ran = false;
   try {
     store_->transact(id, [&](void* handle, record::rows& table) {

@@ -53,13 +53,13 @@ enum class StepMode : std::uint8_t {
 struct ActionDefinition {
   // `handle` is the adapter's handle, a vow::tx for a transactional step, or null for hooks and external
   // steps.
-  using function = std::function<void(void* handle, const branch_info&, std::string& payload)>;
+  using Function = std::function<void(void* handle, const branch_info&, std::string& payload)>;
   std::string name;
   record::kind kind = record::kind::tcc;
   StepMode mode = StepMode::in_database;
-  function on_try;      // or prepare
-  function on_confirm;  // or commit; empty for a saga step
-  function on_cancel;   // or rollback; optional for a saga step
+  Function on_try;      // or prepare
+  Function on_confirm;  // or commit; empty for a saga step
+  Function on_cancel;   // or rollback; optional for a saga step
 };
 
 // The coordinator's request to execute or compensate a saga step.
@@ -80,12 +80,12 @@ struct StepRequest {
 // Thrown if another thread or process is running the same step and will report its result.
 struct StepAlreadyRunning {};
 
-class transaction;
+class Transaction;
 
 // The context of a running callback, for row operations (row_locks.cc).
 struct CallbackContext {
   record::rows& rows;
-  transaction* txn;  // null in confirm and cancel, which may run in another process
+  Transaction* txn;  // null in confirm and cancel, which may run in another process
   const std::string& resource;
 };
 
@@ -105,7 +105,7 @@ class Actions {
   // unfinished.
   [[nodiscard]] std::unique_ptr<branch> begin(const std::shared_ptr<const ActionDefinition>& definition,
                                               const preparation& id, std::string_view payload,
-                                              transaction* txn = nullptr);
+                                              Transaction* txn = nullptr);
   void prepare(const ActionDefinition& definition, const preparation& id, std::string payload);
   void commit(const preparation& id);
   void rollback(const preparation& id);
@@ -119,7 +119,7 @@ class Actions {
  private:
   [[nodiscard]] std::string execute_in_database(const ActionDefinition& action, const StepRequest& request);
   void run_try(const ActionDefinition& definition, const preparation& id, std::string payload,
-               transaction* txn);
+               Transaction* txn);
   void try_rollback(const preparation& id) noexcept;
   [[nodiscard]] std::shared_ptr<const ActionDefinition> find_step(const StepRequest& request) const;
   enum class Completion : std::uint8_t { confirm, cancel };

@@ -43,7 +43,7 @@ void run_callbacks(const Runtime& runtime, const CompletionCallbacks& callbacks,
 }  // namespace
 
 // A participant waits for each vote to be accepted before it responds to its caller.
-std::vector<preparation> transaction::vote() {
+std::vector<preparation> Transaction::vote() {
   begin_commit();
   const std::vector<Enlisted*> prepared = prepare();
   defer_callbacks();
@@ -79,7 +79,7 @@ std::vector<preparation> transaction::vote() {
 
 // If the coordinator rejects the enlistment, the work of this and earlier calls is lost, and the transaction
 // can only roll back.
-std::vector<preparation> transaction::hand_over_shared() {
+std::vector<preparation> Transaction::hand_over_shared() {
   std::vector<preparation> result;
   for (Enlisted& enlisted : branches_) {
     if (!enlisted.shared) continue;
@@ -105,7 +105,7 @@ std::vector<preparation> transaction::hand_over_shared() {
 
 // Commits in one phase, because no other party knows the transaction. The xid's cluster id is cleared, since
 // a coordinator would presume a rollback for one of its own xids that it never saw.
-void transaction::commit_one_phase() {
+void Transaction::commit_one_phase() {
   Enlisted& only = branches_.front();
   txn::Xid xid = *txn::parse_xid(xid_);
   xid.cluster_id = 0;
@@ -124,13 +124,13 @@ void transaction::commit_one_phase() {
   core_.after(step::finish, only.resource);
 }
 
-void transaction::commit() {
+void Transaction::commit() {
   run_commit();
   span_.finish("committed");
   run_completion_callbacks(true);
 }
 
-void transaction::run_commit() {
+void Transaction::run_commit() {
   if (state_ != State::active) throw transaction_finished(xid_, name_);
   begin_commit();
   const bool is_single_branch = branches_.size() == 1 && calls_.empty() && !branches_.front().shared;
@@ -171,7 +171,7 @@ void transaction::run_commit() {
 // Runs `task` on the XA branches in parallel, then on the barrier branches sequentially. Those come last
 // because hooks have external effects, and because SQLite cannot finish a barrier branch while an XA branch
 // is open.
-void transaction::for_each(const std::function<void(Enlisted&)>& task) {
+void Transaction::for_each(const std::function<void(Enlisted&)>& task) {
   std::vector<std::function<void()>> tasks;
   for (Enlisted& enlisted : branches_) {
     if (!enlisted.id.is_barrier()) tasks.emplace_back([&] { task(enlisted); });
@@ -183,7 +183,7 @@ void transaction::for_each(const std::function<void(Enlisted&)>& task) {
 }
 
 // Prepares all branches. If one fails, rolls back all of them.
-std::vector<transaction::Enlisted*> transaction::prepare() {
+std::vector<Transaction::Enlisted*> Transaction::prepare() {
   try {
     for_each([&](Enlisted& enlisted) {
       if (enlisted.shared) return;
@@ -207,7 +207,7 @@ std::vector<transaction::Enlisted*> transaction::prepare() {
   return prepared;
 }
 
-wire::CommitRequest transaction::commit_request(const std::vector<Enlisted*>& prepared) const {
+wire::CommitRequest Transaction::commit_request(const std::vector<Enlisted*>& prepared) const {
   wire::CommitRequest commit;
   commit.xid = xid_;
   for (const Enlisted* enlisted : prepared) commit.preparations.push_back(to_wire(enlisted->id));
@@ -226,7 +226,7 @@ wire::CommitRequest transaction::commit_request(const std::vector<Enlisted*>& pr
   return commit;
 }
 
-wire::RollbackRequest transaction::rollback_request() const {
+wire::RollbackRequest Transaction::rollback_request() const {
   wire::RollbackRequest rollback;
   rollback.xid = xid_;
   rollback.__set_name(name_);
@@ -237,7 +237,7 @@ wire::RollbackRequest transaction::rollback_request() const {
   return rollback;
 }
 
-wire::Vote transaction::vote_request(const Enlisted& enlisted, const Connection& connection) const {
+wire::Vote Transaction::vote_request(const Enlisted& enlisted, const Connection& connection) const {
   wire::Vote vote;
   vote.xid = xid_;
   vote.branch = enlisted.id.branch;
@@ -250,7 +250,7 @@ wire::Vote transaction::vote_request(const Enlisted& enlisted, const Connection&
 
 // Pipelines the votes and the commit request on one connection, in a single round trip. All are idempotent
 // and are resent if the response is lost.
-std::optional<wire::TransactionResponse> transaction::decide(const std::vector<Enlisted*>& prepared) {
+std::optional<wire::TransactionResponse> Transaction::decide(const std::vector<Enlisted*>& prepared) {
   const wire::CommitRequest commit = commit_request(prepared);
   const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
     for (const Enlisted* enlisted : prepared) {
@@ -269,7 +269,7 @@ std::optional<wire::TransactionResponse> transaction::decide(const std::vector<E
 
 // Waits for remote branches, so that the caller can read its own writes. A failure here does not affect the
 // commit.
-void transaction::wait_for_remote_branches(const wire::CommitRequest& decided) {
+void Transaction::wait_for_remote_branches(const wire::CommitRequest& decided) {
   const Instant until = core_.clock().now() + options_.completion_timeout;
   const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
     const auto remaining = std::chrono::duration_cast<std::chrono::milliseconds>(until - core_.clock().now());
@@ -282,7 +282,7 @@ void transaction::wait_for_remote_branches(const wire::CommitRequest& decided) {
   (void)session_->request_unless_stopped(call, until, options_.stop);
 }
 
-bool transaction::request_rollback() {
+bool Transaction::request_rollback() {
   const wire::RollbackRequest rollback = rollback_request();
   const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
     connection.client().rollback(rollback, timeout, done);
@@ -294,7 +294,7 @@ bool transaction::request_rollback() {
 
 // The initiator may ignore the failure of the request and commit. A process without resources votes for a fictitious
 // one, which its grant must allow.
-void transaction::refuse() {
+void Transaction::refuse() {
   const std::vector<std::string> served = core_.resources().names();
   wire::Vote vote;
   vote.xid = xid_;
@@ -317,7 +317,7 @@ void transaction::refuse() {
                   xid_, name_));
 }
 
-void transaction::finish_branch(Enlisted& enlisted, bool committed) {
+void Transaction::finish_branch(Enlisted& enlisted, bool committed) {
   core_.before(step::finish, enlisted.resource);
   TraceSpan finishing = span_.child("vow.phase_two", xid_, enlisted.resource);
   committed ? enlisted.held->work->commit() : enlisted.held->work->rollback();
@@ -329,7 +329,7 @@ void transaction::finish_branch(Enlisted& enlisted, bool committed) {
 }
 
 // A branch that fails to finish stays held, and the coordinator keeps resending its command.
-void transaction::finish(bool committed) {
+void Transaction::finish(bool committed) {
   for_each([&](Enlisted& enlisted) {
     if (!enlisted.held) return;
     try {
@@ -343,12 +343,12 @@ void transaction::finish(bool committed) {
   });
 }
 
-void transaction::leave_in_doubt(const std::vector<Enlisted*>& prepared) {
+void Transaction::leave_in_doubt(const std::vector<Enlisted*>& prepared) {
   callbacks_.reset();  // The outcome is unknown, and the callbacks' captures may not outlive the caller.
   for (Enlisted* enlisted : prepared) core_.phase_two().release(*std::exchange(enlisted->held, nullptr));
 }
 
-void transaction::rollback() {
+void Transaction::rollback() {
   const bool was_finished = std::exchange(state_, State::finished) == State::finished;
   // A crashed client only drops its branches, and a forked child must not use its parent's connections.
   if (core_.is_dead() || !core_.is_owner_process()) return branches_.clear();
@@ -395,18 +395,18 @@ void transaction::rollback() {
   if (!was_finished) span_.finish("rolled_back");
 }
 
-void transaction::add_callback(bool if_committed, std::function<void()> callback) {
+void Transaction::add_callback(bool if_committed, std::function<void()> callback) {
   if (state_ != State::active) throw transaction_finished(xid_, name_);
   if (!callbacks_) callbacks_ = std::make_shared<CompletionCallbacks>();
   callbacks_->add(if_committed, std::move(callback));
 }
 
-void transaction::run_completion_callbacks(bool is_committed) {
+void Transaction::run_completion_callbacks(bool is_committed) {
   if (const auto callbacks = std::exchange(callbacks_, nullptr))
     run_callbacks(core_, *callbacks, is_committed);
 }
 
-void transaction::defer_callbacks() {
+void Transaction::defer_callbacks() {
   const auto callbacks = std::exchange(callbacks_, nullptr);
   if (!callbacks) return;
   std::vector<branch*> result;

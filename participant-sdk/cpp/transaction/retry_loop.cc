@@ -9,15 +9,15 @@ namespace {
 
 // Begins an attempt. During a coordinator outage it begins without one, because single-database transactions
 // need none.
-std::shared_ptr<transaction> begin_attempt(ClientCore& core, std::string_view name,
+std::shared_ptr<Transaction> begin_attempt(ClientCore& core, std::string_view name,
                                            const run_options& options, const RetryState& attempts,
                                            bool needs_coordinator) {
   core.throw_if_forked();
   if (options.stop.stop_requested()) throw stopped(name);
   const Target target{attempts.saga_cluster, options.home || attempts.needs_home, options.routing_key};
   if (needs_coordinator || core.clusters().await_connection(target, options.stop))
-    return std::make_shared<transaction>(core, std::string(name), options, target);
-  return std::make_shared<transaction>(core, std::string(name), options, transaction::WithoutCoordinator());
+    return std::make_shared<Transaction>(core, std::string(name), options, target);
+  return std::make_shared<Transaction>(core, std::string(name), options, Transaction::WithoutCoordinator());
 }
 
 // Returns whether the error is a definite rollback that a new transaction may avoid.

@@ -30,7 +30,7 @@ run_options for_initiator(run_options options) {
 
 }  // namespace
 
-transaction::transaction(ClientCore& core, std::string name, const run_options& options, const Target& target)
+Transaction::Transaction(ClientCore& core, std::string name, const run_options& options, const Target& target)
     : core_(core),
       name_(std::move(name)),
       options_(for_initiator(options)),
@@ -51,7 +51,7 @@ transaction::transaction(ClientCore& core, std::string name, const run_options& 
 }
 
 // The xid has cluster id 0, so it belongs to no coordinator.
-transaction::transaction(ClientCore& core, std::string name, const run_options& options, WithoutCoordinator)
+Transaction::Transaction(ClientCore& core, std::string name, const run_options& options, WithoutCoordinator)
     : core_(core),
       name_(std::move(name)),
       options_(for_initiator(options)),
@@ -69,13 +69,13 @@ transaction::transaction(ClientCore& core, std::string name, const run_options& 
   xid_ = txn::to_string(xid);
 }
 
-void transaction::require_coordinator() {
+void Transaction::require_coordinator() {
   if (has_coordinator_) return;
   needed_coordinator_ = true;
   throw NeedsCoordinator();
 }
 
-void transaction::require_home(std::string_view feature) {
+void Transaction::require_home(std::string_view feature) {
   if (!core_.clusters().has_several() || (has_coordinator_ && session_ == core_.clusters().home())) return;
   if (!retry_state_) throw needs_home(xid_, name_, feature, "run_options::home in begin()");
   if (retry_state_->saga_cluster) {
@@ -91,7 +91,7 @@ void transaction::require_home(std::string_view feature) {
   throw NeedsCoordinator();
 }
 
-transaction::transaction(ClientCore& core, std::string name, const run_options& options,
+Transaction::Transaction(ClientCore& core, std::string name, const run_options& options,
                          const Context& context)
     : core_(core),
       name_(std::move(name)),
@@ -115,7 +115,7 @@ transaction::transaction(ClientCore& core, std::string name, const run_options& 
                                               static_cast<std::int64_t>(connection->xids->clock_ms(now)));
 }
 
-std::shared_ptr<Connection> transaction::connect_to_cluster(std::uint32_t cluster_id) {
+std::shared_ptr<Connection> Transaction::connect_to_cluster(std::uint32_t cluster_id) {
   const Target target{.cluster_id = cluster_id};
   const Instant now = core_.clock().now();
   // An unknown id may belong to a cluster that has not responded yet, but the caller must not wait for its outage.
@@ -130,20 +130,20 @@ std::shared_ptr<Connection> transaction::connect_to_cluster(std::uint32_t cluste
   return connection;
 }
 
-void transaction::throw_unavailable(const Target& target) const {
+void Transaction::throw_unavailable(const Target& target) const {
   core_.throw_if_forked();  // A test may have crashed the client meanwhile.
   if (!options_.stop.stop_requested()) core_.clusters().throw_if_denied(target, name_);
   throw options_.stop.stop_requested() ? stopped(name_)
                                        : no_coordinator(name_, core_.clusters().last_error(target));
 }
 
-void transaction::start_span(std::string_view span_name, std::string_view parent) {
+void Transaction::start_span(std::string_view span_name, std::string_view parent) {
   if (core_.tracer() == nullptr) return;
   span_.start(*core_.tracer(), span_name, parent, xid_);
   span_.set("vow.name", name_);
 }
 
-void transaction::set_retry_state(std::shared_ptr<RetryState> retry_state) {
+void Transaction::set_retry_state(std::shared_ptr<RetryState> retry_state) {
   retry_state_ = std::move(retry_state);
   retry_state_->span.set_xid(xid_);
   start_span("vow.attempt", retry_state_->span.traceparent());
@@ -153,7 +153,7 @@ void transaction::set_retry_state(std::shared_ptr<RetryState> retry_state) {
   if (has_coordinator_ && !retry_state_->first_xid) retry_state_->first_xid = issued_xid_;
 }
 
-std::vector<std::string> transaction::labels() const {
+std::vector<std::string> Transaction::labels() const {
   std::vector<std::string> all;
   for (const auto& [label, value] : options_.labels) all.push_back(label + '=' + value);
   if (retry_state_ && retry_state_->first_xid.value_or(issued_xid_) != issued_xid_)
@@ -161,7 +161,7 @@ std::vector<std::string> transaction::labels() const {
   return all;
 }
 
-std::string transaction::start_saga(wire::NewSaga saga, bool on_home) {
+std::string Transaction::start_saga(wire::NewSaga saga, bool on_home) {
   if (state_ != State::active) throw transaction_finished(xid_, name_);
   if (path_ != root_path)
     throw bad_options("start_saga() is not allowed in a called service",
@@ -171,7 +171,7 @@ std::string transaction::start_saga(wire::NewSaga saga, bool on_home) {
   return expose_xid() + (sagas_.size() == 1 ? "" : fmt::format(".{}", sagas_.size() - 1));
 }
 
-transaction::~transaction() {
+Transaction::~Transaction() {
   try {
     if (state_ == State::active) rollback();
   } catch (...) {
@@ -179,14 +179,14 @@ transaction::~transaction() {
   }
 }
 
-Instant transaction::deadline() const { return core_.clock().to_steady(deadline_); }
+Instant Transaction::deadline() const { return core_.clock().to_steady(deadline_); }
 
-void transaction::check_may_enlist(const resource& target) const {
+void Transaction::check_may_enlist(const resource& target) const {
   if (state_ != State::active) throw transaction_finished(xid_, target.name());
   if (core_.clock().now() >= deadline_) throw deadline_passed(xid_, target.name(), "begin");
 }
 
-branch& transaction::enlist(resource& target) {
+branch& Transaction::enlist(resource& target) {
   const std::string name = branch_name(options_.share ? shared_path : path_, target.name());
   const auto existing = std::find_if(branches_.begin(), branches_.end(),
                                      [&](const Enlisted& b) { return b.id.branch == name; });
@@ -220,12 +220,12 @@ branch& transaction::enlist(resource& target) {
   }
 }
 
-void transaction::enlist_barrier(resource& target, const MakeBranch& make) {
+void Transaction::enlist_barrier(resource& target, const MakeBranch& make) {
   require_coordinator();
   (void)enlist_as(target, barrier_branch_name(path_, target.name(), barrier_branches_++), make);
 }
 
-branch& transaction::enlist_as(resource& target, std::string name, const MakeBranch& make) {
+branch& Transaction::enlist_as(resource& target, std::string name, const MakeBranch& make) {
   check_may_enlist(target);
   preparation id{xid_, std::move(name), core_.random_nonce()};
   core_.before(step::enlist, target.name());
@@ -237,7 +237,7 @@ branch& transaction::enlist_as(resource& target, std::string name, const MakeBra
 }
 
 // Takes the shared branch from earlier calls, or creates it.
-branch& transaction::enlist_shared(resource& target, const std::string& name, const MakeBranch& make) {
+branch& Transaction::enlist_shared(resource& target, const std::string& name, const MakeBranch& make) {
   check_may_enlist(target);
   const Clock& clock = core_.clock();
   const Instant until = std::min(deadline_, clock.now() + core_.options().call_timeout);
@@ -259,19 +259,19 @@ branch& transaction::enlist_shared(resource& target, const std::string& name, co
   return *branches_.back().active_branch();
 }
 
-bool transaction::is_transient(const std::exception& thrown) const {
+bool Transaction::is_transient(const std::exception& thrown) const {
   return std::any_of(branches_.begin(), branches_.end(), [&](const Enlisted& b) {
     return b.active_branch() && b.active_branch()->is_transient(thrown);
   });
 }
 
-bool transaction::sleep_for(std::chrono::milliseconds time) const {
+bool Transaction::sleep_for(std::chrono::milliseconds time) const {
   core_.sleep_for(time, options_.stop);
   return !options_.stop.stop_requested();
 }
 
 // A transaction in more than one place can block others in one and wait in another.
-void transaction::track_if_distributed() {
+void Transaction::track_if_distributed() {
   if (!tracker_) return;
   const bool spans_calls = path_ != root_path || !calls_.empty();
   if (spans_calls) tracker_->set_spans_calls();
@@ -279,7 +279,7 @@ void transaction::track_if_distributed() {
   if (is_distributed && !std::exchange(is_tracked_, true)) core_.watch(tracker_);
 }
 
-void transaction::stop_deadlock_tracking() {
+void Transaction::stop_deadlock_tracking() {
   const std::string winner = tracker_ && core_.is_owner_process() ? tracker_->finish() : std::string();
   if (winner.empty()) return;
   if (const std::string blocked_in = tracker_->self_deadlock(); !blocked_in.empty())
@@ -288,7 +288,7 @@ void transaction::stop_deadlock_tracking() {
   throw deadlock_victim(xid_, name_, winner);
 }
 
-std::exception_ptr transaction::rollback_after(std::exception_ptr thrown) {
+std::exception_ptr Transaction::rollback_after(std::exception_ptr thrown) {
   try {
     if (state_ == State::active) stop_deadlock_tracking();
     std::rethrow_exception(thrown);
@@ -307,7 +307,7 @@ std::exception_ptr transaction::rollback_after(std::exception_ptr thrown) {
   return thrown;
 }
 
-std::pair<std::uint32_t, headers> transaction::next_call() {
+std::pair<std::uint32_t, headers> Transaction::next_call() {
   if (state_ != State::active) throw transaction_finished(xid_, "another service");
   require_coordinator();
   const std::lock_guard lock(calls_mutex_);
@@ -325,7 +325,7 @@ std::pair<std::uint32_t, headers> transaction::next_call() {
   return {index, std::move(request)};
 }
 
-void transaction::complete_call(std::uint32_t call_index, const headers& response_headers) {
+void Transaction::complete_call(std::uint32_t call_index, const headers& response_headers) {
   if (is_registered_) {  // The service has registered its branches with the coordinator.
     const std::lock_guard lock(calls_mutex_);
     calls_[call_index].completed = true;
@@ -343,13 +343,13 @@ void transaction::complete_call(std::uint32_t call_index, const headers& respons
   throw bad_response(xid_, fmt::format("the header {} is missing", branches_header));
 }
 
-std::vector<preparation> transaction::remote_branches() const {
+std::vector<preparation> Transaction::remote_branches() const {
   std::vector<preparation> result;
   for (const Call& call : calls_) result.insert(result.end(), call.branches.begin(), call.branches.end());
   return result;
 }
 
-bool transaction::access_row(resource& target, const row_request& request) {
+bool Transaction::access_row(resource& target, const row_request& request) {
   if (failure_) std::rethrow_exception(failure_);
   try {
     if (request.key.empty()) throw row_without_key(xid_, request.table);
@@ -360,7 +360,7 @@ bool transaction::access_row(resource& target, const row_request& request) {
   }
 }
 
-bool transaction::access_row(branch& local, const std::string& resource, const row_request& request) {
+bool Transaction::access_row(branch& local, const std::string& resource, const row_request& request) {
   try {
     const WaitTracker::RowAccess access(*tracker_, request);
     return local.access_row(request);
@@ -371,7 +371,7 @@ bool transaction::access_row(branch& local, const std::string& resource, const r
   }
 }
 
-void transaction::throw_conflict(const std::string& resource, const row_request& request) {
+void Transaction::throw_conflict(const std::string& resource, const row_request& request) {
   // A repeated conflict is not retryable: the row was locked in advance, so the stale version came from
   // outside the transaction.
   const auto lock = request.operation == row_request::kind::expect ? row_request::kind::lock_shared
@@ -384,7 +384,7 @@ void transaction::throw_conflict(const std::string& resource, const row_request&
   throw cause;
 }
 
-void transaction::lock_conflict_rows(branch& local, const std::string& resource) {
+void Transaction::lock_conflict_rows(branch& local, const std::string& resource) {
   if (!retry_state_) return;
   for (const ConflictRow& row : retry_state_->conflicts) {
     if (row.resource == resource && !retry_state_->action_rows.contains({resource, row.table, row.key}))
@@ -392,13 +392,13 @@ void transaction::lock_conflict_rows(branch& local, const std::string& resource)
   }
 }
 
-void transaction::before_prepare(std::function<void()> work) {
+void Transaction::before_prepare(std::function<void()> work) {
   if (state_ != State::active) throw transaction_finished(xid_, name_);
   before_prepare_.push_back(std::move(work));
 }
 
 // Runs the before_prepare callbacks and checks that the transaction may commit.
-void transaction::begin_commit() {
+void Transaction::begin_commit() {
   core_.throw_if_forked();
   if (failure_) std::rethrow_exception(failure_);
   // NOLINTNEXTLINE(modernize-loop-convert): a callback may add more callbacks
@@ -416,7 +416,7 @@ void transaction::begin_commit() {
   state_ = State::committing;
 }
 
-std::uint64_t transaction::take_lock(std::string_view name, lock_options options) {
+std::uint64_t Transaction::take_lock(std::string_view name, lock_options options) {
   if (state_ != State::active) throw transaction_finished(xid_, name_);
   if (path_ != root_path)
     throw bad_options("lock() is not allowed in a called service",
@@ -441,7 +441,7 @@ std::uint64_t transaction::take_lock(std::string_view name, lock_options options
 }
 
 // The leader requests that rollback itself, so the response looks like any other requested rollback.
-void transaction::throw_if_lease_ended(const wire::TransactionResponse& response) const {
+void Transaction::throw_if_lease_ended(const wire::TransactionResponse& response) const {
   if (response.reason != wire::Reason::requested) return;
   for (const auto& [lock_name, own] : locks_) {
     if (core_.leases().is_lost(own.lease))

@@ -70,20 +70,20 @@ struct NeedsCoordinator : std::exception {
   }
 };
 
-class transaction {
+class Transaction {
  public:
   // Begins a new transaction on `target`. Waits for a session. Throws unavailable, or misuse.
-  transaction(ClientCore& core, std::string name, const run_options& options, const Target& target);
+  Transaction(ClientCore& core, std::string name, const run_options& options, const Target& target);
   // Begins a transaction without a coordinator. It can commit on a single database, and throws
   // NeedsCoordinator for anything more.
   struct WithoutCoordinator {};
-  transaction(ClientCore& core, std::string name, const run_options& options, WithoutCoordinator);
+  Transaction(ClientCore& core, std::string name, const run_options& options, WithoutCoordinator);
   // Joins another process's transaction as a participant. Waits for a session. Throws unavailable or misuse.
-  transaction(ClientCore& core, std::string name, const run_options& options, const Context& context);
+  Transaction(ClientCore& core, std::string name, const run_options& options, const Context& context);
   // Rolls back if the transaction is still active.
-  ~transaction();
-  transaction(const transaction&) = delete;
-  transaction& operator=(const transaction&) = delete;
+  ~Transaction();
+  Transaction(const Transaction&) = delete;
+  Transaction& operator=(const Transaction&) = delete;
 
   // Returns whether NeedsCoordinator was thrown, even if the application caught it.
   [[nodiscard]] bool needed_coordinator() const { return needed_coordinator_; }

@@ -128,7 +128,7 @@ TEST_F(Auditing, IgnoresTransientMismatch) {
   stock_.prepare(id);
   cluster_.roll_back(id);
   std::thread rollback_thread([&] {
-    sqlite::database db(stock_.url().substr(7));
+    sqlite::Database db(stock_.url().substr(7));
     sqlite::rollback_prepared(db, id);
   });
   // In any interleaving, the branch is rolled back before the grace period ends.

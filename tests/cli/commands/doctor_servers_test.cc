@@ -53,8 +53,8 @@ TEST_F(ServerDoctor, FixCreatesUsableTables) {
   const CliResult output = run_vow({"doctor", "--fix", "--db", postgres_url(), "--db", mysql_url()});
   EXPECT_EQ(output.exit, Exit::ok) << output.out;
   EXPECT_THAT(output.out, Not(HasSubstr("no table vow_")));
-  postgres::server orders(postgres_connector(), {});
-  mysql::server money(mysql_connector(), {});
+  postgres::Server orders(postgres_connector(), {});
+  mysql::Server money(mysql_connector(), {});
   const preparation id = TestCluster::foreign_preparation(5, 0);
   for (database* const db : std::initializer_list<database*>{&orders, &money}) {
     db->records()->transact(id, [&](void*, record::rows& table) {

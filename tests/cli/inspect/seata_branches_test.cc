@@ -40,7 +40,7 @@ class SeataBranches : public DatabaseServersTest {
   }
   ~SeataBranches() override {
     for (const std::string& name : mysql_names_)
-      (void)mysql::session(mysql_connector()()).try_run("XA ROLLBACK " + name);
+      (void)mysql::Session(mysql_connector()()).try_run("XA ROLLBACK " + name);
   }
 
   CliResult run_cli(std::vector<std::string> words) {

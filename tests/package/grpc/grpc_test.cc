@@ -17,6 +17,7 @@
 #include <payments.grpc.pb.h>
 
 #include "examples/grpc/sql.h"
+
 #include "vow/sqlite.h"
 #include "vow/testing.h"
 

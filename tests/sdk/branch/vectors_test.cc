@@ -151,7 +151,7 @@ TEST(Vectors, Endpoints) {
 
 TEST(Vectors, PostgresNames) {
   for_each_vector("postgres_nonces", [](const Text& v) {
-    const postgres::identity origin{static_cast<std::uint64_t>(std::stoll(text(v, "system"))),
+    const postgres::Identity origin{static_cast<std::uint64_t>(std::stoll(text(v, "system"))),
                                     std::stoull(text(v, "timeline"), nullptr, 16), u64(v, "database")};
     EXPECT_EQ(origin.tag(), u64(v, "tag"));
     EXPECT_EQ(postgres::make_nonce(origin, std::stoll(text(v, "txid"))), u64(v, "nonce"));
@@ -279,7 +279,7 @@ TEST(Vectors, DatabaseSettings) {
     EXPECT_EQ(fields.message, text(v, "message"));
   });
   for_each_vector("mysql_settings", [](const Text& v) {
-    const mysql::settings settings = string_map(child(v, "settings"));
+    const mysql::Settings settings = string_map(child(v, "settings"));
     const error::details fields = error_of([&] {
       mysql::throw_if_unusable(mysql::check_settings(settings, settings.at("version")), {},
                                text(v, "database"));
@@ -304,14 +304,14 @@ TEST(Vectors, MysqlErrors) {
 TEST(Specification, ShowsTheSdksTables) {
   const std::string page =
       std::regex_replace(read_file("docs/participant-sql.md"), std::regex(R"(\s+)"), " ");
-  const auto expect_block = [&](const char* title, std::string_view sql::table_schema::* statements) {
+  const auto expect_block = [&](const char* title, std::string_view sql::TableSchema::* statements) {
     std::string block = std::string("```sql -- ") + title + ' ';
-    for (const sql::table_schema* schema : sql::table_schemas) block.append(schema->*statements).append("; ");
+    for (const sql::TableSchema* schema : sql::table_schemas) block.append(schema->*statements).append("; ");
     EXPECT_NE(page.find(block + "```"), std::string::npos) << block;
   };
-  expect_block("PostgreSQL", &sql::table_schema::postgres);
-  expect_block("MySQL and MariaDB", &sql::table_schema::mysql);
-  expect_block("SQLite", &sql::table_schema::sqlite);
+  expect_block("PostgreSQL", &sql::TableSchema::postgres);
+  expect_block("MySQL and MariaDB", &sql::TableSchema::mysql);
+  expect_block("SQLite", &sql::TableSchema::sqlite);
 }
 
 }  // namespace

@@ -95,7 +95,7 @@ inline std::unique_ptr<EffectWriter> open_writer(client& owner, const WriterOpti
     options.allow_non_durable = true;  // these tests do not simulate power loss
     auto server = postgres::open(postgres::adapt(connect), options);
     const bool is_predicted = config.mode == "predicted";
-    if (is_predicted) dynamic_cast<postgres::server&>(*server).predictor().observe("effect", true);
+    if (is_predicted) dynamic_cast<postgres::Server&>(*server).predictor().observe("effect", true);
     return make(
         std::make_unique<basic_resource<pqxx::dbtransaction&>>(owner, config.resource, std::move(server)),
         [is_predicted](pqxx::transaction_base& db, const std::string& sql) {

@@ -35,7 +35,7 @@ std::string to_string(std::vector<finding> findings) {
 namespace sdk {
 namespace {
 
-std::string missing_columns(const table_info& table) {
+std::string missing_columns(const TableInfo& table) {
   std::string missing;
   std::istringstream expected{std::string(table.schema->columns)};
   for (std::string column; expected >> column;) {
@@ -46,8 +46,8 @@ std::string missing_columns(const table_info& table) {
 
 }  // namespace
 
-std::vector<finding> check_table(const table_info& table, const std::string& branch_code) {
-  const sql::table_schema& schema = *table.schema;
+std::vector<finding> check_table(const TableInfo& table, const std::string& branch_code) {
+  const sql::TableSchema& schema = *table.schema;
   const bool is_fence = schema.name == sql::fence_schema.name;
   const std::string code = is_fence ? "VOW-5167" : branch_code;
   const severity unusable = is_fence ? severity::warning : severity::error;

@@ -12,20 +12,20 @@
 namespace vow::sdk {
 
 // State of one of Vow's tables as observed by an adapter.
-struct table_info {
+struct TableInfo {
   bool exists = false;
   bool can_create = true;            // whether the connecting user can create it
   bool can_access = true;            // whether that user can read and write it
   std::vector<std::string> columns;  // column names, if it exists
   std::string statement{};           // SQL that creates the table; may be empty
-  const sql::table_schema* schema = &sql::branch_schema;
+  const sql::TableSchema* schema = &sql::branch_schema;
 };
 
 // Returns at most one finding. `branch_code` is the database's code for findings about vow_branch. Findings about
 // vow_fence are never errors, because only fence() needs it.
-[[nodiscard]] std::vector<finding> check_table(const table_info& table, const std::string& branch_code);
+[[nodiscard]] std::vector<finding> check_table(const TableInfo& table, const std::string& branch_code);
 // Returns true if the finding says that the table does not exist.
-[[nodiscard]] inline bool reports_missing(const finding& item, const sql::table_schema& schema) {
+[[nodiscard]] inline bool reports_missing(const finding& item, const sql::TableSchema& schema) {
   return item.message.starts_with("there is no table " + std::string(schema.name));
 }
 

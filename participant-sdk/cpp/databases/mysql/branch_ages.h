@@ -16,19 +16,19 @@
 namespace vow::mysql {
 
 // Thread-safe.
-class branch_ages {
+class BranchAges {
  public:
-  using instant = std::chrono::steady_clock::time_point;
+  using Instant = std::chrono::steady_clock::time_point;
 
   // Returns the listed branches with their ages. `listed` must be complete: other branches are forgotten.
   [[nodiscard]] std::vector<database::prepared_branch> observe(const std::vector<preparation>& listed,
-                                                               instant now) {
+                                                               Instant now) {
     const std::lock_guard lock(mutex_);
-    std::map<std::string, instant> current;
+    std::map<std::string, Instant> current;
     std::vector<database::prepared_branch> seen;
     for (const preparation& id : listed) {
       const auto known = first_seen_.find(id.name());
-      const instant since = known == first_seen_.end() ? now : known->second;
+      const Instant since = known == first_seen_.end() ? now : known->second;
       current.emplace(id.name(), since);
       seen.push_back({id, std::chrono::duration_cast<std::chrono::milliseconds>(now - since)});
     }
@@ -37,7 +37,7 @@ class branch_ages {
   }
 
   // Returns when the branch was first seen, or nullopt if it is not tracked.
-  [[nodiscard]] std::optional<instant> first_seen(const preparation& id) {
+  [[nodiscard]] std::optional<Instant> first_seen(const preparation& id) {
     const std::lock_guard lock(mutex_);
     const auto known = first_seen_.find(id.name());
     return known == first_seen_.end() ? std::nullopt : std::optional(known->second);
@@ -49,7 +49,7 @@ class branch_ages {
 
  private:
   std::mutex mutex_;  // guards first_seen_
-  std::map<std::string, instant> first_seen_;
+  std::map<std::string, Instant> first_seen_;
 };
 
 }  // namespace vow::mysql

@@ -19,7 +19,7 @@ std::string qualified_table(const std::string& database) {
 namespace {
 
 // Returns a statement runner whose errors name the branch and omit the SQL, which contains the payload.
-sql::run_function make_runner(const preparation& id, session& conn) {
+sql::RunFunction make_runner(const preparation& id, Session& conn) {
   return [&id, &conn](const std::string& sql) {
     sql::query_result result;
     if (const auto problem = conn.try_run(sql, &result))
@@ -29,7 +29,7 @@ sql::run_function make_runner(const preparation& id, session& conn) {
 }
 
 // Returns the table's storage engine, or an empty string if the table is missing or invisible to this user.
-std::string engine(session& conn, const std::string& table) {
+std::string engine(Session& conn, const std::string& table) {
   const auto found = conn.run(
       "SELECT engine FROM information_schema.tables WHERE table_schema=DATABASE() AND "
       "table_name='" +
@@ -38,7 +38,7 @@ std::string engine(session& conn, const std::string& table) {
 }
 
 // Any error from COMMIT leaves the outcome unknown.
-void commit(session& conn, const preparation& id) {
+void commit(Session& conn, const preparation& id) {
   // DROP succeeds only if the work has hidden vow_branch, so that the row's changes would not be durable.
   const auto problem = conn.try_run_all(
       {"RELEASE SAVEPOINT vow_work", "DROP TEMPORARY TABLE " + qualified_table(conn.initial_database())});
@@ -51,7 +51,7 @@ void commit(session& conn, const preparation& id) {
 }
 
 // Checks for the table first, because a user with access to it may lack the CREATE privilege.
-void create_if_missing(session& conn, const std::string& name, std::string_view statement) {
+void create_if_missing(Session& conn, const std::string& name, std::string_view statement) {
   if (engine(conn, name).empty()) conn.run(std::string(statement));
   if (const std::string actual = engine(conn, name); actual != "InnoDB")
     throw failures::wrong_engine(name, actual, name);
@@ -60,27 +60,27 @@ void create_if_missing(session& conn, const std::string& name, std::string_view 
 }  // namespace
 
 // Uses an unpooled connection, because the caller's branch may hold the last pooled one.
-std::string server::create_fence_table() {
+std::string Server::create_fence_table() {
   const auto conn = open_unpooled();
   create_if_missing(*conn, "vow_fence", sql::fence_schema.mysql);
   return conn->initial_database() + ".vow_fence";
 }
 
-void record_store::create_table() {
-  server::lease conn = server_.acquire();
+void RecordStore::create_table() {
+  Server::Lease conn = server_.acquire();
   create_if_missing(*conn, "vow_branch", sql::branch_schema.mysql);
   release_session(std::move(conn));
   table_exists_ = true;
 }
 
-void record_store::detect_table() {
-  server::lease conn = server_.acquire();
+void RecordStore::detect_table() {
+  Server::Lease conn = server_.acquire();
   table_exists_ = engine(*conn, "vow_branch") == "InnoDB";
   release_session(std::move(conn));
 }
 
-void record_store::transact(const preparation& id, const transaction& work) {
-  server::lease conn = server_.acquire(server::instant::max(), /*autocommit=*/false);
+void RecordStore::transact(const preparation& id, const transaction& work) {
+  Server::Lease conn = server_.acquire(Server::Instant::max(), /*autocommit=*/false);
   bool is_committed = false;
   // The reset rolls back uncommitted work.
   const sdk::ScopeExit end(
@@ -97,8 +97,8 @@ void record_store::transact(const preparation& id, const transaction& work) {
     }
   };
   try {
-    sql::record_rows table(make_runner(id, *conn), dialect, qualified_table(conn->initial_database()),
-                           access_row);
+    sql::RecordRows table(make_runner(id, *conn), dialect, qualified_table(conn->initial_database()),
+                          access_row);
     work(conn->connection().begin_work(), table);
     commit(*conn, id);
     is_committed = true;
@@ -114,8 +114,8 @@ void record_store::transact(const preparation& id, const transaction& work) {
   }
 }
 
-void record_store::with_table(const std::string& operation, const table_use& use) {
-  server::lease conn = server_.acquire();
+void RecordStore::with_table(const std::string& operation, const TableUse& use) {
+  Server::Lease conn = server_.acquire();
   try {
     conn->connection().run(conn->drop_shadow_sql());
     use([&](const std::string& sql) { return conn->connection().run(sql); });

@@ -17,18 +17,18 @@
 
 namespace vow::mysql {
 
-class server;
+class Server;
 
-extern const sql::dialect dialect;
+extern const sql::Dialect dialect;
 
 // Returns the table name qualified with `database`, since the application may change the default database.
 [[nodiscard]] std::string qualified_table(const std::string& database);
 
 // Thread-safe. The table is in the connections' initial database.
-class record_store final : public sql::store {
+class RecordStore final : public sql::Store {
  public:
-  record_store(server& owner, std::chrono::milliseconds retention)
-      : store(dialect, retention), server_(owner) {}
+  RecordStore(Server& owner, std::chrono::milliseconds retention)
+      : Store(dialect, retention), server_(owner) {}
 
   void create_table() override;
   void detect_table() override;
@@ -36,9 +36,9 @@ class record_store final : public sql::store {
   void transact(const preparation& id, const transaction& work) override;
 
  private:
-  void with_table(const std::string& operation, const table_use& use) override;
+  void with_table(const std::string& operation, const TableUse& use) override;
 
-  server& server_;
+  Server& server_;
   std::atomic<bool> table_exists_{false};
 };
 

@@ -14,13 +14,13 @@
 namespace vow::mysql {
 namespace {
 
-struct server_version {
+struct ServerVersion {
   bool is_mariadb = false;
   int number = 0;  // 101119 is 10.11.19
 
   // Parses the result of VERSION().
-  [[nodiscard]] static server_version parse(const std::string& text) {
-    server_version version;
+  [[nodiscard]] static ServerVersion parse(const std::string& text) {
+    ServerVersion version;
     version.is_mariadb = text.find("MariaDB") != std::string::npos;
     const char* cursor = text.c_str();
     for (const int weight : {10000, 100, 1}) {
@@ -35,17 +35,17 @@ struct server_version {
   [[nodiscard]] bool keeps_prepared() const { return number >= (is_mariadb ? 100500 : 50707); }
 };
 
-bool is_on(const settings& variables, const std::string& name) {
+bool is_on(const Settings& variables, const std::string& name) {
   const auto findings = variables.find(name);
   return findings != variables.end() && (findings->second == "ON" || findings->second == "1");
 }
-std::string value_of(const settings& variables, const std::string& name) {
+std::string value_of(const Settings& variables, const std::string& name) {
   const auto findings = variables.find(name);
   return findings == variables.end() ? std::string() : findings->second;
 }
 
-settings read_settings(session& conn) {
-  settings variables;
+Settings read_settings(Session& conn) {
+  Settings variables;
   for (const auto& row :
        conn.run("SHOW GLOBAL VARIABLES WHERE Variable_name IN ('innodb_flush_log_at_trx_commit', 'log_bin', "
                 "'sync_binlog', 'default_storage_engine', 'read_only', 'super_read_only', 'wsrep_on', "
@@ -58,8 +58,8 @@ settings read_settings(session& conn) {
 }
 
 // Checks the server's version, replication mode and writability.
-void check_server(const settings& variables, const std::string& version, std::vector<finding>& findings) {
-  if (!server_version::parse(version).keeps_prepared()) {
+void check_server(const Settings& variables, const std::string& version, std::vector<finding>& findings) {
+  if (!ServerVersion::parse(version).keeps_prepared()) {
     findings.push_back({severity::error, "VOW-5130",
                         "server version " + version + " rolls back prepared transactions on disconnect",
                         "upgrade to MariaDB 10.5 or MySQL 5.7.7, or later"});
@@ -86,7 +86,7 @@ void check_server(const settings& variables, const std::string& version, std::ve
 }
 
 // Checks for settings that can lose data on power failure.
-void check_durability(const settings& variables, std::vector<finding>& findings) {
+void check_durability(const Settings& variables, std::vector<finding>& findings) {
   const std::string flush = value_of(variables, "innodb_flush_log_at_trx_commit");
   if (flush != "1") {
     findings.push_back(
@@ -113,7 +113,7 @@ void check_durability(const settings& variables, std::vector<finding>& findings)
 }
 
 // A branch may hold its connection until phase two.
-void check_connection_limit(const settings& variables, std::uint32_t pool_size,
+void check_connection_limit(const Settings& variables, std::uint32_t pool_size,
                             std::vector<finding>& findings) {
   const std::string text = value_of(variables, "max_connections");
   const unsigned long limit = std::strtoul(text.c_str(), nullptr, 10);
@@ -125,7 +125,7 @@ void check_connection_limit(const settings& variables, std::uint32_t pool_size,
                           ", and update the server's configuration file; or lower options::max_connections"});
 }
 
-void check_tables(session& conn, std::vector<finding>& findings) {
+void check_tables(Session& conn, std::vector<finding>& findings) {
   const auto others =
       conn.run(
               "SELECT table_name, engine FROM information_schema.tables WHERE table_schema = DATABASE() "
@@ -142,7 +142,7 @@ void check_tables(session& conn, std::vector<finding>& findings) {
 
 // Detects a proxy by comparing the session ID from the handshake with the server's. MySQL's handshake carries
 // only the low 32 bits.
-void check_proxy(session& conn, std::vector<finding>& findings) {
+void check_proxy(Session& conn, std::vector<finding>& findings) {
   const std::int64_t server_id =
       sql::number(conn.run("SELECT CONNECTION_ID() & 0xffffffff").rows.at(0).at(0));
   const std::int64_t handshake_id = conn.connection().session_id() & 0xffffffff;
@@ -155,7 +155,7 @@ void check_proxy(session& conn, std::vector<finding>& findings) {
        "primary, and add VOW-5137 to options::ignored_findings"});
 }
 
-void check_privileges(session& conn, std::vector<finding>& findings) {
+void check_privileges(Session& conn, std::vector<finding>& findings) {
   if (const auto problem = conn.try_run("XA RECOVER")) {
     findings.push_back({severity::error, "VOW-5138",
                         std::string("this user is not allowed to list prepared transactions (XA RECOVER: ") +
@@ -179,8 +179,8 @@ void check_privileges(session& conn, std::vector<finding>& findings) {
 }
 
 // Checks the columns of one of Vow's tables and the user's privileges on it.
-std::vector<finding> check_own_table(session& conn, const sql::table_schema& schema) {
-  sdk::table_info table;
+std::vector<finding> check_own_table(Session& conn, const sql::TableSchema& schema) {
+  sdk::TableInfo table;
   table.schema = &schema;
   table.statement = schema.mysql;
   const char* const columns =
@@ -207,7 +207,7 @@ std::vector<finding> check_own_table(session& conn, const sql::table_schema& sch
 
 }  // namespace
 
-std::vector<finding> check_settings(const settings& variables, const std::string& version,
+std::vector<finding> check_settings(const Settings& variables, const std::string& version,
                                     const options& opts) {
   std::vector<finding> findings;
   check_server(variables, version, findings);
@@ -222,7 +222,7 @@ std::vector<finding> check_settings(const settings& variables, const std::string
   return findings;
 }
 
-std::vector<finding> check(session& conn, const options& opts) {
+std::vector<finding> check(Session& conn, const options& opts) {
   std::vector<finding> findings =
       check_settings(read_settings(conn), sql::text(conn.run("SELECT VERSION()").rows.at(0).at(0)), opts);
   check_proxy(conn, findings);
@@ -231,9 +231,9 @@ std::vector<finding> check(session& conn, const options& opts) {
   return findings;
 }
 
-std::vector<finding> diagnose(session& conn, const options& opts) {
+std::vector<finding> diagnose(Session& conn, const options& opts) {
   std::vector<finding> findings = check(conn, opts);
-  for (const sql::table_schema* schema : sql::table_schemas) {
+  for (const sql::TableSchema* schema : sql::table_schemas) {
     for (finding& item : check_own_table(conn, *schema)) findings.push_back(std::move(item));
   }
   const std::string tables =

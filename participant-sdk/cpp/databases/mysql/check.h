@@ -13,16 +13,16 @@
 
 namespace vow::mysql {
 
-using settings = std::map<std::string, std::string>;
+using Settings = std::map<std::string, std::string>;
 // Checks the global variables. `version` is the result of VERSION().
-[[nodiscard]] std::vector<finding> check_settings(const settings& variables, const std::string& version,
+[[nodiscard]] std::vector<finding> check_settings(const Settings& variables, const std::string& version,
                                                   const options& opts = {});
 
 // Checks the settings, privileges and tables. `conn` must use the same database and user as the branches.
 // Throws if the server does not respond.
-[[nodiscard]] std::vector<finding> check(session& conn, const options& opts = {});
+[[nodiscard]] std::vector<finding> check(Session& conn, const options& opts = {});
 // Runs check(), and also checks the vow_branch table and the version columns.
-[[nodiscard]] std::vector<finding> diagnose(session& conn, const options& opts = {});
+[[nodiscard]] std::vector<finding> diagnose(Session& conn, const options& opts = {});
 
 // Throws for the first error finding that is not in options::ignored_findings.
 void throw_if_unusable(const std::vector<finding>& findings, const options& opts,

@@ -23,18 +23,18 @@ inline constexpr long format_id = 0x766f77;
 [[nodiscard]] std::string xa_name(const preparation& id);
 // Returns `id` with a hash of the server's identity in the upper 12 bits of its nonce. Any process can then
 // tell whether a server that lacks the branch is the one that prepared it.
-[[nodiscard]] preparation with_server_tag(preparation id, const server_info& server);
+[[nodiscard]] preparation with_server_tag(preparation id, const ServerInfo& server);
 // Returns the lock name shared by all preparations of a branch: at most 55 characters (MySQL allows 64).
 [[nodiscard]] std::string lock_name(const preparation& id);
 
 // Acquires a named lock, held until it is released or the session ends. Returns false if another session
 // still holds it after `wait`.
-[[nodiscard]] bool acquire_lock(session& conn, const std::string& name, std::chrono::milliseconds wait);
-void release_lock(session& conn, const std::string& name);
+[[nodiscard]] bool acquire_lock(Session& conn, const std::string& name, std::chrono::milliseconds wait);
+void release_lock(Session& conn, const std::string& name);
 // Returns the ID of the session that holds the lock, or an empty string if it is free.
-[[nodiscard]] std::string lock_holder(session& conn, const std::string& name);
+[[nodiscard]] std::string lock_holder(Session& conn, const std::string& name);
 
 // Returns all of Vow's prepared branches on the server, including those still attached to a session.
-[[nodiscard]] std::vector<preparation> list_prepared_branches(session& conn);
+[[nodiscard]] std::vector<preparation> list_prepared_branches(Session& conn);
 
 }  // namespace vow::mysql

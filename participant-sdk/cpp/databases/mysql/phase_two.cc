@@ -10,11 +10,11 @@
 
 namespace vow::mysql {
 
-std::string xa_statement(xa_decision decision) {
-  return decision == xa_decision::commit ? "XA COMMIT" : "XA ROLLBACK";
+std::string xa_statement(XaDecision decision) {
+  return decision == XaDecision::commit ? "XA COMMIT" : "XA ROLLBACK";
 }
 
-bool is_listed(session& conn, const preparation& id) {
+bool is_listed(Session& conn, const preparation& id) {
   const std::vector<preparation> prepared = list_prepared_branches(conn);
   return std::find(prepared.begin(), prepared.end(), id) != prepared.end();
 }
@@ -22,7 +22,7 @@ bool is_listed(session& conn, const preparation& id) {
 namespace {
 
 // If the connection was lost, the branch may be finished.
-error phase_two_error(const sql::error_info& info, const preparation& id, xa_decision decision) {
+error phase_two_error(const sql::error_info& info, const preparation& id, XaDecision decision) {
   const error cause = to_error(info, xa_statement(decision) + " of " + id.name(), id.xid);
   return error({.code = cause.code(),
                 .message = xa_statement(decision) + " of " + id.name() + " failed (" +
@@ -34,17 +34,17 @@ error phase_two_error(const sql::error_info& info, const preparation& id, xa_dec
                 .outcome = outcome::unknown});
 }
 
-error attached_error(const preparation& id, xa_decision decision, const std::string& holder) {
+error attached_error(const preparation& id, XaDecision decision, const std::string& holder) {
   return failures::attached_to_session(
       id, xa_statement(decision), holder.empty() ? "an unknown server session" : "server session " + holder);
 }
 
 // Returns nullopt if the branch is finished, or the error if a lost connection left it unknown.
-std::optional<sql::error_info> try_finish(server& owner, const preparation& id, xa_decision decision,
+std::optional<sql::error_info> try_finish(Server& owner, const preparation& id, XaDecision decision,
                                           const std::string& prepared_on) {
   const std::string name = xa_name(id);
   const auto fresh = owner.open_unpooled();
-  session& conn = *fresh;
+  Session& conn = *fresh;
   // While this lock is held, no other Vow session runs, prepares or finishes the branch.
   if (!acquire_lock(conn, lock_name(id), owner.config().release_timeout)) {
     throw attached_error(id, decision, lock_holder(conn, lock_name(id)));
@@ -60,14 +60,14 @@ std::optional<sql::error_info> try_finish(server& owner, const preparation& id, 
   }
   const bool is_original_server =
       prepared_on.empty() ? with_server_tag(id, conn.server()) == id : prepared_on == conn.server().identity;
-  if (decision == xa_decision::rollback || is_original_server) return std::nullopt;
+  if (decision == XaDecision::rollback || is_original_server) return std::nullopt;
   throw failures::server_changed(id, prepared_on.empty() ? "another server" : prepared_on,
                                  conn.server().identity);
 }
 
 }  // namespace
 
-void finish_by_name(server& owner, const preparation& id, xa_decision decision,
+void finish_by_name(Server& owner, const preparation& id, XaDecision decision,
                     const std::string& prepared_on) {
   const auto until = std::chrono::steady_clock::now() + owner.config().release_timeout;
   auto lost = try_finish(owner, id, decision, prepared_on);

@@ -20,17 +20,17 @@
 
 namespace vow::mysql {
 
-enum class xa_decision : std::uint8_t { commit, rollback };
+enum class XaDecision : std::uint8_t { commit, rollback };
 // Returns "XA COMMIT" or "XA ROLLBACK".
-[[nodiscard]] std::string xa_statement(xa_decision decision);
+[[nodiscard]] std::string xa_statement(XaDecision decision);
 
 // Finishes the branch. Waits up to options::release_timeout for a session that still holds it, plus one
 // second (see release.h). `prepared_on` identifies the server that prepared the branch; if empty, only the
 // tag in the nonce does (names.h).
-void finish_by_name(server& owner, const preparation& id, xa_decision decision,
+void finish_by_name(Server& owner, const preparation& id, XaDecision decision,
                     const std::string& prepared_on = {});
 
 // Returns true if XA RECOVER lists the branch, whether or not a session holds it.
-[[nodiscard]] bool is_listed(session& conn, const preparation& id);
+[[nodiscard]] bool is_listed(Session& conn, const preparation& id);
 
 }  // namespace vow::mysql

@@ -8,7 +8,7 @@ namespace vow::mysql {
 namespace {
 
 // Returns the prepared branches whose lock no other session holds. Checks `own` and up to about 1,000 others.
-std::vector<preparation> unlocked_branches(session& conn, const preparation& own) {
+std::vector<preparation> unlocked_branches(Session& conn, const preparation& own) {
   std::vector<preparation> candidates, unlocked;
   std::string query = "SELECT 1";
   for (const preparation& item : list_prepared_branches(conn)) {
@@ -26,7 +26,7 @@ std::vector<preparation> unlocked_branches(session& conn, const preparation& own
 }  // namespace
 
 // A branch that is not prepared needs no wait.
-void wait_for_release(session& conn, const preparation& id, branch_ages& unlocked_since) {
+void wait_for_release(Session& conn, const preparation& id, BranchAges& unlocked_since) {
   constexpr std::chrono::seconds safety_delay{1};
   if (const auto since = unlocked_since.first_seen(id))
     return std::this_thread::sleep_until(*since + safety_delay);

@@ -20,6 +20,6 @@ namespace vow::mysql {
 // Blocks until InnoDB has detached the branch. `conn` must hold the branch's lock. `unlocked_since` records
 // when each lock was first seen free; the caller must remove a branch from it if another session turns out to
 // hold that branch.
-void wait_for_release(session& conn, const preparation& id, branch_ages& unlocked_since);
+void wait_for_release(Session& conn, const preparation& id, BranchAges& unlocked_since);
 
 }  // namespace vow::mysql

@@ -7,7 +7,7 @@
 
 namespace vow::mysql {
 
-const sql::dialect dialect{
+const sql::Dialect dialect{
     .now = "(TIMESTAMPDIFF(MICROSECOND,'1970-01-01',UTC_TIMESTAMP(3)) DIV 1000)",
     .text = "_utf8mb4 X'{}'",
     .bytes = "X'{}'",
@@ -27,7 +27,7 @@ const sql::dialect dialect{
     // Always modify the row: after a crash, a prepared branch keeps locks only on the rows that it changed.
     .fence_upsert = "on duplicate key update token = greatest(token, values(token)), uses = uses + 1"};
 
-bool execute_row_request(session& conn, const std::string& version_column, const row_request& request) {
+bool execute_row_request(Session& conn, const std::string& version_column, const row_request& request) {
   // MySQL may reject the DROP in a branch. It then rejects any use of that table too, or has reset the session.
   if (request.operation == row_request::kind::fence) (void)conn.try_run(conn.drop_shadow_sql("vow_fence"));
   sql::query_result found;
@@ -44,7 +44,7 @@ bool execute_row_request(session& conn, const std::string& version_column, const
 
 // MariaDB identifies a lock's holder only by its session, which a prepared branch keeps. MySQL detaches the branch.
 // InnoDB's tables are cached while other sessions poll them, so the result counts only if it shows this query.
-bool server::is_blocked_by(std::int64_t waiter, const std::string& xid,
+bool Server::is_blocked_by(std::int64_t waiter, const std::string& xid,
                            const std::vector<std::int64_t>& prepared_sessions) {
   if (!is_mariadb_ || prepared_sessions.empty()) return false;
   const auto conn = open_unpooled();

@@ -17,10 +17,10 @@
 namespace vow::mysql {
 
 std::unique_ptr<database> open(sql::connect_function connect, options opts) {
-  auto created = std::make_unique<server>(std::move(connect), std::move(opts));
+  auto created = std::make_unique<Server>(std::move(connect), std::move(opts));
   const auto first = created->open_unpooled();
   throw_if_unusable(check(*first, created->config()), created->config(), first->initial_database());
-  // Branches on MySQL write to vow_branch; see xa_branch::keep_locks().
+  // Branches on MySQL write to vow_branch; see XaBranch::keep_locks().
   if (first->server().detaches_at_prepare) {
     created->records()->create_table();
     for (const char* use : {"INSERT INTO vow_branch SELECT * FROM vow_branch WHERE 1 = 0",
@@ -32,7 +32,7 @@ std::unique_ptr<database> open(sql::connect_function connect, options opts) {
   return created;
 }
 
-server::server(sql::connect_function connect, options opts)
+Server::Server(sql::connect_function connect, options opts)
     : connect_(std::move(connect)),
       options_(std::move(opts)),
       sessions_(
@@ -42,7 +42,7 @@ server::server(sql::connect_function connect, options opts)
           }) {}
 
 // Converts any exception from the application's connect function to vow::error.
-std::unique_ptr<sql::connection> server::call_connect() const {
+std::unique_ptr<sql::connection> Server::call_connect() const {
   try {
     return connect_();
   } catch (const error&) {
@@ -53,25 +53,25 @@ std::unique_ptr<sql::connection> server::call_connect() const {
   }
 }
 
-std::unique_ptr<session> server::open() {
-  auto created = std::make_unique<session>(call_connect());
+std::unique_ptr<Session> Server::open() {
+  auto created = std::make_unique<Session>(call_connect());
   is_mariadb_ = created->server().is_mariadb;
   return created;
 }
 
-std::shared_ptr<session> server::open_unpooled() {
+std::shared_ptr<Session> Server::open_unpooled() {
   auto created = open();
-  created->run(setup_sql(*created, instant::max(), "1", sql::isolation::read_committed));
-  return {created.release(), [is_borrowed = !options_.keep_connections](session* used) {
-            const std::unique_ptr<session> last(used);
+  created->run(setup_sql(*created, Instant::max(), "1", sql::isolation::read_committed));
+  return {created.release(), [is_borrowed = !options_.keep_connections](Session* used) {
+            const std::unique_ptr<Session> last(used);
             if (is_borrowed && last->reset()) last->release_to_pool();
           }};
 }
 
-std::string server::setup_sql(const session& conn, instant deadline, const std::string& condition,
+std::string Server::setup_sql(const Session& conn, Instant deadline, const std::string& condition,
                               sql::isolation level, bool autocommit) const {
   auto wait = options_.lock_timeout;
-  if (deadline != instant::max()) {
+  if (deadline != Instant::max()) {
     const auto remaining = deadline - std::chrono::steady_clock::now();
     wait = std::min(wait, std::chrono::duration_cast<std::chrono::milliseconds>(remaining));
   }
@@ -82,7 +82,7 @@ std::string server::setup_sql(const session& conn, instant deadline, const std::
       seconds, options_.idle_timeout.count(), condition, conn.isolation_assignment(level), autocommit);
 }
 
-void server::configure(lease& conn, instant deadline, sql::isolation level, bool autocommit) const {
+void Server::configure(Lease& conn, Instant deadline, sql::isolation level, bool autocommit) const {
   // Not in a compound statement, where MariaDB hides the session's sql_select_limit.
   const auto try_setup = [&] {
     return !conn->try_run(setup_sql(*conn, deadline, conn->unchanged_condition(), level, autocommit));
@@ -93,16 +93,16 @@ void server::configure(lease& conn, instant deadline, sql::isolation level, bool
   conn->run(setup_sql(*conn, deadline, "1", level, autocommit));
 }
 
-server::lease server::acquire(instant deadline, bool autocommit) {
-  lease conn = sessions_.acquire(std::chrono::steady_clock::now() + options_.pool_timeout);
+Server::Lease Server::acquire(Instant deadline, bool autocommit) {
+  Lease conn = sessions_.acquire(std::chrono::steady_clock::now() + options_.pool_timeout);
   configure(conn, deadline, sql::isolation::read_committed, autocommit);
   return conn;
 }
 
-server::lease server::acquire_with_lock(const std::string& lock, instant deadline, bool& has_lock,
+Server::Lease Server::acquire_with_lock(const std::string& lock, Instant deadline, bool& has_lock,
                                         const preparation* start, const std::stop_token& stop) {
   // Branches leave spare connections for the action callbacks that they may wait for.
-  lease conn =
+  Lease conn =
       sessions_.acquire(std::chrono::steady_clock::now() + options_.pool_timeout, sessions_.reserve(), stop);
   const auto start_sql = [&] { return "XA START " + xa_name(with_server_tag(*start, conn->server())); };
   const std::string condition =
@@ -118,7 +118,7 @@ server::lease server::acquire_with_lock(const std::string& lock, instant deadlin
 }
 
 // Unless it detaches branches, MySQL lets them use temporary tables, but may not let them drop any.
-void server::recycle(lease conn) const {
+void Server::recycle(Lease conn) const {
   const bool may_keep_shadows = !conn->server().is_mariadb && !conn->server().detaches_at_prepare;
   if (options_.reset_session || !options_.keep_connections || may_keep_shadows)
     return release_session(std::move(conn));
@@ -126,17 +126,17 @@ void server::recycle(lease conn) const {
   conn.release();
 }
 
-void release_session(server::lease conn) {
+void release_session(Server::Lease conn) {
   if (conn->reset()) conn.release();
 }
 
 // The session holds the branch's lock until the branch finishes or the session ends. It takes the lock before
 // listing prepared branches: a branch that is unlisted while no other session holds its lock is not prepared
 // and never will be.
-std::unique_ptr<branch> server::begin(const begin_request& request) {
+std::unique_ptr<branch> Server::begin(const begin_request& request) {
   sql::validate_name(request.id);
   bool has_lock = false;
-  lease conn = acquire_with_lock(lock_name(request.id), request.deadline, has_lock,
+  Lease conn = acquire_with_lock(lock_name(request.id), request.deadline, has_lock,
                                  request.may_be_repeated ? nullptr : &request.id, request.cancellation);
   std::vector<preparation> prepared;
   if (request.may_be_repeated) prepared = list_prepared_branches(*conn);
@@ -146,7 +146,7 @@ std::unique_ptr<branch> server::begin(const begin_request& request) {
   if (found == prepared.end() && has_lock) {
     const preparation id = with_server_tag(request.id, conn->server());
     if (request.may_be_repeated) conn->run("XA START " + xa_name(id));
-    return std::make_unique<xa_branch>(*this, std::move(conn), id, request);
+    return std::make_unique<XaBranch>(*this, std::move(conn), id, request);
   }
   release_session(std::move(conn));
   if (found == prepared.end()) throw failures::duplicate_request(request.id, "active in another session");
@@ -154,15 +154,15 @@ std::unique_ptr<branch> server::begin(const begin_request& request) {
       failures::duplicate_request(request.id, "already prepared as " + found->name()).info(), *found);
 }
 
-void server::commit_prepared(const preparation& id) { finish_by_name(*this, id, xa_decision::commit); }
-void server::rollback_prepared(const preparation& id) { finish_by_name(*this, id, xa_decision::rollback); }
+void Server::commit_prepared(const preparation& id) { finish_by_name(*this, id, XaDecision::commit); }
+void Server::rollback_prepared(const preparation& id) { finish_by_name(*this, id, XaDecision::rollback); }
 
-std::vector<database::prepared_branch> server::list_prepared() {
+std::vector<database::prepared_branch> Server::list_prepared() {
   const std::vector<preparation> prepared = list_prepared_branches(*open_unpooled());
   return ages_.observe(prepared, std::chrono::steady_clock::now());
 }
 
-bool server::try_run_exclusive(const std::function<void()>& task) {
+bool Server::try_run_exclusive(const std::function<void()>& task) {
   const auto conn = open_unpooled();
   // Hash the database name, because MySQL limits lock names to 64 characters.
   const std::string lock = "vow.recovery." + std::to_string(sql::fnv1a(conn->initial_database()));
@@ -176,7 +176,7 @@ bool server::try_run_exclusive(const std::function<void()>& task) {
 // MariaDB reports lock waits in a cached table that is never refreshed while it is polled every few
 // milliseconds. Instead, any long-running statement counts as blocked while the server has at least one row
 // lock wait.
-std::vector<std::int64_t> server::blocked_sessions(const std::vector<std::int64_t>& sessions,
+std::vector<std::int64_t> Server::blocked_sessions(const std::vector<std::int64_t>& sessions,
                                                    std::chrono::milliseconds min_wait) {
   const char* const query =
       is_mariadb_
@@ -191,10 +191,10 @@ std::vector<std::int64_t> server::blocked_sessions(const std::vector<std::int64_
       side_connection_.run(fmt::format(fmt::runtime(query), fmt::join(sessions, ","), min_wait.count())));
 }
 
-void server::interrupt(std::int64_t session) {
+void Server::interrupt(std::int64_t session) {
   (void)side_connection_.run(fmt::format("KILL QUERY {}", session));
 }
 
-std::vector<finding> server::diagnose() { return mysql::diagnose(*open_unpooled(), options_); }
+std::vector<finding> Server::diagnose() { return mysql::diagnose(*open_unpooled(), options_); }
 
 }  // namespace vow::mysql

@@ -29,12 +29,12 @@
 namespace vow::mysql {
 
 // Thread-safe.
-class server final : public database {
+class Server final : public database {
  public:
-  using lease = sql::pool<session>::lease;
-  using instant = std::chrono::steady_clock::time_point;
+  using Lease = sql::Pool<Session>::Lease;
+  using Instant = std::chrono::steady_clock::time_point;
 
-  server(sql::connect_function connect, options opts);
+  Server(sql::connect_function connect, options opts);
 
   // If the request is a retry, the original may still be running or may have prepared the branch. The retry
   // must neither repeat the work nor block on rows that the original has locked.
@@ -59,50 +59,50 @@ class server final : public database {
   [[nodiscard]] const options& config() const { return options_; }
   // Returns a live session, configured for a transaction that expires at `deadline`. Waits up to
   // options::pool_timeout.
-  [[nodiscard]] lease acquire(instant deadline = instant::max(), bool autocommit = true);
+  [[nodiscard]] Lease acquire(Instant deadline = Instant::max(), bool autocommit = true);
   // Returns a session without waiting or configuring it, for a single statement. Throws if none is free.
-  [[nodiscard]] lease acquire_nowait() { return sessions_.acquire(std::chrono::steady_clock::now()); }
+  [[nodiscard]] Lease acquire_nowait() { return sessions_.acquire(std::chrono::steady_clock::now()); }
   // Like acquire(), but also tries to take the named lock without waiting, and sets `has_lock` accordingly.
   // Starts the XA transaction `start`, if any, under the lock. Usually needs one round trip on MariaDB.
-  [[nodiscard]] lease acquire_with_lock(const std::string& lock, instant deadline, bool& has_lock,
+  [[nodiscard]] Lease acquire_with_lock(const std::string& lock, Instant deadline, bool& has_lock,
                                         const preparation* start = nullptr, const std::stop_token& stop = {});
-  // Returns a session to the pool after session::try_finish() has succeeded.
-  void recycle(lease conn) const;
+  // Returns a session to the pool after Session::try_finish() has succeeded.
+  void recycle(Lease conn) const;
   // Opens a connection outside the pool, so that phase two can proceed while prepared branches hold all
   // pooled connections. After use it is closed, or returned to the application's pool.
-  [[nodiscard]] std::shared_ptr<session> open_unpooled();
+  [[nodiscard]] std::shared_ptr<Session> open_unpooled();
 
-  [[nodiscard]] sql::write_predictor& predictor() { return predictor_; }
-  [[nodiscard]] branch_ages& released() { return released_; }
+  [[nodiscard]] sql::WritePredictor& predictor() { return predictor_; }
+  [[nodiscard]] BranchAges& released() { return released_; }
   [[nodiscard]] std::size_t leased() const { return sessions_.leased(); }
   [[nodiscard]] std::size_t idle() const { return sessions_.idle(); }
 
  private:
   [[nodiscard]] std::unique_ptr<sql::connection> call_connect() const;
-  [[nodiscard]] std::unique_ptr<session> open();
+  [[nodiscard]] std::unique_ptr<Session> open();
   // Returns the statement that configures a session. It fails with a numeric overflow unless `condition`
   // holds. `condition` must never be NULL.
-  [[nodiscard]] std::string setup_sql(const session& conn, instant deadline, const std::string& condition,
+  [[nodiscard]] std::string setup_sql(const Session& conn, Instant deadline, const std::string& condition,
                                       sql::isolation level, bool autocommit = true) const;
   // Configures the session. Resets or replaces it if it is dead or its settings have changed.
-  void configure(lease& conn, instant deadline, sql::isolation level, bool autocommit = true) const;
+  void configure(Lease& conn, Instant deadline, sql::isolation level, bool autocommit = true) const;
 
   const sql::connect_function connect_;
   const options options_;
-  branch_ages released_;  // see release.h
-  branch_ages ages_;
-  sql::write_predictor predictor_;
+  BranchAges released_;  // see release.h
+  BranchAges ages_;
+  sql::WritePredictor predictor_;
   std::atomic<bool> is_mariadb_{false};
-  sql::pool<session> sessions_;
-  sql::side_connection side_connection_{connect_, &is_connection_lost, "DO 0"};
-  record_store records_{*this, options_.retention};
+  sql::Pool<Session> sessions_;
+  sql::SideConnection side_connection_{connect_, &is_connection_lost, "DO 0"};
+  RecordStore records_{*this, options_.retention};
 };
 
 // Executes a row request; defined in rows.cc. Throws sql::failure.
-[[nodiscard]] bool execute_row_request(session& conn, const std::string& version_column,
+[[nodiscard]] bool execute_row_request(Session& conn, const std::string& version_column,
                                        const row_request& request);
 
 // Resets a session in any state and returns it to the pool, or closes it if the reset fails.
-void release_session(server::lease conn);
+void release_session(Server::Lease conn);
 
 }  // namespace vow::mysql

@@ -28,7 +28,7 @@ std::string capture_settings_sql(const std::string& isolation_variable) {
 
 }  // namespace
 
-session::session(std::unique_ptr<sql::connection> conn) : connection_(std::move(conn)) {
+Session::Session(std::unique_ptr<sql::connection> conn) : connection_(std::move(conn)) {
   if (connection_ == nullptr) throw failures::no_connection();
   std::string watched =
       "DATABASE(),@@sql_log_bin,@@sql_mode,@@sql_select_limit,@@time_zone,@@character_set_client,"
@@ -64,7 +64,7 @@ session::session(std::unique_ptr<sql::connection> conn) : connection_(std::move(
   server_.is_mariadb = sql::text(row.at(1)).find("MariaDB") != std::string::npos;
 }
 
-std::optional<sql::error_info> session::try_run(const std::string& sql, sql::query_result* out) {
+std::optional<sql::error_info> Session::try_run(const std::string& sql, sql::query_result* out) {
   try {
     sql::query_result result = connection_->run(sql);
     if (out != nullptr) *out = std::move(result);
@@ -74,7 +74,7 @@ std::optional<sql::error_info> session::try_run(const std::string& sql, sql::que
   }
 }
 
-std::optional<sql::error_info> session::try_run_all(const std::vector<std::string>& statements) {
+std::optional<sql::error_info> Session::try_run_all(const std::vector<std::string>& statements) {
   if (server_.is_mariadb)
     return try_run(fmt::format("BEGIN NOT ATOMIC {}; END", fmt::join(statements, "; ")));
   for (const std::string& statement : statements) {
@@ -83,27 +83,27 @@ std::optional<sql::error_info> session::try_run_all(const std::vector<std::strin
   return std::nullopt;
 }
 
-std::optional<sql::error_info> session::try_run_for_records(const std::string& sql) {
+std::optional<sql::error_info> Session::try_run_for_records(const std::string& sql) {
   return server_.is_mariadb ? try_run_all({drop_shadow_sql(), sql}) : try_run(sql);
 }
 
-std::optional<sql::error_info> session::try_finish(std::vector<std::string> statements) {
+std::optional<sql::error_info> Session::try_finish(std::vector<std::string> statements) {
   statements.emplace_back("SET SESSION autocommit=1+0*RELEASE_ALL_LOCKS()");
   return try_run_all(statements);
 }
 
-sql::query_result session::run(const std::string& sql) {
+sql::query_result Session::run(const std::string& sql) {
   sql::query_result result;
   if (const auto problem = try_run(sql, &result)) throw to_error(*problem, "\"" + sql.substr(0, 200) + "\"");
   return result;
 }
 
-std::string session::drop_shadow_sql(const char* table) const {
+std::string Session::drop_shadow_sql(const char* table) const {
   if (initial_database_.empty()) return "DO 0";
   return fmt::format("DROP TEMPORARY TABLE IF EXISTS {}.{}", sql::sql_quote(initial_database_, '`'), table);
 }
 
-bool session::reset() {
+bool Session::reset() {
   connection_->end_work();
   if (!connection_->reset()) return false;
   // For most applications, the reset alone restores all settings.
@@ -116,7 +116,7 @@ bool session::reset() {
   return *is_reset_enough_ || !try_run(restore_sql_);
 }
 
-std::string session::isolation_assignment(sql::isolation level) const {
+std::string Session::isolation_assignment(sql::isolation level) const {
   static constexpr const char* levels[] = {"", "READ-COMMITTED", "REPEATABLE-READ", "SERIALIZABLE"};
   const bool is_initial = level == sql::isolation::server_default;
   return isolation_variable_ + "='" +

@@ -13,7 +13,7 @@
 namespace vow::mysql {
 
 // Identity and capabilities of a server.
-struct server_info {
+struct ServerInfo {
   std::string identity;
   // True on MySQL 8.0.29 and later, where a prepared branch is detached and any connection may finish it.
   bool detaches_at_prepare = false;
@@ -21,17 +21,17 @@ struct server_info {
 };
 
 // Not thread-safe.
-class session {
+class Session {
  public:
   // Queries the server's identity and the session's settings.
-  explicit session(std::unique_ptr<sql::connection> conn);
+  explicit Session(std::unique_ptr<sql::connection> conn);
 
   // Runs a statement. Returns the error, or nullopt on success.
   std::optional<sql::error_info> try_run(const std::string& sql, sql::query_result* out = nullptr);
   // Runs the statements until one fails. Takes one round trip on MariaDB.
   std::optional<sql::error_info> try_run_all(const std::vector<std::string>& statements);
   // Runs a statement before vow_branch is used, in one round trip. On MariaDB, first drops a temporary table
-  // that hides it. On MySQL, no pooled session has one; see server::recycle() and record_store::transact().
+  // that hides it. On MySQL, no pooled session has one; see Server::recycle() and RecordStore::transact().
   std::optional<sql::error_info> try_run_for_records(const std::string& sql);
   // Runs statements that end the transaction, then releases all named locks and enables autocommit. The
   // statements may have taken effect even if this returns an error.
@@ -40,7 +40,7 @@ class session {
   sql::query_result run(const std::string& sql);
   [[nodiscard]] sql::connection& connection() const { return *connection_; }
 
-  [[nodiscard]] const server_info& server() const { return server_; }
+  [[nodiscard]] const ServerInfo& server() const { return server_; }
   // Returns CONNECTION_ID(), which may differ from the ID in a proxy's handshake.
   [[nodiscard]] std::int64_t id() const { return id_; }
   // Returns the session's initial default database, or an empty string if it had none.
@@ -60,7 +60,7 @@ class session {
 
  private:
   std::unique_ptr<sql::connection> connection_;
-  server_info server_;
+  ServerInfo server_;
   std::int64_t id_ = 0;
   std::string initial_database_;
   std::string restore_sql_;              // statement that restores the initial settings

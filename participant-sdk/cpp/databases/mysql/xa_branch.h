@@ -40,12 +40,12 @@ namespace vow::mysql {
 // Returns whether the session's transaction has written or locked anything in InnoDB, or nullopt if that is
 // unknown. The server responds from a cache that may be 100 ms old, or older while others read it. A fresh
 // result is recognized because it contains this statement with its `nonce`, so a nonce must never be reused.
-[[nodiscard]] std::optional<bool> has_changed_anything(session& conn, const std::string& nonce);
+[[nodiscard]] std::optional<bool> has_changed_anything(Session& conn, const std::string& nonce);
 
-class xa_branch final : public branch {
+class XaBranch final : public branch {
  public:
   // `conn` must hold the branch's lock and have run XA START.
-  xa_branch(server& owner, server::lease conn, const preparation& id, const begin_request& request);
+  XaBranch(Server& owner, Server::Lease conn, const preparation& id, const begin_request& request);
 
   // Valid until prepare(). The server rejects BEGIN, COMMIT, ROLLBACK and DDL in the branch.
   [[nodiscard]] void* handle() override;
@@ -62,38 +62,38 @@ class xa_branch final : public branch {
   [[nodiscard]] bool is_transient(const std::exception& cause) const override;
 
   // Returns the session. Valid only while the branch is active or prepared.
-  [[nodiscard]] session& current_session() const { return **lease_; }
+  [[nodiscard]] Session& current_session() const { return **lease_; }
 
  private:
-  enum class state : std::uint8_t { active, prepared, detached, in_doubt, finished };
+  enum class State : std::uint8_t { active, prepared, detached, in_doubt, finished };
 
   [[nodiscard]] bool is_read_only(bool may_predict);
   void keep_locks();
-  [[nodiscard]] bool try_finish_pooled(xa_decision decision);
-  void finish(xa_decision decision);
+  [[nodiscard]] bool try_finish_pooled(XaDecision decision);
+  void finish(XaDecision decision);
   void resolve_one_phase(const preparation& record_id, const sql::error_info& info);
   // Rolls back an unprepared branch. Closes the session if the server does not confirm it.
   void rollback_unprepared();
   [[nodiscard]] error describe(sql::error_info info, const std::string& operation) const;
   // Rolls back the branch and returns the error to throw.
   [[nodiscard]] error abort_with(const sql::error_info& info, const std::string& operation);
-  void set_finished(xa_decision decision);
+  void set_finished(XaDecision decision);
   // Ends the transaction with `statements`, and gives up the session: closes it if they fail.
   std::optional<sql::error_info> leave_session(std::vector<std::string> statements);
   [[nodiscard]] error state_error(const std::string& detail) const;
 
-  server& owner_;
-  std::optional<server::lease> lease_;  // set while active or prepared
+  Server& owner_;
+  std::optional<Server::Lease> lease_;  // set while active or prepared
   const preparation id_;
   const std::string name_;
-  const server_info server_;
-  const server::instant deadline_;
+  const ServerInfo server_;
+  const Server::Instant deadline_;
   const std::string transaction_name_;
   void* handle_ = nullptr;
   bool has_written_ = false;  // false if unknown
   bool has_locked_ = false;   // false if unknown
-  state state_ = state::active;
-  xa_decision decision_ = xa_decision::rollback;
+  State state_ = State::active;
+  XaDecision decision_ = XaDecision::rollback;
 };
 
 }  // namespace vow::mysql

@@ -29,9 +29,9 @@ std::string begin_sql(isolation level, std::chrono::milliseconds lock_timeout) {
 
 // Returns the query that travels with BEGIN, or an empty string if none is needed. Its columns are the
 // transaction ID, the two results of duplicate detection, and the session's location.
-std::string first_query(const session& conn, const preparation& id, const begin_options& opts) {
+std::string first_query(const Session& conn, const preparation& id, const BeginOptions& opts) {
   const char* const txid = opts.takes_txid ? "pg_catalog.txid_current()" : "null";
-  const std::string location = conn.is_behind_pooler() ? std::string(", ") + session::location_sql : "";
+  const std::string location = conn.is_behind_pooler() ? std::string(", ") + Session::location_sql : "";
   if (!opts.may_be_repeated)
     return opts.takes_txid || conn.is_behind_pooler() ? fmt::format("select {}{}", txid, location) : "";
   const std::string prefix = prefix_of(id);
@@ -44,8 +44,8 @@ std::string first_query(const session& conn, const preparation& id, const begin_
 
 }  // namespace
 
-std::optional<std::int64_t> begin_transaction(server& owner, sql::pool<session>::lease& conn,
-                                              const preparation& id, const begin_options& opts) {
+std::optional<std::int64_t> begin_transaction(Server& owner, sql::Pool<Session>::Lease& conn,
+                                              const preparation& id, const BeginOptions& opts) {
   for (;;) {
     try {
       std::string first = begin_sql(owner.config().isolation, opts.lock_timeout);
@@ -74,10 +74,10 @@ std::optional<std::int64_t> begin_transaction(server& owner, sql::pool<session>:
   }
 }
 
-void rollback_and_release(sql::pool<session>::lease& conn) noexcept {
+void rollback_and_release(sql::Pool<Session>::Lease& conn) noexcept {
   try {
     conn->end_work();
-    conn->run("rollback; " + conn->restore_sql(session::ending::other));
+    conn->run("rollback; " + conn->restore_sql(Session::Ending::other));
     conn.release();
   } catch (const std::exception&) {
     // Closing the session rolls back the work instead.

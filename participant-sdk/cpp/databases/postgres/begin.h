@@ -20,20 +20,20 @@
 
 namespace vow::postgres {
 
-class server;
+class Server;
 
-struct begin_options {
+struct BeginOptions {
   std::chrono::milliseconds lock_timeout;
   bool may_be_repeated = false;  // throw on a duplicate
   bool takes_txid = false;       // assign a transaction ID instead of setting the marker
 };
 
 // Begins the transaction on `conn`. Returns its ID if `takes_txid` is set.
-std::optional<std::int64_t> begin_transaction(server& owner, sql::pool<session>::lease& conn,
-                                              const preparation& id, const begin_options& opts);
+std::optional<std::int64_t> begin_transaction(Server& owner, sql::Pool<Session>::Lease& conn,
+                                              const preparation& id, const BeginOptions& opts);
 
 // Rolls back the transaction and returns the session to the pool.
-void rollback_and_release(sql::pool<session>::lease& conn) noexcept;
+void rollback_and_release(sql::Pool<Session>::Lease& conn) noexcept;
 
 // Name of a transaction-local setting. It disappears if the application ends the transaction itself.
 inline constexpr const char* marker_setting = "vow.branch";

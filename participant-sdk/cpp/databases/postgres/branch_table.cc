@@ -22,11 +22,11 @@ error local_transaction_error(const preparation& id, const sql::error_info& caus
 }
 
 // The commit also proves that the standbys have a row that was only found, because locking that row is a write.
-void commit(session& conn, const preparation& id) {
+void commit(Session& conn, const preparation& id) {
   const auto found = conn.run(fmt::format("select current_setting('{}', true)", marker_setting));
   if (sql::text(found.rows.at(0)[0]) != id.name()) throw failures::ended_by_application(id);
   try {
-    conn.run_replicated("set constraints all immediate; " + conn.restore_sql(session::ending::other) +
+    conn.run_replicated("set constraints all immediate; " + conn.restore_sql(Session::Ending::other) +
                         "commit");
   } catch (const sql::failure& cause) {
     const sql::error_info info = conn.describe_error(cause);
@@ -39,7 +39,7 @@ void commit(session& conn, const preparation& id) {
 
 // Checks for the table first, because a role with access to it may lack the CREATE privilege. The lock is
 // needed because concurrent CREATE TABLE statements can fail despite IF NOT EXISTS.
-void create_if_missing(session& conn, std::string_view name, std::string_view statement) {
+void create_if_missing(Session& conn, std::string_view name, std::string_view statement) {
   const auto exists = [&] {
     return sql::is_true(conn.run(fmt::format("select to_regclass('{}') is not null", name)).rows.at(0)[0]);
   };
@@ -52,14 +52,14 @@ void create_if_missing(session& conn, std::string_view name, std::string_view st
   }
 }
 
-void record_store::create_table() {
-  server_.with_session("creating the table vow_branch", [](session& conn) {
+void RecordStore::create_table() {
+  server_.with_session("creating the table vow_branch", [](Session& conn) {
     create_if_missing(conn, "vow_branch", sql::branch_schema.postgres);
   });
   detect_table();
 }
 
-void record_store::detect_table() {
+void RecordStore::detect_table() {
   const sql::query_result found = server_.read("looking up the table vow_branch", R"(
       select quote_ident(nspname) || '.vow_branch' from pg_catalog.pg_class t
         join pg_catalog.pg_namespace n on n.oid = relnamespace
@@ -70,13 +70,13 @@ void record_store::detect_table() {
   table_ = found.rows.empty() ? std::string() : sql::text(found.rows[0][0]);
 }
 
-std::string record_store::table() const {
+std::string RecordStore::table() const {
   const std::lock_guard lock(mutex_);
   return table_;
 }
 
-void record_store::transact(const preparation& id, const transaction& work) {
-  server::lease conn = server_.acquire(server::purpose::step);
+void RecordStore::transact(const preparation& id, const transaction& work) {
+  Server::Lease conn = server_.acquire(Server::Purpose::step);
   begin_transaction(server_, conn, id, {.lock_timeout = server_.config().lock_timeout});
   bool is_committed = false;
   // Earlier work may have made the session read-only. It is then closed, or it would fail every retry.
@@ -97,7 +97,7 @@ void record_store::transact(const preparation& id, const transaction& work) {
     }
   };
   try {
-    sql::record_rows rows(run, dialect, table_exists() ? table() : "vow_branch", access_row);
+    sql::RecordRows rows(run, dialect, table_exists() ? table() : "vow_branch", access_row);
     work(conn->begin_work(), rows);
     commit(*conn, id);
     conn->end_work();
@@ -115,13 +115,13 @@ void record_store::transact(const preparation& id, const transaction& work) {
   }
 }
 
-void record_store::with_table(const std::string& operation, const table_use& use) {
+void RecordStore::with_table(const std::string& operation, const TableUse& use) {
   // Behind a pooler, another client may have left a search_path that hides the table. Temporary tables come
   // first unless pg_temp is listed.
   const std::string name = table();
   const std::string path =
       name.empty() ? "" : "set local search_path = " + name.substr(0, name.rfind('.')) + ", pg_temp; ";
-  server_.with_session(operation, [&](session& conn) {
+  server_.with_session(operation, [&](Session& conn) {
     try {
       use([&](const std::string& sql) { return conn.run(path + sql); });
     } catch (const sql::failure& cause) {

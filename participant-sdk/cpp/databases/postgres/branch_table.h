@@ -9,19 +9,19 @@
 
 namespace vow::postgres {
 
-class server;
-class session;
+class Server;
+class Session;
 
-extern const sql::dialect dialect;
+extern const sql::Dialect dialect;
 
 // Runs `statement` unless the table exists.
-void create_if_missing(session& conn, std::string_view name, std::string_view statement);
+void create_if_missing(Session& conn, std::string_view name, std::string_view statement);
 
 // Thread-safe. The table is located through the session's search_path.
-class record_store final : public sql::store {
+class RecordStore final : public sql::Store {
  public:
-  record_store(server& owner, std::chrono::milliseconds retention)
-      : store(dialect, retention), server_(owner) {}
+  RecordStore(Server& owner, std::chrono::milliseconds retention)
+      : Store(dialect, retention), server_(owner) {}
 
   void create_table() override;
   void detect_table() override;
@@ -33,9 +33,9 @@ class record_store final : public sql::store {
   [[nodiscard]] std::string table() const;
 
  private:
-  void with_table(const std::string& operation, const table_use& use) override;
+  void with_table(const std::string& operation, const TableUse& use) override;
 
-  server& server_;
+  Server& server_;
   mutable std::mutex mutex_;
   std::string table_;  // guarded by mutex_
 };

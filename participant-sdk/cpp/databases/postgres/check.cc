@@ -16,7 +16,7 @@ namespace {
 
 constexpr std::int64_t min_version = 120'000;
 
-struct server_settings {
+struct ServerSettings {
   std::int64_t version = 0;
   std::int64_t max_prepared = 0;
   std::int64_t max_connections = 0;
@@ -31,7 +31,7 @@ struct server_settings {
 };
 
 // Settings that the role may not read are returned as NULL.
-server_settings read_settings(sql::connection& conn) {
+ServerSettings read_settings(sql::connection& conn) {
   const auto row = conn.run(R"(
     select current_setting('server_version_num'), current_setting('max_prepared_transactions'),
            current_setting('max_connections'), current_setting('superuser_reserved_connections'),
@@ -66,7 +66,7 @@ std::string alter_system_remedy(const std::string& name, std::int64_t value) {
   return "run: alter system set " + name + " = " + std::to_string(value) + "; and restart the server";
 }
 
-void check_prepared_transactions(const server_settings& settings, std::vector<finding>& findings) {
+void check_prepared_transactions(const ServerSettings& settings, std::vector<finding>& findings) {
   const std::int64_t connections = settings.max_connections;
   if (settings.max_prepared == 0) {
     findings.push_back({severity::error, "VOW-5114",
@@ -85,7 +85,7 @@ void check_prepared_transactions(const server_settings& settings, std::vector<fi
                         "run: grant select on pg_catalog.pg_prepared_xacts to the connecting role"});
 }
 
-void check_durability(const server_settings& settings, const options& opts, std::vector<finding>& findings) {
+void check_durability(const ServerSettings& settings, const options& opts, std::vector<finding>& findings) {
   const auto level = opts.allow_non_durable ? severity::warning : severity::error;
   if (settings.fsync == "off")
     findings.push_back(
@@ -109,7 +109,7 @@ void check_durability(const server_settings& settings, const options& opts, std:
                         "list the failover candidates in synchronous_standby_names, or accept the risk"});
 }
 
-void check_server(const server_settings& settings, const options& opts, std::vector<finding>& findings) {
+void check_server(const ServerSettings& settings, const options& opts, std::vector<finding>& findings) {
   if (settings.version < min_version)
     findings.push_back({severity::error, "VOW-5119",
                         "the server's version is " + std::to_string(settings.version / 10'000) +
@@ -155,8 +155,8 @@ void check_owners(sql::connection& conn, std::vector<finding>& findings) {
        "connect all processes of this resource as the same role: " + owner + ", or a superuser"});
 }
 
-void check_own_table(sql::connection& conn, const sql::table_schema& schema, std::vector<finding>& findings) {
-  sdk::table_info table;
+void check_own_table(sql::connection& conn, const sql::TableSchema& schema, std::vector<finding>& findings) {
+  sdk::TableInfo table;
   table.schema = &schema;
   table.statement = schema.postgres;
   const std::string oid = sql::substitute("to_regclass('{}')", schema.name);
@@ -193,7 +193,7 @@ void check_pooler(sql::connection& conn, std::int64_t backend, const options& op
 
 std::vector<finding> check(sql::connection& conn, const options& opts) {
   std::vector<finding> found;
-  const server_settings settings = read_settings(conn);
+  const ServerSettings settings = read_settings(conn);
   check_prepared_transactions(settings, found);
   check_durability(settings, opts, found);
   check_server(settings, opts, found);
@@ -230,7 +230,7 @@ std::vector<finding> diagnose(const sql::connect_function& connect, const option
     const auto conn = connect();
     conn->run("set session authorization default; reset role");
     check_owners(*conn, found);
-    for (const sql::table_schema* schema : sql::table_schemas) check_own_table(*conn, *schema, found);
+    for (const sql::TableSchema* schema : sql::table_schemas) check_own_table(*conn, *schema, found);
     const std::string tables = R"(
         select relname, exists (select from pg_catalog.pg_attribute where attrelid = t.oid and attname = {})
           from pg_catalog.pg_class t where relkind in ('r', 'p') and not relispartition and pg_table_is_visible(t.oid)

@@ -1,6 +1,6 @@
 // The nonce of a prepared branch encodes the database and the server transaction that prepared it:
 //
-//    8 bits    the database's tag (identity::tag()), which changes on failover
+//    8 bits    the database's tag (Identity::tag()), which changes on failover
 //    32 bits   the low half of the transaction ID
 //
 // A prepared transaction that the server cannot find may have been committed, rolled back manually, or lost
@@ -20,11 +20,11 @@
 
 namespace vow::postgres {
 
-[[nodiscard]] inline std::uint64_t make_nonce(const identity& origin, std::int64_t txid) {
+[[nodiscard]] inline std::uint64_t make_nonce(const Identity& origin, std::int64_t txid) {
   return origin.tag() << 32 | static_cast<std::uint32_t>(txid);
 }
 
-[[nodiscard]] inline bool was_prepared_at(const identity& origin, const preparation& id) {
+[[nodiscard]] inline bool was_prepared_at(const Identity& origin, const preparation& id) {
   return id.nonce >> 32 == origin.tag();
 }
 

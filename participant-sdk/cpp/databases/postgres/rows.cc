@@ -24,7 +24,7 @@ std::string literal(const column_value& value) {
 
 // Describes the transaction that locks the row, using the row's xmax. Returns an empty string if the holder
 // is unknown, as with shared locks.
-std::string holder_of(server& owner, const row_request& request) {
+std::string holder_of(Server& owner, const row_request& request) {
   const std::string query = fmt::format(
       R"(with by as (select xmax::text as number from {} limit 1)
          select coalesce(
@@ -36,7 +36,7 @@ std::string holder_of(server& owner, const row_request& request) {
               from pg_catalog.pg_stat_activity, by where backend_xid::text = number)))",
       sql::from_clause(request, dialect));
   try {
-    server::lease conn = owner.acquire_spare();
+    Server::Lease conn = owner.acquire_spare();
     const sql::query_result found = conn->run(query);
     conn.release();
     return found.rows.empty() ? std::string() : sql::text(found.rows[0][0]);
@@ -47,7 +47,7 @@ std::string holder_of(server& owner, const row_request& request) {
 
 }  // namespace
 
-const sql::dialect dialect{.now = "(extract(epoch from clock_timestamp()) * 1000)::bigint",
+const sql::Dialect dialect{.now = "(extract(epoch from clock_timestamp()) * 1000)::bigint",
                            .text = "convert_from(decode('{}', 'hex'), 'UTF8')",
                            .bytes = "decode('{}', 'hex')",
                            .text_to_hex = "encode(convert_to({}, 'UTF8'), 'hex')",
@@ -58,7 +58,7 @@ const sql::dialect dialect{.now = "(extract(epoch from clock_timestamp()) * 1000
                            .exclusive_lock = " for update",
                            .shared_lock = " for share"};
 
-bool server::execute_row_request(session& conn, const row_request& request) {
+bool Server::execute_row_request(Session& conn, const row_request& request) {
   try {
     const sql::query_result found = conn.run(sql::statement_for(request, dialect, options_.version_column));
     return found.affected_rows > 0 || !found.rows.empty();
@@ -75,7 +75,7 @@ bool server::execute_row_request(session& conn, const row_request& request) {
 }
 
 // Only the first waiter for a row waits for its holder's transaction. The others queue on that waiter's tuple lock.
-bool server::is_blocked_by(std::int64_t session, const std::string& xid,
+bool Server::is_blocked_by(std::int64_t session, const std::string& xid,
                            const std::vector<std::int64_t>& /*prepared_sessions*/) {
   const std::string query = fmt::format(R"(
       with locks as materialized (select * from pg_catalog.pg_locks)
@@ -87,9 +87,9 @@ bool server::is_blocked_by(std::int64_t session, const std::string& xid,
   return !side_connection_.run(query).rows.empty();
 }
 
-std::string server::create_fence_table() {
+std::string Server::create_fence_table() {
   std::string name;
-  with_session("creating the table vow_fence", [&](session& conn) {
+  with_session("creating the table vow_fence", [&](Session& conn) {
     // Fence checks run under the application's role.
     const std::string role =
         sql::text(conn.run(conn.work_role_sql() + "; select quote_ident(current_user)").rows.at(0)[0]);

@@ -26,10 +26,10 @@ std::string phase_two_statement(bool is_commit) {
 
 // Handles a prepared transaction that the server did not find. Returns an error unless the branch already has
 // the requested outcome. A branch lost in a failover counts as rolled back.
-std::optional<error> check_missing_branch(session& conn, bool is_commit, const preparation& id,
-                                          const identity* origin) {
+std::optional<error> check_missing_branch(Session& conn, bool is_commit, const preparation& id,
+                                          const Identity* origin) {
   const auto status = conn.run("select " + status_sql(id)).rows.at(0)[0];
-  const identity current = conn.current_identity();
+  const Identity current = conn.current_identity();
   const bool is_origin = origin != nullptr ? *origin == current : was_prepared_at(current, id);
   if (is_origin && status == (is_commit ? "aborted" : "committed"))
     return failures::outcome_mismatch(id, phase_two_statement(is_commit),
@@ -42,7 +42,7 @@ std::optional<error> check_missing_branch(session& conn, bool is_commit, const p
 
 // Waits until synchronous standbys have all earlier commits, by committing a WAL record after them. Returns
 // false if the branch is prepared again, because a failover came first.
-bool await_standbys(session& conn, const preparation& id) {
+bool await_standbys(Session& conn, const preparation& id) {
   const std::string query = fmt::format(
       "select case when current_setting('synchronous_standby_names') <> '' then "
       "pg_logical_emit_message(true, 'vow', '') end, "
@@ -52,12 +52,12 @@ bool await_standbys(session& conn, const preparation& id) {
 }
 
 // Otherwise recovery would find no branches, and a lost one-phase commit would be looked up in the wrong table.
-void throw_if_databases_differ(server& owner) {
-  server::lease work = owner.acquire(server::purpose::work);
-  const identity expected = work->identity();
+void throw_if_databases_differ(Server& owner) {
+  Server::Lease work = owner.acquire(Server::Purpose::work);
+  const Identity expected = work->identity();
   work.release();
-  server::lease phase_two = owner.acquire();
-  const identity found = phase_two->identity();
+  Server::Lease phase_two = owner.acquire();
+  const Identity found = phase_two->identity();
   phase_two.release();
   if (found != expected)
     throw failures::misconfigured(
@@ -69,27 +69,27 @@ void throw_if_databases_differ(server& owner) {
 
 std::unique_ptr<database> open(sql::connect_function connect, options opts) {
   throw_if_unusable(check(connect, opts));
-  auto created = std::make_unique<server>(std::move(connect), std::move(opts));
+  auto created = std::make_unique<Server>(std::move(connect), std::move(opts));
   if (created->config().phase_two_connect) throw_if_databases_differ(*created);
   created->records()->detect_table();
   return created;
 }
 
-server::server(sql::connect_function connect, options opts)
+Server::Server(sql::connect_function connect, options opts)
     : connect_(std::move(connect)),
       options_(std::move(opts)),
       phase_two_connect_(options_.phase_two_connect ? options_.phase_two_connect : connect_),
       sessions_(make_pool(connect_)),
       phase_two_sessions_(make_pool(phase_two_connect_)) {}
 
-sql::pool<session> server::make_pool(const sql::connect_function& connect) const {
+sql::Pool<Session> Server::make_pool(const sql::connect_function& connect) const {
   return {options_.max_connections, options_.keep_connections, [this, &connect] { return open(connect); },
           [this] { return failures::pool_exhausted(options_.max_connections); }};
 }
 
-std::unique_ptr<session> server::open(const sql::connect_function& connect) const {
+std::unique_ptr<Session> Server::open(const sql::connect_function& connect) const {
   try {
-    auto created = std::make_unique<session>(connect(), options_);
+    auto created = std::make_unique<Session>(connect(), options_);
     // A session on a standby would survive promotion and tag its branches with the wrong timeline.
     if (created->identity().timeline == 0) throw std::runtime_error("the server is a standby");
     return created;
@@ -98,35 +98,35 @@ std::unique_ptr<session> server::open(const sql::connect_function& connect) cons
   }
 }
 
-server::lease server::acquire(purpose priority, const std::stop_token& stop) {
+Server::Lease Server::acquire(Purpose priority, const std::stop_token& stop) {
   const auto until = std::chrono::steady_clock::now() + options_.pool_timeout;
-  if (priority == purpose::phase_two) return acquire(until);
+  if (priority == Purpose::phase_two) return acquire(until);
   return sessions_.acquire(until, static_cast<std::size_t>(priority) * sessions_.reserve(), stop);
 }
 
-void server::replace_dead(lease& conn) {
+void Server::replace_dead(Lease& conn) {
   drop_idle();
   conn.replace();
 }
 
-std::unique_ptr<branch> server::begin(const begin_request& request) {
+std::unique_ptr<branch> Server::begin(const begin_request& request) {
   const auto remaining = std::chrono::duration_cast<std::chrono::milliseconds>(
       request.deadline - std::chrono::steady_clock::now());
-  lease conn = acquire(purpose::work, request.cancellation);
+  Lease conn = acquire(Purpose::work, request.cancellation);
   const auto txid =
       begin_transaction(*this, conn, request.id,
                         {.lock_timeout = std::min(remaining, options_.lock_timeout),
                          .may_be_repeated = request.may_be_repeated,
                          .takes_txid = !request.name.empty() && predictor_.predicts_write(request.name)});
-  return std::make_unique<xa_branch>(*this, request, std::move(conn), txid);
+  return std::make_unique<XaBranch>(*this, request, std::move(conn), txid);
 }
 
-void server::finish(bool is_commit, const preparation& id, const identity* origin, bool may_have_standby) {
+void Server::finish(bool is_commit, const preparation& id, const Identity* origin, bool may_have_standby) {
   const auto until = std::chrono::steady_clock::now() + options_.in_doubt_timeout;
   for (;;) {
     std::string problem;
     try {
-      lease conn = acquire(until);
+      Lease conn = acquire(until);
       if (try_finish(conn, is_commit, id, origin, may_have_standby, problem)) return;
     } catch (const error& cause) {
       if (!cause.retryable()) throw;
@@ -138,7 +138,7 @@ void server::finish(bool is_commit, const preparation& id, const identity* origi
   }
 }
 
-bool server::try_finish(lease& conn, bool is_commit, const preparation& id, const identity* origin,
+bool Server::try_finish(Lease& conn, bool is_commit, const preparation& id, const Identity* origin,
                         bool may_have_standby, std::string& problem) {
   try {
     // A pooler's backend may have synchronous_commit off, or hide the warning about a cancelled wait.
@@ -173,8 +173,8 @@ bool server::try_finish(lease& conn, bool is_commit, const preparation& id, cons
   }
 }
 
-void server::with_session(const std::string& operation, const std::function<void(session& conn)>& read) {
-  for (lease conn = acquire();; replace_dead(conn)) {
+void Server::with_session(const std::string& operation, const std::function<void(Session& conn)>& read) {
+  for (Lease conn = acquire();; replace_dead(conn)) {
     try {
       read(*conn);
       return conn.release();
@@ -189,14 +189,14 @@ void server::with_session(const std::string& operation, const std::function<void
   }
 }
 
-sql::query_result server::read(const std::string& operation, const std::string& query) {
+sql::query_result Server::read(const std::string& operation, const std::string& query) {
   sql::query_result found;
-  with_session(operation, [&](session& conn) { found = conn.run(query); });
+  with_session(operation, [&](Session& conn) { found = conn.run(query); });
   return found;
 }
 
 // Uses statement_timestamp() because clock_timestamp() would differ for each row.
-std::vector<database::prepared_branch> server::list_prepared() {
+std::vector<database::prepared_branch> Server::list_prepared() {
   const sql::query_result listed = read("listing prepared transactions", R"(
       select gid, greatest(0, extract(epoch from statement_timestamp() - prepared) * 1000)::bigint
         from pg_catalog.pg_prepared_xacts
@@ -209,8 +209,8 @@ std::vector<database::prepared_branch> server::list_prepared() {
   return branches;
 }
 
-bool server::try_run_exclusive(const std::function<void()>& task) {
-  const std::unique_ptr<session> conn = open(phase_two_connect_);
+bool Server::try_run_exclusive(const std::function<void()>& task) {
+  const std::unique_ptr<Session> conn = open(phase_two_connect_);
   // Release the lock explicitly: the server takes a while to notice a closed session.
   const sdk::ScopeExit release([&] {
     try {
@@ -233,7 +233,7 @@ bool server::try_run_exclusive(const std::function<void()>& task) {
 }
 
 // Calls the function behind pg_stat_activity, because planning the view's joins costs more than the rest.
-std::vector<std::int64_t> server::blocked_sessions(const std::vector<std::int64_t>& sessions,
+std::vector<std::int64_t> Server::blocked_sessions(const std::vector<std::int64_t>& sessions,
                                                    std::chrono::milliseconds min_wait) {
   return sql::numbers(
       side_connection_.run(fmt::format("select pid from pg_catalog.pg_stat_get_activity(null) where "
@@ -242,10 +242,10 @@ std::vector<std::int64_t> server::blocked_sessions(const std::vector<std::int64_
                                        fmt::join(sessions, ","), min_wait.count())));
 }
 
-void server::interrupt(std::int64_t session) {
+void Server::interrupt(std::int64_t session) {
   (void)side_connection_.run(fmt::format("select pg_cancel_backend({})", session));
 }
 
-std::vector<finding> server::diagnose() { return postgres::diagnose(connect_, options_); }
+std::vector<finding> Server::diagnose() { return postgres::diagnose(connect_, options_); }
 
 }  // namespace vow::postgres

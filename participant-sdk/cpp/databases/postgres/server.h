@@ -22,12 +22,12 @@
 namespace vow::postgres {
 
 // Thread-safe.
-class server final : public database {
+class Server final : public database {
  public:
-  using lease = sql::pool<session>::lease;
-  using time_point = std::chrono::steady_clock::time_point;
+  using Lease = sql::Pool<Session>::Lease;
+  using TimePoint = std::chrono::steady_clock::time_point;
 
-  server(sql::connect_function connect, options opts);
+  Server(sql::connect_function connect, options opts);
 
   [[nodiscard]] std::unique_ptr<branch> begin(const begin_request& request) override;
   void commit_prepared(const preparation& id) override { finish(true, id); }
@@ -37,7 +37,7 @@ class server final : public database {
   [[nodiscard]] std::vector<prepared_branch> list_prepared() override;
   // Holds the lock in a transaction on a dedicated connection, so that it is released if the process dies.
   bool try_run_exclusive(const std::function<void()>& task) override;
-  [[nodiscard]] record_store* records() override { return &records_; }
+  [[nodiscard]] RecordStore* records() override { return &records_; }
   [[nodiscard]] std::string create_fence_table() override;
   [[nodiscard]] std::vector<std::int64_t> blocked_sessions(const std::vector<std::int64_t>& sessions,
                                                            std::chrono::milliseconds min_wait) override;
@@ -49,21 +49,21 @@ class server final : public database {
   // The remaining methods are internal to the adapter.
 
   [[nodiscard]] const options& config() const { return options_; }
-  [[nodiscard]] sql::write_predictor& predictor() { return predictor_; }
+  [[nodiscard]] sql::WritePredictor& predictor() { return predictor_; }
   // Priority for pooled connections. Branches leave spare connections for action callbacks, and both leave
   // some for phase two, which releases the locks that they may be waiting for.
-  enum class purpose : std::uint8_t { phase_two, step, work };
-  [[nodiscard]] lease acquire(purpose priority = purpose::phase_two, const std::stop_token& stop = {});
-  [[nodiscard]] lease acquire(time_point until) {
+  enum class Purpose : std::uint8_t { phase_two, step, work };
+  [[nodiscard]] Lease acquire(Purpose priority = Purpose::phase_two, const std::stop_token& stop = {});
+  [[nodiscard]] Lease acquire(TimePoint until) {
     return (options_.phase_two_connect ? phase_two_sessions_ : sessions_).acquire(until);
   }
   // Returns a connection for optional queries. Throws unless one is free at the lowest priority.
-  [[nodiscard]] lease acquire_spare() {
+  [[nodiscard]] Lease acquire_spare() {
     return sessions_.acquire(std::chrono::steady_clock::now(),
-                             static_cast<std::size_t>(purpose::work) * sessions_.reserve());
+                             static_cast<std::size_t>(Purpose::work) * sessions_.reserve());
   }
   // Replaces a dead session with a new one, and closes all idle sessions.
-  void replace_dead(lease& conn);
+  void replace_dead(Lease& conn);
   [[nodiscard]] std::size_t idle() const { return sessions_.idle(); }
   void drop_idle() {
     sessions_.drop_idle();
@@ -73,35 +73,35 @@ class server final : public database {
   // Commits or rolls back a prepared branch, retrying on other connections if the response is lost. If the
   // branch is not found, determines why (nonce.h) and throws unless it already has the requested outcome.
   // `origin` is the database that prepared it, or null if that is unknown.
-  void finish(bool is_commit, const preparation& id, const identity* origin = nullptr,
+  void finish(bool is_commit, const preparation& id, const Identity* origin = nullptr,
               bool may_have_standby = true);
 
   // Executes a row request; defined in rows.cc. Throws sql::failure. After a lock timeout, the message names
   // the lock holder if this role can see it.
-  [[nodiscard]] bool execute_row_request(session& conn, const row_request& request);
+  [[nodiscard]] bool execute_row_request(Session& conn, const row_request& request);
 
   // Calls `read` with a pooled session. Calls it again if an idle connection turns out to be dead.
-  void with_session(const std::string& operation, const std::function<void(session& conn)>& read);
+  void with_session(const std::string& operation, const std::function<void(Session& conn)>& read);
   [[nodiscard]] sql::query_result read(const std::string& operation, const std::string& query);
 
   static constexpr std::chrono::milliseconds retry_backoff{20};
 
  private:
-  [[nodiscard]] sql::pool<session> make_pool(const sql::connect_function& connect) const;
-  [[nodiscard]] std::unique_ptr<session> open(const sql::connect_function& connect) const;
+  [[nodiscard]] sql::Pool<Session> make_pool(const sql::connect_function& connect) const;
+  [[nodiscard]] std::unique_ptr<Session> open(const sql::connect_function& connect) const;
   // Returns false and sets `problem` if the attempt must be retried.
-  [[nodiscard]] static bool try_finish(lease& conn, bool is_commit, const preparation& id,
-                                       const identity* origin, bool may_have_standby, std::string& problem);
+  [[nodiscard]] static bool try_finish(Lease& conn, bool is_commit, const preparation& id,
+                                       const Identity* origin, bool may_have_standby, std::string& problem);
 
   const sql::connect_function connect_;
   const options options_;
   const sql::connect_function phase_two_connect_;
-  sql::pool<session> sessions_;
-  sql::pool<session> phase_two_sessions_;  // used only with options::phase_two_connect
-  sql::write_predictor predictor_;
-  sql::side_connection side_connection_{phase_two_connect_, &is_connection_lost,
-                                        "set session authorization default; reset role"};
-  record_store records_{*this, options_.retention};
+  sql::Pool<Session> sessions_;
+  sql::Pool<Session> phase_two_sessions_;  // used only with options::phase_two_connect
+  sql::WritePredictor predictor_;
+  sql::SideConnection side_connection_{phase_two_connect_, &is_connection_lost,
+                                       "set session authorization default; reset role"};
+  RecordStore records_{*this, options_.retention};
 };
 
 }  // namespace vow::postgres

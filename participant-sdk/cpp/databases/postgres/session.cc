@@ -32,7 +32,7 @@ constexpr const char* login_role_sql = "set session authorization default; reset
 
 }  // namespace
 
-session::session(std::unique_ptr<sql::connection> conn, const options& opts) : connection_(std::move(conn)) {
+Session::Session(std::unique_ptr<sql::connection> conn, const options& opts) : connection_(std::move(conn)) {
   const bool resets = opts.reset_session || !opts.keep_connections;
   const auto row = run(fmt::format(init_sql, resets, location_sql)).rows.at(0);
   set_location(row);
@@ -79,7 +79,7 @@ session::session(std::unique_ptr<sql::connection> conn, const options& opts) : c
   if (opts.keep_connections || !release_sql_.empty()) run(settings_sql_);
 }
 
-sql::query_result session::run_replicated(const std::string& sql) {
+sql::query_result Session::run_replicated(const std::string& sql) {
   std::string notices;
   sql::query_result result = connection_->run_with_notices(sql, notices);
 
@@ -89,7 +89,7 @@ sql::query_result session::run_replicated(const std::string& sql) {
   return result;
 }
 
-void session::set_location(const std::vector<std::optional<std::string>>& row) {
+void Session::set_location(const std::vector<std::optional<std::string>>& row) {
   const auto* columns = &row.at(row.size() - 5);
   backend_pid_ = sql::number(columns[0]);
   identity_ = {static_cast<std::uint64_t>(sql::number(columns[1])),
@@ -97,19 +97,19 @@ void session::set_location(const std::vector<std::optional<std::string>>& row) {
   has_sync_standby_ = sql::is_true(columns[4]);
 }
 
-const identity& session::current_identity() {
+const Identity& Session::current_identity() {
   if (is_behind_pooler_) set_location(run(std::string("select ") + location_sql).rows.at(0));
   return identity_;
 }
 
-sql::error_info session::describe_error(const std::exception& cause) const {
+sql::error_info Session::describe_error(const std::exception& cause) const {
   const auto* known = dynamic_cast<const sql::failure*>(&cause);
   sql::error_info info = known != nullptr ? known->info() : connection_->describe_error(cause);
   info.message = trimmed(std::move(info.message));
   return info;
 }
 
-session::transaction_state session::inspect() {
+Session::TransactionState Session::inspect() {
   const auto row =
       run("set constraints all immediate; select pg_catalog.current_setting('vow.branch', true), "
           "pg_catalog.current_setting('transaction_isolation'), "
@@ -118,10 +118,10 @@ session::transaction_state session::inspect() {
   return {sql::text(row[0]), sql::text(row[1]), row[2] ? std::optional(sql::number(row[2])) : std::nullopt};
 }
 
-std::string session::restore_sql(ending how, std::optional<std::int64_t> txid) const {
+std::string Session::restore_sql(Ending how, std::optional<std::int64_t> txid) const {
   std::string sql = reset_sql_;
   // PREPARE rejects UNLISTEN, and a transaction that can be prepared has left none of these objects.
-  if (!sql.empty() && how == ending::other) sql += "close all; unlisten *; discard temp; ";
+  if (!sql.empty() && how == Ending::other) sql += "close all; unlisten *; discard temp; ";
   sql += settings_sql_;
   // Reading the undefined setting raises the error.
   if (txid)
@@ -131,13 +131,13 @@ std::string session::restore_sql(ending how, std::optional<std::int64_t> txid) c
   return sql;
 }
 
-sql::query_result session::run_as_login(const std::string& sql) {
+sql::query_result Session::run_as_login(const std::string& sql) {
   sql::query_result result = run(login_role_sql + sql);
   if (!work_role_.empty()) run(work_role_);
   return result;
 }
 
-void session::release_to_pool() noexcept {
+void Session::release_to_pool() noexcept {
   try {
     if (!release_sql_.empty()) run(release_sql_);
     connection_->release_to_pool();

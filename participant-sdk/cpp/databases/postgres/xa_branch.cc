@@ -34,8 +34,8 @@ const char* remedy_for(const std::string& message) {
 
 }  // namespace
 
-xa_branch::xa_branch(server& owner, const begin_request& request, server::lease conn,
-                     std::optional<std::int64_t> txid)
+XaBranch::XaBranch(Server& owner, const begin_request& request, Server::Lease conn,
+                   std::optional<std::int64_t> txid)
     : server_(owner),
       transaction_name_(request.name),
       is_predicted_(txid.has_value()),
@@ -47,29 +47,29 @@ xa_branch::xa_branch(server& owner, const begin_request& request, server::lease 
       backend_pid_((*lease_)->backend_pid()),
       has_sync_standby_((*lease_)->has_sync_standby()) {}
 
-void* xa_branch::handle() {
-  if (state_ != state::active) throw failures::ended_by_application(id_);
+void* XaBranch::handle() {
+  if (state_ != State::active) throw failures::ended_by_application(id_);
   return handle_;
 }
 
-bool xa_branch::access_row(const row_request& request) {
-  if (state_ != state::active) throw failures::ended_by_application(id_);
+bool XaBranch::access_row(const row_request& request) {
+  if (state_ != State::active) throw failures::ended_by_application(id_);
   return server_.execute_row_request(**lease_, request);
 }
 
-void xa_branch::release_connection() {
+void XaBranch::release_connection() {
   (*lease_)->end_work();
   lease_->release();
   lease_.reset();
 }
 
-sql::error_info xa_branch::close_session(const std::exception& cause) {
+sql::error_info XaBranch::close_session(const std::exception& cause) {
   sql::error_info info = (*lease_)->describe_error(cause);
   lease_.reset();
   return info;
 }
 
-bool xa_branch::is_transient(const std::exception& cause) const {
+bool XaBranch::is_transient(const std::exception& cause) const {
   if (!lease_) return false;
   const sql::error_info info = (*lease_)->describe_error(cause);
   return is_mispredicted(info) || info.connection_lost || info.sqlstate.starts_with("40") ||
@@ -78,28 +78,28 @@ bool xa_branch::is_transient(const std::exception& cause) const {
 
 // The states are those of SET TRANSACTION after a query, of a one-phase commit in a read-only transaction,
 // and of the features that PREPARE rejects.
-bool xa_branch::is_mispredicted(const sql::error_info& cause) const {
+bool XaBranch::is_mispredicted(const sql::error_info& cause) const {
   const std::string& code = cause.sqlstate;
   const bool is_caused =
-      state_ == state::active ? code == "25001" : code == "25006" || code == "0A000" || code == "55000";
+      state_ == State::active ? code == "25001" : code == "25006" || code == "0A000" || code == "55000";
   if (is_predicted_ && is_caused) server_.predictor().observe(transaction_name_, false);
   return is_predicted_ && is_caused;
 }
 
-bool xa_branch::finish_work(session::ending how) {
-  if (state_ != state::active) throw failures::ended_by_application(id_);
-  state_ = state::finished;  // unless it is prepared later
+bool XaBranch::finish_work(Session::Ending how) {
+  if (state_ != State::active) throw failures::ended_by_application(id_);
+  state_ = State::finished;  // unless it is prepared later
   if (is_predicted_) return true;
   try {
-    const session::transaction_state end = (*lease_)->inspect();
+    const Session::TransactionState end = (*lease_)->inspect();
     if (end.marker != id_.name()) throw failures::ended_by_application(id_);
     txid_ = end.txid ? end.txid : txid_if_locked();
     // Taking the ID with BEGIN also takes the snapshot, which only the higher isolation levels would keep.
-    if (how == session::ending::prepare)
+    if (how == Session::Ending::prepare)
       server_.predictor().observe(transaction_name_, txid_ && end.isolation_level == "read committed");
     if (txid_) return true;
     // The reads of a serializable transaction are valid only if it commits.
-    if (end.isolation_level == "serializable") (*lease_)->run(closing_sql(session::ending::other) + "commit");
+    if (end.isolation_level == "serializable") (*lease_)->run(closing_sql(Session::Ending::other) + "commit");
     rollback_and_release(*lease_);
     lease_.reset();
     return false;
@@ -115,7 +115,7 @@ bool xa_branch::finish_work(session::ending how) {
 
 // Assigns and returns a transaction ID if the branch holds locks beyond those of plain reads. An UPDATE that
 // matches no row, or LOCK TABLE, takes a lock without assigning an ID.
-std::optional<std::int64_t> xa_branch::txid_if_locked() {
+std::optional<std::int64_t> XaBranch::txid_if_locked() {
   const auto txid =
       (*lease_)
           ->run(fmt::format(
@@ -129,36 +129,36 @@ std::optional<std::int64_t> xa_branch::txid_if_locked() {
 
 // Deferred constraints are checked first, under the application's role and settings. In a failed transaction
 // that raises an error, whereas PREPARE or COMMIT would roll back silently.
-std::string xa_branch::closing_sql(session::ending how) const {
+std::string XaBranch::closing_sql(Session::Ending how) const {
   return "set constraints all immediate; " + (*lease_)->restore_sql(how, txid_);
 }
 
-prepare_result xa_branch::prepare() {
-  if (!finish_work(session::ending::prepare)) return prepare_result::read_only;
+prepare_result XaBranch::prepare() {
+  if (!finish_work(Session::Ending::prepare)) return prepare_result::read_only;
   id_.nonce = make_nonce(origin_, *txid_);
   try {
     (*lease_)->run_replicated(
-        fmt::format("{}prepare transaction '{}'", closing_sql(session::ending::prepare), id_.name()));
+        fmt::format("{}prepare transaction '{}'", closing_sql(Session::Ending::prepare), id_.name()));
   } catch (const std::exception& cause) {
     const sql::error_info info = close_session(cause);
     if (is_outcome_unknown(info)) throw failures::prepare_in_doubt(id_, info.message);
     throw_prepare_error(info);
   }
-  state_ = state::prepared;
+  state_ = State::prepared;
   release_connection();
   return prepare_result::prepared;
 }
 
 // Commits the vow_branch row atomically with the work, under the login role.
-void xa_branch::commit_one_phase(const preparation& record_id) {
-  if (!finish_work(session::ending::other)) return;
-  session& conn = **lease_;
+void XaBranch::commit_one_phase(const preparation& record_id) {
+  if (!finish_work(Session::Ending::other)) return;
+  Session& conn = **lease_;
   bool is_committing = false;
   try {
     const auto run = [&](const std::string& sql) {
-      return conn.run(closing_sql(session::ending::other) + sql);
+      return conn.run(closing_sql(Session::Ending::other) + sql);
     };
-    sql::record_rows rows(run, dialect, server_.records()->table());
+    sql::RecordRows rows(run, dialect, server_.records()->table());
     if (!rows.add({record_id, record::kind::one_phase, {}, record::state::committed, {}}))
       throw failures::deadline_passed(record_id, "be committed");
     is_committing = true;
@@ -176,15 +176,15 @@ void xa_branch::commit_one_phase(const preparation& record_id) {
   release_connection();
 }
 
-void xa_branch::resolve_one_phase(const preparation& record_id, const std::string& problem) {
+void XaBranch::resolve_one_phase(const preparation& record_id, const std::string& problem) {
   const auto until = std::chrono::steady_clock::now() + server_.config().in_doubt_timeout;
   const outcome result = record::resolve_one_phase(*server_.records(), record_id, until);
   if (result == outcome::unknown) throw failures::one_phase_in_doubt(record_id, problem);
   if (result == outcome::rolled_back) throw failures::connection_lost(id_, problem);
 }
 
-void xa_branch::throw_prepare_error(const sql::error_info& cause) const {
-  if (cause.message.find(session::transaction_ended) != std::string::npos)
+void XaBranch::throw_prepare_error(const sql::error_info& cause) const {
+  if (cause.message.find(Session::transaction_ended) != std::string::npos)
     throw failures::ended_by_application(id_);
   if (is_mispredicted(cause))
     throw failures::prepare_failed.retryable_if(true)(
@@ -197,22 +197,22 @@ void xa_branch::throw_prepare_error(const sql::error_info& cause) const {
   throw prepare_error(id_, cause);
 }
 
-void xa_branch::commit() {
-  if (state_ == state::finished) return;
-  if (state_ != state::prepared) throw failures::phase_two_failed(id_, "committing", "it is not prepared");
+void XaBranch::commit() {
+  if (state_ == State::finished) return;
+  if (state_ != State::prepared) throw failures::phase_two_failed(id_, "committing", "it is not prepared");
   server_.finish(true, id_, &origin_, has_sync_standby_);
-  state_ = state::finished;
+  state_ = State::finished;
 }
 
-void xa_branch::rollback() {
-  if (state_ == state::finished) return;
-  if (state_ == state::active) {
-    state_ = state::finished;
+void XaBranch::rollback() {
+  if (state_ == State::finished) return;
+  if (state_ == State::active) {
+    state_ = State::finished;
     rollback_and_release(*lease_);
     return lease_.reset();
   }
   server_.finish(false, id_, &origin_);
-  state_ = state::finished;
+  state_ = State::finished;
 }
 
 }  // namespace vow::postgres

@@ -29,11 +29,10 @@
 
 namespace vow::postgres {
 
-class xa_branch final : public branch {
+class XaBranch final : public branch {
  public:
   // `conn` must be inside the branch's transaction; see begin.h. `txid` is set if a write is predicted.
-  xa_branch(server& owner, const begin_request& request, server::lease conn,
-            std::optional<std::int64_t> txid);
+  XaBranch(Server& owner, const begin_request& request, Server::Lease conn, std::optional<std::int64_t> txid);
 
   [[nodiscard]] void* handle() override;
   [[nodiscard]] std::int64_t session_id() const override { return backend_pid_; }
@@ -48,12 +47,12 @@ class xa_branch final : public branch {
   [[nodiscard]] bool is_transient(const std::exception& cause) const override;
 
  private:
-  enum class state : std::uint8_t { active, prepared, finished };
+  enum class State : std::uint8_t { active, prepared, finished };
 
   // Ends the application's work. Returns false if the branch was read-only, in which case it is finished.
-  [[nodiscard]] bool finish_work(session::ending how);
+  [[nodiscard]] bool finish_work(Session::Ending how);
   // Returns SQL that fails unless the branch's own transaction is open and intact, and restores the session.
-  [[nodiscard]] std::string closing_sql(session::ending how) const;
+  [[nodiscard]] std::string closing_sql(Session::Ending how) const;
   // Returns true, and stops predicting, if the error might not have occurred without the prediction.
   [[nodiscard]] bool is_mispredicted(const sql::error_info& cause) const;
   [[nodiscard]] std::optional<std::int64_t> txid_if_locked();
@@ -64,15 +63,15 @@ class xa_branch final : public branch {
   // Closes the session and returns the database error behind `cause`.
   [[nodiscard]] sql::error_info close_session(const std::exception& cause);
 
-  server& server_;
+  Server& server_;
   const std::string transaction_name_;
   const bool is_predicted_;
   std::optional<std::int64_t> txid_;
   preparation id_;  // gets the nonce of nonce.h in prepare()
-  state state_ = state::active;
-  std::optional<server::lease> lease_;  // set while active
+  State state_ = State::active;
+  std::optional<Server::Lease> lease_;  // set while active
   void* handle_ = nullptr;              // set while active
-  const identity origin_;
+  const Identity origin_;
   const std::int64_t backend_pid_;
   const bool has_sync_standby_;
 };

@@ -55,7 +55,7 @@ void validate_name(const preparation& id) {
   if (!preparation::parse(id.name(), parsed)) throw sdk::invalid_branch_name(id);
 }
 
-bool record_rows::add(const record::row& entry) {
+bool RecordRows::add(const record::row& entry) {
   validate_name(entry.id);
   const std::int64_t deadline_ms = record::row_deadline_ms(entry.id);
   const query_result added = run_(
@@ -69,7 +69,7 @@ bool record_rows::add(const record::row& entry) {
   return added.affected_rows > 0 && added.last_insert_id == 0;
 }
 
-std::optional<record::row> record_rows::find(const preparation& id) {
+std::optional<record::row> RecordRows::find(const preparation& id) {
   validate_name(id);
   const query_result found =
       run_(fmt::format("select nonce, kind, state, {}, {} from {} where {} for update",
@@ -84,7 +84,7 @@ std::optional<record::row> record_rows::find(const preparation& id) {
                      from_hex(text(cells[4]))};
 }
 
-void record_rows::update(const preparation& id, record::state new_state, std::string_view payload) {
+void RecordRows::update(const preparation& id, record::state new_state, std::string_view payload) {
   validate_name(id);
   run_(fmt::format("update {} set state = '{}', payload = {}, created_at = {} where {}", table_,
                    record::name(new_state),
@@ -101,7 +101,7 @@ std::string xid_condition(const record::store::finished_query& query) {
   return condition + ')';
 }
 
-std::vector<record::store::row_summary> list_records(const run_function& run, const dialect& syntax,
+std::vector<record::store::row_summary> list_records(const RunFunction& run, const Dialect& syntax,
                                                      std::string_view condition, bool finished,
                                                      std::size_t limit) {
   const query_result found = run(fmt::format(
@@ -118,37 +118,37 @@ std::vector<record::store::row_summary> list_records(const run_function& run, co
   return result;
 }
 
-std::vector<record::store::row_summary> store::list(std::size_t limit,
+std::vector<record::store::row_summary> Store::list(std::size_t limit,
                                                     std::optional<std::uint32_t> cluster_id) {
   const std::string condition = fmt::format("{} and {}", is_action_row, cluster_condition(cluster_id));
   std::vector<row_summary> result;
   with_table("listing the rows of vow_branch",
-             [&](const run_function& run) { result = list_records(run, dialect_, condition, false, limit); });
+             [&](const RunFunction& run) { result = list_records(run, dialect_, condition, false, limit); });
   return result;
 }
 
-std::vector<record::store::row_summary> store::list_finished(const finished_query& query) {
+std::vector<record::store::row_summary> Store::list_finished(const finished_query& query) {
   const std::string condition =
       fmt::format("{} and {}", query.saga_steps ? "kind = 'step'" : is_action_row, xid_condition(query));
   std::vector<row_summary> result;
-  with_table("listing the finished rows of vow_branch", [&](const run_function& run) {
+  with_table("listing the finished rows of vow_branch", [&](const RunFunction& run) {
     result = list_records(run, dialect_, condition, true, query.limit);
   });
   return result;
 }
 
-bool store::has_committed_branch(const std::string& xid) {
+bool Store::has_committed_branch(const std::string& xid) {
   bool exists = false;
   if (!txn::parse_xid(xid)) return false;  // one that parses needs no quoting
-  with_table("looking up " + xid, [&](const run_function& run) {
+  with_table("looking up " + xid, [&](const RunFunction& run) {
     exists = !run("select 1 from vow_branch where state = 'committed' and xid = '" + xid + "' limit 1")
                   .rows.empty();
   });
   return exists;
 }
 
-store::expiry_batch store::find_expired(const run_function& run, std::uint32_t cluster_id,
-                                        const std::string& after) const {
+Store::ExpiryBatch Store::find_expired(const RunFunction& run, std::uint32_t cluster_id,
+                                       const std::string& after) const {
   const std::int64_t cutoff =
       number(run(fmt::format("select {}", dialect_.now)).rows.at(0).at(0)) - retention_.count();
   // Any further condition could make the database use the state index, or read more rows than the limit.
@@ -157,7 +157,7 @@ store::expiry_batch store::find_expired(const run_function& run, std::uint32_t c
       "order by xid limit {}",
       after.empty() ? txn::to_string(txn::Xid{.cluster_id = cluster_id}) : after,
       last_xid(cluster_id, txn::Xid::max_term), expiry_batch_rows));
-  expiry_batch batch;
+  ExpiryBatch batch;
   for (const auto& row : found.rows) {
     preparation id;
     if (!preparation::parse(preparation{text(row[0]), text(row[1]), 1}.name(), id)) continue;
@@ -178,20 +178,20 @@ store::expiry_batch store::find_expired(const run_function& run, std::uint32_t c
 }
 
 // MySQL needs the hints, or it may scan the whole table and block on rows locked by other transactions.
-bool store::remove_expired(std::uint32_t cluster_id, const saga_filter& finished_sagas) {
+bool Store::remove_expired(std::uint32_t cluster_id, const saga_filter& finished_sagas) {
   const std::string operation = "removing expired rows from vow_branch";
   const std::lock_guard lock(expiry_mutex_);
   std::string& position = expiry_positions_[cluster_id];
   bool has_changed_rows = false;
   for (int i = 0; i < max_expiry_batches; ++i) {
-    expiry_batch batch;
-    with_table(operation, [&](const run_function& run) { batch = find_expired(run, cluster_id, position); });
+    ExpiryBatch batch;
+    with_table(operation, [&](const RunFunction& run) { batch = find_expired(run, cluster_id, position); });
     position = batch.next;
     const auto finished =
         finished_sagas && !batch.sagas.empty() ? finished_sagas(batch.sagas) : std::vector<std::string>();
     if (!finished) return false;
     const auto write = [&](const std::string& sql) {
-      with_table(operation, [&](const run_function& run) { run(sql); });
+      with_table(operation, [&](const RunFunction& run) { run(sql); });
       has_changed_rows = true;
     };
     if (!finished->empty())

@@ -21,14 +21,14 @@ namespace vow::sql {
 void validate_name(const preparation& id);
 
 // Function that runs a statement. Its exceptions propagate to the caller.
-using run_function = std::function<query_result(const std::string& sql)>;
+using RunFunction = std::function<query_result(const std::string& sql)>;
 
 // Implementation of record::rows for PostgreSQL, MariaDB and MySQL.
-class record_rows final : public record::rows {
+class RecordRows final : public record::rows {
  public:
-  using access_function = std::function<bool(const row_request& request)>;
+  using AccessFunction = std::function<bool(const row_request& request)>;
   // `table` may be qualified with a schema or database.
-  record_rows(run_function run, const dialect& syntax, std::string table, access_function access = {})
+  RecordRows(RunFunction run, const Dialect& syntax, std::string table, AccessFunction access = {})
       : run_(std::move(run)), dialect_(syntax), table_(std::move(table)), access_(std::move(access)) {}
 
   [[nodiscard]] bool add(const record::row& entry) override;
@@ -37,24 +37,24 @@ class record_rows final : public record::rows {
   [[nodiscard]] bool access_row(const row_request& request) override { return access_(request); }
 
  private:
-  const run_function run_;
-  const dialect& dialect_;
+  const RunFunction run_;
+  const Dialect& dialect_;
   const std::string table_;
-  const access_function access_;
+  const AccessFunction access_;
 };
 
 // Returns a condition that matches the query's cluster and xids in any collation. A malformed xid matches no row.
 [[nodiscard]] std::string xid_condition(const record::store::finished_query& query);
 
 // Implements record::store::list() and list_finished() for the rows that match `condition`.
-[[nodiscard]] std::vector<record::store::row_summary> list_records(const run_function& run,
-                                                                   const dialect& syntax,
+[[nodiscard]] std::vector<record::store::row_summary> list_records(const RunFunction& run,
+                                                                   const Dialect& syntax,
                                                                    std::string_view condition, bool finished,
                                                                    std::size_t limit);
 
-class store : public record::store {
+class Store : public record::store {
  public:
-  store(const dialect& syntax, std::chrono::milliseconds retention)
+  Store(const Dialect& syntax, std::chrono::milliseconds retention)
       : dialect_(syntax), retention_(retention) {}
 
   [[nodiscard]] std::vector<row_summary> list(std::size_t limit,
@@ -67,20 +67,20 @@ class store : public record::store {
 
  protected:
   // with_table() calls `use` outside a transaction, possibly more than once. A missing table is a no-op.
-  using table_use = std::function<void(const run_function& run)>;
-  virtual void with_table(const std::string& operation, const table_use& use) = 0;
+  using TableUse = std::function<void(const RunFunction& run)>;
+  virtual void with_table(const std::string& operation, const TableUse& use) = 0;
 
  private:
-  struct expiry_batch {
+  struct ExpiryBatch {
     std::string keys;                // a condition that matches the expired rows; empty if there are none
     std::vector<std::string> sagas;  // the xids of old steps whose sagas may still run
     std::string next;                // the xid after which the next batch starts; empty at the cluster's end
   };
   // Examines the cluster's rows after the xid `after`, or else its first rows, without locking them.
-  [[nodiscard]] expiry_batch find_expired(const run_function& run, std::uint32_t cluster_id,
-                                          const std::string& after) const;
+  [[nodiscard]] ExpiryBatch find_expired(const RunFunction& run, std::uint32_t cluster_id,
+                                         const std::string& after) const;
 
-  const dialect& dialect_;
+  const Dialect& dialect_;
   const std::chrono::milliseconds retention_;
   std::mutex expiry_mutex_;                                // held during remove_expired()
   std::map<std::uint32_t, std::string> expiry_positions_;  // the last `next`, by cluster id

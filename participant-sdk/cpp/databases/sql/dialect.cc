@@ -14,7 +14,7 @@ std::string quote_table(std::string_view name, char quote) {
   return sql_quote(name.substr(0, dot), quote) + '.' + sql_quote(name.substr(dot + 1), quote);
 }
 
-std::string key_predicate(const row_key& key, const dialect& syntax) {
+std::string key_predicate(const row_key& key, const Dialect& syntax) {
   std::string predicate;
   for (const auto& [column, value] : key)
     predicate += fmt::format("{}{} = {}", predicate.empty() ? "" : " and ", sql_quote(column, syntax.quote),
@@ -28,11 +28,11 @@ std::string substitute(std::string_view pattern, std::string_view argument) {
   return fmt::format(fmt::runtime(pattern), argument);
 }
 
-std::string from_clause(const row_request& request, const dialect& syntax) {
+std::string from_clause(const row_request& request, const Dialect& syntax) {
   return quote_table(request.table, syntax.quote) + " where " + key_predicate(request.key, syntax);
 }
 
-std::string statement_for(const row_request& request, const dialect& syntax,
+std::string statement_for(const row_request& request, const Dialect& syntax,
                           const std::string& version_column) {
   if (request.operation == row_request::kind::fence)
     return fmt::format("insert into {} (name, token) values ({}, {}) {}",

@@ -9,7 +9,7 @@
 namespace vow::sql {
 
 // SQL fragments of one database. Each adapter defines one instance.
-struct dialect {
+struct Dialect {
   std::string_view now;  // Unix milliseconds by the database's clock, independent of the time zone
   // Text and binary literals built from the hexadecimal digits `{}`.
   std::string_view text;
@@ -36,9 +36,9 @@ struct dialect {
 
 // Returns the statement for a row request. It returns or updates the row if one matches. Identifiers are
 // quoted and values are escaped, so a request cannot inject SQL.
-[[nodiscard]] std::string statement_for(const row_request& request, const dialect& syntax,
+[[nodiscard]] std::string statement_for(const row_request& request, const Dialect& syntax,
                                         const std::string& version_column);
 // Returns "<table> where <key condition>", for use after FROM.
-[[nodiscard]] std::string from_clause(const row_request& request, const dialect& syntax);
+[[nodiscard]] std::string from_clause(const row_request& request, const Dialect& syntax);
 
 }  // namespace vow::sql

@@ -28,32 +28,32 @@ namespace vow::sql {
 
 // Thread-safe. It must outlive its leases.
 template <class Session>
-class pool {
+class Pool {
  public:
-  using time_point = std::chrono::steady_clock::time_point;
+  using TimePoint = std::chrono::steady_clock::time_point;
 
   // `exhausted_error` creates the error that acquire() throws on timeout.
-  pool(std::size_t max_sessions, bool keeps_idle, std::function<std::unique_ptr<Session>()> open,
+  Pool(std::size_t max_sessions, bool keeps_idle, std::function<std::unique_ptr<Session>()> open,
        std::function<error()> exhausted_error)
       : max_sessions_(max_sessions),
         keeps_idle_(keeps_idle),
         open_(std::move(open)),
         exhausted_error_(std::move(exhausted_error)) {}
-  ~pool() {
+  ~Pool() {
     for (auto& session : idle_) close(std::move(session));
   }
-  pool(const pool&) = delete;
-  pool& operator=(const pool&) = delete;
+  Pool(const Pool&) = delete;
+  Pool& operator=(const Pool&) = delete;
 
   // Exclusive use of one session. Not thread-safe.
-  class lease {
+  class Lease {
    public:
-    lease(lease&& other) noexcept
+    Lease(Lease&& other) noexcept
         : pool_(std::exchange(other.pool_, nullptr)),
           session_(std::move(other.session_)),
           is_reused_(other.is_reused_) {}
-    lease& operator=(lease&&) = delete;
-    ~lease() {
+    Lease& operator=(Lease&&) = delete;
+    ~Lease() {
       if (pool_ == nullptr) return;
       pool_->close(std::move(session_));
       pool_->free_slot();
@@ -72,30 +72,30 @@ class pool {
     }
     // Returns the session to the pool. The session must have been reset.
     void release() {
-      pool* const owner = std::exchange(pool_, nullptr);
+      Pool* const owner = std::exchange(pool_, nullptr);
       owner->recycle(std::move(session_));
       owner->free_slot();
     }
 
    private:
-    friend class pool;
-    explicit lease(pool& owner) : pool_(&owner) {}
+    friend class Pool;
+    explicit Lease(Pool& owner) : pool_(&owner) {}
 
-    pool* pool_;
+    Pool* pool_;
     std::unique_ptr<Session> session_;
     bool is_reused_ = false;
   };
 
   // Waits for a session until `until`. Callers that may block, or acquire a second session, pass `headroom`
   // to leave that many slots free for the operations that they depend on.
-  [[nodiscard]] lease acquire(time_point until, std::size_t headroom = 0, const std::stop_token& stop = {}) {
+  [[nodiscard]] Lease acquire(TimePoint until, std::size_t headroom = 0, const std::stop_token& stop = {}) {
     {
       std::unique_lock lock(mutex_);
       const auto has_slot = [&] { return leased_ + headroom < max_sessions_; };
       if (!has_slot() && !slot_freed_.wait_until(lock, stop, until, has_slot)) throw exhausted_error_();
       ++leased_;
     }
-    lease slot(*this);
+    Lease slot(*this);
     slot.replace();
     return slot;
   }

@@ -7,7 +7,7 @@
 
 namespace vow::sql {
 
-struct table_schema {
+struct TableSchema {
   std::string_view name;
   std::string_view columns;     // separated by spaces
   std::string_view privileges;  // that the application's user needs
@@ -18,7 +18,7 @@ struct table_schema {
   std::string_view sqlite;
 };
 
-inline constexpr table_schema branch_schema{
+inline constexpr TableSchema branch_schema{
     .name = "vow_branch",
     .columns = "xid branch nonce kind action state payload created_at deadline",
     .privileges = "select, insert, update, delete",
@@ -48,7 +48,7 @@ inline constexpr table_schema branch_schema{
         "WHERE state = 'prepared' AND kind = 'xa'; "
         "CREATE INDEX IF NOT EXISTS main.vow_branch_state ON vow_branch(state, created_at)"};
 
-inline constexpr table_schema fence_schema{
+inline constexpr TableSchema fence_schema{
     .name = "vow_fence",
     .columns = "name token",
     .privileges = "select, insert, update",

@@ -10,11 +10,11 @@
 namespace vow::sql {
 
 // Thread-safe.
-class side_connection {
+class SideConnection {
  public:
   // `is_lost` identifies errors that break the connection. `init_sql` runs on each new connection.
-  side_connection(const connect_function& connect, bool (*is_lost)(const error_info& cause),
-                  const char* init_sql)
+  SideConnection(const connect_function& connect, bool (*is_lost)(const error_info& cause),
+                 const char* init_sql)
       : connect_(connect), is_lost_(is_lost), init_sql_(init_sql) {}
 
   // Runs a statement, connecting or reconnecting if necessary. Throws `failure`.

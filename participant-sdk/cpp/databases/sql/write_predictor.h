@@ -11,7 +11,7 @@
 namespace vow::sql {
 
 // Keeps the recent history of each transaction name in one resource. Thread-safe.
-class write_predictor {
+class WritePredictor {
  public:
   // Number of predictions that one observed write supports.
   static constexpr unsigned predictions_per_check = 64;
@@ -32,20 +32,20 @@ class write_predictor {
     const std::lock_guard lock(mutex_);
     auto found = history_.find(name);
     if (found == history_.end() && history_.size() == max_names) return;
-    if (found == history_.end()) found = history_.emplace(name, entry{}).first;
-    entry& seen = found->second;
+    if (found == history_.end()) found = history_.emplace(name, Entry{}).first;
+    Entry& seen = found->second;
     seen.always_wrote = seen.always_wrote && wrote;
     seen.predictions_left = seen.always_wrote ? predictions_per_check : 0;
   }
 
  private:
-  struct entry {
+  struct Entry {
     bool always_wrote = true;
     unsigned predictions_left = 0;
   };
 
   std::mutex mutex_;  // guards history_
-  std::map<std::string, entry, std::less<>> history_;
+  std::map<std::string, Entry, std::less<>> history_;
 };
 
 }  // namespace vow::sql

@@ -16,11 +16,11 @@ void bind_library(const functions& library) {
   if (!is_set || first.open_v2 != library.open_v2) throw failures::two_copies();
 }
 
-engine_error::engine_error(sqlite3* database, int result)
+EngineError::EngineError(sqlite3* database, int result)
     : std::runtime_error(api->errmsg(database)), code(result & 0xff) {}
 
-value value::from_sqlite(sqlite3_value* source) {
-  value decoded{.type = api->value_type(source)};
+Value Value::from_sqlite(sqlite3_value* source) {
+  Value decoded{.type = api->value_type(source)};
   if (decoded.type == SQLITE_INTEGER) decoded.integer = api->value_int64(source);
   if (decoded.type == SQLITE_FLOAT) decoded.real = api->value_double(source);
   if (decoded.type == SQLITE_TEXT || decoded.type == SQLITE_BLOB) {
@@ -38,19 +38,19 @@ sqlite3_stmt* compile(sqlite3* database, std::string_view sql, unsigned flags) {
   sqlite3_stmt* stmt = nullptr;
   const int result =
       api->prepare_v3(database, sql.data(), static_cast<int>(sql.size()), flags, &stmt, nullptr);
-  if (result != SQLITE_OK) throw engine_error(database, result);
+  if (result != SQLITE_OK) throw EngineError(database, result);
   return stmt;
 }
 
 }  // namespace
 
-sqlite3_stmt* engine::acquire(std::string_view sql) {
+sqlite3_stmt* Engine::acquire(std::string_view sql) {
   const auto it = cache_.find(std::string(sql));
   if (it == cache_.end() || it->second == nullptr) return compile(conn_, sql, SQLITE_PREPARE_PERSISTENT);
   return std::exchange(it->second, nullptr);
 }
 
-void engine::release(sqlite3_stmt* stmt) noexcept {
+void Engine::release(sqlite3_stmt* stmt) noexcept {
   api->reset(stmt);
   api->clear_bindings(stmt);
   try {
@@ -63,15 +63,15 @@ void engine::release(sqlite3_stmt* stmt) noexcept {
   api->finalize(stmt);
 }
 
-void engine::clear_cache() noexcept {
+void Engine::clear_cache() noexcept {
   for (const auto& [sql, stmt] : cache_) api->finalize(stmt);
   cache_.clear();
 }
 
-statement::statement(sqlite3* database, std::string_view sql)
+Statement::Statement(sqlite3* database, std::string_view sql)
     : database_(database), stmt_(compile(database, sql, 0)) {}
 
-statement::~statement() {
+Statement::~Statement() {
   if (cache_owner_ == nullptr) {
     api->finalize(stmt_);
   } else {
@@ -79,15 +79,15 @@ statement::~statement() {
   }
 }
 
-statement& statement::bind(int index, std::int64_t integer) {
+Statement& Statement::bind(int index, std::int64_t integer) {
   return checked(api->bind_int64(stmt_, index, integer));
 }
 
-statement& statement::bind(int index, std::string_view text) {
+Statement& Statement::bind(int index, std::string_view text) {
   return checked(api->bind_text64(stmt_, index, text.data(), text.size(), SQLITE_TRANSIENT, SQLITE_UTF8));
 }
 
-statement& statement::bind(int index, const value& cell) {
+Statement& Statement::bind(int index, const Value& cell) {
   switch (cell.type) {
     case SQLITE_INTEGER:
       return bind(index, cell.integer);
@@ -102,57 +102,57 @@ statement& statement::bind(int index, const value& cell) {
   }
 }
 
-statement& statement::bind_blob(int index, std::string_view bytes) {
+Statement& Statement::bind_blob(int index, std::string_view bytes) {
   if (bytes.empty()) return checked(api->bind_zeroblob(stmt_, index, 0));
   return checked(api->bind_blob64(stmt_, index, bytes.data(), bytes.size(), SQLITE_TRANSIENT));
 }
 
-statement& statement::bind_all(const row& values, int first_index) {
-  for (const value& item : values) bind(first_index++, item);
+Statement& Statement::bind_all(const Row& values, int first_index) {
+  for (const Value& item : values) bind(first_index++, item);
   return *this;
 }
 
-bool statement::step() {
+bool Statement::step() {
   const int result = api->step(stmt_);
   if (result == SQLITE_ROW) return true;
   if (result == SQLITE_DONE) return false;
-  throw engine_error(database_, result);
+  throw EngineError(database_, result);
 }
 
-void statement::run() {
+void Statement::run() {
   while (step()) {
   }
   api->reset(stmt_);
 }
 
-int statement::try_run() { return api->step(stmt_); }
-void statement::reset() { api->reset(stmt_); }
+int Statement::try_run() { return api->step(stmt_); }
+void Statement::reset() { api->reset(stmt_); }
 
-std::int64_t statement::integer(int index) const { return api->column_int64(stmt_, index); }
-bool statement::is_null(int index) const { return api->column_type(stmt_, index) == SQLITE_NULL; }
-std::string statement::text(int index) const { return bytes(api->column_text(stmt_, index), index); }
-std::string statement::blob(int index) const { return bytes(api->column_blob(stmt_, index), index); }
+std::int64_t Statement::integer(int index) const { return api->column_int64(stmt_, index); }
+bool Statement::is_null(int index) const { return api->column_type(stmt_, index) == SQLITE_NULL; }
+std::string Statement::text(int index) const { return bytes(api->column_text(stmt_, index), index); }
+std::string Statement::blob(int index) const { return bytes(api->column_blob(stmt_, index), index); }
 
-row statement::current_row() const {
-  row cells;
+Row Statement::current_row() const {
+  Row cells;
   for (int i = 0; i < api->column_count(stmt_); ++i)
-    cells.push_back(value::from_sqlite(api->column_value(stmt_, i)));
+    cells.push_back(Value::from_sqlite(api->column_value(stmt_, i)));
   return cells;
 }
 
-statement& statement::checked(int result) {
-  if (result != SQLITE_OK) throw engine_error(database_, result);
+Statement& Statement::checked(int result) {
+  if (result != SQLITE_OK) throw EngineError(database_, result);
   return *this;
 }
 
-std::string statement::bytes(const void* data, int index) const {
+std::string Statement::bytes(const void* data, int index) const {
   if (data == nullptr) return {};
   return {static_cast<const char*>(data), static_cast<std::size_t>(api->column_bytes(stmt_, index))};
 }
 
 sql::query_result query_all(sqlite3* database, const std::string& sql) {
   sql::query_result result;
-  for (statement stmt(database, sql); stmt.step();) {
+  for (Statement stmt(database, sql); stmt.step();) {
     auto& cells = result.rows.emplace_back();
     for (int i = 0; i < stmt.columns(); ++i)
       cells.push_back(stmt.is_null(i) ? std::nullopt : std::optional(stmt.text(i)));
@@ -162,7 +162,7 @@ sql::query_result query_all(sqlite3* database, const std::string& sql) {
 
 void execute(sqlite3* database, const std::string& sql) {
   const int result = api->exec(database, sql.c_str(), nullptr, nullptr, nullptr);
-  if (result != SQLITE_OK) throw engine_error(database, result);
+  if (result != SQLITE_OK) throw EngineError(database, result);
 }
 
 void reset_statements(sqlite3* conn) {

@@ -20,34 +20,34 @@ extern const functions* api;
 void bind_library(const functions& library);
 
 // An error reported by SQLite.
-struct engine_error : std::runtime_error {
-  engine_error(sqlite3* database, int result);
+struct EngineError : std::runtime_error {
+  EngineError(sqlite3* database, int result);
   [[nodiscard]] bool is_busy() const { return code == SQLITE_BUSY || code == SQLITE_LOCKED; }
   int code;
 };
 
 // A value in its exact storage class.
-struct value {
+struct Value {
   int type = SQLITE_NULL;
   std::int64_t integer = 0;
   double real = 0;
   std::string bytes = {};  // text or blob content
 
-  bool operator==(const value&) const = default;
-  [[nodiscard]] static value from_sqlite(sqlite3_value* source);
+  bool operator==(const Value&) const = default;
+  [[nodiscard]] static Value from_sqlite(sqlite3_value* source);
 };
-using row = std::vector<value>;
+using Row = std::vector<Value>;
 
 using sql::sql_quote;
 
 // A connection with a cache of the adapter's prepared statements, most of which take longer to compile than
 // to run. The application's statements are not cached.
-class engine {
+class Engine {
  public:
-  explicit engine(sqlite3* conn) : conn_(conn) {}
-  ~engine() { clear_cache(); }
-  engine(const engine&) = delete;
-  engine& operator=(const engine&) = delete;
+  explicit Engine(sqlite3* conn) : conn_(conn) {}
+  ~Engine() { clear_cache(); }
+  Engine(const Engine&) = delete;
+  Engine& operator=(const Engine&) = delete;
 
   operator sqlite3*() const { return conn_; }  // NOLINT(google-explicit-constructor): for SQLite's functions
   [[nodiscard]] sqlite3_stmt* acquire(std::string_view sql);
@@ -62,20 +62,20 @@ class engine {
   std::unordered_map<std::string, sqlite3_stmt*> cache_;  // keyed by SQL; null while in use
 };
 
-class statement {
+class Statement {
  public:
-  statement(sqlite3* database, std::string_view sql);
-  statement(engine& conn, std::string_view sql)
+  Statement(sqlite3* database, std::string_view sql);
+  Statement(Engine& conn, std::string_view sql)
       : database_(conn), cache_owner_(&conn), stmt_(conn.acquire(sql)) {}
-  ~statement();
-  statement(const statement&) = delete;
-  statement& operator=(const statement&) = delete;
+  ~Statement();
+  Statement(const Statement&) = delete;
+  Statement& operator=(const Statement&) = delete;
 
-  statement& bind(int index, std::int64_t integer);
-  statement& bind(int index, std::string_view text);
-  statement& bind(int index, const value& cell);
-  statement& bind_blob(int index, std::string_view bytes);
-  statement& bind_all(const row& values, int first_index = 1);
+  Statement& bind(int index, std::int64_t integer);
+  Statement& bind(int index, std::string_view text);
+  Statement& bind(int index, const Value& cell);
+  Statement& bind_blob(int index, std::string_view bytes);
+  Statement& bind_all(const Row& values, int first_index = 1);
 
   // Advances to the next row. Returns false when there are no more rows.
   bool step();
@@ -89,14 +89,14 @@ class statement {
   [[nodiscard]] bool is_null(int index) const;
   [[nodiscard]] std::string text(int index) const;
   [[nodiscard]] std::string blob(int index) const;
-  [[nodiscard]] row current_row() const;
+  [[nodiscard]] Row current_row() const;
 
  private:
-  statement& checked(int result);
+  Statement& checked(int result);
   [[nodiscard]] std::string bytes(const void* data, int index) const;
 
   sqlite3* database_;
-  engine* cache_owner_ = nullptr;
+  Engine* cache_owner_ = nullptr;
   sqlite3_stmt* stmt_;
 };
 
@@ -106,11 +106,11 @@ void execute(sqlite3* database, const std::string& sql);
 
 // These return the first column of the first row. `conn` is a sqlite3* or an engine.
 [[nodiscard]] std::int64_t query_integer(auto& conn, std::string_view query) {
-  statement stmt(conn, query);
+  Statement stmt(conn, query);
   return stmt.step() ? stmt.integer(0) : 0;
 }
 [[nodiscard]] std::string query_text(auto& conn, std::string_view query) {
-  statement stmt(conn, query);
+  Statement stmt(conn, query);
   return stmt.step() ? stmt.text(0) : std::string();
 }
 

@@ -27,7 +27,7 @@ bool is_allowed_pragma(const char* pragma, const char* argument) {
   return is_one_of(pragma, always) || (argument == nullptr && is_one_of(pragma, without_argument));
 }
 
-std::string write_rejection_reason(const tables& schema, const std::string& name, const char* db_name) {
+std::string write_rejection_reason(const Tables& schema, const std::string& name, const char* db_name) {
   if (name == "sqlite_master" || name == "sqlite_temp_master") return "it changes the schema";
   if (db_name != nullptr && std::string_view(db_name) != "main") {
     return "it writes to " + std::string(db_name) + "." + name + ": only the main database is supported";
@@ -35,7 +35,7 @@ std::string write_rejection_reason(const tables& schema, const std::string& name
   if (is_vow_object(name)) return "it writes to " + name + ", which belongs to Vow";
   if (is_sqlite_object(name)) return "it writes to " + name + ", which belongs to SQLite";
   if (schema.is_view(name)) return {};
-  const table* target = schema.find(name);
+  const Table* target = schema.find(name);
   if (target == nullptr) return "it writes to " + name + ", whose changes cannot be tracked";
   return target->rejection_reason.empty() ? std::string()
                                           : "it writes to " + name + ": " + target->rejection_reason;
@@ -43,7 +43,7 @@ std::string write_rejection_reason(const tables& schema, const std::string& name
 
 }  // namespace
 
-std::string rejection_reason(const tables& schema, int action, const char* first, const char* second,
+std::string rejection_reason(const Tables& schema, int action, const char* first, const char* second,
                              const char* db_name) {
   const std::string name = first == nullptr ? "" : first;
   switch (action) {

@@ -13,7 +13,7 @@ namespace vow::sqlite {
 
 // Returns the reason for rejecting a statement, or an empty string if it is allowed. Takes the arguments of a
 // SQLite authorizer callback.
-[[nodiscard]] std::string rejection_reason(const tables& schema, int action, const char* first,
+[[nodiscard]] std::string rejection_reason(const Tables& schema, int action, const char* first,
                                            const char* second, const char* db_name);
 
 }  // namespace vow::sqlite

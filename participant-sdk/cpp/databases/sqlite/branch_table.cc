@@ -4,7 +4,7 @@
 
 #include "participant-sdk/cpp/databases/sql/schema.h"
 
-const vow::sql::dialect vow::sqlite::dialect{
+const vow::sql::Dialect vow::sqlite::dialect{
     .now = "CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)",
     .text = "CAST(x'{}' AS TEXT)",
     .quote = '`',  // SQLite treats an unknown double-quoted name as a string
@@ -15,7 +15,7 @@ const vow::sql::dialect vow::sqlite::dialect{
 namespace vow::sqlite::records {
 namespace {
 
-std::optional<record::row> read_row(statement& stmt) {
+std::optional<record::row> read_row(Statement& stmt) {
   if (!stmt.step()) return {};
   return record::row{{stmt.text(0), stmt.text(1), static_cast<std::uint64_t>(stmt.integer(2))},
                      record::parse_kind(stmt.text(3)),
@@ -31,24 +31,24 @@ std::string select_where(std::string_view condition) {
 
 }  // namespace
 
-bool table_exists(engine& database) {
+bool table_exists(Engine& database) {
   return query_integer(
              database,
              "SELECT count(*) FROM main.sqlite_schema WHERE type = 'table' AND name = 'vow_branch'") > 0;
 }
 
-void create_table(engine& database) {
+void create_table(Engine& database) {
   if (table_exists(database)) return;
   execute(database, std::string(sql::branch_schema.sqlite));
 }
 
-std::optional<record::row> find(engine& database, const preparation& id) {
-  statement stmt(database, select_where("xid = ?1 AND branch = ?2"));
+std::optional<record::row> find(Engine& database, const preparation& id) {
+  Statement stmt(database, select_where("xid = ?1 AND branch = ?2"));
   return read_row(stmt.bind(1, id.xid).bind(2, id.branch));
 }
 
-std::optional<record::row> holder(engine& database) {
-  statement stmt(database, select_where("state = 'prepared' AND kind = 'xa'"));
+std::optional<record::row> holder(Engine& database) {
+  Statement stmt(database, select_where("state = 'prepared' AND kind = 'xa'"));
   return read_row(stmt);
 }
 
@@ -56,8 +56,8 @@ std::string describe_holder(const preparation& holder) {
   return holder.name() + ", which is prepared and waits for the outcome of its transaction";
 }
 
-bool add(engine& database, const record::row& entry) {
-  statement stmt(
+bool add(Engine& database, const record::row& entry) {
+  Statement stmt(
       database,
       fmt::format("INSERT OR IGNORE INTO main.vow_branch(xid, branch, nonce, kind, action, state, payload, "
                   "created_at, deadline) SELECT ?1, ?2, ?3, ?4, ?5, ?6, ?7, {0}, ?8 WHERE ?9 OR {0} < ?8",
@@ -69,19 +69,19 @@ bool add(engine& database, const record::row& entry) {
   return api->changes(database) > 0;
 }
 
-void update(engine& database, const preparation& id, record::state new_state, std::string_view payload) {
-  statement stmt(database, fmt::format("UPDATE main.vow_branch SET state = ?1, payload = ?2, created_at = {} "
+void update(Engine& database, const preparation& id, record::state new_state, std::string_view payload) {
+  Statement stmt(database, fmt::format("UPDATE main.vow_branch SET state = ?1, payload = ?2, created_at = {} "
                                        "WHERE xid = ?3 AND branch = ?4",
                                        dialect.now));
   if (!payload.empty()) stmt.bind_blob(2, payload);
   stmt.bind(1, name(new_state)).bind(3, id.xid).bind(4, id.branch).run();
 }
 
-bool is_past_deadline(engine& database, const std::string& xid) {
+bool is_past_deadline(Engine& database, const std::string& xid) {
   return query_integer(database, fmt::format("SELECT {}", dialect.now)) >= record::row_deadline_ms(xid);
 }
 
-std::vector<record::store::row_summary> list(engine& database, bool finished, std::size_t limit,
+std::vector<record::store::row_summary> list(Engine& database, bool finished, std::size_t limit,
                                              std::string_view condition) {
   if (!table_exists(database)) return {};
   const auto run = [&](const std::string& sql) { return query_all(database, sql); };

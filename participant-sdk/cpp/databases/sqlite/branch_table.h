@@ -24,25 +24,25 @@
 
 namespace vow::sqlite {
 
-extern const sql::dialect dialect;
+extern const sql::Dialect dialect;
 
 namespace records {
 
-[[nodiscard]] bool table_exists(engine& database);
+[[nodiscard]] bool table_exists(Engine& database);
 // Creates the table if it is missing, within the open transaction.
-void create_table(engine& database);
+void create_table(Engine& database);
 // Returns the prepared branch that holds the database, if any.
-[[nodiscard]] std::optional<record::row> holder(engine& database);
+[[nodiscard]] std::optional<record::row> holder(Engine& database);
 [[nodiscard]] std::string describe_holder(const preparation& holder);
 
 // See record::rows.
-[[nodiscard]] bool add(engine& database, const record::row& entry);
-[[nodiscard]] std::optional<record::row> find(engine& database, const preparation& id);
-void update(engine& database, const preparation& id, record::state new_state, std::string_view payload = {});
-[[nodiscard]] bool is_past_deadline(engine& database, const std::string& xid);
+[[nodiscard]] bool add(Engine& database, const record::row& entry);
+[[nodiscard]] std::optional<record::row> find(Engine& database, const preparation& id);
+void update(Engine& database, const preparation& id, record::state new_state, std::string_view payload = {});
+[[nodiscard]] bool is_past_deadline(Engine& database, const std::string& xid);
 
 // Like record::store::list() or list_finished(), but includes rows of kind "xa".
-[[nodiscard]] std::vector<record::store::row_summary> list(engine& database, bool finished, std::size_t limit,
+[[nodiscard]] std::vector<record::store::row_summary> list(Engine& database, bool finished, std::size_t limit,
                                                            std::string_view condition = "kind <> 'step'");
 
 }  // namespace records

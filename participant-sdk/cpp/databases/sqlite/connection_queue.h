@@ -19,36 +19,36 @@
 
 namespace vow::sqlite {
 
-class connection_queue {
+class ConnectionQueue {
  public:
-  using clock = std::chrono::steady_clock;
+  using Clock = std::chrono::steady_clock;
 
   // `poll_interval` is how often the head checks whether another process has finished the branch.
-  explicit connection_queue(std::chrono::milliseconds poll_interval = std::chrono::milliseconds(10))
+  explicit ConnectionQueue(std::chrono::milliseconds poll_interval = std::chrono::milliseconds(10))
       : poll_interval_(poll_interval) {}
 
   // A thread's position in the queue.
-  class ticket {
+  class Ticket {
    public:
-    explicit ticket(connection_queue& queue) : queue_(queue) {
+    explicit Ticket(ConnectionQueue& queue) : queue_(queue) {
       const std::lock_guard lock(queue_.mutex_);
       queue_.tickets_.push_back(this);
     }
-    ~ticket() {
+    ~Ticket() {
       const std::lock_guard lock(queue_.mutex_);
       queue_.tickets_.erase(std::find(queue_.tickets_.begin(), queue_.tickets_.end(), this));
       if (!queue_.tickets_.empty()) queue_.tickets_.front()->is_first_.notify_one();
     }
-    ticket(const ticket&) = delete;
-    ticket& operator=(const ticket&) = delete;
+    Ticket(const Ticket&) = delete;
+    Ticket& operator=(const Ticket&) = delete;
 
     // Acquires the connection. Returns false on timeout or cancellation.
-    [[nodiscard]] bool acquire(clock::time_point until, const std::stop_token& stop = {}) {
+    [[nodiscard]] bool acquire(Clock::time_point until, const std::stop_token& stop = {}) {
       std::unique_lock lock(queue_.mutex_);
       if (!is_first_.wait_until(lock, stop, until, [&] { return queue_.tickets_.front() == this; }))
         return false;
       while (queue_.is_in_use() || queue_.is_presumed_held()) {
-        if (clock::now() >= until || stop.stop_requested()) return false;
+        if (Clock::now() >= until || stop.stop_requested()) return false;
         const bool was_in_use = queue_.is_in_use();
         queue_.is_free_.wait_until(lock, stop, was_in_use ? until : std::min(until, queue_.next_poll_), [&] {
           return was_in_use ? !queue_.is_in_use() : !queue_.is_presumed_held();
@@ -59,12 +59,12 @@ class connection_queue {
     }
 
    private:
-    connection_queue& queue_;
+    ConnectionQueue& queue_;
     std::condition_variable_any is_first_;
   };
 
   // Acquires the connection ahead of the queue. Returns false on timeout.
-  [[nodiscard]] bool acquire_priority(clock::time_point until) {
+  [[nodiscard]] bool acquire_priority(Clock::time_point until) {
     std::unique_lock lock(mutex_);
     ++priority_waiters_;
     const bool acquired = is_free_.wait_until(lock, until, [&] { return !is_taken_; });
@@ -81,7 +81,7 @@ class connection_queue {
   void set_holder(std::string holder) {
     const std::lock_guard lock(mutex_);
     holder_ = std::move(holder);
-    next_poll_ = clock::now() + poll_interval_;
+    next_poll_ = Clock::now() + poll_interval_;
   }
   void clear_holder() {
     const std::lock_guard lock(mutex_);
@@ -96,7 +96,7 @@ class connection_queue {
 
  private:
   [[nodiscard]] bool is_in_use() const { return is_taken_ || priority_waiters_ > 0; }
-  [[nodiscard]] bool is_presumed_held() const { return !holder_.empty() && clock::now() < next_poll_; }
+  [[nodiscard]] bool is_presumed_held() const { return !holder_.empty() && Clock::now() < next_poll_; }
 
   const std::chrono::milliseconds poll_interval_;
   std::mutex mutex_;  // guards the members below
@@ -104,8 +104,8 @@ class connection_queue {
   bool is_taken_ = false;
   int priority_waiters_ = 0;  // threads in acquire_priority()
   std::string holder_;        // last known holder; empty if none
-  clock::time_point next_poll_;
-  std::deque<ticket*> tickets_;
+  Clock::time_point next_poll_;
+  std::deque<Ticket*> tickets_;
 };
 
 }  // namespace vow::sqlite

@@ -12,30 +12,30 @@
 namespace vow::sqlite {
 
 // The open databases of this process. Function-local, because resources may precede main().
-struct database::Registry {
+struct Database::Registry {
   std::mutex mutex;  // guards what follows
-  std::set<identity> files;
-  std::map<const sqlite3*, const database*> by_connection;
+  std::set<Identity> files;
+  std::map<const sqlite3*, const Database*> by_connection;
 };
 
-database::Registry& database::registry() {
+Database::Registry& Database::registry() {
   static Registry instance;
   return instance;
 }
 
-const database* database::find(const sqlite3* connection) {
+const Database* Database::find(const sqlite3* connection) {
   const std::lock_guard lock(registry().mutex);
   const auto it = registry().by_connection.find(connection);
   return it == registry().by_connection.end() ? nullptr : it->second;
 }
 
-database::database(std::string path, options opts) : path_(std::move(path)), options_(std::move(opts)) {
+Database::Database(std::string path, options opts) : path_(std::move(path)), options_(std::move(opts)) {
   try {
     open();
     claim();
     configure();
     install_hooks();
-  } catch (const engine_error& cause) {
+  } catch (const EngineError& cause) {
     close();
     throw failures::cannot_use(path_, cause.what());
   } catch (...) {
@@ -45,7 +45,7 @@ database::database(std::string path, options opts) : path_(std::move(path)), opt
 }
 
 // After fork(), the child must not close the connection: that would checkpoint the parent's file.
-database::~database() {
+Database::~Database() {
   if (is_owner_process()) {
     close();
   } else {
@@ -54,7 +54,7 @@ database::~database() {
 }
 
 // Statements that the application has not finalized keep the connection open, but can no longer write.
-void database::close() noexcept {
+void Database::close() noexcept {
   if (connection_ == nullptr) return;
   engine_.reset();
   if (options_.connection && !has_hooks_) {  // the hooks may belong to another resource
@@ -76,26 +76,26 @@ void database::close() noexcept {
   if (claimed_) registry().files.erase(identity_);
 }
 
-void database::throw_if_unusable(const std::vector<finding>& found) const {
+void Database::throw_if_unusable(const std::vector<finding>& found) const {
   for (const finding& item : found) {
     if (item.level != severity::error || (item.code == "VOW-5153" && options_.allow_non_durable)) continue;
     throw misuse({item.code, path_ + " is misconfigured: " + item.message, item.remedy, {}});
   }
 }
 
-void database::open() {
+void Database::open() {
   throw_if_unusable(check_library());
   connection_ = options_.connection.get();
   const int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_FULLMUTEX;
   const int result =
       connection_ != nullptr ? SQLITE_OK : api->open_v2(path_.c_str(), &connection_, flags, options_.vfs);
   if (connection_ == nullptr) throw std::bad_alloc();
-  if (result != SQLITE_OK) throw engine_error(connection_, result);
+  if (result != SQLITE_OK) throw EngineError(connection_, result);
   api->busy_timeout(connection_, static_cast<int>(options_.lock_timeout.count()));
-  engine_ = std::make_unique<engine>(connection_);
+  engine_ = std::make_unique<Engine>(connection_);
 }
 
-void database::claim() {
+void Database::claim() {
   struct stat status{};
   if (::stat(path_.c_str(), &status) != 0) return;  // not on the default file system
   identity_ = {status.st_dev, status.st_ino};
@@ -104,7 +104,7 @@ void database::claim() {
   if (!claimed_) throw failures::opened_twice(path_);
 }
 
-void database::configure() {
+void Database::configure() {
   execute(connection_, "PRAGMA synchronous = FULL");
   if (options_.on_open) options_.on_open(connection_);
   const std::string mode = query_text(connection_, "PRAGMA journal_mode = WAL");
@@ -113,40 +113,40 @@ void database::configure() {
   foreign_keys_ = query_integer(connection_, "PRAGMA foreign_keys") != 0;
 }
 
-void database::install_hooks() {
+void Database::install_hooks() {
   has_hooks_ = true;
   {
     const std::lock_guard lock(registry().mutex);
     registry().by_connection.emplace(connection_, this);
   }
-  api->set_authorizer(connection_, &database::authorize, this);
-  if (set_hooks() != hooks{}) throw failures::hook_conflict(path_);
+  api->set_authorizer(connection_, &Database::authorize, this);
+  if (set_hooks() != Hooks{}) throw failures::hook_conflict(path_);
 }
 
-void database::check_hooks(const std::string& xid) {
-  if (set_hooks() != hooks{this, this}) throw failures::hook_conflict(xid, path_);
+void Database::check_hooks(const std::string& xid) {
+  if (set_hooks() != Hooks{this, this}) throw failures::hook_conflict(xid, path_);
 }
 
-database::hooks database::set_hooks() {
+Database::Hooks Database::set_hooks() {
   // The hook stays installed: a statement compiled without it could truncate a table unnoticed.
   void* const previous_preupdate = api->preupdate_hook(
       connection_,
       [](void* self, sqlite3* conn, int operation, char const* db_name, char const* name,
          sqlite3_int64 old_rowid, sqlite3_int64 new_rowid) {
-        auto& db = *static_cast<database*>(self);
+        auto& db = *static_cast<Database*>(self);
         if (!db.is_adapter_thread() && db.writes_ != nullptr)
           db.writes_->record_change(conn, operation, db_name, name, old_rowid, new_rowid);
       },
       this);
   void* const previous_commit = api->commit_hook(
-      connection_, [](void* self) { return static_cast<database*>(self)->is_adapter_thread() ? 0 : 1; },
+      connection_, [](void* self) { return static_cast<Database*>(self)->is_adapter_thread() ? 0 : 1; },
       this);
   return {previous_preupdate, previous_commit};
 }
 
-int database::authorize(void* self, int action, const char* first, const char* second, const char* db_name,
+int Database::authorize(void* self, int action, const char* first, const char* second, const char* db_name,
                         const char*) noexcept {
-  auto& db = *static_cast<database*>(self);
+  auto& db = *static_cast<Database*>(self);
   if (db.is_adapter_thread()) return SQLITE_OK;
   try {
     db.rejection_reason_ = !db.is_active_
@@ -158,24 +158,24 @@ int database::authorize(void* self, int action, const char* first, const char* s
   }
 }
 
-void database::throw_if_forked() const {
+void Database::throw_if_forked() const {
   if (!is_owner_process()) throw failures::opened_before_fork(path_);
 }
 
-database::lease::lease(database& db, connection_queue::ticket& ticket, clock::time_point until,
+Database::Lease::Lease(Database& db, ConnectionQueue::Ticket& ticket, Clock::time_point until,
                        const std::string& xid, const std::stop_token& stop)
     : db_(db) {
   db.throw_if_forked();
   if (!ticket.acquire(until, stop)) throw failures::busy(xid, db.path_, db.queue_.wait_reason());
 }
 
-database::lease::lease(database& db, clock::time_point until, const std::string& xid) : db_(db) {
+Database::Lease::Lease(Database& db, Clock::time_point until, const std::string& xid) : db_(db) {
   db.throw_if_forked();
-  if (!db.queue_.acquire_priority(std::min(until, clock::now() + db.options_.lock_timeout)))
+  if (!db.queue_.acquire_priority(std::min(until, Clock::now() + db.options_.lock_timeout)))
     throw failures::busy(xid, db.path_, db.queue_.wait_reason());
 }
 
-void database::release() {
+void Database::release() {
   writes_ = nullptr;
   is_active_ = false;
   {
@@ -207,7 +207,7 @@ std::vector<finding> check_library() {
   return findings;
 }
 
-std::vector<finding> check_settings(engine& conn) {
+std::vector<finding> check_settings(Engine& conn) {
   std::vector<finding> findings;
   const std::string mode = query_text(conn, "PRAGMA main.journal_mode");
   if (mode != "wal") {
@@ -232,14 +232,14 @@ std::vector<finding> check_settings(engine& conn) {
   return findings;
 }
 
-bool database::execute_row_request(const row_request& request) const {
+bool Database::execute_row_request(const row_request& request) const {
   try {
-    statement stmt(connection_, sql::statement_for(request, dialect, options_.version_column));
+    Statement stmt(connection_, sql::statement_for(request, dialect, options_.version_column));
     const bool is_there = stmt.step();
     const bool changes =
         request.operation == row_request::kind::advance || request.operation == row_request::kind::fence;
     return changes ? api->changes(connection_) > 0 : is_there;
-  } catch (const engine_error& cause) {
+  } catch (const EngineError& cause) {
     if (cause.code != SQLITE_ERROR && cause.code != SQLITE_AUTH) throw;  // not caused by the request
     const bool is_refused = cause.code == SQLITE_AUTH && !rejection_reason_.empty();
     throw sql::failure({.sqlstate = {}, .message = is_refused ? rejection_reason_ : cause.what()});

@@ -32,39 +32,39 @@
 
 namespace vow::sqlite {
 
-class database {
+class Database {
  public:
-  using clock = connection_queue::clock;
+  using Clock = ConnectionQueue::Clock;
 
-  explicit database(std::string path, options opts = {});
-  ~database();
-  database(const database&) = delete;
-  database& operator=(const database&) = delete;
+  explicit Database(std::string path, options opts = {});
+  ~Database();
+  Database(const Database&) = delete;
+  Database& operator=(const Database&) = delete;
 
   [[nodiscard]] const std::string& path() const { return path_; }
   [[nodiscard]] const options& config() const { return options_; }
 
   // Exclusive use of the connection for the lifetime of this object. The constructors throw on timeout.
-  class lease {
+  class Lease {
    public:
     // Waits in the queue to begin work. Stops waiting if `stop` is requested.
-    lease(database& db, connection_queue::ticket& ticket, clock::time_point until, const std::string& xid,
+    Lease(Database& db, ConnectionQueue::Ticket& ticket, Clock::time_point until, const std::string& xid,
           const std::stop_token& stop);
     // Acquires the connection with priority, for the adapter's own operations.
-    lease(database& db, clock::time_point until, const std::string& xid);
-    ~lease() { db_.release(); }
-    lease(const lease&) = delete;
-    lease& operator=(const lease&) = delete;
+    Lease(Database& db, Clock::time_point until, const std::string& xid);
+    ~Lease() { db_.release(); }
+    Lease(const Lease&) = delete;
+    Lease& operator=(const Lease&) = delete;
     [[nodiscard]] sqlite3* connection() const { return db_.connection_; }
-    [[nodiscard]] engine& cached() const { return *db_.engine_; }
+    [[nodiscard]] Engine& cached() const { return *db_.engine_; }
 
    private:
-    database& db_;
+    Database& db_;
   };
 
   // The following methods require a lease.
 
-  [[nodiscard]] tables& schema() { return tables_; }
+  [[nodiscard]] Tables& schema() { return tables_; }
   [[nodiscard]] bool foreign_keys() const { return foreign_keys_; }
   // Runs `work` as the adapter, bypassing the authorizer and the hooks.
   template <class Work>
@@ -75,7 +75,7 @@ class database {
   }
   // Allows the application's statements for transaction `xid`. Records the keys that they modify in `writes`,
   // unless it is null.
-  void begin_work(const std::string& xid, write_set* writes) {
+  void begin_work(const std::string& xid, WriteSet* writes) {
     is_active_ = true;
     writes_ = writes;
     rejection_reason_.clear();
@@ -85,7 +85,7 @@ class database {
   }
 
   // Executes a row request. The row is implicitly locked, since there are no other writers. Throws
-  // sql::failure if the request is invalid, and engine_error for other failures.
+  // sql::failure if the request is invalid, and EngineError for other failures.
   [[nodiscard]] bool execute_row_request(const row_request& request) const;
   // Throws if the application has replaced a hook, since changes may then have gone unrecorded.
   void check_hooks(const std::string& xid);
@@ -98,7 +98,7 @@ class database {
   // The following members do not require a lease.
 
   // Returns the database that owns `connection`, or null.
-  [[nodiscard]] static const database* find(const sqlite3* connection);
+  [[nodiscard]] static const Database* find(const sqlite3* connection);
   // Returns false in a child process after fork(), which must not use the connection.
   [[nodiscard]] bool is_owner_process() const { return ::getpid() == process_; }
 
@@ -108,7 +108,7 @@ class database {
     return active_xid_ == xid;
   }
   // Returns the queue of threads waiting to begin work.
-  [[nodiscard]] connection_queue& queue() { return queue_; }
+  [[nodiscard]] ConnectionQueue& queue() { return queue_; }
   // Requests that the next writer create vow_fence first. This is deferred because there is only one
   // connection and a branch must not change the schema.
   std::atomic<bool> wants_fence_table{false};
@@ -119,8 +119,8 @@ class database {
   void configure();
   void install_hooks();
   // set_hooks() returns the user data of the previous preupdate and commit hooks.
-  using hooks = std::pair<void*, void*>;
-  hooks set_hooks();
+  using Hooks = std::pair<void*, void*>;
+  Hooks set_hooks();
   void close() noexcept;
   void claim();
   void release();
@@ -130,7 +130,7 @@ class database {
   static int authorize(void* self, int action, const char* first, const char* second, const char* db_name,
                        const char* inner) noexcept;
 
-  using identity = std::pair<dev_t, ino_t>;
+  using Identity = std::pair<dev_t, ino_t>;
   struct Registry;
   static Registry& registry();
 
@@ -138,27 +138,27 @@ class database {
   const options options_;
   const pid_t process_ = ::getpid();
   sqlite3* connection_ = nullptr;
-  std::unique_ptr<engine> engine_;  // wraps connection_
-  identity identity_{};
+  std::unique_ptr<Engine> engine_;  // wraps connection_
+  Identity identity_{};
   bool claimed_ = false;
   bool has_hooks_ = false;
   bool foreign_keys_ = false;
 
-  connection_queue queue_;
+  ConnectionQueue queue_;
   std::mutex mutex_;        // guards active_xid_
   std::string active_xid_;  // transaction of the active branch; empty if none
 
   // Accessed only by the holder of the lease.
-  tables tables_;
+  Tables tables_;
   std::atomic<std::thread::id> adapter_thread_{};  // the thread inside as_adapter(), if any
   bool is_active_ = false;
-  write_set* writes_ = nullptr;
+  WriteSet* writes_ = nullptr;
   std::string rejection_reason_;
   std::string xid_;
 };
 
 // A resource fails to start if either of these returns an error finding.
 [[nodiscard]] std::vector<finding> check_library();
-[[nodiscard]] std::vector<finding> check_settings(engine& conn);
+[[nodiscard]] std::vector<finding> check_settings(Engine& conn);
 
 }  // namespace vow::sqlite

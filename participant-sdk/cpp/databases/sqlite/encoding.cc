@@ -5,34 +5,34 @@
 
 namespace vow::sqlite {
 
-void encoder::number(std::uint64_t input) {
+void Encoder::number(std::uint64_t input) {
   for (int i = 0; i < 8; ++i) text_ += static_cast<char>(input >> 8 * i & 0xff);
 }
 
-void encoder::string(std::string_view input) {
+void Encoder::string(std::string_view input) {
   number(input.size());
   text_ += input;
 }
 
-void encoder::add(const value& input) {
+void Encoder::add(const Value& input) {
   text_ += static_cast<char>(input.type);
   if (input.type == SQLITE_INTEGER) number(static_cast<std::uint64_t>(input.integer));
   if (input.type == SQLITE_FLOAT) number(std::bit_cast<std::uint64_t>(input.real));
   if (input.type == SQLITE_TEXT || input.type == SQLITE_BLOB) string(input.bytes);
 }
 
-void encoder::add(const row& input) {
+void Encoder::add(const Row& input) {
   number(input.size());
-  for (const value& item : input) add(item);
+  for (const Value& item : input) add(item);
 }
 
-std::string encoded(const row& input) {
-  encoder out;
+std::string encoded(const Row& input) {
+  Encoder out;
   out.add(input);
   return out.take();
 }
 
-std::uint64_t decoder::number() {
+std::uint64_t Decoder::number() {
   const std::string_view bytes = raw(8);
   std::uint64_t result = 0;
   for (std::size_t i = 0; i < 8; ++i)
@@ -40,8 +40,8 @@ std::uint64_t decoder::number() {
   return result;
 }
 
-value decoder::read_value() {
-  value result{.type = raw(1).front()};
+Value Decoder::read_value() {
+  Value result{.type = raw(1).front()};
   if (result.type < SQLITE_INTEGER || result.type > SQLITE_NULL)
     throw std::runtime_error("unknown value type");
   if (result.type == SQLITE_INTEGER) result.integer = static_cast<std::int64_t>(number());
@@ -50,19 +50,19 @@ value decoder::read_value() {
   return result;
 }
 
-row decoder::read_row() {
-  row result;
+Row Decoder::read_row() {
+  Row result;
   for (std::uint64_t remaining = number(); remaining > 0; --remaining) result.push_back(read_value());
   return result;
 }
 
-std::string_view decoder::raw(std::uint64_t size) {
+std::string_view Decoder::raw(std::uint64_t size) {
   if (size > text_.size()) throw std::runtime_error("the payload is truncated");
   const std::string_view result = text_.substr(0, size);
   text_.remove_prefix(size);
   return result;
 }
 
-row decoded_row(std::string_view text) { return decoder(text).read_row(); }
+Row decoded_row(std::string_view text) { return Decoder(text).read_row(); }
 
 }  // namespace vow::sqlite

@@ -18,29 +18,29 @@
 
 namespace vow::sqlite {
 
-class encoder {
+class Encoder {
  public:
   void number(std::uint64_t input);
   void string(std::string_view input);
-  void add(const value& input);
-  void add(const row& input);
+  void add(const Value& input);
+  void add(const Row& input);
   [[nodiscard]] std::string take() { return std::move(text_); }
 
  private:
   std::string text_;
 };
 
-[[nodiscard]] std::string encoded(const row& input);
+[[nodiscard]] std::string encoded(const Row& input);
 
 // Reads the output of an encoder. Throws std::runtime_error on malformed input.
-class decoder {
+class Decoder {
  public:
-  explicit decoder(std::string_view text) : text_(text) {}
+  explicit Decoder(std::string_view text) : text_(text) {}
 
   std::uint64_t number();
   std::string string() { return std::string(raw(number())); }
-  value read_value();
-  row read_row();
+  Value read_value();
+  Row read_row();
   [[nodiscard]] bool at_end() const { return text_.empty(); }
 
  private:
@@ -48,6 +48,6 @@ class decoder {
   std::string_view text_;
 };
 
-[[nodiscard]] row decoded_row(std::string_view text);
+[[nodiscard]] Row decoded_row(std::string_view text);
 
 }  // namespace vow::sqlite

@@ -23,21 +23,21 @@ std::string quoted_list(const std::vector<std::string>& names) {
 
 }  // namespace
 
-std::string table::select() const {
+std::string Table::select() const {
   return "SELECT " + quoted_list(key) + (columns.empty() ? "" : ", " + quoted_list(columns)) + " FROM main." +
          sql_quote(name) + where_key();
 }
 
-std::string table::erase() const { return "DELETE FROM main." + sql_quote(name) + where_key(); }
+std::string Table::erase() const { return "DELETE FROM main." + sql_quote(name) + where_key(); }
 
-std::string table::insert() const {
+std::string Table::insert() const {
   std::string placeholders = "?";
   for (std::size_t i = 1; i < key.size() + columns.size(); ++i) placeholders += ", ?";
   return "INSERT OR ABORT INTO main." + sql_quote(name) + "(" + quoted_list(key) +
          (columns.empty() ? "" : ", " + quoted_list(columns)) + ") VALUES (" + placeholders + ")";
 }
 
-std::string table::where_key() const {
+std::string Table::where_key() const {
   std::string text;
   for (const std::string& item : key) text += (text.empty() ? " WHERE " : " AND ") + sql_quote(item) + " = ?";
   return text;
@@ -45,7 +45,7 @@ std::string table::where_key() const {
 
 namespace {
 
-struct column {
+struct Column {
   std::string name;
   std::string type;
   int key_position = 0;  // 1-based position in the primary key, or 0
@@ -53,9 +53,9 @@ struct column {
   bool is_generated = false;
 };
 
-std::vector<column> columns_of(engine& database, const std::string& name) {
-  std::vector<column> definitions;
-  statement stmt(database, "SELECT name, type, pk, hidden FROM pragma_table_xinfo(?1, 'main') ORDER BY cid");
+std::vector<Column> columns_of(Engine& database, const std::string& name) {
+  std::vector<Column> definitions;
+  Statement stmt(database, "SELECT name, type, pk, hidden FROM pragma_table_xinfo(?1, 'main') ORDER BY cid");
   stmt.bind(1, name);
   while (stmt.step()) {
     const auto hidden = stmt.integer(3);  // 2: virtual generated column, 3: stored generated column
@@ -66,16 +66,16 @@ std::vector<column> columns_of(engine& database, const std::string& name) {
 }
 
 // Follows SQLite's rules for deriving affinity from the declared type.
-bool has_real_affinity(const column& definition) {
+bool has_real_affinity(const Column& definition) {
   const auto has = [&](const char* part) { return api->strlike(part, definition.type.c_str(), 0) == 0; };
   if (has("%INT%") || has("%CHAR%") || has("%CLOB%") || has("%TEXT%") || has("%BLOB%")) return false;
   return has("%REAL%") || has("%FLOA%") || has("%DOUB%");
 }
 
-void find_rowid(table& info, const std::vector<column>& definitions) {
+void find_rowid(Table& info, const std::vector<Column>& definitions) {
   for (const char* name : {"rowid", "_rowid_", "oid"}) {
     bool is_hidden = false;
-    for (const column& item : definitions) is_hidden |= api->stricmp(item.name.c_str(), name) == 0;
+    for (const Column& item : definitions) is_hidden |= api->stricmp(item.name.c_str(), name) == 0;
     if (is_hidden) continue;
     info.key = {name};
     return;
@@ -85,7 +85,7 @@ void find_rowid(table& info, const std::vector<column>& definitions) {
 
 // SQLite's preupdate hook returns wrong values for some keys: it wrongly counts virtual columns, and takes a
 // column's affinity from its position in the key instead of in the table. Such tables are rejected.
-void find_primary_key(table& info, const std::vector<column>& definitions) {
+void find_primary_key(Table& info, const std::vector<Column>& definitions) {
   std::map<int, int> by_position;
   for (int i = 0; i < static_cast<int>(definitions.size()); ++i) {
     if (definitions[static_cast<std::size_t>(i)].key_position > 0)
@@ -105,22 +105,22 @@ void find_primary_key(table& info, const std::vector<column>& definitions) {
   if (virtual_before) info.rejection_reason = "its primary key comes after a generated column";
 }
 
-bool declares_foreign_keys(engine& database, const std::string& name) {
-  statement stmt(database, "SELECT count(*) FROM pragma_foreign_key_list(?1, 'main')");
+bool declares_foreign_keys(Engine& database, const std::string& name) {
+  Statement stmt(database, "SELECT count(*) FROM pragma_foreign_key_list(?1, 'main')");
   stmt.bind(1, name);
   return stmt.step() && stmt.integer(0) > 0;
 }
 
-std::size_t count_guards(engine& database, const std::string& name) {
-  statement stmt(database,
+std::size_t count_guards(Engine& database, const std::string& name) {
+  Statement stmt(database,
                  "SELECT count(*) FROM main.sqlite_schema WHERE type = 'trigger' AND tbl_name = ?1 "
                  "AND name LIKE 'vow\\_guard\\_%' ESCAPE '\\'");
   stmt.bind(1, name);
   return stmt.step() ? static_cast<std::size_t>(stmt.integer(0)) : 0;
 }
 
-table describe(engine& database, std::string name, std::string sql, bool without_rowid) {
-  table info{.name = std::move(name),
+Table describe(Engine& database, std::string name, std::string sql, bool without_rowid) {
+  Table info{.name = std::move(name),
              .sql = std::move(sql),
              .key = {},
              .key_columns = {},
@@ -128,13 +128,13 @@ table describe(engine& database, std::string name, std::string sql, bool without
              .rejection_reason = {}};
   info.has_foreign_keys = declares_foreign_keys(database, info.name);
   info.guards = count_guards(database, info.name);
-  const std::vector<column> definitions = columns_of(database, info.name);
+  const std::vector<Column> definitions = columns_of(database, info.name);
   if (without_rowid) {
     find_primary_key(info, definitions);
   } else {
     find_rowid(info, definitions);
   }
-  for (const column& item : definitions) {
+  for (const Column& item : definitions) {
     const bool in_key = without_rowid && item.key_position > 0;
     if (!item.is_generated && !in_key) info.columns.push_back(item.name);
   }
@@ -143,7 +143,7 @@ table describe(engine& database, std::string name, std::string sql, bool without
 
 }  // namespace
 
-void tables::refresh(engine& database) {
+void Tables::refresh(Engine& database) {
   const std::int64_t version = query_integer(database, "PRAGMA main.schema_version");
   if (version == schema_version_) return;
   by_name_.clear();
@@ -152,7 +152,7 @@ void tables::refresh(engine& database) {
       query_integer(database,
                     "SELECT count(*) FROM main.sqlite_schema WHERE type = 'trigger' AND name NOT LIKE "
                     "'vow\\_%' ESCAPE '\\' OR type = 'table' AND upper(sql) LIKE '%CHECK%'") > 0;
-  statement stmt(database,
+  Statement stmt(database,
                  "SELECT l.name, l.type, l.wr, coalesce(s.sql, '') FROM pragma_table_list l "
                  "LEFT JOIN main.sqlite_schema s ON s.name = l.name AND s.type IN ('table', 'view') "
                  "WHERE l.schema = 'main'");
@@ -160,22 +160,22 @@ void tables::refresh(engine& database) {
   schema_version_ = version;
 }
 
-const table* tables::find(const std::string& name) const {
+const Table* Tables::find(const std::string& name) const {
   const auto it = by_name_.find(name);
   return it == by_name_.end() ? nullptr : &it->second;
 }
 
-void tables::add(engine& database, const std::string& name, const std::string& type, const std::string& sql,
+void Tables::add(Engine& database, const std::string& name, const std::string& type, const std::string& sql,
                  bool without_rowid) {
   if (is_vow_object(name) || is_sqlite_object(name)) return;
   if (type == "view") {
     views_.insert(name);
   } else if (type == "table") {
-    const table info = describe(database, name, sql, without_rowid);
+    const Table info = describe(database, name, sql, without_rowid);
     has_rules_ |= info.has_foreign_keys;
     by_name_.emplace(name, info);
   } else {
-    table virtual_table;
+    Table virtual_table;
     virtual_table.name = name;
     virtual_table.rejection_reason =
         type == "virtual" ? "it is virtual: its changes cannot be tracked" : "it belongs to a virtual table";

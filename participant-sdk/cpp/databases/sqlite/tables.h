@@ -17,7 +17,7 @@ namespace vow::sqlite {
 [[nodiscard]] bool is_vow_object(std::string_view name);
 [[nodiscard]] bool is_sqlite_object(std::string_view name);
 
-struct table {
+struct Table {
   std::string name;
   std::string sql;                   // CREATE statement; row images may not fit if it changes
   std::vector<std::string> key;      // an unshadowed alias of the rowid, or the primary key
@@ -39,23 +39,23 @@ struct table {
   [[nodiscard]] std::string where_key() const;
 };
 
-class tables {
+class Tables {
  public:
   // Reloads the schema if its version has changed. Must not be called after uncommitted schema changes: after
   // a rollback, a different change could reach the same version.
-  void refresh(engine& database);
+  void refresh(Engine& database);
 
-  [[nodiscard]] const table* find(const std::string& name) const;
+  [[nodiscard]] const Table* find(const std::string& name) const;
   [[nodiscard]] bool is_view(const std::string& name) const { return views_.contains(name); }
   // Returns true if any table has triggers, foreign keys or CHECK constraints.
   [[nodiscard]] bool has_rules() const { return has_rules_; }
-  [[nodiscard]] const std::map<std::string, table>& all() const { return by_name_; }
+  [[nodiscard]] const std::map<std::string, Table>& all() const { return by_name_; }
 
  private:
-  void add(engine& database, const std::string& name, const std::string& type, const std::string& sql,
+  void add(Engine& database, const std::string& name, const std::string& type, const std::string& sql,
            bool without_rowid);
 
-  std::map<std::string, table> by_name_;
+  std::map<std::string, Table> by_name_;
   std::set<std::string> views_;
   bool has_rules_ = false;
   std::int64_t schema_version_ = -1;  // schema version at the last refresh()

@@ -9,27 +9,27 @@ namespace vow::sqlite {
 
 namespace {
 
-using read_function = int (*)(sqlite3*, int, sqlite3_value**);
+using ReadFunction = int (*)(sqlite3*, int, sqlite3_value**);
 
-std::string key(sqlite3* database, const table& target, sqlite3_int64 rowid, read_function read) {
-  if (target.has_rowid()) return encoded({value{.type = SQLITE_INTEGER, .integer = rowid}});
-  row values;
+std::string key(sqlite3* database, const Table& target, sqlite3_int64 rowid, ReadFunction read) {
+  if (target.has_rowid()) return encoded({Value{.type = SQLITE_INTEGER, .integer = rowid}});
+  Row values;
   for (const int column : target.key_columns) {
     sqlite3_value* cell = nullptr;
     const int result = read(database, column, &cell);
     if (result != SQLITE_OK) throw std::runtime_error("cannot read a key of " + target.name);
-    values.push_back(value::from_sqlite(cell));
+    values.push_back(Value::from_sqlite(cell));
   }
   return encoded(values);
 }
 
 }  // namespace
 
-void write_set::record_change(sqlite3* database, int operation, const char* db_name, const char* name,
-                              sqlite3_int64 old_rowid, sqlite3_int64 new_rowid) noexcept {
+void WriteSet::record_change(sqlite3* database, int operation, const char* db_name, const char* name,
+                             sqlite3_int64 old_rowid, sqlite3_int64 new_rowid) noexcept {
   try {
     if (std::string_view(db_name) != "main" || is_vow_object(name) || is_sqlite_object(name)) return;
-    const table* target = tables_.find(name);
+    const Table* target = tables_.find(name);
     if (target == nullptr) throw std::runtime_error("the table " + std::string(name) + " is unknown");
     std::set<std::string>& table_keys = keys_[name];
     if (operation != SQLITE_INSERT) {
@@ -43,7 +43,7 @@ void write_set::record_change(sqlite3* database, int operation, const char* db_n
   }
 }
 
-const write_set::keys& write_set::recorded_keys() const {
+const WriteSet::Keys& WriteSet::recorded_keys() const {
   if (error_) std::rethrow_exception(error_);
   return keys_;
 }

@@ -12,22 +12,22 @@
 
 namespace vow::sqlite {
 
-class write_set {
+class WriteSet {
  public:
   // Encoded keys per table. Ordered, so that the encoding is deterministic.
-  using keys = std::map<std::string, std::set<std::string>>;
+  using Keys = std::map<std::string, std::set<std::string>>;
 
-  explicit write_set(const tables& schema) : tables_(schema) {}
+  explicit WriteSet(const Tables& schema) : tables_(schema) {}
 
   // Records a change; called by the preupdate hook. Exceptions must not pass through SQLite, so
   // recorded_keys() rethrows them.
   void record_change(sqlite3* database, int operation, const char* db_name, const char* name,
                      sqlite3_int64 old_rowid, sqlite3_int64 new_rowid) noexcept;
-  [[nodiscard]] const keys& recorded_keys() const;
+  [[nodiscard]] const Keys& recorded_keys() const;
 
  private:
-  const tables& tables_;
-  keys keys_;
+  const Tables& tables_;
+  Keys keys_;
   std::exception_ptr error_;
 };
 

@@ -14,18 +14,18 @@ constexpr std::int64_t busy_slice_ms = 20;
 
 }  // namespace
 
-write_transaction::write_transaction(database& db, clock::time_point until, const std::string& xid,
-                                     const holder_check& check_holder, write_set* writes,
-                                     const std::stop_token& stop)
+WriteTransaction::WriteTransaction(Database& db, Clock::time_point until, const std::string& xid,
+                                   const HolderCheck& check_holder, WriteSet* writes,
+                                   const std::stop_token& stop)
     : db_(db) {
-  until = std::min(until, clock::now() + db.config().lock_timeout);
-  connection_queue::ticket place(db.queue());
+  until = std::min(until, Clock::now() + db.config().lock_timeout);
+  ConnectionQueue::Ticket place(db.queue());
   for (;;) {
-    lease_ = std::make_unique<database::lease>(db, place, until, xid, stop);
+    lease_ = std::make_unique<Database::Lease>(db, place, until, xid, stop);
     std::string holder;
     try {
       holder = db.as_adapter([&] { return try_begin(until, check_holder); });
-    } catch (const engine_error& cause) {
+    } catch (const EngineError& cause) {
       if (!cause.is_busy()) {
         rollback();
         throw failures::prepare_failed(xid, db.path(), cause.what());
@@ -42,17 +42,17 @@ write_transaction::write_transaction(database& db, clock::time_point until, cons
   db.begin_work(xid, writes);
 }
 
-write_transaction::~write_transaction() { rollback(); }
+WriteTransaction::~WriteTransaction() { rollback(); }
 
-std::string write_transaction::try_begin(clock::time_point until, const holder_check& check_holder) {
+std::string WriteTransaction::try_begin(Clock::time_point until, const HolderCheck& check_holder) {
   reset_statements(connection());
-  const auto remaining = std::chrono::ceil<std::chrono::milliseconds>(until - clock::now());
+  const auto remaining = std::chrono::ceil<std::chrono::milliseconds>(until - Clock::now());
   api->busy_timeout(connection(),
                     static_cast<int>(std::clamp<std::int64_t>(remaining.count(), 0, busy_slice_ms)));
-  statement begin(cached(), "BEGIN IMMEDIATE");
+  Statement begin(cached(), "BEGIN IMMEDIATE");
   const int result = begin.try_run();
   api->busy_timeout(connection(), static_cast<int>(db_.config().lock_timeout.count()));
-  if (result != SQLITE_DONE) throw engine_error(connection(), result);
+  if (result != SQLITE_DONE) throw EngineError(connection(), result);
   if (db_.wants_fence_table) {
     execute(connection(), std::string(sql::fence_schema.sqlite) + "; COMMIT");
     db_.wants_fence_table = false;
@@ -63,7 +63,7 @@ std::string write_transaction::try_begin(clock::time_point until, const holder_c
 }
 
 // Checks deferred foreign keys, because prepare rolls back the work before SQLite would check them.
-void write_transaction::finish_work(const std::string& xid) const {
+void WriteTransaction::finish_work(const std::string& xid) const {
   reset_statements(connection());
   db_.check_hooks(xid);
   if (api->get_autocommit(connection()) != 0) throw failures::rolled_back_by_sqlite(xid, db_.path());
@@ -73,15 +73,15 @@ void write_transaction::finish_work(const std::string& xid) const {
   if (violations != 0) throw failures::dangling_keys(xid, db_.path());
 }
 
-std::optional<std::string> write_transaction::commit() const {
+std::optional<std::string> WriteTransaction::commit() const {
   const int result = api->exec(connection(), "COMMIT", nullptr, nullptr, nullptr);
   if (result == SQLITE_OK) return std::nullopt;
-  const engine_error cause(connection(), result);
+  const EngineError cause(connection(), result);
   if (api->get_autocommit(connection()) == 0) throw cause;
   return db_.path() + ": " + cause.what();
 }
 
-void write_transaction::rollback() noexcept {
+void WriteTransaction::rollback() noexcept {
   if (!lease_) return;
   if (!db_.is_owner_process()) return (void)lease_.release();
   db_.as_adapter([&] {

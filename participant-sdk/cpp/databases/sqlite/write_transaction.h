@@ -15,37 +15,37 @@
 
 namespace vow::sqlite {
 
-class write_transaction {
+class WriteTransaction {
  public:
-  using clock = database::clock;
+  using Clock = Database::Clock;
   // Callback that runs first in the transaction. Returns a description of the branch that holds the database,
   // in which case the transaction waits and restarts, or an empty string to proceed.
-  using holder_check = std::function<std::string(engine& conn)>;
+  using HolderCheck = std::function<std::string(Engine& conn)>;
 
   // Waits for the connection and for the branch that holds the database, until options::lock_timeout expires,
   // `until` passes or `stop` is requested. Records modified keys in `writes`, unless it is null.
-  write_transaction(database& db, clock::time_point until, const std::string& xid,
-                    const holder_check& check_holder, write_set* writes, const std::stop_token& stop = {});
+  WriteTransaction(Database& db, Clock::time_point until, const std::string& xid,
+                   const HolderCheck& check_holder, WriteSet* writes, const std::stop_token& stop = {});
   // Rolls back unless committed.
-  ~write_transaction();
-  write_transaction(const write_transaction&) = delete;
-  write_transaction& operator=(const write_transaction&) = delete;
+  ~WriteTransaction();
+  WriteTransaction(const WriteTransaction&) = delete;
+  WriteTransaction& operator=(const WriteTransaction&) = delete;
 
   [[nodiscard]] sqlite3* connection() const { return lease_->connection(); }
-  [[nodiscard]] engine& cached() const { return lease_->cached(); }
+  [[nodiscard]] Engine& cached() const { return lease_->cached(); }
   // Ends the application's statements. Throws if the transaction can no longer commit.
   void finish_work(const std::string& xid) const;
-  // Returns nullopt on success, or SQLite's message if the outcome is unknown. Throws engine_error if the
+  // Returns nullopt on success, or SQLite's message if the outcome is unknown. Throws EngineError if the
   // transaction definitely did not commit.
   [[nodiscard]] std::optional<std::string> commit() const;
 
  private:
   // Returns a description of the database's holder, or an empty string if the transaction has begun.
-  [[nodiscard]] std::string try_begin(clock::time_point until, const holder_check& check_holder);
+  [[nodiscard]] std::string try_begin(Clock::time_point until, const HolderCheck& check_holder);
   void rollback() noexcept;
 
-  database& db_;
-  std::unique_ptr<database::lease> lease_;
+  Database& db_;
+  std::unique_ptr<Database::Lease> lease_;
 };
 
 }  // namespace vow::sqlite

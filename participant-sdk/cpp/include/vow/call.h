@@ -21,7 +21,7 @@
 namespace vow {
 
 namespace sdk {
-class transaction;
+class Transaction;
 }
 
 inline constexpr std::string_view context_header = "vow-context";
@@ -38,7 +38,7 @@ using headers = std::map<std::string, std::string>;
 class VOW_EXPORT call {
  public:
   /// @private
-  call(std::shared_ptr<sdk::transaction> owner, std::uint32_t index, vow::headers request)
+  call(std::shared_ptr<sdk::Transaction> owner, std::uint32_t index, vow::headers request)
       : transaction_(std::move(owner)), index_(index), headers_(std::move(request)) {}
 
   /// Returns the headers to send with the request.
@@ -48,7 +48,7 @@ class VOW_EXPORT call {
   void complete(const vow::headers& response_headers);
 
  private:
-  std::shared_ptr<sdk::transaction> transaction_;
+  std::shared_ptr<sdk::Transaction> transaction_;
   std::uint32_t index_;
   vow::headers headers_;
 };

@@ -28,7 +28,7 @@ namespace sdk {
 class Actions;
 class ClientCore;
 enum class StepMode : std::uint8_t;
-class transaction;
+class Transaction;
 }  // namespace sdk
 
 /// The scope of a row operation: a transaction, or an action's callback identified by its branch_info.
@@ -41,7 +41,7 @@ class VOW_EXPORT row_scope {
 
  private:
   friend class resource;
-  sdk::transaction* transaction_ = nullptr;
+  sdk::Transaction* transaction_ = nullptr;
   const branch_info* step_ = nullptr;
 };
 
@@ -125,7 +125,7 @@ class VOW_EXPORT resource {
   [[nodiscard]] bool access_row(row_scope scope, const row_request& request);
   void require_version(row_scope scope, const row_request& request);
   friend class action;
-  friend class sdk::transaction;
+  friend class sdk::Transaction;
   friend std::vector<finding> doctor(resource& target);
   [[nodiscard]] sdk::Actions& actions();
   [[nodiscard]] std::shared_ptr<const void> branch_dependencies() const;

@@ -16,7 +16,7 @@
 namespace vow {
 
 namespace sdk {
-class transaction;
+class Transaction;
 }
 
 /// A handle to a transaction; copies refer to the same transaction. Only one thread may use it at a time,
@@ -24,7 +24,7 @@ class transaction;
 class VOW_EXPORT tx {
  public:
   /// @private
-  explicit tx(std::shared_ptr<sdk::transaction> state) : transaction_(std::move(state)) {}
+  explicit tx(std::shared_ptr<sdk::Transaction> state) : transaction_(std::move(state)) {}
 
   /// Returns the globally unique, 40-character transaction id. Because the id can be used to query the
   /// outcome later, calling this makes the coordinator decide the transaction even if it uses only one
@@ -67,10 +67,10 @@ class VOW_EXPORT tx {
   [[nodiscard]] vow::call call();
 
   /// @private
-  [[nodiscard]] sdk::transaction& impl() const { return *transaction_; }
+  [[nodiscard]] sdk::Transaction& impl() const { return *transaction_; }
 
  private:
-  std::shared_ptr<sdk::transaction> transaction_;
+  std::shared_ptr<sdk::Transaction> transaction_;
 };
 
 }  // namespace vow

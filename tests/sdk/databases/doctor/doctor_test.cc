@@ -26,7 +26,7 @@ TEST(Doctor, SortsBySeverity) {
 
 TEST(Doctor, ReportsNoProblems) { EXPECT_EQ(to_string(std::vector<finding>()), "no problems found\n"); }
 
-sdk::table_info valid_table() {
+sdk::TableInfo valid_table() {
   return {
       .exists = true,
       .columns = {"xid", "branch", "nonce", "kind", "action", "state", "payload", "created_at", "deadline"},

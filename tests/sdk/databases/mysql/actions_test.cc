@@ -12,7 +12,7 @@ class MariadbLedger final : public sdk::Ledger {
   std::shared_ptr<record::store> open(std::chrono::milliseconds retention) override {
     options opts;
     opts.retention = retention;
-    const std::shared_ptr<server> served = database_.open_adapter(opts);
+    const std::shared_ptr<Server> served = database_.open_adapter(opts);
     return {served, served->records()};
   }
   void add(void* handle, int amount) override {

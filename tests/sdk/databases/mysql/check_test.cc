@@ -23,18 +23,18 @@ std::vector<std::string> codes(const std::vector<finding>& found) {
   return all;
 }
 
-const settings valid = {{"innodb_flush_log_at_trx_commit", "1"}, {"log_bin", "OFF"},   {"sync_binlog", "0"},
+const Settings valid = {{"innodb_flush_log_at_trx_commit", "1"}, {"log_bin", "OFF"},   {"sync_binlog", "0"},
                         {"default_storage_engine", "InnoDB"},    {"read_only", "OFF"}, {"wsrep_on", "OFF"}};
 constexpr const char* recent = "10.11.19-MariaDB-0+deb12u1";
 
 std::vector<std::string> codes_with(const std::string& name, const std::string& value) {
-  settings changed = valid;
+  Settings changed = valid;
   changed[name] = value;
   return codes(check_settings(changed, recent));
 }
 
 std::vector<finding> findings_for(const Database& database) {
-  session conn = database.connect();
+  Session conn = database.connect();
   return check(conn);
 }
 
@@ -59,9 +59,9 @@ TEST_F(Check, FindsMissingProcessPrivilege) {
   database_.sql("REVOKE PROCESS ON *.* FROM clerk");
   parameters params = database_.connection_params();
   params.user = "clerk";
-  session clerk(adapt(connect_to(params))());
+  Session clerk(adapt(connect_to(params))());
   EXPECT_THAT(codes(check(clerk)), ElementsAre("VOW-5139"));
-  const auto pool = std::make_unique<server>(adapt(connect_to(params)), options{.ignored_findings = {}});
+  const auto pool = std::make_unique<Server>(adapt(connect_to(params)), options{.ignored_findings = {}});
   const auto started = begin(pool, new_preparation());
   EXPECT_EQ(run(db(*started), "SELECT * FROM accounts").size(), 3u);
   EXPECT_EQ(started->prepare(), prepare_result::prepared);
@@ -116,10 +116,10 @@ TEST_F(Recovery, LockIsExclusivePerDatabase) {
 }
 
 TEST(BranchAges, AgeCountsFromFirstObservation) {
-  branch_ages seen;
+  BranchAges seen;
   const preparation one = new_preparation();
   const preparation other = new_preparation();
-  const branch_ages::instant now{};
+  const BranchAges::Instant now{};
   EXPECT_EQ(seen.observe({one}, now).at(0).age, 0ms);
   const auto second = seen.observe({one, other}, now + 3s);
   EXPECT_EQ(second.at(0).id, one);

@@ -31,7 +31,7 @@ TEST_F(CutOffProcess, DisconnectsAfterSessionExpires) {
   });
   EXPECT_TRUE(eventually([&] { return cluster.pending_faults() == 0; }));
   cluster.stop();
-  session other = database_.connect();
+  Session other = database_.connect();
   preparation id;
   for (const preparation& item : database_.prepared()) {
     if (item.xid == xid) id = item;

@@ -32,7 +32,7 @@ using namespace std::chrono_literals;
 inline constexpr auto view_age = 150ms;
 
 // The server of the last Database.
-inline server_info current_server;
+inline ServerInfo current_server;
 
 // Returns a preparation with a new nonce, and with a new xid unless `like` provides one. The nonce has the tag
 // of `current_server`, so that the adapter does not change it.
@@ -65,9 +65,9 @@ inline error error_of(const std::function<void()>& operation) {
 
 // Returns the application's handle.
 inline MYSQL* db(branch& source) { return static_cast<MYSQL*>(source.handle()); }
-inline MYSQL* db(const session& source) { return static_cast<MYSQL*>(source.connection().begin_work()); }
+inline MYSQL* db(const Session& source) { return static_cast<MYSQL*>(source.connection().begin_work()); }
 
-inline MYSQL* db(const server::lease& source) { return db(*source); }
+inline MYSQL* db(const Server::Lease& source) { return db(*source); }
 // Returns the server's error code, or 0 on success.
 inline unsigned try_run(MYSQL* conn, const std::string& sql) {
   try {
@@ -79,13 +79,13 @@ inline unsigned try_run(MYSQL* conn, const std::string& sql) {
 }
 
 // Begins a branch with duplicate detection.
-inline std::unique_ptr<branch> begin(server& owner, const preparation& xa_id,
-                                     server::instant deadline = server::instant::max()) {
+inline std::unique_ptr<branch> begin(Server& owner, const preparation& xa_id,
+                                     Server::Instant deadline = Server::Instant::max()) {
   return owner.begin({.id = xa_id, .deadline = deadline, .may_be_repeated = true});
 }
 
-inline std::unique_ptr<branch> begin(const std::unique_ptr<server>& owner, const preparation& xa_id,
-                                     server::instant deadline = server::instant::max()) {
+inline std::unique_ptr<branch> begin(const std::unique_ptr<Server>& owner, const preparation& xa_id,
+                                     Server::Instant deadline = Server::Instant::max()) {
   return begin(*owner, xa_id, deadline);
 }
 
@@ -113,18 +113,18 @@ class Database {
     return params;
   }
   // Opens a separate adapter, as another process would.
-  [[nodiscard]] std::unique_ptr<mysql::server> open_adapter(const options& opts) const {
-    return std::make_unique<mysql::server>(adapt(connect_to(connection_params())), opts);
+  [[nodiscard]] std::unique_ptr<mysql::Server> open_adapter(const options& opts) const {
+    return std::make_unique<mysql::Server>(adapt(connect_to(connection_params())), opts);
   }
-  [[nodiscard]] mysql::server& adapter() const { return *adapter_; }
-  [[nodiscard]] session connect() const { return session(adapt(connect_to(connection_params()))()); }
+  [[nodiscard]] mysql::Server& adapter() const { return *adapter_; }
+  [[nodiscard]] Session connect() const { return Session(adapt(connect_to(connection_params()))()); }
   // Runs a statement on a new connection.
   rows sql(const std::string& statement) const { return run(db(connect()), statement); }
   [[nodiscard]] std::string cents(int id) const {
     return sql("SELECT cents FROM accounts WHERE id = " + std::to_string(id)).at(0).at(0);
   }
   [[nodiscard]] std::vector<preparation> prepared() const {
-    session conn = connect();
+    Session conn = connect();
     return list_prepared_branches(conn);
   }
 
@@ -146,7 +146,7 @@ class Database {
  private:
   vow::testing::MysqlServer& server_;
   const std::string name_;
-  const std::unique_ptr<mysql::server> adapter_;
+  const std::unique_ptr<mysql::Server> adapter_;
 };
 
 // Returns the server shared by all tests that do not stop it.

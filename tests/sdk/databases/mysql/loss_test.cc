@@ -50,7 +50,7 @@ TEST_F(KilledServer, CommitIsDurable) {
   const preparation id = new_preparation();
   database_.prepared_payment(id)->commit();
   server_.restart();
-  finish_by_name(database_.adapter(), id, xa_decision::commit);
+  finish_by_name(database_.adapter(), id, XaDecision::commit);
   EXPECT_NO_THROW(database_.open_adapter({})->commit_prepared(id)) << "a restart is not a failover";
   EXPECT_EQ(database_.cents(1), "99");
 }
@@ -77,7 +77,7 @@ TEST_F(KilledServer, CommitIsRetryableUntilRestart) {
 TEST_F(KilledServer, TimedOutConnectionIsNotReused) {
   parameters params = database_.connection_params();
   params.connect_timeout = params.statement_timeout = 4s;
-  const auto impatient = std::make_unique<server>(adapt(connect_to(params)),
+  const auto impatient = std::make_unique<Server>(adapt(connect_to(params)),
                                                   options{.release_timeout = 3s, .ignored_findings = {}});
   const auto started = begin(impatient, new_preparation());
   run(db(*started), "UPDATE accounts SET cents = 1 WHERE id = 1");
@@ -102,7 +102,7 @@ TEST_F(KilledServer, TimedOutConnectionIsNotReused) {
 // Kills the server while many branches prepare and commit. Every acknowledged result must hold.
 TEST_F(KilledServer, HonorsVotesAfterCrashInPrepareOrCommit) {
   constexpr int branches = 8;
-  const session setup = database_.connect();
+  const Session setup = database_.connect();
   for (int id = 11; id < 11 + branches; ++id) {
     run(db(setup), "INSERT INTO accounts VALUES (" + std::to_string(id) + ",100)");
   }
@@ -159,8 +159,8 @@ class CutConnection : public OnSharedServer {
   }
 
   CuttingProxy proxy_{shared_server().socket()};
-  const std::unique_ptr<server> pool_ =
-      std::make_unique<server>(adapt(connect_to([&] {
+  const std::unique_ptr<Server> pool_ =
+      std::make_unique<Server>(adapt(connect_to([&] {
                                  parameters params = database_.connection_params();
                                  params.socket.clear();
                                  params.port = proxy_.port();

@@ -133,7 +133,7 @@ class OnePhaseCutConnection : public MysqlOnePhase {
   }
 
   CuttingProxy proxy_{shared_server().socket()};
-  const std::unique_ptr<server> pool_ = std::make_unique<server>(
+  const std::unique_ptr<Server> pool_ = std::make_unique<Server>(
       adapt(through_proxy()), options{.lock_timeout = 1s, .release_timeout = 3s, .ignored_findings = {}});
 };
 

@@ -21,7 +21,7 @@ using ::testing::Not;
 
 class PhaseTwoByName : public OnSharedServer {
  protected:
-  void end(const preparation& id, xa_decision decision) { finish_by_name(database_.adapter(), id, decision); }
+  void end(const preparation& id, XaDecision decision) { finish_by_name(database_.adapter(), id, decision); }
   // Changes server_id, so that the tag in the nonce of `id` no longer matches.
   void change_identity(const preparation& id) {
     int replica = 4711;
@@ -33,7 +33,7 @@ class PhaseTwoByName : public OnSharedServer {
   bool commit_with_retries(const preparation& id) {
     return eventually([&] {
       try {
-        end(id, xa_decision::commit);
+        end(id, XaDecision::commit);
         return true;
       } catch (const error& cause) {
         EXPECT_TRUE(cause.retryable()) << cause.what();
@@ -50,7 +50,7 @@ TEST_F(PhaseTwoByName, ReadOnlyServerKeepsPreparedBranch) {
   if (!prepared_stays_attached()) database_.sql("GRANT XA_RECOVER_ADMIN ON *.* TO shop@localhost");
   parameters as_shop = database_.connection_params();
   as_shop.user = "shop";
-  const auto served = std::make_unique<server>(adapt(connect_to(as_shop)),
+  const auto served = std::make_unique<Server>(adapt(connect_to(as_shop)),
                                                options{.release_timeout = 5s, .ignored_findings = {}});
   const auto pay = [&](const preparation& id) {
     auto started = begin(served, id);
@@ -78,7 +78,7 @@ TEST_F(PhaseTwoByName, AttachedBranchIsNotFinished) {
   if (!prepared_stays_attached()) GTEST_SKIP();
   const preparation id = new_preparation();
   const auto held = database_.prepared_payment(id);
-  for (const xa_decision decision : {xa_decision::commit, xa_decision::rollback}) {
+  for (const XaDecision decision : {XaDecision::commit, XaDecision::rollback}) {
     const error cause = error_of([&] { end(id, decision); });
     EXPECT_EQ(cause.code(), "VOW-5236");
     EXPECT_TRUE(cause.retryable());
@@ -94,34 +94,34 @@ TEST_F(PhaseTwoByName, AttachedBranchIsNotFinished) {
 TEST_F(PhaseTwoByName, AttachedBranchWithoutLockIsNotFinished) {
   if (!prepared_stays_attached()) GTEST_SKIP();
   const preparation id = new_preparation();
-  const session other = database_.connect();
+  const Session other = database_.connect();
   run(db(other), "XA START " + xa_name(id));
   run(db(other), "UPDATE accounts SET cents = 7 WHERE id = 1");
   run(db(other), "XA END " + xa_name(id));
   run(db(other), "XA PREPARE " + xa_name(id));
-  for (const xa_decision decision : {xa_decision::commit, xa_decision::rollback}) {
+  for (const XaDecision decision : {XaDecision::commit, XaDecision::rollback}) {
     EXPECT_EQ(error_of([&] { end(id, decision); }).code(), "VOW-5236");
   }
   run(db(other), "XA COMMIT " + xa_name(id));
-  end(id, xa_decision::commit);
+  end(id, XaDecision::commit);
   EXPECT_EQ(database_.cents(1), "7");
 }
 
 TEST_F(PhaseTwoByName, CommitIsIdempotent) {
   const preparation id = new_preparation();
   database_.prepared_payment(id)->commit();
-  end(id, xa_decision::commit);
-  end(id, xa_decision::commit);
+  end(id, XaDecision::commit);
+  end(id, XaDecision::commit);
   EXPECT_EQ(database_.cents(1), "99");
 }
 
-TEST_F(PhaseTwoByName, RollbackOfUnknownBranchSucceeds) { end(new_preparation(), xa_decision::rollback); }
+TEST_F(PhaseTwoByName, RollbackOfUnknownBranchSucceeds) { end(new_preparation(), XaDecision::rollback); }
 
 TEST_F(PhaseTwoByName, MissingOnOtherServerIsUnknown) {
   const preparation id = new_preparation();
   database_.prepared_payment(id)->commit();
   const error cause =
-      error_of([&] { finish_by_name(database_.adapter(), id, xa_decision::commit, "another server"); });
+      error_of([&] { finish_by_name(database_.adapter(), id, XaDecision::commit, "another server"); });
   EXPECT_EQ(cause.code(), "VOW-5237");
   EXPECT_FALSE(cause.retryable());
   EXPECT_EQ(cause.outcome(), outcome::unknown);
@@ -133,10 +133,10 @@ TEST_F(PhaseTwoByName, MissingOnPromotedReplicaIsUnknown) {
   database_.prepared_payment(id)->commit();
   const std::string number = database_.sql("SELECT @@GLOBAL.server_id")[0][0];
   change_identity(id);
-  EXPECT_EQ(error_of([&] { end(id, xa_decision::commit); }).code(), "VOW-5237");
-  EXPECT_NO_THROW(end(id, xa_decision::rollback));
+  EXPECT_EQ(error_of([&] { end(id, XaDecision::commit); }).code(), "VOW-5237");
+  EXPECT_NO_THROW(end(id, XaDecision::rollback));
   database_.sql("SET GLOBAL server_id = " + number);
-  EXPECT_NO_THROW(end(id, xa_decision::commit));
+  EXPECT_NO_THROW(end(id, XaDecision::commit));
 }
 
 TEST_F(PhaseTwoByName, NewProcessDetectsPromotedReplica) {
@@ -154,7 +154,7 @@ TEST_F(PhaseTwoByName, NewProcessDetectsPromotedReplica) {
 }
 
 TEST_F(PhaseTwoByName, FinishesAfterBranchObjectIsDestroyed) {
-  for (const xa_decision decision : {xa_decision::rollback, xa_decision::commit}) {
+  for (const XaDecision decision : {XaDecision::rollback, XaDecision::commit}) {
     const preparation id = new_preparation();
     {
       const auto left = database_.prepared_payment(id);
@@ -171,11 +171,11 @@ TEST_F(PhaseTwoByName, FinishesAfterBranchObjectIsDestroyed) {
 TEST_F(PhaseTwoByName, WaitsForInnodbToReleaseBranch) {
   constexpr int all = 60;
   database_.sql("CREATE TABLE paid (id INT PRIMARY KEY) ENGINE=InnoDB");
-  std::vector<session> sessions;
+  std::vector<Session> sessions;
   std::vector<std::thread> committers;
   for (int i = 0; i < all; ++i) {
     const preparation id = new_preparation();
-    session& held = sessions.emplace_back(database_.connect());
+    Session& held = sessions.emplace_back(database_.connect());
     MYSQL* const conn = db(held);
     ASSERT_TRUE(acquire_lock(held, lock_name(id), 0s));
     run(conn, "XA START " + xa_name(id));
@@ -187,7 +187,7 @@ TEST_F(PhaseTwoByName, WaitsForInnodbToReleaseBranch) {
   const std::string wait_for_locks =
       "SELECT COUNT(*) FROM information_schema.processlist WHERE state = 'User lock'";
   ASSERT_TRUE(eventually([&] { return database_.sql(wait_for_locks)[0][0] == std::to_string(all); }));
-  for (const session& item : sessions) ::shutdown(::mysql_get_socket(db(item)), SHUT_RDWR);
+  for (const Session& item : sessions) ::shutdown(::mysql_get_socket(db(item)), SHUT_RDWR);
   for (std::thread& item : committers) item.join();
   EXPECT_EQ(database_.sql("SELECT COUNT(*) FROM paid")[0][0], std::to_string(all));
 }
@@ -199,7 +199,7 @@ TEST_F(PhaseTwoByName, FinishesLockOnlyBranchAfterSessionEnds) {
     run(db(*reader), "SELECT * FROM accounts WHERE id = 1 FOR UPDATE");
     ASSERT_EQ(reader->prepare(), prepare_result::prepared);
   }
-  end(id, xa_decision::commit);
+  end(id, XaDecision::commit);
   EXPECT_THAT(database_.prepared(), Not(Contains(id)));
 }
 
@@ -216,7 +216,7 @@ TEST_F(PhaseTwoByName, PreparedBranchSurvivesProcess) {
   }
   ASSERT_TRUE(eventually([&] { return ::testing::Value(database_.prepared(), Contains(id)); }));
   if (prepared_stays_attached()) {
-    EXPECT_EQ(error_of([&] { end(id, xa_decision::commit); }).code(), "VOW-5236");
+    EXPECT_EQ(error_of([&] { end(id, XaDecision::commit); }).code(), "VOW-5236");
   }
   ASSERT_EQ(::kill(child, SIGKILL), 0);
   ASSERT_EQ(::waitpid(child, nullptr, 0), child);
@@ -242,7 +242,7 @@ TEST_F(PhaseTwoByName, IgnoresForeignTransactions) {
                                            "'" + as.name().substr(0, 9) + "','" + as.name().substr(9) + "'," +
                                                std::to_string(format_id),  // a qualifier
                                            "'order-7',''," + std::to_string(format_id)};
-  std::vector<session> sessions;
+  std::vector<Session> sessions;
   for (const std::string& name : others) {
     sessions.push_back(database_.connect());
     MYSQL* const conn = db(sessions.back());
@@ -252,7 +252,7 @@ TEST_F(PhaseTwoByName, IgnoresForeignTransactions) {
     run(conn, "XA PREPARE " + name);
   }
   EXPECT_THAT(database_.prepared(), ::testing::AllOf(Not(Contains(as)), Not(Contains(preparation{}))));
-  end(as, xa_decision::rollback);
+  end(as, XaDecision::rollback);
   for (std::size_t i = 0; i < others.size(); ++i) run(db(sessions[i]), "XA COMMIT " + others[i]);
   for (const int id : {1, 2, 3}) EXPECT_EQ(database_.cents(id), "0");
 }
@@ -266,7 +266,7 @@ TEST_F(PhaseTwoByName, NeedsNoPooledConnection) {
   }
   const auto holding = begin(pool, new_preparation());
   EXPECT_EQ(error_of([&] { (void)begin(pool, new_preparation()); }).code(), "VOW-5235");
-  finish_by_name(*pool, left, xa_decision::commit);
+  finish_by_name(*pool, left, XaDecision::commit);
   EXPECT_EQ(database_.cents(2), "99");
 }
 

@@ -29,17 +29,17 @@ class Connections : public OnSharedServer {
     return id;
   }
 
-  using acquirer = std::function<server::lease(server::instant deadline)>;
+  using acquirer = std::function<Server::Lease(Server::Instant deadline)>;
   // Returns the ways to acquire a session: without a lock, with a free lock, and with a lock held elsewhere.
-  [[nodiscard]] std::vector<acquirer> acquirers(server& from) const {
-    const auto other = std::make_shared<session>(database_.connect());
+  [[nodiscard]] std::vector<acquirer> acquirers(Server& from) const {
+    const auto other = std::make_shared<Session>(database_.connect());
     EXPECT_TRUE(acquire_lock(*other, "vow.test.taken", 0s));
-    return {[&from](server::instant deadline) { return from.acquire(deadline); },
-            [&from](server::instant deadline) {
+    return {[&from](Server::Instant deadline) { return from.acquire(deadline); },
+            [&from](Server::Instant deadline) {
               bool has_lock = false;
               return from.acquire_with_lock("vow.test.free", deadline, has_lock);
             },
-            [&from, other](server::instant deadline) {
+            [&from, other](Server::Instant deadline) {
               bool has_lock = false;
               return from.acquire_with_lock("vow.test.taken", deadline, has_lock);
             }};
@@ -47,14 +47,14 @@ class Connections : public OnSharedServer {
 };
 
 TEST_F(Connections, AreResetBeforeReuse) {
-  server::lease first = database_.adapter().acquire();
+  Server::Lease first = database_.adapter().acquire();
   const std::string id = number_of(db(first));
   run(db(first), "SET @mine = 1, SESSION autocommit = 0");
   run(db(first), "SET SESSION TRANSACTION ISOLATION LEVEL SERIALIZABLE");
   run(db(first), "CREATE TEMPORARY TABLE scratch (k INT)");
   ASSERT_TRUE(acquire_lock(*first, "vow.test.pool", 0s));
   release_session(std::move(first));
-  const server::lease second = database_.adapter().acquire();
+  const Server::Lease second = database_.adapter().acquire();
   EXPECT_EQ(number_of(db(second)), id);
   EXPECT_EQ(run(db(second), "SELECT COALESCE(@mine, 'none')")[0][0], "none");
   EXPECT_TRUE(run(db(second), "SHOW VARIABLES WHERE value = 'SERIALIZABLE'").empty());
@@ -79,11 +79,11 @@ TEST_F(Connections, KeepInitialSettings) {
     run(created, set_up);
     return created;
   };
-  const auto pool = std::make_unique<server>(adapt(connect), options{.ignored_findings = {}});
+  const auto pool = std::make_unique<Server>(adapt(connect), options{.ignored_findings = {}});
   std::set<std::string> sessions;
   for (const acquirer& take : acquirers(*pool)) {
     for (int i = 0; i < 2; ++i) {
-      server::lease conn = take(server::instant::max());
+      Server::Lease conn = take(Server::Instant::max());
       sessions.insert(number_of(db(conn)));
       EXPECT_EQ(run(db(conn), settings_query)[0][0], expected_settings);
       EXPECT_EQ(run(db(conn), "SELECT @@autocommit, @@innodb_lock_wait_timeout")[0],
@@ -104,7 +104,7 @@ TEST_F(Connections, BorrowedAreReturnedUnchanged) {
     EXPECT_FALSE(std::exchange(is_taken, true));
     return std::shared_ptr<MYSQL>(one.get(), [&](MYSQL*) { is_taken = false; });
   };
-  server conn(adapt(take), {.max_connections = 1, .keep_connections = false, .ignored_findings = {}});
+  Server conn(adapt(take), {.max_connections = 1, .keep_connections = false, .ignored_findings = {}});
   for (const bool commits : {true, false}) {
     const auto branch =
         conn.begin({.id = new_preparation(), .deadline = std::chrono::steady_clock::now() + 10s});
@@ -125,7 +125,7 @@ TEST_F(Connections, BorrowedAreReturnedUnchanged) {
   EXPECT_TRUE(conn.list_prepared().empty());
   EXPECT_EQ(run(one.get(), settings_query)[0][0], expected_settings) << "recovery closed the connection";
   {
-    const server::lease abandoned = conn.acquire();
+    const Server::Lease abandoned = conn.acquire();
   }
   EXPECT_FALSE(is_taken);
   EXPECT_NE(::mysql_ping(one.get()), 0) << "a session in an unknown state was returned to the pool";
@@ -136,27 +136,27 @@ TEST_F(Connections, CapLockTimeoutAtDeadline) {
   for (const acquirer& take : acquirers(*pool)) {
     std::set<std::string> sessions;
     // Returns the lock timeouts, in seconds, of a new or reused session.
-    const auto longest_waits = [&](server::instant deadline) {
-      server::lease conn = take(deadline);
+    const auto longest_waits = [&](Server::Instant deadline) {
+      Server::Lease conn = take(deadline);
       sessions.insert(number_of(db(conn)));
       const auto waits = run(db(conn), "SELECT @@innodb_lock_wait_timeout, @@lock_wait_timeout")[0];
       release_session(std::move(conn));
       return std::vector{std::stoi(waits[0]), std::stoi(waits[1])};
     };
-    EXPECT_THAT(longest_waits(server::instant::max()), Each(100));
+    EXPECT_THAT(longest_waits(Server::Instant::max()), Each(100));
     EXPECT_THAT(longest_waits(std::chrono::steady_clock::now() + 30s), Each(Le(30)));
-    EXPECT_THAT(longest_waits(server::instant::max()), Each(100));
+    EXPECT_THAT(longest_waits(Server::Instant::max()), Each(100));
     EXPECT_EQ(sessions.size(), 1u) << "the test requires session reuse";
   }
 }
 
 TEST_F(Connections, AreDiscardedAfterDatabaseChange) {
   for (const acquirer& take : acquirers(database_.adapter())) {
-    server::lease switched = take(server::instant::max());
+    Server::Lease switched = take(Server::Instant::max());
     const std::string id = number_of(db(switched));
     run(db(switched), "USE mysql");
     release_session(std::move(switched));
-    const server::lease next = take(server::instant::max());
+    const Server::Lease next = take(Server::Instant::max());
     EXPECT_NE(number_of(db(next)), id);
     EXPECT_EQ(run(db(next), "SELECT DATABASE()")[0][0], database_.connection_params().database);
     EXPECT_EQ(database_.adapter().idle(), 0u);
@@ -165,14 +165,14 @@ TEST_F(Connections, AreDiscardedAfterDatabaseChange) {
 
 TEST_F(Connections, AreUsableWithOrWithoutLock) {
   const auto take = [&](bool& has_lock) {
-    return database_.adapter().acquire_with_lock("vow.test.pool", server::instant::max(), has_lock);
+    return database_.adapter().acquire_with_lock("vow.test.pool", Server::Instant::max(), has_lock);
   };
   // The first round uses new sessions, the second reuses them.
   for (int round = 0; round < 2; ++round) {
     bool first_has_it = false;
     bool second_has_it = true;
-    server::lease first = take(first_has_it);
-    server::lease second = take(second_has_it);
+    Server::Lease first = take(first_has_it);
+    Server::Lease second = take(second_has_it);
     EXPECT_TRUE(first_has_it);
     EXPECT_FALSE(second_has_it);
     EXPECT_EQ(lock_holder(*second, "vow.test.pool"), number_of(db(first)));
@@ -185,32 +185,32 @@ TEST_F(Connections, AreUsableWithOrWithoutLock) {
 
 TEST_F(Connections, AreClosedUnlessReleased) {
   {
-    const server::lease dropped = database_.adapter().acquire();
+    const Server::Lease dropped = database_.adapter().acquire();
   }
   EXPECT_EQ(database_.adapter().idle(), 0u);
   EXPECT_EQ(database_.adapter().leased(), 0u);
 }
 
 TEST_F(Connections, DropOpenTransactionsAndUnfetchedRows) {
-  server::lease open = database_.adapter().acquire();
+  Server::Lease open = database_.adapter().acquire();
   run(db(open), "BEGIN");
   run(db(open), "UPDATE accounts SET cents = 0");
   release_session(std::move(open));
   EXPECT_EQ(database_.sql("SELECT cents FROM accounts WHERE id = 1 FOR UPDATE")[0][0], "100");
-  server::lease unread = database_.adapter().acquire();
+  Server::Lease unread = database_.adapter().acquire();
   ASSERT_EQ(::mysql_query(db(unread), "SELECT * FROM accounts"), 0);
   release_session(std::move(unread));
-  const server::lease next = database_.adapter().acquire();
+  const Server::Lease next = database_.adapter().acquire();
   EXPECT_EQ(run(db(next), "SELECT 7")[0][0], "7");
 }
 
 TEST_F(Connections, AreReplacedIfDeadWhileIdle) {
-  server::lease first = database_.adapter().acquire();
+  Server::Lease first = database_.adapter().acquire();
   MYSQL* const handle = db(first);
   release_session(std::move(first));
   ASSERT_EQ(database_.adapter().idle(), 1u);
   const std::string dead = kill(handle);
-  const server::lease second = database_.adapter().acquire();
+  const Server::Lease second = database_.adapter().acquire();
   EXPECT_NE(number_of(db(second)), dead);
 }
 
@@ -227,13 +227,13 @@ TEST_F(Connections, StayPinnedWhilePrepared) {
 TEST_F(Connections, AreBounded) {
   const auto pool =
       database_.open_adapter({.max_connections = 1, .pool_timeout = 20s, .ignored_findings = {}});
-  server::lease only = pool->acquire();
+  Server::Lease only = pool->acquire();
   std::thread waiting([&] { EXPECT_EQ(run(db(pool->acquire()), "SELECT 1")[0][0], "1"); });
   release_session(std::move(only));
   waiting.join();
   const auto short_timeout =
       database_.open_adapter({.max_connections = 1, .pool_timeout = 1ms, .ignored_findings = {}});
-  const server::lease taken = short_timeout->acquire();
+  const Server::Lease taken = short_timeout->acquire();
   const error cause = error_of([&] { (void)short_timeout->acquire(); });
   EXPECT_EQ(cause.code(), "VOW-5235");
   EXPECT_TRUE(cause.retryable());
@@ -242,7 +242,7 @@ TEST_F(Connections, AreBounded) {
 TEST_F(Connections, FailedConnectFreesSlot) {
   parameters nowhere = database_.connection_params();
   nowhere.socket += ".none";
-  const auto pool = std::make_unique<server>(adapt(connect_to(nowhere)),
+  const auto pool = std::make_unique<Server>(adapt(connect_to(nowhere)),
                                              options{.max_connections = 1, .ignored_findings = {}});
   for (int i = 0; i < 3; ++i) {
     const error cause = error_of([&] { (void)pool->acquire(); });
@@ -259,8 +259,8 @@ TEST_F(Connections, IgnoreReconnectOption) {
     ::mysql_options(handle, MYSQL_OPT_RECONNECT, &conn);
     return handle;
   };
-  const auto pool = std::make_unique<server>(adapt(reconnecting), options{.ignored_findings = {}});
-  const server::lease plain = pool->acquire();
+  const auto pool = std::make_unique<Server>(adapt(reconnecting), options{.ignored_findings = {}});
+  const Server::Lease plain = pool->acquire();
   (void)kill(db(plain));
   EXPECT_EQ(error_of([&] { run(db(plain), "SELECT 1"); }).code(), "VOW-5230");
   const auto started = begin(pool, new_preparation());

@@ -52,7 +52,7 @@ class MysqlRecords : public OnSharedServer {
     run(db, "UPDATE accounts SET cents = cents - 1 WHERE id = " + std::to_string(id));
   }
 
-  const std::unique_ptr<server> pool_ = database_.open_adapter({.ignored_findings = {}});
+  const std::unique_ptr<Server> pool_ = database_.open_adapter({.ignored_findings = {}});
   record::store& store_ = *pool_->records();
 };
 
@@ -62,7 +62,7 @@ TEST_F(MysqlRecords, ResetSession) {
   EXPECT_THROW(attempt(store_, recorded(), [](MYSQL*) { throw std::logic_error("no"); }), std::logic_error);
   EXPECT_EQ(pool_->leased(), 0u);
   ASSERT_EQ(pool_->idle(), 1u);
-  const server::lease after = pool_->acquire();
+  const Server::Lease after = pool_->acquire();
   EXPECT_EQ(run(db(after), "SELECT @@autocommit")[0][0], "1");
   run(db(after), "SAVEPOINT outside");
   EXPECT_EQ(try_run(db(after), "RELEASE SAVEPOINT outside"), code::no_such_savepoint) << "in a transaction";
@@ -76,7 +76,7 @@ TEST_F(MysqlRecords, WorkWithClientFoundRows) {
               nullptr);
     return handle;
   };
-  server counts(adapt(counting), options{.ignored_findings = {}});
+  Server counts(adapt(counting), options{.ignored_findings = {}});
   const preparation id = recorded();
   for (const bool is_first : {true, false}) {
     counts.records()->transact(
@@ -101,7 +101,7 @@ TEST_F(MysqlRecords, IgnoreSessionTimeZone) {
     run(handle, "SET time_zone = '+11:00'");
     return handle;
   };
-  server served(adapt(elsewhere), options{.ignored_findings = {}});
+  Server served(adapt(elsewhere), options{.ignored_findings = {}});
   record::store& store = *served.records();
   attempt(store, recorded(), [](MYSQL*) {});
   ASSERT_EQ(store.list(10, {}).size(), 1u);
@@ -154,7 +154,7 @@ class MysqlDeadlock : public MysqlRecords {
         view_age));
   }
 
-  session other_ = database_.connect();
+  Session other_ = database_.connect();
   std::future<void> waiting_;
 };
 
@@ -183,7 +183,7 @@ TEST_F(MysqlDeadlock, RollsBackWorkThatIgnoresIt) {
 }
 
 TEST_F(MysqlRecords, HonorLockTimeout) {
-  const session other = database_.connect();
+  const Session other = database_.connect();
   run(db(other), "BEGIN");
   take(db(other), 1);
   const error cause = error_of_attempt(recorded(), [](MYSQL* db) { take(db, 1); });
@@ -247,7 +247,7 @@ class MysqlCutOff : public MysqlRecords {
   }
 
   CuttingProxy proxy_{shared_server().socket()};
-  server by_proxy_{adapt(connect_to(by_proxy())), options{.ignored_findings = {}}};
+  Server by_proxy_{adapt(connect_to(by_proxy())), options{.ignored_findings = {}}};
   record::store& cut_off_ = *by_proxy_.records();
   sdk::Actions actions_{&cut_off_};
   std::shared_ptr<const sdk::ActionDefinition> take_;

@@ -23,16 +23,16 @@ class SessionReuse : public OnSharedServer {
   }
   static void debit(MYSQL* conn) { run(conn, "UPDATE accounts SET cents = cents - 1 WHERE id = 1"); }
   // Commits a branch that debits an account and then runs `statement`, if any.
-  static void pay(server& owner, const std::string& statement = {}) {
-    const auto branch = owner.begin({.id = new_preparation(), .deadline = server::instant::max()});
+  static void pay(Server& owner, const std::string& statement = {}) {
+    const auto branch = owner.begin({.id = new_preparation(), .deadline = Server::Instant::max()});
     debit(db(*branch));
     if (!statement.empty()) run(db(*branch), statement);
     EXPECT_EQ(branch->prepare(), prepare_result::prepared);
     branch->commit();
   }
   // Returns the result of `query` in a new branch.
-  static rows query_in_branch(server& owner, const std::string& query) {
-    const auto branch = owner.begin({.id = new_preparation(), .deadline = server::instant::max()});
+  static rows query_in_branch(Server& owner, const std::string& query) {
+    const auto branch = owner.begin({.id = new_preparation(), .deadline = Server::Instant::max()});
     rows result = run(db(*branch), query);
     branch->rollback();
     return result;
@@ -53,7 +53,7 @@ class SessionReuse : public OnSharedServer {
            "state TEXT, payload BLOB, created_at BIGINT, deadline BIGINT)";
   }
 
-  server& adapter_ = database_.adapter();
+  Server& adapter_ = database_.adapter();
 };
 
 TEST_F(SessionReuse, CountsRoundTrips) {
@@ -62,7 +62,7 @@ TEST_F(SessionReuse, CountsRoundTrips) {
   params.socket.clear();
   params.port = proxy.port();
   for (const bool resets : {false, true}) {
-    server proxied(adapt(connect_to(params)), {.reset_session = resets, .ignored_findings = {}});
+    Server proxied(adapt(connect_to(params)), {.reset_session = resets, .ignored_findings = {}});
     // The proxy has served the previous adapter's goodbye by the end of this branch.
     pay(proxied);
     const int before = proxy.requests();
@@ -79,12 +79,12 @@ TEST_F(SessionReuse, CountsRoundTripsWithRecords) {
   parameters params = database_.connection_params();
   params.socket.clear();
   params.port = proxy.port();
-  server proxied(adapt(connect_to(params)), {.ignored_findings = {}});
+  Server proxied(adapt(connect_to(params)), {.ignored_findings = {}});
   pay(proxied);
   const preparation id = live_preparation();
   const int work = 1;
   int before = proxy.requests();
-  const auto branch = proxied.begin({.id = id, .deadline = server::instant::max()});
+  const auto branch = proxied.begin({.id = id, .deadline = Server::Instant::max()});
   debit(db(*branch));
   branch->commit_one_phase(id);
   EXPECT_EQ(proxy.requests() - before - work, prepared_stays_attached() ? 4 : 7);
@@ -97,7 +97,7 @@ TEST_F(SessionReuse, CountsRoundTripsWithRecords) {
 TEST_F(SessionReuse, PreparesUncheckedAfterObservedWrite) {
   const auto vote = [&](std::string_view name) {
     const auto branch =
-        adapter_.begin({.id = new_preparation(), .deadline = server::instant::max(), .name = name});
+        adapter_.begin({.id = new_preparation(), .deadline = Server::Instant::max(), .name = name});
     run(db(*branch), "SELECT * FROM accounts");
     const prepare_result result = branch->prepare();
     branch->rollback();
@@ -156,7 +156,7 @@ TEST_F(SessionReuse, BinaryLogStaysEnabled) {
   const auto branch = database_.begin_payment(new_preparation());
   EXPECT_NE(try_run(db(*branch), "SET sql_log_bin = 0"), 0u);
   branch->rollback();
-  server::lease conn = adapter_.acquire();
+  Server::Lease conn = adapter_.acquire();
   run(db(conn), "SET sql_log_bin = 0");
   adapter_.recycle(std::move(conn));
   EXPECT_EQ(query_in_branch(adapter_, "SELECT 0 + @@sql_log_bin")[0][0], "1");

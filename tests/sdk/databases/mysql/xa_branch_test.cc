@@ -14,7 +14,7 @@ using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 using ::testing::Not;
 
-session& session_of(branch& source) { return static_cast<xa_branch&>(source).current_session(); }
+Session& session_of(branch& source) { return static_cast<XaBranch&>(source).current_session(); }
 
 class MysqlXa : public OnSharedServer {};
 
@@ -217,7 +217,7 @@ TEST_F(MysqlXa, RejectsMalformedNames) {
   preparation evil = new_preparation();
   evil.branch = "x'; DROP";
   EXPECT_EQ(error_of([&] { (void)begin(database_.adapter(), evil); }).code(), "VOW-5245");
-  EXPECT_EQ(error_of([&] { finish_by_name(database_.adapter(), evil, xa_decision::rollback); }).code(),
+  EXPECT_EQ(error_of([&] { finish_by_name(database_.adapter(), evil, XaDecision::rollback); }).code(),
             "VOW-5245");
 }
 

@@ -14,7 +14,7 @@ class PostgresLedger final : public sdk::Ledger {
   std::shared_ptr<record::store> open(std::chrono::milliseconds retention) override {
     options opts;
     opts.retention = retention;
-    const auto served = std::make_shared<postgres::server>(
+    const auto served = std::make_shared<postgres::Server>(
         adapt([this] { return std::make_unique<pqxx::connection>(dsn_); }), opts);
     return {served, served->records()};
   }

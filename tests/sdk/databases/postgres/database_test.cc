@@ -45,7 +45,7 @@ TEST_F(NamesOnPostgres, MissingOnOtherServerIsUnknown) {
   const testing::PostgresServer restored(default_settings());
   std::string now = dsn_;
   // Changing `now` redirects new connections, like a failover.
-  server moved(adapt([&] { return std::make_unique<pqxx::connection>(now); }), {});
+  Server moved(adapt([&] { return std::make_unique<pqxx::connection>(now); }), {});
   const auto branch = begin_on(moved, some_preparation);
   work_of(*branch).exec("insert into account values (1, 10)");
   ASSERT_EQ(branch->prepare(), prepare_result::prepared);
@@ -62,7 +62,7 @@ TEST_F(NamesOnPostgres, MissingOnOtherServerIsUnknown) {
 TEST_F(NamesOnPostgres, BranchLostInFailoverIsUnknown) {
   const testing::PostgresServer primary(default_settings());
   std::string now = primary.dsn();
-  server moved(adapt([&] { return std::make_unique<pqxx::connection>(now); }), {});
+  Server moved(adapt([&] { return std::make_unique<pqxx::connection>(now); }), {});
   const auto prepared_as = [&](const std::string& branch) {
     auto created = begin_on(moved, preparation_of(branch));
     work_of(*created).exec("create table " + branch + " (a int)");
@@ -78,7 +78,7 @@ TEST_F(NamesOnPostgres, BranchLostInFailoverIsUnknown) {
   EXPECT_EQ(code_of([&] { return moved.acquire(); }), "VOW-5211") << "sessions on a standby must be rejected";
   standby.promote();
   EXPECT_EQ(code_of([&] { lost->commit(); }), "VOW-5223");
-  server begun_later(connecting_to(now), {});
+  Server begun_later(connecting_to(now), {});
   EXPECT_EQ(code_of([&] { begun_later.commit_prepared(name_of(lost)); }), "VOW-5223");
   EXPECT_NO_THROW(arrived->commit());
   EXPECT_NO_THROW(aborted->rollback()) << "a lost branch counts as rolled back";
@@ -86,7 +86,7 @@ TEST_F(NamesOnPostgres, BranchLostInFailoverIsUnknown) {
 
 TEST_F(NamesOnPostgres, ReportsWrongDatabase) {
   const auto branch = prepare(some_preparation, 1, 10);
-  server wrong(connecting_to(server_.dsn(server_.new_database())), {});
+  Server wrong(connecting_to(server_.dsn(server_.new_database())), {});
   EXPECT_EQ(code_of([&] { wrong.commit_prepared(name_of(branch)); }), "VOW-5113");
   EXPECT_TRUE(wrong.list_prepared().empty());
   branch->commit();
@@ -95,7 +95,7 @@ TEST_F(NamesOnPostgres, ReportsWrongDatabase) {
 TEST_F(NamesOnPostgres, ReportsWrongRole) {
   const auto branch = prepare(some_preparation, 1, 10);
   query("drop role if exists stranger; create role stranger login");
-  server stranger(connecting_to(dsn_ + " options='-c role=stranger'"), {});
+  Server stranger(connecting_to(dsn_ + " options='-c role=stranger'"), {});
   EXPECT_EQ(code_of([&] { stranger.commit_prepared(name_of(branch)); }), "VOW-5112");
   branch->commit();
 }

@@ -89,22 +89,22 @@ class OnPostgres : public ::testing::Test {
     return adapt([dsn] { return std::make_unique<pqxx::connection>(dsn); });
   }
   // Opens a separate adapter, as another process would.
-  [[nodiscard]] std::unique_ptr<server> open_adapter(options opts = {}) const {
-    return std::make_unique<server>(connecting(), std::move(opts));
+  [[nodiscard]] std::unique_ptr<Server> open_adapter(options opts = {}) const {
+    return std::make_unique<Server>(connecting(), std::move(opts));
   }
-  server& adapter(options opts = {}) {
+  Server& adapter(options opts = {}) {
     if (adapter_ == nullptr) adapter_ = open_adapter(std::move(opts));
     return *adapter_;
   }
   static preparation preparation_of(const std::string& branch, std::uint64_t nonce = 1) {
     return {"00000000060r1rtcqgs000001000000u0001g002", branch, nonce};
   }
-  static std::unique_ptr<branch> begin_on(server& owner, const preparation& xa_id,
+  static std::unique_ptr<branch> begin_on(Server& owner, const preparation& xa_id,
                                           milliseconds time_left = milliseconds(20'000)) {
     return owner.begin({.id = xa_id, .deadline = std::chrono::steady_clock::now() + time_left});
   }
   // Begins a branch that is predicted to write if the earlier branches of that name wrote.
-  static std::unique_ptr<branch> begin_named(server& owner, std::string_view name, const preparation& xa_id) {
+  static std::unique_ptr<branch> begin_named(Server& owner, std::string_view name, const preparation& xa_id) {
     return owner.begin(
         {.id = xa_id, .deadline = std::chrono::steady_clock::now() + std::chrono::seconds(20), .name = name});
   }
@@ -163,7 +163,7 @@ class OnPostgres : public ::testing::Test {
 
   testing::PostgresServer& server_ = running();
   const std::string dsn_ = server_.dsn(server_.new_database());
-  std::unique_ptr<server> adapter_;
+  std::unique_ptr<Server> adapter_;
 };
 
 }  // namespace vow::postgres

@@ -10,7 +10,7 @@ namespace {
 using PoolOnPostgres = OnPostgres;
 
 TEST_F(PoolOnPostgres, IsBoundedWithTimeout) {
-  server two(connecting(), {.max_connections = 2, .pool_timeout = milliseconds(50)});
+  Server two(connecting(), {.max_connections = 2, .pool_timeout = milliseconds(50)});
   const auto first = two.acquire();
   {
     const auto second = two.acquire();
@@ -20,7 +20,7 @@ TEST_F(PoolOnPostgres, IsBoundedWithTimeout) {
 }
 
 TEST_F(PoolOnPostgres, WaiterGetsReleasedSession) {
-  server one(connecting(), {.max_connections = 1, .pool_timeout = milliseconds(20'000)});
+  Server one(connecting(), {.max_connections = 1, .pool_timeout = milliseconds(20'000)});
   auto first = one.acquire();
   const auto backend = first->backend_pid();
   auto second = std::async(std::launch::async, [&] { return one.acquire()->backend_pid(); });
@@ -30,7 +30,7 @@ TEST_F(PoolOnPostgres, WaiterGetsReleasedSession) {
 
 TEST_F(PoolOnPostgres, FailedConnectFreesSlot) {
   bool is_down = true;
-  server one(adapt([&] {
+  Server one(adapt([&] {
                if (is_down) throw pqxx::broken_connection("down");
                return std::make_unique<pqxx::connection>(dsn_);
              }),
@@ -49,7 +49,7 @@ TEST_F(PoolOnPostgres, ClosesUnreleasedSession) {
 }
 
 TEST_F(PoolOnPostgres, NothingLeaksFromOneBranchToTheNext) {
-  adapter_ = std::make_unique<server>(adapt([this] {
+  adapter_ = std::make_unique<Server>(adapt([this] {
                                         auto created = std::make_unique<pqxx::connection>(dsn_);
                                         run(*created,
                                             "set search_path = public, pg_temp; set time zone 'Asia/Tokyo'");
@@ -136,7 +136,7 @@ TEST_F(PoolOnPostgres, RestoresOnlyTheSettingsThatVowDependsOn) {
 }
 
 TEST_F(PoolOnPostgres, LeftoverStateDoesNotBlockOrHideRecords) {
-  record_store& records = *adapter({.max_connections = 1}).records();
+  RecordStore& records = *adapter({.max_connections = 1}).records();
   records.create_table();
   const auto commit = [&](const std::string& sql) {
     const preparation id{current_xid(), "b", 1};
@@ -168,7 +168,7 @@ TEST_F(PoolOnPostgres, NewSessionOverridesSynchronousCommitOfServer) {
 TEST_F(PoolOnPostgres, StatementTimeoutDoesNotEndWaitForStandby) {
   const preparation id = name_of(prepare(preparation_of("b"), 1, 10));
   block_commits();
-  server impatient(connecting_to(dsn_ + " options=-cstatement_timeout=500"), {});
+  Server impatient(connecting_to(dsn_ + " options=-cstatement_timeout=500"), {});
   auto commit = std::async(std::launch::async, [&] { impatient.commit_prepared(id); });
   const auto is_over = [&] { return commit.wait_for(milliseconds(0)) == std::future_status::ready; };
   EXPECT_TRUE(eventually_true([&] { return is_over() || (prepared() == "0" && waits("SyncRep")); }));
@@ -178,7 +178,7 @@ TEST_F(PoolOnPostgres, StatementTimeoutDoesNotEndWaitForStandby) {
 }
 
 TEST_F(PoolOnPostgres, RecoveryLockOutlastsIdleTimeout) {
-  server owner(connecting_to(dsn_ + " options=-cidle_in_transaction_session_timeout=100"), {});
+  Server owner(connecting_to(dsn_ + " options=-cidle_in_transaction_session_timeout=100"), {});
   EXPECT_TRUE(owner.try_run_exclusive([&] {
     EXPECT_TRUE(eventually_true([&] {
       return query(
@@ -264,7 +264,7 @@ TEST_F(PoolOnPostgres, PreparesUnderLoginRole) {
     run(*created, "set log_min_duration_statement = 5; set role tenant");
     return created;
   });
-  server tenants(as_tenant, {.max_connections = 1, .session_sql = "set app.shop = '42'"});
+  Server tenants(as_tenant, {.max_connections = 1, .session_sql = "set app.shop = '42'"});
   for (int i = 0; i < 2; ++i) {
     const auto id = preparation_of("b", i + 1);
     const auto branch = begin_on(tenants, id);
@@ -304,7 +304,7 @@ class ApplicationPool {
 TEST_F(PoolOnPostgres, BorrowedConnectionsAreReturnedUnchanged) {
   query("grant all on account to pg_monitor");
   ApplicationPool pool(dsn_);
-  server borrowing(adapt([&] { return pool.take(); }), {.max_connections = 1, .keep_connections = false});
+  Server borrowing(adapt([&] { return pool.take(); }), {.max_connections = 1, .keep_connections = false});
   const auto expect_unchanged = [&] {
     ASSERT_FALSE(pool.is_taken());
     pqxx::nontransaction txn(pool.one());

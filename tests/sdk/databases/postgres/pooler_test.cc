@@ -9,7 +9,7 @@ namespace {
 class ThroughPgBouncer : public OnPostgres {
  protected:
   [[nodiscard]] sql::connect_function pooled() const { return connecting_to(pooler_.dsn(dsn_)); }
-  static std::unique_ptr<branch> inserting(server& owner, int id) {
+  static std::unique_ptr<branch> inserting(Server& owner, int id) {
     auto branch = begin_named(owner, "order", preparation_of("b" + std::to_string(id)));
     work_of(*branch).exec("insert into account values (" + std::to_string(id) + ", 10)");
     return branch;
@@ -20,7 +20,7 @@ class ThroughPgBouncer : public OnPostgres {
 
 TEST_F(ThroughPgBouncer, CommitsByDefaultAndLeavesNoState) {
   const auto opened = open(pooled(), {.session_sql = "set local app.shop = '42'", .allow_non_durable = true});
-  auto& owner = static_cast<server&>(*opened);
+  auto& owner = static_cast<Server&>(*opened);
   for (const int id : {1, 3}) {
     const auto first = inserting(owner, id), second = inserting(owner, id + 1);
     for (branch* item : {first.get(), second.get()}) {
@@ -46,7 +46,7 @@ TEST_F(ThroughPgBouncer, DoesNotSpreadAsynchronousCommitOfAnotherClient) {
   const testing::PgBouncer one_backend(server_, 1);
   pqxx::connection other(one_backend.dsn(dsn_));
   run(other, "set synchronous_commit = off");
-  server owner(connecting_to(one_backend.dsn(dsn_)), {});
+  Server owner(connecting_to(one_backend.dsn(dsn_)), {});
   (void)owner.list_prepared();
   run(other, "reset synchronous_commit");
   ASSERT_EQ(inserting(owner, 1)->prepare(), prepare_result::prepared);
@@ -63,7 +63,7 @@ TEST_F(ThroughPgBouncer, RejectsPhaseTwoConnectionsToAnotherDatabase) {
 }
 
 TEST_F(ThroughPgBouncer, RecoveryLockIsExclusive) {
-  server one(pooled(), {}), other(pooled(), {});
+  Server one(pooled(), {}), other(pooled(), {});
   for (int i = 0; i < 3; ++i) {
     EXPECT_TRUE(one.try_run_exclusive([&] {
       for (int attempt = 0; attempt < 3; ++attempt) EXPECT_FALSE(other.try_run_exclusive([] {}));
@@ -74,7 +74,7 @@ TEST_F(ThroughPgBouncer, RecoveryLockIsExclusive) {
 
 TEST_F(ThroughPgBouncer, PhaseTwoRunsWhileWorkHoldsAllServerConnections) {
   const testing::PgBouncer second_pool(server_, 2);
-  server owner(pooled(), {.phase_two_connect = connecting_to(second_pool.dsn(dsn_))});
+  Server owner(pooled(), {.phase_two_connect = connecting_to(second_pool.dsn(dsn_))});
   const auto decided = inserting(owner, 1);
   ASSERT_EQ(decided->prepare(), prepare_result::prepared);
   const auto first = inserting(owner, 2), second = inserting(owner, 3);
@@ -101,7 +101,7 @@ TEST_F(ThroughPgBouncer, WaitsForStandbyDespiteAsynchronousBackends) {
   for (const char* setting : {"synchronous_commit = off", "client_min_messages = error"})
     query("set local synchronous_commit = off; alter database " + query("select current_database()") +
           " set " + setting);
-  server owner(pooled(), {.in_doubt_timeout = milliseconds(0)});
+  Server owner(pooled(), {.in_doubt_timeout = milliseconds(0)});
 
   // Each step blocks until the test cancels its wait for the standby.
   const auto code_after_cancel = [&](const std::function<void()>& step) {

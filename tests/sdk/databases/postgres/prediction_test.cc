@@ -81,7 +81,7 @@ TEST_F(PredictionOnPostgres, ChecksAgainAndStopsPredictingForReaders) {
     return vote;
   };
   adapter().predictor().observe("order", true);
-  for (unsigned i = 0; i < sql::write_predictor::predictions_per_check; ++i)
+  for (unsigned i = 0; i < sql::WritePredictor::predictions_per_check; ++i)
     ASSERT_EQ(vote_of_reader(), prepare_result::prepared);
   EXPECT_EQ(vote_of_reader(), prepare_result::read_only);
   adapter().predictor().observe("order", true);

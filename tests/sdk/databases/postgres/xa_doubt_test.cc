@@ -38,7 +38,7 @@ class DoubtOnPostgres : public OnPostgres {
  protected:
   // Blocks PREPARE before it takes effect, for as long as gate_ is open.
   void use_gate_before() {
-    adapter_ = std::make_unique<server>(
+    adapter_ = std::make_unique<Server>(
         [connect = connecting()] { return std::make_unique<GatedConnection>(connect()); },
         options{.in_doubt_timeout = in_doubt_timeout_});
     gate_ = std::make_unique<pqxx::connection>(dsn_);

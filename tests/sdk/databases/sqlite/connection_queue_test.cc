@@ -15,15 +15,15 @@ namespace {
 
 using namespace std::chrono_literals;
 
-connection_queue::clock::time_point from_now(std::chrono::milliseconds time) {
-  return connection_queue::clock::now() + time;
+ConnectionQueue::Clock::time_point from_now(std::chrono::milliseconds time) {
+  return ConnectionQueue::Clock::now() + time;
 }
 
 TEST(ConnectionQueue, GrantsInFifoOrder) {
-  connection_queue queue;
+  ConnectionQueue queue;
   ASSERT_TRUE(queue.acquire_priority(from_now(0ms)));
-  std::vector<std::unique_ptr<connection_queue::ticket>> tickets;
-  for (int i = 0; i < 8; ++i) tickets.push_back(std::make_unique<connection_queue::ticket>(queue));
+  std::vector<std::unique_ptr<ConnectionQueue::Ticket>> tickets;
+  for (int i = 0; i < 8; ++i) tickets.push_back(std::make_unique<ConnectionQueue::Ticket>(queue));
   std::mutex mutex;
   std::vector<int> order;
   std::vector<std::jthread> threads;
@@ -47,9 +47,9 @@ TEST(ConnectionQueue, GrantsInFifoOrder) {
 constexpr auto never = std::chrono::hours(1);
 
 TEST(ConnectionQueue, PriorityBypassesPreparedHolder) {
-  connection_queue queue(never);
+  ConnectionQueue queue(never);
   queue.set_holder("branch b1");
-  connection_queue::ticket first(queue);
+  ConnectionQueue::Ticket first(queue);
   EXPECT_FALSE(first.acquire(from_now(0ms)));
   EXPECT_EQ(queue.wait_reason(), "it is held by branch b1");
   ASSERT_TRUE(queue.acquire_priority(from_now(0ms)));
@@ -62,8 +62,8 @@ TEST(ConnectionQueue, PriorityBypassesPreparedHolder) {
 
 // Otherwise continuous work would starve recovery.
 TEST(ConnectionQueue, PriorityGoesFirst) {
-  connection_queue queue(never);
-  connection_queue::ticket active(queue);
+  ConnectionQueue queue(never);
+  ConnectionQueue::Ticket active(queue);
   int priority_wins = 0;
   for (int i = 0; i < 100; ++i) {
     ASSERT_TRUE(active.acquire(from_now(0ms)));
@@ -87,8 +87,8 @@ TEST(ConnectionQueue, PriorityGoesFirst) {
 }
 
 TEST(ConnectionQueue, IgnoresTimedOutPriorityWaiter) {
-  connection_queue queue(never);
-  connection_queue::ticket first(queue);
+  ConnectionQueue queue(never);
+  ConnectionQueue::Ticket first(queue);
   ASSERT_TRUE(queue.acquire_priority(from_now(0ms)));
   EXPECT_FALSE(queue.acquire_priority(from_now(1ms)));
   queue.release();
@@ -96,8 +96,8 @@ TEST(ConnectionQueue, IgnoresTimedOutPriorityWaiter) {
 }
 
 TEST(ConnectionQueue, WakesHeadWhenHolderFinishes) {
-  connection_queue queue(never);
-  connection_queue::ticket first(queue);
+  ConnectionQueue queue(never);
+  ConnectionQueue::Ticket first(queue);
   for (int i = 0; i < 100; ++i) {  // the head is usually blocked by then
     queue.set_holder("branch b1");
     const std::jthread ends([&] { queue.clear_holder(); });
@@ -107,16 +107,16 @@ TEST(ConnectionQueue, WakesHeadWhenHolderFinishes) {
 }
 
 TEST(ConnectionQueue, PollsWithoutNotification) {
-  connection_queue queue;
+  ConnectionQueue queue;
   queue.set_holder("another process");
-  connection_queue::ticket first(queue);
+  ConnectionQueue::Ticket first(queue);
   EXPECT_TRUE(first.acquire(from_now(10'000ms)));
 }
 
 TEST(ConnectionQueue, NextAdvancesWhenHeadLeaves) {
-  connection_queue queue;
-  auto first = std::make_unique<connection_queue::ticket>(queue);
-  connection_queue::ticket second(queue);
+  ConnectionQueue queue;
+  auto first = std::make_unique<ConnectionQueue::Ticket>(queue);
+  ConnectionQueue::Ticket second(queue);
   EXPECT_FALSE(second.acquire(from_now(1ms)));
   std::jthread leaves([&] { first.reset(); });
   EXPECT_TRUE(second.acquire(from_now(10'000ms)));

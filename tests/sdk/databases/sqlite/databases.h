@@ -38,10 +38,10 @@ inline preparation new_preparation(std::chrono::milliseconds begun_ago = {}, std
   return {to_string(xid), "b1", xid.sequence + std::uint64_t{1000}};
 }
 
-inline database::clock::time_point from_now(std::chrono::milliseconds time) {
-  return database::clock::now() + time;
+inline Database::Clock::time_point from_now(std::chrono::milliseconds time) {
+  return Database::Clock::now() + time;
 }
-inline database::clock::time_point soon() { return from_now(std::chrono::seconds(10)); }
+inline Database::Clock::time_point soon() { return from_now(std::chrono::seconds(10)); }
 
 // A connection of an application that does not use Vow.
 class plain {
@@ -67,8 +67,8 @@ class plain {
   sqlite3* conn_ = nullptr;
 };
 
-inline std::string format_value(const value& cell) {
-  encoder bytes;
+inline std::string format_value(const Value& cell) {
+  Encoder bytes;
   bytes.add(cell);
   std::string text;
   if (cell.type == SQLITE_INTEGER) return std::to_string(cell.integer);
@@ -89,7 +89,7 @@ inline std::string format_value(const value& cell) {
 inline std::string content(const std::string& path) {
   plain from(path);
   std::string all = "integrity: " + from.text("PRAGMA integrity_check") + "\n";
-  statement objects(from.connection(),
+  Statement objects(from.connection(),
                     "SELECT l.name, l.wr, l.type, coalesce(s.sql, '') FROM pragma_table_list l LEFT JOIN "
                     "sqlite_schema s ON "
                     "s.name = l.name WHERE l.schema = 'main' AND l.name NOT LIKE 'vow\\_%' ESCAPE '\\' AND "
@@ -98,14 +98,14 @@ inline std::string content(const std::string& path) {
     const std::string name = objects.text(0);
     all += "-- " + name + " " + objects.text(3) + "\n";
     const bool has_rowid = objects.integer(1) == 0 && objects.text(2) == "table";
-    statement rows(from.connection(), std::string("SELECT ") + (has_rowid ? "_rowid_, " : "") + "* FROM " +
+    Statement rows(from.connection(), std::string("SELECT ") + (has_rowid ? "_rowid_, " : "") + "* FROM " +
                                           sql_quote(name) + (has_rowid ? " ORDER BY _rowid_" : ""));
     while (rows.step()) {
-      for (const value& item : rows.current_row()) all += format_value(item) + " | ";
+      for (const Value& item : rows.current_row()) all += format_value(item) + " | ";
       all += "\n";
     }
   }
-  statement others(from.connection(),
+  Statement others(from.connection(),
                    "SELECT name, sql FROM sqlite_schema WHERE type IN ('trigger', 'index') AND name NOT LIKE "
                    "'vow\\_%' ESCAPE '\\' AND sql IS NOT NULL ORDER BY name");
   while (others.step()) all += others.text(0) + ": " + others.text(1) + "\n";
@@ -113,9 +113,9 @@ inline std::string content(const std::string& path) {
 }
 
 // Runs `work` in a branch and prepares it.
-inline preparation prepare(database& db, const std::string& work) {
+inline preparation prepare(Database& db, const std::string& work) {
   preparation id = new_preparation();
-  xa_branch branch(db, id, soon());
+  XaBranch branch(db, id, soon());
   run(branch.connection(), work);
   EXPECT_EQ(branch.prepare(), prepare_result::prepared);
   return id;

@@ -10,8 +10,8 @@ class FullSqlite : public OnSqlite {
  protected:
   FullSqlite() {
     make("CREATE TABLE t(a PRIMARY KEY, b); CREATE INDEX t_b ON t(b); INSERT INTO t VALUES (1, 'before')");
-    database db(path_);
-    record_store(db, std::chrono::hours(1)).create_table();
+    Database db(path_);
+    RecordStore(db, std::chrono::hours(1)).create_table();
   }
   // Limits growth to `pages` more pages.
   static void limit_growth(sqlite3* db, int pages) {
@@ -24,9 +24,9 @@ class FullSqlite : public OnSqlite {
 
 TEST_F(FullSqlite, FailedPrepareLeavesNothing) {
   for (const int pages : {0, 10, 30}) {
-    database full(path_, {.on_open = [pages](sqlite3* db) { limit_growth(db, pages); }});
+    Database full(path_, {.on_open = [pages](sqlite3* db) { limit_growth(db, pages); }});
     const auto try_prepare = [&] {
-      xa_branch branch(full, new_preparation(), soon());
+      XaBranch branch(full, new_preparation(), soon());
       run(branch.connection(), work);
       (void)branch.prepare();
     };
@@ -40,16 +40,16 @@ TEST_F(FullSqlite, FailedPrepareLeavesNothing) {
 TEST_F(FullSqlite, CommitSucceedsOnceSpaceIsFreed) {
   preparation id;
   {
-    database db(path_);
+    Database db(path_);
     id = prepare(db, work);
   }
   {
-    database full(path_, {.on_open = [](sqlite3* db) { limit_growth(db, 3); }});
+    Database full(path_, {.on_open = [](sqlite3* db) { limit_growth(db, 3); }});
     EXPECT_THROW(commit_prepared(full, id), vow::error);
     EXPECT_EQ(rows(), "1");
     EXPECT_EQ(list_prepared(full).size(), 1u);
   }
-  database db(path_);
+  Database db(path_);
   commit_prepared(db, id);
   EXPECT_EQ(rows(), "1,2");
 }

@@ -25,7 +25,7 @@ class PermissionsOnSqlite : public OnSqlite {
 };
 
 TEST_F(PermissionsOnSqlite, RejectsUnsupportedStatements) {
-  database db(path_);
+  Database db(path_);
   const std::string before = content(path_);
   const std::pair<const char*, const char*> rejected[] = {
       {"CREATE TABLE x(a)", "schema"},
@@ -52,7 +52,7 @@ TEST_F(PermissionsOnSqlite, RejectsUnsupportedStatements) {
       {"PRAGMA user_version = 5", "changes settings"},
       {"PRAGMA wal_checkpoint", "changes settings"},
   };
-  xa_branch branch(db, new_preparation(), soon());
+  XaBranch branch(db, new_preparation(), soon());
   for (const auto& item : rejected) {
     const auto& [sql, reason] = item;
     EXPECT_EQ(code_of([&] { run(branch.connection(), item.first); }), "VOW-5161") << sql;
@@ -63,8 +63,8 @@ TEST_F(PermissionsOnSqlite, RejectsUnsupportedStatements) {
 }
 
 TEST_F(PermissionsOnSqlite, AllowsReadsAndReadOnlyPragmas) {
-  database db(path_);
-  xa_branch branch(db, new_preparation(), soon());
+  Database db(path_);
+  XaBranch branch(db, new_preparation(), soon());
   for (const char* sql :
        {"SELECT * FROM words WHERE words MATCH 'x'", "PRAGMA table_info(t)", "PRAGMA user_version",
         "SELECT count(*) FROM vow_branch",
@@ -75,36 +75,36 @@ TEST_F(PermissionsOnSqlite, AllowsReadsAndReadOnlyPragmas) {
 }
 
 TEST_F(PermissionsOnSqlite, LeakedStatementCannotWrite) {
-  database db(path_);
+  Database db(path_);
   rollback_prepared(db, new_preparation());  // creates vow_branch, so that no later recompilation occurs
-  xa_branch branch(db, new_preparation(), soon());
+  XaBranch branch(db, new_preparation(), soon());
   sqlite3* const kept_connection = branch.connection();
-  statement kept(kept_connection, "UPDATE t SET a = 50");
+  Statement kept(kept_connection, "UPDATE t SET a = 50");
   branch.rollback();
-  EXPECT_THROW(kept.run(), engine_error);
+  EXPECT_THROW(kept.run(), EngineError);
   EXPECT_NE(sqlite3_exec(kept_connection, "DELETE FROM t", nullptr, nullptr, nullptr), SQLITE_OK);
   EXPECT_EQ(plain(path_).text("SELECT a FROM t"), "1");
 }
 
 TEST_F(PermissionsOnSqlite, RejectsNonDurableDatabase) {
   const auto weak = [](sqlite3* db) { execute(db, "PRAGMA synchronous = NORMAL"); };
-  EXPECT_EQ(code_of([&] { const database db(path_, {.on_open = weak}); }), "VOW-5153");
-  const database allowed(path_, {.on_open = weak, .allow_non_durable = true});
+  EXPECT_EQ(code_of([&] { const Database db(path_, {.on_open = weak}); }), "VOW-5153");
+  const Database allowed(path_, {.on_open = weak, .allow_non_durable = true});
 }
 
 TEST_F(PermissionsOnSqlite, RejectsSecondConnection) {
-  const database first(path_);
-  EXPECT_EQ(code_of([&] { const database second(path_); }), "VOW-5156");
+  const Database first(path_);
+  EXPECT_EQ(code_of([&] { const Database second(path_); }), "VOW-5156");
 }
 
 TEST_F(PermissionsOnSqlite, RestoresApplicationConnection) {
   plain program(path_);
   const options opts{.connection = {program.connection(), [](sqlite3*) {}}};
   {
-    database db(path_, opts);
+    Database db(path_, opts);
     EXPECT_NE(program.run("UPDATE t SET a = 2"), "") << "outside a branch";
     const preparation id = new_preparation();
-    xa_branch branch(db, id, soon());
+    XaBranch branch(db, id, soon());
     EXPECT_EQ(program.run("UPDATE t SET a = 3"), "");
     ASSERT_EQ(branch.prepare(), prepare_result::prepared);
     branch.commit();
@@ -129,10 +129,10 @@ TEST_F(PermissionsOnSqlite, DetectsApplicationHook) {
   const auto set_hook = [&] { sqlite3_commit_hook(program.connection(), [](void*) { return 0; }, &program); };
   const options opts{.connection = {program.connection(), [](sqlite3*) {}}};
   set_hook();
-  EXPECT_EQ(code_of([&] { const database db(path_, opts); }), "VOW-5165");
-  database db(path_, opts);
+  EXPECT_EQ(code_of([&] { const Database db(path_, opts); }), "VOW-5165");
+  Database db(path_, opts);
   for (const bool is_one_phase : {false, true}) {
-    xa_branch branch(db, new_preparation(), soon());
+    XaBranch branch(db, new_preparation(), soon());
     EXPECT_EQ(program.run("UPDATE t SET a = 3"), "");
     set_hook();
     EXPECT_EQ(
@@ -143,17 +143,17 @@ TEST_F(PermissionsOnSqlite, DetectsApplicationHook) {
 }
 
 TEST_F(PermissionsOnSqlite, ReportsUnusableFile) {
-  EXPECT_EQ(code_of([] { const database none("/nonexistent/x.db"); }), "VOW-5151");
-  EXPECT_EQ(code_of([] { const database volatile_one(":memory:"); }), "VOW-5152");
+  EXPECT_EQ(code_of([] { const Database none("/nonexistent/x.db"); }), "VOW-5151");
+  EXPECT_EQ(code_of([] { const Database volatile_one(":memory:"); }), "VOW-5152");
   const std::string wide = directory_.path() + "/wide.db";
   plain(wide).run("PRAGMA encoding = 'UTF-16'; CREATE TABLE t(a)");
-  EXPECT_EQ(code_of([&] { const database db(wide); }), "VOW-5154");
+  EXPECT_EQ(code_of([&] { const Database db(wide); }), "VOW-5154");
   const auto temporary = [](sqlite3* db) { execute(db, "CREATE TEMP TABLE x(a)"); };
-  EXPECT_EQ(code_of([&] { const database db(path_, {.on_open = temporary}); }), "VOW-5155");
+  EXPECT_EQ(code_of([&] { const Database db(path_, {.on_open = temporary}); }), "VOW-5155");
 }
 
 TEST_F(PermissionsOnSqlite, RejectsUseAfterFork) {
-  database db(path_);
+  Database db(path_);
   const pid_t child = ::fork();
   if (child == 0) ::_exit(code_of([&] { (void)list_prepared(db); }) == "VOW-5157" ? 0 : 1);
   int status = 0;
@@ -165,8 +165,8 @@ TEST_F(PermissionsOnSqlite, RejectsKeysThatHookMisreads) {
   make(
       "CREATE TABLE r(x REAL, id INTEGER PRIMARY KEY) WITHOUT ROWID;"
       "CREATE TABLE g(v AS (k||'x'), k TEXT PRIMARY KEY) WITHOUT ROWID; CREATE TABLE h(rowid, oid, _rowid_)");
-  database db(path_);
-  xa_branch branch(db, new_preparation(), soon());
+  Database db(path_);
+  XaBranch branch(db, new_preparation(), soon());
   for (const char* sql : {"INSERT INTO r VALUES (1.5, 9007199254740993)", "INSERT INTO g VALUES ('k')",
                           "INSERT INTO h VALUES (1,2,3)"}) {
     EXPECT_EQ(code_of([&] { run(branch.connection(), sql); }), "VOW-5161") << sql;

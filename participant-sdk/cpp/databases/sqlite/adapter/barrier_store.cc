@@ -12,10 +12,10 @@
 namespace vow::sqlite {
 namespace {
 
-class record_rows final : public record::rows {
+class RecordRows final : public record::rows {
  public:
   // `is_held` is true if a branch of the same transaction holds the database.
-  record_rows(database& db, engine& conn, bool is_held) : db_(db), conn_(conn), is_held_(is_held) {}
+  RecordRows(Database& db, Engine& conn, bool is_held) : db_(db), conn_(conn), is_held_(is_held) {}
 
   bool add(const record::row& entry) override {
     if (would_run_callback(entry)) throw failures::blocked_by_own_branch(entry.id, db_.path());
@@ -38,15 +38,15 @@ class record_rows final : public record::rows {
     return is_held_ && entry.kind == record::kind::tcc && entry.state == record::state::prepared;
   }
 
-  database& db_;
-  engine& conn_;
+  Database& db_;
+  Engine& conn_;
   const bool is_held_;
 };
 
 constexpr const char* access_failed = "cannot access the table vow_branch";
 
 // Runs the work, and adds the reason for a rejected statement, which SQLite's error omits.
-void run(const database& db, const record::store::transaction& work, sqlite3* conn, record_rows& table,
+void run(const Database& db, const record::store::transaction& work, sqlite3* conn, RecordRows& table,
          const preparation& id) {
   try {
     work(conn, table);
@@ -62,41 +62,41 @@ void run(const database& db, const record::store::transaction& work, sqlite3* co
 
 }  // namespace
 
-void record_store::create_table() {
-  between_branches(db_, access_failed, {}, [](engine& conn) {
+void RecordStore::create_table() {
+  between_branches(db_, access_failed, {}, [](Engine& conn) {
     if (records::table_exists(conn)) return;
-    sqlite::transaction txn(conn);
+    sqlite::Transaction txn(conn);
     records::create_table(conn);
     txn.commit();
   });
 }
 
-void record_store::transact(const preparation& id, const transaction& work) {
+void RecordStore::transact(const preparation& id, const transaction& work) {
   // A saga step runs after its transaction has committed, so it can wait for that branch too.
   const bool is_step = id.is_saga_step();
   if (!is_step && db_.has_branch_of(id.xid)) throw failures::blocked_by_own_branch(id, db_.path());
   try {
     bool is_held = false;
-    const auto find_holder = [&](engine& conn) -> std::string {
+    const auto find_holder = [&](Engine& conn) -> std::string {
       records::create_table(conn);
       const auto holder = records::holder(conn);
       is_held = !is_step && holder && holder->id.xid == id.xid;
       return !holder || is_held ? std::string() : records::describe_holder(holder->id);
     };
-    const write_transaction txn(db_, database::clock::time_point::max(), id.xid, find_holder, nullptr);
-    record_rows table(db_, txn.cached(), is_held);
+    const WriteTransaction txn(db_, Database::Clock::time_point::max(), id.xid, find_holder, nullptr);
+    RecordRows table(db_, txn.cached(), is_held);
     run(db_, work, txn.connection(), table, id);
     db_.as_adapter([&] {
       txn.finish_work(id.xid);
       if (const auto commit_error = txn.commit()) throw failures::local_commit_in_doubt(id, *commit_error);
     });
-  } catch (const engine_error& cause) {
+  } catch (const EngineError& cause) {
     throw failures::action_failed(id, db_.path(), cause.what());
   }
 }
 
-void record_store::with_table(const std::string&, const table_use& use) {
-  between_branches(db_, access_failed, {}, [&](engine& conn) {
+void RecordStore::with_table(const std::string&, const TableUse& use) {
+  between_branches(db_, access_failed, {}, [&](Engine& conn) {
     if (records::table_exists(conn)) use([&](const std::string& sql) { return query_all(conn, sql); });
   });
 }

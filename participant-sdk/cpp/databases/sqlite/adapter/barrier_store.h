@@ -15,9 +15,9 @@
 namespace vow::sqlite {
 
 // Thread-safe.
-class record_store final : public sql::store {
+class RecordStore final : public sql::Store {
  public:
-  record_store(database& db, std::chrono::milliseconds retention) : store(dialect, retention), db_(db) {}
+  RecordStore(Database& db, std::chrono::milliseconds retention) : Store(dialect, retention), db_(db) {}
 
   void create_table() override;
   // Any branch creates the table, and queries treat a missing one as empty.
@@ -25,9 +25,9 @@ class record_store final : public sql::store {
   void transact(const preparation& id, const transaction& work) override;
 
  private:
-  void with_table(const std::string& operation, const table_use& use) override;
+  void with_table(const std::string& operation, const TableUse& use) override;
 
-  database& db_;
+  Database& db_;
 };
 
 }  // namespace vow::sqlite

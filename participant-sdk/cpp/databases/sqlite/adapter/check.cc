@@ -14,8 +14,8 @@ namespace vow::sqlite {
 
 namespace {
 
-void check_tables(engine& conn, std::vector<finding>& findings) {
-  tables schema;
+void check_tables(Engine& conn, std::vector<finding>& findings) {
+  Tables schema;
   schema.refresh(conn);
   const bool held = records::table_exists(conn) && records::holder(conn).has_value();
   for (const auto& [name, target] : schema.all()) {
@@ -39,8 +39,8 @@ void check_tables(engine& conn, std::vector<finding>& findings) {
   }
 }
 
-void check_own_table(engine& conn, const sql::table_schema& schema, std::vector<finding>& findings) {
-  sdk::table_info table;
+void check_own_table(Engine& conn, const sql::TableSchema& schema, std::vector<finding>& findings) {
+  sdk::TableInfo table;
   table.schema = &schema;
   const auto columns =
       query_all(conn, sql::substitute("SELECT name FROM pragma_table_info('{}', 'main')", schema.name));
@@ -50,7 +50,7 @@ void check_own_table(engine& conn, const sql::table_schema& schema, std::vector<
 }
 
 // SQLite also creates files in the database's directory.
-void check_file(engine& conn, std::vector<finding>& findings) {
+void check_file(Engine& conn, std::vector<finding>& findings) {
   const char* name = api->db_filename(conn, "main");
   if (name == nullptr || *name == 0) return;
   const std::string path = name;
@@ -64,7 +64,7 @@ void check_file(engine& conn, std::vector<finding>& findings) {
 }  // namespace
 
 std::vector<finding> check(sqlite3* connection, const std::string& version_column) {
-  engine conn(connection);
+  Engine conn(connection);
   std::vector<finding> findings = check_library();
   check_file(conn, findings);
   for (finding& item : check_settings(conn)) findings.push_back(std::move(item));
@@ -81,8 +81,8 @@ std::vector<finding> check(sqlite3* connection, const std::string& version_colum
                       version_column, findings);
   return findings;
 }
-std::vector<finding> check(database& db) {
-  const database::lease lease(db, database::clock::time_point::max(), {});
+std::vector<finding> check(Database& db) {
+  const Database::Lease lease(db, Database::Clock::time_point::max(), {});
   return db.as_adapter([&] { return check(lease.connection(), db.config().version_column); });
 }
 

@@ -12,6 +12,6 @@ namespace vow::sqlite {
 [[nodiscard]] std::vector<finding> check(sqlite3* connection,
                                          const std::string& version_column = options().version_column);
 // Checks a database that this process has open.
-[[nodiscard]] std::vector<finding> check(database& db);
+[[nodiscard]] std::vector<finding> check(Database& db);
 
 }  // namespace vow::sqlite

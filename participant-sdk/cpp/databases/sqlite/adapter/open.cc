@@ -12,13 +12,13 @@
 namespace vow::sqlite {
 namespace {
 
-class participant final : public vow::database {
+class Participant final : public vow::database {
  public:
-  participant(std::string path, options opts)
+  Participant(std::string path, options opts)
       : database_(std::move(path), std::move(opts)), records_(database_, database_.config().retention) {}
 
   std::unique_ptr<branch> begin(const begin_request& request) override {
-    return std::make_unique<xa_branch>(database_, request.id, request.deadline, request.cancellation);
+    return std::make_unique<XaBranch>(database_, request.id, request.deadline, request.cancellation);
   }
   void commit_prepared(const preparation& id) override { sqlite::commit_prepared(database_, id); }
   void rollback_prepared(const preparation& id) override { sqlite::rollback_prepared(database_, id); }
@@ -34,20 +34,20 @@ class participant final : public vow::database {
   std::vector<finding> diagnose() override { return check(database_); }
 
  private:
-  sqlite::database database_;
-  record_store records_;
+  sqlite::Database database_;
+  RecordStore records_;
 };
 
 }  // namespace
 
 std::unique_ptr<vow::database> open(const functions& library, std::string path, options opts) {
   bind_library(library);
-  return std::make_unique<participant>(std::move(path), std::move(opts));
+  return std::make_unique<Participant>(std::move(path), std::move(opts));
 }
 
 void throw_error(const sqlite3* conn, int result, const std::string& message,
                  const std::string& absolute_path) {
-  const sqlite::database* const db = sqlite::database::find(conn);
+  const sqlite::Database* const db = sqlite::Database::find(conn);
   const std::string& path = db == nullptr ? absolute_path : db->path();
   const std::string xid = db == nullptr ? std::string() : db->xid();
   if (db != nullptr && result == SQLITE_AUTH)

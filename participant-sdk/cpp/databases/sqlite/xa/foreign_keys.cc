@@ -9,31 +9,31 @@ namespace vow::sqlite {
 
 namespace {
 
-struct reference {
+struct Reference {
   std::string parent;
   std::vector<std::pair<std::string, std::string>> columns;  // (child, parent)
 };
 
 // Returns the table's foreign keys. An unnamed parent column defaults to the parent's primary key.
-std::vector<reference> references_of(engine& database, const std::string& child) {
-  std::map<std::int64_t, reference> by_number;
-  statement stmt(database,
+std::vector<Reference> references_of(Engine& database, const std::string& child) {
+  std::map<std::int64_t, Reference> by_number;
+  Statement stmt(database,
                  "SELECT f.id, f.\"table\", f.\"from\", coalesce(f.\"to\", (SELECT name FROM "
                  "pragma_table_xinfo(f.\"table\", 'main') WHERE pk = f.seq + 1), '') "
                  "FROM pragma_foreign_key_list(?1, 'main') f ORDER BY f.id, f.seq");
   stmt.bind(1, child);
   while (stmt.step()) {
-    reference& ref = by_number[stmt.integer(0)];
+    Reference& ref = by_number[stmt.integer(0)];
     ref.parent = stmt.text(1);
     ref.columns.emplace_back(stmt.text(2), stmt.text(3));
   }
-  std::vector<reference> result;
+  std::vector<Reference> result;
   for (auto& [number, ref] : by_number) result.push_back(std::move(ref));
   return result;
 }
 
 // The parent column is the left operand so that its collation applies, as in SQLite's own checks.
-std::string query(const table& child, const reference& ref) {
+std::string query(const Table& child, const Reference& ref) {
   std::string not_null;
   std::string matches;
   for (const auto& [child_column, parent_column] : ref.columns) {
@@ -50,10 +50,10 @@ std::string query(const table& child, const reference& ref) {
 
 }  // namespace
 
-std::uint64_t dangling_references(engine& database, const table& child, const std::vector<row>& rows) {
+std::uint64_t dangling_references(Engine& database, const Table& child, const std::vector<Row>& rows) {
   if (!child.has_foreign_keys) return 0;
   std::uint64_t count = 0;
-  for (const reference& item : references_of(database, child.name)) {
+  for (const Reference& item : references_of(database, child.name)) {
     const bool has_parent = query_integer(database,
                                           "SELECT count(*) FROM main.sqlite_schema WHERE type = 'table' "
                                           "AND name = " +
@@ -61,8 +61,8 @@ std::uint64_t dangling_references(engine& database, const table& child, const st
     const bool is_complete = std::all_of(item.columns.begin(), item.columns.end(),
                                          [](const auto& names) { return !names.second.empty(); });
     if (!has_parent || !is_complete) continue;
-    statement stmt(database, query(child, item));
-    for (const row& entry : rows) {
+    Statement stmt(database, query(child, item));
+    for (const Row& entry : rows) {
       stmt.bind_all({entry.begin(), entry.begin() + static_cast<std::ptrdiff_t>(child.key.size())});
       if (stmt.step()) count += static_cast<std::uint64_t>(stmt.integer(0));
       stmt.reset();

@@ -12,7 +12,7 @@
 
 namespace vow::sqlite {
 
-[[nodiscard]] std::uint64_t dangling_references(engine& database, const table& child,
-                                                const std::vector<row>& rows);
+[[nodiscard]] std::uint64_t dangling_references(Engine& database, const Table& child,
+                                                const std::vector<Row>& rows);
 
 }  // namespace vow::sqlite

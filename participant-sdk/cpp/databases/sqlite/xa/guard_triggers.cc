@@ -18,8 +18,8 @@ constexpr std::string_view message =
     "the branch, run: SELECT xid, branch FROM vow_branch WHERE state = ''prepared''";
 
 // Triggers are named by number rather than by table, because they follow a table that is renamed.
-void create_triggers(engine& database, const table& target) {
-  statement stmt(database,
+void create_triggers(Engine& database, const Table& target) {
+  Statement stmt(database,
                  "SELECT name FROM main.sqlite_schema WHERE type = 'trigger' AND tbl_name = ?1 AND name LIKE "
                  "'vow\\_guard\\_%' ESCAPE '\\'");
   std::vector<std::string> old;
@@ -41,13 +41,13 @@ void create_triggers(engine& database, const table& target) {
 
 }  // namespace
 
-std::int64_t count(engine& database) {
+std::int64_t count(Engine& database) {
   return query_integer(database,
                        "SELECT count(*) FROM main.sqlite_schema WHERE type = 'trigger' AND name LIKE "
                        "'vow\\_guard\\_%' ESCAPE '\\'");
 }
 
-void create_missing(engine& database, const tables& schema) {
+void create_missing(Engine& database, const Tables& schema) {
   for (const auto& [name, target] : schema.all()) {
     if (target.can_have_triggers() && target.guards != per_table) create_triggers(database, target);
   }

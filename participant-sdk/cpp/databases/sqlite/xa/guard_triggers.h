@@ -20,9 +20,9 @@ namespace guards {
 
 inline constexpr std::size_t per_table = 3;  // BEFORE INSERT, UPDATE and DELETE
 
-[[nodiscard]] std::int64_t count(engine& database);
+[[nodiscard]] std::int64_t count(Engine& database);
 // Creates any missing triggers. Must be called in the transaction that prepares the branch.
-void create_missing(engine& database, const tables& schema);
+void create_missing(Engine& database, const Tables& schema);
 
 }  // namespace guards
 

@@ -14,67 +14,67 @@
 
 namespace vow::sqlite {
 
-transaction::transaction(engine& conn) : conn_(conn) { statement(conn, "BEGIN IMMEDIATE").run(); }
+Transaction::Transaction(Engine& conn) : conn_(conn) { Statement(conn, "BEGIN IMMEDIATE").run(); }
 
-transaction::~transaction() {
+Transaction::~Transaction() {
   if (api->get_autocommit(conn_) == 0) api->exec(conn_, "ROLLBACK", nullptr, nullptr, nullptr);
 }
 
-void transaction::commit() { statement(conn_, "COMMIT").run(); }
+void Transaction::commit() { Statement(conn_, "COMMIT").run(); }
 
 namespace {
 
 // Disables foreign keys, triggers and CHECK constraints while row images are applied, since they already ran
 // with the original statements. Must be constructed outside a transaction, the only place where foreign keys
 // can be toggled. Forces SQLite to recompile all statements.
-class rules_disabled {
+class RulesDisabled {
  public:
-  rules_disabled(engine& conn, bool foreign_keys) : conn_(conn), foreign_keys_(foreign_keys) {
+  RulesDisabled(Engine& conn, bool foreign_keys) : conn_(conn), foreign_keys_(foreign_keys) {
     execute(conn_, "PRAGMA foreign_keys = OFF");
     execute(conn_, "PRAGMA ignore_check_constraints = ON");
     api->db_config(conn_, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, nullptr);
   }
-  ~rules_disabled() {
+  ~RulesDisabled() {
     api->db_config(conn_, SQLITE_DBCONFIG_ENABLE_TRIGGER, 1, nullptr);
     api->exec(conn_, "PRAGMA ignore_check_constraints = OFF", nullptr, nullptr, nullptr);
     if (foreign_keys_) api->exec(conn_, "PRAGMA foreign_keys = ON", nullptr, nullptr, nullptr);
   }
-  rules_disabled(const rules_disabled&) = delete;
-  rules_disabled& operator=(const rules_disabled&) = delete;
+  RulesDisabled(const RulesDisabled&) = delete;
+  RulesDisabled& operator=(const RulesDisabled&) = delete;
 
  private:
-  engine& conn_;
+  Engine& conn_;
   const bool foreign_keys_;
 };
 
-void apply_branch(database& db, engine& conn, const record::row& entry) {
-  const row_images images = row_images::decode(entry.payload);
+void apply_branch(Database& db, Engine& conn, const record::row& entry) {
+  const RowImages images = RowImages::decode(entry.payload);
   const std::string changed = keeping::describe_changes(conn, db.schema(), images);
   if (!changed.empty()) throw failures::changed_after_prepare(entry.id, db.path(), changed);
   try {
     keeping::apply(conn, db.schema(), images);
-  } catch (const engine_error& cause) {
+  } catch (const EngineError& cause) {
     if (cause.code != SQLITE_CONSTRAINT) throw;
     throw failures::changed_after_prepare(entry.id, db.path(),
                                           fmt::format("rows or indexes ({})", cause.what()));
   }
   std::uint64_t dangling = 0;
-  for (const row_images::table_images& item : images.tables) {
+  for (const RowImages::TableImages& item : images.tables) {
     dangling += dangling_references(conn, *db.schema().find(item.name), item.rows);
   }
   if (dangling > images.dangling)
     throw failures::changed_after_prepare(entry.id, db.path(), "referenced parent rows");
 }
 
-void run_phase_two(database& db, const preparation& id, const std::function<void(engine& conn)>& work) {
+void run_phase_two(Database& db, const preparation& id, const std::function<void(Engine& conn)>& work) {
   between_branches(db, "cannot finish " + id.name(), id.xid, work);
   db.queue().clear_holder();
 }
 
 // Marks the branch `committed` first, so that the guard triggers allow the writes. Returns false and changes
 // nothing if foreign keys, triggers or CHECK constraints exist and are not disabled.
-bool try_commit(database& db, engine& conn, const preparation& id, bool rules_are_disabled) {
-  transaction txn(conn);
+bool try_commit(Database& db, Engine& conn, const preparation& id, bool rules_are_disabled) {
+  Transaction txn(conn);
   const auto found = records::table_exists(conn) ? records::find(conn, id) : std::nullopt;
   if (!found) throw failures::branch_missing(id, db.path());
   if (found->id != id || found->state == record::state::cancelled)
@@ -90,17 +90,17 @@ bool try_commit(database& db, engine& conn, const preparation& id, bool rules_ar
 
 }  // namespace
 
-void between_branches(database& db, const std::string& problem, const std::string& xid,
-                      const std::function<void(engine& conn)>& work) {
+void between_branches(Database& db, const std::string& problem, const std::string& xid,
+                      const std::function<void(Engine& conn)>& work) {
   try {
-    const database::lease lease(db, database::clock::time_point::max(), xid);
+    const Database::Lease lease(db, Database::Clock::time_point::max(), xid);
     db.as_adapter([&] {
       reset_statements(lease.cached());
       work(lease.cached());
     });
   } catch (const rolled_back&) {  // no lease, so the state of prepared branches is unknown
     throw failures::unavailable(xid, problem, db.path(), "a branch of this process is active in it", "");
-  } catch (const engine_error& cause) {
+  } catch (const EngineError& cause) {
     throw failures::unavailable(
         xid, problem, db.path(), cause.what(),
         cause.is_busy() ? "another process is writing to the database; " : "fix the SQLite error; ");
@@ -111,18 +111,18 @@ void between_branches(database& db, const std::string& problem, const std::strin
   }
 }
 
-void commit_prepared(database& db, const preparation& id) {
-  run_phase_two(db, id, [&](engine& conn) {
+void commit_prepared(Database& db, const preparation& id) {
+  run_phase_two(db, id, [&](Engine& conn) {
     const bool had_no_rules = !db.schema().has_rules();  // as of the last refresh
     if (had_no_rules && try_commit(db, conn, id, false)) return;
-    const rules_disabled quiet(conn, db.foreign_keys());
+    const RulesDisabled quiet(conn, db.foreign_keys());
     (void)try_commit(db, conn, id, true);
   });
 }
 
-void rollback_prepared(database& db, const preparation& id) {
-  run_phase_two(db, id, [&](engine& conn) {
-    transaction txn(conn);
+void rollback_prepared(Database& db, const preparation& id) {
+  run_phase_two(db, id, [&](Engine& conn) {
+    Transaction txn(conn);
     records::create_table(conn);
     const auto found = records::find(conn, id);
     if (found && (found->id != id || found->state == record::state::cancelled)) return;
@@ -137,9 +137,9 @@ void rollback_prepared(database& db, const preparation& id) {
   });
 }
 
-std::vector<vow::database::prepared_branch> list_prepared(database& db) {
+std::vector<vow::database::prepared_branch> list_prepared(Database& db) {
   std::vector<vow::database::prepared_branch> branches;
-  between_branches(db, "cannot list prepared branches", {}, [&](engine& conn) {
+  between_branches(db, "cannot list prepared branches", {}, [&](Engine& conn) {
     if (!records::table_exists(conn)) return;
     const auto run = [&](const std::string& sql) { return query_all(conn, sql); };
     for (const auto& item : sql::list_records(run, dialect, "kind = 'xa'", false, 1))
@@ -148,7 +148,7 @@ std::vector<vow::database::prepared_branch> list_prepared(database& db) {
   return branches;
 }
 
-bool run_with_file_lock(const database& db, const std::function<void()>& task) {
+bool run_with_file_lock(const Database& db, const std::function<void()>& task) {
   const std::string path = db.path() + "-vow-recovery";
   const int file = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
   if (file == -1) throw failures::no_lock_file(path);

@@ -14,32 +14,32 @@
 namespace vow::sqlite {
 
 // An internal write transaction. Rolls back unless committed.
-class transaction {
+class Transaction {
  public:
-  explicit transaction(engine& conn);
-  ~transaction();
-  transaction(const transaction&) = delete;
-  transaction& operator=(const transaction&) = delete;
+  explicit Transaction(Engine& conn);
+  ~Transaction();
+  Transaction(const Transaction&) = delete;
+  Transaction& operator=(const Transaction&) = delete;
   void commit();
 
  private:
-  engine& conn_;
+  Engine& conn_;
 };
 
 // Runs `work` on the connection between this process's branches. `problem` starts the message of any error,
 // for example "cannot list prepared branches".
-void between_branches(database& db, const std::string& problem, const std::string& xid,
-                      const std::function<void(engine& conn)>& work);
+void between_branches(Database& db, const std::string& problem, const std::string& xid,
+                      const std::function<void(Engine& conn)>& work);
 
 // Commits the branch and returns once the commit is durable.
-void commit_prepared(database& db, const preparation& id);
+void commit_prepared(Database& db, const preparation& id);
 // Rolls back the branch durably. If its work has not begun, leaves a row that prevents it from beginning.
-void rollback_prepared(database& db, const preparation& id);
+void rollback_prepared(Database& db, const preparation& id);
 // Returns the prepared branch, if any. There is at most one.
-[[nodiscard]] std::vector<vow::database::prepared_branch> list_prepared(database& db);
+[[nodiscard]] std::vector<vow::database::prepared_branch> list_prepared(Database& db);
 // Runs `task` under a lock on a file next to the database. Returns false if another process holds the lock. A
 // lock row would occupy the only writer during the task and need cleanup after a crash; a file lock ends with
 // its process.
-bool run_with_file_lock(const database& db, const std::function<void()>& task);
+bool run_with_file_lock(const Database& db, const std::function<void()>& task);
 
 }  // namespace vow::sqlite

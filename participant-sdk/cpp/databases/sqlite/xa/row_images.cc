@@ -9,22 +9,22 @@
 
 namespace vow::sqlite {
 
-std::string row_images::encode() const {
-  encoder out;
+std::string RowImages::encode() const {
+  Encoder out;
   out.number(version);
   out.number(before_digest);
   out.number(dangling);
   out.number(tables.size());
-  for (const table_images& item : tables) {
+  for (const TableImages& item : tables) {
     out.string(item.name);
     out.string(item.sql);
     out.number(item.keys.size());
     for (const std::string& key : item.keys) out.string(key);
     out.number(item.rows.size());
-    for (const row& image : item.rows) out.add(image);
+    for (const Row& image : item.rows) out.add(image);
   }
   out.number(sequences.size());
-  for (const sequence& item : sequences) {
+  for (const Sequence& item : sequences) {
     out.number(static_cast<std::uint64_t>(item.rowid));
     out.string(item.name);
     out.add(item.last);
@@ -32,21 +32,21 @@ std::string row_images::encode() const {
   return out.take();
 }
 
-row_images row_images::decode(std::string_view payload) {
-  decoder input(payload);
+RowImages RowImages::decode(std::string_view payload) {
+  Decoder input(payload);
   if (input.number() != version) throw std::runtime_error("it was written by a newer version of Vow");
-  row_images images;
+  RowImages images;
   images.before_digest = input.number();
   images.dangling = input.number();
   for (auto remaining = input.number(); remaining > 0; --remaining) {
-    table_images& item = images.tables.emplace_back();
+    TableImages& item = images.tables.emplace_back();
     item.name = input.string();
     item.sql = input.string();
     for (auto keys = input.number(); keys > 0; --keys) item.keys.push_back(input.string());
     for (auto rows = input.number(); rows > 0; --rows) item.rows.push_back(input.read_row());
   }
   for (auto remaining = input.number(); remaining > 0; --remaining) {
-    sequence& item = images.sequences.emplace_back();
+    Sequence& item = images.sequences.emplace_back();
     item.rowid = static_cast<std::int64_t>(input.number());
     item.name = input.string();
     item.last = input.read_value();
@@ -59,15 +59,15 @@ namespace {
 
 // Returns each row once, although several keys may match it if the primary key has a collation.
 template <class Keys>
-std::vector<row> rows_of(engine& database, const table& target, const Keys& keys) {
-  std::vector<row> found;
+std::vector<Row> rows_of(Engine& database, const Table& target, const Keys& keys) {
+  std::vector<Row> found;
   std::set<std::string> seen;
-  statement stmt(database, target.select());
+  Statement stmt(database, target.select());
   for (const std::string& key : keys) {
     stmt.bind_all(decoded_row(key));
     while (stmt.step()) {
-      row cells = stmt.current_row();
-      const row key_cells(cells.begin(), cells.begin() + static_cast<std::ptrdiff_t>(target.key.size()));
+      Row cells = stmt.current_row();
+      const Row key_cells(cells.begin(), cells.begin() + static_cast<std::ptrdiff_t>(target.key.size()));
       if (seen.insert(encoded(key_cells)).second) found.push_back(std::move(cells));
     }
     stmt.reset();
@@ -76,38 +76,38 @@ std::vector<row> rows_of(engine& database, const table& target, const Keys& keys
 }
 
 // Not cryptographic: detects accidental changes only.
-std::uint64_t digest(engine& database, const tables& schema,
-                     const std::vector<row_images::table_images>& images) {
+std::uint64_t digest(Engine& database, const Tables& schema,
+                     const std::vector<RowImages::TableImages>& images) {
   std::uint64_t hash = sql::fnv1a({});
-  for (const row_images::table_images& item : images) {
+  for (const RowImages::TableImages& item : images) {
     hash = sql::fnv1a(item.name, hash);
-    const table* found = schema.find(item.name);
+    const Table* found = schema.find(item.name);
     if (found == nullptr) continue;
-    for (const row& before_image : rows_of(database, *found, item.keys))
+    for (const Row& before_image : rows_of(database, *found, item.keys))
       hash = sql::fnv1a(encoded(before_image), hash);
   }
   return hash;
 }
 
-using sequences = std::map<std::string, row_images::sequence>;
-sequences sequences_of(engine& database) {
-  sequences result;
+using Sequences = std::map<std::string, RowImages::Sequence>;
+Sequences sequences_of(Engine& database) {
+  Sequences result;
   const bool has_any =
       query_integer(database, "SELECT count(*) FROM main.sqlite_schema WHERE name = 'sqlite_sequence'") > 0;
   if (!has_any) return result;
-  statement stmt(database, "SELECT rowid, name, seq FROM main.sqlite_sequence");
+  Statement stmt(database, "SELECT rowid, name, seq FROM main.sqlite_sequence");
   while (stmt.step()) {
-    const row cells = stmt.current_row();
+    const Row cells = stmt.current_row();
     result[cells[1].bytes] = {cells[0].integer, cells[1].bytes, cells[2]};
   }
   return result;
 }
 
 // Also sets the rowids, to preserve the order of sqlite_sequence.
-void set_sequences(engine& database, const sequences& wanted) {
+void set_sequences(Engine& database, const Sequences& wanted) {
   if (wanted.empty()) return;
   execute(database, "DELETE FROM main.sqlite_sequence");
-  statement insert(database, "INSERT INTO main.sqlite_sequence(rowid, name, seq) VALUES (?1, ?2, ?3)");
+  Statement insert(database, "INSERT INTO main.sqlite_sequence(rowid, name, seq) VALUES (?1, ?2, ?3)");
   for (const auto& [name, entry] : wanted) {
     insert.bind(1, entry.rowid).bind(2, name).bind(3, entry.last).run();
   }
@@ -117,10 +117,10 @@ void set_sequences(engine& database, const sequences& wanted) {
 
 namespace keeping {
 
-row_images capture(engine& database, const tables& schema, const write_set::keys& keys) {
-  row_images images;
+RowImages capture(Engine& database, const Tables& schema, const WriteSet::Keys& keys) {
+  RowImages images;
   for (const auto& [name, table_keys] : keys) {
-    const table* target = schema.find(name);
+    const Table* target = schema.find(name);
     if (target == nullptr) throw std::runtime_error("the table " + name + " no longer exists");
     images.tables.push_back(
         {name, target->sql, {table_keys.begin(), table_keys.end()}, rows_of(database, *target, table_keys)});
@@ -130,34 +130,34 @@ row_images capture(engine& database, const tables& schema, const write_set::keys
   return images;
 }
 
-void record_before_state(engine& database, const tables& schema, row_images& images) {
+void record_before_state(Engine& database, const Tables& schema, RowImages& images) {
   images.before_digest = digest(database, schema, images.tables);
-  const sequences before = sequences_of(database);
-  std::erase_if(images.sequences, [&](const row_images::sequence& item) {
+  const Sequences before = sequences_of(database);
+  std::erase_if(images.sequences, [&](const RowImages::Sequence& item) {
     const auto it = before.find(item.name);
     return it != before.end() && encoded({it->second.last}) == encoded({item.last});
   });
 }
 
-std::string describe_changes(engine& database, const tables& schema, const row_images& images) {
-  for (const row_images::table_images& item : images.tables) {
-    const table* target = schema.find(item.name);
+std::string describe_changes(Engine& database, const Tables& schema, const RowImages& images) {
+  for (const RowImages::TableImages& item : images.tables) {
+    const Table* target = schema.find(item.name);
     if (target == nullptr || target->sql != item.sql) return "the table " + item.name;
   }
   return digest(database, schema, images.tables) == images.before_digest ? "" : "modified rows";
 }
 
 // Restores the sequences last, because these inserts can advance them where the original UPDATE did not.
-void apply(engine& database, const tables& schema, const row_images& images) {
-  sequences last = sequences_of(database);
-  for (const row_images::sequence& item : images.sequences) last[item.name] = item;
-  for (const row_images::table_images& item : images.tables) {
-    statement erase(database, schema.find(item.name)->erase());
+void apply(Engine& database, const Tables& schema, const RowImages& images) {
+  Sequences last = sequences_of(database);
+  for (const RowImages::Sequence& item : images.sequences) last[item.name] = item;
+  for (const RowImages::TableImages& item : images.tables) {
+    Statement erase(database, schema.find(item.name)->erase());
     for (const std::string& key : item.keys) erase.bind_all(decoded_row(key)).run();
   }
-  for (const row_images::table_images& item : images.tables) {
-    statement insert(database, schema.find(item.name)->insert());
-    for (const row& entry : item.rows) insert.bind_all(entry).run();
+  for (const RowImages::TableImages& item : images.tables) {
+    Statement insert(database, schema.find(item.name)->insert());
+    for (const Row& entry : item.rows) insert.bind_all(entry).run();
   }
   if (!(sequences_of(database) == last)) set_sequences(database, last);
 }

@@ -23,41 +23,41 @@
 
 namespace vow::sqlite {
 
-struct row_images {
-  struct table_images {
+struct RowImages {
+  struct TableImages {
     std::string name;
     std::string sql;
     std::vector<std::string> keys;  // encoded keys of the modified rows
-    std::vector<row> rows;          // the modified rows that exist after the work
+    std::vector<Row> rows;          // the modified rows that exist after the work
   };
-  struct sequence {
+  struct Sequence {
     std::int64_t rowid = 0;
     std::string name;
-    value last;
-    bool operator==(const sequence&) const = default;
+    Value last;
+    bool operator==(const Sequence&) const = default;
   };
 
   std::uint64_t before_digest = 0;
   std::uint64_t dangling = 0;
-  std::vector<table_images> tables;
-  std::vector<sequence> sequences;
+  std::vector<TableImages> tables;
+  std::vector<Sequence> sequences;
 
   static constexpr std::uint64_t version = 1;
 
   [[nodiscard]] std::string encode() const;
-  [[nodiscard]] static row_images decode(std::string_view payload);
+  [[nodiscard]] static RowImages decode(std::string_view payload);
 };
 
 namespace keeping {
 
 // Captures the after-images from the open transaction.
-[[nodiscard]] row_images capture(engine& database, const tables& schema, const write_set::keys& keys);
+[[nodiscard]] RowImages capture(Engine& database, const Tables& schema, const WriteSet::Keys& keys);
 // Records the digest of the before-images and drops unchanged sequences. Call it after the rollback.
-void record_before_state(engine& database, const tables& schema, row_images& images);
+void record_before_state(Engine& database, const Tables& schema, RowImages& images);
 // Describes what has changed since the branch was prepared. Returns an empty string if nothing has.
-[[nodiscard]] std::string describe_changes(engine& database, const tables& schema, const row_images& images);
+[[nodiscard]] std::string describe_changes(Engine& database, const Tables& schema, const RowImages& images);
 // Applies the images. Foreign keys, triggers and CHECK constraints must be disabled, since they already ran.
-void apply(engine& database, const tables& schema, const row_images& images);
+void apply(Engine& database, const Tables& schema, const RowImages& images);
 
 }  // namespace keeping
 

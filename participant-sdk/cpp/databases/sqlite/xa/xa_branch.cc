@@ -9,13 +9,13 @@
 
 namespace vow::sqlite {
 
-xa_branch::xa_branch(database& db, preparation id, database::clock::time_point until,
-                     const std::stop_token& stop)
+XaBranch::XaBranch(Database& db, preparation id, Database::Clock::time_point until,
+                   const std::stop_token& stop)
     : db_(db), id_(std::move(id)) {
-  transaction_.emplace(db_, until, id_.xid, [&](engine& conn) { return try_start(conn); }, &writes_, stop);
+  transaction_.emplace(db_, until, id_.xid, [&](Engine& conn) { return try_start(conn); }, &writes_, stop);
 }
 
-bool xa_branch::access_row(const row_request& request) {
+bool XaBranch::access_row(const row_request& request) {
   if (request.operation == row_request::kind::fence && db_.schema().find(request.table) == nullptr) {
     db_.wants_fence_table = true;
     throw failures::no_fence_table(id_, db_.path());
@@ -24,19 +24,19 @@ bool xa_branch::access_row(const row_request& request) {
   return db_.execute_row_request(request);
 }
 
-std::string xa_branch::try_start(engine& conn) const {
+std::string XaBranch::try_start(Engine& conn) const {
   records::create_table(conn);
   check_record(conn);
   if (const auto found = records::holder(conn)) {
     if (found->id.xid == id_.xid) throw sdk::self_deadlock(id_.xid, db_.path());
     return records::describe_holder(found->id);
   }
-  statement(conn, "SAVEPOINT vow_work").run();
+  Statement(conn, "SAVEPOINT vow_work").run();
   return {};
 }
 
 // Ensures that the work runs only once, even if the request is duplicated.
-void xa_branch::check_record(engine& conn) const {
+void XaBranch::check_record(Engine& conn) const {
   const auto found = records::find(conn, id_);
   if (found && found->state == record::state::prepared)
     throw already_prepared(failures::duplicate_prepared(found->id, db_.path()).info(), found->id);
@@ -46,7 +46,7 @@ void xa_branch::check_record(engine& conn) const {
 }
 
 // Runs `step`, and releases the connection even if it throws.
-void xa_branch::run_final_step(const std::function<void(engine& conn)>& step) {
+void XaBranch::run_final_step(const std::function<void(Engine& conn)>& step) {
   const sdk::ScopeExit cleanup([&] { transaction_.reset(); });
   try {
     db_.as_adapter([&] { step(transaction_->cached()); });
@@ -57,19 +57,19 @@ void xa_branch::run_final_step(const std::function<void(engine& conn)>& step) {
   }
 }
 
-prepare_result xa_branch::prepare() {
+prepare_result XaBranch::prepare() {
   auto result = prepare_result::read_only;
-  run_final_step([&](engine& conn) { result = store_images(conn); });
+  run_final_step([&](Engine& conn) { result = store_images(conn); });
   is_prepared_ = result == prepare_result::prepared;
   return result;
 }
 
 // Commits the work and its vow_branch row in one ordinary SQLite transaction.
-void xa_branch::commit_one_phase(const preparation& record_id) {
-  run_final_step([&](engine& conn) { commit_locally(conn, record_id); });
+void XaBranch::commit_one_phase(const preparation& record_id) {
+  run_final_step([&](Engine& conn) { commit_locally(conn, record_id); });
 }
 
-void xa_branch::commit_locally(engine& conn, const preparation& record_id) {
+void XaBranch::commit_locally(Engine& conn, const preparation& record_id) {
   transaction_->finish_work(id_.xid);
   if (writes_.recorded_keys().empty()) return;
   if (!records::add(conn, {record_id, record::kind::one_phase, {}, record::state::committed, {}}))
@@ -80,24 +80,24 @@ void xa_branch::commit_locally(engine& conn, const preparation& record_id) {
 
 // A branch that modified nothing votes read-only, after which other transactions may overwrite the rows that
 // it read. If it requested a lock, it is prepared like any other branch and holds the database.
-prepare_result xa_branch::store_images(engine& conn) {
+prepare_result XaBranch::store_images(Engine& conn) {
   transaction_->finish_work(id_.xid);
-  row_images images = keeping::capture(conn, db_.schema(), writes_.recorded_keys());
-  statement(conn, "ROLLBACK TO vow_work").run();
-  statement(conn, "RELEASE vow_work").run();
+  RowImages images = keeping::capture(conn, db_.schema(), writes_.recorded_keys());
+  Statement(conn, "ROLLBACK TO vow_work").run();
+  Statement(conn, "RELEASE vow_work").run();
   keeping::record_before_state(conn, db_.schema(), images);
   if (!holds_locks_ && images.tables.empty() && images.sequences.empty()) return prepare_result::read_only;
   if (!records::add(conn, {id_, record::kind::xa, {}, record::state::prepared, images.encode(), true}))
     throw std::runtime_error("cannot insert the branch into vow_branch");
   guards::create_missing(conn, db_.schema());
-  statement(conn, "COMMIT").run();
+  Statement(conn, "COMMIT").run();
   db_.queue().set_holder(records::describe_holder(id_));
   return prepare_result::prepared;
 }
 
-void xa_branch::commit() { commit_prepared(db_, id_); }
+void XaBranch::commit() { commit_prepared(db_, id_); }
 
-void xa_branch::rollback() {
+void XaBranch::rollback() {
   if (is_prepared_) rollback_prepared(db_, id_);
   transaction_.reset();
 }

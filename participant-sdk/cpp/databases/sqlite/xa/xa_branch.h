@@ -22,14 +22,13 @@
 
 namespace vow::sqlite {
 
-class xa_branch final : public vow::branch {
+class XaBranch final : public vow::branch {
  public:
   // SQLite has one writer, and a prepared branch may hold the whole database. Waits for the connection and
   // for such a branch until options::lock_timeout expires, `until` passes or `stop` is requested. Throws
   // already_prepared if an earlier request prepared this branch.
-  xa_branch(database& db, preparation id, database::clock::time_point until,
-            const std::stop_token& stop = {});
-  ~xa_branch() override = default;
+  XaBranch(Database& db, preparation id, Database::Clock::time_point until, const std::stop_token& stop = {});
+  ~XaBranch() override = default;
 
   // Returns the connection for the application's statements, valid until prepare() or rollback(). Statements
   // that authorizer.h rejects fail with SQLITE_AUTH.
@@ -45,16 +44,16 @@ class xa_branch final : public vow::branch {
 
  private:
   // Returns a description of the database's holder, or an empty string if the work may begin.
-  std::string try_start(engine& conn) const;
-  void check_record(engine& conn) const;
-  void run_final_step(const std::function<void(engine& conn)>& step);
-  prepare_result store_images(engine& conn);
-  void commit_locally(engine& conn, const preparation& record_id);
+  std::string try_start(Engine& conn) const;
+  void check_record(Engine& conn) const;
+  void run_final_step(const std::function<void(Engine& conn)>& step);
+  prepare_result store_images(Engine& conn);
+  void commit_locally(Engine& conn, const preparation& record_id);
 
-  database& db_;
+  Database& db_;
   const preparation id_;
-  write_set writes_{db_.schema()};
-  std::optional<write_transaction> transaction_;
+  WriteSet writes_{db_.schema()};
+  std::optional<WriteTransaction> transaction_;
   bool is_prepared_ = false;
   bool holds_locks_ = false;  // whether its reads must stay valid until the transaction finishes
 };

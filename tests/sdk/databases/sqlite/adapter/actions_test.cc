@@ -12,7 +12,7 @@ class SqliteLedger final : public sdk::Ledger {
 
   // Shares the process's single connection to the file.
   std::shared_ptr<record::store> open(std::chrono::milliseconds retention) override {
-    return std::make_unique<record_store>(database_, retention);
+    return std::make_unique<RecordStore>(database_, retention);
   }
   void add(void* handle, int amount) override {
     execute(static_cast<sqlite3*>(handle),
@@ -27,7 +27,7 @@ class SqliteLedger final : public sdk::Ledger {
  private:
   const vow::testing::TemporaryDirectory directory_{vow::testing::TemporaryDirectory::Location::memory};
   const std::string path_ = directory_.path() + "/ledger.db";
-  database database_{path_};
+  Database database_{path_};
 };
 
 std::unique_ptr<sdk::Ledger> make() { return std::make_unique<SqliteLedger>(); }

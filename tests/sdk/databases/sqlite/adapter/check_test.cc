@@ -44,7 +44,7 @@ TEST_F(CheckOfSqlite, ReportsUnsupportedTablesAndSettings) {
 }
 
 TEST_F(CheckOfSqlite, WarnsOfVersionsWithWalBug) {
-  database db(path_);
+  Database db(path_);
   const bool is_old = sqlite3_libversion_number() < 3'051'003;
   const auto all = messages(check(db));
   EXPECT_EQ(std::any_of(all.begin(), all.end(), [](auto& item) { return item.starts_with("VOW-5160"); }),
@@ -53,7 +53,7 @@ TEST_F(CheckOfSqlite, WarnsOfVersionsWithWalBug) {
 
 TEST_F(CheckOfSqlite, FindsMissingGuardTriggers) {
   make("CREATE TABLE t(a)");
-  database db(path_);
+  Database db(path_);
   prepare(db, "INSERT INTO t VALUES (1)");
   EXPECT_THAT(messages(check(db)), Not(Contains(HasSubstr("VOW-5162"))));
   plain(path_).run("DROP TRIGGER vow_guard_1_INSERT");

@@ -54,10 +54,10 @@ class RecordsInSqlite : public OnSqlite {
   // Some tests wait for this timeout to expire; others must finish within it.
   static constexpr auto lock_timeout = 2'000ms;
 
-  database db_{path_,
+  Database db_{path_,
                {.on_open = [](sqlite3* db) { execute(db, "PRAGMA foreign_keys = ON"); },
                 .lock_timeout = lock_timeout}};
-  record_store store_{db_, 1h};
+  RecordStore store_{db_, 1h};
 };
 
 TEST_F(RecordsInSqlite, AreNotListedAsPrepared) {
@@ -83,7 +83,7 @@ TEST_F(RecordsInSqlite, WaitForPreparedBranch) {
 }
 
 TEST_F(RecordsInSqlite, WaitForActiveBranch) {
-  std::optional<xa_branch> working(std::in_place, db_, new_preparation(), soon());
+  std::optional<XaBranch> working(std::in_place, db_, new_preparation(), soon());
   EXPECT_EQ(code_of([&] { attempt(recorded()); }), "VOW-5250") << "must time out";
   const auto ended = std::async(std::launch::async, [&] { working.reset(); });
   attempt(recorded());
@@ -102,15 +102,15 @@ TEST_F(RecordsInSqlite, WaitForExternalWriter) {
 // Waiting would deadlock.
 TEST_F(RecordsInSqlite, DoNotWaitForOwnTransaction) {
   const preparation id = new_preparation();
-  const auto begun = database::clock::now();
+  const auto begun = Database::Clock::now();
   {
-    xa_branch working(db_, id, soon());
+    XaBranch working(db_, id, soon());
     EXPECT_EQ(code_of([&] { attempt(recorded(id.xid)); }), "VOW-5265");
     run(working.connection(), "INSERT INTO t VALUES (4)");
     EXPECT_EQ(working.prepare(), prepare_result::prepared);
   }
   EXPECT_EQ(code_of([&] { attempt(recorded(id.xid)); }), "VOW-5265");
-  EXPECT_LT(database::clock::now() - begun, lock_timeout);
+  EXPECT_LT(Database::Clock::now() - begun, lock_timeout);
   commit_prepared(db_, id);
   attempt(recorded(id.xid));
   EXPECT_EQ(rows(), "1,4,2");
@@ -120,7 +120,7 @@ TEST_F(RecordsInSqlite, FinishAfterOwnXaBranch) {
   const preparation id = new_preparation();
   attempt(recorded(id.xid));
   {
-    xa_branch working(db_, id, soon());
+    XaBranch working(db_, id, soon());
     run(working.connection(), "INSERT INTO t VALUES (4)");
     EXPECT_EQ(working.prepare(), prepare_result::prepared);
   }

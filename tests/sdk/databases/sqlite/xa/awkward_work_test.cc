@@ -29,7 +29,7 @@ TEST_P(AwkwardWorkOnSqlite, CommitMatchesDirectExecution) {
   const std::string expected = content(twin);
   ASSERT_NE(before, expected) << "the work does nothing";
 
-  database db(path_, with_foreign_keys());
+  Database db(path_, with_foreign_keys());
   const preparation id = prepare(db, GetParam().work);
   EXPECT_EQ(content(path_), before) << "readers see prepared work";
   commit_prepared(db, id);
@@ -40,7 +40,7 @@ TEST_P(AwkwardWorkOnSqlite, CommitMatchesDirectExecution) {
 TEST_P(AwkwardWorkOnSqlite, RollbackLeavesNothing) {
   make(GetParam().schema);
   const std::string before = content(path_);
-  database db(path_, with_foreign_keys());
+  Database db(path_, with_foreign_keys());
   rollback_prepared(db, prepare(db, GetParam().work));
   EXPECT_EQ(content(path_), before);
 }

@@ -74,13 +74,13 @@ class CrashOnSqlite : public OnSqlite {
 TEST_F(CrashOnSqlite, PreparedBranchSurvivesProcess) {
   const preparation id = new_preparation();
   ASSERT_FALSE(child_completes([&] {
-    database db(path_);
-    xa_branch branch(db, id, soon());
+    Database db(path_);
+    XaBranch branch(db, id, soon());
     run(branch.connection(), work);
     if (branch.prepare() == prepare_result::prepared) ::kill(::getpid(), SIGKILL);
   }));
   EXPECT_EQ(content(path_), before_);
-  database db(path_);
+  Database db(path_);
   ASSERT_EQ(list_prepared(db).size(), 1u);
   EXPECT_EQ(list_prepared(db)[0].id, id);
   commit_prepared(db, id);
@@ -89,13 +89,13 @@ TEST_F(CrashOnSqlite, PreparedBranchSurvivesProcess) {
 
 TEST_F(CrashOnSqlite, ActiveBranchLeavesNoTrace) {
   ASSERT_FALSE(child_completes([&] {
-    database db(path_);
-    xa_branch branch(db, new_preparation(), soon());
+    Database db(path_);
+    XaBranch branch(db, new_preparation(), soon());
     run(branch.connection(), work);
     ::kill(::getpid(), SIGKILL);
   }));
   EXPECT_EQ(content(path_), before_);
-  database db(path_);
+  Database db(path_);
   EXPECT_TRUE(list_prepared(db).empty());
   EXPECT_EQ(plain(path_).run("DELETE FROM k"), "");
 }
@@ -108,15 +108,15 @@ TEST_F(CrashOnSqlite, PrepareIsAtomicAtEveryInstruction) {
     restore();
     const preparation id = new_preparation();
     ended = child_completes([&] {
-      database db(path_);
-      xa_branch branch(db, id, soon());
+      Database db(path_);
+      XaBranch branch(db, id, soon());
       run(branch.connection(), work);
       die_at_instruction(branch.connection(), nth);
       EXPECT_EQ(branch.prepare(), prepare_result::prepared);
     });
     kills += ended == 0 ? 1 : 0;
     EXPECT_EQ(content(path_), before_) << nth;
-    database db(path_);
+    Database db(path_);
     const bool exists = !list_prepared(db).empty();
     prepared += exists ? 1 : 0;
     EXPECT_EQ(plain(path_).run("BEGIN; DELETE FROM t; ROLLBACK").empty(), !exists) << nth;
@@ -131,7 +131,7 @@ TEST_F(CrashOnSqlite, PrepareIsAtomicAtEveryInstruction) {
 TEST_F(CrashOnSqlite, CommitRecoversAtEveryInstruction) {
   preparation id;
   {
-    database db(path_);
+    Database db(path_);
     id = prepare(db, work);
   }
   save();
@@ -139,11 +139,11 @@ TEST_F(CrashOnSqlite, CommitRecoversAtEveryInstruction) {
   for (int nth = 1, ended = 0; ended == 0; nth += 1 + nth / 8) {
     restore();
     ended = child_completes([&] {
-      database db(path_, {.on_open = [&](sqlite3* opened) { die_at_instruction(opened, nth); }});
+      Database db(path_, {.on_open = [&](sqlite3* opened) { die_at_instruction(opened, nth); }});
       commit_prepared(db, id);
     });
     kills += ended == 0 ? 1 : 0;
-    database db(path_);
+    Database db(path_);
     commit_prepared(db, id);
     EXPECT_EQ(content(path_), after_) << nth;
   }
@@ -154,7 +154,7 @@ TEST_F(CrashOnSqlite, CommitRecoversAtEveryInstruction) {
 TEST_F(CrashOnSqlite, CommitRecoversAtEveryWrite) {
   preparation id;
   {
-    database db(path_);
+    Database db(path_);
     id = prepare(db, work);
   }
   save();
@@ -163,11 +163,11 @@ TEST_F(CrashOnSqlite, CommitRecoversAtEveryWrite) {
     restore();
     ended = child_completes([&] {
       vow::testing::CrashingVfs deadly(nth);
-      database db(path_, {.vfs = deadly.name()});
+      Database db(path_, {.vfs = deadly.name()});
       commit_prepared(db, id);
     });
     kills += ended == 0 ? 1 : 0;
-    database db(path_);
+    Database db(path_);
     commit_prepared(db, id);
     EXPECT_EQ(content(path_), after_) << nth;
   }
@@ -182,13 +182,13 @@ TEST_F(CrashOnSqlite, PrepareIsAtomicAtEveryWrite) {
     const preparation id = new_preparation();
     ended = child_completes([&] {
       vow::testing::CrashingVfs deadly(nth);
-      database db(path_, {.vfs = deadly.name()});
-      xa_branch branch(db, id, soon());
+      Database db(path_, {.vfs = deadly.name()});
+      XaBranch branch(db, id, soon());
       run(branch.connection(), work);
       EXPECT_EQ(branch.prepare(), prepare_result::prepared);
     });
     kills += ended == 0 ? 1 : 0;
-    database db(path_);
+    Database db(path_);
     const bool exists = !list_prepared(db).empty();
     EXPECT_EQ(content(path_), before_) << nth;
     EXPECT_EQ(plain(path_).run("BEGIN; DELETE FROM t; ROLLBACK").empty(), !exists) << nth;
@@ -223,8 +223,8 @@ class CrashInActionOnSqlite : public CrashOnSqlite {
                             .on_cancel = recorder("cancelled")});
       store.create_table();
     }
-    database db;
-    record_store store;
+    Database db;
+    RecordStore store;
     sdk::Actions actions{&store};
     std::shared_ptr<const sdk::ActionDefinition> action;
   };

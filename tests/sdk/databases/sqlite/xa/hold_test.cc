@@ -33,7 +33,7 @@ class HoldOnSqlite : public OnSqlite {
         "INSERT INTO other VALUES (1); CREATE TABLE k(k PRIMARY KEY) WITHOUT ROWID; INSERT INTO k VALUES "
         "(1)");
   }
-  database db_{path_, {.on_open = with_foreign_keys().on_open, .lock_timeout = milliseconds(100)}};
+  Database db_{path_, {.on_open = with_foreign_keys().on_open, .lock_timeout = milliseconds(100)}};
 };
 
 TEST_F(HoldOnSqlite, GuardsRejectAllWrites) {
@@ -84,7 +84,7 @@ TEST_F(HoldOnSqlite, SchemaIsStableAcrossBranches) {
 TEST_F(HoldOnSqlite, SecondBranchTimesOut) {
   const preparation id = prepare(db_, "UPDATE t SET a=10");
   try {
-    const xa_branch second(db_, new_preparation(), soon());
+    const XaBranch second(db_, new_preparation(), soon());
     FAIL() << "the second branch began while the database was held";
   } catch (const vow::error& cause) {
     EXPECT_EQ(cause.code(), "VOW-5250");
@@ -96,7 +96,7 @@ TEST_F(HoldOnSqlite, SecondBranchTimesOut) {
 }
 
 TEST_F(HoldOnSqlite, SecondBranchProceedsAfterCommit) {
-  database long_timeout(directory_.path() + "/second.db", {.lock_timeout = milliseconds(10'000)});
+  Database long_timeout(directory_.path() + "/second.db", {.lock_timeout = milliseconds(10'000)});
   plain(long_timeout.path()).run("CREATE TABLE t(a)");
   const preparation id = prepare(long_timeout, "INSERT INTO t VALUES (1)");
   std::jthread second(
@@ -107,24 +107,24 @@ TEST_F(HoldOnSqlite, SecondBranchProceedsAfterCommit) {
 }
 
 TEST_F(HoldOnSqlite, ActiveBranchBlocksSameProcess) {
-  xa_branch first(db_, new_preparation(), soon());
-  const auto begun = database::clock::now();
-  EXPECT_EQ(code_of([&] { const xa_branch second(db_, new_preparation(), from_now(milliseconds(20))); }),
+  XaBranch first(db_, new_preparation(), soon());
+  const auto begun = Database::Clock::now();
+  EXPECT_EQ(code_of([&] { const XaBranch second(db_, new_preparation(), from_now(milliseconds(20))); }),
             "VOW-5250");
-  EXPECT_GE(database::clock::now() - begun, milliseconds(20));
+  EXPECT_GE(Database::Clock::now() - begun, milliseconds(20));
 }
 
 TEST_F(HoldOnSqlite, WaitIsCappedByDeadline) {
-  database long_timeout(directory_.path() + "/second.db", {.lock_timeout = std::chrono::seconds(30)});
+  Database long_timeout(directory_.path() + "/second.db", {.lock_timeout = std::chrono::seconds(30)});
   plain writer(long_timeout.path());
   writer.run("CREATE TABLE t(a)");
   const auto expect_quick_timeout = [&](const char* blocker) {
-    const auto begun = database::clock::now();
+    const auto begun = Database::Clock::now();
     EXPECT_EQ(
-        code_of([&] { const xa_branch late(long_timeout, new_preparation(), from_now(milliseconds(20))); }),
+        code_of([&] { const XaBranch late(long_timeout, new_preparation(), from_now(milliseconds(20))); }),
         "VOW-5250")
         << blocker;
-    EXPECT_LT(database::clock::now() - begun, std::chrono::seconds(10)) << blocker;
+    EXPECT_LT(Database::Clock::now() - begun, std::chrono::seconds(10)) << blocker;
   };
   ASSERT_EQ(writer.run("BEGIN IMMEDIATE"), "");
   expect_quick_timeout("another program");
@@ -132,14 +132,14 @@ TEST_F(HoldOnSqlite, WaitIsCappedByDeadline) {
   const preparation id = prepare(long_timeout, "INSERT INTO t VALUES (1)");
   expect_quick_timeout("a prepared branch");
   commit_prepared(long_timeout, id);
-  const xa_branch active(long_timeout, new_preparation(), soon());
+  const XaBranch active(long_timeout, new_preparation(), soon());
   expect_quick_timeout("an active branch");
 }
 
 TEST_F(HoldOnSqlite, TimesOutOnExternalWriter) {
   plain writer(path_);
   ASSERT_EQ(writer.run("BEGIN IMMEDIATE"), "");
-  EXPECT_EQ(code_of([&] { const xa_branch branch(db_, new_preparation(), soon()); }), "VOW-5250");
+  EXPECT_EQ(code_of([&] { const XaBranch branch(db_, new_preparation(), soon()); }), "VOW-5250");
   ASSERT_EQ(writer.run("COMMIT"), "");
   prepare(db_, "UPDATE t SET a=10");
 }
@@ -158,12 +158,12 @@ TEST_F(HoldOnSqlite, BlockedPhaseTwoHasUnknownOutcome) {
   }
   ASSERT_EQ(writer.run("COMMIT"), "");
   commit_prepared(db_, id);
-  const xa_branch active(db_, new_preparation(), soon());
+  const XaBranch active(db_, new_preparation(), soon());
   EXPECT_EQ(code_of([&] { rollback_prepared(db_, new_preparation()); }), "VOW-5263");
 }
 
 TEST_F(HoldOnSqlite, ListingFailsWhileBranchIsActive) {
-  const xa_branch active(db_, new_preparation(), soon());
+  const XaBranch active(db_, new_preparation(), soon());
   try {
     (void)list_prepared(db_);
     FAIL() << "the connection was shared";
@@ -175,15 +175,15 @@ TEST_F(HoldOnSqlite, ListingFailsWhileBranchIsActive) {
 }
 
 TEST_F(HoldOnSqlite, LeakedStatementCannotWrite) {
-  auto db = std::make_unique<database>(directory_.path() + "/short.db");
+  auto db = std::make_unique<Database>(directory_.path() + "/short.db");
   plain(db->path()).run("CREATE TABLE t(a)");
   rollback_prepared(*db, new_preparation());  // creates vow_branch, so that no later recompilation occurs
-  auto branch = std::make_unique<xa_branch>(*db, new_preparation(), soon());
+  auto branch = std::make_unique<XaBranch>(*db, new_preparation(), soon());
   const std::string path = db->path();
-  statement kept(branch->connection(), "INSERT INTO t VALUES (1)");
+  Statement kept(branch->connection(), "INSERT INTO t VALUES (1)");
   branch.reset();
   db.reset();
-  EXPECT_THROW(kept.run(), engine_error);
+  EXPECT_THROW(kept.run(), EngineError);
   EXPECT_EQ(plain(path).text("SELECT count(*) FROM t"), "0");
 }
 
@@ -234,7 +234,7 @@ TEST_F(HoldOnSqlite, CommitsRowsWithExistingCheckViolation) {
   plain(path).run(
       "CREATE TABLE t(id INTEGER PRIMARY KEY, a, b check (b > 0)); PRAGMA ignore_check_constraints = ON; "
       "INSERT INTO t VALUES (1, 1, -5)");
-  database db(path, {.on_open = [](sqlite3* conn) { execute(conn, "PRAGMA case_sensitive_like = ON"); }});
+  Database db(path, {.on_open = [](sqlite3* conn) { execute(conn, "PRAGMA case_sensitive_like = ON"); }});
   commit_prepared(db, prepare(db, "UPDATE t SET a = 2"));
   EXPECT_EQ(plain(path).text("SELECT a || ' ' || b FROM t"), "2 -5");
 }
@@ -242,7 +242,7 @@ TEST_F(HoldOnSqlite, CommitsRowsWithExistingCheckViolation) {
 TEST_F(HoldOnSqlite, ForeignKeyViolationFailsPrepare) {
   make("CREATE TABLE child(p REFERENCES t DEFERRABLE INITIALLY DEFERRED)");
   const std::string before = content(path_);
-  xa_branch branch(db_, new_preparation(), soon());
+  XaBranch branch(db_, new_preparation(), soon());
   run(branch.connection(), "INSERT INTO child VALUES (77)");
   EXPECT_EQ(code_of([&] { (void)branch.prepare(); }), "VOW-5253");
   EXPECT_EQ(content(path_), before);
@@ -251,7 +251,7 @@ TEST_F(HoldOnSqlite, ForeignKeyViolationFailsPrepare) {
 
 TEST_F(HoldOnSqlite, DisabledForeignKeysStayDisabled) {
   make("CREATE TABLE child(p REFERENCES t)");
-  database off(directory_.path() + "/off.db");
+  Database off(directory_.path() + "/off.db");
   plain(off.path()).run("CREATE TABLE p(id INTEGER PRIMARY KEY); CREATE TABLE c(p REFERENCES p)");
   commit_prepared(off, prepare(off, "INSERT INTO c VALUES (5)"));
   commit_prepared(off, prepare(off, "INSERT INTO c VALUES (6)"));
@@ -260,7 +260,7 @@ TEST_F(HoldOnSqlite, DisabledForeignKeysStayDisabled) {
 }
 
 TEST_F(HoldOnSqlite, WorkRolledBackBySqliteIsNotPrepared) {
-  xa_branch branch(db_, new_preparation(), soon());
+  XaBranch branch(db_, new_preparation(), soon());
   run(branch.connection(), "UPDATE t SET a=50");
   EXPECT_EQ(code_of([&] { run(branch.connection(), "INSERT OR ROLLBACK INTO t VALUES (1,1)"); }), "VOW-5252");
   EXPECT_NE(sqlite3_exec(branch.connection(), "UPDATE t SET a=60", nullptr, nullptr, nullptr), SQLITE_OK);
@@ -271,10 +271,10 @@ TEST_F(HoldOnSqlite, WorkRolledBackBySqliteIsNotPrepared) {
 TEST_F(HoldOnSqlite, DroppedBranchLeavesNothing) {
   const std::string before = content(path_);
   {
-    xa_branch dropped(db_, new_preparation(), soon());
+    XaBranch dropped(db_, new_preparation(), soon());
     run(dropped.connection(), "DELETE FROM t");
   }
-  xa_branch second(db_, new_preparation(), soon());
+  XaBranch second(db_, new_preparation(), soon());
   run(second.connection(), "DELETE FROM t");
   second.rollback();
   EXPECT_EQ(content(path_), before);
@@ -283,7 +283,7 @@ TEST_F(HoldOnSqlite, DroppedBranchLeavesNothing) {
 TEST_F(HoldOnSqlite, PreparedBranchOutlivesObject) {
   const preparation id = new_preparation();
   {
-    xa_branch branch(db_, id, soon());
+    XaBranch branch(db_, id, soon());
     run(branch.connection(), "UPDATE t SET a=10");
     ASSERT_EQ(branch.prepare(), prepare_result::prepared);
   }
@@ -291,8 +291,8 @@ TEST_F(HoldOnSqlite, PreparedBranchOutlivesObject) {
 }
 
 TEST_F(HoldOnSqlite, OpenStatementDoesNotBlockPrepare) {
-  xa_branch branch(db_, new_preparation(), soon());
-  statement left(branch.connection(), "UPDATE t SET a=a+1 RETURNING id");
+  XaBranch branch(db_, new_preparation(), soon());
+  Statement left(branch.connection(), "UPDATE t SET a=a+1 RETURNING id");
   ASSERT_TRUE(left.step());
   EXPECT_EQ(branch.prepare(), prepare_result::prepared);
   branch.commit();

@@ -21,8 +21,8 @@ class OnePhaseOnSqlite : public OnSqlite {
         "CREATE TABLE t(a PRIMARY KEY); INSERT INTO t VALUES (1);"
         "CREATE TABLE parent(id PRIMARY KEY);"
         "CREATE TABLE child(of REFERENCES parent(id) DEFERRABLE INITIALLY DEFERRED)");
-    database db(path_);
-    record_store(db, 1h).create_table();
+    Database db(path_);
+    RecordStore(db, 1h).create_table();
   }
   std::string rows() { return plain(path_).text("SELECT group_concat(a) FROM t"); }
   std::string record() {
@@ -30,8 +30,8 @@ class OnePhaseOnSqlite : public OnSqlite {
                              id_.xid + "'");
   }
   void run_one_phase(const std::string& sql = "INSERT INTO t VALUES (2)") {
-    database db(path_, with_foreign_keys());
-    xa_branch branch(db, id_, soon());
+    Database db(path_, with_foreign_keys());
+    XaBranch branch(db, id_, soon());
     run(branch.connection(), sql);
     branch.commit_one_phase(id_);
   }
@@ -40,8 +40,8 @@ class OnePhaseOnSqlite : public OnSqlite {
 };
 
 TEST_F(OnePhaseOnSqlite, CommitsWithRowAndReleasesDatabase) {
-  database db(path_, with_foreign_keys());
-  xa_branch branch(db, id_, soon());
+  Database db(path_, with_foreign_keys());
+  XaBranch branch(db, id_, soon());
   run(branch.connection(), "INSERT INTO t VALUES (2)");
   branch.commit_one_phase(id_);
   EXPECT_EQ(rows(), "1,2");
@@ -61,9 +61,9 @@ TEST_F(OnePhaseOnSqlite, ForeignKeyViolationLeavesNothing) {
 }
 
 TEST_F(OnePhaseOnSqlite, RejectsCommitAfterDeadline) {
-  database db(path_);
+  Database db(path_);
   id_ = new_preparation({}, 2);
-  xa_branch branch(db, id_, soon());
+  XaBranch branch(db, id_, soon());
   run(branch.connection(), "INSERT INTO t VALUES (2)");
   std::this_thread::sleep_for(2'050ms);  // SQLite uses the system clock
   EXPECT_EQ(code_of([&] { branch.commit_one_phase(id_); }), "VOW-5268");
@@ -98,8 +98,8 @@ TEST_F(OnePhaseOnSqlite, OutcomeIsKnownAfterAnyCrash) {
       const vow::testing::CrashingVfs deadly(nth);
       options opts = with_foreign_keys();
       opts.vfs = deadly.name();
-      database db(path_, opts);
-      xa_branch branch(db, id_, soon());
+      Database db(path_, opts);
+      XaBranch branch(db, id_, soon());
       run(branch.connection(), "INSERT INTO t VALUES (" + value + ")");
       branch.commit_one_phase(id_);
       ::_exit(0);
@@ -108,8 +108,8 @@ TEST_F(OnePhaseOnSqlite, OutcomeIsKnownAfterAnyCrash) {
     ASSERT_EQ(::waitpid(child, &status, 0), child);
     const bool exists = plain(path_).text("SELECT count(*) FROM t WHERE a = " + value) == "1";
     {
-      database db(path_, with_foreign_keys());
-      record_store store(db, 1h);
+      Database db(path_, with_foreign_keys());
+      RecordStore store(db, 1h);
       EXPECT_EQ(record::resolve_one_phase(store, id_), exists ? outcome::committed : outcome::rolled_back)
           << nth;
     }

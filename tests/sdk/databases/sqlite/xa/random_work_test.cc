@@ -87,7 +87,7 @@ TEST_P(RandomWorkOnSqlite, MatchesDirectExecution) {
   const auto no_sync = [](sqlite3* opened) {
     execute(opened, "PRAGMA foreign_keys = ON; PRAGMA synchronous = OFF");
   };
-  database db(path_, {.on_open = no_sync, .allow_non_durable = true});
+  Database db(path_, {.on_open = no_sync, .allow_non_durable = true});
   plain direct(twin);
   direct.run("PRAGMA synchronous = OFF");
   Generator generator(GetParam());
@@ -95,7 +95,7 @@ TEST_P(RandomWorkOnSqlite, MatchesDirectExecution) {
   for (int transaction = 0; transaction < 40; ++transaction) {
     SCOPED_TRACE(transaction);
     const preparation id = new_preparation();
-    xa_branch branch(db, id, soon());
+    XaBranch branch(db, id, soon());
     std::string script;
     ASSERT_EQ(direct.run("BEGIN IMMEDIATE"), "");
     for (int left = 1 + generator.below(6); left > 0; --left) {

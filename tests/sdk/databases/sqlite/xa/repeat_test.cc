@@ -12,11 +12,11 @@ class RepeatsOnSqlite : public OnSqlite {
  protected:
   RepeatsOnSqlite() { make("CREATE TABLE t(a); INSERT INTO t VALUES (1)"); }
   std::string begin(const preparation& id) {
-    return code_of([&] { const xa_branch branch(db_, id, soon()); });
+    return code_of([&] { const XaBranch branch(db_, id, soon()); });
   }
   std::string sum() { return plain(path_).text("SELECT sum(a) FROM t"); }
 
-  database db_{path_, with_foreign_keys()};
+  Database db_{path_, with_foreign_keys()};
 };
 
 TEST_F(RepeatsOnSqlite, DuplicateFindsPreparedBranch) {
@@ -24,7 +24,7 @@ TEST_F(RepeatsOnSqlite, DuplicateFindsPreparedBranch) {
   preparation again = id;
   again.nonce += 1;
   try {
-    const xa_branch branch(db_, again, soon());
+    const XaBranch branch(db_, again, soon());
     FAIL() << "the duplicate began";
   } catch (const already_prepared& cause) {
     EXPECT_EQ(cause.code(), "VOW-5255");
@@ -93,12 +93,12 @@ TEST_F(RepeatsOnSqlite, OnlyRecoveryRemovesExpiredTombstones) {
       "UPDATE vow_branch SET deadline = deadline - 2*86400000, created_at = created_at - 2*86400000");
   rollback_prepared(db_, prepare(db_, "INSERT INTO t VALUES (10)"));
   EXPECT_EQ(plain(path_).text("SELECT count(*) FROM vow_branch"), "2");
-  record_store(db_, db_.config().retention).remove_expired(7, nullptr);
+  RecordStore(db_, db_.config().retention).remove_expired(7, nullptr);
   EXPECT_EQ(plain(path_).text("SELECT count(*) FROM vow_branch"), "1");
 }
 
 TEST_F(RepeatsOnSqlite, UnmodifiedBranchVotesReadOnly) {
-  xa_branch branch(db_, new_preparation(), soon());
+  XaBranch branch(db_, new_preparation(), soon());
   run(branch.connection(), "SELECT * FROM t; DELETE FROM t WHERE a = 77");
   EXPECT_EQ(branch.prepare(), prepare_result::read_only);
   EXPECT_EQ(plain(path_).run("INSERT INTO t VALUES (3)"), "");
