@@ -58,5 +58,5 @@ build_platform() { # NAME CMAKE_OPTION...
 build_unoptimized() { # SOURCE_DIRECTORY BUILD_DIRECTORY CMAKE_OPTION...
   run_logged "configuring $2" "$2.log" cmake -S "$1" -B "$2" -G Ninja "${@:3}" \
     -DCMAKE_CXX_FLAGS='-O0 -Werror=deprecated-declarations' -DCMAKE_UNITY_BUILD=ON -DCMAKE_UNITY_BUILD_BATCH_SIZE=24 &&
-    ninja -C "$2" -k 0 -j "$(build_jobs)" >&2
+    with_progress "building ${2#"$PWD/"}" ninja -C "$2" -k 0 -j "$(build_jobs)"
 }

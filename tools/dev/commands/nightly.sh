@@ -1,7 +1,8 @@
 # shellcheck shell=bash
-# ./dev nightly [heavy|clients|tracing|package|asan|tsan|headers|clang|tidy|newest|arm64|bench]...
+# ./dev nightly [release|heavy|clients|tracing|package|asan|tsan|headers|plain|tidy|newest|arm64|bench]...
 # Runs the checks that are too slow for every change: the named ones, or all of them.
 #
+#   release  the test suite with the optimized GCC build, which is shipped
 #   heavy    the tests labelled `full`: all ways to link the installed SDK, and the complete crash matrix
 #   clients  all tests of clients in other languages
 #   package  the installed SDK with gRPC, and beside a newer fmt and Thrift
@@ -9,7 +10,7 @@
 #   asan     the tests labelled `asan`, with AddressSanitizer and UndefinedBehaviorSanitizer
 #   tsan     the tests labelled `tsan`, with ThreadSanitizer
 #   headers  every header compiles standalone with GCC and Clang
-#   clang    everything compiles with Clang, without unity builds
+#   plain    everything compiles without unity builds and precompiled headers
 #   tidy     clang-tidy
 #   newest   the product builds with conda-forge's newest compiler and libraries, and passes a smoke test
 #   arm64    the product builds with Debian's cross-compiler, and passes the same test under qemu-user
@@ -22,6 +23,9 @@ source tools/dev/steps.sh
 # shellcheck source=tools/dev/platforms.sh
 source tools/dev/platforms.sh
 
+export VOW_WERROR=ON
+
+nightly_release() { ./dev test --release; }
 nightly_heavy() { ./dev test --heavy; }
 nightly_clients() { ./dev test --clients; }
 nightly_package() { ./dev package-test; }
@@ -29,17 +33,18 @@ nightly_tracing() { ./dev trace-test; }
 nightly_asan() { ./dev test --asan; }
 nightly_tsan() { ./dev test --tsan; }
 nightly_headers() { ./dev lint headers; }
-nightly_clang() { ./dev build clang && build clang bench/all tests/sim/all tests/explore/all; }
+nightly_plain() { build plain all {bench,tests/sim,tests/explore,tests/api/console,tests/clients/conformance}/all; }
 nightly_tidy() { ./dev lint tidy; }
 nightly_newest() { (check_newest); } # a subshell contains its exports and its exit
 nightly_arm64() { (check_arm64); }
 nightly_bench() { ./dev bench --json build/benchmarks.json; }
 
-select_checks "heavy clients tracing package asan tsan headers clang tidy newest arm64 bench" "$@"
+select_checks "release heavy clients tracing package asan tsan headers plain tidy newest arm64 bench" "$@"
 
 # Install first, so that sudo does not prompt hours later.
 declare -A package_lists=([clients]="test java go python" [package]=package-test [tracing]="trace-test go" [headers]=lint_headers
-  [clang]=clang [tidy]=lint_tidy [newest]=nightly_newest [arm64]=nightly_arm64 [bench]="bench bench_compare bench_locks java go python")
+  [asan]="test sanitizers" [tsan]="test sanitizers" [tidy]=lint_tidy [newest]=nightly_newest [arm64]=nightly_arm64
+  [bench]="bench bench_compare bench_locks java go python")
 for check in "${checks[@]}"; do
   read -ra lists <<<"${package_lists[$check]:-test}"
   need_packages_of "${lists[@]}"
