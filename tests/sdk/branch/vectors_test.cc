@@ -158,7 +158,7 @@ TEST(Vectors, PostgresNames) {
   });
   for_each_vector("postgres_lock_keys", [](const Text& v) {
     const std::string condition = postgres::is_other_lock({text(v, "xid"), text(v, "branch"), 1});
-    EXPECT_NE(condition.find(" = " + text(v, "key") + ") or "), std::string::npos) << condition;
+    EXPECT_TRUE(condition.ends_with(" = " + text(v, "key") + ")")) << condition;
   });
 }
 
