@@ -167,6 +167,11 @@ void AdminService::manage_saga(const sagas::SagaId& id, sagas::AdminAction actio
     if (action.compensation && !is_aborted)
       return fail(fmt::format("saga {} is not aborted, so step {} cannot be marked as compensated",
                               to_string(id), step));
+    if (!saga->can_store_output(action))
+      return fail(
+          fmt::format("the outputs of a saga's skipped wait_for steps may have {} bytes in total; "
+                      "use a smaller output, or send the signal instead",
+                      sagas::Saga::max_skipped_wait_bytes));
   }
   action.timestamp_ms = leader_.clock_ms();
   if (action.kind == sagas::AdminAction::Kind::new_key) {

@@ -263,6 +263,17 @@ bool Saga::execute_action(const AdminAction& action, const Stamp& stamp) {
   return false;
 }
 
+bool Saga::can_store_output(const AdminAction& action) const {
+  const auto is_wait = [&](std::size_t step) { return definition_.steps[step].kind == StepKind::wait_for; };
+  if (!is_wait(action.step)) return true;
+
+  std::size_t total = action.output.size();
+  for (std::size_t i = 0; i < steps_.size(); ++i) {
+    if (is_wait(i) && steps_[i].manual) total += steps_[i].output.text.size();
+  }
+  return total <= max_skipped_wait_bytes;
+}
+
 bool Saga::skip(const AdminAction& action, const Stamp& stamp) {
   StepStatus& status = steps_[action.step];
   // The step's transaction has committed, and determines its result.
@@ -271,6 +282,8 @@ bool Saga::skip(const AdminAction& action, const Stamp& stamp) {
   if (action.compensation != (state_ == State::compensating)) return false;
   if (action.compensation) return compensate_step(action.step);
   if (!is_active(action.step) && status.state != StepState::blocked) return false;
+  if (!can_store_output(action)) return false;
+
   status.state = StepState::completed;
   status.output = action.output;
   status.manual = true;

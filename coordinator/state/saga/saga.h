@@ -153,6 +153,8 @@ class Saga {
 
   static constexpr std::size_t max_actions = 50;
   static constexpr std::size_t max_early_signals = 16;
+  // A skipped wait_for step can hold a signal as well as its output, and the saga must fit in a snapshot chunk.
+  static constexpr std::size_t max_skipped_wait_bytes = std::size_t{256} * 1024;
 
   // Starts a saga in a log entry of `term`. The definition must have passed validate().
   Saga(Definition definition, std::uint64_t start_time_ms, Term term = {});
@@ -177,6 +179,8 @@ class Saga {
   // Aborts the saga. If it has already aborted, a refusal still records that the step has no effect.
   bool abort(AbortReason reason);
   bool apply_action(AdminAction action, Term term = {});
+  // Returns whether the outputs of the skipped wait_for steps stay within their limit after this skip.
+  [[nodiscard]] bool can_store_output(const AdminAction& action) const;
 
   // Pauses a saga that was restored from a backup, and may have advanced since. Until it is resumed, only an operator can
   // abort it, its function can add no step, and no transaction can commit one of its steps.

@@ -8,6 +8,7 @@
 #include "coordinator/state/saga/parser/definition_parser.h"
 #include "coordinator/state/saga/references.h"
 #include "coordinator/state/saga/step_scheduler.h"
+#include "storage/snapshot/snapshot_format.h"
 
 namespace vow::sagas {
 namespace {
@@ -141,6 +142,25 @@ TEST(SagaLimits, OutputCannotImitateAnError) {
   ASSERT_TRUE(saga.complete_step(0, "\xff!unusable: " + std::string(60'000, 'x')));
   EXPECT_EQ(saga.step_state(1), StepState::waiting);
   EXPECT_LT(saga.bytes(), definition.bytes() + max_output_bytes);
+}
+
+TEST(SagaLimits, SkippedWaitsAndTheirSignalsFitInASnapshotChunk) {
+  Definition definition{.name = "waits"};
+  for (std::size_t i = 0; i < max_steps; ++i)
+    definition.steps.push_back({.name = "wait", .kind = StepKind::wait_for, .signal = std::to_string(i)});
+  Saga saga(definition, 0);
+  ASSERT_TRUE(saga.apply_action({.kind = AdminAction::Kind::pause}));
+
+  const std::string largest(max_output_bytes, '1');
+  std::size_t skipped = 0;
+  for (std::size_t i = 0; i + 1 < max_steps; ++i) {
+    skipped += saga.apply_action({.kind = AdminAction::Kind::skip, .step = i, .output = largest}) ? 1 : 0;
+    ASSERT_EQ(saga.signal({std::to_string(i), largest}, {}), SignalResult::accepted);
+  }
+
+  EXPECT_EQ(skipped, 4u);
+  EXPECT_LT(saga.bytes(), storage::snapshot_format::max_chunk_bytes);
+  EXPECT_TRUE(saga.apply_action({.kind = AdminAction::Kind::skip, .step = 4})) << "without an output";
 }
 
 TEST(SagaLimits, ErrorOfABlockedStepIsTruncated) {
