@@ -155,7 +155,7 @@ func queryWithIdentity(ctx context.Context, conn Conn, prelude, columns string) 
 		case when pg_is_in_recovery() then '0' else left(pg_walfile_name(pg_current_wal_insert_lsn()), 8) end,
 		(select oid::bigint from pg_catalog.pg_database where datname = current_database()),
 		current_setting('synchronous_standby_names') <> '', current_setting('synchronous_commit'),
-		pg_backend_pid(), `+columns)
+		pg_backend_pid(), current_setting('client_min_messages'), `+columns)
 	if err != nil {
 		return nil, err
 	}
@@ -168,12 +168,15 @@ func queryWithIdentity(ctx context.Context, conn Conn, prelude, columns string) 
 			"open the database with vowpgx.Open or vowpgx.New")
 	}
 
-	state.server = identity{postgresTag(row[0], row[1], row[2]), "on", isTrue(row[3])}
+	state.server = identity{tag: postgresTag(row[0], row[1], row[2]), durable: "on"}
 	if row[4] == "remote_apply" {
 		state.server.durable = row[4]
 	}
+
+	// A reload can add a standby, which a session that skips the wait or hides its cancellation would not notice.
+	state.server.standbys = isTrue(row[3]) || row[4] != state.server.durable || row[6] == "error"
 	state.direct = number(row[5]) == int64(state.PID)
-	return row[6:], nil
+	return row[7:], nil
 }
 
 func postgresTag(system, timeline, database string) uint64 {

@@ -58,7 +58,7 @@ type ConnState struct {
 type identity struct {
 	tag      uint64 // the top bits of a nonce
 	durable  string // PostgreSQL's value of synchronous_commit that waits for the standbys
-	standbys bool
+	standbys bool   // whether each commit must be followed by a wait for the standbys
 }
 
 // Pool is a connection pool of a driver adapter.

@@ -15,10 +15,19 @@ class Primary(Postgres):
 
     def __init__(self):
         sandbox = suite_scope.enter_context(Sandbox("conformance/primary"))
-        super().__init__(sandbox, durable=True, flags=["--synchronous_standby_names=*", "--client_min_messages=error"])
+        super().__init__(sandbox, durable=True, flags=["--client_min_messages=error"])
         self._standby = sandbox.spawn("standby", [self._psql.with_name("pg_receivewal"), "--synchronous",
                                                   "-d", self.url("postgres"), "-D", sandbox.directory()])
         self.cancellations = 0
+        self.require_standby(True)
+
+    def require_standby(self, is_required):
+        names = "*" if is_required else ""
+        self.query("postgres", f"ALTER SYSTEM SET synchronous_standby_names = '{names}'")
+        self.query("postgres", "SELECT pg_reload_conf()")
+        wait_until("the server has reloaded its settings", lambda: self.query(
+            "postgres", f"SELECT 1 WHERE current_setting('synchronous_standby_names') = '{names}'"))
+        self.query("postgres", "CHECKPOINT")  # the checkpointer tells the other processes whether to wait
 
     @contextlib.contextmanager
     def cancelling_waits(self):
@@ -84,6 +93,27 @@ class Standby(ConformanceTest):
 
             self.assert_outcome(running.result(), "committed")
             self.bank.check()
+
+    def test_commit_is_not_confirmed_if_the_standby_is_newer_than_the_connection(self):
+        def add_standby_and_begin_outage():
+            primary().require_standby(True)
+            outage.enter_context(primary().cancelling_waits())
+            return True
+
+        self.addCleanup(primary().require_standby, True)
+        primary().require_standby(False)
+        self.service = self.bank.add(self.sdk, Database(primary()))
+        participants = [self.initiator, self.service]
+        self.assert_outcome(self.bank.transfer("xa", participants).run(), "committed")
+
+        with contextlib.ExitStack() as outage:
+            trap = self.service.trap("before", MESSAGES["commit_prepared"], add_standby_and_begin_outage)
+            running = background.submit(self.bank.transfer("xa", participants).run)
+            trap.wait()
+            self.assert_retries_leave_unfinished("transactions", f"resource={self.service.name}")
+
+        self.assert_outcome(running.result(), "committed")
+        self.bank.check()
 
     def test_step_is_not_reported(self):
         for refuse in (False, True):

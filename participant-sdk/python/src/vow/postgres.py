@@ -29,7 +29,8 @@ _SETTINGS = """select current_setting('server_version_num'), current_setting('ma
 _IDENTITY = """(pg_control_system()).system_identifier,
   case when pg_is_in_recovery() then '0' else left(pg_walfile_name(pg_current_wal_insert_lsn()), 8) end,
   (select oid from pg_catalog.pg_database where datname = current_database()),
-  current_setting('synchronous_standby_names') <> '', current_setting('synchronous_commit'), pg_backend_pid()"""
+  current_setting('synchronous_standby_names') <> '', current_setting('synchronous_commit'), pg_backend_pid(),
+  current_setting('client_min_messages')"""
 _STATUS = """(select case when number between 1 and next - 1 then txid_status(number) end
   from txid_snapshot_xmax(txid_current_snapshot()) as next,
   lateral (select next + (({} - next + 2147483648) & 4294967295) - 2147483648 as number) as whole)"""
@@ -141,8 +142,10 @@ class _Link(Link[Connection]):
     def _identify(self, row: Sequence[str]) -> None:
         self.is_standby = row[1] == "0"
         self._tag = _tag(int(row[0]), int(row[1], 16), int(row[2]))
-        self._has_standbys = row[3] == "t"
         self._durable = "remote_apply" if row[4] == "remote_apply" else "on"
+
+        # A reload can add a standby, which a session that skips the wait or hides its cancellation would not notice.
+        self._must_await_standbys = row[3] == "t" or row[4] != self._durable or row[6] == "error"
 
     def send(self, sql: str) -> list[str]:
         """Executes statements in one round trip, and returns the first row of the last. It is cheaper than a cursor."""
@@ -260,7 +263,7 @@ class _Link(Link[Connection]):
         try:
             try:
                 self.send(f"{operation} '{preparation}'")
-                is_replicated = not self._has_standbys
+                is_replicated = not self._must_await_standbys
             except psycopg.errors.UndefinedObject:
                 self._verify_finished(preparation, action, operation)
                 is_replicated = False  # an earlier commit is visible even if its wait failed
