@@ -166,6 +166,10 @@ struct LazyTask {
   struct promise_type;
 };
 
+struct LazyAwaitable {
+  [[nodiscard]] static bool await_ready() { return false; }
+};
+
 // Checks that every entry point accepts, or that every one rejects, a function that returns `Result`.
 template <class Result>
 void expect_compiles(bool expected) {
@@ -195,6 +199,7 @@ void expect_compiles(bool expected) {
 TEST(Coroutines, DoNotCompileAsBodiesOrCallbacks) {
   expect_compiles<std::string>(true);
   expect_compiles<LazyTask>(false);
+  expect_compiles<LazyAwaitable>(false);
 }
 
 }  // namespace

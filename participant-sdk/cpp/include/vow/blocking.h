@@ -17,10 +17,17 @@ template <class Result, class... Args>
 concept coroutine_result =
     !std::is_void_v<Result> && requires { typename std::coroutine_traits<Result, Args...>::promise_type; };
 
-/// A callable that has finished its work when it returns: it is not a coroutine, and does not return one.
+/// A result whose work may not start until it is awaited.
+template <class Result>
+concept awaitable_result = requires(Result result) { result.await_ready(); } ||
+                           requires(Result result) { std::move(result).operator co_await(); };
+
+/// A callable that has finished its work when it returns: it is not a coroutine, and returns nothing to await.
 template <class Function, class... Args>
-concept blocking = std::invocable<Function&, Args...> &&
-                   !coroutine_result<std::remove_cvref_t<std::invoke_result_t<Function&, Args...>>, Args...>;
+concept blocking =
+    std::invocable<Function&, Args...> &&
+    !coroutine_result<std::remove_cvref_t<std::invoke_result_t<Function&, Args...>>, Args...> &&
+    !awaitable_result<std::invoke_result_t<Function&, Args...>>;
 
 /// A `std::function<void(Args...)>` that rejects a coroutine, instead of discarding its result.
 template <class... Args>
