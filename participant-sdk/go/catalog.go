@@ -95,7 +95,7 @@ var (
 		"correct the request in the application")
 	errStepRowLost = define(5037, nil, permanent, RolledBack,
 		"cannot compensate the completed step '%v': its row in vow_branch is missing",
-		"check that all processes of the resource use one database; restore the row, or revert the step manually and run `vow saga skip`")
+		"check that all processes of the resource use one database; restore the row, or revert the step manually and run `vow saga skip --compensated`")
 	errSagaUnavailable = define(5039, ErrUnavailable, retryable, RolledBack,
 		"no coordinator accepted the saga request, so it had no effect: %v",
 		"check the cluster with `vow cluster status`, then repeat the request")

@@ -133,7 +133,7 @@ inline constexpr sdk::ErrorTemplate<vow::misuse, 1> saga_request_rejected{
     "correct the request in the application", {}};
 inline constexpr sdk::ErrorTemplate<vow::error, 1> step_row_lost{
     "VOW-5037", "cannot compensate the completed step '{}': its row in vow_branch is missing",
-    "check that all processes of the resource use one database; restore the row, or revert the step manually and run `vow saga skip`", {}};
+    "check that all processes of the resource use one database; restore the row, or revert the step manually and run `vow saga skip --compensated`", {}};
 inline constexpr sdk::ErrorTemplate<vow::unavailable, 1> saga_unavailable{
     "VOW-5039", "no coordinator accepted the saga request, so it had no effect: {}",
     "check the cluster with `vow cluster status`, then repeat the request", sdk::may_retry};

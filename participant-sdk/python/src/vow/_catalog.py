@@ -108,7 +108,7 @@ ERRORS = {
         "correct the request in the application"),
     "step_row_lost": Template("VOW-5037", "Error", "rolled_back", False,
         "cannot compensate the completed step '{}': its row in vow_branch is missing",
-        "check that all processes of the resource use one database; restore the row, or revert the step manually and run `vow saga skip`"),
+        "check that all processes of the resource use one database; restore the row, or revert the step manually and run `vow saga skip --compensated`"),
     "saga_unavailable": Template("VOW-5039", "Unavailable", "rolled_back", True,
         "no coordinator accepted the saga request, so it had no effect: {}",
         "check the cluster with `vow cluster status`, then repeat the request"),
