@@ -42,7 +42,8 @@ TEST(PeerLinks, DeliversMessagesInOrder) {
   ASSERT_TRUE(host_b.wait([&] { return host_b.received.size() == 1000; }));
   for (std::uint64_t i = 1; i <= 1000; ++i) EXPECT_EQ(heartbeat_number(host_b.received[i - 1]), i);
   EXPECT_EQ(host_a.stats(b).messages_dropped + host_a.stats(b).messages_lost, 0U);
-  EXPECT_EQ(host_a.stats(b).messages_sent, 1000U);
+  // The sender counts a frame after writing it, so the receiver can be first.
+  EXPECT_TRUE(host_a.wait([&] { return host_a.stats(b).messages_sent == 1000; }));
   EXPECT_LT(host_a.stats(b).frames_sent, 1000U) << "messages share frames";
 }
 
