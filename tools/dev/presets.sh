@@ -37,16 +37,20 @@ build() { # PRESET [TARGET...]
 
 # Runs a Ninja build, and shows one line of progress instead of a line for each step. Diagnostics pass through.
 with_progress() { # LABEL COMMAND...
-  NINJA_STATUS='[%f/%t] ' "${@:2}" 2>&1 | show_progress "$1" >&2
+  { NINJA_STATUS='[%f/%t] ' "${@:2}" 2>&1 && echo '[done]'; } | show_progress "$1" >&2
   return "${PIPESTATUS[0]}"
 }
 
 # A terminal's line is rewritten after each step. A log's line grows after each tenth of the steps.
 show_progress() { # LABEL, Ninja's output on standard input
-  local line finished total start=$SECONDS tenths=0 is_line_open=false
+  local line finished total=0 start=$SECONDS tenths=0 is_line_open=false
   while IFS= read -r line; do
     case $line in
       *'] Re-checking globbed'* | *'] Re-running CMake'* | '-- '* | 'ninja: no work'* | 'ninja: Entering'*) continue ;;
+      '[done]') # Ninja's count can end below its total
+        ((total > 0)) || continue
+        line="[$total/$total] "
+        ;;
     esac
 
     if ! [[ $line =~ ^\[([0-9]+)/([0-9]+)\]\  ]]; then
