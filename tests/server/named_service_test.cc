@@ -98,7 +98,7 @@ TEST_F(NamedServiceTest, RedactsEchoedSecrets) {
   ASSERT_EQ(configure(rest.config()), "");
   const std::string tail = std::string(RestService::secret).substr(8);
   for (const std::string start : {"sk_test/", "sk_test\\/", "sk_test%2f", "\\u0073k_test\\u002F"})
-    EXPECT_EQ(send("service://pay/a", {}, "a " + start + tail + start + tail + "!").body,
+    EXPECT_EQ(send("service://pay/a", {}, fmt::format("a {0}{1}{0}{1}!", start, tail)).body,
               "a [redacted][redacted]!");
   EXPECT_EQ(send("service://pay/a", {}, "sk_test/ 100% \\").body, "sk_test/ 100% \\");
 }
@@ -154,7 +154,7 @@ TEST_F(NamedServiceTest, ReadsRetryAfter) {
   ASSERT_EQ(configure(rest.config()), "");
   for (const auto& [value, ms] : {std::pair("7", 7'000u), std::pair("", 0u), std::pair("soon", 0u),
                                   std::pair("Wed, 21 Oct 2015 07:28:00 GMT", 0u),
-                                  std::pair("Fri, 31 Dec 2100 23:59:59 GMT", 86'400'000u)})
+                                  std::pair("Fri, 31 Dec 2100 23:59:59 GMT", 6 * 3'600'000u)})
     EXPECT_EQ(send("service://pay/a", {}, value).retry_after_ms, ms) << value;
 }
 

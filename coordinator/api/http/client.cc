@@ -310,10 +310,14 @@ class Client::Worker {
     if (result == CURLE_OK || transfer->is_too_long) {
       long status = 0;
       curl_easy_getinfo(handle, CURLINFO_RESPONSE_CODE, &status);
+
+      // Newer versions of libcurl apply this limit themselves.
+      constexpr curl_off_t max_retry_after_s = 6 * 3'600;
       curl_off_t retry_after_s = 0;
       curl_easy_getinfo(handle, CURLINFO_RETRY_AFTER, &retry_after_s);
       const auto retry_after_ms =
-          static_cast<std::uint64_t>(std::clamp<curl_off_t>(retry_after_s, 0, 86'400)) * 1'000;
+          static_cast<std::uint64_t>(std::clamp<curl_off_t>(retry_after_s, 0, max_retry_after_s)) * 1'000;
+
       completed_.emplace_back(
           std::move(transfer->done),
           ClientResponse{static_cast<int>(status), transfer->is_too_long ? "" : std::move(transfer->response),
