@@ -156,7 +156,7 @@ std::string measure_service_down(const Flags& flags) {
   {
     SagaStarter starter(cluster.nodes().client_port(leader));
     starter.start_first(definition);
-    const auto same = [&](std::size_t) { return definition; };
+    const auto same = [&](std::size_t) -> const auto& { return definition; };
     slowest = starter.begin(sagas * 2 / 3, same);
     cluster.nodes().kill(lagging);
     slowest = std::max(slowest, starter.begin(sagas - sagas * 2 / 3 - 1, same));

@@ -122,7 +122,8 @@ void MemoryBench::flood_with_small() {
   const auto begin = Clock::now();
   add_floods(small_shape, small_, 4);
   run_for(1.0 / 3);
-  small_per_s_ = static_cast<double>(small_.committed) / ((Clock::now() - begin) / 1.0s);
+  small_per_s_ =
+      static_cast<double>(small_.committed) / std::chrono::duration<double>(Clock::now() - begin).count();
   if (!nodes_) return;
   const auto metric = [&](const char* name) { return nodes_->metric(follower, name).value_or(0); };
   const double decisions = std::max(metric("vow_decisions"), 1.0);

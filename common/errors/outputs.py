@@ -83,12 +83,12 @@ def cpp_mysql_errors(catalog):
 
 
 def cpp_explanations(catalog):
-    body = ["std::span<const Explanation> explanations() {", "  static constexpr Explanation entries[] = {"]
+    body = ["constexpr Explanation all_explanations[] = {"]
     for entry in catalog.entries:
-        body.append(f"      {{{quote(entry.code)}, {quote(entry.name)}, {quote(entry.summary)},")
-        body.append(f"       {quote(entry.cause)},")
-        body.append(f"       {quote(entry.remedy)}}},")
-    body += ["  };", "  return entries;", "}"]
+        body.append(f"    {{{quote(entry.code)}, {quote(entry.name)}, {quote(entry.summary)},")
+        body.append(f"     {quote(entry.cause)},")
+        body.append(f"     {quote(entry.remedy)}}},")
+    body += ["};", "", "std::span<const Explanation> explanations() { return all_explanations; }"]
 
     return cpp_file("vow::cli", [quote("coordinator/cli/errors/catalog.h")], body, is_header=False)
 

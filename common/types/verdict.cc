@@ -34,6 +34,7 @@ std::string_view name(Verdict verdict) {
   return "unknown";
 }
 
+// NOLINTNEXTLINE(readability-function-size): a table
 std::string_view name(Reason reason) {
   switch (reason) {
     case Reason::none:

@@ -87,7 +87,7 @@ void NamedService::Credentials::redact(std::string& text) const {
       copied = at + length;
       at = copied - 1;
     }
-    if (copied > 0) text = redacted + text.substr(copied);
+    if (copied > 0) text.replace(0, copied, redacted);
   }
 }
 

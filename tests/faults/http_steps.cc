@@ -64,7 +64,7 @@ class Ledger {
     if (fault < 10) std::this_thread::sleep_for(700ms);
     if (fault >= 90 && may_reject && request.method == "POST" && request.header("vow-attempt") != "1")
       return {402};
-    const RestService::Response response = next(request);
+    RestService::Response response = next(request);
     if (response.status == 409) ++conflicts;
     if (fault >= 10 && fault < 18) return {fault < 14 ? 0 : 502};
     return response;

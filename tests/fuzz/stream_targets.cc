@@ -219,6 +219,7 @@ bool run_http_request(std::string_view input) {
 
 Inputs http_request_seeds() {
   Inputs seeds{
+      // NOLINTNEXTLINE(bugprone-suspicious-missing-comma): one seed
       "\x03GET /v1/locks?prefix=a%2Fb+c&limit=5 HTTP/1.1\r\nHost: [::1]:7480\r\n"
       "traceparent: 00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01\r\ntracestate: a=b\r\n\r\n"
       "\r\nHEAD /console/main.js HTTP/1.0\r\nHost: 127.0.0.1\r\nConnection: keep-alive\r\n\r\n",

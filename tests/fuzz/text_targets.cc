@@ -22,7 +22,7 @@ namespace {
 bool survives_printing(std::string_view text, auto parse, auto print) {
   const auto value = parse(text);
   if (!value) return false;
-  const std::string printed = print(*value);
+  const std::string& printed = print(*value);
   VOW_CHECK(parse(printed) == value, "{} is printed as {}", vow::quoted(text), vow::quoted(printed));
   return true;
 }

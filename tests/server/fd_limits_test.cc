@@ -50,10 +50,11 @@ class FdExhaustionTest : public ::testing::Test {
         stop_);
     EXPECT_TRUE(started.ok()) << (started.ok() ? "" : started.error());
     node_ = *std::move(started);
-    EXPECT_TRUE(eventually([&] { return on_loop<bool>([](auto& c, auto reply) { reply(c.is_leader()); }); }));
+    EXPECT_TRUE(
+        eventually([&] { return on_loop<bool>([](auto& c, const auto& reply) { reply(c.is_leader()); }); }));
   }
   template <class T>
-  T on_loop(std::function<void(services::Coordinator&, std::function<void(T)>)> query) {
+  T on_loop(const std::function<void(services::Coordinator&, std::function<void(T)>)>& query) {
     const auto promise = std::make_shared<std::promise<T>>();
     EXPECT_TRUE(node_->loop().post([=](services::Coordinator& coordinator) {
       query(coordinator, [promise](T value) { promise->set_value(std::move(value)); });
@@ -61,7 +62,7 @@ class FdExhaustionTest : public ::testing::Test {
     return promise->get_future().get();
   }
   txn::Verdict commit_one() {
-    return on_loop<txn::Verdict>([](services::Coordinator& coordinator, auto reply) {
+    return on_loop<txn::Verdict>([](services::Coordinator& coordinator, const auto& reply) {
       const txn::Xid xid = coordinator.transactions().begin(60)->xid;
       const txn::Preparation preparation{*txn::BranchName::parse("a"), txn::Nonce(1)};
       (void)coordinator.transactions().vote({xid, preparation, "stock", txn::VoteKind::prepared, {}, 0});

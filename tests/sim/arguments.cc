@@ -11,7 +11,7 @@ namespace vow::sim {
 namespace {
 
 template <class T>
-bool parse_number(std::string_view text, T& value) {
+bool parse_into(std::string_view text, T& value) {
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
   return error == std::errc() && end == text.data() + text.size() && !text.empty();
 }
@@ -28,11 +28,11 @@ bool parse_fault_list(std::string_view list, Restrictions& restrictions) {
 }
 
 bool parse_option(std::string_view option, std::string_view value, Arguments& arguments) {
-  if (option == "--seeds") return parse_number(value, arguments.seeds) && arguments.seeds > 0;
-  if (option == "--first-seed") return parse_number(value, arguments.first_seed.emplace());
-  if (option == "--seed") return parse_number(value, arguments.seed.emplace());
-  if (option == "--jobs") return parse_number(value, arguments.jobs) && arguments.jobs > 0;
-  if (option == "--max-nodes") return parse_number(value, arguments.restrictions.max_nodes.emplace());
+  if (option == "--seeds") return parse_into(value, arguments.seeds) && arguments.seeds > 0;
+  if (option == "--first-seed") return parse_into(value, arguments.first_seed.emplace());
+  if (option == "--seed") return parse_into(value, arguments.seed.emplace());
+  if (option == "--jobs") return parse_into(value, arguments.jobs) && arguments.jobs > 0;
+  if (option == "--max-nodes") return parse_into(value, arguments.restrictions.max_nodes.emplace());
   if (option == "--without") return parse_fault_list(value, arguments.restrictions);
   if (option == "--store") {
     arguments.restrictions.sqlite = value == "sqlite";

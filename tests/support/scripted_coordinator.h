@@ -33,18 +33,17 @@ class ScriptedCoordinator : public services::Coordinator,
   std::function<void(txn::SessionNumber)> on_close_session = [](auto) {};
   std::function<void(txn::SessionNumber, std::uint64_t)> on_cut_off = [](auto, auto) {};
   std::function<void(const services::PollRequest&, services::PollCallback)> on_poll =
-      [](const auto&, auto done) { done(services::PollResponse{}); };
+      [](const auto&, const auto& done) { done(services::PollResponse{}); };
   std::function<void(txn::SessionNumber, const services::Report&)> on_report = [](auto, const auto&) {};
   std::function<Result<services::BeginResponse, Problem>(std::uint32_t)> on_begin = [](auto) {
     return services::BeginResponse{};
   };
   std::function<txn::Response(const txn::Enlistment&)> on_enlist = [](const auto&) { return accepted(); };
   std::function<txn::Response(const txn::Vote&)> on_vote = [](const auto&) { return accepted(); };
-  std::function<void(services::CommitRequest, services::OutcomeCallback)> on_commit = [](auto, auto done) {
-    done({txn::Verdict::committed});
-  };
+  std::function<void(services::CommitRequest, services::OutcomeCallback)> on_commit =
+      [](const auto&, const auto& done) { done({txn::Verdict::committed}); };
   std::function<void(const txn::Xid&, std::uint32_t, services::OutcomeCallback)> on_rollback =
-      [](const auto&, auto, auto done) { done({txn::Verdict::rolled_back, txn::Reason::requested}); };
+      [](const auto&, auto, const auto& done) { done({txn::Verdict::rolled_back, txn::Reason::requested}); };
   std::function<txn::Response(const txn::Xid&, const std::optional<txn::Preparation>&, txn::CallerRole)>
       on_outcome = [](const auto&, const auto&, auto) { return txn::Response{txn::Verdict::open}; };
   std::function<Result<wire::ReconcileResponse, Problem>(const services::ReconcileRequest&)> on_reconcile =

@@ -50,7 +50,7 @@ packages_of() { # COMMAND
     lint_shell) echo shellcheck ;;
     lint_headers) echo "${build[@]}" libgrpc++-dev ;;
     fuzz | sanitizers) echo "${build[@]}" libclang-rt-19-dev llvm-19 ;; # llvm-19 has the symbolizer
-    lint_tidy) echo "${build[@]}" clang-tidy-19 ;;
+    lint_tidy) echo "${build[@]}" clang-tidy-22 ;; # unlike 19, it skips system headers, and is five times faster
     docs) echo doxygen ;;
     *) die "tools/dev/packages.sh has no package list for '$1'" ;;
   esac

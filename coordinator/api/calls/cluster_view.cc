@@ -1,5 +1,7 @@
 #include "coordinator/api/calls/cluster_view.h"
 
+#include "coordinator/node/node.h"
+
 namespace vow::api {
 
 using services::number;

@@ -6,6 +6,7 @@
 #include "common/base/endpoint.h"
 #include "coordinator/api/calls/cluster_view.h"
 #include "coordinator/api/calls/typed_call.h"
+#include "coordinator/node/node.h"
 #include "coordinator/service/types/routes.h"
 #include "thrift/gen/client/Coordinator.h"
 #include "thrift/gen/client/calls.h"

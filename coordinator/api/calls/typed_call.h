@@ -91,7 +91,7 @@ class TypedCall final : public Call {
   static constexpr bool is_batch = is_list<decltype(Arguments::request)>;
   using WireRequest = decltype(element_of(Arguments().request));
   using WireResponse = decltype(element_of(Results().success));
-  using Request = typename Converted<WireRequest>::Type;
+  using Request = Converted<WireRequest>::Type;
   // Frequent responses are converted on the writing thread, off the event loop.
   static constexpr bool is_verdict = std::is_same_v<WireResponse, wire::TransactionResponse>;
   static constexpr bool is_poll = std::is_same_v<WireResponse, wire::PollResponse>;

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "common/base/strings.h"
+#include "coordinator/node/node.h"
 
 namespace vow::http {
 namespace {

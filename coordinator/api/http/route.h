@@ -62,7 +62,7 @@ inline constexpr std::chrono::milliseconds loop_timeout{1000};
 // Runs `query(coordinator)` on the loop and passes the result to `render`. Uses `fallback` if the loop does
 // not respond.
 template <class Query, class Render>
-RouteResult query_loop(const RouteContext& context, Query query, Render render,
+RouteResult query_loop(const RouteContext& context, Query query, const Render& render,
                        const std::function<Response()>& fallback) {
   using Value = decltype(query(std::declval<services::Coordinator&>()));
   const auto value = std::make_shared<Value>();

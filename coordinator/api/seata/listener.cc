@@ -9,6 +9,7 @@
 
 #include "common/net/clock.h"
 #include "coordinator/api/seata/connection.h"
+#include "coordinator/node/node.h"
 
 namespace vow::seata {
 namespace {

@@ -20,7 +20,7 @@ CLI::App* add_subcommand(CLI::App& parent, Context& context, const std::string& 
 // Returns a function (name, help, example, run) that adds a subcommand to `group`. All of them share `flags`. If `run`
 // returns a Listing, it runs on every cluster.
 template <class Flags>
-auto subcommand_adder(CLI::App& group, Context& context, std::shared_ptr<Flags> flags) {
+auto subcommand_adder(CLI::App& group, Context& context, const std::shared_ptr<Flags>& flags) {
   return
       [&group, &context, flags]<class Output>(const char* name, const char* help, const std::string& example,
                                               Output (*run)(const Context&, const Flags&)) {

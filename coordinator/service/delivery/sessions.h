@@ -91,7 +91,7 @@ class Sessions {
   void set_timer(Session& session, std::uint64_t at_ms) {
     if (at_ms >= session.timer_ms) return;
     session.timer_ms = at_ms;
-    timers_.push({at_ms, session.number});
+    timers_.emplace(at_ms, session.number);
   }
   // Returns a session whose timer has expired, or null.
   [[nodiscard]] Session* pop_expired(std::uint64_t now_ms) {

@@ -12,111 +12,126 @@ Effect effect_if(bool changed) { return changed ? Effect::applied : Effect::igno
 
 }  // namespace
 
-Effect Machine::apply(storage::LogPosition position, const Command& command) {
-  struct Visitor {
-    Machine& machine;
-    storage::LogPosition position;
+struct Machine::CommandVisitor {
+  Machine& machine;
+  storage::LogPosition position;
 
-    // A duplicate decision must not start its sagas again: they may have finished since.
-    Effect operator()(const Decide& decide) const {
-      using DecideResult = txn::Decisions::DecideResult;
-      if (machine.has_taken_key(decide) &&
-          machine.decisions_.check_decide(decide.xid, position.term) == DecideResult::applied)
-        return Effect::rejected;
-      if (decide.step &&
-          machine.decisions_.check_decide(decide.xid, position.term) == DecideResult::applied &&
-          (*this)(*decide.step) == Effect::ignored && !VOW_INJECTED_BUG(saga_step_committed_twice))
-        return Effect::rejected;
-      if (machine.decisions_.decide(decide, position.term) != DecideResult::applied) return Effect::ignored;
-      for (const sagas::StartSaga& start : decide.sagas) machine.start_saga(start, position.term);
-      return Effect::applied;
+  // A duplicate decision must not start its sagas again: they may have finished since.
+  Effect operator()(const Decide& decide) const {
+    using DecideResult = txn::Decisions::DecideResult;
+    if (machine.has_taken_key(decide) &&
+        machine.decisions_.check_decide(decide.xid, position.term) == DecideResult::applied)
+      return Effect::rejected;
+    if (decide.step && machine.decisions_.check_decide(decide.xid, position.term) == DecideResult::applied &&
+        (*this)(*decide.step) == Effect::ignored && !VOW_INJECTED_BUG(saga_step_committed_twice))
+      return Effect::rejected;
+    if (machine.decisions_.decide(decide, position.term) != DecideResult::applied) return Effect::ignored;
+    for (const sagas::StartSaga& start : decide.sagas) machine.start_saga(start, position.term);
+    return Effect::applied;
+  }
+
+  Effect operator()(const sagas::Record& record) const {
+    // The next leader's clock must not start before the stamp of a timer.
+    machine.decisions_.observe_time(timestamp_of(record));
+    sagas::SagaTable::Effect effect = machine.sagas_.apply(record, position.term);
+    machine.signal_result_ = effect.signal;
+    if (effect.finished) {
+      machine.keys_.finish(effect.saga, *effect.finished, machine.decisions_.time_ms());
+      machine.finished_saga_ = sagas::SagaTable::Entry{effect.saga, *std::move(effect.finished)};
     }
-    Effect operator()(const sagas::Record& record) const {
-      // The next leader's clock must not start before the stamp of a timer.
-      machine.decisions_.observe_time(timestamp_of(record));
-      sagas::SagaTable::Effect effect = machine.sagas_.apply(record, position.term);
-      machine.signal_result_ = effect.signal;
-      if (effect.finished) {
-        machine.keys_.finish(effect.saga, *effect.finished, machine.decisions_.time_ms());
-        machine.finished_saga_ = sagas::SagaTable::Entry{effect.saga, *std::move(effect.finished)};
-      }
-      return effect_if(effect.changed);
-    }
-    Effect operator()(const sagas::ExpireKeys& expiry) const {
-      return effect_if(machine.keys_.expire(expiry));
-    }
-    Effect operator()(const locks::Record& record) const {
-      machine.lock_effect_ = machine.locks_.apply(record, position.term);
-      return effect_if(machine.lock_effect_.kind == locks::Effect::Kind::applied);
-    }
-    Effect operator()(const registered::Record& record) const {
-      return effect_if(machine.registered_.apply(record, position.term, machine.restore_info_.is_recovering,
-                                                 machine.decisions_) == registered::Result::applied);
-    }
-    Effect operator()(const access::Record& record) const {
-      access::AccessTable table = *machine.access_;
-      if (!table.apply(record)) return Effect::ignored;
-      machine.restore(std::move(table));
-      return Effect::applied;
-    }
-    Effect operator()(const txn::Finish& finish) const {
-      machine.decisions_.finish(finish);
-      machine.registered_.finish(finish, machine.decisions_);
-      return Effect::applied;
-    }
-    Effect operator()(const txn::AdvanceTime& advance) const {
-      machine.decisions_.advance(advance);
-      machine.registered_.advance(machine.decisions_);
-      return Effect::applied;
-    }
-    Effect operator()(const txn::ForceBranch& force) const {
-      return effect_if(machine.decisions_.force(force));
-    }
-    Effect operator()(const txn::BeginEpoch& begin) const {
-      return effect_if(machine.decisions_.begin_epoch(begin, position.term));
-    }
-    Effect operator()(const txn::ForceOutcome& force) const {
-      if (force.xid.is_registered()) return effect_if(machine.registered_.force(force, machine.decisions_));
-      return effect_if(machine.decisions_.force(force));
-    }
-    Effect operator()(const FinishRecovery&) const {
-      return effect_if(std::exchange(machine.restore_info_.is_recovering, false));
-    }
-    Effect operator()(const txn::ResetTime& reset) const {
-      machine.decisions_.reset_time(reset, position.term);
-      machine.registered_.reschedule(machine.decisions_);
-      machine.sagas_.reset_time(reset.timestamp_ms);
-      machine.keys_.reset_time(reset.timestamp_ms);
-      return Effect::applied;
-    }
-    Effect operator()(const Bootstrap& bootstrap) const {
-      if (bootstrap.cluster_id == 0 || bootstrap.incarnation == 0) return Effect::ignored;
-      const bool is_new = machine.decisions_.cluster_id() == 0;
-      if (is_new) machine.decisions_.bootstrap(bootstrap.cluster_id, bootstrap.incarnation);
-      return effect_if(is_new);
-    }
-    Effect operator()(const Placement& placement) const {
-      const bool is_fixed = !machine.decisions_.epochs().terms().empty();
-      if (is_fixed && placement.home_cluster_id != machine.placement_.home_cluster_id) return Effect::ignored;
-      machine.placement_ = placement;
-      return Effect::applied;
-    }
-    Effect operator()(const UpdateMember& update) const {
-      machine.update_member(update);
-      return Effect::applied;
-    }
-    Effect operator()(const DeclareMembers& declared) const {
-      machine.roster_.declared = declared;
-      return Effect::applied;
-    }
-    Effect operator()(const RemoveMember& removal) const {
-      machine.remove_member(removal.node_id);
-      return Effect::applied;
-    }
-  };
+    return effect_if(effect.changed);
+  }
+
+  Effect operator()(const sagas::ExpireKeys& expiry) const { return effect_if(machine.keys_.expire(expiry)); }
+
+  Effect operator()(const locks::Record& record) const {
+    machine.lock_effect_ = machine.locks_.apply(record, position.term);
+    return effect_if(machine.lock_effect_.kind == locks::Effect::Kind::applied);
+  }
+
+  Effect operator()(const registered::Record& record) const {
+    return effect_if(machine.registered_.apply(record, position.term, machine.restore_info_.is_recovering,
+                                               machine.decisions_) == registered::Result::applied);
+  }
+
+  Effect operator()(const access::Record& record) const {
+    access::AccessTable table = *machine.access_;
+    if (!table.apply(record)) return Effect::ignored;
+    machine.restore(std::move(table));
+    return Effect::applied;
+  }
+
+  Effect operator()(const txn::Finish& finish) const {
+    machine.decisions_.finish(finish);
+    machine.registered_.finish(finish, machine.decisions_);
+    return Effect::applied;
+  }
+
+  Effect operator()(const txn::AdvanceTime& advance) const {
+    machine.decisions_.advance(advance);
+    machine.registered_.advance(machine.decisions_);
+    return Effect::applied;
+  }
+
+  Effect operator()(const txn::ForceBranch& force) const {
+    return effect_if(machine.decisions_.force(force));
+  }
+
+  Effect operator()(const txn::BeginEpoch& begin) const {
+    return effect_if(machine.decisions_.begin_epoch(begin, position.term));
+  }
+
+  Effect operator()(const txn::ForceOutcome& force) const {
+    if (force.xid.is_registered()) return effect_if(machine.registered_.force(force, machine.decisions_));
+    return effect_if(machine.decisions_.force(force));
+  }
+
+  Effect operator()(const FinishRecovery&) const {
+    return effect_if(std::exchange(machine.restore_info_.is_recovering, false));
+  }
+
+  Effect operator()(const txn::ResetTime& reset) const {
+    machine.decisions_.reset_time(reset, position.term);
+    machine.registered_.reschedule(machine.decisions_);
+    machine.sagas_.reset_time(reset.timestamp_ms);
+    machine.keys_.reset_time(reset.timestamp_ms);
+    return Effect::applied;
+  }
+
+  Effect operator()(const Bootstrap& bootstrap) const {
+    if (bootstrap.cluster_id == 0 || bootstrap.incarnation == 0) return Effect::ignored;
+    const bool is_new = machine.decisions_.cluster_id() == 0;
+    if (is_new) machine.decisions_.bootstrap(bootstrap.cluster_id, bootstrap.incarnation);
+    return effect_if(is_new);
+  }
+
+  Effect operator()(const Placement& placement) const {
+    const bool is_fixed = !machine.decisions_.epochs().terms().empty();
+    if (is_fixed && placement.home_cluster_id != machine.placement_.home_cluster_id) return Effect::ignored;
+    machine.placement_ = placement;
+    return Effect::applied;
+  }
+
+  Effect operator()(const UpdateMember& update) const {
+    machine.update_member(update);
+    return Effect::applied;
+  }
+
+  Effect operator()(const DeclareMembers& declared) const {
+    machine.roster_.declared = declared;
+    return Effect::applied;
+  }
+
+  Effect operator()(const RemoveMember& removal) const {
+    machine.remove_member(removal.node_id);
+    return Effect::applied;
+  }
+};
+
+Effect Machine::apply(storage::LogPosition position, const Command& command) {
   finished_saga_.reset();
   registered_.clear_effect();
-  return std::visit(Visitor{*this, position}, command);
+  return std::visit(CommandVisitor{*this, position}, command);
 }
 
 // The leader's own check misses the keys of decisions that are proposed and not applied yet.

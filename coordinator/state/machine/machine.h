@@ -110,6 +110,8 @@ class Machine {
   [[nodiscard]] locks::LockTable& mutable_locks() { return locks_; }
 
  private:
+  struct CommandVisitor;
+
   [[nodiscard]] bool has_taken_key(const Decide& decide) const;
   void start_saga(const sagas::StartSaga& start, Term term);
   void update_member(const UpdateMember& update);

@@ -122,8 +122,8 @@ bool SnapshotReader::add_chunk(std::string_view chunk) {
   const std::string_view bytes = chunk.substr(1);
   const auto add_to_locks = [this](auto record) { return machine_->mutable_locks().add(std::move(record)); };
   const auto add_to_access = [this](auto record) { return access_.apply(std::move(record)); };
-  const auto add_to_registered = [this](auto record) {
-    return machine_->mutable_registered().restore(std::move(record));
+  const auto add_to_registered = [this](auto&& record) {
+    return machine_->mutable_registered().restore(std::forward<decltype(record)>(record));
   };
   switch (kind) {
     case ChunkKind::header:

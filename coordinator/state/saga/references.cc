@@ -42,11 +42,12 @@ std::optional<std::uint64_t> parse_rfc3339(std::string_view text) {
   text.remove_prefix(pattern.size());
   if (starts_like(text, ".0")) {
     text.remove_prefix(1);
-    for (int scale = 100; starts_like(text, "0"); scale /= 10, text.remove_prefix(1))
+    for (std::int64_t scale = 100; starts_like(text, "0"); scale /= 10, text.remove_prefix(1))
       ms += scale * field(0, 1);
   }
   if (text.size() == 6 && (starts_like(text, "+00:00") || starts_like(text, "-00:00"))) {
-    ms += (text.front() == '+' ? -60'000 : 60'000) * (field(1, 2) * 60 + field(4, 2));
+    const std::int64_t offset_minutes = field(1, 2) * 60 + field(4, 2);
+    ms += (text.front() == '+' ? -60'000 : 60'000) * offset_minutes;
   } else if (text != "Z") {
     return std::nullopt;
   }

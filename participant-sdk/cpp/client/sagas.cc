@@ -73,10 +73,10 @@ template <class Response>
 void attempt_saga_request(sdk::ClientCore& core, const SagaRequest& request, const auto& method,
                           sdk::Instant until, SagaAttempts<Response>& attempts) {
   using Retry = sdk::CoordinatorSession::Retry;
-  const auto send = [&](sdk::Connection& connection, rpc::Done<Response> done) {
+  const auto send = [&](sdk::Connection& connection, const rpc::Done<Response>& done) {
     if (core.clock().now() > request.until) return false;
     ++attempts.sent;
-    method(connection, core.options().call_timeout, std::move(done));
+    method(connection, core.options().call_timeout, done);
     return true;
   };
   const auto next_attempt = [&](const rpc::CallResult<Response>& attempt) -> std::optional<Retry> {
@@ -215,7 +215,7 @@ saga_status client::start_saga(const std::string& saga, const std::string& input
         request.wait_ms = long_poll_ms(*core_, wait_until);
         leader.client().start_saga(request, timeout + std::chrono::milliseconds(request.wait_ms), done);
       });
-  const saga_status status = to_saga_status(response.saga, response);
+  saga_status status = to_saga_status(response.saga, response);
   const auto remaining = std::chrono::floor<std::chrono::milliseconds>(wait_until - core_->clock().now());
   if (has_finished(status) || remaining.count() <= 0) return status;
   try {

@@ -74,7 +74,7 @@ bool LeaseKeeper::try_release(const LockRequest& request) {
   release.lease = request.lease;
   release.number = request.number;
   const auto call = [&](rpc::Client rpc_client, auto done) {
-    rpc_client.release_lock(release, options_.call_timeout, done);
+    rpc_client.release_lock(release, options_.call_timeout, std::move(done));
   };
   return session_
       ->request_idempotent<wire::Empty>(call, clock_.now() + options_.call_timeout, finishing_.get_token())
@@ -121,7 +121,7 @@ void LeaseKeeper::open() {
   std::chrono::nanoseconds sent{0};
   const auto call = [&](rpc::Client rpc_client, auto done) {
     sent = clock_.since_boot();
-    rpc_client.open_lease(request, options_.call_timeout, done);
+    rpc_client.open_lease(request, options_.call_timeout, std::move(done));
   };
   const auto opened = session_->request_idempotent<wire::Lease>(call, clock_.now() + options_.call_timeout,
                                                                 finishing_.get_token());
@@ -152,7 +152,7 @@ void LeaseKeeper::renew(std::int64_t lease) {
   std::chrono::nanoseconds sent{0};
   const auto call = [&](rpc::Client rpc_client, auto done) {
     sent = clock_.since_boot();
-    rpc_client.renew_lease(lease_request(lease), options_.call_timeout, done);
+    rpc_client.renew_lease(lease_request(lease), options_.call_timeout, std::move(done));
   };
   const auto renewed = session_->request_idempotent<wire::Lease>(call, until, finishing_.get_token());
   lock.lock();

@@ -39,7 +39,7 @@ rpc::CallResult<wire::AcquireLockResponse> wait_in_queue(CoordinatorSession& ses
       const auto wait = std::clamp(remaining, {},
                                    may_wait && request.queue ? lock_call_wait : std::chrono::milliseconds(0));
       request.wait_ms = static_cast<std::int32_t>(wait.count());
-      rpc_client.acquire_lock(request, wait + call_timeout, done);
+      rpc_client.acquire_lock(request, wait + call_timeout, std::move(done));
     };
     auto response =
         session.request_idempotent<wire::AcquireLockResponse>(call, hard_deadline, cancel.get_token());

@@ -88,9 +88,9 @@ template <class Response>
 Response SagaRun::call(const auto& method) {
   if (has_ended_ || stop_.stop_requested()) end_run();
   runtime_.before(vow::step::saga_step);
-  const auto send = [&](Connection& connection, rpc::Done<Response> done) {
+  const auto send = [&](Connection& connection, const rpc::Done<Response>& done) {
     if (connection.session() != session_id_) return false;
-    method(connection.client(), runtime_.options().call_timeout + step_wait, std::move(done));
+    method(connection.client(), runtime_.options().call_timeout + step_wait, done);
     return true;
   };
   // Abandoning the connection closes the session, so the coordinator reassigns the run immediately.

@@ -3,6 +3,8 @@
 
 #include <string>
 
+#include <fmt/format.h>
+
 #include "common/json/text.h"
 #include "participant-sdk/cpp/support/errors.h"
 
@@ -21,7 +23,7 @@ template <class Request>
   request.saga = is_name ? json::quote(saga) : saga;
   if (options.timeout.count() != 0) request.__set_timeout_ms(options.timeout.count());
   if (!input.empty()) request.__set_input(input);
-  for (const auto& [key, value] : options.labels) request.labels.push_back(key + '=' + value);
+  for (const auto& [key, value] : options.labels) request.labels.push_back(fmt::format("{}={}", key, value));
   return request;
 }
 

@@ -155,7 +155,7 @@ void Transaction::set_retry_state(std::shared_ptr<RetryState> retry_state) {
 
 std::vector<std::string> Transaction::labels() const {
   std::vector<std::string> all;
-  for (const auto& [label, value] : options_.labels) all.push_back(label + '=' + value);
+  for (const auto& [label, value] : options_.labels) all.push_back(fmt::format("{}={}", label, value));
   if (retry_state_ && retry_state_->first_xid.value_or(issued_xid_) != issued_xid_)
     all.push_back(std::string(retry_label_prefix) + txn::to_string(*retry_state_->first_xid));
   return all;

@@ -182,7 +182,7 @@ std::string crafted(const std::string& body) {
   return out;
 }
 
-std::string list_header(char element, std::uint32_t size, char field = 1) {
+std::string list_field_header(char element, std::uint32_t size, char field = 1) {
   std::string out{protocol::T_LIST, '\0', field, element};
   out.append(4, '\0');
   net::store_u32(out.data() + out.size() - 4, size);
@@ -202,16 +202,17 @@ TEST(Messages, RejectsMoreElementsThanBytes) {
     return decode_error<wire::Coordinator_votes_args>(reader, crafted(body));
   };
   // The list header is rejected before any element is allocated.
-  EXPECT_THAT(reason(list_header(protocol::T_STRUCT, 100'000'000)), HasSubstr("size limit"));
-  EXPECT_THAT(reason(list_header(protocol::T_STRUCT, 20)), HasSubstr("size limit"));  // 8 bytes are left
-  EXPECT_NE(reason(list_header(protocol::T_STRUCT, 0xffffffff)), "");
+  EXPECT_THAT(reason(list_field_header(protocol::T_STRUCT, 100'000'000)), HasSubstr("size limit"));
+  EXPECT_THAT(reason(list_field_header(protocol::T_STRUCT, 20)),
+              HasSubstr("size limit"));  // 8 bytes are left
+  EXPECT_NE(reason(list_field_header(protocol::T_STRUCT, 0xffffffff)), "");
   // The same applies to unknown fields, which are skipped.
-  EXPECT_NE(reason(list_header(protocol::T_STOP, 100'000'000, 9)), "");
-  EXPECT_NE(reason(list_header(protocol::T_I64, 0x20000000, 9)), "");
+  EXPECT_NE(reason(list_field_header(protocol::T_STOP, 100'000'000, 9)), "");
+  EXPECT_NE(reason(list_field_header(protocol::T_I64, 0x20000000, 9)), "");
   EXPECT_NE(reason(std::string{protocol::T_MAP, 0, 9, protocol::T_STOP, protocol::T_STOP, 0x7f, 0, 0, 0}),
             "");
   EXPECT_NE(reason(std::string{protocol::T_SET, 0, 9, protocol::T_STOP, 0x7f, 0, 0, 0}), "");
-  EXPECT_EQ(reason(list_header(protocol::T_STRUCT, 2) + std::string(3, '\0')), "");
+  EXPECT_EQ(reason(list_field_header(protocol::T_STRUCT, 2) + std::string(3, '\0')), "");
 }
 
 TEST(Messages, ReaderIsReusableIndefinitely) {
@@ -226,7 +227,7 @@ TEST(Messages, ReaderIsReusableIndefinitely) {
 TEST(Messages, EnforcesContainerLimit) {
   net::MessageReader reader({.max_string_bytes = 1000, .max_container_elements = 10});
   const auto votes = [](char count) {
-    return crafted(list_header(protocol::T_STRUCT, static_cast<std::uint32_t>(count)) +
+    return crafted(list_field_header(protocol::T_STRUCT, static_cast<std::uint32_t>(count)) +
                    std::string(static_cast<std::size_t>(count) + 1, '\0'));
   };
   EXPECT_EQ(decode_error<wire::Coordinator_votes_args>(reader, votes(10)), "");

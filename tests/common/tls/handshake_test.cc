@@ -222,7 +222,7 @@ TEST_F(TlsTest, CountsAPendingRecordAsSent) {
   net::Socket listening = *net::listen_tcp("127.0.0.1", 0);
   const std::uint16_t port = net::local_port(listening);
   const net::Acceptor acceptor(options_, std::move(listening),
-                               {.on_accept = [&](auto transport) { accepted.set_value(transport); }});
+                               {.on_accept = [&](const auto& transport) { accepted.set_value(transport); }});
 
   struct Ignore : net::Stream::Handler {
     void on_data(net::Bytes) override {}

@@ -7,6 +7,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "coordinator/state/txn/open_transactions.h"
 #include "participant-sdk/cpp/support/errors.h"
 #include "tests/sdk/client/fake_resource.h"
 #include "tests/sdk/client/fixture.h"

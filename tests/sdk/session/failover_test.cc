@@ -8,6 +8,7 @@
 
 #include <gtest/gtest.h>
 
+#include "coordinator/node/node.h"
 #include "tests/sdk/client/fake_resource.h"
 #include "tests/sdk/propagation/http/relay.h"
 #include "tests/support/eventually.h"

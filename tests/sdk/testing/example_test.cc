@@ -17,8 +17,8 @@ using vow::testing::step;
 // The service under test. It only has to accept its client options from the caller.
 class bank {
  public:
-  bank(vow::client_options options, const std::string& dir)
-      : client_(std::move(options)),
+  bank(const vow::client_options& options, const std::string& dir)
+      : client_(options),
         current_(client_, "current", dir + "/current.db"),
         savings_(client_, "savings", dir + "/savings.db") {}
 

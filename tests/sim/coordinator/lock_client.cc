@@ -35,7 +35,7 @@ void LockClient::on_crash() {
 
 template <class RequestType, class ResponseType>
 void LockClient::send(void (LockApi::*method)(const RequestType&, services::Callback<ResponseType>),
-                      RequestType request, auto done) {
+                      const RequestType& request, const auto& done) {
   using CallResult = Result<ResponseType, services::Error>;
   send_request<CallResult>(
       pick_target(), 2 * timeouts_.request,

@@ -34,7 +34,7 @@ class LockClient final : public Client {
   // Sends a lock request. `done` receives nullopt unless a leader executed it.
   template <class RequestType, class ResponseType>
   void send(void (services::LockApi::*method)(const RequestType&, services::Callback<ResponseType>),
-            RequestType request, auto done);
+            const RequestType& request, const auto& done);
   [[nodiscard]] std::uint64_t now_ms() const { return own_clock_.now().monotonic_ms; }
   [[nodiscard]] bool is_lease_valid(std::int64_t lease) const {
     return lease == lease_ && now_ms() < lease_expiry_ms_;

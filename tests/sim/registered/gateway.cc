@@ -43,7 +43,8 @@ void query_rows_and_check(const RegisteredChecker& checker, services::NodeCoordi
 }
 
 template <class T>
-void Gateway::forward(Request<Result<T, services::Error>> request, Handler<T> done, std::uint32_t attempts) {
+void Gateway::forward(const Request<Result<T, services::Error>>& request, const Handler<T>& done,
+                      std::uint32_t attempts) {
   using Response = Result<T, services::Error>;
   const NodeId to = pick_target();
   send_request<Response>(
@@ -61,12 +62,12 @@ void Gateway::forward(Request<Result<T, services::Error>> request, Handler<T> do
       });
 }
 
-void Gateway::forward_branch_call(Request<BranchReply> request, BranchHandler done) {
-  forward<wire::BranchResponse>(std::move(request), [this, done = std::move(done)](
-                                                        const std::optional<wire::BranchResponse>& response) {
-    if (response) record_result(world_, response->result);
-    done(response ? response->result : wire::BranchResult::not_found);
-  });
+void Gateway::forward_branch_call(const Request<BranchReply>& request, BranchHandler done) {
+  forward<wire::BranchResponse>(
+      request, [this, done = std::move(done)](const std::optional<wire::BranchResponse>& response) {
+        if (response) record_result(world_, response->result);
+        done(response ? response->result : wire::BranchResult::not_found);
+      });
 }
 
 void Gateway::begin(const std::string& application, std::uint32_t timeout_ms, Handler<txn::Xid> done) {
@@ -138,7 +139,7 @@ void Gateway::query_rows(const registered::Register& query, BranchHandler done) 
       std::move(done));
 }
 
-void Gateway::conclude(const txn::Xid& xid, bool commit, Handler<wire::RegisteredStatus> done) {
+void Gateway::conclude(const txn::Xid& xid, bool commit, const Handler<wire::RegisteredStatus>& done) {
   using Response = Result<wire::RegisteredStatus, services::Error>;
   wire::ConcludeRequest request;
   request.xid = to_string(xid);
@@ -152,7 +153,7 @@ void Gateway::conclude(const txn::Xid& xid, bool commit, Handler<wire::Registere
         };
         leader.registered().conclude(request, with_context(wait_context(), respond));
       },
-      std::move(done));
+      done);
 }
 
 void Gateway::check_status(NodeId node, const txn::Xid& xid, const wire::RegisteredStatus& status) {

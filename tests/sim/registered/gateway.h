@@ -36,14 +36,15 @@ class Gateway : public Client {
   void update_branch(const registered::UpdateBranch& update, BranchHandler done);
   // Uses the xid, which may be empty, the resource and the rows of `query`.
   void query_rows(const registered::Register& query, BranchHandler done);
-  void conclude(const txn::Xid& xid, bool commit, Handler<wire::RegisteredStatus> done);
+  void conclude(const txn::Xid& xid, bool commit, const Handler<wire::RegisteredStatus>& done);
 
   RegisteredChecker& registered_checker_;
 
  private:
   template <class T>
-  void forward(Request<Result<T, services::Error>> request, Handler<T> done, std::uint32_t attempts = 6);
-  void forward_branch_call(Request<Result<wire::BranchResponse, services::Error>> request,
+  void forward(const Request<Result<T, services::Error>>& request, const Handler<T>& done,
+               std::uint32_t attempts = 6);
+  void forward_branch_call(const Request<Result<wire::BranchResponse, services::Error>>& request,
                            BranchHandler done);
   void check_status(NodeId node, const txn::Xid& xid, const wire::RegisteredStatus& status);
 };

@@ -118,7 +118,7 @@ void NodeHttpClient::call(services::StepRequest request, std::function<void(serv
   rest_.send(request, {leader.node.self(), leader.term, leader.monotonic_ms()},
              [queue = std::weak_ptr<Callbacks>(arrived_),
               done = std::move(done)](const services::StepResponse& response) {
-               if (const auto alive = queue.lock()) alive->push_back([done, response] { done(response); });
+               if (const auto alive = queue.lock()) alive->emplace_back([done, response] { done(response); });
              });
 }
 

@@ -148,6 +148,7 @@ void reflect(auto& visit, sagas::SagaTable::Entry& running) {
 class Printer {
  public:
   template <class T>
+  // NOLINTNEXTLINE(performance-unnecessary-value-param): reflect() needs a mutable value
   std::string print(T value) {
     if constexpr (std::is_same_v<T, std::string>) {
       return '"' + value + '"';

@@ -60,7 +60,7 @@ TEST_F(KeyTableTest, KeepsGeneratedKeysForTenMinutesAndOthersForADay) {
 TEST_F(KeyTableTest, ExpiresTheOldestKeysUntilTheRestFits) {
   for (std::uint32_t number = 1; number <= 10; ++number) {
     add(number, false, "cert:a");
-    complete(number, start_ms + number * 1'000, std::string(10'000, '7'));
+    complete(number, start_ms + number * std::uint64_t{1'000}, std::string(10'000, '7'));
   }
   EXPECT_GT(table_.principal_bytes("cert:a"), 100'000u);
   EXPECT_EQ(keys_at(start_ms + 700'000, 35'000), 3u);

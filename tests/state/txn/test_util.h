@@ -143,7 +143,7 @@ inline Response committed(std::uint32_t unfinished = 0) {
 inline constexpr Response accepted{Verdict::accepted};
 inline constexpr Response pending{Verdict::pending};
 inline constexpr Response open{Verdict::open};
-inline constexpr Response overloaded(Reason reason) { return {Verdict::overloaded, reason}; }
+constexpr Response overloaded(Reason reason) { return {Verdict::overloaded, reason}; }
 inline constexpr Response nothing_to_commit{Verdict::nothing_to_commit};
 
 }  // namespace test

@@ -36,7 +36,7 @@ inline bool eventually_true(const std::function<bool()>& condition,
 
 // Returns the code of the vow::error that `work` throws, or an empty string.
 template <class Work>
-std::string code_of(Work work) {
+std::string code_of(const Work& work) {
   try {
     (void)work();
   } catch (const error& cause) {

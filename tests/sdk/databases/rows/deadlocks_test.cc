@@ -24,8 +24,8 @@ constexpr const char* raise_tea = "update price set cents = cents + 1 where item
 template <class Pair>
 class AcrossDatabasesTest : public ClusterFixture {
  protected:
-  using One = typename Pair::first_type;
-  using Other = typename Pair::second_type;
+  using One = Pair::first_type;
+  using Other = Pair::second_type;
 
   // The older transaction locks its row in the first database and the younger in the second; then each
   // requests the other row. `step` receives true for the first database.

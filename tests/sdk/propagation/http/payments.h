@@ -24,10 +24,10 @@ class Payments {
     std::function<void(tx&)> after = [](tx&) {};
   };
 
-  Payments(client_options options, const DbLocation& location, Hooks hooks)
-      : hooks_(std::move(hooks)), client_(std::move(options)), db_(open_payments_db(client_, location)) {}
-  Payments(client_options options, const DbLocation& location)
-      : Payments(std::move(options), location, Hooks()) {}
+  Payments(const client_options& options, const DbLocation& location, Hooks hooks)
+      : hooks_(std::move(hooks)), client_(options), db_(open_payments_db(client_, location)) {}
+  Payments(const client_options& options, const DbLocation& location)
+      : Payments(options, location, Hooks()) {}
 
   [[nodiscard]] std::uint16_t port() const { return service_.port(); }
   [[nodiscard]] int requests() const { return requests_; }

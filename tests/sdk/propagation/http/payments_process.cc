@@ -9,7 +9,7 @@ int main(int argc, char** argv) {
   vow::client_options options;
   options.endpoints = {argv[1]};
   options.recovery_interval = std::chrono::milliseconds(200);
-  const vow::poco::Payments payments(std::move(options), {argv[2], argv[3], argv[4]});
+  const vow::poco::Payments payments(options, {argv[2], argv[3], argv[4]});
   std::printf("%d\n", payments.port());
   std::fflush(stdout);
   while (std::getchar() != EOF) {

@@ -43,7 +43,7 @@ class PocoServeTest : public TwoServices {
     return [e](tx&) -> std::string { throw e; };
   }
   template <class Error>
-  static std::function<std::string(tx&)> throwing(error::details info) {
+  static std::function<std::string(tx&)> throwing(const error::details& info) {
     return [info](tx&) -> std::string { throw Error(info); };
   }
 
