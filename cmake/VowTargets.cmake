@@ -72,7 +72,7 @@ target_include_directories(vow_options INTERFACE ${PROJECT_SOURCE_DIR})
 target_compile_options(vow_options INTERFACE
   -Wall -Wextra $<$<BOOL:${VOW_WERROR}>:-Werror>
   $<IF:$<CXX_COMPILER_ID:GNU>,-Wshadow=local,$<$<NOT:$<BOOL:${CMAKE_UNITY_BUILD}>>:-Wshadow>>
-  $<$<AND:$<BOOL:${CMAKE_UNITY_BUILD}>,$<CXX_COMPILER_ID:GNU>>:-Wno-subobject-linkage>)
+  $<$<AND:$<BOOL:${CMAKE_UNITY_BUILD}>,$<COMPILE_LANG_AND_ID:CXX,GNU>>:-Wno-subobject-linkage>)
 
 # `vow_library(raft SOURCES a.cc DEPENDS base storage)` defines vow_raft for the product, and vow_raft_injected for the
 # simulators: the same sources with the injectable bugs compiled in, but disabled. SIMULATES marks a part of a simulator,
