@@ -22,9 +22,12 @@ class ExpiryBounds {
   static constexpr std::uint64_t pass_interval_ms = 1'000;
 
   // Continues the current pass, or starts one if it is due.
-  void advance(const txn::Decisions& decisions, const registered::Table& transactions, std::uint64_t clock_ms);
+  void advance(const txn::Decisions& decisions, const registered::Table& transactions,
+               std::uint64_t clock_ms);
   // Returns the result of the last complete pass, or 0 before the first.
-  [[nodiscard]] std::uint64_t finished_before(const std::string& resource) const { return complete_.of(resource); }
+  [[nodiscard]] std::uint64_t finished_before(const std::string& resource) const {
+    return complete_.of(resource);
+  }
 
  private:
   struct Bounds {

@@ -43,8 +43,9 @@ void check_expiry_bound(NodeId node, const txn::Decisions& decisions, const std:
 
     for (const txn::DecidedBranch& branch : decision->branches) {
       if (decisions.resources().name(branch.resource_index) != resource) continue;
-      throw Violation("the rows of an unfinished decision are kept",
-                      fmt::format("node {} let {} expire in {}", node.value(), to_string(decision->xid), resource));
+      throw Violation(
+          "the rows of an unfinished decision are kept",
+          fmt::format("node {} let {} expire in {}", node.value(), to_string(decision->xid), resource));
     }
   }
 }
