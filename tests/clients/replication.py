@@ -1,7 +1,6 @@
 """A primary and its synchronous standby behind one address. `Pair` is the interface; the members do each database's part."""
 import contextlib
 import copy
-import shutil
 import signal
 
 from address import Address
@@ -66,8 +65,7 @@ class Pair:
     def interrupt_waits(self, kill=False):
         """Cancels the statements that wait for the standby, or kills their sessions. Returns their number."""
         sessions = self.waiting_sessions()
-        for session in sessions:
-            self.primary.interrupt(session, kill)
+        self.primary.interrupt(sessions, kill)
         return len(sessions)
 
     def crash_and_restart(self):
@@ -78,7 +76,7 @@ class Pair:
             # MariaDB can recover a branch whose commit it has logged. The second commit would stop the old standby.
             self.primary.process.kill()
             self._address.disconnect()
-            discard(self.standby)
+            self._discard(self.standby)
             self.primary.crash_and_restart()
             self._add_standby_and_open()
         else:
@@ -93,7 +91,7 @@ class Pair:
         """Begins one of FAILOVERS. A stopped standby catches up only in the planned ones, `switchover` and `read_only`."""
         assert kind in FAILOVERS, kind
         if self._demoted:
-            discard(self._demoted)
+            self._discard(self._demoted)
             self._demoted = None
         if kind in ("switchover", "read_only"):
             self.start_standby()
@@ -113,7 +111,7 @@ class Pair:
                 self._address.freeze()
             case "renamed":
                 self._address = self._new_address()
-        discard(self.primary)
+        self._discard(self.primary)
 
     def promote(self):
         """Ends a failover. New connections reach the new primary from the moment that this returns."""
@@ -133,10 +131,9 @@ class Pair:
     def _wait_for_standby(self):
         wait_until(f"the standby is connected; see {self.standby.process.log}", self.primary.has_standby)
 
-
-def discard(server):
-    server.process.kill()
-    shutil.rmtree(server.data)
+    def _discard(self, server):
+        server.process.kill()
+        self._sandbox.spawn(self.name, ["rm", "-rf", server.data])  # in the background, because it can take seconds
 
 
 class PostgresMember(Postgres):
@@ -148,6 +145,9 @@ class PostgresMember(Postgres):
         command = [self._binaries / "pg_basebackup", "-d", self.url("postgres"), "-D", data, "--write-recovery-conf",
                    "--checkpoint=fast", "--wal-method=fetch", "--no-sync", "--no-manifest"]
         self._sandbox.run("postgres", command, user=self._user, directory=data)
+        # Otherwise every start would flush thousands of files. A killed process loses nothing without fsync.
+        with open(data / "postgresql.auto.conf", "a") as settings:
+            settings.write("fsync = off\n")
 
         standby = copy.copy(self)
         standby.start(data)
@@ -167,12 +167,12 @@ class PostgresMember(Postgres):
     def waiting_sessions(self):
         return self.query("postgres", "SELECT pid FROM pg_stat_activity WHERE wait_event = 'SyncRep'")
 
-    def interrupt(self, session, kill):
-        self.query("postgres", f"SELECT pg_{'terminate' if kill else 'cancel'}_backend({session})")
+    def interrupt(self, sessions, kill):
+        function = "pg_terminate_backend" if kill else "pg_cancel_backend"
+        self.query("postgres", "".join(f"SELECT {function}({session});" for session in sessions))
 
     def reject_writes(self):
-        self.query("postgres", "ALTER SYSTEM SET default_transaction_read_only = on")
-        self.query("postgres", "SELECT pg_reload_conf()")
+        self._configure("default_transaction_read_only = on")
 
     def drain(self):
         self.process.signal(signal.SIGINT)  # A fast shutdown sends the rest of the log.
@@ -181,6 +181,11 @@ class PostgresMember(Postgres):
     def promote(self):
         self.start_receiving()
         assert self.query("postgres", "SELECT pg_promote()") == ["t"], f"the promotion failed; see {self.process.log}"
+        self._configure("fsync = on")
+
+    def _configure(self, setting):
+        self.query("postgres", f"ALTER SYSTEM SET {setting}")
+        self.query("postgres", "SELECT pg_reload_conf()")
 
 
 class SemiSynchronous:
@@ -212,12 +217,13 @@ class SemiSynchronous:
         """Returns only the first session of a group commit. The others wait for that one."""
         return self._sessions("state LIKE 'Waiting for semi-sync ACK%'")
 
-    def interrupt(self, session, kill):
-        try:
-            self.query("mysql", f"KILL {'CONNECTION' if kill else 'QUERY'} {session}")
-        except OSError as error:
-            if "Unknown thread id" not in str(error):
-                raise
+    def interrupt(self, sessions, kill):
+        for session in sessions:
+            try:
+                self.query("mysql", f"KILL {'CONNECTION' if kill else 'QUERY'} {session}")
+            except OSError as error:
+                if "Unknown thread id" not in str(error):
+                    raise
 
     def reject_writes(self):
         self.query("mysql", f"SET GLOBAL {self._read_only} = ON")

@@ -102,7 +102,9 @@ class Postgres(Server):
 
     def __init__(self, sandbox, durable=False, flags=()):
         self._sandbox, self._user = sandbox, unprivileged("postgres")
-        self._flags = ["--max_prepared_transactions=100", "--max_connections=300", f"--fsync={durable}", *flags]
+        self._flags = ["--max_prepared_transactions=100", "--max_connections=300", *flags]
+        if not durable:
+            self._flags.append("--fsync=off")
         self._binaries = postgres_binaries()
         self._psql = self._binaries / "psql"  # The psql in PATH is a slow Perl wrapper.
 
