@@ -277,6 +277,13 @@ class Cluster:
         return tls, [f"--tls.ca_file={self.ca_file}", f"--tls.cert_file={directory}/node.crt",
                      f"--tls.key_file={directory}/node.key", "--auth.admins=admin"]
 
+    def admit_services(self):
+        """Returns the environment of a service that may use every resource of a secure cluster."""
+        token = json.loads(self.vow("token", "create", "bank", "--reason=test", "--output=json"))["secret"]
+        self.vow("grant", "set", "token:bank", "--role=initiator,participant", "--serves=*", "--uses=*", "--reason=test")
+        self.vow("grant", "set", "cert:admin", "--role=participant", "--reason=vow audit opens a session")
+        return {"VOW_CA_FILE": str(self.ca_file), "VOW_TOKEN": token}
+
     def addresses(self, key):
         return ",".join(node.address(key) for node in self.nodes)
 
