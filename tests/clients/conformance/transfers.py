@@ -23,6 +23,7 @@ MESSAGES = {
     "vote": coordinator_call(b"vote", b"/votes"),
     "commit": coordinator_call(b"commit", b"/commit"),
     "report": coordinator_call(b"report", b"/reports"),
+    "reconcile": coordinator_call(b"reconcile", b"reconcile"),
     "start_saga": coordinator_call(b"start_saga", b"sagas"),
     "add_step": coordinator_call(b"add_step", b"/steps"),
     "end_saga": coordinator_call(b"end_saga", b"/end"),
