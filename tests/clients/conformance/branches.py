@@ -94,6 +94,11 @@ class Branch:
             self._service.start()
         finish_manually(database, action, self.name)
 
+    def repair(self):
+        """Applies the work of a lost branch with its marker, after which the service can confirm the commit."""
+        marker = f"UPDATE vow_xa SET nonce = {self.nonce} WHERE xid = '{self.xid}'"
+        self._service.database.query(";".join([*self.work["xa"], marker]))
+
     def marker(self, columns="nonce"):
         return [int(value) for value in self._service.database.query(
             f"SELECT {columns} FROM vow_xa WHERE xid = '{self.xid}'")]

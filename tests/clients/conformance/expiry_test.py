@@ -2,7 +2,7 @@
 import re
 import time
 
-from conformance.branches import WITHOUT_RECOVERY, base32, new_xid, scope
+from conformance.branches import WITHOUT_RECOVERY, base32, new_xid, post, scope
 from conformance.fixture import SHORT_TIMEOUT_MS, ConformanceTest, for_each_sdk, nightly, servers, with_fault
 from conformance.program import Database
 from conformance.sdks import DATABASES
@@ -84,6 +84,18 @@ def await_whole_scan(database, cluster_id):
 
 @for_each_sdk
 class Expiry(ConformanceTest):
+    def setUp(self):
+        """Commits a transfer if the cluster is new, because `finished_before` is 0 until its log has a timestamp."""
+        def finished_before():
+            return post(servers().cluster, "/v1/reconcile", resource="unused", process="test", page=0)["finished_before"]
+
+        if finished_before():
+            return
+        bank = self.new_bank(".first-commit")
+        bank.add(self.sdk, "sqlite")
+        self.assert_outcome(bank.transfer("tcc").run(), "committed")
+        wait_until("rows may expire", finished_before)
+
     def kinds_of_rows(self, database):
         return [Rows, MarkerRows] if database.server.name in self.sdk.xa_servers else [Rows]
 

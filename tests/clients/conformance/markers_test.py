@@ -8,6 +8,8 @@ from conformance.proxy import Message, contains
 from conformance.transfers import MESSAGES
 
 MAX_ROUND_TRIPS = {"postgres": 3, "mariadb": 3, "mysql": 5}
+# The work itself, the monitor, and the search for deadlocks, which a busy machine triggers in every branch.
+WORK_OR_POLLING = rb"(?i)INTO entry|select not .*read_only|lock_waits|processlist|wait_event"
 
 OWN_BRANCH = xa_id("?" * 64)
 RESET_SESSION = "DO 'reset the session'"
@@ -46,19 +48,13 @@ class RoundTrips:
             self._all.append(self._unanswered[connection])
         return data
 
-    def besides_work_and_monitor(self):
-        return [bytes(data) for data in self._all if not re.search(rb"UPDATE account|INTO entry|read_only", data)]
+    def of_branches(self):
+        return [bytes(data) for data in self._all if not re.search(WORK_OR_POLLING, data)]
 
 
 def on_each_xa_server(scenario):
     """Turns the method `scenario(self, bank, initiator, service)` into a test."""
     return lambda self: self.on_banks(functools.partial(scenario, self), self.sdk.xa_servers)
-
-
-def repair(database, branch):
-    """Applies the work of a lost branch with its marker, after which the service can confirm the commit."""
-    marker = f"UPDATE vow_xa SET nonce = {branch.nonce} WHERE xid = '{branch.xid}'"
-    database.query(";".join([*branch.work["xa"], marker]))
 
 
 @for_each_sdk
@@ -101,8 +97,9 @@ class Markers(ConformanceTest):
 
         branch.await_failed_commit("VOW-5223")
         self.assertEqual(branch.marker(), [0])
-        repair(service.database, branch)
+        branch.repair()
 
+    @nightly
     @on_each_xa_server
     def test_marker_of_another_preparation_does_not_confirm_a_commit(self, bank, _, service):
         branch = Branch(bank, service).prepare()
@@ -112,8 +109,9 @@ class Markers(ConformanceTest):
         branch.commit()
 
         branch.await_failed_commit("VOW-5223")
-        repair(service.database, branch)
+        branch.repair()
 
+    @nightly
     @on_each_xa_server
     def test_manual_commit_is_not_confirmed_as_a_rollback(self, bank, _, service):
         branch = Branch(bank, service).prepare()
@@ -123,6 +121,7 @@ class Markers(ConformanceTest):
         service.database.query(f"DELETE FROM entry WHERE transfer = '{branch.transfer.id}';"
                                f"DELETE FROM vow_xa WHERE xid = '{branch.xid}'")
 
+    @nightly
     @on_each_xa_server
     def test_commit_is_not_confirmed_without_the_table(self, bank, _, service):
         branch = Branch(bank, service).prepare()
@@ -202,6 +201,7 @@ class Markers(ConformanceTest):
 
         self.in_parallel(scenario, ["postgres", "mysql", "mariadb"])
 
+    @nightly
     @on_each_xa_server
     def test_recovery_does_not_probe_the_branch_of_another_resource(self, bank, _, service):
         program = self.other_bank(service).add(self.sdk, service.database.server.name)
@@ -252,13 +252,17 @@ class Markers(ConformanceTest):
     @on_each_xa_server
     def test_round_trips_of_a_branch(self, bank, *programs):
         def measure(program):
+            transfer = bank.transfer("xa")
+            work = transfer.work()
+            del work["xa"][0], work["call"]["work"]["xa"][0]  # A driver may send a repeated update without its text.
+
             recorder = program.network.filter = RoundTrips()
-            self.assert_outcome(bank.transfer("xa").run(), "committed")
+            self.assert_outcome(transfer.run(work), "committed")
             program.network.heal()
-            return recorder.besides_work_and_monitor()
+            return recorder.of_branches()
 
         for program in programs:
-            # A single transfer may also open a connection, or be slow enough for a deadlock query.
+            # A single transfer may also open a connection.
             requests = min((measure(program) for _ in range(5)), key=len)
             self.assertTrue(contains(MESSAGES["commit_prepared"].request, b"".join(requests)), requests)
             self.assertLessEqual(len(requests), MAX_ROUND_TRIPS[program.database.server.name], requests)

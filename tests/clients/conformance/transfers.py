@@ -35,6 +35,11 @@ for _effect in ("update", "try", "confirm", "cancel", "execute", "compensate"):
 _numbers = itertools.count(1)
 
 
+def statements(work):
+    """Returns the list of statements that the work runs first."""
+    return work["xa"] if "xa" in work else work["tcc"]["try"]
+
+
 class Transfer:
     """Moves money from the first program's database to the others'. Each program has its own mode."""
 
