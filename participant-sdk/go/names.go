@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"hash/fnv"
 	"math/bits"
-	"math/rand/v2"
 	"regexp"
 	"strconv"
 	"strings"
@@ -63,8 +62,6 @@ type preparation struct {
 	Branch string `json:"branch"`
 	Nonce  uint64 `json:"nonce"`
 }
-
-func newNonce() uint64 { return 1 + rand.Uint64N(maxNonce) }
 
 // branchID identifies a preparation globally.
 type branchID struct {

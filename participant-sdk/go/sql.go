@@ -5,9 +5,7 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
-	"errors"
 	"strings"
-	"sync"
 )
 
 // DB is a database that is accessed through database/sql. Its methods run statements in the transaction of their
@@ -34,16 +32,13 @@ func Open(ctx context.Context, c *Client, name string, source Source) (*DB, erro
 		return nil, errBadOptions.with(err, "import the driver, and check the DSN")
 	}
 	db.SetMaxIdleConns(0) // makes sql.Conn.Close end the session
-
-	source.MaxConns = cmp.Or(source.MaxConns, 16)
-	newPool := func(size int) Pool { return newSQLPool(db, size) }
+	work := newSQLPool(db, cmp.Or(source.MaxConns, 16))
+	pools := Pools{work, newSQLPool(db, controlConns), newSQLPool(db, controlConns), newSQLPool(db, controlConns)}
 	if source.Dialect == SQLite {
 		// Several writers can corrupt the database before SQLite 3.51.3.
 		only := newSQLPool(db, 1)
-		newPool = func(int) Pool { return only }
+		pools = Pools{only, only, only, only}
 	}
-	pools := NewPools(newPool(source.MaxConns), source.MaxConns, newPool)
-
 	r, err := NewResource(ctx, c, name, source.Dialect, pools, source.DBOptions)
 	if err != nil {
 		return nil, err
@@ -54,9 +49,7 @@ func Open(ctx context.Context, c *Client, name string, source Source) (*DB, erro
 // ExecContext executes a statement that returns no rows.
 func (db *DB) ExecContext(ctx context.Context, query string, args ...any) (result sql.Result, err error) {
 	err = db.use(ctx, func(a *Access) error {
-		ctx, cancel := a.conn.bind(ctx)
-		defer cancel()
-		result, err = a.sqlConn().ExecContext(ctx, query, args...)
+		result, err = a.conn.(*sqlConn).conn.ExecContext(ctx, query, args...)
 		return err
 	})
 	return result, err
@@ -65,8 +58,7 @@ func (db *DB) ExecContext(ctx context.Context, query string, args ...any) (resul
 // QueryContext executes a query. Close the rows before the next statement, and before the function returns.
 func (db *DB) QueryContext(ctx context.Context, query string, args ...any) (rows *sql.Rows, err error) {
 	err = db.use(ctx, func(a *Access) error {
-		ctx, _ := a.conn.bind(ctx) // the result needs it until the connection is released
-		rows, err = a.sqlConn().QueryContext(ctx, query, args...)
+		rows, err = a.conn.(*sqlConn).conn.QueryContext(ctx, query, args...)
 		return err
 	})
 	return rows, err
@@ -75,8 +67,7 @@ func (db *DB) QueryContext(ctx context.Context, query string, args ...any) (rows
 // QueryRowContext executes a query that returns at most one row. Scan returns any error.
 func (db *DB) QueryRowContext(ctx context.Context, query string, args ...any) (row *sql.Row) {
 	err := db.use(ctx, func(a *Access) error {
-		ctx, _ := a.conn.bind(ctx) // the result needs it until the connection is released
-		row = a.sqlConn().QueryRowContext(ctx, query, args...)
+		row = a.conn.(*sqlConn).conn.QueryRowContext(ctx, query, args...)
 		return row.Err()
 	})
 	if row == nil {
@@ -91,17 +82,13 @@ func (db *DB) QueryRowContext(ctx context.Context, query string, args ...any) (r
 // PrepareContext prepares a statement, which is closed when the transaction's function returns.
 func (db *DB) PrepareContext(ctx context.Context, query string) (statement *sql.Stmt, err error) {
 	err = db.use(ctx, func(a *Access) error {
-		ctx, cancel := a.conn.bind(ctx)
-		defer cancel()
-		if statement, err = a.sqlConn().PrepareContext(ctx, query); err == nil {
+		if statement, err = a.conn.(*sqlConn).conn.PrepareContext(ctx, query); err == nil {
 			a.closers.Store(statement, nil)
 		}
 		return err
 	})
 	return statement, err
 }
-
-func (a *Access) sqlConn() *sql.Conn { return a.conn.native.(*sqlConn).conn }
 
 type failingConnector struct{ err error }
 
@@ -113,13 +100,10 @@ type sqlPool struct {
 	db     *sql.DB
 	idle   chan *sqlConn
 	vacant chan struct{} // a token for each connection that may be opened
-
-	mu     sync.Mutex // guards resets, and is held to add to idle
-	resets int
 }
 
 func newSQLPool(db *sql.DB, size int) *sqlPool {
-	p := &sqlPool{db: db, idle: make(chan *sqlConn, max(size, 1)), vacant: make(chan struct{}, max(size, 1))}
+	p := &sqlPool{db, make(chan *sqlConn, max(size, 1)), make(chan struct{}, max(size, 1))}
 	for range cap(p.vacant) {
 		p.vacant <- struct{}{}
 	}
@@ -139,45 +123,12 @@ func (p *sqlPool) Acquire(ctx context.Context) (Conn, error) {
 		return nil, ctx.Err()
 	case <-p.vacant:
 	}
-
-	p.mu.Lock()
-	resets := p.resets
-	p.mu.Unlock()
-
 	conn, err := p.db.Conn(ctx)
-	if errors.Is(err, context.DeadlineExceeded) {
-		err = errTimedOut
-	}
 	if err != nil {
 		p.vacant <- struct{}{}
 		return nil, err
 	}
-	return &sqlConn{pool: p, conn: conn, resets: resets}, nil
-}
-
-func (p *sqlPool) Reset() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.resets++
-	for {
-		select {
-		case conn := <-p.idle:
-			conn.Release(false)
-		default:
-			return
-		}
-	}
-}
-
-// keep makes the connection idle, unless it is older than the last reset.
-func (p *sqlPool) keep(conn *sqlConn) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if conn.resets != p.resets {
-		return false
-	}
-	p.idle <- conn
-	return true
+	return &sqlConn{pool: p, conn: conn}, nil
 }
 
 // Close waits for the connections that are in use.
@@ -196,35 +147,28 @@ func (p *sqlPool) Close() {
 }
 
 type sqlConn struct {
-	pool   *sqlPool
-	conn   *sql.Conn
-	state  ConnState
-	resets int // of the pool, before the connection was opened
+	pool  *sqlPool
+	conn  *sql.Conn
+	state ConnState
 }
 
 func (c *sqlConn) State() *ConnState { return &c.state }
 
 func (c *sqlConn) Release(reusable bool) {
-	if reusable && c.pool.keep(c) {
+	if reusable {
+		c.pool.idle <- c
 		return
 	}
 	c.close()
 	c.pool.vacant <- struct{}{}
 }
 
-// CloseSocket ends the session through the driver, because sql.Conn.Close waits for rows that the application forgot.
-// It waits for a running statement, which only its context can interrupt.
-func (c *sqlConn) CloseSocket() {
-	_ = protect(func() error { // Raw can panic if database/sql closes the connection concurrently
-		return c.conn.Raw(func(conn any) error {
-			conn.(driver.Conn).Close()
-			return nil
-		})
-	})
-}
-
+// close ends the session through the driver, because sql.Conn.Close waits for rows that the application forgot.
 func (c *sqlConn) close() {
-	c.CloseSocket()
+	_ = c.conn.Raw(func(conn any) error {
+		conn.(driver.Conn).Close()
+		return nil
+	})
 	go c.conn.Close()
 }
 
@@ -243,24 +187,13 @@ func (c *sqlConn) Exec(ctx context.Context, query string, args ...any) (result s
 	return result, err
 }
 
-func (c *sqlConn) Query(ctx context.Context, query string, args ...any) ([][]string, error) {
-	before, last, hasSeveral := strings.Cut(query, ";\n")
-	if !hasSeveral {
-		return c.readRows(ctx, query, args)
+func (c *sqlConn) Query(ctx context.Context, query string, args ...any) (table [][]string, err error) {
+	if before, last, found := strings.Cut(query, ";\n"); found {
+		if _, err := c.conn.ExecContext(ctx, before); err != nil {
+			return nil, err
+		}
+		query = last
 	}
-
-	// After an error, the caller closes the connection, which ends the transaction.
-	if _, err := c.Exec(ctx, "begin; "+before); err != nil {
-		return nil, err
-	}
-	table, err := c.readRows(ctx, last, args)
-	if err == nil {
-		_, err = c.Exec(ctx, "commit")
-	}
-	return table, err
-}
-
-func (c *sqlConn) readRows(ctx context.Context, query string, args []any) (table [][]string, err error) {
 	rows, err := c.conn.QueryContext(ctx, query, args...)
 	if err != nil {
 		return nil, err

@@ -251,11 +251,10 @@ func (t *transaction) classify(ctx context.Context, err error) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, b := range t.branches {
-		isTransient := b.access != nil && b.access.isTransient(err)
-		if (isTransient || errors.Is(err, context.DeadlineExceeded)) && time.Now().After(t.deadline) {
+		if errors.Is(err, context.DeadlineExceeded) && time.Now().After(t.deadline) {
 			return errDeadlinePassed.with(b.resource.name, fmt.Errorf("continue (%w)", err))
 		}
-		if ctx.Err() == nil && isTransient {
+		if ctx.Err() == nil && b.access != nil && b.access.isTransient(err) {
 			return errTransient.with(t.name, err)
 		}
 	}

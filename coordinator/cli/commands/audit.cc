@@ -19,7 +19,8 @@ namespace vow::cli {
 namespace {
 
 constexpr const char* audit_limits =
-    "branches that a database has lost or whose rows have expired, which leave no record to check";
+    "finished `xa` branches on PostgreSQL, MariaDB and MySQL, which leave no record to check, and records "
+    "that have expired";
 
 struct AuditFlags {
   DatabaseFlags databases;

@@ -1,4 +1,0 @@
-"""The workloads by name. ../README.md describes their interface."""
-from chaos.workloads.bank import Bank
-
-WORKLOADS = {"bank": Bank}
