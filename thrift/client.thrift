@@ -731,6 +731,11 @@ struct ReconcileResponse {
   1: list<BranchResolution> resolutions = [],
   /** True in recovery mode. Delete no rows then, or if the call fails, because they may be the only evidence of a commit. */
   2: bool keep_rows = false,
+  /**
+   * Time in Unix milliseconds. All commits on the resource with an earlier deadline have finished. Keep the rows of
+   * later transactions.
+   */
+  3: i64 finished_before = 0,
 }
 
 // Operators

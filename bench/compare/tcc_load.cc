@@ -24,7 +24,7 @@ class EmptyStore final : public record::store, record::rows {
   void create_table() override {}
   void transact(const preparation&, const transaction& work) override { work(nullptr, *this); }
   std::vector<row_summary> list(std::size_t, std::optional<std::uint32_t>) override { return {}; }
-  bool remove_expired(std::uint32_t, const saga_filter&) override { return false; }
+  bool remove_expired(const expiry_scope&, const saga_filter&) override { return false; }
 
   bool add(const record::row&) override { return true; }
   std::optional<record::row> find(const preparation& id) override {

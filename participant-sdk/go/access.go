@@ -13,22 +13,22 @@ import (
 // goroutine or a statement that outlives the function would otherwise write outside the transaction. Only driver
 // adapters use this type.
 type Access struct {
-	resource *Resource
-	conn     Conn
-	gate     sync.RWMutex // shared by the statements; end takes it permanently
-	ended    sync.Once
-	closers  sync.Map    // a set of io.Closer
-	lost     atomic.Bool // a statement has lost the connection
+	conn    *connection
+	gate    sync.RWMutex // shared by the statements; end takes it permanently
+	ended   sync.Once
+	closers sync.Map    // a set of io.Closer
+	lost    atomic.Bool // a statement has lost the connection
 }
 
 // Do calls fn with the connection, unless the access has ended.
 func (a *Access) Do(fn func(Conn) error) error {
 	if !a.gate.TryRLock() {
-		return errTransactionFinished.with(a.resource.name)
+		return errTransactionFinished.with(a.conn.resource.name)
 	}
 	defer a.gate.RUnlock()
-	err := fn(a.conn)
-	if err != nil && a.resource.dialect.isLost(err) {
+	err := fn(a.conn.native)
+	a.conn.observe(err)
+	if err != nil && a.conn.resource.dialect.isLost(err) {
 		a.lost.Store(true)
 	}
 	return err
@@ -46,8 +46,11 @@ func (a *Access) end() {
 
 // isTransient reports whether this database caused an error of the application, and a retry may succeed.
 func (a *Access) isTransient(err error) bool {
+	if a.conn.alive.Err() != nil && errors.Is(err, context.Canceled) {
+		return true // the SDK has interrupted the statement
+	}
 	ambiguous := as[*net.OpError](err) != nil || errors.Is(err, io.ErrUnexpectedEOF) // any socket or parser has these
-	return a.resource.dialect.isTransient(err) && (!ambiguous || a.lost.Load())
+	return a.conn.resource.dialect.isTransient(err) && (!ambiguous || a.lost.Load())
 }
 
 // Enlist returns the access through which a driver adapter runs the application's statements. Its connection is that of
@@ -65,7 +68,7 @@ func Enlist(ctx context.Context, r *Resource) (*Access, error) {
 	var access *Access
 	if err := t.enter(r.name, func() {
 		for _, b := range t.branches {
-			if b.resource == r && b.active {
+			if b.resource == r && b.isActive() {
 				access = b.access
 			}
 		}
@@ -75,9 +78,8 @@ func Enlist(ctx context.Context, r *Resource) (*Access, error) {
 	if access != nil {
 		return access, t.leave(r.name, nil, func() {})
 	}
-	b := &branch{branchID: branchID{t.xid, preparation{Branch: branchName(t.path, r.name)}}, resource: r, active: true}
-	err := r.beginBranch(ctx, t, b)
-	b.access = &Access{resource: r, conn: b.conn}
+	b := &branch{branchID: branchID{t.xid, preparation{branchName(t.path, r.name), newNonce()}}, resource: r}
+	err := b.begin(ctx, t.deadline)
 	return b.access, t.adopt(ctx, b, err)
 }
 

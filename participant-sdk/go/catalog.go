@@ -150,9 +150,9 @@ var (
 	errPgConnectFailed = define(5211, nil, retryable, RolledBack,
 		"connecting to PostgreSQL failed: %v",
 		"check that the server is running and the connection string is correct")
-	errPgDuplicateActive = define(5212, nil, retryable, RolledBack,
-		"branch %v is active in another request",
-		"retry after the other request completes")
+	errDuplicateBranch = define(5212, nil, retryable, RolledBack,
+		"branch %v was finished by another request, so this duplicate is rolled back",
+		"no action is needed: the work takes effect at most once")
 	errPgCannotBePrepared = define(5214, ErrMisuse, permanent, RolledBack,
 		"preparing %v failed, and its work is rolled back: %v",
 		"%v")
@@ -163,7 +163,7 @@ var (
 		"preparing %v failed, and its work is rolled back: %v",
 		"see the server's message; a statement of this branch or a deferred constraint failed")
 	errPgEndedByApplication = define(5217, ErrMisuse, permanent, RolledBack,
-		"branch %v has no open transaction: the application ran COMMIT, ROLLBACK or PREPARE TRANSACTION",
+		"branch %v has no open transaction: the application ran COMMIT, ROLLBACK, PREPARE TRANSACTION or RESET ALL",
 		"remove those statements; review any changes that the application committed, because they are not rolled back")
 	errPgPrepareInDoubt = define(5219, nil, retryable, RolledBack,
 		"the connection to PostgreSQL was lost, or the statement cancelled, while %v was being prepared, and the branch is still in doubt: %v",
@@ -174,12 +174,12 @@ var (
 	errPgPhaseTwoFailed = define(5221, nil, permanent, Unknown,
 		"%v %v failed, or its response was lost: %v",
 		"no action is needed: Vow retries until it succeeds")
-	errPgOutcomeMismatch = define(5222, nil, permanent, Unknown,
-		"%v %v failed: the branch was already %v outside Vow",
+	errBranchCommittedManually = define(5222, nil, permanent, Unknown,
+		"%v cannot be rolled back: it was committed outside Vow",
 		"this database is now inconsistent with the other participants; find out who finished the branch manually, and repair the data")
-	errPgBranchMissing = define(5223, nil, permanent, Committed,
-		"the transaction of %v is committed, but the branch is not prepared, and %v",
-		"a failover or restore can lose a prepared branch: check whether its changes are in the database, then resolve the branch with `vow tx resolve`")
+	errBranchLost = define(5223, nil, permanent, Committed,
+		"the transaction of %v is committed, but this database has neither the branch nor its marker",
+		"a failover, a restore or a manual rollback has lost the branch, or this is the wrong database: apply the missing changes, then resolve the branch with `vow tx resolve`")
 	errPgQueryFailed = define(5224, nil, retryable, RolledBack,
 		"%v in PostgreSQL failed: %v",
 		"Vow retries automatically; see the server's message")
@@ -192,21 +192,12 @@ var (
 	errMySQLPoolExhausted = define(5235, nil, retryable, RolledBack,
 		"connection pool exhausted: all %v connections stayed in use for %v ms",
 		"if this recurs, raise DBOptions.MaxConns; a branch holds its connection until it finishes")
-	errMySQLAttachedToSession = define(5236, nil, retryable, Unknown,
-		"%v of %v is blocked: %v holds the branch, and no other session can finish it until that one closes",
-		"Vow retries automatically. If the preparing process has died, the server eventually closes its session; KILL closes it immediately and loses nothing")
-	errMySQLServerChanged = define(5237, nil, permanent, Unknown,
-		"XA COMMIT of %v found no such branch, and the server has changed since prepare, so the branch may be lost. Prepared on: %v; current server: %v",
-		"check whether a replica without the branch was promoted or the address has changed; apply any missing changes, then record the outcome with `vow tx resolve`")
 	errMySQLSessionLeftBranch = define(5238, ErrRolledBack, permanent, RolledBack,
 		"%v of %v failed: the session left the branch, so its work is lost (%v: %v)",
 		"do not reset or reconnect the connection, change its user, or run XA statements inside a branch")
 	errMySQLPrepareInDoubt = define(5239, nil, retryable, RolledBack,
 		"the connection was lost during XA PREPARE of %v, and the branch is in doubt (%v)",
 		"recovery rolls back the branch once the server responds")
-	errMySQLDuplicateRequest = define(5248, nil, retryable, RolledBack,
-		"the branch %v is %v: the request is a duplicate",
-		"the first request may still succeed")
 	errSQLiteBusy = define(5250, ErrRolledBack, retryable, RolledBack,
 		"timed out waiting to write to %v: %v",
 		"if this persists, find the prepared branch with `vow participants` or in the table vow_branch")
@@ -298,9 +289,12 @@ var mysqlErrors = []struct {
 	{[]int{2014}, define(5241, nil, permanent, RolledBack,
 		"%v failed: an earlier statement has unfetched rows (%v)",
 		"fetch or free each result before the next statement, and before the transaction ends")},
-	{[]int{1290, 1792, 1836}, define(5242, nil, permanent, RolledBack,
+	{[]int{1290, 1836}, define(5242, nil, retryable, RolledBack,
 		"%v failed: the server is read-only (%v)",
 		"connect to the primary, or turn off read_only")},
+	{[]int{1792}, define(5242, nil, permanent, RolledBack,
+		"%v failed: the transaction is read-only (%v)",
+		"do not write in a read-only transaction")},
 	{[]int{1021, 1114}, define(5243, nil, permanent, RolledBack,
 		"%v failed: the server's disk or table is full (%v)",
 		"free disk space on the server")},

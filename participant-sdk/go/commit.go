@@ -10,26 +10,23 @@ import (
 	"time"
 )
 
-const (
-	phaseTwoTimeout = 30 * time.Second
-	confirmTimeout  = 5 * time.Second
-)
+const confirmTimeout = 5 * time.Second
 
 // branch is work of a transaction on one resource. It is in use from its claim until release or finish.
 type branch struct {
 	branchID
-	resource *Resource
-	conn     Conn    // of an xa branch that this process began
-	access   *Access // the application's use of conn
-	active   bool    // conn has the branch's unprepared transaction
-	check    string  // PostgreSQL's statements that precede the prepare
-	released bool
+	resource      *Resource
+	released      bool
+	isFromListing bool // recovery found it, so it may belong to another resource
+
+	conn     *connection // of an xa branch that this process began, until its prepare
+	access   *Access     // the application's use of conn
+	deadline *time.Timer // severs conn
 }
 
 func (b *branch) release(finishedBy string) {
-	if b.conn != nil {
-		b.conn.Release(!b.active)
-		b.conn = nil
+	if b.isActive() {
+		b.disconnect(false)
 	}
 	if !b.released {
 		b.released = true
@@ -40,17 +37,14 @@ func (b *branch) release(finishedBy string) {
 // finish commits or rolls back the branch, and releases it.
 func (b *branch) finish(ctx context.Context, action, traceparent string) (err error) {
 	r := b.resource
-	ctx, cancel := context.WithTimeout(ctx, phaseTwoTimeout)
-	defer cancel()
-	if b.active {
-		b.active = r.xa.abort(ctx, b) != nil // closing the connection also rolls back
-		b.release("")
+	if b.isActive() {
+		b.abort(ctx)
 	}
 	if b.released {
 		return nil
 	}
+
 	ctx, span := r.client.startSpan(ctx, "vow.phase_two", traceparent)
-	finishOn := func(conn Conn) error { return r.xa.finish(ctx, conn, b.branchID, action == "commit") }
 	switch {
 	case b.isBarrier():
 		var group sync.WaitGroup // on this goroutine, runtime.Goexit would leave the branch in use
@@ -59,45 +53,40 @@ func (b *branch) finish(ctx context.Context, action, traceparent string) (err er
 		group.Wait()
 	case r.xaError != nil:
 		err = reassign{r.xaError}
-	case b.conn == nil || finishOn(b.conn) != nil:
-		if b.conn != nil {
-			b.conn.Release(false)
-			b.conn = nil
-		}
-		err = r.withControl(ctx, finishOn)
+	default:
+		err = b.finishPrepared(ctx, action == "commit")
 	}
+
 	outcome := RolledBack
 	if action == "commit" {
 		outcome = Committed
 	}
 	span.set("vow.resource", r.name).end(b.XID, err, outcome, "failed")
-	if err != nil {
-		b.release("")
-		r.client.log.WarnContext(ctx, "cannot finish a branch yet", "action", action, "error", err)
-		return err
+
+	if err == nil {
+		b.release(action)
+		return nil
 	}
-	b.release(action)
-	return nil
+	b.release("")
+	if err != errUnproven {
+		r.client.log.WarnContext(ctx, "cannot finish a branch yet", "action", action, "error", err)
+	}
+	return err
 }
 
 // prepare prepares the xa branches. A cancellation does not interrupt it, because a branch in doubt would keep its
 // locks until recovery.
 func (t *transaction) prepare(ctx context.Context) error {
-	ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), t.deadline.Add(callTimeout))
-	defer cancel()
+	ctx = context.WithoutCancel(ctx)
 	return t.eachBranch(func(b *branch) error {
-		if !b.active {
+		if !b.isActive() {
 			return nil
 		}
 		if time.Now().After(t.deadline) {
 			return errDeadlinePassed.with(b.resource.name, "prepare")
 		}
 		ctx, span := t.client.startSpan(ctx, "vow.prepare", "")
-		err := b.resource.xa.prepare(ctx, b)
-		if err != nil {
-			b.release("") // recovery rolls it back if it was prepared
-		}
-		b.active = false
+		err := b.prepare(ctx)
 		span.set("vow.resource", b.resource.name).end(t.xid, err, "prepared", "failed")
 		return err
 	})

@@ -3,6 +3,7 @@ package vow
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,13 +11,22 @@ import (
 
 const (
 	expiryBatchRows  = 500
+	markerBatchRows  = 1000
 	maxExpiryBatches = 20
 	maxTerm          = 1<<28 - 1
 )
 
+// expiry is the deletion of one cluster's rows after a scan.
+type expiry struct {
+	*scanner
+	cluster     uint64
+	cutoff      int64 // in Unix milliseconds
+	boundRaised bool
+}
+
 // expiryBatch is the result of examining consecutive rows of a cluster.
 type expiryBatch struct {
-	keys  []string // conditions that match the expired rows
+	xids  []string // of the expired rows
 	sagas []found  // the sagas of old steps, which may still run
 	next  string   // the xid after which the next batch starts; empty at the cluster's end
 }
@@ -28,35 +38,104 @@ func lastXID(cluster, term uint64) string {
 
 // query runs an idempotent statement on a control connection.
 func (s *scanner) query(ctx context.Context, format string, args ...any) (rows [][]string, err error) {
-	err = s.withControl(ctx, func(conn Conn) (err error) {
-		rows, err = conn.Query(ctx, fmt.Sprintf(format, args...))
+	err = s.withControl(ctx, func(conn *connection) (err error) {
+		rows, err = conn.query(ctx, fmt.Sprintf(format, args...))
 		return err
 	})
 	return rows, err
 }
 
-// deleteExpired deletes the cluster's barrier rows whose retention has ended. Its work is bounded, and the next call
-// continues it. hasBacklog means that it reached the bound while it was changing rows.
-func (s *scanner) deleteExpired(ctx context.Context, cluster uint64) (hasBacklog bool, err error) {
+// hasExpired reports whether the transaction is below the expiry bound. Its rows may be deleted, but if it committed,
+// all its branches were confirmed. Only a coordinator that was restored from a backup repeats such a commit.
+func (r *Resource) hasExpired(ctx context.Context, conn *connection, xid string) (bool, error) {
+	x, _ := parseXID(xid)
+	rows, err := conn.query(ctx, fmt.Sprintf("select deadline from %s where scope = %d limit 1",
+		r.tableName("vow_expiry"), r.scope(x.cluster)))
+	return len(rows) > 0 && x.deadlineMs() < number(rows[0][0]), err
+}
+
+// deleteExpired deletes the cluster's markers and barrier rows whose retention has ended. Its work is limited, and the
+// next call continues it. hasBacklog means that it reached the limit while it was changing rows.
+func (s *scanner) deleteExpired(ctx context.Context, cluster uint64, finishedBefore int64) (hasBacklog bool, _ error) {
+	text := s.dialect.text()
+	now, err := s.query(ctx, "select %s limit 1", text.now)
+	if err != nil {
+		return false, err
+	}
+	cutoff := min(number(now[0][0])-text.retention.Milliseconds(), finishedBefore)
+
+	e := &expiry{scanner: s, cluster: cluster, cutoff: cutoff}
+	moreMarkers, markersErr := e.deleteMarkers(ctx)
+	moreBarriers, barriersErr := e.deleteBarriers(ctx)
+	return moreMarkers || moreBarriers, errors.Join(markersErr, barriersErr)
+}
+
+// delete runs a statement that deletes rows. It raises the expiry bound first, or the rows would appear to be lost.
+func (e *expiry) delete(ctx context.Context, format string, args ...any) error {
+	if e.cluster != 0 && !e.boundRaised {
+		_, err := e.query(ctx, e.dialect.text().raiseBound, e.tableName("vow_expiry"), e.scope(e.cluster), e.cutoff)
+		if err != nil {
+			return err
+		}
+		e.boundRaised = true
+	}
+
+	_, err := e.query(ctx, format, args...)
+	return err
+}
+
+func (e *expiry) deleteMarkers(ctx context.Context) (hasBacklog bool, err error) {
+	table := e.tableName("vow_xa")
+	if table == "" || e.server == nil || e.cluster == 0 {
+		return false, nil
+	}
+
+	isExpired := fmt.Sprintf("scope = %d and deadline < %d", e.scope(e.cluster), e.cutoff)
 	for range maxExpiryBatches {
-		batch, err := s.findExpired(ctx, cluster, s.positions[cluster])
+		rows, err := e.query(ctx, "select count(*) from (select 1 from %s where %s limit %d) as expired limit 1",
+			table, isExpired, markerBatchRows)
+		if err != nil || rows[0][0] == "0" {
+			return false, err
+		}
+
+		// The exact count keeps InnoDB from waiting for the next marker, which may be prepared.
+		count := number(rows[0][0])
+		err = e.delete(ctx, e.dialect.text().deleteMarkers, table, isExpired, count)
+		if isLockTimeout(err) {
+			return false, nil
+		}
+		if err != nil || count < markerBatchRows {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+func (e *expiry) deleteBarriers(ctx context.Context) (hasBacklog bool, err error) {
+	table := e.tableName("vow_branch")
+	if table == "" {
+		return false, nil
+	}
+
+	for range maxExpiryBatches {
+		batch, err := e.findExpired(ctx, e.positions[e.cluster])
 		if err != nil {
 			return false, err
 		}
-		s.positions[cluster] = batch.next
+		e.positions[e.cluster] = batch.next
 		if batch.sagas != nil {
-			released, keepRows, err := s.releaseSteps(ctx, batch.sagas)
+			released, keepRows, err := e.releaseSteps(ctx, batch.sagas)
 			if err != nil || keepRows {
 				return false, err
 			}
 			hasBacklog = hasBacklog || released
 		}
-		if batch.keys != nil {
+		if batch.xids != nil {
 			hasBacklog = true
 			// A delete along the state index can deadlock with updates.
-			_, err = s.query(ctx, `delete /*+ INDEX(vow_branch PRIMARY) */ from %s
-				where coalesce(state, '') in ('committed', 'cancelled') and (%s)`,
-				s.barrierTable(), strings.Join(batch.keys, " or "))
+			err = e.delete(ctx, `delete /*+ INDEX(vow_branch PRIMARY) */ from %s
+				where xid in ('%s') and coalesce(state, '') in ('committed', 'cancelled')
+				and created_at < %d and deadline < %[3]d`, table, strings.Join(batch.xids, "', '"), e.cutoff)
 		}
 		if err != nil || batch.next == "" {
 			return false, err
@@ -67,25 +146,20 @@ func (s *scanner) deleteExpired(ctx context.Context, cluster uint64) (hasBacklog
 
 // findExpired examines the cluster's rows that follow an xid, or else its first rows. They are adjacent in the primary
 // key, so the rows of other clusters cost nothing.
-func (s *scanner) findExpired(ctx context.Context, cluster uint64, after string) (batch expiryBatch, err error) {
-	text := s.dialect.text()
-	now, err := s.query(ctx, "select %s", text.now)
-	if err != nil {
-		return batch, err
-	}
-	cutoff := number(now[0][0]) - text.retention.Milliseconds()
+func (e *expiry) findExpired(ctx context.Context, after string) (batch expiryBatch, err error) {
+	cluster, cutoff := e.cluster, e.cutoff
+
 	// Any further condition could make the database use the state index, or read more rows than the limit.
-	rows, err := s.query(ctx, `select xid, branch, state, created_at, deadline from %s
-		where xid > '%s' and xid <= '%s' order by xid limit %d`, s.barrierTable(),
+	rows, err := e.query(ctx, `select xid, state, created_at, deadline from %s
+		where xid > '%s' and xid <= '%s' order by xid limit %d`, e.tableName("vow_branch"),
 		cmp.Or(after, xidFields{cluster: cluster}.String()), lastXID(cluster, maxTerm), expiryBatchRows)
 	for _, row := range rows {
-		id := branchID{row[0], preparation{row[1], 1}}
-		state, createdAt, deadline := row[2], number(row[3]), number(row[4])
-		if !preparedPattern.MatchString(id.String()) {
+		xid, state, createdAt, deadline := row[0], row[1], number(row[2]), number(row[3])
+		x, valid := parseXID(xid)
+		if !valid {
 			continue
 		}
-		x, _ := parseXID(id.XID)
-		batch.next = id.XID
+		batch.next = xid
 		if int64(x.beginMs) >= cutoff { // the rest of the term began even later, so none of it has expired
 			batch.next = lastXID(x.cluster, x.term)
 		}
@@ -94,9 +168,9 @@ func (s *scanner) findExpired(ctx context.Context, cluster uint64, after string)
 			continue
 		}
 		if deadline < cutoff {
-			batch.keys = append(batch.keys, fmt.Sprintf("(xid = '%s' and branch = '%s')", id.XID, id.Branch))
+			batch.xids = append(batch.xids, xid)
 		} else if deadline == noDeadline {
-			batch.sagas = append(batch.sagas, found{Name: id.XID, State: "finished"})
+			batch.sagas = append(batch.sagas, found{Name: xid, State: "finished"})
 		}
 	}
 	batch.sagas = slices.Compact(batch.sagas)
@@ -121,7 +195,7 @@ func (s *scanner) releaseSteps(ctx context.Context, sagas []found) (released, ke
 	if finished != nil {
 		_, err = s.query(ctx, `update /*+ INDEX(vow_branch PRIMARY) */ %s set deadline = %[2]s, created_at = %[2]s
 			where xid in ('%s') and kind = 'step' and deadline = %d`,
-			s.barrierTable(), s.dialect.text().now, strings.Join(finished, "', '"), int64(noDeadline))
+			s.tableName("vow_branch"), s.dialect.text().now, strings.Join(finished, "', '"), int64(noDeadline))
 	}
 	return finished != nil, false, err
 }

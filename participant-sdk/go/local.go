@@ -7,14 +7,19 @@ import (
 	"fmt"
 )
 
+// localTimeout limits each of the SDK's requests in a local transaction.
+const localTimeout = requestTimeout + lockTimeout
+
 // local is a local transaction, which may hold the barrier row of a branch.
 type local struct {
 	*Resource
 	id      branchID
-	conn    Conn
+	conn    *connection
 	access  *Access
 	check   string // fails if the application has ended the transaction; empty once it has run
 	failure error  // of a fence
+	isProof bool   // its only change is that of find to a finished row
+	wrote   bool   // it has changed its row or run a callback
 }
 
 func localOf(ctx context.Context) *local {
@@ -28,7 +33,7 @@ func (r *Resource) Local(ctx context.Context, fn func(context.Context) error) er
 	if localOf(ctx) != nil || transactionOf(ctx) != nil {
 		return errNested.with("a local transaction")
 	}
-	err := r.transact(ctx, r.pools.Work, branchID{preparation: preparation{Branch: "local"}}, func(l *local) error {
+	err := r.transact(ctx, r.pools.work, branchID{preparation: preparation{Branch: "local"}}, func(l *local) error {
 		return l.call(ctx, fn)
 	})
 	if e, ok := err.(*Error); ok && e.Outcome == Unknown {
@@ -41,28 +46,36 @@ func (r *Resource) Local(ctx context.Context, fn func(context.Context) error) er
 // transact runs body in a local transaction. A cancellation does not interrupt the commit.
 func (r *Resource) transact(ctx context.Context, pool Pool, id branchID, body func(*local) error) (err error) {
 	l := &local{Resource: r, id: id}
-	l.conn, err = r.acquire(ctx, pool, func(conn Conn) (err error) {
+	l.conn, err = r.acquire(ctx, pool, func(conn *connection) (err error) {
+		conn.timeout = localTimeout
 		l.check, err = r.dialect.beginLocal(ctx, conn)
 		return l.wrap(opLocal, err)
 	})
 	if err != nil {
 		return err
 	}
+
+	text, ending := r.dialect.text(), context.WithoutCancel(ctx)
 	committed := false
-	end := func(statements []string) error {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), phaseTwoTimeout)
-		defer cancel()
-		return execAll(ctx, l.conn, statements...)
+	defer func() { l.conn.release(committed || l.conn.execAll(ending, text.rollback...) == nil) }()
+
+	// Even a failure that rests on a finished row counts only after the commit, because a failover can lose the row.
+	result := body(l)
+	if result != nil && !l.isProof {
+		return result
 	}
-	defer func() { l.conn.Release(committed || end(r.dialect.text().rollback) == nil) }()
-	if err = body(l); err == nil {
-		err = l.verify(ctx)
+	if err := l.verify(ctx); err != nil {
+		return err
 	}
-	if err == nil {
-		err = l.wrap(opCommit, end(r.dialect.text().commit))
+
+	commit := func() error { return l.wrap(opCommit, l.conn.execAll(ending, text.commit)) }
+	if l.wrote {
+		err = r.admit(commit)
+	} else {
+		err = commit() // succeeds without the standbys, so it must not end a stall
 	}
 	committed = err == nil
-	return err
+	return cmp.Or(err, result)
 }
 
 func (l *local) wrap(op operation, err error) error {
@@ -74,7 +87,7 @@ func (l *local) wrap(op operation, err error) error {
 
 func (l *local) verify(ctx context.Context) (err error) {
 	if l.check != "" {
-		_, err = l.conn.Exec(ctx, l.check)
+		_, err = l.conn.exec(ctx, l.check)
 		l.check = ""
 	}
 	return l.wrap(opCheck, err)
@@ -82,8 +95,13 @@ func (l *local) verify(ctx context.Context) (err error) {
 
 // call runs a callback of the application, and verifies that its work is intact.
 func (l *local) call(ctx context.Context, fn func(context.Context) error) error {
-	work, cancel := context.WithCancel(context.WithValue(withKey(ctx, l.id), scopeKey{}, l))
-	l.access = &Access{resource: l.Resource, conn: l.conn}
+	// The callback and its deferred triggers may take long, so only the monitor ends them.
+	l.conn.timeout = 0
+	defer func() { l.conn.timeout = localTimeout }()
+
+	work, cancel := l.conn.bind(context.WithValue(withKey(ctx, l.id), scopeKey{}, l))
+	l.wrote = true
+	l.access = &Access{conn: l.conn}
 	err := func() error {
 		defer l.access.end()
 		defer cancel() // interrupts the statements of other goroutines
@@ -121,18 +139,13 @@ type barrier struct {
 	payload             []byte
 }
 
-// barrierTable returns the name of vow_branch, which must be known before the local transaction begins.
-func (r *Resource) barrierTable() any {
-	name, _ := r.tables.Load("vow_branch")
-	return name
-}
-
 // add inserts the row, unless the branch has one or the deadline has passed.
 func (l *local) add(ctx context.Context, row barrier, deadlineMs int64) (added bool, err error) {
 	t := l.dialect.text()
-	result, err := l.conn.Exec(ctx, fmt.Sprintf(`insert into %s
+	result, err := l.conn.exec(ctx, fmt.Sprintf(`insert into %s
 		(xid, branch, nonce, kind, action, state, payload, created_at, deadline)
-		select '%s', '%s', %d, '%s', %s, '%s', %s, %s, %d %s where %s < %d %s`, l.barrierTable(), l.id.XID, l.id.Branch,
+		select '%s', '%s', %d, '%s', %s, '%s', %s, %s, %d %s where %s < %d %s`,
+		l.tableName("vow_branch"), l.id.XID, l.id.Branch,
 		row.nonce, row.kind, t.arg1, row.state, t.arg2, t.now, deadlineMs, t.fromDual, t.now, deadlineMs, t.onConflict),
 		row.action, row.payload)
 	if err != nil {
@@ -146,28 +159,42 @@ func (l *local) add(ctx context.Context, row barrier, deadlineMs int64) (added b
 			count = 0
 		}
 	}
+	l.wrote = l.wrote || count > 0
 	return count > 0, l.wrap(opLocal, err)
 }
 
 // find locks and returns the row. Its state is empty if there is none.
 func (l *local) find(ctx context.Context) (barrier, error) {
 	t := l.dialect.text()
-	rows, err := l.conn.Query(ctx, fmt.Sprintf(
-		"select nonce, kind, action, state, %s from %s where xid = '%s' and branch = '%s' %s",
-		t.hexPayload, l.barrierTable(), l.id.XID, l.id.Branch, t.forUpdate))
+	rows, err := l.conn.query(ctx, fmt.Sprintf(
+		"select nonce, kind, action, state, %s from %s where xid = '%s' and branch = '%s' limit 1 %s",
+		t.hexPayload, l.tableName("vow_branch"), l.id.XID, l.id.Branch, t.forUpdate))
 	if err != nil || len(rows) == 0 {
 		return barrier{}, l.wrap(opLocal, err)
 	}
 	row := rows[0]
+
+	// The primary can show a commit that its standbys lack. Committing a change of the row proves that they have it.
+	if state := row[3]; l.server != nil && (state == "committed" || state == "cancelled") {
+		err := l.conn.execAll(ctx, fmt.Sprintf(
+			"update %s set created_at = created_at + 1 where xid = '%s' and branch = '%s'",
+			l.tableName("vow_branch"), l.id.XID, l.id.Branch))
+		if err != nil {
+			return barrier{}, l.wrap(opLocal, err)
+		}
+		l.isProof, l.wrote = true, true
+	}
+
 	payload, err := hex.DecodeString(row[4])
 	return barrier{uint64(number(row[0])), row[1], row[2], row[3], payload}, l.wrap(opLocal, err)
 }
 
 func (l *local) set(ctx context.Context, state string, payload []byte) error {
+	l.isProof, l.wrote = false, true
 	t := l.dialect.text()
-	_, err := l.conn.Exec(ctx, fmt.Sprintf(
+	_, err := l.conn.exec(ctx, fmt.Sprintf(
 		"update %s set state = '%s', payload = %s, created_at = %s where xid = '%s' and branch = '%s'",
-		l.barrierTable(), state, t.arg1, t.now, l.id.XID, l.id.Branch), payload)
+		l.tableName("vow_branch"), state, t.arg1, t.now, l.id.XID, l.id.Branch), payload)
 	return l.wrap(opLocal, err)
 }
 
@@ -203,12 +230,12 @@ func (r *Resource) raiseFence(ctx context.Context, name string, token uint64) er
 	t := r.dialect.text()
 	var count int64
 	err = r.use(ctx, func(a *Access) error {
-		result, err := a.conn.Exec(ctx, fmt.Sprintf(t.fence[0], table, t.arg1, token), name)
+		result, err := a.conn.exec(ctx, fmt.Sprintf(t.fence[0], table, t.arg1, token), name)
 		if err == nil && len(t.fence) == 1 {
 			count, err = result.RowsAffected()
 		} else if err == nil {
 			var rows [][]string
-			rows, err = a.conn.Query(ctx, fmt.Sprintf(t.fence[1], table, t.arg1, token), name)
+			rows, err = a.conn.query(ctx, fmt.Sprintf(t.fence[1], table, t.arg1, token), name)
 			count = int64(len(rows))
 		}
 		return err

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
-	"math/rand/v2"
 	"regexp"
 	"slices"
 	"strings"
@@ -23,7 +23,7 @@ var mysqlText = statements{
 	onConflict: "ON DUPLICATE KEY UPDATE state = IF(LAST_INSERT_ID(1), vow_branch.state, NULL)",
 	arg1:       "?", arg2: "?", hexPayload: "HEX(payload)",
 	findTable: "SELECT CONCAT('`', REPLACE(table_schema, '`', '``'), '`.', table_name), engine " +
-		"FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = '%s'",
+		"FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = '%s' LIMIT 1",
 	createTable: map[string][]string{
 		"vow_branch": {`CREATE TABLE IF NOT EXISTS vow_branch (
 			xid CHAR(40) CHARACTER SET ascii COLLATE ascii_bin NOT NULL,
@@ -35,13 +35,21 @@ var mysqlText = statements{
 			KEY vow_branch_state (state, created_at)) ENGINE=InnoDB`},
 		"vow_fence": {`CREATE TABLE IF NOT EXISTS vow_fence (name VARBINARY(200) PRIMARY KEY, token BIGINT NOT NULL,
 			uses BIGINT NOT NULL DEFAULT 0) ENGINE=InnoDB`},
+		"vow_xa": {`CREATE TABLE IF NOT EXISTS vow_xa (scope BIGINT, deadline BIGINT, xid BINARY(40),
+			branch VARBINARY(10), nonce BIGINT NOT NULL, probes BIGINT NOT NULL,
+			PRIMARY KEY (scope, deadline, xid, branch)) ENGINE=InnoDB`},
+		"vow_expiry": {
+			"CREATE TABLE IF NOT EXISTS vow_expiry (scope BIGINT PRIMARY KEY, deadline BIGINT NOT NULL) ENGINE=InnoDB"},
 	},
-	commit:   []string{"COMMIT AND NO CHAIN NO RELEASE", "SET autocommit = 1"},
-	rollback: []string{"ROLLBACK AND NO CHAIN NO RELEASE", "SET autocommit = 1"},
+	commit: "COMMIT AND NO CHAIN NO RELEASE",
+	// A callback that turns autocommit on never passes the check. The next barrier row would commit without its work.
+	rollback: []string{"ROLLBACK AND NO CHAIN NO RELEASE", "SET autocommit = 0"},
 	fence: []string{`INSERT INTO %[1]s (name, token) VALUES (%[2]s, %[3]d)
 		ON DUPLICATE KEY UPDATE token = GREATEST(token, VALUES(token)), uses = uses + 1`,
-		"SELECT 1 FROM %[1]s WHERE name = %[2]s AND token = %[3]d FOR UPDATE"},
-	retention: time.Hour,
+		"SELECT 1 FROM %[1]s WHERE name = %[2]s AND token = %[3]d LIMIT 1 FOR UPDATE"},
+	raiseBound:    "INSERT INTO %s VALUES (%d, %d) ON DUPLICATE KEY UPDATE deadline = GREATEST(deadline, %[3]d)",
+	deleteMarkers: "DELETE FROM %s WHERE %s ORDER BY deadline LIMIT %d",
+	retention:     time.Hour,
 }
 
 func (mysql) text() *statements { return &mysqlText }
@@ -56,6 +64,9 @@ func mysqlNumber(err error) int {
 	}
 	if parts := mysqlErrorPattern.FindStringSubmatch(err.Error()); parts != nil {
 		return int(number(parts[1]))
+	}
+	if errors.Is(err, errReadOnly) {
+		return 1290
 	}
 	if isNetworkError(err) {
 		return 2013
@@ -91,33 +102,29 @@ func (mysql) wrap(op operation, subject string, err error) error {
 	return mysqlTemplate(mysqlNumber(err)).with(subject, err)
 }
 
-func (mysql) connect(ctx context.Context, conn Conn, _ bool) error {
-	err := execAll(ctx, conn, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED", fmt.Sprintf(
-		"SET SESSION autocommit = 1, innodb_lock_wait_timeout = %[1]d, lock_wait_timeout = %[1]d",
-		lockTimeout/time.Second))
-	if err != nil {
-		return err
+// connect ensures that a marker cannot commit without its work, even if the application leaves the branch: autocommit
+// is off, and a reset of the session clears @vow_session.
+func (mysql) connect(ctx context.Context, conn *connection) error {
+	settings := fmt.Sprintf("SET SESSION autocommit = %t, innodb_lock_wait_timeout = %d, lock_wait_timeout = %[2]d, "+
+		"@vow_session = 1", conn.isControl, lockTimeout/time.Second)
+	if conn.resource.xaError == nil {
+		settings += ", xa_detach_on_prepare = 1" // a new primary may have another default
 	}
-	rows, err := conn.Query(ctx, "SHOW SESSION VARIABLES WHERE Variable_name IN "+
-		"('datadir', 'hostname', 'port', 'server_id', 'server_uid', 'server_uuid')")
-	slices.SortFunc(rows, slices.Compare)
-	text := ""
-	for _, row := range rows {
-		text += row[0] + "=" + row[1] + " "
+	return conn.execAll(ctx, settings, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED")
+}
+
+func (mysql) checkPrimary(ctx context.Context, conn *connection) error {
+	row, err := conn.queryRow(ctx, "SELECT NOT @@global.read_only LIMIT 1")
+	if err == nil && row[0] != "1" {
+		return errReadOnly
 	}
-	conn.State().server.tag = mysqlTag(text)
 	return err
 }
 
-func mysqlTag(identity string) uint64      { return 1 + fnv1a(identity)%4095 }
-func mysqlNonce(tag, random uint64) uint64 { return tag<<28 | random%(1<<28) }
-func xaID(id branchID) string              { return "'" + id.String() + "','',7761783" }
-func xaLock(id branchID) string            { return "'vow." + id.key() + "'" }
-
-func (m mysql) open(ctx context.Context, r *Resource, conn Conn) error {
-	global, err := conn.Query(ctx, "SHOW GLOBAL VARIABLES WHERE Variable_name IN "+
+func (m mysql) checkSettings(ctx context.Context, r *Resource, conn *connection) error {
+	global, err := conn.query(ctx, "SHOW GLOBAL VARIABLES WHERE Variable_name IN "+
 		"('version', 'wsrep_on', 'read_only', 'super_read_only', 'innodb_flush_log_at_trx_commit')")
-	own, ownErr := conn.Query(ctx, "SHOW SESSION VARIABLES WHERE Variable_name = 'xa_detach_on_prepare'")
+	own, ownErr := conn.query(ctx, "SHOW SESSION VARIABLES WHERE Variable_name = 'xa_detach_on_prepare'")
 	if err = cmp.Or(err, ownErr); err != nil {
 		return m.wrap(opConnect, r.name, err)
 	}
@@ -132,10 +139,7 @@ func (m mysql) open(ctx context.Context, r *Resource, conn Conn) error {
 	if settings["xa_detach_on_prepare"] != "ON" {
 		r.xaError = errXAUnsupported.with(r.name, "a server without xa_detach_on_prepare ("+settings["version"]+")")
 	}
-	if _, err = r.table(ctx, conn, "vow_fence", false); err == nil {
-		_, err = r.table(ctx, conn, "vow_branch", r.xaError == nil)
-	}
-	return err
+	return nil
 }
 
 func checkMySQL(name string, settings map[string]string, recoverErr error, ignored []string) error {
@@ -174,108 +178,92 @@ func checkMySQL(name string, settings map[string]string, recoverErr error, ignor
 	return nil
 }
 
-func (mysql) beginLocal(ctx context.Context, conn Conn) (string, error) {
-	return "RELEASE SAVEPOINT vow_work", execAll(ctx, conn, "SET autocommit = 0", "SAVEPOINT vow_work")
+func (mysql) beginLocal(ctx context.Context, conn *connection) (string, error) {
+	return "RELEASE SAVEPOINT vow_work", conn.execAll(ctx, "SAVEPOINT vow_work")
 }
 
-func (m mysql) begin(ctx context.Context, t *transaction, b *branch) error {
-	b.Nonce = mysqlNonce(b.conn.State().server.tag, rand.Uint64())
-	row, err := queryRow(ctx, b.conn, "SELECT GET_LOCK("+xaLock(b.branchID)+", 0)")
-	if err == nil && row[0] != "1" {
-		return errMySQLDuplicateRequest.with(b.Branch, "active in another session")
+func xaID(id branchID) string { return "'" + id.String() + "','',7761783" }
+
+func (m mysql) begin(ctx context.Context, conn *connection, b *branch, _ time.Time) error {
+	var statements []string
+	if level := b.resource.options.Isolation; level != sql.LevelDefault {
+		statements = append(statements, "SET TRANSACTION ISOLATION LEVEL "+level.String())
 	}
-	if err == nil && t.origin == nil {
-		var prepared bool
-		if prepared, err = m.isPrepared(ctx, b.conn, "vow."+b.key()+"."); prepared {
-			return errMySQLDuplicateRequest.with(b.Branch, "already prepared")
-		}
-	}
-	if level := b.resource.options.Isolation; err == nil && level != sql.LevelDefault {
-		err = execAll(ctx, b.conn, "SET TRANSACTION ISOLATION LEVEL "+level.String())
-	}
-	if err == nil {
-		err = execAll(ctx, b.conn, "XA START "+xaID(b.branchID))
-	}
-	if err != nil {
+	statements = append(statements, "XA START "+xaID(b.branchID))
+
+	if err := conn.execAll(ctx, statements...); err != nil {
 		return m.wrap(opQuery, "XA START", err)
 	}
 	return nil
 }
 
 func (m mysql) prepare(ctx context.Context, b *branch) error {
-	// MySQL drops the locks of a branch that is prepared without changes.
-	table, _ := b.resource.tables.Load("vow_branch")
-	err := execAll(ctx, b.conn,
-		fmt.Sprintf("INSERT INTO %s VALUES ('%s', '%s', %d, '', '', '', NULL, 0, 0)", table, b.XID, b.Branch, b.Nonce),
-		fmt.Sprintf("DELETE FROM %s WHERE xid = '%s' AND branch = '%s'", table, b.XID, b.Branch),
-		"XA END "+xaID(b.branchID))
+	marker := fmt.Sprintf("INSERT INTO %s VALUES (%s, %d * @vow_session, 0)",
+		b.resource.tableName("vow_xa"), b.markerKey(), b.Nonce)
+	err := b.conn.execAll(ctx, marker, "XA END "+xaID(b.branchID))
 	if err == nil {
-		if err = execAll(ctx, b.conn, "XA PREPARE "+xaID(b.branchID)); err == nil {
-			if execAll(ctx, b.conn, "DO RELEASE_LOCK("+xaLock(b.branchID)+")") != nil {
-				b.conn.Release(false)
-				b.conn = nil
-			}
-			return nil
-		} else if m.isLost(err) || ctx.Err() != nil {
+		err = b.conn.execAll(ctx, "XA PREPARE "+xaID(b.branchID))
+		if m.isLost(err) {
 			return errMySQLPrepareInDoubt.with(b.branchID, err)
 		}
 	}
-	if containsAny(err.Error(), "ROLLBACK ONLY") {
+
+	switch n := mysqlNumber(err); {
+	case err == nil:
+		return nil
+	case n == 1062:
+		return errDuplicateBranch.with(b.Branch)
+	case containsAny(err.Error(), "ROLLBACK ONLY"):
 		return mysqlTemplate(1402).with("XA PREPARE", err)
-	}
-	if n := mysqlNumber(err); n == 1397 || n == 1399 {
+	case n == 1048 || n == 1397 || n == 1399:
 		return errMySQLSessionLeftBranch.with("XA PREPARE", b.branchID, n, err)
 	}
 	return m.wrap(opQuery, "XA PREPARE", err)
 }
 
 func (mysql) abort(ctx context.Context, b *branch) error {
-	_ = execAll(ctx, b.conn, "XA END "+xaID(b.branchID)) // fails after a deadlock
-	return execAll(ctx, b.conn, "XA ROLLBACK "+xaID(b.branchID), "DO RELEASE_LOCK("+xaLock(b.branchID)+")")
+	_ = b.conn.execAll(ctx, "XA END "+xaID(b.branchID)) // fails after a deadlock
+	return b.conn.execAll(ctx, "XA ROLLBACK "+xaID(b.branchID))
 }
 
-// finish may leave the branch's lock held after an error; the caller then closes the connection.
-func (m mysql) finish(ctx context.Context, conn Conn, id branchID, commit bool) error {
-	verb := "XA ROLLBACK"
+func xaVerb(commit bool) string {
 	if commit {
-		verb = "XA COMMIT"
+		return "XA COMMIT"
 	}
-	row, err := queryRow(ctx, conn, "SELECT GET_LOCK("+xaLock(id)+", 2)")
-	held := err == nil && row[0] != "1"
-	if err == nil && !held {
-		_, err = conn.Exec(ctx, verb+" "+xaID(id))
-	}
-	if mysqlNumber(err) == 1397 {
-		tag := conn.State().server.tag
-		if held, err = m.isPrepared(ctx, conn, id.String()); err == nil && !held && commit && id.Nonce>>28 != tag {
-			return errMySQLServerChanged.with(id, fmt.Sprint("tag ", id.Nonce>>28), fmt.Sprint("tag ", tag))
-		}
-	}
-	if held {
-		return errMySQLAttachedToSession.with(verb, id, "another session")
-	}
-	if err == nil || mysqlNumber(err) == 1402 {
-		err = execAll(ctx, conn, "DO RELEASE_LOCK("+xaLock(id)+")")
-	}
-	if err != nil {
-		failure := mysqlTemplate(mysqlNumber(err)).with(verb+" of "+id.String(), err)
-		failure.Outcome = Unknown
-		return failure
-	}
-	return nil
+	return "XA ROLLBACK"
 }
 
-func (mysql) listPrepared(ctx context.Context, conn Conn) (names [][]string, err error) {
-	rows, err := conn.Query(ctx, "XA RECOVER")
+func (mysql) finish(ctx context.Context, conn *connection, id branchID, commit bool) (proven bool, err error) {
+	err = conn.execAll(ctx, xaVerb(commit)+" "+xaID(id))
+	if n := mysqlNumber(err); n == 1397 || n == 1402 {
+		return false, nil
+	}
+	return true, err
+}
+
+func (mysql) probe(ctx context.Context, conn *connection, b *branch) (uint64, error) {
+	result, err := conn.exec(ctx, fmt.Sprintf(
+		"INSERT INTO %s VALUES (%s, 0, 0) ON DUPLICATE KEY UPDATE probes = probes + 1, nonce = LAST_INSERT_ID(nonce)",
+		b.resource.tableName("vow_xa"), b.markerKey()))
+	if err != nil {
+		return 0, err
+	}
+	nonce, err := result.LastInsertId()
+	return uint64(nonce), err
+}
+
+func (mysql) wrapFinish(id branchID, commit bool, err error) error {
+	failure := mysqlTemplate(mysqlNumber(err)).with(xaVerb(commit)+" of "+id.String(), err)
+	failure.Outcome = Unknown
+	return failure
+}
+
+func (mysql) listPrepared(ctx context.Context, conn *connection) (names [][]string, err error) {
+	rows, err := conn.query(ctx, "XA RECOVER")
 	for _, row := range rows {
 		if format, qualifierLength := row[0], row[2]; format == "7761783" && qualifierLength == "0" {
 			names = append(names, row[3:4])
 		}
 	}
 	return names, err
-}
-
-func (m mysql) isPrepared(ctx context.Context, conn Conn, prefix string) (bool, error) {
-	rows, err := m.listPrepared(ctx, conn)
-	return slices.ContainsFunc(rows, func(row []string) bool { return strings.HasPrefix(row[0], prefix) }), err
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"math/bits"
+	"math/rand/v2"
 	"regexp"
 	"strconv"
 	"strings"
@@ -62,6 +63,8 @@ type preparation struct {
 	Branch string `json:"branch"`
 	Nonce  uint64 `json:"nonce"`
 }
+
+func newNonce() uint64 { return 1 + rand.Uint64N(maxNonce) }
 
 // branchID identifies a preparation globally.
 type branchID struct {

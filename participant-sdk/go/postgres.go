@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -19,6 +18,15 @@ type postgres struct{}
 const upsertFence = `insert into %[1]s (name, token) values (%[2]s, %[3]d) on conflict (name)
 	do update set token = excluded.token where vow_fence.token <= excluded.token`
 
+const upsertBound = `insert into %s as e values (%d, %d)
+	on conflict (scope) do update set deadline = excluded.deadline where e.deadline < excluded.deadline`
+
+// lockCreation precedes the creation of a table in the same transaction, because concurrent creation can fail.
+const lockCreation = "set local lock_timeout = 0; select pg_advisory_xact_lock(8534170860177681253);"
+
+// limitLockWait precedes a write on a control connection, which has no settings of its own behind a pooler.
+var limitLockWait = fmt.Sprintf("set local lock_timeout = %d;\n", lockTimeout.Milliseconds())
+
 var postgresText = statements{
 	now:        "(extract(epoch from clock_timestamp()) * 1000)::bigint",
 	onConflict: "on conflict do nothing", forUpdate: "for update",
@@ -26,17 +34,25 @@ var postgresText = statements{
 	findTable: `select relnamespace::regnamespace || '.' || relname
 		from pg_catalog.pg_class where oid = to_regclass('%s')`,
 	createTable: map[string][]string{
-		// The statements of one string share a transaction. Without the lock, concurrent creation can fail.
-		"vow_branch": {`select pg_advisory_xact_lock(8534170860177681253);
+		"vow_branch": {lockCreation + `
 			create table if not exists vow_branch (xid text collate "C" not null, branch text not null,
 				nonce bigint not null, kind text not null, action text not null, state text not null, payload bytea,
 				created_at bigint not null, deadline bigint not null, primary key (xid, branch));
 			create index if not exists vow_branch_state on vow_branch (state, created_at)`},
-		"vow_fence": {`select pg_advisory_xact_lock(8534170860177681253);
+		"vow_fence": {lockCreation + `
 			create table if not exists vow_fence (name text primary key, token bigint not null)`},
+		"vow_xa": {lockCreation + `
+			create table if not exists vow_xa (scope bigint, deadline bigint, xid text collate "C",
+				branch text collate "C", nonce bigint not null, probes bigint not null,
+				primary key (scope, deadline, xid, branch))`},
+		"vow_expiry": {lockCreation + `
+			create table if not exists vow_expiry (scope bigint primary key, deadline bigint not null)`},
 	},
-	commit: []string{"commit"}, rollback: []string{"rollback"},
-	fence:     []string{upsertFence},
+	commit: "commit", rollback: []string{"rollback"},
+	fence:      []string{upsertFence},
+	raiseBound: limitLockWait + upsertBound,
+	deleteMarkers: limitLockWait + `delete from %[1]s where ctid = any (array(
+		select ctid from %[1]s where %[2]s order by deadline limit %[3]d))`,
 	retention: time.Hour,
 }
 
@@ -60,7 +76,9 @@ func hasState(err error, prefixes ...string) bool {
 func (postgres) isLost(err error) bool {
 	return hasState(err, "08", "57P", "40003") || isNetworkError(err)
 }
-func (p postgres) isTransient(err error) bool { return p.isLost(err) || hasState(err, "40", "55P03") }
+func (p postgres) isTransient(err error) bool {
+	return p.isLost(err) || hasState(err, "40", "55P03", "25006")
+}
 func (p postgres) isRetryable(err error) bool {
 	return p.isTransient(err) || hasState(err, "53", "57", "58")
 }
@@ -78,7 +96,7 @@ func (p postgres) wrap(op operation, subject string, err error) error {
 		return errPgQueryRejected.with(subject, err)
 	case op == opQuery:
 		return errPgQueryFailed.with(subject, err)
-	case op == opCheck && containsAny(err.Error(), "vow.transaction_ended"):
+	case op == opCheck && isNonceMissing(err):
 		return errPgEndedByApplication.with(subject)
 	case op == opCommit && p.isInDoubt(err):
 		return errPgLocalCommitInDoubt.with(subject, err)
@@ -86,26 +104,18 @@ func (p postgres) wrap(op operation, subject string, err error) error {
 	return errPgLocalTransactionFailed.retryableIf(p.isRetryable(err)).with(subject, err)
 }
 
-func (p postgres) open(ctx context.Context, r *Resource, conn Conn) error {
-	row, err := queryRow(ctx, conn, `select current_setting('server_version_num'),
+func (p postgres) checkSettings(ctx context.Context, r *Resource, conn *connection) error {
+	row, err := conn.queryRow(ctx, `select current_setting('server_version_num'),
 		current_setting('max_prepared_transactions'), current_setting('fsync'), current_setting('full_page_writes'),
 		pg_is_in_recovery(), current_setting('default_transaction_read_only')::bool,
 		has_table_privilege('pg_catalog.pg_prepared_xacts', 'select'), current_setting('max_connections')`)
 	if err != nil {
 		return p.wrap(opConnect, r.name, err)
 	}
-	if err := checkPostgres(row, r.options.AllowNonDurable); err != nil {
-		return err
-	}
-
-	// Reading the identity also checks that the driver suits the server.
-	if _, err = queryWithIdentity(ctx, conn, "", "1"); err != nil && as[*Error](err) == nil {
-		return p.wrap(opConnect, r.name, err)
-	}
-	return err
+	return checkPostgres(row, r.options.AllowNonDurable)
 }
 
-// checkPostgres checks the result of the query in open.
+// checkPostgres checks the result of the query in checkSettings.
 func checkPostgres(row []string, allowNonDurable bool) error {
 	var problems, remedies []string
 	check := func(failed bool, problem, remedy string) {
@@ -136,108 +146,93 @@ func checkPostgres(row []string, allowNonDurable bool) error {
 	return errPgMisconfigured.with(strings.Join(problems, "; "), strings.Join(remedies, "; "))
 }
 
-func (postgres) connect(ctx context.Context, conn Conn, control bool) error {
-	if control {
-		// Only the login role can finish a branch.
-		return execAll(ctx, conn, "set session authorization default; reset role")
+// connect changes only a direct control connection, because the application or a pooler shares the other sessions.
+func (postgres) connect(ctx context.Context, conn *connection) error {
+	row, err := conn.queryRow(ctx, "select pg_backend_pid(), current_setting('synchronous_commit')")
+	if err != nil {
+		return err
+	}
+
+	level := "on"
+	if row[1] == "remote_apply" {
+		level = row[1]
+	}
+	conn.state.durable = "set local synchronous_commit = " + level + "; set local client_min_messages = warning"
+	conn.state.direct = number(row[0]) == int64(conn.state.PID)
+	if !conn.isControl || !conn.state.direct {
+		return nil
+	}
+
+	// Only the login role can finish a branch.
+	return conn.execAll(ctx, fmt.Sprintf("set session authorization default; reset role; set synchronous_commit = %s; "+
+		"set client_min_messages = warning; set statement_timeout = 0; set lock_timeout = %d",
+		level, lockTimeout.Milliseconds()))
+}
+
+// checkPrimary also checks that the driver suits the server, because a reload can add standbys.
+func (postgres) checkPrimary(ctx context.Context, conn *connection) error {
+	row, err := conn.queryRow(ctx, `select not pg_is_in_recovery()
+		and not current_setting('default_transaction_read_only')::bool, current_setting('synchronous_standby_names')`)
+	switch {
+	case err != nil:
+		return err
+	case !isTrue(row[0]):
+		return errReadOnly
+	case row[1] != "" && !conn.state.ReportsCancelledWaits:
+		return errPgMisconfigured.with(
+			"the server has synchronous standbys, but the driver hides the warning that a commit has not reached them",
+			"open the database with vowpgx.Open or vowpgx.New")
 	}
 	return nil
 }
 
-// queryWithIdentity runs the prelude and selects the columns. In the same round trip, it updates the identity of the
-// server, unless that is known and no pooler can change it.
-func queryWithIdentity(ctx context.Context, conn Conn, prelude, columns string) ([]string, error) {
-	state := conn.State()
-	if state.direct {
-		return queryRow(ctx, conn, prelude+"select "+columns)
-	}
-	row, err := queryRow(ctx, conn, prelude+`select (pg_control_system()).system_identifier,
-		case when pg_is_in_recovery() then '0' else left(pg_walfile_name(pg_current_wal_insert_lsn()), 8) end,
-		(select oid::bigint from pg_catalog.pg_database where datname = current_database()),
-		current_setting('synchronous_standby_names') <> '', current_setting('synchronous_commit'),
-		pg_backend_pid(), current_setting('client_min_messages'), `+columns)
-	if err != nil {
-		return nil, err
-	}
-	if row[1] == "0" {
-		return nil, errors.New("the server is a standby")
-	}
-	if isTrue(row[3]) && !state.ReportsCancelledWaits {
-		return nil, errPgMisconfigured.with(
-			"the server has synchronous standbys, but the driver hides the warning that a commit has not reached them",
-			"open the database with vowpgx.Open or vowpgx.New")
-	}
+const (
+	// endWork fails in a failed transaction, which a prepare or commit would roll back without an error. It runs the
+	// deferred triggers under the application's role, and then returns to the login role.
+	endWork = "set constraints all immediate; set local session authorization default; set local role to default"
 
-	state.server = identity{tag: postgresTag(row[0], row[1], row[2]), durable: "on"}
-	if row[4] == "remote_apply" {
-		state.server.durable = row[4]
-	}
+	// currentNonce fails if the application has ended the transaction that the SDK began.
+	currentNonce = "pg_catalog.current_setting('vow.nonce')::bigint"
+)
 
-	// A reload can add a standby, which a session that skips the wait or hides its cancellation would not notice.
-	state.server.standbys = isTrue(row[3]) || row[4] != state.server.durable || row[6] == "error"
-	state.direct = number(row[5]) == int64(state.PID)
-	return row[7:], nil
+func isNonceMissing(err error) bool {
+	return hasState(err, "22P02") || hasState(err, "42704") && containsAny(err.Error(), "vow.nonce")
 }
 
-func postgresTag(system, timeline, database string) uint64 {
-	line, _ := strconv.ParseUint(timeline, 16, 32)
-	return (uint64(number(system))%255+line+uint64(number(database)))%255 + 1
-}
-
-func postgresNonce(tag uint64, txid string) uint64 { return tag<<32 | uint64(uint32(number(txid))) }
-func postgresLockKey(id branchID) int64            { return int64(fnv1a("vow." + id.key() + ".")) }
-
-// intact returns statements that fail unless the transaction is the one that the SDK began, and is not in error.
-func intact(txid string, server identity) string {
-	return "set constraints all immediate; select case when pg_catalog.txid_current() <> " + txid +
-		" then pg_catalog.current_setting('vow.transaction_ended') end; set local session authorization default;" +
-		" set local role to default; " + durable(server)
-}
-
-// durable returns statements that make the transaction wait for synchronous standbys, and report a cancelled wait.
-func durable(server identity) string {
-	return "set local synchronous_commit = " + server.durable + "; set local client_min_messages = warning"
-}
-
-func (postgres) beginLocal(ctx context.Context, conn Conn) (string, error) {
-	prelude := fmt.Sprintf("begin; set local lock_timeout = %d;\n", lockTimeout.Milliseconds())
-	row, err := queryWithIdentity(ctx, conn, prelude, "txid_current()")
-	if err != nil {
-		return "", err
-	}
-	return intact(row[0], conn.State().server), nil
-}
-
-func (p postgres) begin(ctx context.Context, t *transaction, b *branch) error {
-	begin, columns := "begin", "txid_current()"
-	if level := b.resource.options.Isolation; level != sql.LevelDefault {
+func postgresBegin(level sql.IsolationLevel, lockWait time.Duration, nonce uint64) string {
+	begin := "begin"
+	if level != sql.LevelDefault {
 		begin += " isolation level " + level.String()
 	}
-	if t.origin == nil {
-		columns += fmt.Sprintf(", pg_try_advisory_xact_lock(%d)", postgresLockKey(b.branchID))
-	}
-	timeout := max(min(lockTimeout, time.Until(t.deadline)).Milliseconds(), 1)
-	prelude := fmt.Sprintf("%s; set local lock_timeout = %d;\n", begin, timeout)
-	row, err := queryWithIdentity(ctx, b.conn, prelude, columns)
-	if err != nil {
+	return fmt.Sprintf("%s; set local lock_timeout = %d; set local vow.nonce = '%d'",
+		begin, max(lockWait.Milliseconds(), 1), nonce)
+}
+
+func (postgres) beginLocal(ctx context.Context, conn *connection) (string, error) {
+	check := endWork + "; select " + currentNonce + "; " + conn.state.durable // accepts any nonce
+	return check, conn.execAll(ctx, postgresBegin(sql.LevelDefault, lockTimeout, 1))
+}
+
+func (p postgres) begin(ctx context.Context, conn *connection, b *branch, deadline time.Time) error {
+	lockWait := min(lockTimeout, time.Until(deadline))
+	if err := conn.execAll(ctx, postgresBegin(b.resource.options.Isolation, lockWait, b.Nonce)); err != nil {
 		return errPgBeginFailed.retryableIf(p.isRetryable(err)).with(b.Branch, err)
 	}
-	if t.origin == nil && !isTrue(row[1]) {
-		return errPgDuplicateActive.with(b.Branch)
-	}
-	server := b.conn.State().server
-	b.Nonce, b.check = postgresNonce(server.tag, row[0]), intact(row[0], server)
 	return nil
 }
 
 func (p postgres) prepare(ctx context.Context, b *branch) error {
 	name := b.branchID.String()
-	_, err := b.conn.Exec(ctx, b.check+"; prepare transaction '"+name+"'")
+	err := b.conn.execAll(ctx, fmt.Sprintf("%s; insert into %s values (%s, %s, 0); %s; prepare transaction '%s'",
+		endWork, b.resource.tableName("vow_xa"), b.markerKey(), currentNonce, b.conn.state.durable, name))
+
 	switch {
 	case err == nil:
 		return nil
-	case containsAny(err.Error(), "vow.transaction_ended"):
+	case isNonceMissing(err):
 		return errPgEndedByApplication.with(b.Branch)
+	case hasState(err, "23505") && containsAny(err.Error(), "vow_xa"):
+		return errDuplicateBranch.with(b.Branch)
 	case containsAny(err.Error(), "conn busy"):
 		return errBadOptions.with("cannot prepare "+name+": a result is still open", "close all rows and batches")
 	case p.isInDoubt(err):
@@ -267,85 +262,60 @@ func unpreparableRemedy(message string) string {
 	return "a branch must not use temporary tables, NOTIFY, LISTEN or cursors WITH HOLD, or export its snapshot"
 }
 
-func (postgres) abort(ctx context.Context, b *branch) error { return execAll(ctx, b.conn, "rollback") }
+func (postgres) abort(ctx context.Context, b *branch) error { return b.conn.execAll(ctx, "rollback") }
 
-func (p postgres) finish(ctx context.Context, conn Conn, id branchID, commit bool) error {
-	name, verb, statement := id.String(), "rolling back", "rollback prepared '"
+func (postgres) finish(ctx context.Context, conn *connection, id branchID, commit bool) (proven bool, err error) {
+	verb := "rollback"
 	if commit {
-		verb, statement = "committing", "commit prepared '"
+		verb = "commit"
 	}
-	for attempt := 0; ; attempt++ {
-		_, err := conn.Exec(ctx, statement+name+"'")
-		missing := hasState(err, "42704")
-		if missing {
-			err = explainMissing(ctx, conn, id, verb, commit)
-		}
-		again := hasState(err, "55000") // another session is finishing it
-		if err == nil && commit {
-			again, err = awaitStandbys(ctx, conn, name, missing)
-		}
-		switch {
-		case again && attempt < 100 && sleep(ctx, 20*time.Millisecond):
-		case again && err == nil:
-			return errPgPhaseTwoFailed.with(verb, name, "it is still prepared after a failover")
-		case err == nil || as[*Error](err) != nil:
-			return err
-		case hasState(err, "42501"):
-			return errPgNotPermitted.with(verb, name, err)
-		case hasState(err, "0A000"):
-			return errPgWrongDatabase.with(verb, name, err)
-		default:
-			return errPgPhaseTwoFailed.with(verb, name, err)
+
+	// The branch is busy while another session finishes it. A longer wait would only occupy the connection.
+	for range 10 {
+		err = conn.execAll(ctx, verb+" prepared '"+id.String()+"'")
+		if !hasState(err, "55000") || !sleep(ctx, 20*time.Millisecond) {
+			break
 		}
 	}
+	if hasState(err, "42704") {
+		return false, nil
+	}
+
+	// A pooler's session can have settings that skip the wait for the standbys.
+	return conn.state.direct || !commit, err
 }
 
-// explainMissing returns nil if a branch that is not prepared has the intended outcome.
-func explainMissing(ctx context.Context, conn Conn, id branchID, verb string, commit bool) error {
-	row, err := queryWithIdentity(ctx, conn, "", fmt.Sprintf(`(
-		select case when number between 1 and next - 1 then txid_status(number) end
-		from txid_snapshot_xmax(txid_current_snapshot()) as next,
-			lateral (select next + ((%d - next + 2147483648) & 4294967295) - 2147483648 as number) as whole)`,
-		uint32(id.Nonce)))
-	if err != nil {
-		return err
+func (postgres) probe(ctx context.Context, conn *connection, b *branch) (uint64, error) {
+	row, err := conn.queryRow(ctx, conn.state.durable+"; "+limitLockWait+fmt.Sprintf(
+		`insert into %s as m values (%s, 0, 0)
+		on conflict (scope, deadline, xid, branch) do update set probes = m.probes + 1 returning nonce`,
+		b.resource.tableName("vow_xa"), b.markerKey()))
+	if hasState(err, "42501", "0A000") {
+		return 0, fmt.Errorf("the probe failed: %v", err) // hides the SQLSTATE, which means something else in phase two
 	}
-	status, sameServer := row[0], id.Nonce>>32 == conn.State().server.tag
+	if err != nil {
+		return 0, err
+	}
+	return uint64(number(row[0])), nil
+}
+
+func (postgres) wrapFinish(id branchID, commit bool, err error) error {
+	verb := "rolling back"
+	if commit {
+		verb = "committing"
+	}
+
 	switch {
-	case sameServer && commit && status == "aborted":
-		return errPgOutcomeMismatch.with(verb, id, "rolled back")
-	case sameServer && !commit && status == "committed":
-		return errPgOutcomeMismatch.with(verb, id, status)
-	case commit && !sameServer:
-		return errPgBranchMissing.with(id, "it was prepared on another server or timeline")
-	case commit && status != "committed":
-		return errPgBranchMissing.with(id, "the server does not know that it committed")
+	case hasState(err, "42501"):
+		return errPgNotPermitted.with(verb, id, err)
+	case hasState(err, "0A000"):
+		return errPgWrongDatabase.with(verb, id, err)
 	}
-	return nil
+	return errPgPhaseTwoFailed.with(verb, id, err)
 }
 
-// awaitStandbys waits until a commit has reached the synchronous standbys, and reports whether a failover undid it.
-// A commit that was only found may have failed in its wait, for a standby that is newer than this connection.
-func awaitStandbys(ctx context.Context, conn Conn, name string, found bool) (undone bool, err error) {
-	state := conn.State()
-	if !state.direct {
-		_, err = queryWithIdentity(ctx, conn, "", "1")
-	}
-	if err != nil || (!state.server.standbys && !found) {
-		return false, err
-	}
-	row, err := queryRow(ctx, conn, "begin; "+durable(state.server)+";\n"+
-		"select case when current_setting('synchronous_standby_names') <> '' "+
-		"then pg_logical_emit_message(true, 'vow', '')::text end, "+
-		"exists (select from pg_catalog.pg_prepared_xacts where gid = '"+name+"')")
-	if err != nil {
-		return false, err
-	}
-	return isTrue(row[1]), execAll(ctx, conn, "commit")
-}
-
-func (postgres) listPrepared(ctx context.Context, conn Conn) ([][]string, error) {
-	return conn.Query(ctx, `select gid, greatest(0, extract(epoch from statement_timestamp() - prepared) * 1000)::bigint
+func (postgres) listPrepared(ctx context.Context, conn *connection) ([][]string, error) {
+	return conn.query(ctx, `select gid, greatest(0, extract(epoch from statement_timestamp() - prepared) * 1000)::bigint
 		from pg_catalog.pg_prepared_xacts where database = current_database() and left(gid, 4) = 'vow.'
 		order by prepared`)
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -21,8 +22,9 @@ type found struct {
 }
 
 type resolutions struct {
-	Resolutions []struct{ Action, Message string }
-	KeepRows    bool `json:"keep_rows"`
+	Resolutions    []struct{ Action, Message string }
+	KeepRows       bool  `json:"keep_rows"`
+	FinishedBefore int64 `json:"finished_before"`
 }
 
 // scanner is the state that recovery keeps between the scans of a resource.
@@ -35,6 +37,8 @@ type scanner struct {
 
 func (r *Resource) keepRecovering() {
 	s, c := scanner{Resource: r, positions: map[uint64]string{}}, r.client
+	isNewPrimary := false
+	var aged <-chan time.Time // fires when the branches on a new primary have reached the minimum age
 	for {
 		ctx, cancel := context.WithTimeout(c.ctx, time.Minute)
 		repeatSoon, err := s.scan(ctx)
@@ -42,6 +46,11 @@ func (r *Resource) keepRecovering() {
 		if err != nil && c.ctx.Err() == nil {
 			c.log.Warn("a recovery scan failed", "resource", r.name, "error", err)
 		}
+		if isNewPrimary && err == nil {
+			isNewPrimary = false
+			aged = time.After(c.config.RecoveryAge)
+		}
+
 		pause := c.config.RecoveryInterval/2 + rand.N(c.config.RecoveryInterval)
 		if repeatSoon {
 			pause = min(pause, 500*time.Millisecond)
@@ -49,6 +58,9 @@ func (r *Resource) keepRecovering() {
 		select {
 		case <-c.ctx.Done():
 			return
+		case <-r.reconnected:
+			isNewPrimary = true
+		case <-aged:
 		case <-r.rescan:
 		case <-time.After(pause):
 		}
@@ -76,14 +88,15 @@ func (s *scanner) scan(ctx context.Context) (repeatSoon bool, err error) {
 		return false, nil // keepSession logs it
 	}
 	var branches []found
-	if err := s.withControl(ctx, func(conn Conn) (err error) {
+	if err := s.withControl(ctx, func(conn *connection) (err error) {
 		branches, err = s.list(ctx, conn, current.ClusterID)
 		return err
 	}); err != nil {
 		_, _ = s.reconcile(ctx, object{"page": 0, "error": brief(err)}) // the next scan repeats it
 		return false, err
 	}
-	failures, keepRows := map[string]string{}, false
+
+	failures, keepRows, finishedBefore := map[string]string{}, false, int64(math.MaxInt64)
 	defer func() { s.failures = failures }()
 	for page := 1; page == 1 || len(branches) > 0; page++ {
 		batch := branches[:min(len(branches), pageSize)]
@@ -93,6 +106,8 @@ func (s *scanner) scan(ctx context.Context) (repeatSoon bool, err error) {
 			return repeatSoon, err
 		}
 		keepRows = keepRows || response.KeepRows
+		finishedBefore = min(finishedBefore, response.FinishedBefore)
+
 		for i, resolution := range response.Resolutions[:min(len(batch), len(response.Resolutions))] {
 			name, action := batch[i].Name, resolution.Action
 			id, valid := parsePreparedName(name)
@@ -102,33 +117,32 @@ func (s *scanner) scan(ctx context.Context) (repeatSoon bool, err error) {
 			if !valid || action != "commit" && action != "rollback" || !s.client.branches.claim(name, nil) {
 				continue
 			}
-			err := (&branch{branchID: id, resource: s.Resource}).finish(ctx, action, "")
+			err := (&branch{branchID: id, resource: s.Resource, isFromListing: true}).finish(ctx, action, "")
 			if err == nil {
 				s.client.report(report{branchID: id, Action: action, Completed: true}, 0)
-			} else {
+			} else if err != errUnproven { // the coordinator's command confirms an unproven branch
 				failures[name] = brief(err)
 			}
 			repeatSoon = repeatSoon || err == nil || s.failures[name] == ""
 		}
 	}
-	if s.barrierTable() == nil {
-		return repeatSoon, nil
-	}
+
 	// The rows of any other cluster may be the only evidence of its commits, should it have to be restored.
 	hasBacklog := false
 	if !keepRows {
-		hasBacklog, err = s.deleteExpired(ctx, current.ClusterID)
+		hasBacklog, err = s.deleteExpired(ctx, current.ClusterID, finishedBefore)
 	}
-	hasOnePhaseBacklog, onePhaseErr := s.deleteExpired(ctx, 0) // one-phase commits belong to no cluster
+	hasOnePhaseBacklog, onePhaseErr := s.deleteExpired(ctx, 0, math.MaxInt64) // one-phase commits belong to no cluster
 	return repeatSoon || hasBacklog || hasOnePhaseBacklog, errors.Join(err, onePhaseErr)
 }
 
 // listOpenRows returns the oldest open barrier rows. The rows of a lost cluster stay open and can fill the listing, so
 // a full listing is followed by one for this client's cluster alone.
-func (s *scanner) listOpenRows(ctx context.Context, conn Conn, table string, cluster uint64) ([][]string, error) {
+func (s *scanner) listOpenRows(ctx context.Context, conn *connection, table string, cluster uint64,
+) ([][]string, error) {
 	const limit = 10_000
 	query := func(condition string) ([][]string, error) {
-		return conn.Query(ctx, fmt.Sprintf(`select xid, branch, nonce, kind, action, %s - created_at from %s
+		return conn.query(ctx, fmt.Sprintf(`select xid, branch, nonce, kind, action, %s - created_at from %s
 			where state in ('attempting', 'prepared') and kind <> 'step' %s order by created_at limit %d`,
 			s.dialect.text().now, table, condition, limit))
 	}
@@ -144,14 +158,14 @@ func (s *scanner) listOpenRows(ctx context.Context, conn Conn, table string, clu
 	return append(rows, slices.DeleteFunc(own, func(row []string) bool { return isListed[[2]string(row)] })...), err
 }
 
-func (s *scanner) list(ctx context.Context, conn Conn, cluster uint64) ([]found, error) {
+func (s *scanner) list(ctx context.Context, conn *connection, cluster uint64) ([]found, error) {
 	table, err := s.table(ctx, conn, "vow_branch", false)
 	if err != nil {
 		return nil, err
 	}
 	var prepared, rows [][]string
-	if s.xa != nil {
-		prepared, err = s.xa.listPrepared(ctx, conn)
+	if s.server != nil {
+		prepared, err = s.server.listPrepared(ctx, conn)
 	}
 	if err == nil && table != "" {
 		rows, err = s.listOpenRows(ctx, conn, table, cluster)

@@ -5,7 +5,9 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
+	"errors"
 	"strings"
+	"sync"
 )
 
 // DB is a database that is accessed through database/sql. Its methods run statements in the transaction of their
@@ -32,13 +34,16 @@ func Open(ctx context.Context, c *Client, name string, source Source) (*DB, erro
 		return nil, errBadOptions.with(err, "import the driver, and check the DSN")
 	}
 	db.SetMaxIdleConns(0) // makes sql.Conn.Close end the session
-	work := newSQLPool(db, cmp.Or(source.MaxConns, 16))
-	pools := Pools{work, newSQLPool(db, controlConns), newSQLPool(db, controlConns), newSQLPool(db, controlConns)}
+
+	source.MaxConns = cmp.Or(source.MaxConns, 16)
+	newPool := func(size int) Pool { return newSQLPool(db, size) }
 	if source.Dialect == SQLite {
 		// Several writers can corrupt the database before SQLite 3.51.3.
 		only := newSQLPool(db, 1)
-		pools = Pools{only, only, only, only}
+		newPool = func(int) Pool { return only }
 	}
+	pools := NewPools(newPool(source.MaxConns), source.MaxConns, newPool)
+
 	r, err := NewResource(ctx, c, name, source.Dialect, pools, source.DBOptions)
 	if err != nil {
 		return nil, err
@@ -49,7 +54,9 @@ func Open(ctx context.Context, c *Client, name string, source Source) (*DB, erro
 // ExecContext executes a statement that returns no rows.
 func (db *DB) ExecContext(ctx context.Context, query string, args ...any) (result sql.Result, err error) {
 	err = db.use(ctx, func(a *Access) error {
-		result, err = a.conn.(*sqlConn).conn.ExecContext(ctx, query, args...)
+		ctx, cancel := a.conn.bind(ctx)
+		defer cancel()
+		result, err = a.sqlConn().ExecContext(ctx, query, args...)
 		return err
 	})
 	return result, err
@@ -58,7 +65,8 @@ func (db *DB) ExecContext(ctx context.Context, query string, args ...any) (resul
 // QueryContext executes a query. Close the rows before the next statement, and before the function returns.
 func (db *DB) QueryContext(ctx context.Context, query string, args ...any) (rows *sql.Rows, err error) {
 	err = db.use(ctx, func(a *Access) error {
-		rows, err = a.conn.(*sqlConn).conn.QueryContext(ctx, query, args...)
+		ctx, _ := a.conn.bind(ctx) // the result needs it until the connection is released
+		rows, err = a.sqlConn().QueryContext(ctx, query, args...)
 		return err
 	})
 	return rows, err
@@ -67,7 +75,8 @@ func (db *DB) QueryContext(ctx context.Context, query string, args ...any) (rows
 // QueryRowContext executes a query that returns at most one row. Scan returns any error.
 func (db *DB) QueryRowContext(ctx context.Context, query string, args ...any) (row *sql.Row) {
 	err := db.use(ctx, func(a *Access) error {
-		row = a.conn.(*sqlConn).conn.QueryRowContext(ctx, query, args...)
+		ctx, _ := a.conn.bind(ctx) // the result needs it until the connection is released
+		row = a.sqlConn().QueryRowContext(ctx, query, args...)
 		return row.Err()
 	})
 	if row == nil {
@@ -82,13 +91,17 @@ func (db *DB) QueryRowContext(ctx context.Context, query string, args ...any) (r
 // PrepareContext prepares a statement, which is closed when the transaction's function returns.
 func (db *DB) PrepareContext(ctx context.Context, query string) (statement *sql.Stmt, err error) {
 	err = db.use(ctx, func(a *Access) error {
-		if statement, err = a.conn.(*sqlConn).conn.PrepareContext(ctx, query); err == nil {
+		ctx, cancel := a.conn.bind(ctx)
+		defer cancel()
+		if statement, err = a.sqlConn().PrepareContext(ctx, query); err == nil {
 			a.closers.Store(statement, nil)
 		}
 		return err
 	})
 	return statement, err
 }
+
+func (a *Access) sqlConn() *sql.Conn { return a.conn.native.(*sqlConn).conn }
 
 type failingConnector struct{ err error }
 
@@ -100,10 +113,13 @@ type sqlPool struct {
 	db     *sql.DB
 	idle   chan *sqlConn
 	vacant chan struct{} // a token for each connection that may be opened
+
+	mu     sync.Mutex // guards resets, and is held to add to idle
+	resets int
 }
 
 func newSQLPool(db *sql.DB, size int) *sqlPool {
-	p := &sqlPool{db, make(chan *sqlConn, max(size, 1)), make(chan struct{}, max(size, 1))}
+	p := &sqlPool{db: db, idle: make(chan *sqlConn, max(size, 1)), vacant: make(chan struct{}, max(size, 1))}
 	for range cap(p.vacant) {
 		p.vacant <- struct{}{}
 	}
@@ -123,12 +139,45 @@ func (p *sqlPool) Acquire(ctx context.Context) (Conn, error) {
 		return nil, ctx.Err()
 	case <-p.vacant:
 	}
+
+	p.mu.Lock()
+	resets := p.resets
+	p.mu.Unlock()
+
 	conn, err := p.db.Conn(ctx)
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = errTimedOut
+	}
 	if err != nil {
 		p.vacant <- struct{}{}
 		return nil, err
 	}
-	return &sqlConn{pool: p, conn: conn}, nil
+	return &sqlConn{pool: p, conn: conn, resets: resets}, nil
+}
+
+func (p *sqlPool) Reset() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.resets++
+	for {
+		select {
+		case conn := <-p.idle:
+			conn.Release(false)
+		default:
+			return
+		}
+	}
+}
+
+// keep makes the connection idle, unless it is older than the last reset.
+func (p *sqlPool) keep(conn *sqlConn) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if conn.resets != p.resets {
+		return false
+	}
+	p.idle <- conn
+	return true
 }
 
 // Close waits for the connections that are in use.
@@ -147,28 +196,35 @@ func (p *sqlPool) Close() {
 }
 
 type sqlConn struct {
-	pool  *sqlPool
-	conn  *sql.Conn
-	state ConnState
+	pool   *sqlPool
+	conn   *sql.Conn
+	state  ConnState
+	resets int // of the pool, before the connection was opened
 }
 
 func (c *sqlConn) State() *ConnState { return &c.state }
 
 func (c *sqlConn) Release(reusable bool) {
-	if reusable {
-		c.pool.idle <- c
+	if reusable && c.pool.keep(c) {
 		return
 	}
 	c.close()
 	c.pool.vacant <- struct{}{}
 }
 
-// close ends the session through the driver, because sql.Conn.Close waits for rows that the application forgot.
-func (c *sqlConn) close() {
-	_ = c.conn.Raw(func(conn any) error {
-		conn.(driver.Conn).Close()
-		return nil
+// CloseSocket ends the session through the driver, because sql.Conn.Close waits for rows that the application forgot.
+// It waits for a running statement, which only its context can interrupt.
+func (c *sqlConn) CloseSocket() {
+	_ = protect(func() error { // Raw can panic if database/sql closes the connection concurrently
+		return c.conn.Raw(func(conn any) error {
+			conn.(driver.Conn).Close()
+			return nil
+		})
 	})
+}
+
+func (c *sqlConn) close() {
+	c.CloseSocket()
 	go c.conn.Close()
 }
 
@@ -187,13 +243,24 @@ func (c *sqlConn) Exec(ctx context.Context, query string, args ...any) (result s
 	return result, err
 }
 
-func (c *sqlConn) Query(ctx context.Context, query string, args ...any) (table [][]string, err error) {
-	if before, last, found := strings.Cut(query, ";\n"); found {
-		if _, err := c.conn.ExecContext(ctx, before); err != nil {
-			return nil, err
-		}
-		query = last
+func (c *sqlConn) Query(ctx context.Context, query string, args ...any) ([][]string, error) {
+	before, last, hasSeveral := strings.Cut(query, ";\n")
+	if !hasSeveral {
+		return c.readRows(ctx, query, args)
 	}
+
+	// After an error, the caller closes the connection, which ends the transaction.
+	if _, err := c.Exec(ctx, "begin; "+before); err != nil {
+		return nil, err
+	}
+	table, err := c.readRows(ctx, last, args)
+	if err == nil {
+		_, err = c.Exec(ctx, "commit")
+	}
+	return table, err
+}
+
+func (c *sqlConn) readRows(ctx context.Context, query string, args []any) (table [][]string, err error) {
 	rows, err := c.conn.QueryContext(ctx, query, args...)
 	if err != nil {
 		return nil, err

@@ -26,10 +26,13 @@ var sqliteText = statements{
 			"CREATE INDEX IF NOT EXISTS main.vow_branch_state ON vow_branch(state, created_at)", "COMMIT"},
 		"vow_fence": {
 			"CREATE TABLE IF NOT EXISTS main.vow_fence(name TEXT PRIMARY KEY NOT NULL, token INTEGER NOT NULL)"},
+		"vow_expiry": {
+			"CREATE TABLE IF NOT EXISTS main.vow_expiry(scope INTEGER PRIMARY KEY, deadline INTEGER NOT NULL)"},
 	},
-	commit: []string{"COMMIT"}, rollback: []string{"ROLLBACK"},
-	fence:     []string{upsertFence},
-	retention: 24 * time.Hour,
+	commit: "COMMIT", rollback: []string{"ROLLBACK"},
+	fence:      []string{upsertFence},
+	raiseBound: upsertBound,
+	retention:  24 * time.Hour,
 }
 
 func (sqlite) text() *statements { return &sqliteText }
@@ -54,25 +57,28 @@ func (s sqlite) wrap(op operation, subject string, err error) error {
 	return errSQLiteActionFailed.with(subject, database, err)
 }
 
-func (sqlite) connect(ctx context.Context, conn Conn, _ bool) error {
-	return execAll(ctx, conn, fmt.Sprint("PRAGMA busy_timeout = ", lockTimeout.Milliseconds()),
+func (sqlite) connect(ctx context.Context, conn *connection) error {
+	return conn.execAll(ctx, fmt.Sprint("PRAGMA busy_timeout = ", lockTimeout.Milliseconds()),
 		"PRAGMA synchronous = FULL")
 }
 
-func (s sqlite) open(ctx context.Context, r *Resource, conn Conn) error {
+func (s sqlite) checkSettings(ctx context.Context, r *Resource, conn *connection) error {
 	r.xaError = errXAUnsupported.with(r.name, "SQLite")
-	row, err := queryRow(ctx, conn, "PRAGMA journal_mode = WAL")
+
+	// Changing the journal needs the busy timeout.
+	if err := conn.configure(ctx); err != nil {
+		return err
+	}
+	row, err := conn.queryRow(ctx, "PRAGMA journal_mode = WAL")
 	if err != nil {
 		return s.wrap(opConnect, r.name, err)
 	}
 	if row[0] != "wal" {
 		return errSQLiteNoWAL.with(r.name, row[0])
 	}
-	// Later, the only connection is in the transaction that needs the table.
-	_, err = r.table(ctx, conn, "vow_fence", true)
-	return err
+	return nil
 }
 
-func (sqlite) beginLocal(ctx context.Context, conn Conn) (string, error) {
-	return "RELEASE SAVEPOINT vow_work", execAll(ctx, conn, "BEGIN IMMEDIATE", "SAVEPOINT vow_work")
+func (sqlite) beginLocal(ctx context.Context, conn *connection) (string, error) {
+	return "RELEASE SAVEPOINT vow_work", conn.execAll(ctx, "BEGIN IMMEDIATE", "SAVEPOINT vow_work")
 }

@@ -164,7 +164,7 @@ func (h stepHandler) runExecution(ctx context.Context, cmd *command) (output []b
 	// claim adds the row. If there is one, it takes the result from that row.
 	claim := func(l *local, state string, payload []byte) (added bool, err error) {
 		added, err = l.add(ctx, stepRow(cmd, state, payload), noDeadline)
-		if hasState(err, "55P03") || mysqlNumber(err) == 1205 { // a lock timeout
+		if isLockTimeout(err) {
 			return false, errOtherAttempt
 		}
 		if added || err != nil {
@@ -181,7 +181,7 @@ func (h stepHandler) runExecution(ctx context.Context, cmd *command) (output []b
 		}
 		return false, errStepInDoubt.with()
 	}
-	err = r.transact(ctx, r.pools.Work, cmd.branchID, func(l *local) error {
+	err = r.transact(ctx, r.pools.work, cmd.branchID, func(l *local) error {
 		if added, err := claim(l, "attempting", nil); !added {
 			return err
 		}
@@ -191,16 +191,12 @@ func (h stepHandler) runExecution(ctx context.Context, cmd *command) (output []b
 		return l.set(ctx, "committed", output)
 	})
 	if refused := err; as[*refusal](refused) != nil && cmd.Step.MayRefuse {
-		// The transaction also commits if it finds an earlier refusal, which proves that the standbys have that row.
-		err = r.transact(ctx, r.pools.Work, cmd.branchID, func(l *local) error {
+		err = r.transact(ctx, r.pools.work, cmd.branchID, func(l *local) error {
 			added, err := claim(l, "cancelled", []byte(brief(refused)))
-			if err != nil && as[*refusal](err) == nil {
-				return err
-			}
 			if !added {
-				refused = err // nil if an earlier attempt has completed
+				refused = nil // the row of an earlier attempt decides
 			}
-			return nil
+			return err
 		})
 		err = cmp.Or(err, refused)
 	}
@@ -221,7 +217,7 @@ func (h stepHandler) runCompensation(ctx context.Context, cmd *command) error {
 		}
 		return compensate(withKey(ctx, cmd.branchID), task.Output)
 	}
-	return r.transact(ctx, r.pools.Work, cmd.branchID, func(l *local) error {
+	return r.transact(ctx, r.pools.work, cmd.branchID, func(l *local) error {
 		row := stepRow(cmd, "cancelled", nil) // blocks a late step
 		if task.Manual {
 			row = stepRow(cmd, "committed", task.Output)

@@ -3,7 +3,6 @@ package vow
 import (
 	"context"
 	"encoding/json"
-	"math/rand/v2"
 	"slices"
 	"time"
 )
@@ -69,11 +68,11 @@ func (a *Action[P]) Try(ctx context.Context, payload *P) (err error) {
 	if t == nil {
 		return noTransaction(ctx, a.name)
 	}
-	b := &branch{branchID: branchID{t.xid, preparation{Nonce: 1 + rand.Uint64N(maxNonce)}}, resource: r}
-	pool := r.pools.Work
+	b := &branch{branchID: branchID{t.xid, preparation{Nonce: newNonce()}}, resource: r}
+	pool := r.pools.work
 	err = t.enter(r.name, func() {
-		if slices.ContainsFunc(t.branches, func(b *branch) bool { return b.active }) {
-			pool = r.pools.Tries // all holders of Work could be waiting here
+		if slices.ContainsFunc(t.branches, (*branch).isActive) {
+			pool = r.pools.tries // all holders of the work pool could be waiting here
 		}
 		b.Branch = barrierName(t.path, r.name, t.tries)
 		t.tries++
@@ -92,13 +91,13 @@ func (a *Action[P]) Try(ctx context.Context, payload *P) (err error) {
 		}
 		err = t.adopt(ctx, b, err)
 	}()
-	worked := false
+	commits := false
 	failure := r.transact(ctx, pool, b.branchID, func(l *local) error {
 		err := a.run(ctx, l, payload)
-		worked = err == nil
+		commits = err == nil || l.isProof
 		return err
 	})
-	if worked && outcomeOf(failure) == Unknown {
+	if commits && outcomeOf(failure) == Unknown {
 		_ = b.finish(context.WithoutCancel(ctx), "rollback", "") // or recovery does
 		return errTryInDoubt.with(b.Branch, failure)
 	}
@@ -144,7 +143,7 @@ func (r *Resource) finishBarrier(ctx context.Context, id branchID, confirm bool)
 	if _, err := r.ensureTable(ctx, "vow_branch"); err != nil {
 		return err
 	}
-	return r.transact(ctx, r.pools.Barriers, id, func(l *local) error {
+	return r.transact(ctx, r.pools.barriers, id, func(l *local) error {
 		target := "committed"
 		if !confirm {
 			// The tombstone blocks a late try.
@@ -155,7 +154,13 @@ func (r *Resource) finishBarrier(ctx context.Context, id branchID, confirm bool)
 				return err
 			}
 		}
+
 		row, err := l.find(ctx)
+		if err == nil && row.state == "" && confirm {
+			if expired, err := r.hasExpired(ctx, l.conn, id.XID); expired || err != nil {
+				return l.wrap(opLocal, err)
+			}
+		}
 		switch {
 		case err != nil:
 			return err

@@ -251,10 +251,11 @@ func (t *transaction) classify(ctx context.Context, err error) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, b := range t.branches {
-		if errors.Is(err, context.DeadlineExceeded) && time.Now().After(t.deadline) {
+		isTransient := b.access != nil && b.access.isTransient(err)
+		if (isTransient || errors.Is(err, context.DeadlineExceeded)) && time.Now().After(t.deadline) {
 			return errDeadlinePassed.with(b.resource.name, fmt.Errorf("continue (%w)", err))
 		}
-		if ctx.Err() == nil && b.access != nil && b.access.isTransient(err) {
+		if ctx.Err() == nil && isTransient {
 			return errTransient.with(t.name, err)
 		}
 	}

@@ -92,17 +92,12 @@ func TestNames(t *testing.T) {
 		equal(t, ok && id == want, true)
 		equal(t, id.isBarrier(), v.text("barrier"))
 	}
-	for _, v := range load[vector](t, "postgres_nonces") {
-		tag := postgresTag(v.text("system"), v.text("timeline"), v.text("database"))
-		equal(t, postgresNonce(tag, v.text("txid")), v.text("nonce"))
-	}
-	for _, v := range load[vector](t, "postgres_lock_keys") {
-		equal(t, postgresLockKey(v.id(0)), v.text("key"))
+	for _, v := range load[vector](t, "markers") {
+		b := branch{branchID: v.id(1), resource: &Resource{name: v.text("resource")}}
+		equal(t, b.markerKey(), v.text("key"))
 	}
 	for _, v := range load[vector](t, "mysql_branches") {
-		id := v.id(mysqlNonce(mysqlTag(v.text("identity")), v.uint("random")))
-		equal(t, xaID(id), v.text("xa"))
-		equal(t, xaLock(id), "'"+v.text("lock")+"'")
+		equal(t, xaID(v.id(v.uint("nonce"))), v.text("xa"))
 	}
 }
 

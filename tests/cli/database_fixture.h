@@ -49,7 +49,7 @@ class DatabaseServersTest : public ::testing::Test {
     return result.empty() || result[0][0].is_null() ? "" : result[0][0].as<std::string>();
   }
   std::string query_mysql(const std::string& sql) const {
-    const auto rows = mysql::Session(mysql_connector()()).run(sql).rows;
+    const auto rows = mysql_connector()()->run(sql).rows;
     return rows.empty() ? "" : rows[0].at(0).value_or("");
   }
 
@@ -63,24 +63,25 @@ class DatabaseServersTest : public ::testing::Test {
     params.database = mysql_database_;
     return mysql::adapt(mysql::connect_to(params));
   }
+  [[nodiscard]] mysql::Session mysql_session() {
+    return {mysql_connector()(), watchdog_, sql::Role::control, {}};
+  }
   static begin_request begin_options(const preparation& id) {
     return {.id = id, .deadline = std::chrono::steady_clock::now() + std::chrono::seconds(10)};
   }
 
-  // Prepares a branch and disconnects. Updates `id`, because the adapter chooses the nonce.
-  void prepare_in_postgres(preparation& id) {
+  // Prepares a branch and disconnects.
+  void prepare_in_postgres(const preparation& id) {
     postgres::Server server(postgres_connector(), {});
     const auto branch = server.begin(begin_options(id));
     static_cast<pqxx::dbtransaction*>(branch->handle())->exec("insert into purchase values (1)");
     EXPECT_EQ(branch->prepare(), prepare_result::prepared);
-    id = branch->prepared_id(id);
   }
-  void prepare_in_mysql(preparation& id) {
+  void prepare_in_mysql(const preparation& id) {
     mysql::Server server(mysql_connector(), {});
     const auto branch = server.begin(begin_options(id));
     mysql::run(static_cast<MYSQL*>(branch->handle()), "INSERT INTO account VALUES (1)");
     EXPECT_EQ(branch->prepare(), prepare_result::prepared);
-    id = branch->prepared_id(id);
   }
 
   DatabaseServersTest() {
@@ -90,7 +91,7 @@ class DatabaseServersTest : public ::testing::Test {
   ~DatabaseServersTest() override {
     for (const std::string& branch : postgres_prepared_names())
       query_postgres("rollback prepared '" + branch + "'");
-    mysql::Session connection(mysql_connector()());
+    mysql::Session connection = mysql_session();
     for (const preparation& branch : mysql::list_prepared_branches(connection))
       connection.run("XA ROLLBACK " + mysql::xa_name(branch));
   }
@@ -104,13 +105,14 @@ class DatabaseServersTest : public ::testing::Test {
     return names;
   }
   [[nodiscard]] std::size_t mysql_prepared_count() const {
-    return mysql::Session(mysql_connector()()).run("XA RECOVER").rows.size();
+    return mysql_connector()()->run("XA RECOVER").rows.size();
   }
 
   vow::testing::PostgresServer& postgres_ = postgres_server();
   vow::testing::MysqlServer& mysql_ = mysql_server();
   const std::string postgres_dsn_ = postgres_.dsn(postgres_.new_database());
   const std::string mysql_database_ = mysql_.new_database();
+  sql::Watchdog watchdog_;
 };
 
 }  // namespace vow::cli

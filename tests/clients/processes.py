@@ -63,6 +63,17 @@ class Process:
     def signal(self, number):
         self._child.send_signal(number)
 
+    @contextlib.contextmanager
+    def paused(self):
+        self.signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            self.signal(signal.SIGCONT)
+
+    def is_running(self):
+        return self._child.poll() is None
+
     def wait(self):
         return self._child.wait(timeout=120)
 
@@ -72,7 +83,7 @@ class Process:
 
     def wait_for_port(self, port):
         def accepts():
-            assert self._child.poll() is None, f"the process has exited; see {self.log}"
+            assert self.is_running(), f"the process has exited; see {self.log}"
             socket.create_connection(("127.0.0.1", port)).close()
             return True
 

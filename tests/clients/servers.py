@@ -69,7 +69,7 @@ def unprivileged(user):
 
 
 class Server:
-    """A database server. Subclasses set `name`, `port` and `process`."""
+    """A database server. Subclasses set `name`, and their `start(data)` sets `data`, `port` and `process`."""
 
     def wait_until_ready(self):
         wait_until(f"{self.name} is ready; see {self.process.log}", lambda: self.query(self.admin_database, "SELECT 1"),
@@ -101,18 +101,24 @@ class Postgres(Server):
     name, admin_database = "postgres", "postgres"
 
     def __init__(self, sandbox, durable=False, flags=()):
-        binaries = postgres_binaries()
-        user = unprivileged("postgres")
-        data = sandbox.directory(user)
+        self._sandbox, self._user = sandbox, unprivileged("postgres")
+        self._flags = ["--max_prepared_transactions=100", "--max_connections=300", *flags]
+        if not durable:
+            self._flags.append("--fsync=off")
+        self._binaries = postgres_binaries()
+        self._psql = self._binaries / "psql"  # The psql in PATH is a slow Perl wrapper.
+
+        data = sandbox.directory(self._user)
+        sandbox.run("postgres", [self._binaries / "initdb", data, "-U", "test", "--auth=trust", "--no-sync",
+                                 "--locale=C", "--encoding=UTF8"], user=self._user, directory=data)
+        self.start(data)
+
+    def start(self, data):
+        self.data, self.port = data, free_port()
+        command = [self._binaries / "postgres", "-D", data, "-p", self.port, "-k", data, "-h", "127.0.0.1", *self._flags]
         # SIGKILL would leak a shared memory segment.
-        options = {"user": user, "directory": data, "kill_signal": signal.SIGQUIT}
-        self.port = free_port()
-        self._psql = binaries / "psql"  # The psql in PATH is a slow Perl wrapper.
-        sandbox.run("postgres", [binaries / "initdb", data, "-U", "test", "--auth=trust", "--no-sync", "--locale=C",
-                                 "--encoding=UTF8"], **options)
-        self.process = sandbox.spawn("postgres", [
-            binaries / "postgres", "-D", data, "-p", self.port, "-k", data, "-h", "127.0.0.1",
-            "--max_prepared_transactions=100", "--max_connections=300", f"--fsync={durable}", *flags], **options)
+        self.process = self._sandbox.spawn(f"postgres-{self.port}", command, user=self._user, directory=data,
+                                           kill_signal=signal.SIGQUIT)
         self.wait_until_ready()
 
     def url(self, database):
@@ -129,11 +135,19 @@ class Postgres(Server):
 class MysqlFamily(Server):
     admin_database = "mysql"
 
-    def start(self, sandbox, command, data, durable, user=None):
-        self.port = free_port()
-        self.process = sandbox.spawn(self.name, [
-            *command, f"--port={self.port}", "--bind-address=127.0.0.1", f"--socket={data}/socket",
-            f"--innodb-flush-log-at-trx-commit={1 if durable else 2}"], user=user, directory=data)
+    def __init__(self, sandbox, durable=False, flags=()):
+        self._sandbox = sandbox
+        self._flags = [f"--innodb-flush-log-at-trx-commit={1 if durable else 2}", *flags]
+
+        data = sandbox.directory(self._user)
+        sandbox.run(self.name, self._install_command(data), user=self._user, directory=data)
+        self.start(data)
+
+    def start(self, data):
+        self.data, self.port = data, free_port()
+        command = [*self._server_command(data), f"--port={self.port}", f"--server-id={self.port}",
+                   "--bind-address=127.0.0.1", f"--socket={data}/socket", *self._flags]
+        self.process = self._sandbox.spawn(f"{self.name}-{self.port}", command, user=self._user, directory=data)
         self.wait_until_ready()
 
     def url(self, database):
@@ -141,8 +155,10 @@ class MysqlFamily(Server):
 
     def query(self, database, sql):
         """Returns the values of all rows as one list of strings."""
-        return output_of("mariadb", "--no-defaults", "-BN", "-h127.0.0.1", f"-P{self.port}", "-uroot", database,
-                         "-e", sql).split()
+        return self._client("--skip-column-names", database, "-e", sql).split()
+
+    def _client(self, *arguments):
+        return output_of("mariadb", "--no-defaults", "--batch", "-h127.0.0.1", f"-P{self.port}", "-uroot", *arguments)
 
     def prepared_branches(self):
         return self.query("mysql", self.list_prepared)
@@ -150,31 +166,38 @@ class MysqlFamily(Server):
 
 class Mariadb(MysqlFamily):
     name, list_prepared = "mariadb", "XA RECOVER FORMAT='SQL'"
+    _user = unprivileged("mysql")
 
-    def __init__(self, sandbox, durable=False):
-        user = unprivileged("mysql")
-        data = sandbox.directory(user)
-        common = ["--no-defaults", f"--datadir={data}/data", f"--tmpdir={data}", "--skip-name-resolve",
-                  "--innodb-log-file-size=8M"]
-        sandbox.run("mariadb", ["mariadb-install-db", *common, "--innodb-flush-log-at-trx-commit=2", "--skip-test-db",
-                                "--auth-root-authentication-method=normal"], user=user, directory=data)
+    def _common_flags(self, data):
+        return ["--no-defaults", f"--datadir={data}/data", f"--tmpdir={data}", "--skip-name-resolve",
+                "--innodb-log-file-size=8M"]
+
+    def _install_command(self, data):
+        return ["mariadb-install-db", *self._common_flags(data), "--innodb-flush-log-at-trx-commit=2", "--skip-test-db",
+                "--auth-root-authentication-method=normal"]
+
+    def _server_command(self, data):
         # MariaDB 11.4 and later offer TLS by default, which would hide the statements from a proxy.
-        self.start(sandbox, ["/usr/sbin/mariadbd", *common, "--skip-ssl"], data, durable, user)
+        return ["/usr/sbin/mariadbd", *self._common_flags(data), "--skip-ssl"]
 
 
 class Mysql(MysqlFamily):
     """The server from tools/dev/mysql.sh. It offers no TLS, so that a proxy can read the statements."""
 
     name, list_prepared = "mysql", "XA RECOVER"
+    _user = None  # The binary may be readable only by root. Other users ignore --user.
+    _binary_log = "--skip-log-bin"
 
-    def __init__(self, sandbox, durable=False):
-        data = sandbox.directory()
-        # The binary may be readable only by root. Other users ignore --user.
-        common = [ROOT / "build/mysql/mysqld", "--no-defaults", f"--datadir={data}/data", f"--tmpdir={data}",
-                  "--user=root", "--secure-file-priv=", "--innodb-redo-log-capacity=32M", "--innodb-doublewrite=OFF",
-                  "--tls-version=", "--auto-generate-certs=OFF"]
-        sandbox.run("mysql", [*common, "--initialize-insecure"], directory=data)
-        self.start(sandbox, [*common, "--mysqlx=OFF", "--skip-log-bin"], data, durable)
+    def _mysqld(self, data):
+        return [ROOT / "build/mysql/mysqld", "--no-defaults", f"--datadir={data}/data", f"--tmpdir={data}",
+                "--user=root", "--secure-file-priv=", "--innodb-redo-log-capacity=32M", "--innodb-doublewrite=OFF",
+                "--tls-version=", "--auto-generate-certs=OFF"]
+
+    def _install_command(self, data):
+        return [*self._mysqld(data), "--initialize-insecure"]
+
+    def _server_command(self, data):
+        return [*self._mysqld(data), "--mysqlx=OFF", self._binary_log]
 
 
 class Sqlite:
@@ -253,6 +276,13 @@ class Cluster:
         tls.load_cert_chain(certificate, key)
         return tls, [f"--tls.ca_file={self.ca_file}", f"--tls.cert_file={directory}/node.crt",
                      f"--tls.key_file={directory}/node.key", "--auth.admins=admin"]
+
+    def admit_services(self):
+        """Returns the environment of a service that may use every resource of a secure cluster."""
+        token = json.loads(self.vow("token", "create", "bank", "--reason=test", "--output=json"))["secret"]
+        self.vow("grant", "set", "token:bank", "--role=initiator,participant", "--serves=*", "--uses=*", "--reason=test")
+        self.vow("grant", "set", "cert:admin", "--role=participant", "--reason=vow audit opens a session")
+        return {"VOW_CA_FILE": str(self.ca_file), "VOW_TOKEN": token}
 
     def addresses(self, key):
         return ",".join(node.address(key) for node in self.nodes)

@@ -111,6 +111,8 @@ constexpr std::array all = {
                 "recovery rolls back a branch of an open transaction"},
     InjectedBug{"reconcile_deletes_running_saga", transactions,
                 "recovery deletes the rows of a running saga"},
+    InjectedBug{"rows_expire_before_finish", transactions,
+                "participants may delete the rows of an unfinished decision"},
     InjectedBug{"partial_scan_clears_findings", transactions,
                 "the first page of a scan clears the reported stuck branches"},
     InjectedBug{"commit_ignores_deadline", transactions,

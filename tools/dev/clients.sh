@@ -23,6 +23,10 @@ run_client_suites() { # ARGUMENT...
 selects() { grep -qE "$1" <<<"$selected_tests"; } # REGEX
 selects_sdk() { selects "^conformance\.\w+\.(\w+$1|AllLanguages)\."; } # NAME_IN_SDKS_PY
 
+build_go_program() {
+  go build -C participant-sdk/go/integration -race -o "$PWD/build/clients/conformance-go" ./conformance
+}
+
 build_sdk_programs() {
   need_mysql
   if selects_sdk Cpp; then
@@ -31,8 +35,7 @@ build_sdk_programs() {
   if selects_sdk Python || selects '^python_sdk\.'; then need_python_sdk test; fi
   if selects_sdk Go || selects '^go_sdk\.'; then
     need_go
-    required_step "build the Go conformance program" \
-      go build -C participant-sdk/go/integration -race -o "$PWD/build/clients/conformance-go" ./conformance
+    required_step "build the Go conformance program" build_go_program
   fi
 }
 

@@ -39,7 +39,7 @@ packages_of() { # COMMAND
     java) echo default-jdk-headless maven ;;
     go) echo ca-certificates gcc libc6-dev ;; # for downloading modules, and for cgo
     python) echo python3-venv ;;
-    bench) echo "${build[@]}" "${databases[@]}" ;;
+    bench | chaos) echo "${build[@]}" "${databases[@]}" ;;
     bench_compare) echo gnuplot-nox ;;
     bench_locks) echo etcd-server ;;
     mutate) echo "${build[@]}" "${databases[@]}" python3-venv ;;

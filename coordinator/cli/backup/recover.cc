@@ -117,7 +117,7 @@ struct RecoveryListing {
       text += "  It was open in the backup. `vow tx show` lists its branches at that time.\n";
     const auto rows = add_rows(transaction.branches, branch_label);
     text += proof.empty()
-                ? "  No proof of a commit. Search the databases' logs for other branches before you roll "
+                ? "  No proof of a commit. Make sure that --db lists every database before you roll "
                   "back (docs/runbooks/restore.md).\n\n"
                 : fmt::format("  {}: {}.\n\n", commits ? "Commit it" : "Roll it back", proof);
     transactions.add(json_object({{"xid", xid},
@@ -287,7 +287,7 @@ void add_recover(CLI::App& app, Context& context) {
   CLI::App* resolve = as_admin_action(
       add_command("force-outcome", "Force the outcome of a transaction in doubt, permanently",
                   "vow recover force-outcome 0p3k2e00001g8002nq4v6s1f00g000001000000a --commit --db "
-                  "postgresql://vow@db.example/orders --reason 'payment is in the binary log'",
+                  "postgresql://vow@db.example/orders --reason 'the payment has committed'",
                   resolve_in_doubt),
       context);
   resolve->add_option("xid", flags->xid, "Transaction ID")->required()->option_text("XID");

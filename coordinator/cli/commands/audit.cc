@@ -19,8 +19,7 @@ namespace vow::cli {
 namespace {
 
 constexpr const char* audit_limits =
-    "finished `xa` branches on PostgreSQL, MariaDB and MySQL, which leave no record to check, and records "
-    "that have expired";
+    "branches that a database has lost or whose rows have expired, which leave no record to check";
 
 struct AuditFlags {
   DatabaseFlags databases;

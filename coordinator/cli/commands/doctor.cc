@@ -43,6 +43,7 @@ finding to_finding(const std::exception& exception) {
 void fix(ParticipantDatabase& database, DatabaseReport& report) {
   std::vector<finding> failures;
   for (const sql::TableSchema* schema : sql::table_schemas) {
+    if (database.kind() == DatabaseUrl::Kind::sqlite && schema->sqlite.empty()) continue;
     const auto missing = std::ranges::find_if(
         report.findings, [&](const finding& item) { return sdk::reports_missing(item, *schema); });
     if (missing == report.findings.end()) {
@@ -143,6 +144,7 @@ Exit examine_all(const Context& context, const DoctorFlags& flags) {
 
 Exit print_sql(const Context& context, const std::string& dialect) {
   for (const sql::TableSchema* schema : sql::table_schemas) {
+    if (dialect == "sqlite" && schema->sqlite.empty()) continue;
     if (dialect != "sqlite")
       fmt::print(context.out, "-- Grant {} on {} to the application's user.\n", schema->privileges,
                  schema->name);
@@ -176,7 +178,7 @@ void add_doctor(CLI::App& app, Context& context) {
       "  vow doctor --db postgresql://vow@db.example/orders --orphans --cluster-id 7 --reason 'cluster lost'",
       [&context, flags] { return doctor(context, *flags); });
   add_database_flags(*subcommand, flags->databases);
-  subcommand->add_flag("--fix", flags->fix, "Create the tables vow_branch and vow_fence if they are missing");
+  subcommand->add_flag("--fix", flags->fix, "Create Vow's tables if they are missing");
   subcommand->add_flag("--orphans", flags->orphans,
                        "List branches prepared by Vow and their clusters (exit 2 if any is orphaned)");
   subcommand

@@ -31,11 +31,11 @@ std::vector<Check> checks_for(DatabaseUrl::Kind kind) {
               {"VOW-5136", "table storage engines"},
               {"VOW-5137", "no proxy"},
               {"VOW-5138", "permission to list prepared transactions"},
-              {"VOW-5139", "permission to detect read-only transactions"},
               {"VOW-5140", "table vow_branch"},
               {"VOW-5141", "connections"},
               {"VOW-5142", "no group replication"},
-              {"VOW-5143", "innodb_doublewrite"}};
+              {"VOW-5143", "innodb_doublewrite"},
+              {"VOW-5146", "replication"}};
     case DatabaseUrl::Kind::sqlite:
       return {{"VOW-5150", "library"},        {"VOW-5151", "file"},
               {"VOW-5152", "journal"},        {"VOW-5153", "synchronous"},
@@ -51,6 +51,9 @@ std::vector<Check> checks_for(DatabaseUrl::Kind kind) {
 std::vector<Check> checklist(DatabaseUrl::Kind kind, const std::vector<finding>& findings) {
   std::vector<Check> checks = checks_for(kind);
   checks.push_back({"VOW-5167", "table vow_fence"});
+  if (kind != DatabaseUrl::Kind::sqlite) checks.push_back({"VOW-5168", "table vow_xa"});
+  checks.push_back({"VOW-5169", "table vow_expiry"});
+
   for (const finding& item : findings) {
     auto it = std::ranges::find(checks, item.code, &Check::code);
     if (it == checks.end()) it = checks.insert(checks.end(), {item.code, "", {}});

@@ -2,10 +2,34 @@
 
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "coordinator/cli/inspect/seata_branches.h"
+#include "participant-sdk/cpp/databases/sql/branch_table.h"
+#include "participant-sdk/cpp/databases/sql/values.h"
 
 namespace vow::cli {
 namespace {
+
+// Returns the committed xa branches, newest first. A row with the nonce 0 is only the trace of a probe.
+std::vector<FinishedBranch> committed_markers(sql::connection& conn, const FinishedQuery& query) {
+  sql::query_result found;
+  try {
+    found = conn.run(fmt::format(
+        "select xid, branch, nonce from vow_xa where nonce <> 0 and {} order by deadline desc limit {}",
+        sql::xid_condition(query), query.limit));
+  } catch (const sql::failure& cause) {
+    const bool is_missing = cause.info().sqlstate == "42P01" || cause.info().sqlstate == "42S02";
+    if (!is_missing) throw;
+  }
+
+  std::vector<FinishedBranch> branches;
+  for (const auto& row : found.rows) {
+    const auto nonce = static_cast<std::uint64_t>(sql::number(row.at(2)));
+    branches.push_back({{sql::text(row.at(0)), sql::text(row.at(1)), nonce}, "xa", true});
+  }
+  return branches;
+}
 
 // A PostgreSQL or MySQL database, accessed through the SDK's adapter.
 class ServerDatabase final : public ParticipantDatabase {
@@ -15,10 +39,7 @@ class ServerDatabase final : public ParticipantDatabase {
 
   std::vector<finding> examine() override { return adapter_->diagnose(); }
 
-  void create_table(const sql::TableSchema& schema) override {
-    if (schema.name == sql::branch_schema.name) return adapter_->records()->create_table();
-    (void)adapter_->create_fence_table();
-  }
+  void create_table(const sql::TableSchema& schema) override { store().create(schema); }
 
   std::vector<PreparedBranch> prepared() override {
     const bool reports_age = kind() != DatabaseUrl::Kind::mysql;
@@ -37,9 +58,14 @@ class ServerDatabase final : public ParticipantDatabase {
 
   std::vector<FinishedBranch> finished(const FinishedQuery& query) override {
     std::vector<FinishedBranch> branches;
-    if (has_branch_table()) branches = to_finished(adapter_->records()->list_finished(query));
+    // These listings can take longer than the adapter's timeout.
+    const auto conn = connect_();
+    const sql::RunFunction run = [&](const std::string& sql) { return conn->run(sql); };
+    if (has_branch_table()) branches = to_finished(store().list_finished(run, query));
     if (query.saga_steps) return branches;
-    for (auto& row : finished_seata_branches(*connect_(), kind(), query)) branches.push_back(std::move(row));
+
+    for (auto& row : committed_markers(*conn, query)) branches.push_back(std::move(row));
+    for (auto& row : finished_seata_branches(*conn, kind(), query)) branches.push_back(std::move(row));
     return branches;
   }
 
@@ -47,11 +73,15 @@ class ServerDatabase final : public ParticipantDatabase {
   std::vector<std::string> leaked_locks() override { return {}; }
 
   void roll_back(const preparation& id) override {
-    if (!is_seata_branch(id)) return adapter_->rollback_prepared(id);
-    connect_()->run(seata_xa_statement(kind(), id, false));
+    if (is_seata_branch(id)) {
+      connect_()->run(seata_xa_statement(kind(), id, false));
+    } else {
+      adapter_->finish_listed(id, false);
+    }
   }
 
  private:
+  [[nodiscard]] sql::Store& store() { return dynamic_cast<sql::Store&>(*adapter_->records()); }
   [[nodiscard]] bool has_branch_table() {
     adapter_->records()->detect_table();
     return adapter_->records()->table_exists();

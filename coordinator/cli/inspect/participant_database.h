@@ -32,7 +32,7 @@ struct PreparedBranch {
   [[nodiscard]] bool is_undo_record() const { return mode == "at"; }
 };
 
-// A committed or cancelled row of vow_branch, or of Seata's tables.
+// A committed or cancelled row of vow_branch, of vow_xa, or of Seata's tables.
 struct FinishedBranch {
   preparation id;
   std::string mode;  // xa, tcc, hooks, or onephase (committed without the coordinator)

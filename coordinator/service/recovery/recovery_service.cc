@@ -18,6 +18,8 @@ std::string describe_operator_cause(const Ruling& ruling) {
 wire::ReconcileResponse RecoveryService::reconcile(const ReconcileRequest& request) {
   wire::ReconcileResponse response;
   response.keep_rows = leader_.machine.restore_info().is_recovering;
+  response.finished_before = static_cast<std::int64_t>(expiry_bounds_.finished_before(request.scan.resource));
+
   std::vector<Ruling> rulings;
   for (const wire::FoundBranch& found : request.scan.branches) {
     const Ruling& ruling = rulings.emplace_back(reconcile_branch(found, request, *this));
@@ -34,6 +36,8 @@ wire::ReconcileResponse RecoveryService::reconcile(const ReconcileRequest& reque
 }
 
 void RecoveryService::tick() {
+  expiry_bounds_.advance(leader_.machine.decisions(), leader_.machine.registered(), leader_.clock_ms());
+
   if (leader_.monotonic_ms() < next_sweep_ms_) return;
   next_sweep_ms_ = leader_.monotonic_ms() + 1'000;
   if (leader_.monotonic_ms() >= next_census_ms_) {

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "coordinator/service/recovery/expiry_bounds.h"
 #include "coordinator/service/recovery/scan_reports.h"
 #include "coordinator/service/txn/txn_service.h"
 
@@ -30,6 +31,7 @@ class RecoveryService final : private RecoveryState {
 
   LeaderContext& leader_;
   TxnService& transactions_;
+  ExpiryBounds expiry_bounds_;
   ScanReports reports_;
   std::uint64_t next_sweep_ms_ = 0;
   std::uint64_t next_census_ms_ = 0;

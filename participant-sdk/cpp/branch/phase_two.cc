@@ -16,8 +16,7 @@ std::shared_ptr<HeldBranch> PhaseTwo::prepare(const std::string& resource, const
   const std::exception_ptr failure = capture_exception([&] { vote = work->prepare(); });
   std::shared_ptr<HeldBranch> held;
   if (!failure && vote == prepare_result::prepared)
-    held = std::make_shared<HeldBranch>(
-        HeldBranch{resource, work->prepared_id(id), std::move(work), enlistment});
+    held = std::make_shared<HeldBranch>(HeldBranch{resource, id, std::move(work), enlistment});
   if (held) held->session = held->work->session_id();
   lock.lock();
   preparing_.erase(preparing);
@@ -47,7 +46,7 @@ void PhaseTwo::release(HeldBranch& branch) {
   if (deferred) redispatch_(*std::move(deferred));
 }
 
-bool PhaseTwo::finish(const std::string& resource, const preparation& id, Action action) {
+bool PhaseTwo::finish(const std::string& resource, const preparation& id, Action action, Source source) {
   const auto pin = resources_.pin(resource);
   if (!pin) throw std::runtime_error("this process no longer serves " + resource);
   if (id.nonce == 0) {  // A shared branch that is not prepared.
@@ -62,10 +61,18 @@ bool PhaseTwo::finish(const std::string& resource, const preparation& id, Action
     if (const auto it = held_.find(name); it != held_.end()) held = it->second;
     if (held && std::exchange(held->busy, true)) return false;
   }
+
   runtime_.before(step::finish, resource);
-  held ? finish_claimed(*held, action) : finish_by_name(*pin, id, action);
+  bool is_proven = true;
+  if (held) {
+    finish_claimed(*held, action);
+  } else if (source == Source::listing && !id.is_barrier()) {
+    is_proven = pin->db.finish_listed(id, action == wire::Action::commit);
+  } else {
+    finish_by_name(*pin, id, action);
+  }
   runtime_.after(step::finish, resource);
-  return true;
+  return is_proven;
 }
 
 void PhaseTwo::finish_by_name(const ResourceRegistry::Entry& resource, const preparation& id, Action action) {

@@ -44,8 +44,12 @@ class PhaseTwo {
   // Releases the claim, so that commands and recovery may finish the branch.
   void release(HeldBranch& branch);
 
-  // Commits or rolls back any branch, held or not. Returns false if another thread has claimed it. Throws on failure.
-  [[nodiscard]] bool finish(const std::string& resource, const preparation& id, Action action);
+  // A command names the branch's resource, whereas a database may also list the branches of other resources.
+  enum class Source : std::uint8_t { command, listing };
+  // Commits or rolls back any branch, held or not. Returns false if another thread has claimed it, or if the outcome of a
+  // listed branch is unproven. Throws on failure.
+  [[nodiscard]] bool finish(const std::string& resource, const preparation& id, Action action,
+                            Source source = Source::command);
   // Commits or rolls back a claimed branch. On failure, releases it and throws.
   void finish_claimed(HeldBranch& branch, Action action);
   // Records that the caller has finished a claimed branch in its database.

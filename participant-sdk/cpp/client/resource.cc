@@ -47,6 +47,8 @@ resource::resource(client& owner, std::string name, std::unique_ptr<database> db
         "a resource name must have 1 to 64 characters, not " + std::to_string(name_.size()),
         "choose a short name, such as \"orders-db\"");
   }
+
+  database_->attach(name_, [core = core_.get()] { core->on_connected(); });
   core_->add({name_, *database_, *actions_, has_actions_});
 }
 resource::resource(client& owner, const std::string& name)
@@ -54,7 +56,11 @@ resource::resource(client& owner, const std::string& name)
 // A forked child must not close its parent's connections.
 resource::~resource() {
   core_->remove(name_);
-  if (!core_->is_owner_process()) (void)new (std::nothrow) std::shared_ptr<database>(std::move(database_));
+  if (core_->is_owner_process()) {
+    database_->detach();
+  } else {
+    (void)new (std::nothrow) std::shared_ptr<database>(std::move(database_));
+  }
 }
 
 std::shared_ptr<const void> resource::branch_dependencies() const {
@@ -62,7 +68,7 @@ std::shared_ptr<const void> resource::branch_dependencies() const {
                                                                                                actions_);
 }
 
-branch& resource::branch_for(tx& txn) { return txn.impl().enlist(*this); }
+branch& resource::branch_for(tx& txn, access_mode mode) { return txn.impl().enlist(*this, mode); }
 
 sdk::Actions& resource::actions() {
   std::call_once(first_action_, [&] {

@@ -190,7 +190,8 @@ void DeadlockReporter::check_self_deadlock(WaitTracker& tracker, const std::stri
     const auto pin = resources_.pin(resource);
     for (const WaitTracker::Session& session : tracker.sessions()) {
       if (!pin || session.resource != resource) continue;
-      if (!pin->db.is_blocked_by(session.id, tracker.xid(), phase_two_.sessions(tracker.xid(), resource)))
+      if (!pin->db.is_blocked_by(session.id, {tracker.xid(), session.branch},
+                                 phase_two_.sessions(tracker.xid(), resource)))
         continue;
       tracker.set_self_deadlock(resource);
       tracker.abort_as_victim(tracker.xid(), resource,

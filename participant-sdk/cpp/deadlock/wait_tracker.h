@@ -23,6 +23,7 @@ class WaitTracker {
   struct Session {
     std::string resource;
     std::int64_t id = 0;  // branch::session_id()
+    std::string branch{};
   };
 
   // `remote_resources` are the resources that the transaction uses in other processes.
@@ -43,10 +44,10 @@ class WaitTracker {
     enlisting_since_ = std::chrono::steady_clock::now();
   }
   // Records that the enlistment succeeded.
-  void end_enlist(std::int64_t session) {
+  void end_enlist(std::int64_t session, const std::string& branch = {}) {
     const std::lock_guard lock(mutex_);
     held_resources_.push_back(enlisting_);
-    if (session != 0) sessions_.push_back({enlisting_, session});
+    if (session != 0) sessions_.push_back({enlisting_, session, branch});
     enlisting_.clear();
   }
   void cancel_enlist() {

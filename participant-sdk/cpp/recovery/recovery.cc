@@ -47,12 +47,18 @@ std::vector<record::store::row_summary> list_open_rows(record::store& store, Clu
 void Recovery::run(const Resource& resource) {
   State state;
   Instant next_scan = runtime_.clock().now();
+  std::uint64_t scanned_connections = 0;
   for (std::uint64_t connections = 0;
        runtime_.wait_for_reconnect(connections, next_scan, resource.is_removing);) {
     try {
-      const bool is_early =
-          std::exchange(state.has_expiry_backlog, false) || runtime_.clock().now() < next_scan;
-      if (state.startup_scans > 0 && !is_early) --state.startup_scans;
+      // A failover orphans young branches, as the restart of a process does.
+      const bool had_backlog = std::exchange(state.has_expiry_backlog, false);
+      if (std::exchange(scanned_connections, connections) != connections) {
+        state.startup_scans = std::max(state.startup_scans, 1);
+      } else if (state.startup_scans > 0 && !had_backlog) {
+        --state.startup_scans;
+      }
+
       const auto interval = static_cast<std::uint64_t>(runtime_.options().recovery_interval.count());
       state.delay = std::chrono::milliseconds(interval / 2 + runtime_.random_below(interval + 1));
       for (const CoordinatorSession& session : clusters_.sessions()) {
@@ -121,15 +127,20 @@ void Recovery::scan(const Resource& resource, State& state) {
     if (state.startup_scans > 0 && age < runtime_.options().recovery_age)
       state.delay = std::min(state.delay, runtime_.options().recovery_age - age);
   }
-  const std::vector<CoordinatorSession*> consenting = reconcile(resource, state, found, true);
-  if (!has_table) return;
+  const Consents consents = reconcile(resource, state, found, true);
+  if (store == nullptr) return;
+
   // The rows of any other cluster may be the only evidence of its commits, should it have to be restored.
-  for (CoordinatorSession* const session : consenting)
-    state.has_expiry_backlog |= remove_expired(*session, resource, state);
-  state.has_expiry_backlog |= store->remove_expired(0, nullptr);  // One-phase commits belong to no cluster.
+  for (const auto& [session, scope] : consents) {
+    state.has_expiry_backlog |= store->remove_expired_markers(scope);
+    if (has_table) state.has_expiry_backlog |= remove_expired(*session, scope, resource, state);
+  }
+  // One-phase commits belong to no cluster.
+  if (has_table) state.has_expiry_backlog |= store->remove_expired({.cluster_id = 0}, nullptr);
 }
 
-bool Recovery::remove_expired(CoordinatorSession& session, const Resource& resource, const State& state) {
+bool Recovery::remove_expired(CoordinatorSession& session, const record::store::expiry_scope& scope,
+                              const Resource& resource, const State& state) {
   const record::store::saga_filter finished_sagas = [&](const std::vector<std::string>& xids) {
     Share share;
     for (const std::string& xid : xids)
@@ -137,12 +148,11 @@ bool Recovery::remove_expired(CoordinatorSession& session, const Resource& resou
     reconcile_share(session, resource, state, share, false);
     return share.may_delete_rows ? std::optional(std::move(share.expired)) : std::nullopt;
   };
-  return resource.db.records()->remove_expired(session.cluster_id(),
-                                               resource.has_actions ? finished_sagas : nullptr);
+  return resource.db.records()->remove_expired(scope, resource.has_actions ? finished_sagas : nullptr);
 }
 
-std::vector<CoordinatorSession*> Recovery::reconcile(const Resource& resource, State& state,
-                                                     const Found& found, bool is_scan) {
+Recovery::Consents Recovery::reconcile(const Resource& resource, State& state, const Found& found,
+                                       bool is_scan) {
   std::map<CoordinatorSession*, Share> shares;
   // The branches of an unidentified cluster wait for a later scan, in the share of the null session.
   for (const wire::FoundBranch& branch : found)
@@ -159,9 +169,9 @@ std::vector<CoordinatorSession*> Recovery::reconcile(const Resource& resource, S
           [&, share, target = &session] { reconcile_share(*target, resource, state, *share, is_scan); });
   }
   run_parallel(helpers_, std::move(tasks));
-  std::vector<CoordinatorSession*> consenting;
+  Consents consents;
   for (const auto& [session, share] : shares) {
-    if (share.may_delete_rows) consenting.push_back(session);
+    if (share.may_delete_rows) consents[session] = {session->cluster_id(), share.finished_before};
     state.found += share.found;
     state.has_repaired |= share.has_finished_any && is_scan;
     for (const auto& [name, message] : share.errors) {
@@ -169,7 +179,7 @@ std::vector<CoordinatorSession*> Recovery::reconcile(const Resource& resource, S
         state.delay = std::min(state.delay, follow_up_delay);
     }
   }
-  return consenting;
+  return consents;
 }
 
 void Recovery::reconcile_share(CoordinatorSession& session, const Resource& resource, const State& state,
@@ -197,6 +207,7 @@ void Recovery::reconcile_share(CoordinatorSession& session, const Resource& reso
         },
         runtime_.clock().now() + options.call_timeout, resource.removal.get_token());
     share.may_delete_rows = response && !response->keep_rows;
+    if (response) share.finished_before = response->finished_before;
     if (!response || response->resolutions.size() != request.branches.size()) {
       const wire::Error* const failure = response ? nullptr : response.error().server_error();
       if (failure != nullptr &&
@@ -227,7 +238,9 @@ void Recovery::finish(const Resource& resource, Share& share, const std::string&
   const auto action = commits ? wire::Action::commit : wire::Action::rollback;
   try {
     preparation id;
-    if (!preparation::parse(name, id) || !phase_two_.finish(resource.name, id, action)) return;
+    if (!preparation::parse(name, id) ||
+        !phase_two_.finish(resource.name, id, action, PhaseTwo::Source::listing))
+      return;
     phase_two_.acknowledge(id, action, resource.name);  // Stops the coordinator's retries.
     runtime_.log(log_level::info, fmt::format("{} was left prepared in {}: {}", name, resource.name,
                                               commits ? "committed" : "rolled back"));

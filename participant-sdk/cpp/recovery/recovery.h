@@ -40,19 +40,22 @@ class Recovery {
     std::size_t found = 0;
     bool has_finished_any = false;
     bool may_delete_rows = false;
+    std::int64_t finished_before = 0;
   };
+  // The rows that may expire, for each cluster that has responded without keep_rows.
+  using Consents = std::map<CoordinatorSession*, record::store::expiry_scope>;
+
   void try_scan(const Resource& resource, State& state);
   void scan(const Resource& resource, State& state);
   // Sends each branch to its own cluster, to all clusters in parallel. `is_scan` means that they are all prepared
-  // branches of the resource. Returns the sessions of the clusters that have responded without keep_rows.
-  std::vector<CoordinatorSession*> reconcile(const Resource& resource, State& state, const Found& found,
-                                             bool is_scan);
+  // branches of the resource.
+  Consents reconcile(const Resource& resource, State& state, const Found& found, bool is_scan);
   // Sends the share in pages and executes the instructions.
   void reconcile_share(CoordinatorSession& session, const Resource& resource, const State& state,
                        Share& share, bool is_scan);
   // Removes expired rows of the session's cluster; see record::store::remove_expired().
-  [[nodiscard]] bool remove_expired(CoordinatorSession& session, const Resource& resource,
-                                    const State& state);
+  [[nodiscard]] bool remove_expired(CoordinatorSession& session, const record::store::expiry_scope& scope,
+                                    const Resource& resource, const State& state);
   void finish(const Resource& resource, Share& share, const std::string& name, bool commits);
 
   Runtime& runtime_;

@@ -164,6 +164,15 @@ inline constexpr sdk::ErrorTemplate<vow::misuse, 1> self_deadlock{
 inline constexpr sdk::ErrorTemplate<vow::misuse, 3> needs_home{
     "VOW-5062", "'{}' runs on another cluster, but {} needs the home cluster",
     "set {}", {}};
+inline constexpr sdk::ErrorTemplate<vow::error, 0> duplicate_branch{
+    "VOW-5212", "branch {branch} was finished by another request, so this duplicate is rolled back",
+    "no action is needed: the work takes effect at most once", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::error, 0> branch_committed_manually{
+    "VOW-5222", "{name} cannot be rolled back: it was committed outside Vow",
+    "this database is now inconsistent with the other participants; find out who finished the branch manually, and repair the data", sdk::unknown_outcome};
+inline constexpr sdk::ErrorTemplate<vow::error, 0> branch_lost{
+    "VOW-5223", "the transaction of {name} is committed, but this database has neither the branch nor its marker",
+    "a failover, a restore or a manual rollback has lost the branch, or this is the wrong database: apply the missing changes, then resolve the branch with `vow tx resolve`", sdk::committed_outcome};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 0> invalid_branch_name{
     "VOW-5245", "invalid prepared branch name \"{name}\"",
     "use the preparation from the transaction unchanged", {}};

@@ -42,6 +42,7 @@ class ErrorTemplate {
       throw "wrong number of {} placeholders";
   }
 
+  [[nodiscard]] constexpr std::string_view code() const { return code_; }
   [[nodiscard]] constexpr ErrorTemplate retryable_if(bool is_retryable) const {
     ErrorTemplate other = *this;
     other.consequence_.retryable = is_retryable;

@@ -29,7 +29,7 @@ class Runtime {
 
   // Sleeps. Returns false, early, on shutdown or if a stop is requested.
   bool sleep_for(Instant::duration time, const std::stop_token& stop);
-  // Counts a new connection, which may lead to another leader.
+  // Counts a new connection, which may lead to another leader, or to another primary of a database.
   void on_connected();
   // Waits until `until`, or until the number of connections made so far differs from `seen`, and updates `seen`.
   // Returns false on shutdown or if `cancelled`, which the client mutex guards, is set.

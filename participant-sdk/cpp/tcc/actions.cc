@@ -157,11 +157,14 @@ bool Actions::finish_hook(Completion completion, const row& found) {
 
 void Actions::commit(const preparation& id) {
   std::optional<row> hook;
+  bool is_missing = false;
   store_->transact(id, [&](void* handle, record::rows& table) {
     const auto found = table.find(id);
-    const bool matches = found && found->id == id;
+    is_missing = !found;
+    if (is_missing) return;
+
+    const bool matches = found->id == id;
     if (matches && found->state == state::committed) return;
-    if (!found) throw cannot_commit(id, "it has no record in this database");
     if (!matches || found->state != state::prepared)
       throw cannot_commit(
           id, fmt::format("the database has {} in state {}", found->id.name(), name(found->state)));
@@ -173,6 +176,10 @@ void Actions::commit(const preparation& id) {
     table.update(id, state::committed, {});
     run(Completion::confirm, handle, *found, &table);
   });
+
+  // A coordinator that was restored from a backup repeats commits whose rows have expired.
+  if (is_missing && !store_->is_below_expiry_bound(id))
+    throw cannot_commit(id, "it has no record in this database");
   if (hook) (void)finish_hook(Completion::confirm, *hook);
 }
 

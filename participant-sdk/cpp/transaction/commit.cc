@@ -193,7 +193,6 @@ std::vector<Transaction::Enlisted*> Transaction::prepare() {
       enlisted.held = core_.phase_two().prepare(enlisted.resource, enlisted.id, enlisted.work);
       preparing.finish(enlisted.held ? "prepared" : "read_only");
       if (!enlisted.held) return;
-      enlisted.id = enlisted.held->id;
       core_.after(step::prepare, enlisted.resource);
     });
   } catch (...) {

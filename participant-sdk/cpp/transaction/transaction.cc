@@ -186,7 +186,7 @@ void Transaction::check_may_enlist(const resource& target) const {
   if (core_.clock().now() >= deadline_) throw deadline_passed(xid_, target.name(), "begin");
 }
 
-branch& Transaction::enlist(resource& target) {
+branch& Transaction::enlist(resource& target, access_mode mode) {
   const std::string name = branch_name(options_.share ? shared_path : path_, target.name());
   const auto existing = std::find_if(branches_.begin(), branches_.end(),
                                      [&](const Enlisted& b) { return b.id.branch == name; });
@@ -198,21 +198,19 @@ branch& Transaction::enlist(resource& target) {
     if (!tracker_) tracker_ = std::make_shared<WaitTracker>(xid_, start_time_ms_, remote_resources_);
     track_if_distributed();
   }
-  // Only a participant's work can be a duplicate request.
-  const bool is_participant = path_ != root_path;
-  const bool may_be_retried = is_participant || (retry_state_ && !retry_state_->is_last_attempt);
+
+  // A later call may write in a shared branch.
+  if (options_.share) mode = access_mode::read_write;
   const auto make = [&](const preparation& id) {
-    return target.database_->begin({.id = id,
-                                    .deadline = deadline(),
-                                    .may_be_repeated = is_participant,
-                                    .cancellation = tracker_->cancellation(),
-                                    .name = may_be_retried ? std::string_view(name_) : ""});
+    return target.database_->begin(
+        {.id = id, .deadline = deadline(), .mode = mode, .cancellation = tracker_->cancellation()});
   };
+
   tracker_->begin_enlist(target.name());
   try {
     branch& created = options_.share ? enlist_shared(target, name, make) : enlist_as(target, name, make);
-    tracker_->end_enlist(created.session_id());
-    lock_conflict_rows(created, target.name());
+    tracker_->end_enlist(created.session_id(), name);
+    if (mode == access_mode::read_write) lock_conflict_rows(created, target.name());
     return created;
   } catch (...) {
     tracker_->cancel_enlist();

@@ -98,7 +98,7 @@ class Transaction {
   // Returns the deadline by the system's monotonic clock.
   [[nodiscard]] Instant deadline() const;
 
-  [[nodiscard]] branch& enlist(resource& target);
+  [[nodiscard]] branch& enlist(resource& target, access_mode mode = access_mode::read_write);
   // A factory for a branch. enlist_barrier() adds a branch that uses a barrier row instead of a prepared
   // transaction.
   using MakeBranch = std::function<std::unique_ptr<branch>(const preparation& id)>;

@@ -54,19 +54,8 @@ func TestSQLIsRejectedWithSynchronousStandbys(t *testing.T) {
 	client := vow.Must(vow.NewClient(vow.Config{}))
 	defer client.Close()
 	source := vow.Source{Dialect: vow.Postgres, Driver: "pgx", DSN: newPostgres()}
-	admin := vow.Must(sql.Open(source.Driver, source.DSN))
-	defer admin.Close()
-
-	setStandby := func(name string) {
-		vow.Must(admin.Exec("ALTER SYSTEM SET synchronous_standby_names = '" + name + "'"))
-		vow.Must(admin.Exec("SELECT pg_reload_conf()"))
-		waitUntil(t, "the server has reloaded", func() bool {
-			var current string
-			return admin.QueryRow("SHOW synchronous_standby_names").Scan(&current) == nil && current == name
-		})
-	}
-	setStandby("absent")
-	defer setStandby("")
+	setStandby(t, "absent")
+	defer setStandby(t, "")
 
 	_, err := vow.Open(background, client, uniqueName(), source)
 	expectCode(t, err, "VOW-5110")

@@ -4,11 +4,7 @@ package vowpgx
 import (
 	"cmp"
 	"context"
-	"database/sql"
-	"database/sql/driver"
-	"errors"
 	"fmt"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -36,17 +32,18 @@ func Open(ctx context.Context, client *vow.Client, name, connString string) (*DB
 	if plain, err := pgconn.ParseConfig(connString); err == nil && plain.RuntimeParams["pool_max_conns"] == "" {
 		config.MaxConns = 16
 	}
-	work, err := pgxpool.NewWithConfig(context.WithoutCancel(ctx), config)
+	work, err := newPool(ctx, config)
 	if err != nil {
 		return nil, fmt.Errorf("vowpgx: %w", err)
 	}
-	return open(ctx, client, name, pool{work, true}, vow.DBOptions{})
+	return open(ctx, client, name, work, vow.DBOptions{})
 }
 
 // New is like [Open], but runs the application's work on an existing pool. Close the pool after the client.
 //
-// Tries and phase two use up to twelve further connections with the same configuration, so that an exhausted pool
-// cannot block them.
+// The SDK changes no settings of the pool's sessions, but resets the pool after a failover and every 30 minutes. Tries,
+// phase two and the monitor use further connections with the same configuration, so that an exhausted pool cannot block
+// them.
 func New(ctx context.Context, client *vow.Client, name string, work *pgxpool.Pool, options vow.DBOptions) (*DB, error) {
 	return open(ctx, client, name, pool{work, false}, options)
 }
@@ -54,14 +51,11 @@ func New(ctx context.Context, client *vow.Client, name string, work *pgxpool.Poo
 func open(ctx context.Context, client *vow.Client, name string, work pool, options vow.DBOptions) (*DB, error) {
 	config := work.pool.Config()
 	options.MaxConns = int(config.MaxConns)
-	config.MaxConns, config.MinConns, config.MinIdleConns = 4, 0, 0
-	barriers, err := pgxpool.NewWithConfig(ctx, config)
-	if err != nil {
-		work.Close()
-		return nil, fmt.Errorf("vowpgx: %w", err)
-	}
-	another := func() pool { return pool{vow.Must(pgxpool.NewWithConfig(ctx, config.Copy())), true} } // config is valid
-	pools := vow.Pools{Work: work, Tries: another(), Barriers: pool{barriers, true}, Control: another()}
+	pools := vow.NewPools(work, options.MaxConns, func(size int) vow.Pool {
+		config.MaxConns, config.MinConns, config.MinIdleConns = int32(size), 0, 0
+		return vow.Must(newPool(ctx, config)) // only an invalid size fails
+	})
+
 	resource, err := vow.NewResource(ctx, client, name, vow.Postgres, pools, options)
 	if err != nil {
 		return nil, err
@@ -161,75 +155,4 @@ func (r *rows) CommandTag() (tag pgconn.CommandTag) {
 func (r *rows) FieldDescriptions() (fields []pgconn.FieldDescription) {
 	r.guard(func() { fields = r.Rows.FieldDescriptions() })
 	return fields
-}
-
-type pool struct {
-	pool  *pgxpool.Pool
-	owned bool
-}
-
-func (p pool) Close() {
-	if p.owned {
-		p.pool.Close()
-	}
-}
-
-func (p pool) Acquire(ctx context.Context) (vow.Conn, error) {
-	c, err := p.pool.Acquire(ctx)
-	if err != nil {
-		return nil, err
-	}
-	session := c.Conn().PgConn()
-	state, known := session.CustomData()["vow"].(*vow.ConnState)
-	if !known {
-		state = &vow.ConnState{PID: session.PID(), ReportsCancelledWaits: true}
-		session.CustomData()["vow"] = state
-	}
-	return &conn{c, c.Conn(), state}, nil
-}
-
-type conn struct {
-	pooled *pgxpool.Conn
-	native *pgx.Conn
-	state  *vow.ConnState
-}
-
-func (c *conn) State() *vow.ConnState { return c.state }
-
-func (c *conn) Release(reusable bool) {
-	if !reusable {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		defer cancel()
-		c.native.Close(ctx)
-	}
-	c.pooled.Release()
-}
-
-func (c *conn) Exec(ctx context.Context, query string, args ...any) (sql.Result, error) {
-	if len(args) == 0 {
-		return driver.ResultNoRows, execReplicated(ctx, c.native.PgConn(), query)
-	}
-	// The SDK's statements rarely repeat, so they bypass the statement cache.
-	tag, err := c.pooled.Exec(ctx, query, append([]any{pgx.QueryExecModeExec}, args...)...)
-	return driver.RowsAffected(tag.RowsAffected()), err
-}
-
-func (c *conn) Query(ctx context.Context, query string, args ...any) (table [][]string, err error) {
-	if len(args) > 0 {
-		return nil, errors.ErrUnsupported // only the MySQL dialect binds arguments of queries
-	}
-	results := c.native.PgConn().Exec(ctx, query)
-	for results.NextResult() {
-		rows := results.ResultReader()
-		for rows.NextRow() {
-			row := make([]string, len(rows.Values()))
-			for i, value := range rows.Values() {
-				row[i] = string(value)
-			}
-			table = append(table, row)
-		}
-		_, closeErr := rows.Close()
-		err = cmp.Or(err, closeErr)
-	}
-	return table, cmp.Or(err, results.Close())
 }

@@ -5,13 +5,16 @@ import traceback
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from servers import Cluster, Mariadb, Postgres, Sandbox
+from servers import Cluster, Mariadb, Mysql, Postgres, Sandbox
 
 import vow
 import vow.postgres
+from vow.mysql import MySQL
+from vow.sqlite import SQLite
 
 _numbers = itertools.count()
 ACCOUNTS = "create table account (id int primary key, balance int); insert into account values (1, 100), (2, 100)"
+CREDIT = "update account set balance = balance + 10 where id = 1"
 
 
 class Bank:
@@ -90,3 +93,37 @@ def client(node):
 @pytest.fixture
 def bank(client, postgres):
     return Bank(client, postgres)
+
+
+@pytest.fixture(scope="session")
+def mysql(sandbox):
+    return Mysql(sandbox, durable=True)
+
+
+@pytest.fixture
+def database(request, bank, tmp_path):
+    """A database of the requested kind, with the accounts."""
+    if request.param == "postgres":
+        return bank.east
+    name = bank.east.name + request.param
+    if request.param == "sqlite":
+        database = SQLite(bank.client, name, tmp_path / "db")
+        with database.local() as connection:
+            for statement in ACCOUNTS.split(";"):
+                connection.execute(statement)
+        return database
+    server = request.getfixturevalue(request.param)
+    server.create(name)
+    server.query(name, ACCOUNTS)
+    return MySQL(bank.client, name, server.url(name))
+
+
+def databases(*kinds):
+    return pytest.mark.parametrize("database", kinds, indirect=True)
+
+
+def balance(database):
+    with database.local() as connection:
+        cursor = connection.cursor()
+        cursor.execute("select balance from account where id = 1")
+        return cursor.fetchone()[0]

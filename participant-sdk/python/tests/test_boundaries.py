@@ -9,50 +9,11 @@ import threading
 import httpx
 import pymysql
 import pytest
-from conftest import ACCOUNTS, fork
+from conftest import CREDIT, balance, databases, fork
 from processes import wait_until
-from servers import Mysql
 
 import vow
 from vow.httpx import Transport
-from vow.mysql import MySQL
-from vow.sqlite import SQLite
-
-CREDIT = "update account set balance = balance + 10 where id = 1"
-
-
-@pytest.fixture(scope="session")
-def mysql(sandbox):
-    return Mysql(sandbox, durable=True)
-
-
-@pytest.fixture
-def database(request, bank, tmp_path):
-    """A database of the requested kind, with the accounts."""
-    if request.param == "postgres":
-        return bank.east
-    name = bank.east.name + request.param
-    if request.param == "sqlite":
-        database = SQLite(bank.client, name, tmp_path / "db")
-        with database.local() as connection:
-            for statement in ACCOUNTS.split(";"):
-                connection.execute(statement)
-        return database
-    server = request.getfixturevalue(request.param)
-    server.create(name)
-    server.query(name, ACCOUNTS)
-    return MySQL(bank.client, name, server.url(name))
-
-
-def databases(*kinds):
-    return pytest.mark.parametrize("database", kinds, indirect=True)
-
-
-def balance(database):
-    with database.local() as connection:
-        cursor = connection.cursor()
-        cursor.execute("select balance from account where id = 1")
-        return cursor.fetchone()[0]
 
 
 @pytest.mark.parametrize("place", ["local", "try", "confirm", "step"])

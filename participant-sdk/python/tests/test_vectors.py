@@ -11,6 +11,7 @@ from vow import mysql, postgres
 from vow._catalog import ERRORS
 from vow._errors import fail, verdict_error
 from vow._http import Reply, parse_endpoints
+from vow._markers import marker_key
 
 VECTORS = json.loads((ROOT / "participant-sdk/vectors.json").read_text())
 
@@ -92,21 +93,15 @@ def test_several_clusters_are_rejected():
         parse_endpoints("a=a0,a1;b=b0")
 
 
-@each("postgres_nonces")
-def test_postgres_tag(case):
-    assert postgres._tag(int(case["system"]), int(case["timeline"], 16), case["database"]) == case["tag"]
-
-
-@each("postgres_lock_keys")
-def test_postgres_lock_key(case):
-    assert postgres._lock_key(case["xid"], case["branch"]) == int(case["key"])
+@each("markers")
+def test_marker_key(case):
+    assert marker_key(names.Preparation(case["xid"], case["branch"], 1), case["resource"]) == case["key"]
 
 
 @each("mysql_branches")
 def test_mysql_branch(case):
     preparation = names.Preparation(case["xid"], case["branch"], int(case["nonce"]))
-    assert mysql._tag(case["identity"]) == case["tag"]
-    assert (mysql._xa(preparation), mysql._lock(preparation)) == (case["xa"], case["lock"])
+    assert mysql._xa(preparation) == case["xa"]
 
 
 @each("saga_steps")

@@ -142,8 +142,6 @@ TEST_F(ServerDoctor, MariadbRemediesWork) {
 
   query_mysql("CREATE OR REPLACE USER clerk");
   query_mysql("GRANT SELECT, INSERT, UPDATE, DELETE ON " + mysql_database_ + ".account TO clerk");
-  expect_remedy_works(mysql_url("clerk"), "VOW-5139", "warning", "GRANT PROCESS ON *.* TO",
-                      [&](const std::string& sql) { run(sql + " clerk"); });
   run_vow({"doctor", "--fix", "--db", mysql_url()});
   query_mysql("GRANT SELECT, INSERT, UPDATE ON " + mysql_database_ + ".vow_branch TO clerk");
   expect_remedy_works(mysql_url("clerk"), "VOW-5140", "error",
@@ -160,20 +158,19 @@ class RestrictedUser : public ServerDoctor {
     return result;
   }
   // Checks that the missing tables are reported, and that the printed SQL and its grants are sufficient.
-  void expect_migration_works(const std::string& url, const std::string& dialect, resource& target,
+  void expect_migration_works(const std::string& url, const std::string& dialect,
+                              const std::function<std::unique_ptr<resource>()>& open,
                               const std::function<void(const std::string&)>& run_as_owner) {
-    int attempts = 0;
-    const auto fence = [&](tx& txn) {
-      ++attempts;
-      target.fence(txn, "job", 7);
+    const auto expect_remedy = [&](const std::function<void()>& operation) {
+      try {
+        operation();
+        ADD_FAILURE() << "it succeeded without its table";
+      } catch (const error& cause) {
+        EXPECT_THAT(cause.remedy(), HasSubstr("vow doctor --print-sql " + dialect));
+        EXPECT_FALSE(cause.retryable());
+      }
     };
-    try {
-      app_.run("fence", fence);
-      ADD_FAILURE() << "fence() succeeded without its table";
-    } catch (const error& cause) {
-      EXPECT_THAT(cause.remedy(), HasSubstr("vow doctor --print-sql " + dialect));
-    }
-    EXPECT_EQ(attempts, 1);
+    expect_remedy([&] { open(); });
     EXPECT_EQ(check(url, "VOW-5167").result, "warning");
     const CliResult fixed = run_vow({"doctor", "--fix", "--db", url});
     EXPECT_EQ(fixed.exit, Exit::error);
@@ -188,11 +185,17 @@ class RestrictedUser : public ServerDoctor {
     }
     EXPECT_THAT(run_vow({"doctor", "--db", url}).out,
                 AllOf(HasSubstr("  ok    table vow_branch"), HasSubstr("  ok    table vow_fence")));
-    app_.run("fence", fence);
-    EXPECT_THROW(app_.run("stale", [&](tx& txn) { target.fence(txn, "job", 6); }), lock_lost);
+    auto target = open();
+    app_.run("fence", [&](tx& txn) { target->fence(txn, "job", 7); });
+    EXPECT_THROW(app_.run("stale", [&](tx& txn) { target->fence(txn, "job", 6); }), lock_lost);
 
     run_as_owner("revoke update on vow_fence from migrated");
     EXPECT_THAT(check(url, "VOW-5167").remedy, HasSubstr("grant select, insert, update on vow_fence"));
+
+    target.reset();
+    run_as_owner("drop table vow_fence");
+    target = open();
+    expect_remedy([&] { app_.run("fence", [&](tx& txn) { target->fence(txn, "job", 7); }); });
   }
 
   client app_{app_options()};
@@ -201,18 +204,22 @@ class RestrictedUser : public ServerDoctor {
 TEST_F(RestrictedUser, PostgresWorksAfterMigration) {
   query_postgres("create role migrated login; revoke create on schema public from public");
   const std::string url = postgres_url("migrated");
-  postgres::resource orders(app_, "migrated-orders",
-                            [url] { return std::make_unique<pqxx::connection>(url); });
+  const auto orders = [&] {
+    return std::make_unique<postgres::resource>(app_, "migrated-orders",
+                                                [url] { return std::make_unique<pqxx::connection>(url); });
+  };
   expect_migration_works(url, "postgresql", orders, [this](const std::string& sql) { query_postgres(sql); });
 }
 
 TEST_F(RestrictedUser, MariadbWorksAfterMigration) {
   query_mysql("CREATE USER migrated");
   query_mysql("GRANT SELECT ON account TO migrated");
-  mysql::resource money(
-      app_, "migrated-money",
-      mysql::connect_to(
-          {.socket = mysql_.socket(), .user = "migrated", .password = {}, .database = mysql_database_}));
+  const auto money = [&] {
+    return std::make_unique<mysql::resource>(
+        app_, "migrated-money",
+        mysql::connect_to(
+            {.socket = mysql_.socket(), .user = "migrated", .password = {}, .database = mysql_database_}));
+  };
   expect_migration_works(mysql_url("migrated"), "mysql", money,
                          [this](const std::string& sql) { query_mysql(sql); });
 }

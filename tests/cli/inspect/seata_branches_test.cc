@@ -39,8 +39,7 @@ class SeataBranches : public DatabaseServersTest {
         "DATETIME)");
   }
   ~SeataBranches() override {
-    for (const std::string& name : mysql_names_)
-      (void)mysql::Session(mysql_connector()()).try_run("XA ROLLBACK " + name);
+    for (const std::string& name : mysql_names_) (void)mysql_session().try_run("XA ROLLBACK " + name);
   }
 
   CliResult run_cli(std::vector<std::string> words) {

@@ -1,4 +1,5 @@
 """The shared servers, the checks that follow every scenario, and the base class of the tests."""
+import contextlib
 import functools
 import json
 import os
@@ -8,6 +9,7 @@ import sys
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
+from conformance.branches import finish_manually
 from conformance.program import Database, Program
 from conformance.sdks import DATABASES, SDKS
 from conformance.transfers import Transfer
@@ -48,11 +50,11 @@ class Bank:
         self.programs, self.transfers = [], []
         self.is_checked = False  # true if no transfer has begun since the last successful check
 
-    def add(self, sdk, database, environment=()):
+    def add(self, sdk, database, environment=(), is_proxied=True):
         """Starts a program on an existing Database, or on a new one of the named server."""
         if isinstance(database, str):
             database = Database(servers().databases[database])
-        self.programs.append(Program(self.sandbox, sdk, self.cluster, database, environment))
+        self.programs.append(Program(self.sandbox, sdk, self.cluster, database, environment, is_proxied))
         return self.programs[-1]
 
     def transfer(self, modes, programs=None, account=0):
@@ -94,6 +96,14 @@ class Bank:
             assert b"DATA RACE" not in program.process.log.read_bytes(), f"data race; see {program.process.log}"
         self.is_checked = True
         return outcomes
+
+    def abandon(self):
+        """Stops the programs, and rolls back the branches on their servers, which would fail all later checks."""
+        self.sandbox.close()
+        for database in self._databases():
+            for name in re.findall(r"vow\.[\w.-]+", " ".join(database.server.prepared_branches())):
+                with contextlib.suppress(OSError):  # PostgreSQL also lists the branches of other databases.
+                    finish_manually(database, "ROLLBACK", name)
 
 
 class ConformanceTest(unittest.TestCase):
@@ -141,7 +151,7 @@ class ConformanceTest(unittest.TestCase):
                 if not bank.is_checked:
                     bank.check()
             except Exception as error:
-                self.banks.pop(database).sandbox.close()  # The next test must not inherit the failure.
+                self.banks.pop(database).abandon()  # The next test must not inherit the failure.
                 error.add_note(f"The programs' logs are in {bank.sandbox.logs}")
                 raise
 

@@ -23,12 +23,15 @@ class Database:
     def __init__(self, server, *options):
         self.server = server
         self.name = f"bank{next(_numbers)}"
-        self.url = server.url(self.name)
         server.create(self.name, *options)
         rows = ", ".join(f"({account}, {BALANCE}, 0)" for account in range(ACCOUNTS))
         self.query("CREATE TABLE account (id int PRIMARY KEY, balance int NOT NULL, reserved int NOT NULL);"
                    "CREATE TABLE entry (transfer varchar(20), effect varchar(20), trace varchar(40));"
                    f"INSERT INTO account VALUES {rows}")
+
+    @property
+    def url(self):
+        return self.server.url(self.name)
 
     def query(self, sql):
         return self.server.query(self.name, sql)
@@ -55,24 +58,34 @@ class Database:
 
 
 class Program:
-    """One process of an SDK's program. Several may serve the same database."""
+    """One process of an SDK's program. Several may serve the same database. Traps work only if it `is_proxied`."""
 
-    def __init__(self, sandbox, sdk, cluster, database, environment=()):
+    def __init__(self, sandbox, sdk, cluster, database, environment=(), is_proxied=True):
         self.sdk, self.database, self.name = sdk, database, database.name
         self.modes = sdk.modes(database.server.name)
         self.network = sandbox.enter_context(contextlib.closing(Network()))
+        self._sandbox = sandbox
+        self._route = self.network.proxy if is_proxied else lambda channel, port: port
+
         self.port = free_port()
-        self.url = f"http://127.0.0.1:{self.network.proxy('caller', self.port)}/serve"
-        endpoints = [self.network.proxy("coordinator", node.ports[sdk.listener]) for node in cluster.nodes]
-        url = database.url
-        if port := database.server.port:
-            url = url.replace(f":{port}/", f":{self.network.proxy('database', port)}/")
+        self.url = f"http://127.0.0.1:{self._route('caller', self.port)}/serve"
+        endpoints = [self._route("coordinator", node.ports[sdk.listener]) for node in cluster.nodes]
         inherited = {name: value for name, value in os.environ.items()
                      if not name.startswith("VOW_") and not name.lower().endswith("_proxy")}
-        self.process = sandbox.spawn(f"{self.name}-{sdk.name}-{self.port}", sdk.command, environment=inherited | {
+        self._environment = inherited | {
             "VOW_ENDPOINTS": ",".join(f"127.0.0.1:{port}" for port in endpoints), "BANK_PORT": str(self.port),
-            "BANK_DATABASE": url, "BANK_NAME": self.name, "BANK_RECOVERY_MS": str(RECOVERY_MS),
-            "BANK_LEASE_MS": str(LEASE_MS), **dict(environment)})
+            "BANK_NAME": self.name, "BANK_RECOVERY_MS": str(RECOVERY_MS), "BANK_LEASE_MS": str(LEASE_MS),
+            **dict(environment)}
+        self.deploy()
+
+    def deploy(self):
+        """Starts a process with the database's current URL. An earlier process must have been killed."""
+        url = self.database.url
+        if port := self.database.server.port:
+            url = url.replace(f":{port}/", f":{self._route('database', port)}/")
+
+        self.process = self._sandbox.spawn(f"{self.name}-{self.sdk.name}-{self.port}", self.sdk.command,
+                                           environment={"BANK_DATABASE": url} | self._environment)
         self.process.wait_for_port(self.port)
 
     def post(self, path, headers=(), **fields):

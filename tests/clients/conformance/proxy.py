@@ -78,6 +78,7 @@ class Network:
 
     def __init__(self):
         self.trap = None
+        self.filter = None  # maps (channel, connection, data, is_request) to the data that is passed on
         self.request_rewrites = {}
         self.received = bytearray()  # all data from the coordinator
         self._addresses = {}
@@ -104,6 +105,7 @@ class Network:
 
     def heal(self):
         self.trap, self.request_rewrites, self._is_partitioned = None, {}, False
+        self.filter = None
 
     def close(self):
         shut_down(*self._listeners, *self._connections.copy())
@@ -126,6 +128,8 @@ class Network:
         with contextlib.suppress(OSError):
             target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             while data := source.recv(1 << 16):
+                if transform := self.filter:
+                    data = transform(channel, source if is_request else target, data, is_request)
                 if trap := self.trap:
                     if not (trap.passes_request(channel, source, data) if is_request else
                             trap.passes_response(target, data)):

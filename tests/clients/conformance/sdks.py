@@ -14,6 +14,11 @@ class Sdk:
     listener: str = "http.listen"  # the port of a node that the SDK uses
     xa_databases: tuple = ("postgres", "mysql")
 
+    @property
+    def xa_servers(self):
+        """The databases on which the SDK's branches have markers."""
+        return [database for database in self.xa_databases if database != "sqlite"]
+
     def modes(self, database):
         return ("xa", "tcc") if database in self.xa_databases else ("tcc",)
 

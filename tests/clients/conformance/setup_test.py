@@ -13,10 +13,7 @@ from servers import VOW, Cluster, Postgres, Sandbox, output_of, request
 def secure_cluster():
     """Returns a cluster with TLS, and the environment of a program that may use it."""
     cluster = Cluster(suite_scope.enter_context(Sandbox("conformance/tls")), 1, secure=True)
-    token = json.loads(cluster.vow("token", "create", "bank", "--reason=test", "--output=json"))["secret"]
-    cluster.vow("grant", "set", "token:bank", "--role=initiator,participant", "--serves=*", "--uses=*", "--reason=test")
-    cluster.vow("grant", "set", "cert:admin", "--role=participant", "--reason=vow audit opens a session")
-    return cluster, {"VOW_CA_FILE": str(cluster.ca_file), "VOW_TOKEN": token}
+    return cluster, cluster.admit_services()
 
 
 @functools.cache

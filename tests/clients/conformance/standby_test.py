@@ -3,9 +3,10 @@ import contextlib
 import functools
 import threading
 
-from conformance.fixture import SHORT_TIMEOUT_MS, ConformanceTest, background, for_each_sdk
+from conformance.fixture import SHORT_TIMEOUT_MS, ConformanceTest, background, for_each_sdk, nightly
+from conformance.pooler import Pooler
 from conformance.program import Database
-from conformance.transfers import MESSAGES
+from conformance.transfers import MESSAGES, statements
 from processes import suite_scope, wait_until
 from servers import Postgres, Sandbox
 
@@ -51,12 +52,21 @@ class Primary(Postgres):
 primary = functools.cache(Primary)
 
 
-@for_each_sdk
+def asynchronous_work(transfer):
+    """Returns work that turns off the wait for the standby in the service's session, which the SDK must override."""
+    work = transfer.work()
+    statements(work["call"]["work"]).append("SET synchronous_commit = off")
+    return work
+
+
 class Standby(ConformanceTest):
     def setUp(self):
         self.bank = self.new_bank()
         self.initiator = self.bank.add(self.sdk, "postgres")
-        self.service = self.bank.add(self.sdk, Database(primary()))
+        self.service = self.bank.add(self.sdk, self.new_database())
+
+    def new_database(self):
+        return Database(primary())
 
     def assert_retries_leave_unfinished(self, kind, selector):
         """Checks that neither the first attempt completes the work, nor the retries that find its effect."""
@@ -68,8 +78,9 @@ class Standby(ConformanceTest):
 
     def test_branch_does_not_vote(self):
         for mode in self.service.modes:
+            transfer = self.bank.transfer(mode)
             with self.subTest(mode=mode), primary().cancelling_waits():
-                self.assert_outcome(self.bank.transfer(mode).run(timeout_ms=SHORT_TIMEOUT_MS), "rolled_back")
+                self.assert_outcome(transfer.run(asynchronous_work(transfer), SHORT_TIMEOUT_MS), "rolled_back")
                 self.assertTrue(primary().cancellations)
             self.bank.check()
 
@@ -87,7 +98,8 @@ class Standby(ConformanceTest):
         for mode, message in (("xa", "commit_prepared"), ("tcc", "confirm")):
             with self.subTest(mode=mode), contextlib.ExitStack() as outage:
                 trap = self.service.trap("before", MESSAGES[message], begin_outage)
-                running = background.submit(self.bank.transfer(mode).run)
+                transfer = self.bank.transfer(mode)
+                running = background.submit(transfer.run, asynchronous_work(transfer))
                 trap.wait()
                 self.assert_retries_leave_unfinished("transactions", f"resource={self.service.name}")
 
@@ -102,7 +114,7 @@ class Standby(ConformanceTest):
 
         self.addCleanup(primary().require_standby, True)
         primary().require_standby(False)
-        self.service = self.bank.add(self.sdk, Database(primary()))
+        self.service = self.bank.add(self.sdk, self.new_database())
         participants = [self.initiator, self.service]
         self.assert_outcome(self.bank.transfer("xa", participants).run(), "committed")
 
@@ -134,3 +146,13 @@ class Standby(ConformanceTest):
         for mode in self.service.modes:
             self.assert_outcome(self.bank.transfer(mode).run(), "committed")
         self.bank.check()
+
+
+@for_each_sdk
+@nightly
+class StandbyBehindPooler(Standby):
+    def new_database(self):
+        return Database(Pooler(self.bank.sandbox, primary()))
+
+
+Standby = for_each_sdk(Standby)

@@ -7,15 +7,10 @@ import time
 
 from conformance.fixture import (SHORT_TIMEOUT_MS, ConformanceTest, databases_for, for_each_sdk, nightly,
                                  on_each_database, with_fault)
-from conformance.transfers import MESSAGES
+from conformance.transfers import MESSAGES, statements
 from servers import request
 
 DUPLICATE_KEY = "INSERT INTO account VALUES (0, 0, 0)"
-
-
-def statements(work):
-    """Returns the list of statements that the work runs first."""
-    return work["xa"] if "xa" in work else work["tcc"]["try"]
 
 
 @contextlib.contextmanager

@@ -23,6 +23,7 @@ MESSAGES = {
     "vote": coordinator_call(b"vote", b"/votes"),
     "commit": coordinator_call(b"commit", b"/commit"),
     "report": coordinator_call(b"report", b"/reports"),
+    "reconcile": coordinator_call(b"reconcile", b"reconcile"),
     "start_saga": coordinator_call(b"start_saga", b"sagas"),
     "add_step": coordinator_call(b"add_step", b"/steps"),
     "end_saga": coordinator_call(b"end_saga", b"/end"),
@@ -32,6 +33,11 @@ for _effect in ("update", "try", "confirm", "cancel", "execute", "compensate"):
     MESSAGES[f"{_effect}_commit"] = Message("database", rb"(?<![a-z_])commit(?![a-z_])", preceded_by=_work(_effect))
 
 _numbers = itertools.count(1)
+
+
+def statements(work):
+    """Returns the list of statements that the work runs first."""
+    return work["xa"] if "xa" in work else work["tcc"]["try"]
 
 
 class Transfer:

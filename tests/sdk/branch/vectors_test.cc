@@ -15,9 +15,8 @@
 #include "participant-sdk/cpp/databases/mysql/check.h"
 #include "participant-sdk/cpp/databases/mysql/error_mapping.h"
 #include "participant-sdk/cpp/databases/mysql/names.h"
-#include "participant-sdk/cpp/databases/postgres/begin.h"
 #include "participant-sdk/cpp/databases/postgres/check.h"
-#include "participant-sdk/cpp/databases/postgres/nonce.h"
+#include "participant-sdk/cpp/databases/sql/branch_table.h"
 #include "participant-sdk/cpp/databases/sql/schema.h"
 #include "participant-sdk/cpp/propagation/context.h"
 #include "participant-sdk/cpp/saga/step_json.h"
@@ -149,27 +148,15 @@ TEST(Vectors, Endpoints) {
                   [](const Text& v) { EXPECT_FALSE(parse_node_addresses(v.to_string()).ok()); });
 }
 
-TEST(Vectors, PostgresNames) {
-  for_each_vector("postgres_nonces", [](const Text& v) {
-    const postgres::Identity origin{static_cast<std::uint64_t>(std::stoll(text(v, "system"))),
-                                    std::stoull(text(v, "timeline"), nullptr, 16), u64(v, "database")};
-    EXPECT_EQ(origin.tag(), u64(v, "tag"));
-    EXPECT_EQ(postgres::make_nonce(origin, std::stoll(text(v, "txid"))), u64(v, "nonce"));
-  });
-  for_each_vector("postgres_lock_keys", [](const Text& v) {
-    const std::string condition = postgres::is_other_lock({text(v, "xid"), text(v, "branch"), 1});
-    EXPECT_TRUE(condition.ends_with(" = " + text(v, "key") + ")")) << condition;
+TEST(Vectors, Markers) {
+  for_each_vector("markers", [](const Text& v) {
+    EXPECT_EQ(sql::marker_key(text(v, "resource"), {text(v, "xid"), text(v, "branch"), 1}), text(v, "key"));
   });
 }
 
 TEST(Vectors, MysqlNames) {
   for_each_vector("mysql_branches", [](const Text& v) {
-    const preparation id = mysql::with_server_tag({text(v, "xid"), text(v, "branch"), u64(v, "random")},
-                                                  {.identity = text(v, "identity")});
-    EXPECT_EQ(id.nonce, u64(v, "nonce"));
-    EXPECT_EQ(id.nonce >> 28, u64(v, "tag"));
-    EXPECT_EQ(mysql::xa_name(id), text(v, "xa"));
-    EXPECT_EQ(mysql::lock_name(id), text(v, "lock"));
+    EXPECT_EQ(mysql::xa_name({text(v, "xid"), text(v, "branch"), u64(v, "nonce")}), text(v, "xa"));
   });
 }
 
@@ -266,6 +253,7 @@ class ServerWithSettings final : public sql::connection {
   void* begin_work() override { return nullptr; }
   sql::error_info describe_error(const std::exception&) const override { return {}; }
   std::int64_t session_id() const override { return 1; }
+  int socket() const override { return -1; }
 
  private:
   const Text settings_;
@@ -306,7 +294,9 @@ TEST(Specification, ShowsTheSdksTables) {
       std::regex_replace(read_file("docs/participant-sql.md"), std::regex(R"(\s+)"), " ");
   const auto expect_block = [&](const char* title, std::string_view sql::TableSchema::* statements) {
     std::string block = std::string("```sql -- ") + title + ' ';
-    for (const sql::TableSchema* schema : sql::table_schemas) block.append(schema->*statements).append("; ");
+    for (const sql::TableSchema* schema : sql::table_schemas) {
+      if (!(schema->*statements).empty()) block.append(schema->*statements).append("; ");
+    }
     EXPECT_NE(page.find(block + "```"), std::string::npos) << block;
   };
   expect_block("PostgreSQL", &sql::TableSchema::postgres);

@@ -88,7 +88,7 @@ std::string send_request(const std::string& path, const std::string& request) {
 int initiate(client& app, EffectWriter& writer, const std::string& participant, int number) {
   run_options options;
   options.timeout = std::chrono::seconds(3);
-  // The SDK predicts writes only if it may retry. A retry proves a rollback, and ends the case.
+  // A retry proves a rollback, and ends the case.
   options.retry.max_attempts = 2;
   struct Retried : std::exception {};
   int attempts = 0;

@@ -7,8 +7,6 @@
 #include <stdexcept>
 #include <string>
 
-#include "participant-sdk/cpp/databases/postgres/server.h"
-
 #include "vow/client.h"
 #include "vow/mysql.h"
 #include "vow/postgres.h"
@@ -18,7 +16,7 @@ namespace vow::sdk {
 
 struct WriterOptions {
   std::string database;   // "postgres", "mysql" or "sqlite"
-  std::string mode;       // "xa", "tcc", "hooks", or "predicted": xa on PostgreSQL with a predicted write
+  std::string mode;       // "xa", "tcc" or "hooks"
   std::string address;    // connection string, socket path or file path
   std::string schema;     // MariaDB database name
   std::string directory;  // holds the effects of the hooks mode
@@ -56,7 +54,7 @@ template <class Resource, class Run>
 class DatabaseWriter final : public EffectWriter {
  public:
   DatabaseWriter(std::unique_ptr<Resource> target, const WriterOptions& config, Run run)
-      : target_(std::move(target)), run_(run), is_xa_(config.mode == "xa" || config.mode == "predicted") {
+      : target_(std::move(target)), run_(run), is_xa_(config.mode == "xa") {
     const auto statement = [run](const std::string& prefix, const std::string& suffix) {
       return [=](auto&& db, const branch_info&, std::string& number) { run(db, prefix + number + suffix); };
     };
@@ -93,17 +91,8 @@ inline std::unique_ptr<EffectWriter> open_writer(client& owner, const WriterOpti
     const auto connect = [dsn = config.address] { return std::make_unique<pqxx::connection>(dsn); };
     postgres::options options;
     options.allow_non_durable = true;  // these tests do not simulate power loss
-    auto server = postgres::open(postgres::adapt(connect), options);
-    const bool is_predicted = config.mode == "predicted";
-    if (is_predicted) dynamic_cast<postgres::Server&>(*server).predictor().observe("effect", true);
-    return make(
-        std::make_unique<basic_resource<pqxx::dbtransaction&>>(owner, config.resource, std::move(server)),
-        [is_predicted](pqxx::transaction_base& db, const std::string& sql) {
-          // Only a predicted branch has a transaction ID before its first write.
-          if (is_predicted && db.exec("select txid_current_if_assigned()")[0][0].is_null())
-            throw std::logic_error("the write was not predicted");
-          db.exec(sql);
-        });
+    return make(std::make_unique<postgres::resource>(owner, config.resource, connect, options),
+                [](pqxx::transaction_base& db, const std::string& sql) { db.exec(sql); });
   }
   if (config.database == "mysql") {
     mysql::parameters params;

@@ -226,9 +226,7 @@ class Matrix : public ::testing::TestWithParam<std::tuple<std::string, std::stri
 TEST_P(Matrix, StaysAtomicUnderCrashes) {
   const bool exhaustive = std::getenv("VOW_MATRIX") != nullptr;
   std::vector<Case> cases = all_cases(database_ != "sqlite", exhaustive);
-  const std::string cases_of = mode_ == "predicted" ? "xa" : mode_;
-  std::erase_if(cases, [&](const Case& test_case) { return test_case.mode != cases_of; });
-  for (Case& test_case : cases) test_case.mode = mode_;
+  std::erase_if(cases, [&](const Case& test_case) { return test_case.mode != mode_; });
   const char* const filter = std::getenv("VOW_MATRIX_CASE");  // substring of the description
   for (const Case& test_case : cases) {
     if (filter != nullptr && describe(test_case).find(filter) == std::string::npos) continue;
@@ -253,10 +251,6 @@ std::string name_of(const ::testing::TestParamInfo<Matrix::ParamType>& info) {
 INSTANTIATE_TEST_SUITE_P(Databases, Matrix,
                          ::testing::Combine(::testing::Values("postgres", "pgbouncer", "mysql", "sqlite"),
                                             ::testing::ValuesIn(modes)),
-                         name_of);
-INSTANTIATE_TEST_SUITE_P(Prediction, Matrix,
-                         ::testing::Combine(::testing::Values("postgres", "pgbouncer"),
-                                            ::testing::Values("predicted")),
                          name_of);
 
 }  // namespace

@@ -316,7 +316,7 @@ TEST_F(ServeTest, RetriesIfAnotherInstanceServedRequest) {
     preparation found;
     EXPECT_TRUE(preparation::parse(name, found));
     if (step == FakeStore::Step::work && requests_ == 1)
-      throw already_prepared({.code = "VOW-5213", .message = "it is there", .remedy = {}, .xid = found.xid},
+      throw already_prepared({.code = "VOW-5212", .message = "it is there", .remedy = {}, .xid = found.xid},
                              found);
   });
   shop_.run("order", [&](tx& txn) {

@@ -77,8 +77,8 @@ TEST_F(Denied, RecoveryDeletesRowsOnlyWithTheCoordinatorsConsent) {
     bool table_exists() const override { return true; }
     void transact(const preparation&, const transaction&) override {}
     std::vector<row_summary> list(std::size_t, std::optional<std::uint32_t>) override { return {}; }
-    bool remove_expired(std::uint32_t cluster_id, const saga_filter&) override {
-      removals += cluster_id != 0;
+    bool remove_expired(const expiry_scope& scope, const saga_filter&) override {
+      removals += scope.cluster_id != 0;
       return false;
     }
     std::atomic<int> scans = 0, removals = 0, early_removals = -1;

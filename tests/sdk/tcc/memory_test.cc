@@ -92,10 +92,10 @@ class MemoryStore final : public record::store {
       return entry.first.first == xid && entry.second.row.state == record::state::committed;
     });
   }
-  bool remove_expired(std::uint32_t cluster_id, const saga_filter& finished_sagas) override {
+  bool remove_expired(const expiry_scope& scope, const saga_filter& finished_sagas) override {
     auto& rows = ledger_.contents_.rows;
     const auto is_old = [&](const StoredRow& stored) {
-      return txn::parse_xid(stored.row.id.xid)->cluster_id == cluster_id && !is_open(stored) &&
+      return txn::parse_xid(stored.row.id.xid)->cluster_id == scope.cluster_id && !is_open(stored) &&
              stored.created_at + retention_ < now_ms();
     };
     for (auto& [key, stored] : rows) {
@@ -105,7 +105,8 @@ class MemoryStore final : public record::store {
       if (!finished->empty()) stored.created_at = stored.deadline = now_ms();
     }
     std::erase_if(rows, [&](const auto& entry) {
-      return is_old(entry.second) && entry.second.deadline + retention_ < now_ms();
+      return is_old(entry.second) &&
+             entry.second.deadline < std::min(now_ms() - retention_, scope.finished_before);
     });
     return false;
   }

@@ -139,7 +139,7 @@ TEST_P(StepsContract, KeepsRecordUntilSagaFinishes) {
   // Returns the xids that the store has queried.
   const auto remove_expired = [&](record::store& store, const Xids& finished) {
     Xids queried;
-    store.remove_expired(cluster_id, [&](const Xids& xids) {
+    store.remove_expired({cluster_id}, [&](const Xids& xids) {
       queried = xids;
       return finished;
     });

@@ -53,15 +53,17 @@ TEST_P(ActionsContract, RemovesExpiredRows) {
   ++sequence_;
   const preparation recent = branch();
   begin_action(recent)->rollback();
-  store_->remove_expired(cluster_id, nullptr);
+  store_->remove_expired({cluster_id}, nullptr);
   EXPECT_EQ(ledger_->row_state(finished), "committed") << "the request may still be retried";
   const std::int64_t deadline = record::row_deadline_ms(unfinished.xid);
   std::this_thread::sleep_until(std::chrono::system_clock::time_point(milliseconds(deadline + 20)));
   const auto no_retention = ledger_->open(milliseconds(0));
   for (const std::uint32_t other : {0u, cluster_id - 1, cluster_id + 1, UINT32_MAX})
-    no_retention->remove_expired(other, nullptr);
+    no_retention->remove_expired({other}, nullptr);
   EXPECT_EQ(ledger_->row_state(finished), "committed") << "the row belongs to another cluster";
-  no_retention->remove_expired(cluster_id, nullptr);
+  no_retention->remove_expired({cluster_id, record::row_deadline_ms(finished.xid)}, nullptr);
+  EXPECT_EQ(ledger_->row_state(finished), "committed") << "the transaction may be unfinished";
+  no_retention->remove_expired({cluster_id}, nullptr);
   EXPECT_EQ(ledger_->row_state(finished), "");
   EXPECT_EQ(ledger_->row_state(unfinished), "prepared");
   EXPECT_EQ(ledger_->row_state(recent), "cancelled") << "a late attempt may still arrive";

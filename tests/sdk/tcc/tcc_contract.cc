@@ -242,7 +242,7 @@ class InDoubtStore final : public record::store {
   std::vector<row_summary> list(std::size_t limit, std::optional<std::uint32_t> cluster_id) override {
     return inner_.list(limit, cluster_id);
   }
-  bool remove_expired(std::uint32_t, const saga_filter&) override { return false; }
+  bool remove_expired(const expiry_scope&, const saga_filter&) override { return false; }
 
   static inline const error::details unknown{
       .code = "VOW-0000", .message = "lost", .remedy = "", .xid = {}, .outcome = outcome::unknown};

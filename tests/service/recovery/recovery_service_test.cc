@@ -120,5 +120,36 @@ TEST_F(ReconcileTest, ReportsFailingAndMissingScans) {
   EXPECT_THAT(findings().at(0).message, ::testing::StartsWith("No process has scanned orders-db"));
 }
 
+TEST_F(ReconcileTest, UnfinishedCommitHoldsBackTheExpiryOfAllItsResources) {
+  const auto finished_before = [&](const char* resource) {
+    node.advance(3'000);
+    ReconcileRequest request;
+    request.scan.resource = resource;
+    return static_cast<std::uint64_t>(coordinator().sessions().reconcile(request)->finished_before);
+  };
+  const auto confirm = [&](const char* resource) {
+    const txn::SessionNumber session = open_session({{resource}});
+    for (const Command& command : poll(session).commands) report_done(session, command);
+  };
+  const txn::Xid stuck = begin_with_votes();
+  commit(stuck);
+  node.turn();
+  confirm("a");
+
+  // Another commit advances the replicated time beyond the deadline.
+  node.advance(40'000);
+  commit(begin_with_votes());
+  EXPECT_GT(finished_before("other"), stuck.deadline_ms());
+  EXPECT_EQ(finished_before("a"), stuck.deadline_ms());
+
+  node.restart();
+  node.run_until_leader();
+  EXPECT_EQ(finished_before("b"), stuck.deadline_ms());
+
+  confirm("a");
+  confirm("b");
+  EXPECT_GT(finished_before("a"), stuck.deadline_ms());
+}
+
 }  // namespace
 }  // namespace vow::services

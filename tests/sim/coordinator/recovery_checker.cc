@@ -35,6 +35,21 @@ void check_resolution(OutcomeChecker& checker, NodeId node, const BranchKey& key
   checker.check_response(node, key.xid, key.preparation, implied);
 }
 
+void check_expiry_bound(NodeId node, const txn::Decisions& decisions, const std::string& resource,
+                        std::uint64_t finished_before) {
+  for (std::size_t slot = 0; slot < decisions.slots(); ++slot) {
+    const auto decision = decisions.at(slot);
+    if (!decision || decision->is_finished() || decision->xid.deadline_ms() >= finished_before) continue;
+
+    for (const txn::DecidedBranch& branch : decision->branches) {
+      if (decisions.resources().name(branch.resource_index) != resource) continue;
+      throw Violation(
+          "the rows of an unfinished decision are kept",
+          fmt::format("node {} let {} expire in {}", node.value(), to_string(decision->xid), resource));
+    }
+  }
+}
+
 }  // namespace
 
 wire::ReconcileResponse reconcile_and_check(OutcomeChecker& checker, NodeId node,
@@ -50,6 +65,9 @@ wire::ReconcileResponse reconcile_and_check(OutcomeChecker& checker, NodeId node
   }
   const std::size_t before = reported_as_stuck(leader, scan.resource);
   wire::ReconcileResponse response = *leader.sessions().reconcile(request);
+  check_expiry_bound(node, leader.machine().decisions(), scan.resource,
+                     static_cast<std::uint64_t>(response.finished_before));
+
   std::size_t failing = 0;
   for (std::size_t i = 0; i < keys.size(); ++i) {
     const wire::BranchResolution& resolution = response.resolutions.at(i);

@@ -4,6 +4,7 @@
 // - Only an unknown outcome needs an operator.
 // - Only a branch that is old enough, or past its deadline, can roll back its transaction.
 // - The rows of a saga's steps are kept while the saga runs.
+// - The rows of a decision are kept in all of its resources until it has finished.
 // - A branch that its participant cannot finish is reported, and a partial scan never lowers the reported number.
 #pragma once
 

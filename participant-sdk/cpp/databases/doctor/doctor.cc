@@ -49,7 +49,7 @@ std::string missing_columns(const TableInfo& table) {
 std::vector<finding> check_table(const TableInfo& table, const std::string& branch_code) {
   const sql::TableSchema& schema = *table.schema;
   const bool is_fence = schema.name == sql::fence_schema.name;
-  const std::string code = is_fence ? "VOW-5167" : branch_code;
+  const std::string code = schema.code.empty() ? branch_code : std::string(schema.code);
   const severity unusable = is_fence ? severity::warning : severity::error;
   const std::string fix = table.statement.empty() ? "run `vow doctor --fix`" : "run: " + table.statement;
   if (!table.exists && table.can_create)

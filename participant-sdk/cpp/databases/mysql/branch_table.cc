@@ -11,20 +11,16 @@
 #include "vow/action.h"
 
 namespace vow::mysql {
-
-std::string qualified_table(const std::string& database) {
-  return database.empty() ? "vow_branch" : sql::sql_quote(database, '`') + ".vow_branch";
-}
-
 namespace {
 
 // Returns a statement runner whose errors name the branch and omit the SQL, which contains the payload.
 sql::RunFunction make_runner(const preparation& id, Session& conn) {
   return [&id, &conn](const std::string& sql) {
-    sql::query_result result;
-    if (const auto problem = conn.try_run(sql, &result))
-      throw to_error(*problem, "accessing vow_branch for " + id.name(), id.xid);
-    return result;
+    try {
+      return conn.run(sql);
+    } catch (const sql::failure& cause) {
+      throw to_error(cause.info(), "accessing vow_branch for " + id.name(), id.xid);
+    }
   };
 }
 
@@ -37,17 +33,39 @@ std::string engine(Session& conn, const std::string& table) {
   return found.rows.empty() ? std::string() : sql::text(found.rows[0].at(0));
 }
 
-// Any error from COMMIT leaves the outcome unknown.
+Server::Lease begin_local(Server& owner, const preparation& id) {
+  Server::Lease conn = owner.connections().acquire_for_action();
+  try {
+    owner.connections().first_use(conn, [&](Session& session) {
+      if (owner.config().isolation != isolation::read_committed)
+        session.run("SET TRANSACTION ISOLATION LEVEL READ COMMITTED");
+      session.run("SAVEPOINT vow_work");
+    });
+  } catch (const sql::failure& cause) {
+    throw to_error(cause.info(), "starting the local transaction of " + id.name(), id.xid);
+  }
+  return conn;
+}
+
 void commit(Session& conn, const preparation& id) {
-  // DROP succeeds only if the work has hidden vow_branch, so that the row's changes would not be durable.
-  const auto problem = conn.try_run_all(
-      {"RELEASE SAVEPOINT vow_work", "DROP TEMPORARY TABLE " + qualified_table(conn.initial_database())});
-  if (!problem || problem->code == code::no_such_savepoint) throw failures::ended_by_application(id);
-  const bool is_drop_forbidden = problem->code == 1787 || problem->code == 3748;  // by MySQL's GTID mode
-  if (problem->code != code::unknown_table && !is_drop_forbidden)
+  if (const auto problem = conn.try_run("RELEASE SAVEPOINT vow_work")) {
+    if (problem->code == code::no_such_savepoint) throw failures::ended_by_application(id);
     throw to_error(*problem, "finishing the local transaction of " + id.name(), id.xid);
-  if (const auto commit_error = conn.try_finish({"COMMIT AND NO CHAIN NO RELEASE"}))
-    throw failures::local_commit_in_doubt(id, commit_error->message);
+  }
+
+  // Any error from COMMIT leaves the outcome unknown.
+  try {
+    conn.run_throttled("COMMIT AND NO CHAIN NO RELEASE");
+  } catch (const sql::failure& cause) {
+    throw failures::local_commit_in_doubt(id, cause.what());
+  }
+}
+
+// Returns true if the session can be reused. Without the savepoint, the application may have enabled autocommit.
+bool rollback(Session& conn) {
+  const bool is_intact = !conn.try_run("RELEASE SAVEPOINT vow_work");
+  const bool is_rolled_back = !conn.try_run("ROLLBACK AND NO CHAIN NO RELEASE");
+  return is_intact && is_rolled_back;
 }
 
 // Checks for the table first, because a user with access to it may lack the CREATE privilege.
@@ -59,34 +77,42 @@ void create_if_missing(Session& conn, const std::string& name, std::string_view 
 
 }  // namespace
 
-// Uses an unpooled connection, because the caller's branch may hold the last pooled one.
 std::string Server::create_fence_table() {
-  const auto conn = open_unpooled();
-  create_if_missing(*conn, "vow_fence", sql::fence_schema.mysql);
-  return conn->initial_database() + ".vow_fence";
+  std::string name;
+  with_session("creating the table vow_fence", [&](Session& conn) {
+    create_if_missing(conn, "vow_fence", sql::fence_schema.mysql);
+    name = conn.initial_database() + ".vow_fence";
+  });
+  return name;
+}
+
+std::string RecordStore::create(const sql::TableSchema& schema) {
+  const std::string name(schema.name);
+  std::string qualified;
+  server_.with_session("creating the table " + name, [&](Session& conn) {
+    create_if_missing(conn, name, schema.mysql);
+    qualified = conn.qualify(name);
+  });
+  return qualified;
 }
 
 void RecordStore::create_table() {
-  Server::Lease conn = server_.acquire();
-  create_if_missing(*conn, "vow_branch", sql::branch_schema.mysql);
-  release_session(std::move(conn));
+  create(sql::branch_schema);
   table_exists_ = true;
 }
 
 void RecordStore::detect_table() {
-  Server::Lease conn = server_.acquire();
-  table_exists_ = engine(*conn, "vow_branch") == "InnoDB";
-  release_session(std::move(conn));
+  server_.with_session("looking up the table vow_branch",
+                       [&](Session& conn) { table_exists_ = engine(conn, "vow_branch") == "InnoDB"; });
 }
 
 void RecordStore::transact(const preparation& id, const transaction& work) {
-  Server::Lease conn = server_.acquire(Server::Instant::max(), /*autocommit=*/false);
+  Server::Lease conn = begin_local(server_, id);
   bool is_committed = false;
-  // The reset rolls back uncommitted work.
-  const sdk::ScopeExit end(
-      [&] { is_committed ? server_.recycle(std::move(conn)) : release_session(std::move(conn)); });
-  if (const auto problem = conn->try_run_for_records("SAVEPOINT vow_work"))
-    throw to_error(*problem, "starting the local transaction of " + id.name(), id.xid);
+  const sdk::ScopeExit end([&] {
+    if (is_committed || rollback(*conn)) server_.recycle(std::move(conn));
+  });
+
   const auto access_row = [&](const row_request& request) {
     try {
       return execute_row_request(*conn, server_.config().version_column, request);
@@ -96,10 +122,10 @@ void RecordStore::transact(const preparation& id, const transaction& work) {
       throw;
     }
   };
+
   try {
-    sql::RecordRows table(make_runner(id, *conn), dialect, qualified_table(conn->initial_database()),
-                          access_row);
-    work(conn->connection().begin_work(), table);
+    sql::RecordRows table(make_runner(id, *conn), dialect, conn->qualify("vow_branch"), access_row);
+    work(conn->begin_work(), table);
     commit(*conn, id);
     is_committed = true;
   } catch (const error&) {
@@ -108,21 +134,20 @@ void RecordStore::transact(const preparation& id, const transaction& work) {
     throw;
   } catch (const std::exception& cause) {
     // Report transient database errors as retryable; rethrow the application's other exceptions.
-    const sql::error_info info = conn->connection().describe_error(cause);
+    const sql::error_info info = conn->describe_error(cause);
     if (!is_retryable(info)) throw;
     throw to_error(info, "the local transaction of " + id.name() + " (" + cause.what() + ")", id.xid);
   }
 }
 
 void RecordStore::with_table(const std::string& operation, const TableUse& use) {
-  Server::Lease conn = server_.acquire();
-  try {
-    conn->connection().run(conn->drop_shadow_sql());
-    use([&](const std::string& sql) { return conn->connection().run(sql); });
-  } catch (const sql::failure& cause) {
-    if (cause.info().code != code::no_such_table) throw to_error(cause.info(), operation);
-  }
-  release_session(std::move(conn));
+  server_.with_session(operation, [&](Session& conn) {
+    try {
+      use([&](const std::string& sql) { return conn.run(sql); });
+    } catch (const sql::failure& cause) {
+      if (cause.info().code != code::no_such_table) throw;
+    }
+  });
 }
 
 }  // namespace vow::mysql

@@ -21,15 +21,13 @@ class Server;
 
 extern const sql::Dialect dialect;
 
-// Returns the table name qualified with `database`, since the application may change the default database.
-[[nodiscard]] std::string qualified_table(const std::string& database);
-
 // Thread-safe. The table is in the connections' initial database.
 class RecordStore final : public sql::Store {
  public:
   RecordStore(Server& owner, std::chrono::milliseconds retention)
       : Store(dialect, retention), server_(owner) {}
 
+  std::string create(const sql::TableSchema& schema) override;
   void create_table() override;
   void detect_table() override;
   [[nodiscard]] bool table_exists() const override { return table_exists_; }

@@ -14,26 +14,10 @@
 namespace vow::mysql {
 namespace {
 
-struct ServerVersion {
-  bool is_mariadb = false;
-  int number = 0;  // 101119 is 10.11.19
-
-  // Parses the result of VERSION().
-  [[nodiscard]] static ServerVersion parse(const std::string& text) {
-    ServerVersion version;
-    version.is_mariadb = text.find("MariaDB") != std::string::npos;
-    const char* cursor = text.c_str();
-    for (const int weight : {10000, 100, 1}) {
-      char* end = nullptr;
-      version.number += static_cast<int>(std::strtol(cursor, &end, 10)) * weight;
-      if (*end != '.') break;
-      cursor = end + 1;
-    }
-    return version;
-  }
-  // Older servers roll a prepared branch back when its connection closes.
-  [[nodiscard]] bool keeps_prepared() const { return number >= (is_mariadb ? 100500 : 50707); }
-};
+// Older servers roll a prepared branch back when its connection closes.
+bool keeps_prepared(const ServerVersion& version) {
+  return version.number >= (version.is_mariadb ? 100500 : 50707);
+}
 
 bool is_on(const Settings& variables, const std::string& name) {
   const auto findings = variables.find(name);
@@ -50,16 +34,21 @@ Settings read_settings(Session& conn) {
        conn.run("SHOW GLOBAL VARIABLES WHERE Variable_name IN ('innodb_flush_log_at_trx_commit', 'log_bin', "
                 "'sync_binlog', 'default_storage_engine', 'read_only', 'super_read_only', 'wsrep_on', "
                 "'group_replication_group_name', 'innodb_doublewrite', 'innodb_flush_method', "
-                "'max_connections')")
+                "'max_connections') OR Variable_name LIKE 'rpl_semi_sync%'")
            .rows) {
     variables[sql::text(row.at(0))] = sql::text(row.at(1));
   }
+
+  // Only a user with the PROCESS privilege sees the replicas.
+  const auto replicas =
+      conn.run("SELECT COUNT(*) FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'");
+  variables["replicas"] = sql::text(replicas.rows.at(0).at(0));
   return variables;
 }
 
 // Checks the server's version, replication mode and writability.
 void check_server(const Settings& variables, const std::string& version, std::vector<finding>& findings) {
-  if (!ServerVersion::parse(version).keeps_prepared()) {
+  if (!keeps_prepared(ServerVersion::parse(version))) {
     findings.push_back({severity::error, "VOW-5130",
                         "server version " + version + " rolls back prepared transactions on disconnect",
                         "upgrade to MariaDB 10.5 or MySQL 5.7.7, or later"});
@@ -112,6 +101,39 @@ void check_durability(const Settings& variables, std::vector<finding>& findings)
   }
 }
 
+// Checks that the server acknowledges only the writes that a replica has.
+void check_replication(const Settings& variables, const ServerVersion& version,
+                       std::vector<finding>& findings) {
+  const bool has_new_names = variables.contains("rpl_semi_sync_source_enabled");
+  const std::string prefix = has_new_names ? "rpl_semi_sync_source_" : "rpl_semi_sync_master_";
+  if (!is_on(variables, prefix + "enabled")) {
+    if (sql::number(value_of(variables, "replicas")) > 0)
+      findings.push_back({severity::info, "VOW-5146",
+                          "replication is asynchronous: a failover can lose prepared transactions",
+                          "enable semi-synchronous replication, or accept the risk"});
+    return;
+  }
+
+  const auto warn = [&](const std::string& name, const char* required) {
+    findings.push_back(
+        {severity::warning, "VOW-5146",
+         name + " is " + value_of(variables, name) +
+             ": the server can acknowledge a write that no replica has",
+         "SET GLOBAL " + name + " = " + required + ", and update the server's configuration file"});
+  };
+  constexpr std::int64_t week_ms = 604'800'000;
+  const std::string waits_alone = prefix + (has_new_names ? "wait_no_replica" : "wait_no_slave");
+  if (sql::number(value_of(variables, prefix + "timeout")) < week_ms) warn(prefix + "timeout", "4294967295");
+  if (value_of(variables, prefix + "wait_point") != "AFTER_SYNC") warn(prefix + "wait_point", "AFTER_SYNC");
+  if (!is_on(variables, waits_alone)) warn(waits_alone, "ON");
+
+  if (version.is_mariadb)
+    findings.push_back(
+        {severity::info, "VOW-5146",
+         "a failover of MariaDB can lose prepared transactions, even with semi-synchronous replication",
+         "prefer a restart to a failover; see docs/runbooks/database-failover.md"});
+}
+
 // A branch may hold its connection until phase two.
 void check_connection_limit(const Settings& variables, std::uint32_t pool_size,
                             std::vector<finding>& findings) {
@@ -145,7 +167,7 @@ void check_tables(Session& conn, std::vector<finding>& findings) {
 void check_proxy(Session& conn, std::vector<finding>& findings) {
   const std::int64_t server_id =
       sql::number(conn.run("SELECT CONNECTION_ID() & 0xffffffff").rows.at(0).at(0));
-  const std::int64_t handshake_id = conn.connection().session_id() & 0xffffffff;
+  const std::int64_t handshake_id = conn.driver().session_id() & 0xffffffff;
   if (server_id == handshake_id) return;
   findings.push_back(
       {severity::error, "VOW-5137",
@@ -162,13 +184,7 @@ void check_privileges(Session& conn, std::vector<finding>& findings) {
                             problem->message + ")",
                         "on MySQL 8: GRANT XA_RECOVER_ADMIN ON *.* TO the user"});
   }
-  if (const auto problem = conn.try_run("SELECT COUNT(*) FROM information_schema.innodb_trx")) {
-    findings.push_back(
-        {severity::warning, "VOW-5139",
-         std::string("read-only branches cannot be detected and will be prepared (") + problem->message + ")",
-         "GRANT PROCESS ON *.* TO the user, or set detect_read_only to false, which saves a round trip"});
-  }
-  if (conn.server().is_mariadb) return;
+  if (conn.is_mariadb()) return;
   if (const auto problem = conn.try_run("SELECT COUNT(*) FROM performance_schema.data_lock_waits")) {
     findings.push_back(
         {severity::warning, "VOW-5145",
@@ -212,6 +228,7 @@ std::vector<finding> check_settings(const Settings& variables, const std::string
   std::vector<finding> findings;
   check_server(variables, version, findings);
   check_durability(variables, findings);
+  check_replication(variables, ServerVersion::parse(version), findings);
   check_connection_limit(variables, opts.max_connections, findings);
   if (const std::string engine = value_of(variables, "default_storage_engine"); engine != "InnoDB") {
     findings.push_back(

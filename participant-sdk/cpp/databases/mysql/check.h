@@ -14,7 +14,7 @@
 namespace vow::mysql {
 
 using Settings = std::map<std::string, std::string>;
-// Checks the global variables. `version` is the result of VERSION().
+// Checks the global variables, and the number of `replicas`. `version` is the result of VERSION().
 [[nodiscard]] std::vector<finding> check_settings(const Settings& variables, const std::string& version,
                                                   const options& opts = {});
 

@@ -12,7 +12,8 @@ namespace vow::mysql {
 
 // Error numbers of the server and the client library. Neither vendor's header defines all of them.
 namespace code {
-inline constexpr unsigned unknown_table = 1051;  // in DROP TABLE
+inline constexpr unsigned null_value = 1048;
+inline constexpr unsigned duplicate_key = 1062;
 inline constexpr unsigned no_such_table = 1146;
 inline constexpr unsigned lock_wait_timeout = 1205;
 inline constexpr unsigned deadlock = 1213;

@@ -6,6 +6,9 @@
 
 namespace vow::mysql::failures {
 
+inline constexpr sdk::ErrorTemplate<vow::misuse, 0> does_not_detach{
+    "VOW-5061", "cannot begin branch {branch}: this MySQL server does not detach prepared transactions",
+    "use MySQL 8.0.29 or later with xa_detach_on_prepare = ON, or use tcc or saga steps on this database", {}};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 3> wrong_engine{
     "VOW-5144", "the table {} uses the engine {}, which does not support transactions",
     "ALTER TABLE {} ENGINE = InnoDB", {}};
@@ -15,9 +18,6 @@ inline constexpr sdk::ErrorTemplate<vow::error, 2> pool_exhausted{
 inline constexpr sdk::ErrorTemplate<vow::error, 2> attached_to_session{
     "VOW-5236", "{} of {name} is blocked: {} holds the branch, and no other session can finish it until that one closes",
     "Vow retries automatically. If the preparing process has died, the server eventually closes its session; KILL closes it immediately and loses nothing", sdk::retryable_unknown_outcome};
-inline constexpr sdk::ErrorTemplate<vow::error, 2> server_changed{
-    "VOW-5237", "XA COMMIT of {name} found no such branch, and the server has changed since prepare, so the branch may be lost. Prepared on: {}; current server: {}",
-    "check whether a replica without the branch was promoted or the address has changed; apply any missing changes, then record the outcome with `vow tx resolve`", sdk::unknown_outcome};
 inline constexpr sdk::ErrorTemplate<vow::rolled_back, 3> session_left_branch{
     "VOW-5238", "{} of {name} failed: the session left the branch, so its work is lost ({}: {})",
     "do not reset or reconnect the connection, change its user, or run XA statements inside a branch", {}};
@@ -30,9 +30,6 @@ inline constexpr sdk::ErrorTemplate<vow::misuse, 0> no_connection{
 inline constexpr sdk::ErrorTemplate<vow::misuse, 2> wrong_state{
     "VOW-5247", "the branch {name} is {}: {}",
     "run statements before commit or rollback, and finish only once", {}};
-inline constexpr sdk::ErrorTemplate<vow::error, 1> duplicate_request{
-    "VOW-5248", "the branch {branch} is {}: the request is a duplicate",
-    "the first request may still succeed", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::error, 1> local_commit_in_doubt{
     "VOW-5270", "COMMIT of the local transaction of branch {branch} failed, and its outcome is unknown: {}",
     "no action is needed: the branch's row records the outcome", sdk::retryable_unknown_outcome};

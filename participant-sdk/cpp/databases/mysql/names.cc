@@ -10,12 +10,7 @@ std::string xa_name(const preparation& id) {
   return "'" + id.name() + "',''," + std::to_string(format_id);
 }
 
-preparation with_server_tag(preparation id, const ServerInfo& server) {
-  constexpr int random_bits = 28;
-  const std::uint64_t tag = 1 + sql::fnv1a(server.identity) % 4095;  // a nonce is never 0
-  id.nonce = tag << random_bits | (id.nonce & ((1U << random_bits) - 1));
-  return id;
-}
+std::string xa_statement(bool is_commit) { return is_commit ? "XA COMMIT" : "XA ROLLBACK"; }
 
 std::string lock_name(const preparation& id) { return "vow." + id.xid + "." + id.branch; }
 
@@ -26,7 +21,7 @@ bool acquire_lock(Session& conn, const std::string& name, std::chrono::milliseco
 }
 
 void release_lock(Session& conn, const std::string& name) {
-  (void)conn.try_run("DO RELEASE_LOCK('" + name + "')");  // on failure, the lock ends with the session
+  if (conn.try_run("DO RELEASE_LOCK('" + name + "')")) conn.shut_down();  // the lock ends with the session
 }
 
 std::string lock_holder(Session& conn, const std::string& name) {

@@ -1,9 +1,6 @@
-// Server-side names of a branch: its XA transaction ID and the named lock that its session holds.
-//
-// The lock serves two purposes. While it is held, a session is running or finishing the branch. And a session
-// that acquires it knows that the previous holder has terminated, because the server releases a session's
-// locks only after rolling back or detaching its branch. InnoDB releases the branch slightly later; see
-// release.h.
+// Server-side names of a branch: its XA transaction ID and, on MariaDB, the named lock that its session holds from the
+// prepare on. A session that acquires the lock knows that the previous holder has finished the branch or terminated;
+// see phase_two.cc.
 #pragma once
 
 #include <chrono>
@@ -21,9 +18,8 @@ inline constexpr long format_id = 0x766f77;
 
 // Returns the ID in XA syntax. Throws if it is malformed; valid ones need no escaping.
 [[nodiscard]] std::string xa_name(const preparation& id);
-// Returns `id` with a hash of the server's identity in the upper 12 bits of its nonce. Any process can then
-// tell whether a server that lacks the branch is the one that prepared it.
-[[nodiscard]] preparation with_server_tag(preparation id, const ServerInfo& server);
+// Returns "XA COMMIT" or "XA ROLLBACK".
+[[nodiscard]] std::string xa_statement(bool is_commit);
 // Returns the lock name shared by all preparations of a branch: at most 55 characters (MySQL allows 64).
 [[nodiscard]] std::string lock_name(const preparation& id);
 

@@ -1,84 +1,117 @@
-#include "participant-sdk/cpp/databases/mysql/phase_two.h"
-
+// Commits or rolls back a prepared branch by name, on a control connection.
+//
+// MariaDB needs care. When a session ends, the server releases its prepared branch in three steps: the name becomes
+// visible to XA COMMIT in other sessions, the branch's named lock is released, and InnoDB detaches the transaction. Before
+// the last step, XA COMMIT and XA ROLLBACK report success but have no effect: the transaction stays prepared, its rows stay
+// locked, and it cannot be finished until the server restarts. On MariaDB 10.11 this affected 1-5% of branches whose lock
+// had a waiter.
+//
+// The last step cannot be observed. It normally follows the second within microseconds; under CPU contention it took over
+// 1 ms in 0.1% of cases, and never 10 ms. A branch is therefore finished only one second after its lock was seen free. The
+// locks of all prepared branches are checked together, so a process that orphans many branches costs only one wait.
 #include <algorithm>
 #include <chrono>
-#include <optional>
+#include <thread>
 #include <vector>
 
-#include "participant-sdk/cpp/databases/mysql/error_mapping.h"
+#include <fmt/format.h>
+
 #include "participant-sdk/cpp/databases/mysql/names.h"
+#include "participant-sdk/cpp/databases/mysql/server.h"
+#include "participant-sdk/cpp/support/scope_exit.h"
 
 namespace vow::mysql {
-
-std::string xa_statement(XaDecision decision) {
-  return decision == XaDecision::commit ? "XA COMMIT" : "XA ROLLBACK";
-}
-
-bool is_listed(Session& conn, const preparation& id) {
-  const std::vector<preparation> prepared = list_prepared_branches(conn);
-  return std::find(prepared.begin(), prepared.end(), id) != prepared.end();
-}
-
 namespace {
 
-// If the connection was lost, the branch may be finished.
-error phase_two_error(const sql::error_info& info, const preparation& id, XaDecision decision) {
-  const error cause = to_error(info, xa_statement(decision) + " of " + id.name(), id.xid);
+// Returns the prepared branches whose lock no other session holds. Checks `own` and up to about 1,000 others.
+std::vector<preparation> unlocked_branches(Session& conn, const preparation& own) {
+  std::vector<preparation> candidates;
+  std::string query = "SELECT 1";
+  for (const preparation& item : list_prepared_branches(conn)) {
+    if (item != own && candidates.size() > 1'000) continue;
+    candidates.push_back(item);
+    query += item == own ? ",1" : ",IS_FREE_LOCK('" + lock_name(item) + "')";
+  }
+
+  const auto result = conn.run(query).rows.at(0);
+  std::vector<preparation> unlocked;
+  for (std::size_t i = 0; i < candidates.size(); ++i) {
+    if (result.at(i + 1) == "1") unlocked.push_back(candidates[i]);
+  }
+  return unlocked;
+}
+
+// Blocks until InnoDB has detached the branch, if it is prepared. `conn` must hold the branch's lock.
+void wait_for_release(Session& conn, const preparation& id, BranchAges& unlocked_since) {
+  constexpr std::chrono::seconds safety_delay{1};
+  if (const auto since = unlocked_since.first_seen(id))
+    return std::this_thread::sleep_until(*since + safety_delay);
+
+  const std::vector<preparation> listed = unlocked_branches(conn, id);
+  for (const database::prepared_branch& item :
+       unlocked_since.observe(listed, std::chrono::steady_clock::now())) {
+    if (item.id == id) std::this_thread::sleep_for(safety_delay - item.age);
+  }
+}
+
+// Returns false if the server has no such branch.
+bool send_decision(Session& conn, const preparation& id, bool is_commit) {
+  const auto problem = conn.try_run(xa_statement(is_commit) + " " + xa_name(id));
+  if (problem && problem->code != code::xa_unknown && problem->code != code::xa_rolled_back)
+    throw sql::failure(*problem);
+  return !problem;
+}
+
+error phase_two_error(const sql::error_info& info, const preparation& id, bool is_commit) {
+  const error cause = to_error(info, "", id.xid);
   return error({.code = cause.code(),
-                .message = xa_statement(decision) + " of " + id.name() + " failed (" +
-                           std::to_string(info.code) + ": " + info.message +
-                           "); the branch may still be prepared",
+                .message = fmt::format("{} of {} failed ({}: {}); the branch may still be prepared",
+                                       xa_statement(is_commit), id.name(), info.code, info.message),
                 .remedy = "Vow retries automatically" + (cause.remedy().empty() ? "" : "; " + cause.remedy()),
                 .xid = id.xid,
                 .retryable = true,
                 .outcome = outcome::unknown});
 }
 
-error attached_error(const preparation& id, XaDecision decision, const std::string& holder) {
-  return failures::attached_to_session(
-      id, xa_statement(decision), holder.empty() ? "an unknown server session" : "server session " + holder);
-}
-
-// Returns nullopt if the branch is finished, or the error if a lost connection left it unknown.
-std::optional<sql::error_info> try_finish(Server& owner, const preparation& id, XaDecision decision,
-                                          const std::string& prepared_on) {
-  const std::string name = xa_name(id);
-  const auto fresh = owner.open_unpooled();
-  Session& conn = *fresh;
-  // While this lock is held, no other Vow session runs, prepares or finishes the branch.
-  if (!acquire_lock(conn, lock_name(id), owner.config().release_timeout)) {
-    throw attached_error(id, decision, lock_holder(conn, lock_name(id)));
-  }
-  if (!conn.server().detaches_at_prepare) wait_for_release(conn, id, owner.released());
-  auto problem = conn.try_run(xa_statement(decision) + " " + name);
-  if (!problem || problem->code == code::xa_rolled_back) return std::nullopt;
-  if (mysql::is_connection_lost(*problem)) return problem;
-  if (problem->code != code::xa_unknown) throw phase_two_error(*problem, id, decision);
-  if (is_listed(conn, id)) {
-    owner.released().forget(id);
-    throw attached_error(id, decision, {});
-  }
-  const bool is_original_server =
-      prepared_on.empty() ? with_server_tag(id, conn.server()) == id : prepared_on == conn.server().identity;
-  if (decision == XaDecision::rollback || is_original_server) return std::nullopt;
-  throw failures::server_changed(id, prepared_on.empty() ? "another server" : prepared_on,
-                                 conn.server().identity);
-}
-
 }  // namespace
 
-void finish_by_name(Server& owner, const preparation& id, XaDecision decision,
-                    const std::string& prepared_on) {
-  const auto until = std::chrono::steady_clock::now() + owner.config().release_timeout;
-  auto lost = try_finish(owner, id, decision, prepared_on);
-  while (lost) {
-    if (std::chrono::steady_clock::now() >= until) throw phase_two_error(*lost, id, decision);
-    try {
-      lost = try_finish(owner, id, decision, prepared_on);
-    } catch (const error& cause) {
-      if (cause.outcome() == outcome::unknown) throw;
-      throw phase_two_error(*lost, id, decision);  // the earlier attempt may have succeeded
-    }
+bool Server::finish_on_mariadb(Session& conn, const preparation& id, bool is_commit) {
+  // While this lock is held, no other session of Vow prepares, holds or finishes the branch.
+  const std::string lock = lock_name(id);
+  conn.set_deadline(std::chrono::steady_clock::now() + options_.release_timeout + sql::request_timeout);
+  if (!acquire_lock(conn, lock, options_.release_timeout))
+    throw failures::attached_to_session(id, xa_statement(is_commit),
+                                        "server session " + lock_holder(conn, lock));
+  const sdk::ScopeExit unlock([&] { release_lock(conn, lock); });
+
+  wait_for_release(conn, id, released_);
+  if (send_decision(conn, id, is_commit)) return true;
+  if (std::ranges::count(list_prepared_branches(conn), id) == 0) return false;
+
+  released_.forget(id);
+  throw failures::attached_to_session(id, xa_statement(is_commit), "an unknown server session");
+}
+
+bool Server::finish_listed(const preparation& id, bool is_commit) {
+  sql::validate_name(id);
+  bool is_finished = false;
+  try {
+    connections_.with_control([&](Session& conn) {
+      is_finished =
+          conn.is_mariadb() ? finish_on_mariadb(conn, id, is_commit) : send_decision(conn, id, is_commit);
+    });
+  } catch (const sql::failure& cause) {
+    throw phase_two_error(cause.info(), id, is_commit);
+  }
+  return is_finished;
+}
+
+void Server::finish(const preparation& id, bool is_commit) {
+  if (finish_listed(id, is_commit)) return;
+  try {
+    records_.confirm_missing(id, is_commit, [&](const std::string& sql) { return connections_.run(sql); });
+  } catch (const sql::failure& cause) {
+    throw phase_two_error(cause.info(), id, is_commit);
   }
 }
 

@@ -30,9 +30,12 @@ ServerError describe_server_error(unsigned number) {
     case 2014:
       return {"VOW-5241", "an earlier statement has unfetched rows",
               "fetch or free each result before the next statement, and before the transaction ends", false};
-    case 1290: case 1792: case 1836:
+    case 1290: case 1836:
       return {"VOW-5242", "the server is read-only",
-              "connect to the primary, or turn off read_only", false};
+              "connect to the primary, or turn off read_only", true};
+    case 1792:
+      return {"VOW-5242", "the transaction is read-only",
+              "do not write in a read-only transaction", false};
     case 1021: case 1114:
       return {"VOW-5243", "the server's disk or table is full",
               "free disk space on the server", false};

@@ -1,126 +1,123 @@
 #include "participant-sdk/cpp/databases/mysql/session.h"
 
+#include <algorithm>
+#include <cstdlib>
 #include <utility>
+#include <vector>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "participant-sdk/cpp/databases/mysql/error_mapping.h"
 #include "participant-sdk/cpp/databases/sql/values.h"
 
 namespace vow::mysql {
-
 namespace {
 
-// Returns an SQL expression that yields a SET statement for the variables that a connect function may set.
-std::string capture_settings_sql(const std::string& isolation_variable) {
-  std::string expression = "CONCAT('SET SESSION ',";
-  for (const char* variable :
-       {"foreign_key_checks", "unique_checks", "sql_safe_updates", "group_concat_max_len", "autocommit",
-        "innodb_lock_wait_timeout", "lock_wait_timeout", "wait_timeout"})
-    expression += "'" + std::string(variable) + "=',@@" + variable + ",',',";
-  for (const std::string& text :
-       {std::string("time_zone"), std::string("sql_mode"), std::string("character_set_client"),
-        std::string("character_set_results"), std::string("lc_time_names"), isolation_variable})
-    expression.append("'").append(text).append("=',QUOTE(@@").append(text).append("),',',");
-  return expression + "'collation_connection=',QUOTE(@@collation_connection))";
+std::unique_ptr<sql::connection> require_connection(std::unique_ptr<sql::connection> conn) {
+  if (conn == nullptr) throw failures::no_connection();
+  return conn;
 }
 
 }  // namespace
 
-Session::Session(std::unique_ptr<sql::connection> conn) : connection_(std::move(conn)) {
-  if (connection_ == nullptr) throw failures::no_connection();
-  std::string watched =
-      "DATABASE(),@@sql_log_bin,@@sql_mode,@@sql_select_limit,@@time_zone,@@character_set_client,"
-      "@@character_set_results,@@collation_connection,@@foreign_key_checks,@@unique_checks";
-  // MySQL has server_uuid and MariaDB has server_uid; both survive restarts. A clone may share the ID, so the
-  // port and data directory distinguish clones on one host.
-  for (const auto& row :
-       run("SHOW SESSION VARIABLES WHERE Variable_name IN ('server_uuid', 'server_uid', "
-           "'server_id', 'hostname', 'port', 'datadir', 'xa_detach_on_prepare', 'tx_isolation', "
-           "'transaction_isolation')")
-           .rows) {
-    if (row.at(0) == "xa_detach_on_prepare") {
-      server_.detaches_at_prepare = row.at(1) == "ON";
-      watched += ",@@xa_detach_on_prepare";
-    } else if (sql::text(row.at(0)).ends_with("_isolation")) {
-      isolation_variable_ = sql::text(row.at(0));
-      initial_isolation_ = sql::text(row.at(1));
-    } else {
-      server_.identity += sql::text(row.at(0)) + "=" + sql::text(row.at(1)) + " ";
-    }
+ServerVersion ServerVersion::parse(const std::string& text) {
+  ServerVersion version;
+  version.is_mariadb = text.find("MariaDB") != std::string::npos;
+  const char* cursor = text.c_str();
+  for (const int weight : {10000, 100, 1}) {
+    char* end = nullptr;
+    version.number += static_cast<int>(std::strtol(cursor, &end, 10)) * weight;
+    if (*end != '.') break;
+    cursor = end + 1;
   }
-  watched += isolation_variable_ == "tx_isolation" ? ",@@tx_read_only" : ",@@transaction_read_only";
-  const std::string checksum = "CRC32(CONCAT_WS(','," + watched + "))";
-  const auto row = run(fmt::format("SELECT DATABASE(),VERSION(),CONNECTION_ID(),{},{}",
-                                   capture_settings_sql(isolation_variable_), checksum))
-                       .rows.at(0);
-  // SET timestamp stops the clock that checks the deadlines in vow_branch, but not SYSDATE().
-  unchanged_condition_ =
-      checksum + "=" + sql::text(row.at(4)) + " AND TIMESTAMPDIFF(SECOND,NOW(),SYSDATE()) IN (0,1)";
-  initial_database_ = sql::text(row.at(0));
-  id_ = sql::number(row.at(2));
-  restore_sql_ = sql::text(row.at(3));
-  server_.is_mariadb = sql::text(row.at(1)).find("MariaDB") != std::string::npos;
+  return version;
 }
 
-std::optional<sql::error_info> Session::try_run(const std::string& sql, sql::query_result* out) {
+Session::Session(std::unique_ptr<sql::connection> conn, sql::Watchdog& watchdog, sql::Role role,
+                 const options& opts)
+    : sql::Session(require_connection(std::move(conn)), watchdog, role, opts.lock_timeout) {
+  // Only MySQL 8.0.29 and later execute the comment.
+  const auto row = run("SELECT DATABASE(), VERSION(), CONNECTION_ID(), NOT @@global.read_only, "
+                       "0 /*!80029 + @@xa_detach_on_prepare */ LIMIT 1")
+                       .rows.at(0);
+  initial_database_ = sql::text(row.at(0));
+  version_ = ServerVersion::parse(sql::text(row.at(1)));
+  id_ = sql::number(row.at(2));
+  was_writable_ = sql::is_true(row.at(3));
+  detaches_at_prepare_ = sql::is_true(row.at(4));
+
+  if (role == sql::Role::work && (opts.reset_session || !opts.keep_connections))
+    capture_settings(opts.reset_session);
+  setup_sql_ = setup_sql(role, opts);
+  run(setup_sql_);
+}
+
+const char* Session::isolation_variable() const {
+  return version_.number < (is_mariadb() ? 110100 : 50720) ? "tx_isolation" : "transaction_isolation";
+}
+
+std::string Session::setup_sql(sql::Role role, const options& opts) const {
+  constexpr const char* common =
+      "SET SESSION innodb_lock_wait_timeout={0},lock_wait_timeout={0},wait_timeout={1},";
+  if (role == sql::Role::control)
+    return fmt::format(common, 2, opts.idle_timeout.count()) + isolation_variable() +
+           "='READ-COMMITTED',autocommit=1,sql_safe_updates=0,sql_select_limit=18446744073709551615";
+
+  // A reset by the application clears the user variable, which the marker's insert reads.
+  const auto seconds =
+      std::max<std::int64_t>(1, std::chrono::ceil<std::chrono::seconds>(opts.lock_timeout).count());
+  std::string sql = fmt::format(common, seconds, opts.idle_timeout.count()) + "autocommit=0,@vow_session=1";
+
+  static constexpr const char* levels[] = {"", "READ-COMMITTED", "REPEATABLE-READ", "SERIALIZABLE"};
+  if (opts.isolation != isolation::server_default)
+    sql += fmt::format(",{}='{}'", isolation_variable(), levels[static_cast<int>(opts.isolation)]);
+  return sql;
+}
+
+// Stores a statement that restores the settings that Vow changes. A reset also loses those of the connect function.
+void Session::capture_settings(bool for_reset) {
+  std::vector numbers{"autocommit", "innodb_lock_wait_timeout", "lock_wait_timeout", "wait_timeout"};
+  std::vector strings{isolation_variable()};
+  if (for_reset) {
+    numbers.insert(numbers.end(),
+                   {"foreign_key_checks", "unique_checks", "sql_safe_updates", "group_concat_max_len"});
+    strings.insert(strings.end(), {"time_zone", "sql_mode", "character_set_client", "character_set_results",
+                                   "lc_time_names", "collation_connection"});
+  }
+
+  std::string query = "SELECT CONCAT('SET @vow_session=NULL'";
+  for (const char* name : numbers) query += fmt::format(",',{0}=',@@{0}", name);
+  for (const char* name : strings) query += fmt::format(",',{0}=',QUOTE(@@{0})", name);
+  release_sql_ = sql::text(run(query + ") LIMIT 1").rows.at(0).at(0));
+}
+
+bool Session::reset() {
+  set_deadline(std::chrono::steady_clock::now() + sql::request_timeout);
+  return driver().reset() && !try_run(release_sql_) && !try_run(setup_sql_) &&
+         !try_run("USE " + sql::sql_quote(initial_database_, '`'));
+}
+
+std::optional<sql::error_info> Session::try_run(const std::string& sql) {
   try {
-    sql::query_result result = connection_->run(sql);
-    if (out != nullptr) *out = std::move(result);
+    run(sql);
     return std::nullopt;
   } catch (const sql::failure& cause) {
     return cause.info();
   }
 }
 
-std::optional<sql::error_info> Session::try_run_all(const std::vector<std::string>& statements) {
-  if (server_.is_mariadb)
-    return try_run(fmt::format("BEGIN NOT ATOMIC {}; END", fmt::join(statements, "; ")));
-  for (const std::string& statement : statements) {
-    if (auto problem = try_run(statement)) return problem;
-  }
-  return std::nullopt;
+std::string Session::qualify(std::string_view table) const {
+  return fmt::format("{}.{}", sql::sql_quote(initial_database_, '`'), table);
 }
 
-std::optional<sql::error_info> Session::try_run_for_records(const std::string& sql) {
-  return server_.is_mariadb ? try_run_all({drop_shadow_sql(), sql}) : try_run(sql);
+bool Session::is_lost(const sql::error_info& cause) { return is_connection_lost(cause); }
+
+error Session::connect_error(const std::string& message) {
+  return to_error({.sqlstate = {}, .message = message, .connection_lost = true}, "connecting");
 }
 
-std::optional<sql::error_info> Session::try_finish(std::vector<std::string> statements) {
-  statements.emplace_back("SET SESSION autocommit=1+0*RELEASE_ALL_LOCKS()");
-  return try_run_all(statements);
-}
-
-sql::query_result Session::run(const std::string& sql) {
-  sql::query_result result;
-  if (const auto problem = try_run(sql, &result)) throw to_error(*problem, "\"" + sql.substr(0, 200) + "\"");
-  return result;
-}
-
-std::string Session::drop_shadow_sql(const char* table) const {
-  if (initial_database_.empty()) return "DO 0";
-  return fmt::format("DROP TEMPORARY TABLE IF EXISTS {}.{}", sql::sql_quote(initial_database_, '`'), table);
-}
-
-bool Session::reset() {
-  connection_->end_work();
-  if (!connection_->reset()) return false;
-  // For most applications, the reset alone restores all settings.
-  if (!is_reset_enough_) {
-    sql::query_result now;
-    if (try_run("SELECT DATABASE()," + capture_settings_sql(isolation_variable_), &now)) return false;
-    if (sql::text(now.rows.at(0).at(0)) != initial_database_) return false;
-    is_reset_enough_ = sql::text(now.rows.at(0).at(1)) == restore_sql_;
-  }
-  return *is_reset_enough_ || !try_run(restore_sql_);
-}
-
-std::string Session::isolation_assignment(sql::isolation level) const {
-  static constexpr const char* levels[] = {"", "READ-COMMITTED", "REPEATABLE-READ", "SERIALIZABLE"};
-  const bool is_initial = level == sql::isolation::server_default;
-  return isolation_variable_ + "='" +
-         (is_initial ? initial_isolation_.c_str() : levels[static_cast<int>(level)]) + "'";
+error Session::pool_error(std::size_t size, const options& opts) {
+  return failures::pool_exhausted(size, opts.pool_timeout.count());
 }
 
 }  // namespace vow::mysql

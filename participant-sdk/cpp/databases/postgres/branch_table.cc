@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "participant-sdk/cpp/databases/postgres/begin.h"
 #include "participant-sdk/cpp/databases/postgres/server.h"
 #include "participant-sdk/cpp/databases/sql/schema.h"
 #include "participant-sdk/cpp/databases/sql/values.h"
@@ -17,17 +16,22 @@ namespace {
 constexpr std::int64_t create_table_lock = 0x766f772e'6d616b65;  // "vow.make"
 
 error local_transaction_error(const preparation& id, const sql::error_info& cause) {
-  return failures::local_transaction_failed.retryable_if(is_connection_lost(cause) || is_retryable(cause))(
-      id, cause.message);
+  return failures::local_transaction_failed.retryable_if(is_retryable(cause))(id, cause.message);
 }
 
-// The commit also proves that the standbys have a row that was only found, because locking that row is a write.
+// Throws unless the transaction is intact. Deferred triggers are the application's work, so they have no timeout.
+void check_transaction(Session& conn, const preparation& id) {
+  conn.set_deadline(sql::Instant::max());
+  const auto found =
+      conn.run(Session::after_work_sql + std::string("select pg_catalog.current_setting('vow.nonce', true)"));
+  conn.clear_deadline();
+  if (found.rows.at(0)[0] != std::to_string(id.nonce)) throw failures::ended_by_application(id);
+}
+
 void commit(Session& conn, const preparation& id) {
-  const auto found = conn.run(fmt::format("select current_setting('{}', true)", marker_setting));
-  if (sql::text(found.rows.at(0)[0]) != id.name()) throw failures::ended_by_application(id);
+  check_transaction(conn, id);
   try {
-    conn.run_replicated("set constraints all immediate; " + conn.restore_sql(Session::Ending::other) +
-                        "commit");
+    conn.run_throttled(conn.commit_sql());
   } catch (const sql::failure& cause) {
     const sql::error_info info = conn.describe_error(cause);
     if (is_outcome_unknown(info)) throw failures::local_commit_in_doubt(id, info.message);
@@ -39,23 +43,35 @@ void commit(Session& conn, const preparation& id) {
 
 // Checks for the table first, because a role with access to it may lack the CREATE privilege. The lock is
 // needed because concurrent CREATE TABLE statements can fail despite IF NOT EXISTS.
-void create_if_missing(Session& conn, std::string_view name, std::string_view statement) {
-  const auto exists = [&] {
-    return sql::is_true(conn.run(fmt::format("select to_regclass('{}') is not null", name)).rows.at(0)[0]);
+std::string create_if_missing(Session& conn, std::string_view name, std::string_view statement) {
+  const auto find_schema = [&] {
+    const auto found = conn.run(fmt::format(
+        "select nspname from pg_catalog.pg_class t join pg_catalog.pg_namespace n on n.oid = relnamespace "
+        "where t.oid = to_regclass('{}')",
+        name));
+    return found.rows.empty() ? std::string() : sql::text(found.rows[0].at(0));
   };
-  if (exists()) return;
+  if (std::string schema = find_schema(); !schema.empty()) return schema;
+
   try {
     conn.run(fmt::format("select pg_advisory_xact_lock({}); {}", create_table_lock, statement));
   } catch (const sql::failure& cause) {
     // Losing the race against another role or a migration can raise an error that looks permanent.
-    if (is_connection_lost(conn.describe_error(cause)) || !exists()) throw;
+    if (Session::is_lost(cause.info()) || find_schema().empty()) throw;
   }
+  return find_schema();
+}
+
+std::string RecordStore::create(const sql::TableSchema& schema) {
+  std::string location;
+  server_.with_session(fmt::format("creating the table {}", schema.name), [&](Session& conn) {
+    location = create_if_missing(conn, schema.name, schema.postgres);
+  });
+  return fmt::format("{}.{}", sql::sql_quote(location), schema.name);
 }
 
 void RecordStore::create_table() {
-  server_.with_session("creating the table vow_branch", [](Session& conn) {
-    create_if_missing(conn, "vow_branch", sql::branch_schema.postgres);
-  });
+  create(sql::branch_schema);
   detect_table();
 }
 
@@ -70,21 +86,22 @@ void RecordStore::detect_table() {
   table_ = found.rows.empty() ? std::string() : sql::text(found.rows[0][0]);
 }
 
-std::string RecordStore::table() const {
+std::string RecordStore::branch_table() const {
   const std::lock_guard lock(mutex_);
   return table_;
 }
 
 void RecordStore::transact(const preparation& id, const transaction& work) {
-  Server::Lease conn = server_.acquire(Server::Purpose::step);
-  begin_transaction(server_, conn, id, {.lock_timeout = server_.config().lock_timeout});
+  Server::Lease conn = server_.connections().acquire_for_action();
+  server_.begin_transaction(conn, {.id = id, .deadline = sql::Instant::max()});
+
   bool is_committed = false;
   // Earlier work may have made the session read-only. It is then closed, or it would fail every retry.
-  bool is_read_only = false;
+  bool must_close = false;
   const sdk::ScopeExit end([&] {
-    if (is_committed) return conn.release();
-    if (!is_read_only) rollback_and_release(conn);
+    if (is_committed || (!must_close && conn->try_rollback())) conn.release();
   });
+
   // The application may have changed the role.
   const auto run = [&](const std::string& sql) { return conn->run_as_login(sql); };
   const auto access_row = [&](const row_request& request) {
@@ -92,25 +109,24 @@ void RecordStore::transact(const preparation& id, const transaction& work) {
       return server_.execute_row_request(*conn, request);
     } catch (const sql::failure& cause) {
       const sql::error_info info = conn->describe_error(cause);
-      if (is_connection_lost(info) || is_retryable(info)) throw local_transaction_error(id, info);
+      if (is_retryable(info)) throw local_transaction_error(id, info);
       throw;
     }
   };
+
   try {
-    sql::RecordRows rows(run, dialect, table_exists() ? table() : "vow_branch", access_row);
+    sql::RecordRows rows(run, dialect, table_exists() ? branch_table() : "vow_branch", access_row);
     work(conn->begin_work(), rows);
     commit(*conn, id);
-    conn->end_work();
     is_committed = true;
   } catch (const error&) {
     throw;
   } catch (const std::exception& cause) {
     // Report transient database errors as retryable; rethrow the application's other exceptions.
     const sql::error_info info = conn->describe_error(cause);
-    is_read_only = info.sqlstate == "25006";
+    must_close = is_read_only(info);
     const bool is_sdk_statement = dynamic_cast<const sql::failure*>(&cause) != nullptr;
-    if (is_sdk_statement || is_connection_lost(info) || is_retryable(info))
-      throw local_transaction_error(id, info);
+    if (is_sdk_statement || is_retryable(info)) throw local_transaction_error(id, info);
     throw;
   }
 }
@@ -118,7 +134,7 @@ void RecordStore::transact(const preparation& id, const transaction& work) {
 void RecordStore::with_table(const std::string& operation, const TableUse& use) {
   // Behind a pooler, another client may have left a search_path that hides the table. Temporary tables come
   // first unless pg_temp is listed.
-  const std::string name = table();
+  const std::string name = branch_table();
   const std::string path =
       name.empty() ? "" : "set local search_path = " + name.substr(0, name.rfind('.')) + ", pg_temp; ";
   server_.with_session(operation, [&](Session& conn) {

@@ -14,8 +14,8 @@ class Session;
 
 extern const sql::Dialect dialect;
 
-// Runs `statement` unless the table exists.
-void create_if_missing(Session& conn, std::string_view name, std::string_view statement);
+// Runs `statement` unless the table exists. Returns the table's schema.
+std::string create_if_missing(Session& conn, std::string_view name, std::string_view statement);
 
 // Thread-safe. The table is located through the session's search_path.
 class RecordStore final : public sql::Store {
@@ -23,14 +23,15 @@ class RecordStore final : public sql::Store {
   RecordStore(Server& owner, std::chrono::milliseconds retention)
       : Store(dialect, retention), server_(owner) {}
 
+  std::string create(const sql::TableSchema& schema) override;
   void create_table() override;
   void detect_table() override;
-  [[nodiscard]] bool table_exists() const override { return !table().empty(); }
+  [[nodiscard]] bool table_exists() const override { return !branch_table().empty(); }
   void transact(const preparation& id, const transaction& work) override;
 
   // Returns the schema-qualified name, since the application may change search_path. Returns an empty string
   // if the table is missing or inaccessible.
-  [[nodiscard]] std::string table() const;
+  [[nodiscard]] std::string branch_table() const;
 
  private:
   void with_table(const std::string& operation, const TableUse& use) override;

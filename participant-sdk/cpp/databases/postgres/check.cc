@@ -185,8 +185,7 @@ void check_pooler(sql::connection& conn, std::int64_t backend, const options& op
        "a connection pooler is in front of the server: if work that waits for locks takes all of its server "
        "connections, the commits that would release those locks wait until the work times out",
        "set options::phase_two_connect to a separate pool (PgBouncer: a second entry in [databases]) or to "
-       "the "
-       "server, or make pool_size at least the sum of options::max_connections + 2 over all processes"});
+       "the server, or make pool_size at least the sum of options::max_connections + 2 over all processes"});
 }
 
 }  // namespace
@@ -220,7 +219,7 @@ std::vector<finding> check(const sql::connect_function& connect, const options& 
   } catch (const error&) {
     throw;
   } catch (const std::exception& cause) {
-    throw failures::connect_failed(trimmed(cause.what()));
+    throw failures::connect_failed(sql::trimmed(cause.what()));
   }
 }
 
@@ -238,7 +237,7 @@ std::vector<finding> diagnose(const sql::connect_function& connect, const option
     sdk::check_versions(conn->run(sql::substitute(tables, dialect.literal(opts.version_column))),
                         opts.version_column, found);
   } catch (const std::exception& cause) {
-    throw failures::query_failed("checking the configuration", trimmed(cause.what()));
+    throw failures::query_failed("checking the configuration", sql::trimmed(cause.what()));
   }
   return found;
 }

@@ -27,12 +27,6 @@ inline constexpr sdk::ErrorTemplate<vow::error, 1> pool_exhausted{
 inline constexpr sdk::ErrorTemplate<vow::error, 1> connect_failed{
     "VOW-5211", "connecting to PostgreSQL failed: {}",
     "check that the server is running and the connection string is correct", sdk::may_retry};
-inline constexpr sdk::ErrorTemplate<vow::error, 0> duplicate_active{
-    "VOW-5212", "branch {branch} is active in another request",
-    "retry after the other request completes", sdk::may_retry};
-inline constexpr sdk::ErrorTemplate<vow::error, 0> duplicate_prepared{
-    "VOW-5213", "branch {branch} is already prepared as {name}",
-    "reuse the existing preparation; the branch finishes with its transaction", {}};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 2> cannot_be_prepared{
     "VOW-5214", "preparing {name} failed, and its work is rolled back: {}",
     "{}", {}};
@@ -43,7 +37,7 @@ inline constexpr sdk::ErrorTemplate<vow::error, 1> prepare_failed{
     "VOW-5216", "preparing {name} failed, and its work is rolled back: {}",
     "see the server's message; a statement of this branch or a deferred constraint failed", {}};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 0> ended_by_application{
-    "VOW-5217", "branch {branch} has no open transaction: the application ran COMMIT, ROLLBACK or PREPARE TRANSACTION",
+    "VOW-5217", "branch {branch} has no open transaction: the application ran COMMIT, ROLLBACK, PREPARE TRANSACTION or RESET ALL",
     "remove those statements; review any changes that the application committed, because they are not rolled back", {}};
 inline constexpr sdk::ErrorTemplate<vow::error, 1> connection_lost{
     "VOW-5218", "the connection to PostgreSQL was lost, or the statement cancelled, before {name} was prepared; its work is rolled back: {}",
@@ -57,12 +51,6 @@ inline constexpr sdk::ErrorTemplate<vow::error, 1> begin_failed{
 inline constexpr sdk::ErrorTemplate<vow::error, 2> phase_two_failed{
     "VOW-5221", "{} {name} failed, or its response was lost: {}",
     "no action is needed: Vow retries until it succeeds", sdk::unknown_outcome};
-inline constexpr sdk::ErrorTemplate<vow::error, 2> outcome_mismatch{
-    "VOW-5222", "{} {name} failed: the branch was already {} outside Vow",
-    "this database is now inconsistent with the other participants; find out who finished the branch manually, and repair the data", sdk::unknown_outcome};
-inline constexpr sdk::ErrorTemplate<vow::error, 1> branch_missing{
-    "VOW-5223", "the transaction of {name} is committed, but the branch is not prepared, and {}",
-    "a failover or restore can lose a prepared branch: check whether its changes are in the database, then resolve the branch with `vow tx resolve`", sdk::committed_outcome};
 inline constexpr sdk::ErrorTemplate<vow::error, 2> query_failed{
     "VOW-5224", "{} in PostgreSQL failed: {}",
     "Vow retries automatically; see the server's message", sdk::may_retry};

@@ -36,7 +36,7 @@ std::string holder_of(Server& owner, const row_request& request) {
               from pg_catalog.pg_stat_activity, by where backend_xid::text = number)))",
       sql::from_clause(request, dialect));
   try {
-    Server::Lease conn = owner.acquire_spare();
+    Server::Lease conn = owner.connections().acquire_spare();
     const sql::query_result found = conn->run(query);
     conn.release();
     return found.rows.empty() ? std::string() : sql::text(found.rows[0][0]);
@@ -47,16 +47,24 @@ std::string holder_of(Server& owner, const row_request& request) {
 
 }  // namespace
 
-const sql::Dialect dialect{.now = "(extract(epoch from clock_timestamp()) * 1000)::bigint",
-                           .text = "convert_from(decode('{}', 'hex'), 'UTF8')",
-                           .bytes = "decode('{}', 'hex')",
-                           .text_to_hex = "encode(convert_to({}, 'UTF8'), 'hex')",
-                           .bytes_to_hex = "encode({}, 'hex')",
-                           .on_conflict_ignore = "on conflict do nothing",
-                           .quote = '"',
-                           .literal = literal,
-                           .exclusive_lock = " for update",
-                           .shared_lock = " for share"};
+const sql::Dialect dialect{
+    .now = "(extract(epoch from clock_timestamp()) * 1000)::bigint",
+    .text = "convert_from(decode('{}', 'hex'), 'UTF8')",
+    .bytes = "decode('{}', 'hex')",
+    .text_to_hex = "encode(convert_to({}, 'UTF8'), 'hex')",
+    .bytes_to_hex = "encode({}, 'hex')",
+    .on_conflict_ignore = "on conflict do nothing",
+    .quote = '"',
+    .literal = literal,
+    .exclusive_lock = " for update",
+    .shared_lock = " for share",
+    .probe =
+        "set local lock_timeout = 2000; insert into {0} as m values ({1}, 0, 0) "
+        "on conflict (scope, deadline, xid, branch) do update set probes = m.probes + 1 returning nonce",
+    .delete_markers =
+        "delete from {0} where ctid = any (array(select ctid from {0} where {1} order by deadline limit "
+        "{2}))",
+};
 
 bool Server::execute_row_request(Session& conn, const row_request& request) {
   try {
@@ -69,22 +77,23 @@ bool Server::execute_row_request(Session& conn, const row_request& request) {
     if (!is_timeout) throw;
     info.sqlstate = "55P03";
     if (const std::string holder = holder_of(*this, request); !holder.empty())
-      info.message = trimmed(info.message) + ", held by " + holder;
+      info.message += ", held by " + holder;
     throw sql::failure(info);
   }
 }
 
 // Only the first waiter for a row waits for its holder's transaction. The others queue on that waiter's tuple lock.
-bool Server::is_blocked_by(std::int64_t session, const std::string& xid,
+bool Server::is_blocked_by(std::int64_t session, const preparation& waiter,
                            const std::vector<std::int64_t>& /*prepared_sessions*/) {
   const std::string query = fmt::format(R"(
       with locks as materialized (select * from pg_catalog.pg_locks)
       select 1 from locks w join pg_catalog.pg_prepared_xacts on transaction = w.transactionid
-       where not w.granted and starts_with(gid, {1}) and (w.pid = {0} or w.pid in (
+       where not w.granted and starts_with(gid, {1}) and split_part(gid, '.', 3) <> {2}
+         and (w.pid = {0} or w.pid in (
          select head.pid from locks own join locks head using (locktype, database, relation, page, tuple)
           where own.pid = {0} and not own.granted and head.granted)))",
-                                        session, literal("vow." + xid + "."));
-  return !side_connection_.run(query).rows.empty();
+                                        session, literal("vow." + waiter.xid + "."), literal(waiter.branch));
+  return !connections_.run(query).rows.empty();
 }
 
 std::string Server::create_fence_table() {
@@ -93,13 +102,9 @@ std::string Server::create_fence_table() {
     // Fence checks run under the application's role.
     const std::string role =
         sql::text(conn.run(conn.work_role_sql() + "; select quote_ident(current_user)").rows.at(0)[0]);
-    create_if_missing(conn, "vow_fence",
-                      fmt::format("{}; grant {} on vow_fence to {}", sql::fence_schema.postgres,
-                                  sql::fence_schema.privileges, role));
-    const auto found = conn.run(
-        "select nspname from pg_catalog.pg_class t join pg_catalog.pg_namespace n on n.oid = relnamespace "
-        "where t.oid = to_regclass('vow_fence')");
-    name = sql::text(found.rows.at(0)[0]) + ".vow_fence";
+    const std::string statement = fmt::format("{}; grant {} on vow_fence to {}", sql::fence_schema.postgres,
+                                              sql::fence_schema.privileges, role);
+    name = create_if_missing(conn, "vow_fence", statement) + ".vow_fence";
   });
   return name;
 }

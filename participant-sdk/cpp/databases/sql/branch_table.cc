@@ -30,7 +30,6 @@ constexpr std::string_view open_states = "('attempting', 'prepared')";
 constexpr std::string_view final_states = "('committed', 'cancelled')";
 
 constexpr std::size_t expiry_batch_rows = 500;
-constexpr int max_expiry_batches = 20;
 
 // Returns the greatest xid of the term. The cluster id and the term fill the first 12 digits.
 std::string last_xid(std::uint32_t cluster_id, std::uint32_t term) {
@@ -72,11 +71,16 @@ bool RecordRows::add(const record::row& entry) {
 std::optional<record::row> RecordRows::find(const preparation& id) {
   validate_name(id);
   const query_result found =
-      run_(fmt::format("select nonce, kind, state, {}, {} from {} where {} for update",
+      run_(fmt::format("select nonce, kind, state, {}, {} from {} where {} limit 1 for update",
                        substitute(dialect_.text_to_hex, "action"),
                        substitute(dialect_.bytes_to_hex, "payload"), table_, key_condition(id)));
   if (found.rows.empty()) return std::nullopt;
   const auto& cells = found.rows[0];
+
+  // A visible row may not have reached the standbys. The commit of this change waits until it has.
+  if (cells[2] == "committed" || cells[2] == "cancelled")
+    run_(fmt::format("update {} set created_at = created_at + 1 where {}", table_, key_condition(id)));
+
   return record::row{{id.xid, id.branch, static_cast<std::uint64_t>(number(cells[0]))},
                      record::parse_kind(text(cells[1])),
                      from_hex(text(cells[3])),
@@ -128,13 +132,17 @@ std::vector<record::store::row_summary> Store::list(std::size_t limit,
 }
 
 std::vector<record::store::row_summary> Store::list_finished(const finished_query& query) {
+  std::vector<row_summary> result;
+  with_table("listing the finished rows of vow_branch",
+             [&](const RunFunction& run) { result = list_finished(run, query); });
+  return result;
+}
+
+std::vector<record::store::row_summary> Store::list_finished(const RunFunction& run,
+                                                             const finished_query& query) const {
   const std::string condition =
       fmt::format("{} and {}", query.saga_steps ? "kind = 'step'" : is_action_row, xid_condition(query));
-  std::vector<row_summary> result;
-  with_table("listing the finished rows of vow_branch", [&](const RunFunction& run) {
-    result = list_records(run, dialect_, condition, true, query.limit);
-  });
-  return result;
+  return list_records(run, dialect_, condition, true, query.limit);
 }
 
 bool Store::has_committed_branch(const std::string& xid) {
@@ -147,17 +155,19 @@ bool Store::has_committed_branch(const std::string& xid) {
   return exists;
 }
 
-Store::ExpiryBatch Store::find_expired(const RunFunction& run, std::uint32_t cluster_id,
+Store::ExpiryBatch Store::find_expired(const RunFunction& run, const expiry_scope& scope,
                                        const std::string& after) const {
-  const std::int64_t cutoff =
-      number(run(fmt::format("select {}", dialect_.now)).rows.at(0).at(0)) - retention_.count();
+  const std::uint32_t cluster_id = scope.cluster_id;
+  const std::int64_t cutoff = this->cutoff(run, scope);
   // Any further condition could make the database use the state index, or read more rows than the limit.
   const query_result found = run(fmt::format(
       "select xid, branch, state, created_at, deadline from vow_branch where xid > '{}' and xid <= '{}' "
       "order by xid limit {}",
       after.empty() ? txn::to_string(txn::Xid{.cluster_id = cluster_id}) : after,
       last_xid(cluster_id, txn::Xid::max_term), expiry_batch_rows));
+
   ExpiryBatch batch;
+  batch.cutoff = cutoff;
   for (const auto& row : found.rows) {
     preparation id;
     if (!preparation::parse(preparation{text(row[0]), text(row[1]), 1}.name(), id)) continue;
@@ -168,7 +178,7 @@ Store::ExpiryBatch Store::find_expired(const RunFunction& run, std::uint32_t clu
     // Some collations sort the xids of other clusters into the range.
     if (xid.cluster_id != cluster_id || !is_finished || number(row[3]) >= cutoff) continue;
     if (number(row[4]) < cutoff)
-      batch.keys += fmt::format("{}({})", batch.keys.empty() ? "" : " or ", key_condition(id));
+      batch.xids.push_back(id.xid);
     else if (number(row[4]) == record::running_saga_deadline &&
              (batch.sagas.empty() || batch.sagas.back() != id.xid))
       batch.sagas.push_back(id.xid);
@@ -178,33 +188,37 @@ Store::ExpiryBatch Store::find_expired(const RunFunction& run, std::uint32_t clu
 }
 
 // MySQL needs the hints, or it may scan the whole table and block on rows locked by other transactions.
-bool Store::remove_expired(std::uint32_t cluster_id, const saga_filter& finished_sagas) {
+bool Store::remove_expired(const expiry_scope& scope, const saga_filter& finished_sagas) {
   const std::string operation = "removing expired rows from vow_branch";
   const std::lock_guard lock(expiry_mutex_);
-  std::string& position = expiry_positions_[cluster_id];
+  std::string& position = expiry_positions_[scope.cluster_id];
   bool has_changed_rows = false;
   for (int i = 0; i < max_expiry_batches; ++i) {
     ExpiryBatch batch;
-    with_table(operation, [&](const RunFunction& run) { batch = find_expired(run, cluster_id, position); });
+    with_table(operation, [&](const RunFunction& run) { batch = find_expired(run, scope, position); });
     position = batch.next;
+
+    // Start the retention period for the steps of finished sagas.
     const auto finished =
         finished_sagas && !batch.sagas.empty() ? finished_sagas(batch.sagas) : std::vector<std::string>();
     if (!finished) return false;
-    const auto write = [&](const std::string& sql) {
-      with_table(operation, [&](const RunFunction& run) { run(sql); });
-      has_changed_rows = true;
-    };
-    if (!finished->empty())
-      write(fmt::format(
-          "update /*+ INDEX(vow_branch PRIMARY) */ vow_branch set deadline = {0}, created_at = {0} "
-          "where xid in ('{1}') and kind = 'step' and deadline = {2}",
-          dialect_.now, fmt::join(*finished, "', '"), record::running_saga_deadline));
+    if (!finished->empty()) {
+      with_table(operation, [&](const RunFunction& run) {
+        run(fmt::format(
+            "update /*+ INDEX(vow_branch PRIMARY) */ vow_branch set deadline = {0}, created_at = {0} "
+            "where xid in ('{1}') and kind = 'step' and deadline = {2}",
+            dialect_.now, fmt::join(*finished, "', '"), record::running_saga_deadline));
+      });
+    }
+
     // coalesce() prevents a delete along the state index, which could deadlock with updates of a row's state.
-    if (!batch.keys.empty())
-      write(
-          fmt::format("delete /*+ INDEX(vow_branch PRIMARY) */ from vow_branch "
-                      "where coalesce(state, '') in {} and ({})",
-                      final_states, batch.keys));
+    if (!batch.xids.empty())
+      delete_below(scope.cluster_id, batch.cutoff,
+                   fmt::format("delete /*+ INDEX(vow_branch PRIMARY) */ from vow_branch where xid in ('{0}') "
+                               "and coalesce(state, '') in {1} and created_at < {2} and deadline < {2}",
+                               fmt::join(batch.xids, "', '"), final_states, batch.cutoff));
+
+    has_changed_rows |= !finished->empty() || !batch.xids.empty();
     if (position.empty()) return false;
   }
   return has_changed_rows;

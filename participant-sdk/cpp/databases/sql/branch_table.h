@@ -1,4 +1,4 @@
-// Database-independent parts of the vow_branch table (vow/record.h).
+// Database-independent access to Vow's tables: the barrier rows of vow/record.h, and the markers of prepared branches.
 #pragma once
 
 #include <chrono>
@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "participant-sdk/cpp/databases/sql/dialect.h"
+#include "participant-sdk/cpp/databases/sql/schema.h"
 
 #include "vow/record.h"
 #include "vow/sql.h"
@@ -52,6 +53,9 @@ class RecordRows final : public record::rows {
                                                                    std::string_view condition, bool finished,
                                                                    std::size_t limit);
 
+// Returns the SQL values of the primary key of a branch's marker.
+[[nodiscard]] std::string marker_key(const std::string& resource, const preparation& id);
+
 class Store : public record::store {
  public:
   Store(const Dialect& syntax, std::chrono::milliseconds retention)
@@ -60,10 +64,29 @@ class Store : public record::store {
   [[nodiscard]] std::vector<row_summary> list(std::size_t limit,
                                               std::optional<std::uint32_t> cluster_id) final;
   [[nodiscard]] std::vector<row_summary> list_finished(const finished_query& query) final;
+  // Same as above, on the caller's connection.
+  [[nodiscard]] std::vector<row_summary> list_finished(const RunFunction& run,
+                                                       const finished_query& query) const;
   [[nodiscard]] bool has_committed_branch(const std::string& xid) final;
   // Examines up to 10,000 rows in the order of the primary key, in which the rows of a cluster are adjacent. The
   // rows of other clusters, which may never expire, therefore cost nothing.
-  bool remove_expired(std::uint32_t cluster_id, const saga_filter& finished_sagas) final;
+  bool remove_expired(const expiry_scope& scope, const saga_filter& finished_sagas) final;
+  bool remove_expired_markers(const expiry_scope& scope) final;
+  [[nodiscard]] bool is_below_expiry_bound(const preparation& id) final;
+
+  // Sets the name under which markers and bounds are stored. Must precede all concurrent use.
+  void set_resource(std::string name) { resource_ = std::move(name); }
+  // Creates a table if it is missing. Returns its qualified name, since the application may change the default schema.
+  virtual std::string create(const TableSchema& schema) = 0;
+  // Same as create(), but only the first call accesses the database.
+  std::string table(const TableSchema& schema);
+
+  // Creates vow_xa and vow_expiry if they are missing. Throws unless this user may change them.
+  void require_marker_tables();
+  // Returns the last statement of a branch. `nonce` is an expression.
+  [[nodiscard]] std::string insert_marker_sql(const preparation& id, std::string_view nonce);
+  // Handles a branch that phase two did not find. Throws unless it durably has the requested outcome.
+  void confirm_missing(const preparation& id, bool is_commit, const RunFunction& run_replicated);
 
  protected:
   // with_table() calls `use` outside a transaction, possibly more than once. A missing table is a no-op.
@@ -71,17 +94,26 @@ class Store : public record::store {
   virtual void with_table(const std::string& operation, const TableUse& use) = 0;
 
  private:
+  static constexpr int max_expiry_batches = 20;
   struct ExpiryBatch {
-    std::string keys;                // a condition that matches the expired rows; empty if there are none
+    std::int64_t cutoff = 0;
+    std::vector<std::string> xids;   // of the expired rows
     std::vector<std::string> sagas;  // the xids of old steps whose sagas may still run
     std::string next;                // the xid after which the next batch starts; empty at the cluster's end
   };
   // Examines the cluster's rows after the xid `after`, or else its first rows, without locking them.
-  [[nodiscard]] ExpiryBatch find_expired(const RunFunction& run, std::uint32_t cluster_id,
+  [[nodiscard]] ExpiryBatch find_expired(const RunFunction& run, const expiry_scope& scope,
                                          const std::string& after) const;
+  // Returns the time before which rows have expired.
+  [[nodiscard]] std::int64_t cutoff(const RunFunction& run, const expiry_scope& scope) const;
+  // Stores the expiry bound, and then runs the statement. A repeated commit thus finds either its row or the bound.
+  void delete_below(std::uint32_t cluster_id, std::int64_t cutoff, const std::string& statement);
 
   const Dialect& dialect_;
   const std::chrono::milliseconds retention_;
+  std::string resource_;
+  std::mutex tables_mutex_;  // guards tables_
+  std::map<std::string_view, std::string> tables_;
   std::mutex expiry_mutex_;                                // held during remove_expired()
   std::map<std::uint32_t, std::string> expiry_positions_;  // the last `next`, by cluster id
 };

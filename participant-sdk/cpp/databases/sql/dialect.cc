@@ -32,6 +32,12 @@ std::string from_clause(const row_request& request, const Dialect& syntax) {
   return quote_table(request.table, syntax.quote) + " where " + key_predicate(request.key, syntax);
 }
 
+std::string update_statement(const row_request& request, const Dialect& syntax,
+                             const std::string& assignment) {
+  return fmt::format("update {} set {} where {}", quote_table(request.table, syntax.quote), assignment,
+                     key_predicate(request.key, syntax));
+}
+
 std::string statement_for(const row_request& request, const Dialect& syntax,
                           const std::string& version_column) {
   if (request.operation == row_request::kind::fence)
@@ -47,8 +53,7 @@ std::string statement_for(const row_request& request, const Dialect& syntax,
   if (request.operation == row_request::kind::expect)
     return fmt::format("select 1 from {} and {}{}", from_clause(request, syntax), version_matches,
                        syntax.shared_lock);
-  return fmt::format("update {} set {} = {} + 1 where {} and {}", quote_table(request.table, syntax.quote),
-                     version, version, key_predicate(request.key, syntax), version_matches);
+  return update_statement(request, syntax, fmt::format("{0} = {0} + 1", version)) + " and " + version_matches;
 }
 
 }  // namespace vow::sql

@@ -29,6 +29,15 @@ struct Dialect {
   // Suffix of an INSERT into vow_fence that locks an existing row and keeps the higher token.
   std::string_view fence_upsert =
       "on conflict (name) do update set token = excluded.token where vow_fence.token <= excluded.token";
+
+  // Raises the expiry bound in the table {0} for the scope {1} to {2}.
+  std::string_view raise_bound =
+      "insert into {0} as e values ({1}, {2}) on conflict (scope) do update set deadline = {2} where "
+      "e.deadline < {2}";
+  // The next two are empty if the database has no markers.
+  std::string_view probe{};  // yields the nonce in the table {0} under the key {1}
+  std::string_view
+      delete_markers{};  // deletes the first {2} rows of the table {0} that meet the condition {1}
 };
 
 // Returns `pattern` with `{}` replaced by `argument`.
@@ -38,6 +47,9 @@ struct Dialect {
 // quoted and values are escaped, so a request cannot inject SQL.
 [[nodiscard]] std::string statement_for(const row_request& request, const Dialect& syntax,
                                         const std::string& version_column);
+// Returns an UPDATE of the request's row, which ends with its WHERE clause.
+[[nodiscard]] std::string update_statement(const row_request& request, const Dialect& syntax,
+                                           const std::string& assignment);
 // Returns "<table> where <key condition>", for use after FROM.
 [[nodiscard]] std::string from_clause(const row_request& request, const Dialect& syntax);
 

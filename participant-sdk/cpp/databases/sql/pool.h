@@ -66,11 +66,13 @@ class Pool {
     // Closes the session and replaces it with an idle or new one.
     void replace() {
       pool_->close(std::move(session_));
-      session_ = pool_->take_idle();
+      do {
+        session_ = pool_->take_idle();
+      } while (session_ != nullptr && !session_->is_reusable());
       is_reused_ = session_ != nullptr;
       if (!is_reused_) session_ = pool_->open_();
     }
-    // Returns the session to the pool. The session must have been reset.
+    // Returns the session to the pool. It must be outside a transaction.
     void release() {
       Pool* const owner = std::exchange(pool_, nullptr);
       owner->recycle(std::move(session_));
@@ -100,7 +102,7 @@ class Pool {
     return slot;
   }
 
-  // Returns the unit of headroom: an eighth of the pool, enough for phase two to keep up.
+  // Returns the unit of headroom: an eighth of the pool.
   [[nodiscard]] std::size_t reserve() const {
     return max_sessions_ < 4 ? 0 : std::max<std::size_t>(1, max_sessions_ / 8);
   }
@@ -126,7 +128,9 @@ class Pool {
     return last;
   }
   void recycle(std::unique_ptr<Session> session) {
-    if (owner_ != ::getpid()) return close(std::move(session));
+    if (owner_ != ::getpid() || !session->is_reusable()) return close(std::move(session));
+    session->end_work();
+    session->clear_deadline();
     if (!keeps_idle_) return session->release_to_pool();
     const std::lock_guard lock(mutex_);
     idle_.push_back(std::move(session));

@@ -12,7 +12,8 @@ struct TableSchema {
   std::string_view columns;     // separated by spaces
   std::string_view privileges;  // that the application's user needs
   std::string_view needed_by;
-  // Idempotent statements that create the table and its indexes.
+  std::string_view code{};  // of findings about the table; empty if each database has its own
+  // Idempotent statements that create the table and its indexes. Empty if the database does not use it.
   std::string_view postgres;
   std::string_view mysql;
   std::string_view sqlite;
@@ -53,6 +54,7 @@ inline constexpr TableSchema fence_schema{
     .columns = "name token",
     .privileges = "select, insert, update",
     .needed_by = "calls to fence()",
+    .code = "VOW-5167",
     .postgres = "create table if not exists vow_fence (name text primary key, token bigint not null)",
     // Names are VARBINARY so that no collation treats distinct names as equal.
     .mysql =
@@ -61,6 +63,35 @@ inline constexpr TableSchema fence_schema{
     .sqlite =
         "CREATE TABLE IF NOT EXISTS main.vow_fence(name TEXT PRIMARY KEY NOT NULL, token INTEGER NOT NULL)"};
 
-inline constexpr std::array table_schemas{&branch_schema, &fence_schema};
+inline constexpr TableSchema marker_schema{
+    .name = "vow_xa",
+    .columns = "scope deadline xid branch nonce probes",
+    .privileges = "select, insert, update, delete",
+    .needed_by = "all resources",
+    .code = "VOW-5168",
+    .postgres =
+        "create table if not exists vow_xa (scope bigint, deadline bigint, xid text collate \"C\", "
+        "branch text collate \"C\", nonce bigint not null, probes bigint not null, "
+        "primary key (scope, deadline, xid, branch))",
+    .mysql =
+        "CREATE TABLE IF NOT EXISTS vow_xa (scope BIGINT, deadline BIGINT, xid BINARY(40), "
+        "branch VARBINARY(10), nonce BIGINT NOT NULL, probes BIGINT NOT NULL, "
+        "PRIMARY KEY (scope, deadline, xid, branch)) ENGINE=InnoDB",
+    .sqlite = ""};
+
+inline constexpr TableSchema expiry_schema{
+    .name = "vow_expiry",
+    .columns = "scope deadline",
+    .privileges = "select, insert, update",
+    .needed_by = "all resources",
+    .code = "VOW-5169",
+    .postgres = "create table if not exists vow_expiry (scope bigint primary key, deadline bigint not null)",
+    .mysql =
+        "CREATE TABLE IF NOT EXISTS vow_expiry (scope BIGINT PRIMARY KEY, deadline BIGINT NOT NULL) "
+        "ENGINE=InnoDB",
+    .sqlite =
+        "CREATE TABLE IF NOT EXISTS main.vow_expiry(scope INTEGER PRIMARY KEY, deadline INTEGER NOT NULL)"};
+
+inline constexpr std::array table_schemas{&branch_schema, &fence_schema, &marker_schema, &expiry_schema};
 
 }  // namespace vow::sql

@@ -65,10 +65,18 @@ class VOW_EXPORT already_prepared : public error {
   preparation existing_;
 };
 
+/// Declares whether a branch may write or lock rows.
+enum class access_mode : std::uint8_t {
+  read_write,
+  /// The branch is not prepared, and takes no part in the decision. The server rejects its writes. SQLite ignores the
+  /// declaration, and detects read-only branches itself.
+  read_only,
+};
+
 /// Result of branch::prepare(). A branch that cannot prepare throws instead.
 enum class prepare_result : std::uint8_t {
   prepared,
-  /// The branch wrote and locked nothing. It is finished and needs no phase two.
+  /// The branch is read-only. It is finished and needs no phase two.
   read_only,
 };
 
@@ -92,8 +100,6 @@ class VOW_EXPORT branch {
   [[nodiscard]] virtual bool access_row(const row_request& request);
   /// Prepares the branch. Throws if that fails; the work is then rolled back, by recovery if necessary.
   [[nodiscard]] virtual prepare_result prepare() = 0;
-  /// Returns the ID under which prepare() stored the branch. The adapter may change the nonce.
-  [[nodiscard]] virtual preparation prepared_id(const preparation& initial_id) const { return initial_id; }
   /// Returns true if the branch supports commit_one_phase(). Called only for an unprepared branch that is the
   /// sole branch of its transaction.
   [[nodiscard]] virtual bool can_commit_one_phase() const { return false; }

@@ -22,15 +22,10 @@ namespace vow {
 struct begin_request {
   preparation id;                                  ///< ID of the new branch.
   std::chrono::steady_clock::time_point deadline;  ///< Deadline of the transaction.
-  /// Whether this may be a retry of a request that any process has already received. For a duplicate, begin()
-  /// throws already_prepared, or a retryable error if the first request is still running.
-  bool may_be_repeated = false;
+  access_mode mode = access_mode::read_write;      ///< As declared by the application.
   /// Signaled when the transaction is chosen as a deadlock victim. begin() must then stop waiting for a
   /// connection or for the database, and may throw any exception.
   std::stop_token cancellation{};
-  /// Name of the transaction, by which an adapter may predict the work. Valid only during begin(). Empty
-  /// if no retry would follow an error that a wrong prediction causes.
-  std::string_view name{};
 };
 
 /// A database as used by this process. Thread-safe. Outlives its branches.
@@ -41,14 +36,26 @@ class VOW_EXPORT database {
   database& operator=(const database&) = delete;
   virtual ~database() = default;
 
+  /// Called once, before any other use, by the resource that owns the database. Until detach() returns, the adapter may
+  /// call `on_failover` from its own thread to request a recovery scan.
+  virtual void attach(const std::string& /*resource*/, const std::function<void()>& /*on_failover*/) {}
+  /// Called when the resource is destroyed. Abandoned branches may still use the database.
+  virtual void detach() {}
+
   /// Begins a branch. Its changes are invisible to other transactions until it commits.
   [[nodiscard]] virtual std::unique_ptr<branch> begin(const begin_request& request) = 0;
 
   /// Commits a prepared branch for which this process has no branch object. Idempotent. Returns once the
   /// commit is durable. Throws if the commit fails or its outcome is unknown.
   virtual void commit_prepared(const preparation& id) = 0;
-  /// Rolls back a prepared branch; see commit_prepared(). Does not throw if no such branch is prepared.
+  /// Rolls back a prepared branch; see commit_prepared(). Succeeds if the branch is missing and has not committed.
   virtual void rollback_prepared(const preparation& id) = 0;
+  /// Finishes a branch that is known only from list_prepared(), and may thus belong to another resource. Returns false if
+  /// that does not prove its outcome, for example because it has vanished.
+  virtual bool finish_listed(const preparation& id, bool is_commit) {
+    is_commit ? commit_prepared(id) : rollback_prepared(id);
+    return true;
+  }
 
   /// A branch that is prepared in the database, and the time since it was prepared.
   struct prepared_branch {
@@ -73,9 +80,10 @@ class VOW_EXPORT database {
     (void)min_wait;
     return {};
   }
-  /// Returns true if the session certainly waits for a lock of a prepared branch of the transaction `xid`.
+  /// Returns true if the session certainly waits for a lock of a prepared branch of its own transaction.
+  /// `waiter` is the session's branch, whose duplicates do not count.
   /// `prepared_sessions` are the branch::session_id() of that transaction's prepared branches in this process.
-  [[nodiscard]] virtual bool is_blocked_by(std::int64_t /*session*/, const std::string& /*xid*/,
+  [[nodiscard]] virtual bool is_blocked_by(std::int64_t /*session*/, const preparation& /*waiter*/,
                                            const std::vector<std::int64_t>& /*prepared_sessions*/) {
     return false;
   }

@@ -68,11 +68,7 @@ class connection final : public sql::connection {
   ~connection() override {
     if (!owner_.is_borrowed_ || !owner_.conn_) return;
     ::mysql_options(handle_, MYSQL_OPT_RECONNECT, &reconnects_);
-#ifdef MARIADB_BASE_VERSION
-    (void)::shutdown(::mysql_get_socket(handle_), SHUT_RDWR);
-#else
-    (void)::shutdown(handle_->net.fd, SHUT_RDWR);
-#endif
+    (void)::shutdown(socket(), SHUT_RDWR);
   }
   /// Returns the driver's connection.
   [[nodiscard]] MYSQL* get() const { return handle_; }
@@ -91,9 +87,12 @@ class connection final : public sql::connection {
     ::mysql_options(handle_, MYSQL_OPT_RECONNECT, &reconnects_);
     owner_.conn_.reset();
   }
-  [[nodiscard]] bool last_statement_changed_rows() const override {
-    const std::uint64_t changed = ::mysql_affected_rows(handle_);
-    return ::mysql_field_count(handle_) == 0 && changed != 0 && changed != ~std::uint64_t{0};
+  [[nodiscard]] int socket() const override {
+#ifdef MARIADB_BASE_VERSION
+    return ::mysql_get_socket(handle_);
+#else
+    return handle_->net.fd;
+#endif
   }
 
   /// Runs a statement on any connection. Throws sql::failure.

@@ -12,9 +12,8 @@
 ///
 /// Set max_prepared_transactions on the server to at least max_connections.
 ///
-/// A branch must not end its database transaction, or use temporary tables, NOTIFY, LISTEN or cursors WITH
-/// HOLD. A branch that cannot be prepared is rolled back with an error that gives the cause. A branch that
-/// writes and locks nothing is usually finished without being prepared, and a NOTIFY in it may be lost. Session
+/// A branch must not end its database transaction, run RESET ALL, or use temporary tables, NOTIFY, LISTEN or cursors WITH
+/// HOLD. A branch that cannot be prepared is rolled back with an error that gives the cause. Session
 /// state outlives the branch unless options::reset_session is set. PgBouncer in transaction mode is supported;
 /// see options::phase_two_connect.
 #pragma once
@@ -112,6 +111,7 @@ class connection final : public sql::connection {
     return {sqlstate_of(thrown), 0, thrown.what(), is_lost || !conn_->is_open()};
   }
   [[nodiscard]] std::int64_t session_id() const override { return conn_->backendpid(); }
+  [[nodiscard]] int socket() const override { return conn_->sock(); }
   void release_to_pool() override {
     allow_reconnect(true);
     conn_.reset();

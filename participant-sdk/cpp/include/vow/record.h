@@ -34,6 +34,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <limits>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -86,7 +87,8 @@ class VOW_EXPORT rows {
   /// transaction's deadline has passed by the database's clock (see row::ignore_deadline). Waits up to the
   /// lock timeout for a concurrent insert of the same branch.
   [[nodiscard]] virtual bool add(const row& entry) = 0;
-  /// Locks and returns the row of a branch, or returns nullopt if there is none.
+  /// Locks and returns the row of a branch, or returns nullopt if there is none. A finished row is known to be replicated
+  /// only once this transaction has committed.
   [[nodiscard]] virtual std::optional<row> find(const preparation& id) = 0;
   /// Sets the state and payload of a row that this transaction has found or added.
   virtual void update(const preparation& id, state new_state, std::string_view payload) = 0;
@@ -139,11 +141,21 @@ class VOW_EXPORT store {
   /// Function that returns those of `xids` whose sagas have finished, or nullopt if no row may be removed now.
   using saga_filter =
       std::function<std::optional<std::vector<std::string>>(const std::vector<std::string>& xids)>;
-  /// Removes finished rows whose retention period has expired and whose xid has this cluster id. The work of a
+  /// Selection of the rows that may expire.
+  struct expiry_scope {
+    std::uint32_t cluster_id = 0;  ///< Of their xids.
+    /// Rows from this Unix millisecond on are kept, because their transaction may be unfinished.
+    std::int64_t finished_before = std::numeric_limits<std::int64_t>::max();
+  };
+  /// Removes the finished rows of the scope whose retention period has expired. The work of a
   /// call is bounded; the next call continues it. Sagas may run for days, so the period of their steps starts
   /// only once `finished_sagas`, which may be null, has returned their xid. Returns true if the call reached its
   /// bound while removing rows, so that the next one should follow soon.
-  virtual bool remove_expired(std::uint32_t cluster_id, const saga_filter& finished_sagas) = 0;
+  virtual bool remove_expired(const expiry_scope& scope, const saga_filter& finished_sagas) = 0;
+  /// Same as remove_expired(), for the markers that prepared transactions leave in vow_xa.
+  virtual bool remove_expired_markers(const expiry_scope& /*scope*/) { return false; }
+  /// Returns true if the branch's row may have expired, which implies that a commit of it was confirmed earlier.
+  [[nodiscard]] virtual bool is_below_expiry_bound(const preparation& /*id*/) { return false; }
 };
 
 /// Returns the outcome of a one-phase commit. If the branch has no row, ensures that it can never commit.

@@ -62,8 +62,8 @@ class VOW_EXPORT resource {
   /// Returns the name of the resource.
   [[nodiscard]] const std::string& name() const { return name_; }
 
-  /// Returns this resource's branch of `txn`. The first call begins the branch.
-  [[nodiscard]] branch& branch_for(tx& txn);
+  /// Returns this resource's branch of `txn`. The first call begins the branch, and sets its mode.
+  [[nodiscard]] branch& branch_for(tx& txn, access_mode mode = access_mode::read_write);
 
   // The row operations below protect read-modify-write sequences; single SQL statements do not need them.
   // `key` identifies one row of `table`. They throw conflict, or a retryable rolled_back on a lock timeout,
@@ -77,7 +77,7 @@ class VOW_EXPORT resource {
   std::size_t lock_all(row_scope scope, const std::string& table, std::vector<row_key> keys);
   /// Makes the commit depend on a row that was read without a lock and is not written: the row must still
   /// have `version`. The row is checked and locked just before prepare, or immediately in an action's
-  /// callback.
+  /// callback. A branch on MariaDB or MySQL changes an integer version and changes it back, which fires triggers.
   void expect_version(row_scope scope, const std::string& table, const row_key& key,
                       const column_value& version);
   /// Increments the integer version of a row that the caller writes. Throws conflict if the row no longer has
@@ -148,8 +148,10 @@ class basic_resource : public resource {
   using resource::resource;
 
   /// Enlists the database in `txn` and returns the branch's handle. Repeated calls return the same handle,
-  /// which is valid until the transaction's body returns.
-  [[nodiscard]] Handle enlist(tx& txn) { return cast_handle(branch_for(txn).handle()); }
+  /// which is valid until the transaction's body returns. Only the first call's `mode` counts.
+  [[nodiscard]] Handle enlist(tx& txn, access_mode mode = access_mode::read_write) {
+    return cast_handle(branch_for(txn, mode).handle());
+  }
 
   using step = blocking_function<Handle, const branch_info&, std::string& /*payload*/>;
   /// Registers a TCC action in this database (see action.h). Call it at startup.

@@ -50,7 +50,7 @@ class VOW_EXPORT request_retrier {
 
 /// The error that a service returns to its caller.
 struct error_response {
-  std::string code;  ///< such as "VOW-5213"; empty if the error is not from Vow
+  std::string code;  ///< such as "VOW-5212"; empty if the error is not from Vow
   std::string message;
   std::string remedy;
   bool retryable = false;  ///< whether a new transaction may succeed

@@ -75,16 +75,17 @@ class VOW_EXPORT connection {
   [[nodiscard]] virtual error_info describe_error(const std::exception& thrown) const = 0;
   /// Returns the session ID that the server sent in its handshake.
   [[nodiscard]] virtual std::int64_t session_id() const = 0;
+  /// Returns the descriptor of the socket, which Vow shuts down at a deadline. With -1, a frozen server blocks forever.
+  [[nodiscard]] virtual int socket() const = 0;
   /// Resets the session state. Returns false if the reset fails or the driver does not support it.
   virtual bool reset() { return false; }
   /// Releases the connection for reuse by the application's pool. Called last, and only if the session is in
   /// the state in which the connect function returned it.
   virtual void release_to_pool() {}
-  /// Returns true if the last statement is known to have changed rows. Does not query the server.
-  [[nodiscard]] virtual bool last_statement_changed_rows() const { return false; }
 };
 
 /// Function that opens a connection or takes one from a pool. Must be thread-safe and must not return null.
+/// Vow waits 5 s for a new connection. The function should have a timeout too, because the resource's destructor waits for it.
 using connect_function = std::function<std::unique_ptr<connection>()>;
 
 }  // namespace vow::sql

@@ -6,23 +6,24 @@ A row changes in the same local transaction as the work that it records. docs/pa
 from __future__ import annotations
 
 import json
-import secrets
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
 
 from ._errors import Error, fail
-from ._names import NONCE_LIMIT, Preparation, Xid, barrier_name, to_json
+from ._names import Preparation, Xid, barrier_name, to_json
 from ._steps import Result, Step, blocking, completed, refused
 from ._transaction import Branch, current
 
 if TYPE_CHECKING:
-    from ._database import Database, Work
+    from ._database import Database
+    from ._work import Work
 
 T = TypeVar("T")
 Callback = Callable[..., object]
 _NO_DEADLINE = 253402300800000
 _EXPIRY_BATCH = 500
 _MAX_LISTED = 10_000
+_FINISHED = ("committed", "cancelled")
 
 
 def _decode(payload: bytes) -> Any:
@@ -73,16 +74,24 @@ class Rows:
         )
 
     def find(self, work: Work[Any], xid: str) -> Row | None:
-        columns = "nonce, kind, action, state, payload"
-        rows = work.query(f"select {columns} from {self._table} where {_key(xid, work.branch)} {self._sql.FOR_UPDATE}")
-        return next((Row(*row)._replace(payload=bytes(row[4] or b"")) for row in rows), None)
+        """Locks and returns the row. A finished row counts only once the local transaction has committed."""
+        key, lock = _key(xid, work.branch), "for update" if self._sql.IS_SERVER else ""
+        rows = work.query(f"select nonce, kind, action, state, payload from {self._table} where {key} limit 1 {lock}")
+        if not rows:
+            return None
+
+        # The primary can show a row that its standby lacks. The change makes the commit wait for the standby.
+        row = Row(*rows[0])
+        if row.state in _FINISHED and self._sql.IS_SERVER:
+            work.write(f"update {self._table} set created_at = created_at + 1 where {key}")
+        return row._replace(payload=bytes(row.payload or b""))
 
     def set(self, work: Work[Any], xid: str, state: str, payload: bytes | None = None) -> None:
         changes = f"state = '{state}', payload = %s, created_at = {self._sql.NOW}"
         work.write(f"update {self._table} set {changes} where {_key(xid, work.branch)}", payload)
 
     def _query(self, sql: str) -> Sequence[Sequence[Any]]:
-        return self._database._control.run("scanning vow_branch", lambda link: link.query(sql))
+        return self._database._query("scanning vow_branch", sql)
 
     def list_open(self, cluster_id: int) -> list[tuple[str, int, bool]]:
         if not self._database._find_table("vow_branch"):
@@ -110,20 +119,19 @@ class Rows:
             for xid, branch, nonce, kind, action, age in rows.values()
         ]
 
-    def find_expired(self, cluster_id: int, after: str) -> tuple[list[str], list[str], str]:
+    def find_expired(self, cluster_id: int, cutoff: int, after: str) -> tuple[list[str], list[str], str]:
         """Examines a batch of the cluster's rows after the xid `after`, or else its first rows.
 
-        Returns the keys of the expired rows, the xids of old steps whose sagas may still run, and the next `after`.
+        Returns the xids of the expired rows, those of old steps whose sagas may still run, and the next `after`.
         The rows of a cluster are adjacent in the primary key, so those of other clusters cost nothing.
         """
-        cutoff = int(self._query(f"select {self._sql.NOW}")[0][0]) - self._sql.RETENTION_MS
         first, last = _xid_range(cluster_id)
         # Any further condition could make the database use the state index, or read more rows than the limit.
         rows = self._query(
             f"select xid, branch, state, created_at, deadline from {self._table} "
             f"where xid > '{after or first}' and xid <= '{last}' order by xid limit {_EXPIRY_BATCH}"
         )
-        keys, sagas, after = [], set(), ""
+        expired, sagas, after = set(), set(), ""
         for xid, branch, state, created_at, deadline in rows:
             try:
                 fields = Xid.parse(Preparation(xid, branch, 0).validated().xid)
@@ -132,13 +140,13 @@ class Rows:
             # The rest of the term began even later, so none of it has expired.
             after = xid if fields.begin_ms < cutoff else _last_xid(fields.cluster_id, fields.term)
             # Some collations sort the xids of other clusters into the range.
-            if fields.cluster_id != cluster_id or state not in ("committed", "cancelled") or created_at >= cutoff:
+            if fields.cluster_id != cluster_id or state not in _FINISHED or created_at >= cutoff:
                 continue
             if deadline < cutoff:
-                keys.append(f"({_key(xid, branch)})")
+                expired.add(xid)
             elif deadline == _NO_DEADLINE:
                 sagas.add(xid)
-        return keys, sorted(sagas), after if len(rows) == _EXPIRY_BATCH else ""
+        return sorted(expired), sorted(sagas), after if len(rows) == _EXPIRY_BATCH else ""
 
     def release_sagas(self, xids: list[str]) -> None:
         listed, now = "', '".join(xids), self._sql.NOW
@@ -147,12 +155,14 @@ class Rows:
             f"where xid in ('{listed}') and kind = 'step' and deadline = {_NO_DEADLINE}"
         )
 
-    def delete(self, keys: list[str]) -> None:
+    def delete(self, cluster_id: int, cutoff: int, xids: list[str]) -> None:
+        listed = "', '".join(xids)
         # A delete along the state index could deadlock with updates.
-        self._query(
-            f"delete /*+ INDEX(vow_branch PRIMARY) */ from {self._table} "
-            f"where coalesce(state, '') in ('committed', 'cancelled') and ({' or '.join(keys)})"
+        delete = (
+            f"delete /*+ INDEX(vow_branch PRIMARY) */ from {self._table} where xid in ('{listed}') "
+            f"and coalesce(state, '') in ('committed', 'cancelled') and created_at < {cutoff} and deadline < {cutoff}"
         )
+        self._database._markers.delete_below(cluster_id, cutoff, delete)
 
 
 class Action(Generic[T]):
@@ -176,12 +186,11 @@ class Action(Generic[T]):
         with transaction._mutex:
             transaction._check_active(database.name)
             name = barrier_name(transaction._path, database.name, next(transaction._tries))
-            nonce = 1 + secrets.randbelow(NONCE_LIMIT - 1)
-            branch = Branch(database, Preparation(transaction.xid, name, nonce), None)
+            branch = Branch(database, Preparation.random(transaction.xid, name), None)
             try:
                 transaction._add(branch)
                 database._check_enlistment(transaction)
-                with database._local(name, database._pool) as work:
+                with database._local(name, database._pools.work) as work:
                     result = self._run(work, branch.preparation, to_json(payload), transaction._deadline_ms)
                     branch.prepared = True  # the commit may take effect even if it fails, so a rollback must cancel
                 return result
@@ -197,7 +206,7 @@ class Action(Generic[T]):
         if not rows.add(work, xid, Row(preparation.nonce, "tcc", self._name, "prepared", encoded), deadline_ms):
             if (row := rows.find(work, xid)) is None:
                 raise fail("database_deadline_passed", "be tried", name=preparation)
-            key = f"already_{row.state}" if row.state in ("cancelled", "committed") else "already_tried"
+            key = f"already_{row.state}" if row.state in _FINISHED else "already_tried"
             raise fail(key, branch=work.branch, name=preparation._replace(nonce=row.nonce))
         payload = _decode(encoded)
         result = work.call(self._try, payload)
@@ -210,23 +219,29 @@ def finish_action(database: Database[Any], preparation: Preparation, action: str
     """Confirms or cancels a tcc branch. Idempotent."""
     rows, xid, commits = database._rows, preparation.xid, action == "commit"
     final_state = "committed" if commits else "cancelled"
-    with database._local(preparation.branch, database._confirmations) as work:
+    with database._local(preparation.branch, database._pools.confirmations) as work:
         tombstone = Row(preparation.nonce, "tcc", "", "cancelled", b"")
         if not commits and rows.add(work, xid, tombstone, Xid.parse(xid).deadline_ms):
             return
+
         row = rows.find(work, xid)
-        if row is None or row.nonce != preparation.nonce:
-            if commits:
-                raise fail("cannot_commit", "its row is missing or belongs to another try", name=preparation)
-        elif row.state in ("committed", "cancelled"):
-            if row.state != final_state:
-                raise fail("cannot_commit" if commits else "cannot_roll_back", "it is cancelled", name=preparation)
-        elif row.kind != "tcc" or row.action not in database._actions:
-            raise fail("action_unknown", f" '{row.action}'", name=preparation)
-        else:
+        if row is None and commits and database._markers.has_expired(work, preparation):
+            return
+
+        if row and row.nonce == preparation.nonce and row.state not in _FINISHED:
+            if row.kind != "tcc" or row.action not in database._actions:
+                raise fail("action_unknown", f" '{row.action}'", name=preparation)
             rows.set(work, xid, final_state)  # first, so that it shares the fate of a callback that commits
             if callback := database._actions[row.action].callbacks[action]:
                 work.call(callback, _decode(row.payload))
+            return
+
+    # Only the commit has proved that the standbys have a finished row.
+    if row is None or row.nonce != preparation.nonce:
+        if commits:
+            raise fail("cannot_commit", "its row is missing or belongs to another try", name=preparation)
+    elif row.state != final_state:
+        raise fail("cannot_commit" if commits else "cannot_roll_back", "it is cancelled", name=preparation)
 
 
 class DatabaseStep(Step):
@@ -250,7 +265,7 @@ class DatabaseStep(Step):
     def execute(self, preparation: Preparation, task: dict[str, Any]) -> Result:
         xid, added = preparation.xid, False
         try:
-            with self._database._local(preparation.branch, self._database._pool) as work:
+            with self._database._local(preparation.branch, self._database._pools.work) as work:
                 if not (added := self._add(work, xid, "attempting")):
                     return self._recorded_result(work, xid)
                 output = self._encode(work.call(self._execute, task.get("input")))
@@ -262,14 +277,14 @@ class DatabaseStep(Step):
             raise
 
     def refuse(self, preparation: Preparation, reason: str) -> Result:
-        with self._database._local(preparation.branch, self._database._pool) as work:
+        with self._database._local(preparation.branch, self._database._pools.work) as work:
             if self._add(work, preparation.xid, "cancelled", reason.encode()):
                 return refused(reason)
             return self._recorded_result(work, preparation.xid)
 
     def compensate(self, preparation: Preparation, task: dict[str, Any]) -> None:
         xid, manual = preparation.xid, task.get("manual")
-        with self._database._local(preparation.branch, self._database._pool) as work:
+        with self._database._local(preparation.branch, self._database._pools.work) as work:
             if manual:
                 self._add(work, xid, "committed", to_json(task.get("output")))
             elif self._add(work, xid, "cancelled"):

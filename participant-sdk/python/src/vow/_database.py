@@ -5,127 +5,27 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import math
-import os
-import socket
-import threading
 import time
 import warnings
 from collections.abc import Callable, Iterator, Sequence
-from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
 from ._barrier import Action, DatabaseStep, Rows, finish_action
 from ._errors import Error, fail, misuse
-from ._link import C, Link, Pool
+from ._link import REQUEST_TIMEOUT, C, Link
 from ._locks import Lock
+from ._markers import Markers
 from ._names import Preparation, branch_name, checked_name
-from ._transaction import LOCAL, Branch, Participant, Transaction, current, flush_all
+from ._pools import Pool, Pools
+from ._transaction import LOCAL, Branch, Transaction, current
+from ._work import Work
 
 if TYPE_CHECKING:
     from ._client import Client
 
 T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any])
-_CONTROL_CONNECTIONS = 4
-
-
-class Attachment(Protocol):
-    """An object, such as an ORM session, that buffers changes for a database transaction."""
-
-    def flush_changes(self) -> bool: ...
-    def detach(self) -> None: ...
-
-
-class Work(Generic[C]):
-    """A database transaction on a pooled connection: an xa branch or a local transaction."""
-
-    def __init__(self, database: Database[C], pool: Pool[C], link: Link[C], branch: str) -> None:
-        self.database = database
-        self.pool = pool
-        self.link = link
-        self.branch = branch
-        self.failure: BaseException | None = None  # prevents the commit even if the application catches it
-        self.attachments: dict[object, Attachment] = {}
-        self.deadline = math.inf
-        self.revoked = False
-        self.closed = False
-        self._mutex = threading.RLock()  # held during a statement of the application
-        self.handle = cast(C, link.HANDLE(self))
-
-    def guarded(self, statement: Callable[..., T], *arguments: object, **options: object) -> T:
-        """Executes a statement of the application, unless its handle is revoked."""
-        with self._mutex:
-            self.expire()
-            if self.revoked:
-                raise self.failure if self.failure and not self.closed else fail("transaction_finished", "a connection")
-            return statement(*arguments, **options)
-
-    def revoke(self) -> None:
-        """Waits for the application's running statement, and rejects later ones, such as those of a stray thread."""
-        with self._mutex:
-            self.revoked = True
-
-    def expire(self) -> None:
-        """Makes the server roll back an unprepared branch whose deadline has passed, unless a statement is running."""
-        if time.monotonic() >= self.deadline and self._mutex.acquire(blocking=False):
-            with contextlib.suppress(Exception):  # the connection is already lost
-                if not self.revoked:
-                    self.revoked, self.failure = True, fail("deadline_passed", self.database.name, "continue")
-                    with socket.socket(fileno=os.dup(cast(int, self.link.fileno()))) as duplicate:
-                        duplicate.shutdown(socket.SHUT_RDWR)
-            self._mutex.release()
-
-    def query(self, sql: str, *parameters: object) -> Sequence[Sequence[Any]]:
-        return self._translated(self.link.query, sql, parameters)
-
-    def write(self, sql: str, *parameters: object) -> bool:
-        return self._translated(self.link.write, sql, parameters)
-
-    def _translated(self, method: Callable[..., T], sql: str, parameters: tuple[object, ...]) -> T:
-        try:
-            return method(sql, *parameters)
-        except self.link.DRIVER_ERROR as error:
-            raise self.link.translate(error, "accessing vow_branch", self.branch) from error
-
-    def call(self, callback: Callable[..., T], *arguments: object) -> T:
-        """Runs the application's callback in the local transaction."""
-        result = callback(self.handle, *arguments)
-        self.check()
-        return result
-
-    def flush(self) -> bool:
-        """Returns true if there were buffered changes."""
-        if self.failure:
-            raise self.failure
-        changed = False
-        for attachment in list(self.attachments.values()):
-            changed |= attachment.flush_changes()
-        return changed
-
-    def check(self) -> None:
-        if not self.revoked:
-            flush_all(self.flush)
-            self.revoke()
-            self.link.check_local(self.branch)
-
-    def roll_back(self, preparation: Preparation | None, reuse: bool) -> None:
-        clean = False
-        try:
-            self.revoke()
-            if reuse:
-                with contextlib.suppress(Exception):
-                    self.link.roll_back(preparation)
-                    clean = True
-        finally:
-            self.close(clean)
-
-    def close(self, reuse: bool) -> None:
-        """Returns the connection to the pool, or closes it, which rolls back unprepared work."""
-        if not self.closed:
-            self.closed = True
-            for attachment in self.attachments.values():
-                with contextlib.suppress(Exception):
-                    attachment.detach()
-            self.pool.release(self.link, reuse)
+_DEADLINE_GRACE = 0.5  # lets a prepare that began just before the deadline finish
 
 
 class Database(Generic[C]):
@@ -144,11 +44,13 @@ class Database(Generic[C]):
         self._actions: dict[str, Action[Any]] = {}
         self._tables: dict[str, str] = {}
         self._first_seen: dict[str, float] = {}
-        self._inherited: list[Pool[C]] = []
+        self._inherited: list[Pools[C]] = []
         self._rows = Rows(self)
-        self._create_pools()
+        self._pools = Pools(self, max_connections)
+
         try:
-            self._without_xa = self._control.run("checking the settings", self._check)
+            self._without_xa = self._inspect()
+            self._markers = Markers(self)
             self._prepare_tables()
             client._register(client._registry.databases, name, self)
         except BaseException:
@@ -166,7 +68,8 @@ class Database(Generic[C]):
     @contextlib.contextmanager
     def local(self) -> Iterator[C]:
         """Runs the block in an ordinary transaction of this database, which does not involve the coordinator."""
-        with self._local("(local)", self._pool) as work:
+        with self._local("(local)", self._pools.work) as work:
+            work.link.set_timeout(math.inf)
             yield work.handle
 
     def fence(self, lock: Lock | tuple[str, int]) -> None:
@@ -182,6 +85,7 @@ class Database(Generic[C]):
             table = self._table("vow_fence")
             if not work.guarded(work.link.raise_fence, table, checked_name("lock", name, 200), int(token)):
                 raise fail("lock_is_lost", name, f"{self.name} has seen a later token than {token}")
+            work.has_written = True
         except work.link.DRIVER_ERROR as error:
             if work.link.classify(error):
                 work.failure = fail("row_held", f"the fence of '{name}'", self.name, error)
@@ -224,9 +128,20 @@ class Database(Generic[C]):
 
         return register
 
-    def _check(self, link: Link[C]) -> str:
-        """Raises an error for unsuitable settings, and returns `link.without_xa`."""
-        return link.without_xa
+    def _inspect(self) -> str:
+        """Checks the settings, and returns `Link.without_xa`. At startup, a read-only server is a misconfiguration."""
+        link = self._pools.open(is_control=True, require_writable=False)
+        try:
+            link.set_timeout(REQUEST_TIMEOUT)
+            self._check(link)
+            return link.without_xa
+        except link.DRIVER_ERROR as error:
+            raise link.translate(error, "checking the settings") from error
+        finally:
+            self._pools.discard(link)
+
+    def _check(self, link: Link[C]) -> None:
+        """Raises an error for unsuitable settings."""
 
     def _prepare_tables(self) -> None:
         """Creates the tables that the database needs from the start."""
@@ -234,35 +149,32 @@ class Database(Generic[C]):
     def _exhausted(self, size: int) -> Error:
         raise NotImplementedError
 
-    def _new_pool(self, size: int) -> Pool[C]:
-        return Pool(self._connect, size, self._pool_timeout, lambda: self._exhausted(size))
-
-    def _create_pools(self) -> None:
-        # Application work can wait for the locks that a confirmation releases, and both for those of a prepared branch.
-        self._pool = self._new_pool(self._max_connections)
-        self._confirmations = self._new_pool(_CONTROL_CONNECTIONS)
-        self._control = self._new_pool(_CONTROL_CONNECTIONS)
-
     def _restart_in_child(self) -> None:
         LOCAL.set(())
-        for pool in {self._pool, self._confirmations, self._control}:
-            pool.disown()
-            self._inherited.append(pool)  # keeps the drivers' finalizers from running
-        self._create_pools()
+        self._pools.disown()
+        self._inherited.append(self._pools)  # keeps the drivers' finalizers from running
+        self._pools = Pools(self, self._max_connections)
 
     def _close(self) -> None:
-        for pool in (self._pool, self._confirmations, self._control):
-            pool.close()
+        self._pools.close()
+
+    def _scan_after_failover(self) -> None:
+        if runtime := self._client._started:
+            runtime.scan_after_failover(self.name)
+
+    def _query(self, operation: str, sql: str) -> Sequence[Sequence[Any]]:
+        return self._pools.control.run(operation, lambda link: link.query(sql))
 
     def _find_table(self, name: str) -> str | None:
-        if name not in self._tables and (found := self._control.run(f"finding {name}", lambda c: c.find_table(name))):
+        control = self._pools.control
+        if name not in self._tables and (found := control.run(f"finding {name}", lambda link: link.find_table(name))):
             self._tables[name] = found
         return self._tables.get(name)
 
     def _table(self, name: str) -> str:
         """Returns the qualified name of the table, which is created if necessary."""
         if not self._find_table(name):
-            self._control.run(f"creating {name}", lambda link: link.create_table(name))
+            self._pools.control.run(f"creating {name}", lambda link: link.create_table(name))
         return self._find_table(name) or name
 
     def _work(self) -> Work[C]:
@@ -282,16 +194,22 @@ class Database(Generic[C]):
             for branch in transaction._branches:
                 if branch.work and branch.work.database is self:
                     return branch.work
-            self._check_enlistment(transaction)
-            name, is_service = branch_name(transaction._path, self.name), isinstance(transaction, Participant)
-            link, preparation = self._pool.acquire(
-                lambda link: link.begin(transaction.xid, name, transaction.time_left, is_service)
-            )
-            work = Work(self, self._pool, link, name)
-            transaction._add(Branch(self, preparation, work))
-            work.deadline = transaction._deadline
-            transaction._runtime.unprepared.add(work)
-            return work
+            return self._begin(transaction)
+
+    def _begin(self, transaction: Transaction) -> Work[C]:
+        self._check_enlistment(transaction)
+        preparation = Preparation.random(transaction.xid, branch_name(transaction._path, self.name))
+
+        def begin(link: Link[C]) -> None:
+            # The deadline also releases the locks of a transaction that hangs between its statements.
+            link.set_timeout(transaction.time_left + _DEADLINE_GRACE)
+            link.begin(preparation, transaction.time_left)
+
+        link, _ = self._pools.work.acquire(begin)
+        work = Work(self, self._pools.work, link, preparation.branch)
+        work.deadline = transaction._deadline
+        transaction._add(Branch(self, preparation, work))
+        return work
 
     def _check_enlistment(self, transaction: Transaction) -> None:
         if transaction._runtime.registry is not self._client._registry:
@@ -306,13 +224,9 @@ class Database(Generic[C]):
         try:
             LOCAL.set((*previous, work))
             yield work
-            if pool.inherited:
-                raise fail("used_after_fork")
-            work.check()
-            link.commit_local(branch)
-            work.close(reuse=True)
+            work.commit()
         except BaseException as error:
-            work.roll_back(None, reuse=isinstance(error, Exception) and not pool.inherited)
+            work.roll_back(None, error)
             if transient := self._as_transient(self.name, error):
                 raise transient from error
             raise
@@ -327,16 +241,21 @@ class Database(Generic[C]):
         transient.__cause__ = error
         return transient
 
-    def _finish(self, preparation: Preparation, action: str) -> None:
-        """Commits or rolls back a prepared branch. Idempotent."""
+    def _finish(self, preparation: Preparation, action: str, may_probe: bool = True) -> bool:
+        """Commits or rolls back a prepared branch. Idempotent. Returns false if a probe is needed but not allowed."""
         if preparation.is_barrier:
             finish_action(self, preparation, action)
-        else:
-            self._control.run(action, lambda link: link.finish(preparation, action))
+            return True
+
+        if self._pools.control.run(action, lambda link: link.finish(preparation, action)):
+            return True
+        if may_probe:
+            self._pools.control.run(action, lambda link: self._markers.verify(link, preparation, action))
+        return may_probe
 
     def _list_open(self, cluster_id: int) -> list[tuple[str, int, bool]]:
         """Returns the name and age of each prepared branch, and whether this process can finish it."""
-        prepared = self._control.run("listing the prepared branches", lambda link: link.list_prepared())
+        prepared = self._pools.control.run("listing the prepared branches", lambda link: link.list_prepared())
         now = time.monotonic()
         seen = self._first_seen = {name: self._first_seen.get(name, now) for name, _ in prepared}
         ages = [(name, round((now - seen[name]) * 1000) if age is None else age) for name, age in prepared]

@@ -1,23 +1,28 @@
-"""The interface of a database driver, and the pool of its connections."""
+"""The interface of a database driver, and the deadline of a connection."""
 
 from __future__ import annotations
 
 import contextlib
+import math
 import os
+import socket
 import threading
+import time
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, TypeVar
 
 from ._errors import Error, fail, misuse
 from ._names import Preparation
 
 if TYPE_CHECKING:
-    from ._database import Work
+    from ._work import Work
 
 C = TypeVar("C")
-T = TypeVar("T")
-Fault = Literal["lost", "lock_timeout", "conflict"]
+Fault = Literal["lost", "read_only", "lock_timeout", "conflict"]
+
+REQUEST_TIMEOUT = 5
+_TCP_OPTIONS = {"TCP_USER_TIMEOUT": 5000, "TCP_KEEPIDLE": 2, "TCP_KEEPINTVL": 1}
 
 
 class Handle:
@@ -53,17 +58,75 @@ class Handle:
 class Link(ABC, Generic[C]):
     """A connection with the statements of docs/participant-sql.md.
 
-    query(), write() and the methods for tables raise the driver's errors. The others raise vow.Error.
+    The methods that set up the connection, or begin, check or end a transaction, raise vow.Error. The others raise the
+    driver's errors.
     """
 
     DRIVER_ERROR: ClassVar[type[Exception]]
     HANDLE: ClassVar[type[Handle]]
     NOW: ClassVar[str]
     ADD_SUFFIX: ClassVar[str] = "where {condition} on conflict do nothing"
-    FOR_UPDATE: ClassVar[str] = "for update"
+    RAISE_BOUND: ClassVar[str] = (
+        "insert into {table} as e values ({scope}, {cutoff}) "
+        "on conflict (scope) do update set deadline = excluded.deadline where e.deadline < excluded.deadline"
+    )
+    DELETE_BATCH: ClassVar[str] = "delete from {rows}"
+    IS_SERVER: ClassVar[bool] = True
     RETENTION_MS: ClassVar[int] = 3_600_000
     connection: C
     without_xa = ""  # the product's name, if it does not support xa
+
+    def __init__(self, lock_timeout: float) -> None:
+        """Takes over `connection`, which the subclass has opened."""
+        self.lock_timeout = lock_timeout
+        self.generation = 0
+        self.timed_out = False
+        self._mutex = threading.RLock()  # guards the members below
+        self._deadline = math.inf
+        # The driver can close its descriptor at any time, after which the number may belong to another connection.
+        self._socket = socket.socket(fileno=socket.dup(self.fileno())) if self.IS_SERVER else None
+
+        if self._socket:
+            with contextlib.suppress(OSError):  # a Unix socket has no TCP options
+                self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+                for name, value in _TCP_OPTIONS.items():
+                    if hasattr(socket, name):
+                        self._socket.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
+
+    def set_timeout(self, seconds: float) -> None:
+        """Replaces the deadline at which the socket is shut down."""
+        with self._mutex:
+            self._deadline = time.monotonic() + seconds
+
+    def enforce_deadline(self) -> None:
+        with self._mutex:
+            if time.monotonic() >= self._deadline:
+                self.timed_out = True
+                self.shut_down()
+
+    def shut_down(self) -> None:
+        """Fails the running request from any thread. A cancellation would end the server's wait for its standby."""
+        with self._mutex, contextlib.suppress(OSError):
+            if self._socket:
+                self._socket.shutdown(socket.SHUT_RDWR)
+
+    def is_reusable(self) -> bool:
+        return not self.timed_out
+
+    def close(self) -> None:
+        with contextlib.suppress(Exception):
+            self.close_driver()
+        with self._mutex:
+            if self._socket:
+                self._socket.close()
+
+    def disown(self) -> None:
+        """Drops the descriptors of a forked child, which would keep the transactions of a dead parent open."""
+        self._mutex = threading.RLock()
+        if self._socket:
+            self._socket.close()
+            with open(os.devnull, "rb") as nothing, contextlib.suppress(Exception):
+                os.dup2(nothing.fileno(), self.fileno(), inheritable=False)
 
     @staticmethod
     @abstractmethod
@@ -103,106 +166,42 @@ class Link(ABC, Generic[C]):
         """Rolls back the unprepared branch, or else the local transaction."""
 
     @abstractmethod
-    def close(self) -> None: ...
+    def close_driver(self) -> None: ...
 
-    def fileno(self) -> int | None:
-        return None
+    @abstractmethod
+    def set_up(self, is_control: bool, require_writable: bool) -> None:
+        """Configures a new connection."""
 
     def raise_fence(self, table: str, name: str, token: int) -> bool:
         """Returns false if the token is stale."""
         update = "do update set token = excluded.token where vow_fence.token <= excluded.token"
         return self.write(f"insert into {table} (name, token) values (%s, {token}) on conflict (name) {update}", name)
 
-    def begin(self, xid: str, branch: str, time_left: float, is_service: bool) -> Preparation:
+    def fileno(self) -> int:
         raise NotImplementedError
 
-    def prepare(self, preparation: Preparation) -> None:
+    def check_writable(self) -> None:
+        """Raises an error of the kind "read_only" unless the server accepts writes."""
         raise NotImplementedError
 
-    def finish(self, preparation: Preparation, action: str, is_owner: bool = False) -> None:
+    def begin(self, preparation: Preparation, time_left: float) -> None:
+        raise NotImplementedError
+
+    def prepare(self, preparation: Preparation, table: str, key: str) -> None:
+        """Inserts the marker with the key, and prepares the branch."""
+        raise NotImplementedError
+
+    def finish(self, preparation: Preparation, action: str) -> bool:
+        """Commits or rolls back a prepared branch. Returns false if only the probe can tell its outcome."""
         raise fail("xa_unsupported", preparation, self.without_xa)
+
+    def probe(self, table: str, key: str) -> int:
+        """Changes the marker, or inserts one with the nonce 0, and returns its nonce."""
+        raise NotImplementedError
+
+    def phase_two_error(self, error: Exception, preparation: Preparation, action: str) -> Error:
+        raise NotImplementedError
 
     def list_prepared(self) -> list[tuple[str, int | None]]:
         """Returns the names of the prepared branches, with their ages in milliseconds if the server knows them."""
         return []
-
-
-class Pool(Generic[C]):
-    """At most `size` connections, which are opened on demand."""
-
-    def __init__(self, connect: Callable[[], Link[C]], size: int, timeout: float, exhausted: Callable[[], Error]):
-        self._connect = connect
-        self._timeout = timeout
-        self._exhausted = exhausted
-        self._slots = threading.Semaphore(size)
-        self._idle: list[Link[C]] = []
-        self._open: set[Link[C]] = set()
-        self.closed = False
-        self.inherited = False
-
-    def acquire(self, begin: Callable[[Link[C]], T]) -> tuple[Link[C], T]:
-        """Returns a connection and the result of `begin`, which is repeated if an idle connection is dead."""
-        if not self._slots.acquire(timeout=self._timeout):
-            raise self._exhausted()
-        try:
-            while True:
-                try:
-                    link, was_idle = self._idle.pop(), True
-                except IndexError:
-                    was_idle = False
-                if not was_idle:
-                    self._open.add(link := self._connect())
-                try:
-                    return link, begin(link)
-                except BaseException as error:
-                    self._discard(link)
-                    if not was_idle or link.classify(error.__cause__ or error) != "lost":
-                        raise
-        except BaseException:
-            self._slots.release()
-            raise
-
-    def release(self, link: Link[C], reuse: bool) -> None:
-        if self.inherited:
-            return
-        if reuse and not self.closed:
-            self._idle.append(link)
-        else:
-            self._discard(link)
-        self._slots.release()
-
-    def run(self, operation: str, function: Callable[[Link[C]], T]) -> T:
-        """Calls an idempotent function outside any transaction."""
-
-        def translated(link: Link[C]) -> T:
-            try:
-                return function(link)
-            except link.DRIVER_ERROR as error:
-                raise link.translate(error, operation) from error
-
-        link, result = self.acquire(translated)
-        self.release(link, reuse=True)
-        return result
-
-    def close(self) -> None:
-        self.closed = True
-        with contextlib.suppress(IndexError):
-            while True:
-                self._discard(self._idle.pop())
-
-    def disown(self) -> None:
-        """Detaches a forked child from its parent's connections, without ending them.
-
-        The descriptors are redirected, because copies in the child would keep the transactions of a dead parent open.
-        """
-        self.inherited = True
-        with open(os.devnull, "rb") as nothing:
-            for link in self._open:
-                with contextlib.suppress(Exception):
-                    if (descriptor := link.fileno()) is not None:
-                        os.dup2(nothing.fileno(), descriptor, inheritable=False)
-
-    def _discard(self, link: Link[C]) -> None:
-        self._open.discard(link)
-        with contextlib.suppress(Exception):
-            link.close()

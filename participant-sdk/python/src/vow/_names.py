@@ -5,12 +5,13 @@ from __future__ import annotations
 import functools
 import json
 import re
+import secrets
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 from ._errors import misuse
 
-NONCE_LIMIT = 1 << 40
+_NONCE_LIMIT = 1 << 40
 _DIGITS = "0123456789abcdefghijklmnopqrstuv"
 _PAIRS = [first + second for first in _DIGITS for second in _DIGITS]
 _XID = "[0-9a-v]{40}"
@@ -74,6 +75,10 @@ class Preparation(NamedTuple):
     nonce: int
 
     @classmethod
+    def random(cls, xid: str, branch: str) -> Preparation:
+        return cls(xid, branch, 1 + secrets.randbelow(_NONCE_LIMIT - 1))
+
+    @classmethod
     def parse(cls, name: str) -> Preparation:
         match = re.fullmatch(rf"vow\.({_XID})\.({_BRANCH})\.(?!0{{8}})([0-9a-v]{{8}})", name)
         if not match:
@@ -85,7 +90,7 @@ class Preparation(NamedTuple):
 
     def validated(self) -> Preparation:
         """Raises ValueError unless the fields are safe to format into a statement."""
-        if not re.fullmatch(rf"{_XID}\.{_BRANCH}", f"{self.xid}.{self.branch}") or not 0 <= self.nonce < NONCE_LIMIT:
+        if not re.fullmatch(rf"{_XID}\.{_BRANCH}", f"{self.xid}.{self.branch}") or not 0 <= self.nonce < _NONCE_LIMIT:
             raise ValueError(f"invalid branch {self!r}")
         return self
 
@@ -125,7 +130,7 @@ def format_branches(branches: Iterable[tuple[str, int]]) -> str:
 def parse_branches(header: str) -> list[tuple[str, int]]:
     parts = [] if header == "1" else header.split(",")
     matches = [re.fullmatch(rf"1\.({_BRANCH})\.([0-9]{{1,13}})", part) for part in parts]
-    branches = [(match[1], int(match[2])) for match in matches if match and int(match[2]) < NONCE_LIMIT]
+    branches = [(match[1], int(match[2])) for match in matches if match and int(match[2]) < _NONCE_LIMIT]
     if len(branches) != len(parts) or len(parts) > 1000:
         raise ValueError(f"invalid vow-branches {header[:100]!r}")
     return branches

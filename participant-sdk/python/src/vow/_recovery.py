@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import math
 import random
 import threading
+import time
 from typing import TYPE_CHECKING, Any
 
 from ._errors import describe
@@ -24,20 +26,35 @@ class Recovery:
         self._database = database
         self._errors: dict[str, str] = {}  # of the previous scan, by branch name
         self._positions: dict[int, str] = {}  # the xid after which the expiry continues, by cluster ID
+        self._failovers = 0
         self._due = threading.Event()
         self.wake = self._due.set
         spawn(f"recovery-{database.name}", self._run)
 
+    def wake_after_failover(self) -> None:
+        self._failovers += 1
+        self.wake()
+
     def _run(self) -> None:
-        interval = self._runtime.coordinator.settings.recovery_interval
+        settings = self._runtime.coordinator.settings
+        interval = settings.recovery_interval
         repeat_soon, last_error = False, ""
+        scanned_failovers, follow_up = 0, math.inf
         while True:
-            self._due.wait(min(interval, 0.5) if repeat_soon else interval * random.uniform(0.5, 1.5))
+            delay = min(interval, 0.5) if repeat_soon else interval * random.uniform(0.5, 1.5)
+            self._due.wait(min(delay, follow_up - time.monotonic()))
             self._due.clear()
             if self._runtime.closing:
                 return
+            if follow_up <= time.monotonic():
+                follow_up = math.inf
+
+            failovers = self._failovers
             try:
                 repeat_soon, last_error = self._scan(), ""
+                # The coordinator leaves the branches on a new primary alone until they have the minimum age.
+                if failovers != scanned_failovers:
+                    scanned_failovers, follow_up = failovers, time.monotonic() + settings.recovery_age
             except Exception as error:
                 if describe(error) != last_error and not self._runtime.closing:
                     log.warning("the recovery scan of %s failed: %s", self._database.name, error)
@@ -66,13 +83,16 @@ class Recovery:
                 continue
             state = "prepared" if can_finish and not in_use else "in_use"
             found.append({"name": name, "state": state, "age_ms": age_ms, "error": self._errors.get(name, "")})
+
         errors: dict[str, str] = {}
-        repaired = keep_rows = has_backlog = False
+        bounds: list[int] = []
+        repaired = keep_rows = False
         for start in range(0, len(found) or 1, _PAGE_SIZE):
             page, has_more = found[start : start + _PAGE_SIZE], start + _PAGE_SIZE < len(found)
             if (response := self._reconcile(branches=page, page=start // _PAGE_SIZE + 1, has_more=has_more)) is None:
                 return False
             keep_rows |= response["keep_rows"]
+            bounds.append(response["finished_before"])
             for branch, resolution in zip(page, response["resolutions"], strict=True):
                 if resolution["action"] == "needs_operator":
                     log.warning("%s needs an operator: %s", branch["name"], resolution.get("message"))
@@ -80,11 +100,8 @@ class Recovery:
                     repaired |= self._finish(str(branch["name"]), resolution["action"], errors)
         has_new_error = not errors.keys() <= self._errors.keys()
         self._errors = errors
-        if "vow_branch" in self._database._tables:
-            # The rows of any other cluster may be the only evidence of its commits, should it have to be restored.
-            if not keep_rows:
-                has_backlog = self._expire_rows(self._runtime.coordinator.cluster_id)
-            has_backlog |= self._expire_rows(0)  # One-phase commits belong to no cluster.
+
+        has_backlog = self._expire(keep_rows, min(bounds))
         return repaired or has_new_error or has_backlog
 
     def _finish(self, name: str, action: str, errors: dict[str, str]) -> bool:
@@ -92,7 +109,9 @@ class Recovery:
         if self._runtime.closing or not self._runtime.use(preparation, exclusive=True):
             return False
         try:
-            self._database._finish(preparation, action)
+            # A listed branch may belong to another resource, whose marker a probe would miss.
+            if not self._database._finish(preparation, action, may_probe=False):
+                return False
             self._runtime.finished(preparation, action)
             log.info("recovery: %s of %s in %s", action, name, self._database.name)
         except Exception as error:
@@ -102,11 +121,29 @@ class Recovery:
             self._runtime.release(preparation)
         return name not in errors
 
-    def _expire_rows(self, cluster_id: int) -> bool:
-        """Returns true if it reached its bound while it was changing rows."""
+    def _expire(self, keep_rows: bool, finished_before: int) -> bool:
+        """Returns true while expired rows remain."""
+        database, sql = self._database, self._database._link_type
+        cutoff = int(database._query("reading the clock", f"select {sql.NOW} limit 1")[0][0]) - sql.RETENTION_MS
+        has_backlog = self._expire_rows(0, cutoff)  # One-phase commits belong to no cluster.
+        if keep_rows:
+            return has_backlog
+
+        # The rows of an unfinished commit, or of any other cluster, may be the only evidence after a restore.
+        cluster_id, cutoff = self._runtime.coordinator.cluster_id, min(cutoff, finished_before)
+        has_backlog |= self._expire_rows(cluster_id, cutoff)
+        if not database._without_xa:
+            has_backlog |= all(database._markers.expire(cluster_id, cutoff) for _ in range(_MAX_EXPIRY_BATCHES))
+        return has_backlog
+
+    def _expire_rows(self, cluster_id: int, cutoff: int) -> bool:
+        """Returns true if it reached its limit while it was changing barrier rows."""
+        if "vow_branch" not in self._database._tables:
+            return False
+
         rows, has_changed_rows = self._database._rows, False
         for _ in range(_MAX_EXPIRY_BATCHES):
-            keys, sagas, after = rows.find_expired(cluster_id, self._positions.get(cluster_id, ""))
+            expired, sagas, after = rows.find_expired(cluster_id, cutoff, self._positions.get(cluster_id, ""))
             self._positions[cluster_id] = after
             if sagas:
                 response = self._reconcile(page=0, branches=[{"name": xid, "state": "finished"} for xid in sagas])
@@ -116,8 +153,8 @@ class Recovery:
                 if finished := [xid for xid, resolution in resolved if resolution["action"] == "delete_rows"]:
                     rows.release_sagas(finished)
                     has_changed_rows = True
-            if keys:
-                rows.delete(keys)
+            if expired:
+                rows.delete(cluster_id, cutoff, expired)
                 has_changed_rows = True
             if not after:
                 return False

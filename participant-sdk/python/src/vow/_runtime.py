@@ -21,7 +21,7 @@ from ._threads import Workers, log, spawn
 from ._tracing import Span
 
 if TYPE_CHECKING:
-    from ._database import Database, Work
+    from ._database import Database
 
 Command = dict[str, Any]
 _MAX_QUEUED = 10_000  # commands of one pool, or reports; the coordinator resends the commands beyond that
@@ -50,7 +50,6 @@ class Runtime:
         self.inherited = False  # true in a forked child, which must not use this object
         self.coordinator = Coordinator(settings, registry.announcement, self._scan_all, self._on_commands)
         self.locks = Locks(self.coordinator)
-        self.unprepared: set[Work[Any]] = set()
         self._mutex = threading.RLock()
         self._in_use: dict[Hashable, int] = {}
         self._deferred: dict[Hashable, tuple[Session, Command]] = {}
@@ -61,7 +60,6 @@ class Runtime:
         self._has_reports = threading.Event()
         self._stopped = False
         self._reporter = spawn("reports", self._send_reports)
-        spawn("deadlines", self._expire_branches)
         self.coordinator.start()
 
     def close(self, timeout: float) -> None:
@@ -145,14 +143,9 @@ class Runtime:
                 session.request("POST", f"/v1/sessions/{session.id}/reports", b'{"reports":[%s]}' % b",".join(batch))
                 time.sleep(_PAUSE)
 
-    def _expire_branches(self) -> None:
-        """Releases the database locks of transactions that hang beyond their deadline."""
-        while not self._stopped:
-            time.sleep(0.25)
-            for work in self.unprepared.copy():
-                work.expire()
-                if work.revoked:
-                    self.unprepared.remove(work)
+    def scan_after_failover(self, resource: str) -> None:
+        if recovery := self._recoveries.get(resource):
+            recovery.wake_after_failover()
 
     def _scan_all(self) -> None:
         with self._mutex:

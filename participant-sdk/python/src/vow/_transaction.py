@@ -24,10 +24,11 @@ from ._threads import log
 from ._tracing import Span
 
 if TYPE_CHECKING:
-    from ._database import Database, Work
+    from ._database import Database
     from ._runtime import Runtime
     from ._scope import Options
     from ._session import Session
+    from ._work import Work
 
 CURRENT: ContextVar[Transaction | None] = ContextVar("vow.transaction", default=None)
 LOCAL: ContextVar[tuple[Work[Any], ...]] = ContextVar("vow.local_transactions", default=())
@@ -60,18 +61,13 @@ def flush_all(flush: Callable[[], bool]) -> None:
 
 
 class Branch:
-    """A branch of this process. An xa branch has `work` until it gives up its connection; a tcc branch has none."""
+    """A branch of this process. An xa branch has `work` until it is prepared; a tcc branch has none."""
 
     def __init__(self, database: Database[Any], preparation: Preparation, work: Work[Any] | None) -> None:
         self.database = database
         self.preparation = preparation
         self.work = work
         self.prepared = False
-
-    def return_connection(self) -> None:
-        if work := self.work:
-            self.work = None
-            work.close(reuse=True)
 
 
 class Call:
@@ -231,12 +227,10 @@ class Transaction:
                 span = self._span.child("prepare", xid=self.xid, resource=branch.database.name)
                 work, branch.work = branch.work, None
                 try:
-                    work.link.prepare(branch.preparation)
-                    branch.work, branch.prepared = work, True
+                    work.prepare(branch.preparation)
+                    branch.prepared = True
                 finally:
                     span.end("prepared" if branch.prepared else "failed")
-                    if not branch.prepared:
-                        work.close(reuse=False)
         if self._cancelled_until != math.inf:
             raise fail("stopped", self.name)
 
@@ -266,9 +260,9 @@ class Transaction:
         with self._mutex:
             self._active = False
         for branch in self._branches:
-            if branch.work and not branch.prepared:
+            if branch.work:
                 work, branch.work = branch.work, None
-                work.roll_back(branch.preparation, reuse=isinstance(error, Exception))
+                work.roll_back(branch.preparation, error)
         self._finish("rollback")
         for branch in self._branches:
             if transient := branch.database._as_transient(self.name, error):
@@ -283,17 +277,13 @@ class Transaction:
                 continue
             with self._span.child("phase_two", xid=self.xid, resource=branch.database.name) as span:
                 try:
-                    if branch.work:
-                        branch.work.link.finish(branch.preparation, action, is_owner=True)
-                    else:
-                        branch.database._finish(branch.preparation, action)
+                    branch.database._finish(branch.preparation, action)
                 except Exception as error:
                     span.end("failed", error)
                     log.warning("%s of %s failed, and will be retried: %s", action, branch.preparation, error)
                     continue
                 span.end("committed" if action == "commit" else "rolled_back")
             branch.prepared = False
-            branch.return_connection()
             if self._voted:
                 self._runtime.finished(branch.preparation, action)
 
@@ -402,8 +392,6 @@ class Participant(Transaction):
     """The part of a caller's transaction that one request to this service executes."""
 
     def _decide(self) -> None:
-        for branch in self._branches:
-            branch.return_connection()
         until = self._deadline + self._runtime.coordinator.settings.call_timeout
         for branch in self._branches:
             response = self._request("votes", functools.partial(self._vote_of, branch), until)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import math
 import re
-import secrets
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 from urllib.parse import unquote, urlsplit
@@ -18,8 +17,8 @@ from ._catalog import ERRORS
 from ._client import Client
 from ._database import Database
 from ._errors import Error, fail, misuse
-from ._link import Fault, Handle, Link
-from ._names import Preparation, fnv1a
+from ._link import REQUEST_TIMEOUT, Fault, Handle, Link
+from ._names import Preparation
 
 __all__ = ["MySQL"]
 
@@ -30,8 +29,7 @@ else:
 
 _FORMAT_ID = 7761783
 _ERRORS = {number: key for key, entry in ERRORS.items() for number in entry.mysql_numbers}
-_LOST = _ERRORS[2013]
-_IDENTITY = ("datadir", "hostname", "port", "server_id", "server_uid", "server_uuid")
+_FAULTS: dict[str, Fault] = {_ERRORS[2013]: "lost", _ERRORS[1290]: "read_only"}
 _SETTINGS = ("version", "wsrep_on", "read_only", "super_read_only", "innodb_flush_log_at_trx_commit")
 _ASCII = "CHARACTER SET ascii COLLATE ascii_bin NOT NULL"
 _TABLES = {
@@ -40,19 +38,14 @@ _TABLES = {
       state VARCHAR(10) {_ASCII}, payload LONGBLOB, created_at BIGINT NOT NULL, deadline BIGINT NOT NULL,
       PRIMARY KEY (xid, branch), KEY vow_branch_state (state, created_at)""",
     "vow_fence": "name VARBINARY(200) PRIMARY KEY, token BIGINT NOT NULL, uses BIGINT NOT NULL DEFAULT 0",
+    "vow_xa": """scope BIGINT, deadline BIGINT, xid BINARY(40), branch VARBINARY(10), nonce BIGINT NOT NULL,
+      probes BIGINT NOT NULL, PRIMARY KEY (scope, deadline, xid, branch)""",
+    "vow_expiry": "scope BIGINT PRIMARY KEY, deadline BIGINT NOT NULL",
 }
-
-
-def _tag(identity: str) -> int:
-    return 1 + fnv1a(identity) % 4095
 
 
 def _xa(preparation: Preparation) -> str:
     return f"'{preparation}','',{_FORMAT_ID}"
-
-
-def _lock(preparation: Preparation) -> str:
-    return f"vow.{preparation.xid}.{preparation.branch}"
 
 
 def _number(error: BaseException) -> int:
@@ -97,31 +90,55 @@ class _Link(Link[Connection]):
     NOW = "(TIMESTAMPDIFF(MICROSECOND,'1970-01-01',UTC_TIMESTAMP(3)) DIV 1000)"
     # INSERT IGNORE would take a shared lock, on which two callers deadlock.
     ADD_SUFFIX = "FROM DUAL where {condition} ON DUPLICATE KEY UPDATE state=IF(LAST_INSERT_ID(1),vow_branch.state,NULL)"
+    RAISE_BOUND = (
+        "INSERT INTO {table} VALUES ({scope}, {cutoff}) ON DUPLICATE KEY UPDATE deadline = GREATEST(deadline, {cutoff})"
+    )
 
     def __init__(self, options: dict[str, Any], lock_timeout: float) -> None:
-        seconds = max(1, math.ceil(lock_timeout))
-        try:
-            self.connection = Connection(**options)
-            self.query(
-                f"SET SESSION autocommit = 1, innodb_lock_wait_timeout = {seconds}, lock_wait_timeout = {seconds}"
-            )
-            self.query("SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED")
-            variables = self._variables("SESSION", (*_IDENTITY, "version", "xa_detach_on_prepare"))
-        except pymysql.MySQLError as error:
-            raise _translate(error, "connecting") from error
         self._database: str = options["database"]
         self._schema = "`" + self._database.replace("`", "``") + "`"
-        self._identity = "".join(f"{name}={variables[name]} " for name in _IDENTITY if name in variables)
-        self._tag = _tag(self._identity)
+
+        # PyMySQL's connect_timeout does not cover the handshake, for which a frozen server would keep it waiting.
+        timeout = options.get("connect_timeout", REQUEST_TIMEOUT)
+        try:
+            self.connection = Connection(**{**options, "connect_timeout": timeout, "read_timeout": timeout})
+        except pymysql.MySQLError as error:
+            raise _translate(error, "connecting") from error
+        self.connection._read_timeout = options.get("read_timeout")  # type: ignore[attr-defined]
+        super().__init__(lock_timeout)
+
+    def set_up(self, is_control: bool, require_writable: bool) -> None:
+        self._is_control = is_control
+        seconds = 2 if is_control else max(1, math.ceil(self.lock_timeout))
+        try:
+            if require_writable:
+                self.check_writable()
+            variables = self._variables("SESSION", ("version", "xa_detach_on_prepare"))
+            self.query(
+                f"SET SESSION autocommit = {int(is_control)}, innodb_lock_wait_timeout = {seconds}, "
+                f"lock_wait_timeout = {seconds}, @vow_session = 1"
+            )
+            self.query("SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED")
+        except pymysql.MySQLError as error:
+            raise _translate(error, "connecting") from error
+
         if variables.get("xa_detach_on_prepare") != "ON":
             self.without_xa = "MariaDB" if "MariaDB" in variables["version"] else "MySQL without xa_detach_on_prepare"
+
+    def check_writable(self) -> None:
+        if not self.query("SELECT NOT @@global.read_only LIMIT 1")[0][0]:
+            raise pymysql.OperationalError(1290, "read_only is on")
+
+    def is_reusable(self) -> bool:
+        # If the application has turned autocommit on, the next barrier row would commit without its work.
+        return super().is_reusable() and self.connection.get_autocommit() == self._is_control
 
     def _variables(self, scope: str, names: tuple[str, ...]) -> dict[str, str]:
         return {row[0]: row[1] for row in self.query(f"SHOW {scope} VARIABLES WHERE Variable_name IN {names}")}
 
     def findings(self) -> Iterator[Error]:
         yield from _setting_errors(self._database, self._variables("GLOBAL", _SETTINGS))
-        if self.query("SELECT CONNECTION_ID()")[0][0] % 2**32 != self.connection.thread_id():  # type: ignore[no-untyped-call]
+        if self.query("SELECT CONNECTION_ID() LIMIT 1")[0][0] % 2**32 != self.connection.thread_id():  # type: ignore[no-untyped-call]
             yield fail("mysql.proxy", self._database)
         try:
             self.list_prepared()
@@ -135,7 +152,7 @@ class _Link(Link[Connection]):
         key = _ERRORS.get(_number(error)) if isinstance(error, pymysql.MySQLError) else None
         if key is None or not ERRORS[key].retryable:
             return None
-        return "lost" if key == _LOST else "lock_timeout" if _number(error) == 1205 else "conflict"
+        return "lock_timeout" if _number(error) == 1205 else _FAULTS.get(key, "conflict")
 
     def translate(self, error: Exception, operation: str, branch: str | None = None) -> Error:
         return _translate(error, operation)
@@ -149,15 +166,14 @@ class _Link(Link[Connection]):
         cursor = Cursor(self.connection)
         return cursor.execute(sql, parameters) > 0 and not cursor.lastrowid
 
-    def _send(self, operation: str, *statements: str) -> None:
+    def _send(self, operation: str, statement: str) -> None:
         try:
-            for statement in statements:
-                self.query(statement)
+            self.query(statement)
         except pymysql.MySQLError as error:
             raise _translate(error, operation) from error
 
     def find_table(self, name: str) -> str | None:
-        sql = "SELECT engine FROM information_schema.tables WHERE table_schema = %s AND table_name = %s"
+        sql = "SELECT engine FROM information_schema.tables WHERE table_schema = %s AND table_name = %s LIMIT 1"
         for (engine,) in self.query(sql, self._database, name):
             if engine != "InnoDB":
                 raise fail("mysql.wrong_engine", name, engine, name)
@@ -170,10 +186,10 @@ class _Link(Link[Connection]):
     def raise_fence(self, table: str, name: str, token: int) -> bool:
         update = "token = greatest(token, values(token)), uses = uses + 1"
         self.query(f"insert into {table} (name, token) values (%s, {token}) on duplicate key update {update}", name)
-        return bool(self.query(f"select 1 from {table} where name = %s and token = {token} for update", name))
+        return bool(self.query(f"select 1 from {table} where name = %s and token = {token} limit 1 for update", name))
 
     def begin_local(self, branch: str) -> None:
-        self._send("beginning a local transaction", "SET autocommit = 0", "SAVEPOINT vow_work")
+        self._send("beginning a local transaction", "SAVEPOINT vow_work")
 
     def check_local(self, branch: str) -> None:
         try:
@@ -186,79 +202,64 @@ class _Link(Link[Connection]):
     def commit_local(self, branch: str) -> None:
         try:
             self.query("COMMIT AND NO CHAIN NO RELEASE")
-            self.query("SET autocommit = 1")
         except pymysql.MySQLError as error:
             raise fail("mysql.local_commit_in_doubt", error, branch=branch) from error
 
     def roll_back(self, preparation: Preparation | None) -> None:
         if preparation is None:
-            self._send("ROLLBACK", "ROLLBACK AND NO CHAIN NO RELEASE", "SET autocommit = 1")
+            self._send("ROLLBACK", "ROLLBACK AND NO CHAIN NO RELEASE")
             return
         with contextlib.suppress(pymysql.MySQLError):
             self.query(f"XA END {_xa(preparation)}")
-        self._send("XA ROLLBACK", f"XA ROLLBACK {_xa(preparation)}", f"DO RELEASE_LOCK('{_lock(preparation)}')")
+        self._send("XA ROLLBACK", f"XA ROLLBACK {_xa(preparation)}")
 
-    def begin(self, xid: str, branch: str, time_left: float, is_service: bool) -> Preparation:
-        preparation = Preparation(xid, branch, self._tag << 28 | secrets.randbits(28))
+    def begin(self, preparation: Preparation, time_left: float) -> None:
         if self.without_xa:  # the address may lead to another server than at startup
             raise fail("xa_unsupported", self._database, self.without_xa)
-        try:
-            if self.query(f"SELECT GET_LOCK('{_lock(preparation)}', 0)")[0][0] != 1:
-                raise fail("mysql.duplicate_request", "active in another request", branch=branch)
-            if is_service and any(name.startswith(f"{_lock(preparation)}.") for name, _ in self.list_prepared()):
-                raise fail("mysql.duplicate_request", "already prepared", branch=branch)
-            self.query(f"XA START {_xa(preparation)}")
-        except pymysql.MySQLError as error:
-            raise _translate(error, "XA START") from error
-        return preparation
+        self._send("XA START", f"XA START {_xa(preparation)}")
 
-    def prepare(self, preparation: Preparation) -> None:
-        (xid, branch, nonce), table, sent = preparation, f"{self._schema}.vow_branch", False
+    def prepare(self, preparation: Preparation, table: str, key: str) -> None:
+        sent = False
         try:
-            # MySQL drops the locks of a branch that is prepared without changes.
-            self.query(f"INSERT INTO {table} VALUES ('{xid}', '{branch}', {nonce}, '', '', '', NULL, 0, 0)")
-            self.query(f"DELETE FROM {table} WHERE xid = '{xid}' AND branch = '{branch}'")
+            # A reset of the session clears the variable, so the marker cannot commit without the work.
+            self.query(f"INSERT INTO {table} VALUES ({key}, {preparation.nonce} * @vow_session, 0)")
             self.query(f"XA END {_xa(preparation)}")
             sent = True
             self.query(f"XA PREPARE {_xa(preparation)}")
-            self.query(f"DO RELEASE_LOCK('{_lock(preparation)}')")
         except pymysql.MySQLError as error:
             number = _number(error)
             if sent and self.classify(error) == "lost":
                 raise fail("mysql.prepare_in_doubt", error, name=preparation) from error
+            if number == 1062:
+                raise fail("duplicate_branch", branch=preparation.branch) from error
             if "ROLLBACK ONLY" in str(error):
                 raise fail(_ERRORS[1402], "XA PREPARE", number, error) from error
-            if number in (1397, 1399):
+            if number in (1048, 1397, 1399):
                 raise fail("mysql.session_left_branch", "XA PREPARE", number, error, name=preparation) from error
             raise _translate(error, f"XA PREPARE of {preparation}") from error
 
-    def finish(self, preparation: Preparation, action: str, is_owner: bool = False) -> None:
+    def finish(self, preparation: Preparation, action: str) -> bool:
         if self.without_xa:
-            super().finish(preparation, action)
-        operation = f"XA {action.upper()}"
-        try:
-            if not is_owner and self.query(f"SELECT GET_LOCK('{_lock(preparation)}', 2)")[0][0] != 1:
-                raise fail("mysql.attached_to_session", operation, "another session", name=preparation)
-            try:
-                self.query(f"{operation} {_xa(preparation)}")
-            except pymysql.MySQLError as error:
-                if _number(error) not in (1397, 1402) or (is_owner and _number(error) == 1397):
-                    raise
-                if _number(error) == 1397:
-                    self._verify_finished(preparation, action, operation)
-            if not is_owner:
-                self.query(f"DO RELEASE_LOCK('{_lock(preparation)}')")
-        except pymysql.MySQLError as error:
-            translated = _translate(error, f"{operation} of {preparation}")
-            translated.outcome = "unknown"
-            raise translated from error
+            return super().finish(preparation, action)
 
-    def _verify_finished(self, preparation: Preparation, action: str, operation: str) -> None:
-        if (str(preparation), None) in self.list_prepared():
-            raise fail("mysql.attached_to_session", operation, "another session", name=preparation)
-        if action == "commit" and preparation.nonce >> 28 != self._tag:
-            origin = f"the server with the tag {preparation.nonce >> 28}"
-            raise fail("mysql.server_changed", origin, self._identity.strip(), name=preparation)
+        try:
+            self.query(f"XA {action.upper()} {_xa(preparation)}")
+        except pymysql.MySQLError as error:
+            if _number(error) in (1397, 1402):
+                return False
+            raise self.phase_two_error(error, preparation, action) from error
+        return True
+
+    def probe(self, table: str, key: str) -> int:
+        update = "probes = probes + 1, nonce = LAST_INSERT_ID(nonce)"
+        cursor = Cursor(self.connection)
+        cursor.execute(f"INSERT INTO {table} VALUES ({key}, 0, 0) ON DUPLICATE KEY UPDATE {update}")
+        return cursor.lastrowid or 0
+
+    def phase_two_error(self, error: Exception, preparation: Preparation, action: str) -> Error:
+        translated = _translate(error, f"XA {action.upper()} of {preparation}")
+        translated.outcome = "unknown"
+        return translated
 
     def list_prepared(self) -> list[tuple[str, int | None]]:
         rows = self.query("XA RECOVER")
@@ -268,7 +269,7 @@ class _Link(Link[Connection]):
     def fileno(self) -> int:
         return int(self.connection._sock.fileno())  # type: ignore[attr-defined]
 
-    def close(self) -> None:
+    def close_driver(self) -> None:
         self.connection.close()
 
 
@@ -305,16 +306,11 @@ class MySQL(Database[Connection]):
         self._ignored_findings = ignored_findings
         super().__init__(client, name, lambda: _Link(options, lock_timeout), max_connections, pool_timeout)
 
-    def _check(self, link: Link[Connection]) -> str:
+    def _check(self, link: Link[Connection]) -> None:
         assert isinstance(link, _Link)
         for finding in link.findings():
             if finding.code not in self._ignored_findings:
                 raise finding
-        return link.without_xa
-
-    def _prepare_tables(self) -> None:
-        if not self._without_xa:
-            self._table("vow_branch")
 
     def _exhausted(self, size: int) -> Error:
         return fail("mysql.pool_exhausted", size, round(self._pool_timeout * 1000))

@@ -14,8 +14,8 @@ from psycopg.rows import tuple_row
 from ._client import Client
 from ._database import Database
 from ._errors import Error, fail
-from ._link import Fault, Handle, Link
-from ._names import Preparation, fnv1a
+from ._link import REQUEST_TIMEOUT, Fault, Handle, Link
+from ._names import Preparation
 
 __all__ = ["Postgres"]
 
@@ -26,22 +26,17 @@ _SETTINGS = """select current_setting('server_version_num'), current_setting('ma
   current_setting('max_connections'), current_setting('fsync'), current_setting('full_page_writes'),
   pg_is_in_recovery(), current_setting('default_transaction_read_only')::bool,
   has_table_privilege('pg_catalog.pg_prepared_xacts', 'select')"""
-_IDENTITY = """(pg_control_system()).system_identifier,
-  case when pg_is_in_recovery() then '0' else left(pg_walfile_name(pg_current_wal_insert_lsn()), 8) end,
-  (select oid from pg_catalog.pg_database where datname = current_database()),
-  current_setting('synchronous_standby_names') <> '', current_setting('synchronous_commit'), pg_backend_pid(),
-  current_setting('client_min_messages')"""
-_STATUS = """(select case when number between 1 and next - 1 then txid_status(number) end
-  from txid_snapshot_xmax(txid_current_snapshot()) as next,
-  lateral (select next + (({} - next + 2147483648) & 4294967295) - 2147483648 as number) as whole)"""
+_IS_WRITABLE = "select not pg_is_in_recovery() and not current_setting('default_transaction_read_only')::bool"
+_CONTROL_SETTINGS = (
+    "set session authorization default; reset role; set synchronous_commit = {}; set client_min_messages = warning; "
+    "set statement_timeout = 0; set lock_timeout = 2000"
+)
 # Makes the transaction wait for synchronous standbys, and report a cancelled wait.
 _DURABLE = "set local synchronous_commit = {}; set local client_min_messages = warning"
 # PREPARE TRANSACTION and COMMIT roll back a failed transaction without an error. These statements fail instead.
-_CHECK = (
-    "set constraints all immediate; select case when pg_catalog.txid_current() <> {} "
-    "then pg_catalog.current_setting('vow.transaction_ended') end; "
-    f"set local session authorization default; set local role to default; {_DURABLE}"
-)
+_CHECK = "set constraints all immediate; set local session authorization default; set local role to default"
+# The setting is empty, and the cast fails, if the application has ended the transaction.
+_NONCE = "pg_catalog.current_setting('vow.nonce')::bigint"
 _LOST = ("08", "57P", "40003", "25P03")
 _TABLES = {
     "vow_branch": """create table if not exists vow_branch (xid text collate "C" not null, branch text not null,
@@ -49,6 +44,10 @@ _TABLES = {
       created_at bigint not null, deadline bigint not null, primary key (xid, branch));
       create index if not exists vow_branch_state on vow_branch (state, created_at)""",
     "vow_fence": "create table if not exists vow_fence (name text primary key, token bigint not null)",
+    "vow_xa": """create table if not exists vow_xa (scope bigint, deadline bigint, xid text collate "C",
+      branch text collate "C", nonce bigint not null, probes bigint not null,
+      primary key (scope, deadline, xid, branch))""",
+    "vow_expiry": "create table if not exists vow_expiry (scope bigint primary key, deadline bigint not null)",
 }
 _UNPREPARABLE = {
     "session-level": "replace pg_advisory_lock() with pg_advisory_xact_lock()",
@@ -58,14 +57,6 @@ _UNPREPARABLE = {
     "WITH HOLD": "close the cursor WITH HOLD before the commit, or read it in full",
     "": "a branch must not use temporary tables, NOTIFY, LISTEN or cursors WITH HOLD, or export its snapshot",
 }
-
-
-def _tag(system: int, timeline: int, database: int) -> int:
-    return (system % 2**64 % 255 + timeline + database) % 255 + 1
-
-
-def _lock_key(xid: str, branch: str) -> int:
-    return (fnv1a(f"vow.{xid}.{branch}.") + 2**63) % 2**64 - 2**63
 
 
 def _check_settings(row: Sequence[str], allow_non_durable: bool) -> None:
@@ -107,6 +98,10 @@ def _may_have_succeeded(error: Exception) -> bool:
     return not _state(error) or _state(error).startswith(("08", "57", "40003"))
 
 
+def _has_lost_nonce(error: Exception) -> bool:
+    return _state(error) == "22P02" or (_state(error) == "42704" and "vow.nonce" in str(error))
+
+
 def _is_retryable(error: Exception) -> bool:
     return _Link.classify(error) is not None or _state(error).startswith(("53", "57", "58"))
 
@@ -120,49 +115,60 @@ class _Link(Link[Connection]):
     DRIVER_ERROR = psycopg.Error
     HANDLE = _Handle
     NOW = "(extract(epoch from clock_timestamp()) * 1000)::bigint"
+    DELETE_BATCH = "delete from {table} where ctid = any (array(select ctid from {rows}))"
 
     def __init__(self, conninfo: str, options: dict[str, Any], lock_timeout: float, isolation: str | None) -> None:
-        self._lock_timeout = lock_timeout
         self._begin = f"begin isolation level {isolation}" if isolation else "begin"
-        self._txid = 0
         self._notice_sources = sources = set[str | None]()
         try:
-            defaults = {} if "connect_timeout" in conninfo_to_dict(conninfo) else {"connect_timeout": 5}
+            defaults = {} if "connect_timeout" in conninfo_to_dict(conninfo) else {"connect_timeout": REQUEST_TIMEOUT}
             self.connection = psycopg.connect(conninfo, **{**defaults, **options, "autocommit": True})
-            self.connection.add_notice_handler(lambda notice: sources.add(notice.source_function))
-            identity = self.send(f"select {_IDENTITY}")
         except psycopg.Error as error:
             raise fail("postgres.connect_failed", error) from error
-        self._identify(identity)
-        # Through a pooler, each transaction may reach another server.
-        self._pooled = int(identity[5]) != self.connection.info.backend_pid
-        if self._pooled:
-            self.connection.prepare_threshold = None
+        self.connection.add_notice_handler(lambda notice: sources.add(notice.source_function))
+        super().__init__(lock_timeout)
 
-    def _identify(self, row: Sequence[str]) -> None:
-        self.is_standby = row[1] == "0"
-        self._tag = _tag(int(row[0]), int(row[1], 16), int(row[2]))
-        self._durable = "remote_apply" if row[4] == "remote_apply" else "on"
+    def set_up(self, is_control: bool, require_writable: bool) -> None:
+        try:
+            if require_writable:
+                self.check_writable()
 
-        # A reload can add a standby, which a session that skips the wait or hides its cancellation would not notice.
-        self._must_await_standbys = row[3] == "t" or row[4] != self._durable or row[6] == "error"
+            process_id, configured = self.send("select pg_backend_pid(), current_setting('synchronous_commit')")
+            level = "remote_apply" if configured == "remote_apply" else "on"
+            self._durable = _DURABLE.format(level)
+
+            # Through a pooler, each transaction may reach another session.
+            self._pooled = int(process_id) != self.connection.info.backend_pid
+            if self._pooled:
+                self.connection.prepare_threshold = None
+            elif is_control:
+                self.send(_CONTROL_SETTINGS.format(level))
+        except psycopg.Error as error:
+            raise fail("postgres.connect_failed", error) from error
+
+    def check_writable(self) -> None:
+        if self.send(_IS_WRITABLE) != ["t"]:
+            raise psycopg.errors.ReadOnlySqlTransaction("the server is a standby or read-only")
 
     def send(self, sql: str) -> list[str]:
-        """Executes statements in one round trip, and returns the first row of the last. It is cheaper than a cursor."""
+        """Executes statements in one round trip, and returns the first row of the last.
+
+        Unlike a cursor, this method does not cancel the statements on KeyboardInterrupt.
+        """
         with self.connection.lock:
             self._notice_sources.clear()
             result = self.connection.pgconn.exec_(sql.encode())
 
-        status = result.status
-        if status == ExecStatus.COMMAND_OK:
-            # The server reports a cancelled wait as success with a warning, although a failover can lose the write.
-            if "SyncRepWaitForLSN" in self._notice_sources:
-                raise psycopg.errors.QueryCanceled("the wait for a synchronous standby was cancelled")
-            return []
-        if status == ExecStatus.TUPLES_OK:
-            return [(result.get_value(0, column) or b"").decode() for column in range(result.nfields)]
-        error = psycopg.errors.error_from_result(result)
-        raise error if error.sqlstate else psycopg.OperationalError(str(error))
+        if result.status not in (ExecStatus.COMMAND_OK, ExecStatus.TUPLES_OK):
+            error = psycopg.errors.error_from_result(result)
+            if error.sqlstate:
+                raise error
+            raise psycopg.OperationalError("the server did not respond in time" if self.timed_out else str(error))
+
+        # The server reports a cancelled wait as success with a warning, although a failover can lose the write.
+        if "SyncRepWaitForLSN" in self._notice_sources:
+            raise psycopg.errors.QueryCanceled("the wait for a synchronous standby was cancelled")
+        return [(result.get_value(0, column) or b"").decode() for column in range(result.nfields)]
 
     @staticmethod
     def classify(error: BaseException) -> Fault | None:
@@ -171,13 +177,15 @@ class _Link(Link[Connection]):
         state = _state(error)
         if state.startswith(_LOST) or (not state and isinstance(error, psycopg.OperationalError)):
             return "lost"
+        if state == "25006":
+            return "read_only"
         return "lock_timeout" if state == "55P03" else "conflict" if state.startswith("40") else None
 
     def translate(self, error: Exception, operation: str, branch: str | None = None) -> Error:
         if branch is None:
             rejected = _state(error).startswith(("42", "3F000"))
             return fail("postgres.query_rejected" if rejected else "postgres.query_failed", operation, error)
-        if "vow.transaction_ended" in str(error):
+        if _has_lost_nonce(error):
             return fail("postgres.ended_by_application", branch=branch)
         return fail("postgres.local_transaction_failed", error, branch=branch, retryable=_is_retryable(error))
 
@@ -195,26 +203,19 @@ class _Link(Link[Connection]):
     def create_table(self, name: str) -> None:
         self.send(f"begin; select pg_advisory_xact_lock(8534170860177681253); {_TABLES[name]}; commit")
 
-    def _start(self, branch: str, begin: str, timeout: float, condition: str = "true") -> bool:
-        """Begins a transaction, and returns the value of the condition."""
-        columns = f"txid_current(), {condition}, {_IDENTITY}" if self._pooled else f"txid_current(), {condition}"
+    def _start(self, branch: str, begin: str, nonce: int, lock_timeout: float) -> None:
+        milliseconds = max(1, int(lock_timeout * 1000))
         try:
-            row = self.send(f"{begin}; set local lock_timeout = {max(1, int(timeout * 1000))}; select {columns}")
+            self.send(f"{begin}; set local lock_timeout = {milliseconds}; set local vow.nonce = '{nonce}'")
         except psycopg.Error as error:
-            # A standby cannot assign a transaction ID. The next connection may reach the new primary.
-            retryable = _is_retryable(error) or _state(error) == "25006"
-            raise fail("postgres.begin_failed", error, branch=branch, retryable=retryable) from error
-        self._txid = int(row[0])
-        if self._pooled:
-            self._identify(row[2:])
-        return row[1] == "t"
+            raise fail("postgres.begin_failed", error, branch=branch, retryable=_is_retryable(error)) from error
 
     def begin_local(self, branch: str) -> None:
-        self._start(branch, self._begin, self._lock_timeout)
+        self._start(branch, self._begin, 1, self.lock_timeout)
 
     def check_local(self, branch: str) -> None:
         try:
-            self.send(_CHECK.format(self._txid, self._durable))
+            self.send(f"{_CHECK}; select {_NONCE}; {self._durable}")
         except psycopg.Error as error:
             raise self.translate(error, "", branch) from error
 
@@ -229,23 +230,23 @@ class _Link(Link[Connection]):
     def roll_back(self, preparation: Preparation | None) -> None:
         self.send("rollback")
 
-    def begin(self, xid: str, branch: str, time_left: float, is_service: bool) -> Preparation:
-        is_first = f"pg_try_advisory_xact_lock({_lock_key(xid, branch)})" if is_service else "true"
+    def begin(self, preparation: Preparation, time_left: float) -> None:
         # The server also releases the locks of a frozen or disconnected process.
         begin = f"{self._begin}; set local idle_in_transaction_session_timeout = {max(1, math.ceil(time_left * 1000))}"
-        if not self._start(branch, begin, min(self._lock_timeout, time_left), is_first):
-            raise fail("postgres.duplicate_active", branch=branch)
-        return Preparation(xid, branch, self._tag << 32 | self._txid % 2**32)
+        self._start(preparation.branch, begin, preparation.nonce, min(self.lock_timeout, time_left))
 
-    def prepare(self, preparation: Preparation) -> None:
+    def prepare(self, preparation: Preparation, table: str, key: str) -> None:
+        marker = f"insert into {table} values ({key}, {_NONCE}, 0)"
         try:
-            self.send(f"{_CHECK.format(self._txid, self._durable)}; prepare transaction '{preparation}'")
+            self.send(f"{_CHECK}; {marker}; {self._durable}; prepare transaction '{preparation}'")
         except psycopg.Error as error:
             raise self._prepare_error(preparation, error) from error
 
     def _prepare_error(self, name: Preparation, error: Exception) -> Error:
         state, text = _state(error), str(error)
-        if "vow.transaction_ended" in text:
+        if state == "23505" and "vow_xa" in text:
+            return fail("duplicate_branch", branch=name.branch)
+        if _has_lost_nonce(error):
             return fail("postgres.ended_by_application", branch=name.branch)
         if _may_have_succeeded(error):
             return fail("postgres.prepare_in_doubt", error, name=name)
@@ -258,49 +259,30 @@ class _Link(Link[Connection]):
             return fail("postgres.too_many_prepared", error, name=name)
         return fail("postgres.prepare_failed", error, name=name, retryable=_is_retryable(error))
 
-    def finish(self, preparation: Preparation, action: str, is_owner: bool = False) -> None:
+    def finish(self, preparation: Preparation, action: str) -> bool:
         operation = f"{action.upper()} PREPARED"
         try:
-            try:
-                self.send(f"{operation} '{preparation}'")
-                is_replicated = not self._must_await_standbys
-            except psycopg.errors.UndefinedObject:
-                self._verify_finished(preparation, action, operation)
-                is_replicated = False  # an earlier commit is visible even if its wait failed
-            if action == "commit" and not is_replicated:
-                self._replicate(preparation, operation)
+            self.send(f"{operation} '{preparation}'")
+        except psycopg.errors.UndefinedObject:
+            return False
         except psycopg.Error as error:
             key = {"42501": "not_permitted", "0A000": "wrong_database"}.get(_state(error), "phase_two_failed")
             raise fail(f"postgres.{key}", operation, error, name=preparation) from error
 
-    def _verify_finished(self, preparation: Preparation, action: str, operation: str) -> None:
-        """Raises an error unless a branch that is no longer prepared has the intended outcome."""
-        status, *identity = self.send(f"select {_STATUS.format(preparation.nonce % 2**32)}, {_IDENTITY}")
-        self._identify(identity)
-        if self.is_standby:
-            raise fail("postgres.phase_two_failed", operation, "the server is a standby", name=preparation)
-        if preparation.nonce >> 32 != self._tag:
-            status = "from another server or timeline"
-        if status == ("aborted" if action == "commit" else "committed"):
-            outcome = "rolled back" if action == "commit" else "committed"
-            raise fail("postgres.outcome_mismatch", operation, outcome, name=preparation)
-        if action == "commit" and status != "committed":
-            raise fail("postgres.branch_missing", f"its transaction ID is {status or 'unknown'}", name=preparation)
+        # A pooler's session may skip the wait for the standbys, or hide its cancellation.
+        return action == "rollback" or not self._pooled
 
-    def _replicate(self, preparation: Preparation, operation: str) -> None:
-        """Waits until the synchronous standbys have the commit."""
-        _, is_prepared = self.send(
-            f"begin; {_DURABLE.format(self._durable)}; select case when "
-            "current_setting('synchronous_standby_names') <> '' then pg_logical_emit_message(true, 'vow', '') end, "
-            f"exists (select from pg_catalog.pg_prepared_xacts where gid = '{preparation}')"
+    def probe(self, table: str, key: str) -> int:
+        (nonce,) = self.send(
+            f"{self._durable}; set local lock_timeout = 2000; insert into {table} as m values ({key}, 0, 0) "
+            "on conflict (scope, deadline, xid, branch) do update set probes = m.probes + 1 returning nonce"
         )
-        self.send("commit")
-        if is_prepared == "t":
-            raise fail("postgres.phase_two_failed", operation, "a failover came first", name=preparation)
+        return int(nonce)
+
+    def phase_two_error(self, error: Exception, preparation: Preparation, action: str) -> Error:
+        return fail("postgres.phase_two_failed", f"{action.upper()} PREPARED", error, name=preparation)
 
     def list_prepared(self) -> list[tuple[str, int | None]]:
-        if self.is_standby:
-            raise fail("postgres.connect_failed", "the server is a standby")
         rows = self.query(
             "select gid, greatest(0, extract(epoch from statement_timestamp() - prepared) * 1000)::bigint from "
             "pg_catalog.pg_prepared_xacts where database = current_database() and left(gid, 4) = 'vow.' "
@@ -311,7 +293,7 @@ class _Link(Link[Connection]):
     def fileno(self) -> int:
         return self.connection.pgconn.socket
 
-    def close(self) -> None:
+    def close_driver(self) -> None:
         with self.connection.lock:
             self.connection.close()
 
@@ -344,10 +326,9 @@ class Postgres(Database[Connection]):
         self._allow_non_durable = allow_non_durable
         super().__init__(client, name, connect, max_connections, pool_timeout)
 
-    def _check(self, link: Link[Connection]) -> str:
+    def _check(self, link: Link[Connection]) -> None:
         assert isinstance(link, _Link)
         _check_settings(link.send(_SETTINGS), self._allow_non_durable)
-        return ""
 
     def _exhausted(self, size: int) -> Error:
         return fail("postgres.pool_exhausted", size)

@@ -11,10 +11,11 @@ from collections.abc import Sequence
 from typing import Any
 
 from ._client import Client
-from ._database import Database, Work
+from ._database import Database
 from ._errors import Error, fail
 from ._link import Fault, Handle, Link
 from ._names import Preparation
+from ._work import Work
 
 __all__ = ["SQLite"]
 
@@ -26,6 +27,7 @@ _TABLES = {
       WHERE state = 'prepared' AND kind = 'xa';
       CREATE INDEX IF NOT EXISTS main.vow_branch_state ON vow_branch(state, created_at)""",
     "vow_fence": "CREATE TABLE IF NOT EXISTS main.vow_fence(name TEXT PRIMARY KEY NOT NULL, token INTEGER NOT NULL)",
+    "vow_expiry": "CREATE TABLE IF NOT EXISTS main.vow_expiry(scope INTEGER PRIMARY KEY, deadline INTEGER NOT NULL)",
 }
 
 
@@ -70,7 +72,7 @@ class _Link(Link[sqlite3.Connection]):
     DRIVER_ERROR = sqlite3.Error
     HANDLE = _Handle
     NOW = "CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)"
-    FOR_UPDATE = ""
+    IS_SERVER = False
     RETENTION_MS = 24 * 3_600_000
     without_xa = "SQLite"
 
@@ -78,12 +80,18 @@ class _Link(Link[sqlite3.Connection]):
         self._path = path
         try:
             self.connection = sqlite3.connect(path, lock_timeout, isolation_level=None, check_same_thread=False)
+        except sqlite3.Error as error:
+            raise fail("sqlite.cannot_use", path, error) from error
+        super().__init__(lock_timeout)
+
+    def set_up(self, is_control: bool, require_writable: bool) -> None:
+        try:
             self.query("PRAGMA synchronous = FULL")
             mode = self.query("PRAGMA journal_mode = WAL")[0][0]
         except sqlite3.Error as error:
-            raise fail("sqlite.busy" if self.classify(error) else "sqlite.cannot_use", path, error) from error
+            raise fail("sqlite.busy" if self.classify(error) else "sqlite.cannot_use", self._path, error) from error
         if mode != "wal":
-            raise fail("sqlite.no_wal", path, mode)
+            raise fail("sqlite.no_wal", self._path, mode)
 
     @staticmethod
     def classify(error: BaseException) -> Fault | None:
@@ -136,7 +144,7 @@ class _Link(Link[sqlite3.Connection]):
     def roll_back(self, preparation: Preparation | None) -> None:
         self.query("ROLLBACK")
 
-    def close(self) -> None:
+    def close_driver(self) -> None:
         self.connection.close()
 
 
@@ -160,9 +168,8 @@ class SQLite(Database[sqlite3.Connection]):
         if hasattr(os, "register_at_fork"):
             os.register_at_fork(before=self._before_fork, after_in_parent=self._after_fork)
 
-    def _create_pools(self) -> None:
-        # Several writing connections in a process can corrupt a WAL database before SQLite 3.51.3.
-        self._pool = self._confirmations = self._control = self._new_pool(1)
+    def _restart_in_child(self) -> None:
+        super()._restart_in_child()
         self._forking = []
 
     def _prepare_tables(self) -> None:
@@ -174,10 +181,10 @@ class SQLite(Database[sqlite3.Connection]):
 
     def _before_fork(self) -> None:
         # SQLite tracks its file locks in process memory, so a child would assume locks that only its parent holds.
-        if not self._pool.closed:
+        if not self._pools.closed.is_set():
             with contextlib.suppress(Error):
-                self._forking.append(self._pool.acquire(lambda link: link.close())[0])
+                self._forking.append(self._pools.work.acquire(lambda link: link.close())[0])
 
     def _after_fork(self) -> None:
         while self._forking:
-            self._pool.release(self._forking.pop(), reuse=False)
+            self._pools.work.release(self._forking.pop(), reuse=False)

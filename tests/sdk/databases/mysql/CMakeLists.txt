@@ -13,7 +13,7 @@ vow_test(mysql_server IN adapters
   LABELS slow)
 
 vow_test(sdk_mysql IN adapters
-  SOURCES actions_test.cc detach_test.cc reuse_test.cc one_phase_test.cc begin_test.cc check_test.cc phase_two_test.cc loss_test.cc pool_test.cc record_test.cc xa_branch_test.cc ${action_contracts}
+  SOURCES actions_test.cc detach_test.cc reuse_test.cc one_phase_test.cc duplicate_test.cc check_test.cc phase_two_test.cc loss_test.cc pool_test.cc record_test.cc xa_branch_test.cc ${action_contracts}
   INSTANCES InMariadb
   DEPENDS sdk_mysql sdk_testing mysql_server
   LABELS slow asan

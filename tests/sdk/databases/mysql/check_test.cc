@@ -53,19 +53,15 @@ TEST_F(Check, FindsNonTransactionalTables) {
   throw_if_unusable(found, {}, "shop");
 }
 
-TEST_F(Check, FindsMissingProcessPrivilege) {
-  database_.sql("CREATE USER IF NOT EXISTS clerk");
-  database_.sql("GRANT ALL ON *.* TO clerk");
-  database_.sql("REVOKE PROCESS ON *.* FROM clerk");
-  parameters params = database_.connection_params();
-  params.user = "clerk";
-  Session clerk(adapt(connect_to(params))());
-  EXPECT_THAT(codes(check(clerk)), ElementsAre("VOW-5139"));
-  const auto pool = std::make_unique<Server>(adapt(connect_to(params)), options{.ignored_findings = {}});
-  const auto started = begin(pool, new_preparation());
-  EXPECT_EQ(run(db(*started), "SELECT * FROM accounts").size(), 3u);
-  EXPECT_EQ(started->prepare(), prepare_result::prepared);
-  started->rollback();
+TEST_F(Check, RejectsBranchesThatMysqlWouldNotDetach) {
+  if (prepared_stays_attached()) GTEST_SKIP();
+  const auto connect = [&] {
+    MYSQL* const conn = connect_to(database_.connection_params())();
+    run(conn, "SET xa_detach_on_prepare = OFF");
+    return conn;
+  };
+  Server attached(adapt(connect), {});
+  EXPECT_EQ(error_of([&] { (void)begin(attached, new_preparation()); }).code(), "VOW-5061");
 }
 
 TEST(ServerCheck, RejectsNonDurableServerUnlessIgnored) {
@@ -95,6 +91,40 @@ TEST(ServerCheck, FindsUnsafeSettingsAndVersions) {
   for (const char* supported : {"10.5.0-MariaDB-1", "11.4.2-MariaDB", "5.7.7", "8.0.36", "8.4.0"}) {
     EXPECT_THAT(codes(check_settings(valid, supported)), IsEmpty()) << supported;
   }
+}
+
+TEST(ServerCheck, FindsLossyReplication) {
+  EXPECT_THAT(codes_with("replicas", "1"), ElementsAre("VOW-5146"));
+
+  Settings lossless = valid;
+  lossless.insert({{"replicas", "1"},
+                   {"rpl_semi_sync_source_enabled", "ON"},
+                   {"rpl_semi_sync_source_timeout", "4294967295"},
+                   {"rpl_semi_sync_source_wait_point", "AFTER_SYNC"},
+                   {"rpl_semi_sync_source_wait_no_replica", "ON"}});
+  EXPECT_THAT(codes(check_settings(lossless, "8.4.0")), IsEmpty());
+
+  for (const auto& [name, value] :
+       Settings{{"timeout", "10000"}, {"wait_point", "AFTER_COMMIT"}, {"wait_no_replica", "OFF"}}) {
+    Settings lossy = lossless;
+    lossy["rpl_semi_sync_source_" + name] = value;
+    EXPECT_THAT(check_settings(lossy, "8.4.0").at(0).remedy, HasSubstr(name));
+  }
+}
+
+TEST_F(Check, RemediesFixTheDefaultsOfSemiSynchronousReplication) {
+  if (!prepared_stays_attached()) GTEST_SKIP() << "MySQL needs a plugin";
+  database_.sql("SET GLOBAL rpl_semi_sync_master_enabled = ON");
+  const auto before = findings_for(database_);
+  for (const finding& item : before) {
+    if (item.level == severity::warning) database_.sql(item.remedy.substr(0, item.remedy.find(',')));
+  }
+  const auto after = findings_for(database_);
+  database_.sql("SET GLOBAL rpl_semi_sync_master_enabled = OFF");
+
+  EXPECT_EQ(before.size(), 3u);
+  ASSERT_EQ(after.size(), 1u);
+  EXPECT_EQ(after[0].level, severity::info);
 }
 
 class Recovery : public OnSharedServer {};

@@ -48,21 +48,18 @@ TEST_F(CutOffProcess, DisconnectsAfterSessionExpires) {
 TEST_F(CutOffProcess, CommitsDetachedBranchLater) {
   const auto branch = database_.prepared_payment(new_preparation());
   branch->detach();
-  EXPECT_EQ(database_.adapter().leased(), 0u);
+  EXPECT_EQ(database_.adapter().connections().work_pool().leased(), 0u);
   branch->commit();
   EXPECT_EQ(database_.cents(1), "99");
 }
 
-TEST_F(CutOffProcess, KeepsReadLocksUntilDeadline) {
-  for (const bool has_passed : {false, true}) {
-    const auto deadline = std::chrono::steady_clock::now() + (has_passed ? 0h : 1h);
-    const auto reader = begin(database_.adapter(), new_preparation(), deadline);
-    run(db(*reader), "SELECT * FROM accounts WHERE id = 1 FOR UPDATE");
-    ASSERT_EQ(reader->prepare(), prepare_result::prepared);
-    reader->detach();
-    EXPECT_EQ(database_.adapter().leased(), has_passed ? 0u : 1u);
-    reader->rollback();
-  }
+TEST_F(CutOffProcess, KeepsReadLocksAfterDisconnecting) {
+  const auto reader = database_.work(new_preparation());
+  run(db(*reader), "SELECT * FROM accounts WHERE id = 1 FOR UPDATE");
+  ASSERT_EQ(reader->prepare(), prepare_result::prepared);
+  reader->detach();
+  EXPECT_EQ(try_run(db(database_.connect()), "DELETE FROM accounts WHERE id = 1"), code::lock_wait_timeout);
+  reader->rollback();
 }
 
 }  // namespace

@@ -17,7 +17,6 @@
 #include "common/types/xid.h"
 #include "participant-sdk/cpp/databases/mysql/error_mapping.h"
 #include "participant-sdk/cpp/databases/mysql/names.h"
-#include "participant-sdk/cpp/databases/mysql/phase_two.h"
 #include "participant-sdk/cpp/databases/mysql/server.h"
 #include "tests/support/eventually.h"
 #include "tests/support/mysql_server.h"
@@ -31,11 +30,7 @@ using namespace std::chrono_literals;
 // The server refreshes innodb_trx only after it has gone unread for 100 ms.
 inline constexpr auto view_age = 150ms;
 
-// The server of the last Database.
-inline ServerInfo current_server;
-
-// Returns a preparation with a new nonce, and with a new xid unless `like` provides one. The nonce has the tag
-// of `current_server`, so that the adapter does not change it.
+// Returns a preparation with a new nonce, and with a new xid unless `like` provides one.
 inline preparation new_preparation(const preparation& like = {}) {
   static std::atomic<std::uint32_t> sequence = 0;
   static thread_local std::mt19937_64 random(std::random_device{}());
@@ -47,9 +42,8 @@ inline preparation new_preparation(const preparation& like = {}) {
   xid.timeout_s = 60;
   xid.session = 1;
   xid.sequence = ++sequence;
-  return with_server_tag({like.xid.empty() ? to_string(xid) : like.xid,
-                          like.branch.empty() ? "payments" : like.branch, random()},
-                         current_server);
+  return {like.xid.empty() ? to_string(xid) : like.xid, like.branch.empty() ? "payments" : like.branch,
+          random() % ((std::uint64_t{1} << 40) - 1) + 1};
 }
 
 // Returns the error that `operation` throws. Fails the test if it does not throw.
@@ -65,7 +59,7 @@ inline error error_of(const std::function<void()>& operation) {
 
 // Returns the application's handle.
 inline MYSQL* db(branch& source) { return static_cast<MYSQL*>(source.handle()); }
-inline MYSQL* db(const Session& source) { return static_cast<MYSQL*>(source.connection().begin_work()); }
+inline MYSQL* db(const Session& source) { return static_cast<MYSQL*>(source.driver().begin_work()); }
 
 inline MYSQL* db(const Server::Lease& source) { return db(*source); }
 // Returns the server's error code, or 0 on success.
@@ -78,14 +72,13 @@ inline unsigned try_run(MYSQL* conn, const std::string& sql) {
   }
 }
 
-// Begins a branch with duplicate detection.
 inline std::unique_ptr<branch> begin(Server& owner, const preparation& xa_id,
-                                     Server::Instant deadline = Server::Instant::max()) {
-  return owner.begin({.id = xa_id, .deadline = deadline, .may_be_repeated = true});
+                                     sql::Instant deadline = sql::Instant::max()) {
+  return owner.begin({.id = xa_id, .deadline = deadline});
 }
 
 inline std::unique_ptr<branch> begin(const std::unique_ptr<Server>& owner, const preparation& xa_id,
-                                     Server::Instant deadline = Server::Instant::max()) {
+                                     sql::Instant deadline = sql::Instant::max()) {
   return begin(*owner, xa_id, deadline);
 }
 
@@ -98,10 +91,8 @@ class Database {
   explicit Database(vow::testing::MysqlServer& server,
                     const options& opts = {.release_timeout = 3s, .ignored_findings = {}})
       : server_(server), name_(server.new_database()), adapter_(open_adapter(opts)) {
-    current_server = connect().server();
     sql("CREATE TABLE accounts (id INT PRIMARY KEY, cents INT NOT NULL) ENGINE=InnoDB");
     sql("INSERT INTO accounts VALUES (1,100),(2,100),(3,100)");
-    if (!prepared_stays_attached()) adapter_->records()->create_table();  // as mysql::open() does
   }
 
   [[nodiscard]] parameters connection_params() const {
@@ -117,7 +108,12 @@ class Database {
     return std::make_unique<mysql::Server>(adapt(connect_to(connection_params())), opts);
   }
   [[nodiscard]] mysql::Server& adapter() const { return *adapter_; }
-  [[nodiscard]] Session connect() const { return Session(adapt(connect_to(connection_params()))()); }
+  [[nodiscard]] Session connect() const {
+    return {adapt(connect_to(connection_params()))(), watchdog_, sql::Role::control, {}};
+  }
+  [[nodiscard]] std::unique_ptr<branch> reader(const preparation& xa_id) const {
+    return adapter_->begin({.id = xa_id, .deadline = sql::Instant::max(), .mode = access_mode::read_only});
+  }
   // Runs a statement on a new connection.
   rows sql(const std::string& statement) const { return run(db(connect()), statement); }
   [[nodiscard]] std::string cents(int id) const {
@@ -146,6 +142,7 @@ class Database {
  private:
   vow::testing::MysqlServer& server_;
   const std::string name_;
+  mutable sql::Watchdog watchdog_;
   const std::unique_ptr<mysql::Server> adapter_;
 };
 

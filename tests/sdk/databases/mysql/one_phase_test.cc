@@ -46,21 +46,19 @@ TEST_F(MysqlOnePhase, CommitsWithRowAndWithoutPrepare) {
   EXPECT_EQ(database_.cents(1), "99");
   EXPECT_EQ(row(id), "committed");
   EXPECT_THAT(database_.prepared(), Not(Contains(id)));
-  EXPECT_EQ(database_.adapter().idle(), 1u) << "the connection must be reusable";
+  EXPECT_EQ(database_.adapter().connections().work_pool().idle(), 1u) << "the connection must be reusable";
   EXPECT_EQ(error_of([&] { (void)db(*branch); }).code(), "VOW-5247");
 }
 
 TEST_F(MysqlOnePhase, ReadOnlyLeavesNoRow) {
   const preparation id = current_preparation();
-  const auto branch = database_.work(id);
+  const auto branch = database_.reader(id);
   run(db(*branch), "SELECT * FROM accounts");
-  std::this_thread::sleep_for(view_age);
   branch->commit_one_phase(id);
   EXPECT_EQ(row(id), "");
 }
 
 TEST_F(MysqlOnePhase, FallsBackToPrepareWithoutTable) {
-  if (!prepared_stays_attached()) GTEST_SKIP() << "the table always exists on MySQL";
   const Database without(shared_server());
   without.adapter().records()->detect_table();
   const auto branch = without.begin_payment(current_preparation());

@@ -21,19 +21,12 @@ using ::testing::Not;
 
 class PhaseTwoByName : public OnSharedServer {
  protected:
-  void end(const preparation& id, XaDecision decision) { finish_by_name(database_.adapter(), id, decision); }
-  // Changes server_id, so that the tag in the nonce of `id` no longer matches.
-  void change_identity(const preparation& id) {
-    int replica = 4711;
-    do {  // One identity in 4,095 has the same tag.
-      database_.sql("SET GLOBAL server_id = " + std::to_string(++replica));
-    } while (replica < 4720 && with_server_tag(id, database_.connect().server()) == id);
-  }
+  void end(const preparation& id, bool is_commit) { database_.adapter().finish(id, is_commit); }
   // Retries like the client's workers, for as long as the preparing session may still exist.
   bool commit_with_retries(const preparation& id) {
     return eventually([&] {
       try {
-        end(id, XaDecision::commit);
+        database_.adapter().commit_prepared(id);
         return true;
       } catch (const error& cause) {
         EXPECT_TRUE(cause.retryable()) << cause.what();
@@ -62,7 +55,7 @@ TEST_F(PhaseTwoByName, ReadOnlyServerKeepsPreparedBranch) {
   database_.sql("SET GLOBAL read_only = 1");
   const error cause = error_of([&] { (void)pay(new_preparation()); });
   EXPECT_THAT(cause.what(), HasSubstr("read-only"));
-  EXPECT_FALSE(cause.retryable()) << "a retry cannot succeed";
+  EXPECT_TRUE(cause.retryable()) << "a retry may reach the new primary";
   try {
     prepared_branch->commit();
   } catch (const error& later) {
@@ -78,8 +71,8 @@ TEST_F(PhaseTwoByName, AttachedBranchIsNotFinished) {
   if (!prepared_stays_attached()) GTEST_SKIP();
   const preparation id = new_preparation();
   const auto held = database_.prepared_payment(id);
-  for (const XaDecision decision : {XaDecision::commit, XaDecision::rollback}) {
-    const error cause = error_of([&] { end(id, decision); });
+  for (const bool is_commit : {true, false}) {
+    const error cause = error_of([&] { end(id, is_commit); });
     EXPECT_EQ(cause.code(), "VOW-5236");
     EXPECT_TRUE(cause.retryable());
     EXPECT_EQ(cause.outcome(), outcome::unknown);
@@ -97,97 +90,99 @@ TEST_F(PhaseTwoByName, AttachedBranchWithoutLockIsNotFinished) {
   const Session other = database_.connect();
   run(db(other), "XA START " + xa_name(id));
   run(db(other), "UPDATE accounts SET cents = 7 WHERE id = 1");
+  run(db(other), database_.adapter().records()->insert_marker_sql(id, std::to_string(id.nonce)));
   run(db(other), "XA END " + xa_name(id));
   run(db(other), "XA PREPARE " + xa_name(id));
-  for (const XaDecision decision : {XaDecision::commit, XaDecision::rollback}) {
-    EXPECT_EQ(error_of([&] { end(id, decision); }).code(), "VOW-5236");
+  for (const bool is_commit : {true, false}) {
+    EXPECT_EQ(error_of([&] { end(id, is_commit); }).code(), "VOW-5236");
   }
   run(db(other), "XA COMMIT " + xa_name(id));
-  end(id, XaDecision::commit);
+  database_.adapter().commit_prepared(id);
   EXPECT_EQ(database_.cents(1), "7");
 }
 
 TEST_F(PhaseTwoByName, CommitIsIdempotent) {
   const preparation id = new_preparation();
   database_.prepared_payment(id)->commit();
-  end(id, XaDecision::commit);
-  end(id, XaDecision::commit);
+  database_.adapter().commit_prepared(id);
+  database_.adapter().commit_prepared(id);
   EXPECT_EQ(database_.cents(1), "99");
 }
 
-TEST_F(PhaseTwoByName, RollbackOfUnknownBranchSucceeds) { end(new_preparation(), XaDecision::rollback); }
+TEST_F(PhaseTwoByName, RollbackOfUnknownBranchSucceeds) {
+  database_.adapter().rollback_prepared(new_preparation());
+}
 
 TEST_F(PhaseTwoByName, MissingOnOtherServerIsUnknown) {
   const preparation id = new_preparation();
   database_.prepared_payment(id)->commit();
-  const error cause =
-      error_of([&] { finish_by_name(database_.adapter(), id, XaDecision::commit, "another server"); });
-  EXPECT_EQ(cause.code(), "VOW-5237");
+  const error cause = error_of([&] { Database(shared_server()).adapter().commit_prepared(id); });
+  EXPECT_EQ(cause.code(), "VOW-5223");
   EXPECT_FALSE(cause.retryable());
-  EXPECT_EQ(cause.outcome(), outcome::unknown);
 }
 
-// Simulates a replica by changing server_id, the only part of the identity that can change at run time.
-TEST_F(PhaseTwoByName, MissingOnPromotedReplicaIsUnknown) {
+TEST_F(PhaseTwoByName, DetectsManualRollbackAndCommit) {
+  const preparation lost = new_preparation();
+  database_.prepared_payment(lost)->rollback();
+  const preparation committed = new_preparation();
+  database_.prepared_payment(committed)->commit();
+
+  // The second round meets the rows that the first has written, on the same connection.
+  for (int round = 0; round < 2; ++round) {
+    EXPECT_EQ(error_of([&] { database_.adapter().rollback_prepared(committed); }).code(), "VOW-5222");
+    EXPECT_EQ(error_of([&] { database_.adapter().commit_prepared(lost); }).code(), "VOW-5223");
+  }
+}
+
+TEST_F(PhaseTwoByName, MarkerExpiresBesidePreparedOne) {
   const preparation id = new_preparation();
   database_.prepared_payment(id)->commit();
-  const std::string number = database_.sql("SELECT @@GLOBAL.server_id")[0][0];
-  change_identity(id);
-  EXPECT_EQ(error_of([&] { end(id, XaDecision::commit); }).code(), "VOW-5237");
-  EXPECT_NO_THROW(end(id, XaDecision::rollback));
-  database_.sql("SET GLOBAL server_id = " + number);
-  EXPECT_NO_THROW(end(id, XaDecision::commit));
-}
+  const auto next = database_.prepared_payment(new_preparation());
 
-TEST_F(PhaseTwoByName, NewProcessDetectsPromotedReplica) {
-  preparation id = new_preparation();
-  id.nonce = 7;
-  const auto branch = database_.prepared_payment(id);
-  id = branch->prepared_id(id);
-  EXPECT_THAT(database_.prepared(), Contains(id));
-  branch->commit();
-  const std::string number = database_.sql("SELECT @@GLOBAL.server_id")[0][0];
-  change_identity(id);
-  EXPECT_EQ(error_of([&] { database_.open_adapter({})->commit_prepared(id); }).code(), "VOW-5237");
-  database_.sql("SET GLOBAL server_id = " + number);
-  EXPECT_NO_THROW(database_.open_adapter({})->commit_prepared(id));
+  database_.adapter().records()->remove_expired_markers({.cluster_id = 1});
+  EXPECT_NO_THROW(database_.adapter().commit_prepared(id)) << "a restored coordinator repeats the commit";
+  EXPECT_EQ(database_.sql("SELECT COUNT(*) FROM vow_xa")[0][0], "0");
+  next->rollback();
 }
 
 TEST_F(PhaseTwoByName, FinishesAfterBranchObjectIsDestroyed) {
-  for (const XaDecision decision : {XaDecision::rollback, XaDecision::commit}) {
+  for (const bool is_commit : {false, true}) {
     const preparation id = new_preparation();
     {
       const auto left = database_.prepared_payment(id);
     }
     EXPECT_THAT(database_.prepared(), Contains(id));
-    end(id, decision);
+    end(id, is_commit);
     EXPECT_THAT(database_.prepared(), Not(Contains(id)));
-    end(id, decision);
+    end(id, is_commit);
   }
   EXPECT_EQ(database_.cents(1), "99");
 }
 
 // When a session ends, the server releases its branch slightly before InnoDB does.
 TEST_F(PhaseTwoByName, WaitsForInnodbToReleaseBranch) {
+  if (!prepared_stays_attached()) GTEST_SKIP();
   constexpr int all = 60;
+  const auto wide =
+      database_.open_adapter({.max_connections = 2 * all, .release_timeout = 30s, .ignored_findings = {}});
   database_.sql("CREATE TABLE paid (id INT PRIMARY KEY) ENGINE=InnoDB");
-  std::vector<Session> sessions;
+  std::vector<std::unique_ptr<Session>> sessions;
   std::vector<std::thread> committers;
   for (int i = 0; i < all; ++i) {
     const preparation id = new_preparation();
-    Session& held = sessions.emplace_back(database_.connect());
+    Session& held = *sessions.emplace_back(wide->connections().open(sql::Role::control, true));
     MYSQL* const conn = db(held);
     ASSERT_TRUE(acquire_lock(held, lock_name(id), 0s));
     run(conn, "XA START " + xa_name(id));
     run(conn, "INSERT INTO paid VALUES (" + std::to_string(i) + ")");
     run(conn, "XA END " + xa_name(id));
     run(conn, "XA PREPARE " + xa_name(id));
-    committers.emplace_back([this, id] { EXPECT_TRUE(commit_with_retries(id)); });
+    committers.emplace_back([&, id] { EXPECT_NO_THROW(wide->commit_prepared(id)); });
   }
   const std::string wait_for_locks =
       "SELECT COUNT(*) FROM information_schema.processlist WHERE state = 'User lock'";
   ASSERT_TRUE(eventually([&] { return database_.sql(wait_for_locks)[0][0] == std::to_string(all); }));
-  for (const Session& item : sessions) ::shutdown(::mysql_get_socket(db(item)), SHUT_RDWR);
+  for (const auto& item : sessions) item->shut_down();
   for (std::thread& item : committers) item.join();
   EXPECT_EQ(database_.sql("SELECT COUNT(*) FROM paid")[0][0], std::to_string(all));
 }
@@ -199,7 +194,7 @@ TEST_F(PhaseTwoByName, FinishesLockOnlyBranchAfterSessionEnds) {
     run(db(*reader), "SELECT * FROM accounts WHERE id = 1 FOR UPDATE");
     ASSERT_EQ(reader->prepare(), prepare_result::prepared);
   }
-  end(id, XaDecision::commit);
+  database_.adapter().commit_prepared(id);
   EXPECT_THAT(database_.prepared(), Not(Contains(id)));
 }
 
@@ -216,7 +211,7 @@ TEST_F(PhaseTwoByName, PreparedBranchSurvivesProcess) {
   }
   ASSERT_TRUE(eventually([&] { return ::testing::Value(database_.prepared(), Contains(id)); }));
   if (prepared_stays_attached()) {
-    EXPECT_EQ(error_of([&] { end(id, XaDecision::commit); }).code(), "VOW-5236");
+    EXPECT_EQ(error_of([&] { database_.adapter().commit_prepared(id); }).code(), "VOW-5236");
   }
   ASSERT_EQ(::kill(child, SIGKILL), 0);
   ASSERT_EQ(::waitpid(child, nullptr, 0), child);
@@ -233,7 +228,7 @@ TEST_F(PhaseTwoByName, ForkedChildKeepsParentSessions) {
   }
   ASSERT_EQ(::waitpid(child, nullptr, 0), child);
   branch->commit();
-  EXPECT_EQ(database_.adapter().idle(), 1u) << "the session was closed";
+  EXPECT_EQ(database_.adapter().connections().work_pool().idle(), 1u) << "the session was closed";
 }
 
 TEST_F(PhaseTwoByName, IgnoresForeignTransactions) {
@@ -242,18 +237,18 @@ TEST_F(PhaseTwoByName, IgnoresForeignTransactions) {
                                            "'" + as.name().substr(0, 9) + "','" + as.name().substr(9) + "'," +
                                                std::to_string(format_id),  // a qualifier
                                            "'order-7',''," + std::to_string(format_id)};
-  std::vector<Session> sessions;
+  std::vector<std::unique_ptr<Session>> sessions;
   for (const std::string& name : others) {
-    sessions.push_back(database_.connect());
-    MYSQL* const conn = db(sessions.back());
+    sessions.push_back(database_.adapter().connections().open(sql::Role::control, true));
+    MYSQL* const conn = db(*sessions.back());
     run(conn, "XA START " + name);
     run(conn, "UPDATE accounts SET cents = 0 WHERE id = " + std::to_string(sessions.size()));
     run(conn, "XA END " + name);
     run(conn, "XA PREPARE " + name);
   }
   EXPECT_THAT(database_.prepared(), ::testing::AllOf(Not(Contains(as)), Not(Contains(preparation{}))));
-  end(as, XaDecision::rollback);
-  for (std::size_t i = 0; i < others.size(); ++i) run(db(sessions[i]), "XA COMMIT " + others[i]);
+  database_.adapter().rollback_prepared(as);
+  for (std::size_t i = 0; i < others.size(); ++i) run(db(*sessions[i]), "XA COMMIT " + others[i]);
   for (const int id : {1, 2, 3}) EXPECT_EQ(database_.cents(id), "0");
 }
 
@@ -266,7 +261,7 @@ TEST_F(PhaseTwoByName, NeedsNoPooledConnection) {
   }
   const auto holding = begin(pool, new_preparation());
   EXPECT_EQ(error_of([&] { (void)begin(pool, new_preparation()); }).code(), "VOW-5235");
-  finish_by_name(*pool, left, XaDecision::commit);
+  pool->commit_prepared(left);
   EXPECT_EQ(database_.cents(2), "99");
 }
 

@@ -11,9 +11,7 @@
 namespace vow::mysql {
 namespace {
 
-using ::testing::Each;
 using ::testing::HasSubstr;
-using ::testing::Le;
 
 class Connections : public OnSharedServer {
  protected:
@@ -28,37 +26,24 @@ class Connections : public OnSharedServer {
     }));
     return id;
   }
-
-  using acquirer = std::function<Server::Lease(Server::Instant deadline)>;
-  // Returns the ways to acquire a session: without a lock, with a free lock, and with a lock held elsewhere.
-  [[nodiscard]] std::vector<acquirer> acquirers(Server& from) const {
-    const auto other = std::make_shared<Session>(database_.connect());
-    EXPECT_TRUE(acquire_lock(*other, "vow.test.taken", 0s));
-    return {[&from](Server::Instant deadline) { return from.acquire(deadline); },
-            [&from](Server::Instant deadline) {
-              bool has_lock = false;
-              return from.acquire_with_lock("vow.test.free", deadline, has_lock);
-            },
-            [&from, other](Server::Instant deadline) {
-              bool has_lock = false;
-              return from.acquire_with_lock("vow.test.taken", deadline, has_lock);
-            }};
-  }
 };
 
 TEST_F(Connections, AreResetBeforeReuse) {
-  Server::Lease first = database_.adapter().acquire();
+  const auto pool = database_.open_adapter({.reset_session = true, .ignored_findings = {}});
+  Server::Lease first = pool->connections().acquire_for_action();
   const std::string id = number_of(db(first));
-  run(db(first), "SET @mine = 1, SESSION autocommit = 0");
+  run(db(first), "SET @mine = 1, SESSION autocommit = 1");
   run(db(first), "SET SESSION TRANSACTION ISOLATION LEVEL SERIALIZABLE");
   run(db(first), "CREATE TEMPORARY TABLE scratch (k INT)");
   ASSERT_TRUE(acquire_lock(*first, "vow.test.pool", 0s));
-  release_session(std::move(first));
-  const Server::Lease second = database_.adapter().acquire();
+  run(db(first), "USE mysql");
+  pool->recycle(std::move(first));
+  const Server::Lease second = pool->connections().acquire_for_action();
   EXPECT_EQ(number_of(db(second)), id);
   EXPECT_EQ(run(db(second), "SELECT COALESCE(@mine, 'none')")[0][0], "none");
   EXPECT_TRUE(run(db(second), "SHOW VARIABLES WHERE value = 'SERIALIZABLE'").empty());
-  EXPECT_EQ(run(db(second), "SELECT @@autocommit")[0][0], "1");
+  EXPECT_EQ(run(db(second), "SELECT @@autocommit")[0][0], "0");
+  EXPECT_EQ(run(db(second), "SELECT DATABASE()")[0][0], database_.connection_params().database);
   EXPECT_NE(try_run(db(second), "SELECT * FROM scratch"), 0u);
   EXPECT_EQ(lock_holder(*second, "vow.test.pool"), "");
   EXPECT_EQ(run(db(second), "SELECT @@innodb_lock_wait_timeout")[0][0], "2");
@@ -67,7 +52,7 @@ TEST_F(Connections, AreResetBeforeReuse) {
 // Settings made by the application's connect function. All differ from the server's defaults.
 constexpr const char* set_up =
     "SET SESSION time_zone='+09:00',sql_mode='ANSI_QUOTES',group_concat_max_len=4321,foreign_key_checks=0,"
-    "character_set_client='latin1',innodb_lock_wait_timeout=77,autocommit=0";
+    "character_set_client='latin1',innodb_lock_wait_timeout=77";
 constexpr const char* settings_query =
     "SELECT CONCAT_WS(' "
     "',@@time_zone,@@sql_mode,@@group_concat_max_len,0+@@foreign_key_checks,@@character_set_client)";
@@ -79,18 +64,17 @@ TEST_F(Connections, KeepInitialSettings) {
     run(created, set_up);
     return created;
   };
-  const auto pool = std::make_unique<Server>(adapt(connect), options{.ignored_findings = {}});
+  const auto pool =
+      std::make_unique<Server>(adapt(connect), options{.reset_session = true, .ignored_findings = {}});
   std::set<std::string> sessions;
-  for (const acquirer& take : acquirers(*pool)) {
-    for (int i = 0; i < 2; ++i) {
-      Server::Lease conn = take(Server::Instant::max());
-      sessions.insert(number_of(db(conn)));
-      EXPECT_EQ(run(db(conn), settings_query)[0][0], expected_settings);
-      EXPECT_EQ(run(db(conn), "SELECT @@autocommit, @@innodb_lock_wait_timeout")[0],
-                (std::vector<std::string>{"1", "2"}));
-      run(db(conn), "SET SESSION time_zone='SYSTEM',sql_mode='',group_concat_max_len=9999");
-      release_session(std::move(conn));
-    }
+  for (int i = 0; i < 2; ++i) {
+    Server::Lease conn = pool->connections().acquire_for_action();
+    sessions.insert(number_of(db(conn)));
+    EXPECT_EQ(run(db(conn), settings_query)[0][0], expected_settings);
+    EXPECT_EQ(run(db(conn), "SELECT @@autocommit, @@innodb_lock_wait_timeout")[0],
+              (std::vector<std::string>{"0", "2"}));
+    run(db(conn), "SET SESSION time_zone='SYSTEM',sql_mode='',group_concat_max_len=9999");
+    pool->recycle(std::move(conn));
   }
   EXPECT_EQ(sessions.size(), 1u) << "the test requires session reuse";
 }
@@ -104,11 +88,13 @@ TEST_F(Connections, BorrowedAreReturnedUnchanged) {
     EXPECT_FALSE(std::exchange(is_taken, true));
     return std::shared_ptr<MYSQL>(one.get(), [&](MYSQL*) { is_taken = false; });
   };
-  Server conn(adapt(take), {.max_connections = 1, .keep_connections = false, .ignored_findings = {}});
+  Server conn(adapt(take), {.max_connections = 1,
+                            .keep_connections = false,
+                            .ignored_findings = {},
+                            .phase_two_connect = adapt(connect_to(database_.connection_params()))});
   for (const bool commits : {true, false}) {
     const auto branch =
         conn.begin({.id = new_preparation(), .deadline = std::chrono::steady_clock::now() + 10s});
-    run(db(*branch), "SET SESSION time_zone='SYSTEM'");
     run(db(*branch), "UPDATE accounts SET cents = cents + 1 WHERE id = 1");
     if (commits) {
       ASSERT_EQ(branch->prepare(), prepare_result::prepared);
@@ -119,122 +105,67 @@ TEST_F(Connections, BorrowedAreReturnedUnchanged) {
     ASSERT_FALSE(is_taken);
     EXPECT_EQ(run(one.get(), settings_query)[0][0], expected_settings);
     EXPECT_EQ(run(one.get(), "SELECT @@autocommit, @@innodb_lock_wait_timeout")[0],
-              (std::vector<std::string>{"0", "77"}));
+              (std::vector<std::string>{"1", "77"}));
   }
   EXPECT_EQ(database_.cents(1), "101");
   EXPECT_TRUE(conn.list_prepared().empty());
   EXPECT_EQ(run(one.get(), settings_query)[0][0], expected_settings) << "recovery closed the connection";
   {
-    const Server::Lease abandoned = conn.acquire();
+    const Server::Lease abandoned = conn.connections().acquire_for_action();
   }
   EXPECT_FALSE(is_taken);
   EXPECT_NE(::mysql_ping(one.get()), 0) << "a session in an unknown state was returned to the pool";
 }
 
-TEST_F(Connections, CapLockTimeoutAtDeadline) {
-  const auto pool = database_.open_adapter({.lock_timeout = 100s, .ignored_findings = {}});
-  for (const acquirer& take : acquirers(*pool)) {
-    std::set<std::string> sessions;
-    // Returns the lock timeouts, in seconds, of a new or reused session.
-    const auto longest_waits = [&](Server::Instant deadline) {
-      Server::Lease conn = take(deadline);
-      sessions.insert(number_of(db(conn)));
-      const auto waits = run(db(conn), "SELECT @@innodb_lock_wait_timeout, @@lock_wait_timeout")[0];
-      release_session(std::move(conn));
-      return std::vector{std::stoi(waits[0]), std::stoi(waits[1])};
-    };
-    EXPECT_THAT(longest_waits(Server::Instant::max()), Each(100));
-    EXPECT_THAT(longest_waits(std::chrono::steady_clock::now() + 30s), Each(Le(30)));
-    EXPECT_THAT(longest_waits(Server::Instant::max()), Each(100));
-    EXPECT_EQ(sessions.size(), 1u) << "the test requires session reuse";
-  }
-}
-
-TEST_F(Connections, AreDiscardedAfterDatabaseChange) {
-  for (const acquirer& take : acquirers(database_.adapter())) {
-    Server::Lease switched = take(Server::Instant::max());
-    const std::string id = number_of(db(switched));
-    run(db(switched), "USE mysql");
-    release_session(std::move(switched));
-    const Server::Lease next = take(Server::Instant::max());
-    EXPECT_NE(number_of(db(next)), id);
-    EXPECT_EQ(run(db(next), "SELECT DATABASE()")[0][0], database_.connection_params().database);
-    EXPECT_EQ(database_.adapter().idle(), 0u);
-  }
-}
-
-TEST_F(Connections, AreUsableWithOrWithoutLock) {
-  const auto take = [&](bool& has_lock) {
-    return database_.adapter().acquire_with_lock("vow.test.pool", Server::Instant::max(), has_lock);
-  };
-  // The first round uses new sessions, the second reuses them.
-  for (int round = 0; round < 2; ++round) {
-    bool first_has_it = false;
-    bool second_has_it = true;
-    Server::Lease first = take(first_has_it);
-    Server::Lease second = take(second_has_it);
-    EXPECT_TRUE(first_has_it);
-    EXPECT_FALSE(second_has_it);
-    EXPECT_EQ(lock_holder(*second, "vow.test.pool"), number_of(db(first)));
-    EXPECT_EQ(run(db(second), "SELECT @@wait_timeout")[0][0], "300");
-    release_session(std::move(first));
-    release_session(std::move(second));
-    EXPECT_EQ(database_.adapter().idle(), 2u);
-  }
-}
-
 TEST_F(Connections, AreClosedUnlessReleased) {
   {
-    const Server::Lease dropped = database_.adapter().acquire();
+    const Server::Lease dropped = database_.adapter().connections().acquire_for_action();
   }
-  EXPECT_EQ(database_.adapter().idle(), 0u);
-  EXPECT_EQ(database_.adapter().leased(), 0u);
+  EXPECT_EQ(database_.adapter().connections().work_pool().idle(), 0u);
+  EXPECT_EQ(database_.adapter().connections().work_pool().leased(), 0u);
 }
 
 TEST_F(Connections, DropOpenTransactionsAndUnfetchedRows) {
-  Server::Lease open = database_.adapter().acquire();
-  run(db(open), "BEGIN");
-  run(db(open), "UPDATE accounts SET cents = 0");
-  release_session(std::move(open));
-  EXPECT_EQ(database_.sql("SELECT cents FROM accounts WHERE id = 1 FOR UPDATE")[0][0], "100");
-  Server::Lease unread = database_.adapter().acquire();
-  ASSERT_EQ(::mysql_query(db(unread), "SELECT * FROM accounts"), 0);
-  release_session(std::move(unread));
-  const Server::Lease next = database_.adapter().acquire();
-  EXPECT_EQ(run(db(next), "SELECT 7")[0][0], "7");
+  const auto unread = database_.begin_payment(new_preparation());
+  ASSERT_EQ(::mysql_query(db(*unread), "SELECT * FROM accounts"), 0);
+  unread->rollback();
+
+  const auto next = database_.work(new_preparation());
+  EXPECT_EQ(run(db(*next), "SELECT cents FROM accounts WHERE id = 1 FOR UPDATE")[0][0], "100");
 }
 
 TEST_F(Connections, AreReplacedIfDeadWhileIdle) {
-  Server::Lease first = database_.adapter().acquire();
+  Server::Lease first = database_.adapter().connections().acquire_for_action();
   MYSQL* const handle = db(first);
-  release_session(std::move(first));
-  ASSERT_EQ(database_.adapter().idle(), 1u);
+  first.release();
+  ASSERT_EQ(database_.adapter().connections().work_pool().idle(), 1u);
   const std::string dead = kill(handle);
-  const Server::Lease second = database_.adapter().acquire();
-  EXPECT_NE(number_of(db(second)), dead);
+  const auto second = database_.work(new_preparation());
+  EXPECT_NE(number_of(db(*second)), dead);
 }
 
 TEST_F(Connections, StayPinnedWhilePrepared) {
   if (!prepared_stays_attached()) GTEST_SKIP();
   const auto prepared = database_.prepared_payment(new_preparation());
-  EXPECT_EQ(database_.adapter().leased(), 1u);
-  EXPECT_EQ(database_.adapter().idle(), 0u);
+  EXPECT_EQ(database_.adapter().connections().work_pool().leased(), 1u);
+  EXPECT_EQ(database_.adapter().connections().work_pool().idle(), 0u);
   prepared->commit();
-  EXPECT_EQ(database_.adapter().leased(), 0u);
-  EXPECT_EQ(database_.adapter().idle(), 1u);
+  EXPECT_EQ(database_.adapter().connections().work_pool().leased(), 0u);
+  EXPECT_EQ(database_.adapter().connections().work_pool().idle(), 1u);
 }
 
 TEST_F(Connections, AreBounded) {
   const auto pool =
       database_.open_adapter({.max_connections = 1, .pool_timeout = 20s, .ignored_findings = {}});
-  Server::Lease only = pool->acquire();
-  std::thread waiting([&] { EXPECT_EQ(run(db(pool->acquire()), "SELECT 1")[0][0], "1"); });
-  release_session(std::move(only));
+  Server::Lease only = pool->connections().acquire_for_action();
+  std::thread waiting(
+      [&] { EXPECT_EQ(run(db(pool->connections().acquire_for_action()), "SELECT 1")[0][0], "1"); });
+  only.release();
   waiting.join();
   const auto short_timeout =
       database_.open_adapter({.max_connections = 1, .pool_timeout = 1ms, .ignored_findings = {}});
-  const Server::Lease taken = short_timeout->acquire();
-  const error cause = error_of([&] { (void)short_timeout->acquire(); });
+  const Server::Lease taken = short_timeout->connections().acquire_for_action();
+  const error cause = error_of([&] { (void)short_timeout->connections().acquire_for_action(); });
   EXPECT_EQ(cause.code(), "VOW-5235");
   EXPECT_TRUE(cause.retryable());
 }
@@ -245,11 +176,11 @@ TEST_F(Connections, FailedConnectFreesSlot) {
   const auto pool = std::make_unique<Server>(adapt(connect_to(nowhere)),
                                              options{.max_connections = 1, .ignored_findings = {}});
   for (int i = 0; i < 3; ++i) {
-    const error cause = error_of([&] { (void)pool->acquire(); });
+    const error cause = error_of([&] { (void)pool->connections().acquire_for_action(); });
     EXPECT_EQ(cause.code(), "VOW-5230");
     EXPECT_THAT(cause.what(), HasSubstr(nowhere.socket));
   }
-  EXPECT_EQ(pool->leased(), 0u);
+  EXPECT_EQ(pool->connections().work_pool().leased(), 0u);
 }
 
 TEST_F(Connections, IgnoreReconnectOption) {
@@ -260,7 +191,7 @@ TEST_F(Connections, IgnoreReconnectOption) {
     return handle;
   };
   const auto pool = std::make_unique<Server>(adapt(reconnecting), options{.ignored_findings = {}});
-  const Server::Lease plain = pool->acquire();
+  const Server::Lease plain = pool->connections().acquire_for_action();
   (void)kill(db(plain));
   EXPECT_EQ(error_of([&] { run(db(plain), "SELECT 1"); }).code(), "VOW-5230");
   const auto started = begin(pool, new_preparation());
@@ -278,7 +209,9 @@ TEST_F(Connections, CannotVoteAfterReset) {
   run(db(*branch), "UPDATE accounts SET cents = 55 WHERE id = 2");  // autocommitted outside the branch
   const error cause = error_of([&] { (void)branch->prepare(); });
   EXPECT_EQ(cause.code(), "VOW-5238");
-  EXPECT_EQ(database_.adapter().idle(), 0u);
+  EXPECT_TRUE(database_.sql("SELECT * FROM vow_xa").empty())
+      << "the marker would be false evidence of a commit";
+  EXPECT_EQ(database_.adapter().connections().work_pool().idle(), 0u);
 }
 
 }  // namespace

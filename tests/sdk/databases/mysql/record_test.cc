@@ -56,16 +56,15 @@ class MysqlRecords : public OnSharedServer {
   record::store& store_ = *pool_->records();
 };
 
-TEST_F(MysqlRecords, ResetSession) {
-  const preparation id = recorded();
-  attempt(store_, id, [&](MYSQL* db) { take(db, 1); });
-  EXPECT_THROW(attempt(store_, recorded(), [](MYSQL*) { throw std::logic_error("no"); }), std::logic_error);
-  EXPECT_EQ(pool_->leased(), 0u);
-  ASSERT_EQ(pool_->idle(), 1u);
-  const Server::Lease after = pool_->acquire();
-  EXPECT_EQ(run(db(after), "SELECT @@autocommit")[0][0], "1");
-  run(db(after), "SAVEPOINT outside");
-  EXPECT_EQ(try_run(db(after), "RELEASE SAVEPOINT outside"), code::no_such_savepoint) << "in a transaction";
+TEST_F(MysqlRecords, ReuseSessionOnlyIfAutocommitIsStillOff) {
+  for (const bool enables_autocommit : {false, true}) {
+    const auto fail = [&](MYSQL* db) {
+      if (enables_autocommit) run(db, "SET autocommit = 1");
+      throw std::logic_error("no");
+    };
+    EXPECT_THROW(attempt(store_, recorded(), fail), std::logic_error);
+    EXPECT_EQ(pool_->connections().work_pool().idle(), enables_autocommit ? 0u : 1u);
+  }
 }
 
 TEST_F(MysqlRecords, WorkWithClientFoundRows) {
@@ -136,6 +135,7 @@ class MysqlDeadlock : public MysqlRecords {
   // Starts a session that locks row 2 and waits for row 1. It has changed more rows, so ours becomes the
   // victim.
   void start_rival(MYSQL* ours) {
+    run(db(other_), "SET innodb_lock_wait_timeout = 50");
     run(db(other_), "BEGIN");
     run(db(other_), "INSERT INTO accounts " + numbers(50) + " SELECT n + 100, 1 FROM numbers");
     take(db(other_), 2);
@@ -322,7 +322,7 @@ TEST_F(MysqlRecords, AreRemovedInBatches) {
                 "FROM numbers a, numbers b");
   const preparation open = recorded();
   attempt(store_, open, [](MYSQL*) {});
-  store_.remove_expired(0, nullptr);
+  store_.remove_expired({0}, nullptr);
   EXPECT_EQ(database_.sql("SELECT COUNT(*) FROM vow_branch").at(0).at(0), "1");
   EXPECT_EQ(rows_of(open), "1");
 }
@@ -337,7 +337,7 @@ TEST_F(MysqlRecords, CleanupRunsConcurrentlyWithUpdates) {
     }
   };
   std::jthread cleaning([&] {
-    while (!stopping) without_error([&] { store_.remove_expired(1, nullptr); });
+    while (!stopping) without_error([&] { store_.remove_expired({1}, nullptr); });
   });
   std::vector<std::jthread> writers;
   for (int i = 0; i < 4; ++i) {

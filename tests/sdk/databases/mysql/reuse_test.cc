@@ -24,7 +24,7 @@ class SessionReuse : public OnSharedServer {
   static void debit(MYSQL* conn) { run(conn, "UPDATE accounts SET cents = cents - 1 WHERE id = 1"); }
   // Commits a branch that debits an account and then runs `statement`, if any.
   static void pay(Server& owner, const std::string& statement = {}) {
-    const auto branch = owner.begin({.id = new_preparation(), .deadline = Server::Instant::max()});
+    const auto branch = owner.begin({.id = new_preparation(), .deadline = sql::Instant::max()});
     debit(db(*branch));
     if (!statement.empty()) run(db(*branch), statement);
     EXPECT_EQ(branch->prepare(), prepare_result::prepared);
@@ -32,7 +32,7 @@ class SessionReuse : public OnSharedServer {
   }
   // Returns the result of `query` in a new branch.
   static rows query_in_branch(Server& owner, const std::string& query) {
-    const auto branch = owner.begin({.id = new_preparation(), .deadline = Server::Instant::max()});
+    const auto branch = owner.begin({.id = new_preparation(), .deadline = sql::Instant::max()});
     rows result = run(db(*branch), query);
     branch->rollback();
     return result;
@@ -47,10 +47,6 @@ class SessionReuse : public OnSharedServer {
   }
   [[nodiscard]] std::string durable_rows() const {
     return database_.sql("SELECT COUNT(*) FROM vow_branch")[0][0];
-  }
-  [[nodiscard]] static std::string shadow_sql() {
-    return "CREATE TEMPORARY TABLE vow_branch (xid TEXT, branch TEXT, nonce BIGINT, kind TEXT, action TEXT, "
-           "state TEXT, payload BLOB, created_at BIGINT, deadline BIGINT)";
   }
 
   Server& adapter_ = database_.adapter();
@@ -68,9 +64,7 @@ TEST_F(SessionReuse, CountsRoundTrips) {
     const int before = proxy.requests();
     pay(proxied);
     const int work = 1;
-    // MySQL's reset changes the collation that the driver chose, so it must be restored.
-    const int reset = !resets ? 0 : prepared_stays_attached() ? 1 : 2;
-    EXPECT_EQ(proxy.requests() - before - work, (prepared_stays_attached() ? 3 : 8) + reset);
+    EXPECT_EQ(proxy.requests() - before - work, (prepared_stays_attached() ? 3 : 5) + (resets ? 4 : 0));
   }
 }
 
@@ -84,33 +78,14 @@ TEST_F(SessionReuse, CountsRoundTripsWithRecords) {
   const preparation id = live_preparation();
   const int work = 1;
   int before = proxy.requests();
-  const auto branch = proxied.begin({.id = id, .deadline = Server::Instant::max()});
+  const auto branch = proxied.begin({.id = id, .deadline = sql::Instant::max()});
   debit(db(*branch));
   branch->commit_one_phase(id);
-  EXPECT_EQ(proxy.requests() - before - work, prepared_stays_attached() ? 4 : 7);
+  EXPECT_EQ(proxy.requests() - before - work, 5);
   before = proxy.requests();
   proxied.records()->transact(id, [](void* handle, record::rows&) { debit(static_cast<MYSQL*>(handle)); });
-  EXPECT_EQ(proxy.requests() - before - work, prepared_stays_attached() ? 4 : 6);
+  EXPECT_EQ(proxy.requests() - before - work, 3);
   EXPECT_EQ(database_.cents(1), "97");
-}
-
-TEST_F(SessionReuse, PreparesUncheckedAfterObservedWrite) {
-  const auto vote = [&](std::string_view name) {
-    const auto branch =
-        adapter_.begin({.id = new_preparation(), .deadline = Server::Instant::max(), .name = name});
-    run(db(*branch), "SELECT * FROM accounts");
-    const prepare_result result = branch->prepare();
-    branch->rollback();
-    return result;
-  };
-  adapter_.predictor().observe("pay", true);
-  // The check is definite only if the server's transaction list has gone unread for a while.
-  EXPECT_TRUE(eventually(
-      [&] {
-        EXPECT_EQ(vote("pay"), prepare_result::prepared);
-        return vote("report") == prepare_result::read_only;
-      },
-      view_age));
 }
 
 TEST_F(SessionReuse, ResetsOnlyOnRequest) {
@@ -121,26 +96,16 @@ TEST_F(SessionReuse, ResetsOnlyOnRequest) {
   }
 }
 
-TEST_F(SessionReuse, SettingsDoNotReachNextBranch) {
-  const std::string query =
-      "SHOW SESSION VARIABLES WHERE Variable_name IN ('autocommit','innodb_lock_wait_timeout',"
-      "'lock_wait_timeout','wait_timeout','tx_isolation','transaction_isolation','sql_mode','time_zone',"
-      "'character_set_results','foreign_key_checks')";
-  const auto pool = database_.open_adapter({.isolation = isolation::server_default, .ignored_findings = {}});
-  const rows initial = query_in_branch(*pool, query);
-  int cents = 100;
+TEST_F(SessionReuse, SettingsDoNotAffectTheOutcome) {
+  int commits = 0;
   for (const char* statement :
-       {"SET autocommit = 0", "SET completion_type = 2", "USE mysql",
-        "SET innodb_lock_wait_timeout = 999, lock_wait_timeout = 999, wait_timeout = 999",
-        "SET SESSION TRANSACTION ISOLATION LEVEL READ UNCOMMITTED", "SET SESSION TRANSACTION READ ONLY",
-        "SET sql_mode = 'ANSI'", "SET time_zone = '+03:00'", "SET character_set_results = utf16",
-        "SET foreign_key_checks = 0", "SET timestamp = 1000"}) {
+       {"SET completion_type = 2", "SET SESSION TRANSACTION ISOLATION LEVEL READ UNCOMMITTED",
+        "SET sql_mode = 'ANSI'", "SET character_set_results = utf16", "SET sql_select_limit = 0",
+        "SET timestamp = 1000", "USE mysql"}) {
     SCOPED_TRACE(statement);
-    pay(*pool, statement);
-    EXPECT_EQ(query_in_branch(*pool, query), initial);
-    EXPECT_EQ(query_in_branch(*pool, "SELECT UNIX_TIMESTAMP() > 1000")[0][0], "1");
-    pay(*pool);
-    EXPECT_EQ(database_.cents(1), std::to_string(cents -= 2));
+    pay(adapter_, statement);
+    EXPECT_EQ(database_.cents(1), std::to_string(100 - ++commits));
+    EXPECT_EQ(database_.sql("SELECT COUNT(*) FROM vow_xa")[0][0], std::to_string(commits));
   }
 }
 
@@ -156,20 +121,6 @@ TEST_F(SessionReuse, BinaryLogStaysEnabled) {
   const auto branch = database_.begin_payment(new_preparation());
   EXPECT_NE(try_run(db(*branch), "SET sql_log_bin = 0"), 0u);
   branch->rollback();
-  Server::Lease conn = adapter_.acquire();
-  run(db(conn), "SET sql_log_bin = 0");
-  adapter_.recycle(std::move(conn));
-  EXPECT_EQ(query_in_branch(adapter_, "SELECT 0 + @@sql_log_bin")[0][0], "1");
-}
-
-TEST_F(SessionReuse, ReleasesNamedLocks) {
-  const std::string holder = "SELECT IS_USED_LOCK('mine')";
-  pay(adapter_, "DO GET_LOCK('mine', 0)");
-  EXPECT_EQ(database_.sql(holder)[0][0], "");
-  EXPECT_EQ(query_in_branch(adapter_, "SELECT GET_LOCK('mine', 0)")[0][0], "1");
-  EXPECT_EQ(database_.sql(holder)[0][0], "");
-  commit_locally("DO GET_LOCK('mine', 0)");
-  EXPECT_EQ(database_.sql(holder)[0][0], "");
 }
 
 TEST_F(SessionReuse, LocalCommitIgnoresCompletionType) {
@@ -187,40 +138,22 @@ TEST_F(SessionReuse, TableLocksEndWithFailedTransaction) {
   EXPECT_EQ(database_.cents(1), "99");
 }
 
-TEST_F(SessionReuse, TemporaryTableCannotHideRecords) {
-  EXPECT_EQ(error_of([&] { commit_locally(shadow_sql()); }).code(), "VOW-5271");
-  if (!prepared_stays_attached()) return;  // MySQL rejects temporary tables in a branch.
-  pay(adapter_, shadow_sql());
-  commit_locally("DO 0");
-  EXPECT_EQ(durable_rows(), "1");
-  pay(adapter_, shadow_sql());
-  const preparation id = live_preparation();
-  database_.begin_payment(id)->commit_one_phase(id);
-  EXPECT_EQ(durable_rows(), "2");
-}
-
-TEST_F(SessionReuse, TemporaryTableCannotHideFence) {
-  const std::string table = adapter_.create_fence_table();
-  database_.sql("INSERT INTO vow_fence (name, token) VALUES ('job', 9)");
-  commit_locally(
-      "CREATE TEMPORARY TABLE vow_fence (name VARBINARY(200) PRIMARY KEY, token BIGINT, uses BIGINT)");
-  const auto stale = database_.work(new_preparation());
-  const row_key key{{"name", "job"}};
-  const auto fence = [&] { return stale->access_row({row_request::kind::fence, table, key, 3}); };
-  if (prepared_stays_attached()) {
-    EXPECT_FALSE(fence());
-  } else {
-    EXPECT_THROW((void)fence(), sql::failure);
-  }
-}
-
 TEST_F(SessionReuse, OnePhaseIsCancelledAfterWorkEndsBranch) {
   const preparation id = live_preparation();
   const auto branch = database_.begin_payment(id);
   run(db(*branch), "XA END " + xa_name(id));
   run(db(*branch), "XA ROLLBACK " + xa_name(id));
   EXPECT_EQ(error_of([&] { branch->commit_one_phase(id); }).code(), "VOW-5238");
-  EXPECT_EQ(database_.sql("SELECT state FROM vow_branch").at(0).at(0), "cancelled");
+  EXPECT_EQ(durable_rows(), "0");
+}
+
+TEST_F(SessionReuse, LeavesNoMarkerAfterWorkEndsBranch) {
+  const preparation id = new_preparation();
+  const auto branch = database_.begin_payment(id);
+  run(db(*branch), "XA END " + xa_name(id));
+  run(db(*branch), "XA ROLLBACK " + xa_name(id));
+  EXPECT_EQ(error_of([&] { (void)branch->prepare(); }).code(), "VOW-5238");
+  EXPECT_TRUE(database_.sql("SELECT * FROM vow_xa FOR UPDATE").empty());
 }
 
 }  // namespace

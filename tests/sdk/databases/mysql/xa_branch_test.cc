@@ -14,8 +14,6 @@ using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 using ::testing::Not;
 
-Session& session_of(branch& source) { return static_cast<XaBranch&>(source).current_session(); }
-
 class MysqlXa : public OnSharedServer {};
 
 TEST_F(MysqlXa, WorkIsInvisibleUntilCommit) {
@@ -70,61 +68,16 @@ TEST_F(MysqlXa, RejectsStatementsAfterPrepare) {
   EXPECT_EQ(database_.cents(1), "99");
 }
 
-// If the server's cached transaction list is stale, the branch votes as if it had written.
 TEST_F(MysqlXa, ReaderVotesReadOnly) {
-  ASSERT_TRUE(eventually(
-      [&] {
-        const preparation id = new_preparation();
-        const auto branch = database_.work(id);
-        EXPECT_EQ(run(db(*branch), "SELECT * FROM accounts").size(), 3u);
-        if (branch->prepare() == prepare_result::prepared) {
-          branch->rollback();
-          return false;
-        }
-        EXPECT_THAT(database_.prepared(), Not(Contains(id)));
-        branch->rollback();
-        return true;
-      },
-      view_age));
-}
+  const auto branch = database_.reader(new_preparation());
+  EXPECT_EQ(run(db(*branch), "SELECT * FROM accounts").size(), 3u);
+  EXPECT_FALSE(error_of([&] { run(db(*branch), "DELETE FROM accounts"); }).retryable());
+  EXPECT_EQ(branch->prepare(), prepare_result::read_only);
 
-TEST_F(MysqlXa, WriterOrLockerNeverVotesReadOnly) {
-  for (const char* statement :
-       {"SELECT * FROM accounts WHERE id = 1 FOR UPDATE",
-        "SELECT * FROM accounts WHERE id = 1 LOCK IN SHARE MODE",
-        "SELECT * FROM accounts WHERE id = 77 FOR UPDATE", "UPDATE accounts SET cents = cents WHERE id = 1",
-        "INSERT INTO accounts VALUES (9,0)", "DELETE FROM accounts WHERE id = 77"}) {
-    // Retry with a new name until the server gives a definite result.
-    ASSERT_TRUE(eventually(
-        [&] {
-          const auto branch = database_.work(new_preparation());
-          run(db(*branch), statement);
-          const auto known = has_changed_anything(session_of(*branch), new_preparation().name());
-          EXPECT_NE(known, std::optional(false)) << statement;
-          EXPECT_EQ(branch->prepare(), prepare_result::prepared) << statement;
-          branch->rollback();
-          return known.has_value();
-        },
-        view_age))
-        << statement;
-  }
-}
-
-// The cached list predates the write.
-TEST_F(MysqlXa, IgnoresStaleTransactionList) {
-  ASSERT_TRUE(eventually(
-      [&] {
-        const auto branch = database_.work(new_preparation());
-        run(db(*branch), "SELECT * FROM accounts");
-        if (has_changed_anything(session_of(*branch), new_preparation().name()) != std::optional(false))
-          return false;
-        run(db(*branch), "UPDATE accounts SET cents = 0 WHERE id = 1");
-        EXPECT_NE(has_changed_anything(session_of(*branch), new_preparation().name()), std::optional(false));
-        EXPECT_EQ(branch->prepare(), prepare_result::prepared);
-        branch->rollback();
-        return true;
-      },
-      view_age));
+  // The next branch of the session can write.
+  ASSERT_EQ(database_.adapter().connections().work_pool().idle(), 1u);
+  database_.prepared_payment(new_preparation())->commit();
+  EXPECT_EQ(database_.cents(1), "99");
 }
 
 TEST_F(MysqlXa, KeepsReadLockUntilCommit) {
@@ -163,11 +116,9 @@ TEST_F(MysqlXa, TableLockWaitIsBounded) {
   EXPECT_LT(std::chrono::steady_clock::now() - before, 10s);
 }
 
-TEST_F(MysqlXa, LockTimeoutIsCappedByDeadline) {
-  const auto pool = database_.open_adapter({.lock_timeout = 50s, .ignored_findings = {}});
-  const auto near_its_end = begin(pool, new_preparation(), std::chrono::steady_clock::now() + 3s);
-  EXPECT_THAT(run(db(*near_its_end), "SELECT @@innodb_lock_wait_timeout")[0][0],
-              ::testing::AnyOf("1", "2", "3"));
+TEST_F(MysqlXa, WorkEndsAtTheDeadline) {
+  const auto branch = begin(database_.adapter(), new_preparation(), std::chrono::steady_clock::now() + 2s);
+  EXPECT_EQ(error_of([&] { run(db(*branch), "DO SLEEP(15)"); }).code(), "VOW-5230");
 }
 
 TEST_F(MysqlXa, DeadlockVictimCannotPrepare) {
@@ -194,12 +145,13 @@ TEST_F(MysqlXa, RejectsStatementsThatEndTransaction) {
   const auto branch = database_.begin_payment(new_preparation());
   for (const char* statement :
        {"CREATE TABLE other (k INT)", "ALTER TABLE accounts ADD COLUMN x INT", "TRUNCATE accounts", "BEGIN",
-        "COMMIT", "ROLLBACK", "LOCK TABLES accounts WRITE", "XA START 'mine'"}) {
+        "COMMIT", "ROLLBACK", "LOCK TABLES accounts WRITE", "XA START 'mine'", "SET autocommit = 1"}) {
     const error cause = error_of([&] { run(db(*branch), statement); });
     EXPECT_EQ(cause.code(), "VOW-5240") << statement;
     EXPECT_THAT(cause.what(), HasSubstr("cannot be part of a branch")) << statement;
     EXPECT_FALSE(cause.retryable());
   }
+  EXPECT_EQ(run(db(*branch), "SELECT 0 + @@autocommit")[0][0], "0");
   ASSERT_EQ(branch->prepare(), prepare_result::prepared);
   branch->commit();
   EXPECT_EQ(database_.cents(1), "99");
@@ -209,7 +161,7 @@ TEST_F(MysqlXa, UnfetchedRowsFailPrepare) {
   const auto branch = database_.begin_payment(new_preparation());
   ASSERT_EQ(::mysql_query(db(*branch), "SELECT * FROM accounts"), 0);
   EXPECT_EQ(error_of([&] { (void)branch->prepare(); }).code(), "VOW-5241");
-  ASSERT_TRUE(eventually([&] { return database_.adapter().leased() == 0; }));
+  ASSERT_TRUE(eventually([&] { return database_.adapter().connections().work_pool().leased() == 0; }));
   EXPECT_EQ(database_.sql("SELECT cents FROM accounts WHERE id = 1 FOR UPDATE")[0][0], "100");
 }
 
@@ -217,8 +169,7 @@ TEST_F(MysqlXa, RejectsMalformedNames) {
   preparation evil = new_preparation();
   evil.branch = "x'; DROP";
   EXPECT_EQ(error_of([&] { (void)begin(database_.adapter(), evil); }).code(), "VOW-5245");
-  EXPECT_EQ(error_of([&] { finish_by_name(database_.adapter(), evil, XaDecision::rollback); }).code(),
-            "VOW-5245");
+  EXPECT_EQ(error_of([&] { database_.adapter().rollback_prepared(evil); }).code(), "VOW-5245");
 }
 
 }  // namespace

@@ -8,8 +8,10 @@ namespace {
 using NamesOnPostgres = OnPostgres;
 
 TEST_F(NamesOnPostgres, CommitAndRollbackAreIdempotent) {
-  const preparation committed = name_of(prepare(some_preparation, 1, 10));
-  const preparation aborted = name_of(prepare(preparation_of("b"), 2, 20));
+  const preparation committed = some_preparation;
+  prepare(committed, 1, 10);
+  const preparation aborted = preparation_of("b");
+  prepare(aborted, 2, 20);
   for (int i = 0; i < 2; ++i) {
     open_adapter()->commit_prepared(committed);
     open_adapter()->rollback_prepared(aborted);
@@ -20,25 +22,25 @@ TEST_F(NamesOnPostgres, CommitAndRollbackAreIdempotent) {
 
 TEST_F(NamesOnPostgres, CommitSucceedsAfterCommitByOtherProcess) {
   const auto branch = prepare(some_preparation, 1, 10);
-  open_adapter()->commit_prepared(name_of(branch));
+  open_adapter()->commit_prepared(some_preparation);
   EXPECT_NO_THROW(branch->commit());
   EXPECT_EQ(balances(), "1=10");
 }
 
 TEST_F(NamesOnPostgres, DetectsManualRollback) {
   const auto branch = prepare(some_preparation, 1, 10);
-  query("rollback prepared '" + name_of(branch).name() + "'");
-  EXPECT_EQ(code_of([&] { branch->commit(); }), "VOW-5222");
+  query("rollback prepared '" + some_preparation.name() + "'");
+  EXPECT_EQ(code_of([&] { branch->commit(); }), "VOW-5223");
   server_.restart(default_settings());
-  EXPECT_EQ(code_of([&] { open_adapter()->commit_prepared(name_of(branch)); }), "VOW-5222");
+  EXPECT_EQ(code_of([&] { open_adapter()->commit_prepared(some_preparation); }), "VOW-5223");
   EXPECT_NO_THROW(branch->rollback());
 }
 
 TEST_F(NamesOnPostgres, DetectsManualCommit) {
   const auto branch = prepare(some_preparation, 1, 10);
-  query("commit prepared '" + name_of(branch).name() + "'");
+  query("commit prepared '" + some_preparation.name() + "'");
   EXPECT_EQ(code_of([&] { branch->rollback(); }), "VOW-5222");
-  EXPECT_EQ(code_of([&] { open_adapter()->rollback_prepared(name_of(branch)); }), "VOW-5222");
+  EXPECT_EQ(code_of([&] { open_adapter()->rollback_prepared(some_preparation); }), "VOW-5222");
 }
 
 TEST_F(NamesOnPostgres, MissingOnOtherServerIsUnknown) {
@@ -49,17 +51,18 @@ TEST_F(NamesOnPostgres, MissingOnOtherServerIsUnknown) {
   const auto branch = begin_on(moved, some_preparation);
   work_of(*branch).exec("insert into account values (1, 10)");
   ASSERT_EQ(branch->prepare(), prepare_result::prepared);
-  moved.drop_idle();
+  moved.connections().drop_idle();
   now = restored.dsn();
+  EXPECT_EQ(code_of([&] { branch->commit(); }), "VOW-5221") << "the other server has no vow_xa";
+  moved.records()->create(sql::marker_schema);
   EXPECT_EQ(code_of([&] { branch->commit(); }), "VOW-5223");
-  moved.drop_idle();
+  moved.connections().drop_idle();
   now = dsn_;
   EXPECT_NO_THROW(branch->commit());
   EXPECT_EQ(balances(), "1=10");
 }
 
-// The standby has the same system identifier and databases; only its timeline differs.
-TEST_F(NamesOnPostgres, BranchLostInFailoverIsUnknown) {
+TEST_F(NamesOnPostgres, DistinguishesLostAndCommittedBranchesAfterFailover) {
   const testing::PostgresServer primary(default_settings());
   std::string now = primary.dsn();
   Server moved(adapt([&] { return std::make_unique<pqxx::connection>(now); }), {});
@@ -70,16 +73,19 @@ TEST_F(NamesOnPostgres, BranchLostInFailoverIsUnknown) {
     return created;
   };
   const auto arrived = prepared_as("arrived");
+  prepared_as("committed")->commit();
   auto standby = testing::PostgresServer::standby_of(primary);
   const auto lost = prepared_as("lost");
   const auto aborted = prepared_as("undone");
-  moved.drop_idle();
+  moved.connections().drop_idle();
   now = standby.dsn();
-  EXPECT_EQ(code_of([&] { return moved.acquire(); }), "VOW-5211") << "sessions on a standby must be rejected";
+  EXPECT_EQ(code_of([&] { return moved.connections().acquire_for_action(); }), "VOW-5211")
+      << "sessions on a standby must be rejected";
   standby.promote();
   EXPECT_EQ(code_of([&] { lost->commit(); }), "VOW-5223");
   Server begun_later(connecting_to(now), {});
-  EXPECT_EQ(code_of([&] { begun_later.commit_prepared(name_of(lost)); }), "VOW-5223");
+  EXPECT_EQ(code_of([&] { begun_later.commit_prepared(preparation_of("lost")); }), "VOW-5223");
+  EXPECT_NO_THROW(begun_later.commit_prepared(preparation_of("committed")));
   EXPECT_NO_THROW(arrived->commit());
   EXPECT_NO_THROW(aborted->rollback()) << "a lost branch counts as rolled back";
 }
@@ -87,7 +93,7 @@ TEST_F(NamesOnPostgres, BranchLostInFailoverIsUnknown) {
 TEST_F(NamesOnPostgres, ReportsWrongDatabase) {
   const auto branch = prepare(some_preparation, 1, 10);
   Server wrong(connecting_to(server_.dsn(server_.new_database())), {});
-  EXPECT_EQ(code_of([&] { wrong.commit_prepared(name_of(branch)); }), "VOW-5113");
+  EXPECT_EQ(code_of([&] { wrong.commit_prepared(some_preparation); }), "VOW-5113");
   EXPECT_TRUE(wrong.list_prepared().empty());
   branch->commit();
 }
@@ -96,7 +102,7 @@ TEST_F(NamesOnPostgres, ReportsWrongRole) {
   const auto branch = prepare(some_preparation, 1, 10);
   query("drop role if exists stranger; create role stranger login");
   Server stranger(connecting_to(dsn_ + " options='-c role=stranger'"), {});
-  EXPECT_EQ(code_of([&] { stranger.commit_prepared(name_of(branch)); }), "VOW-5112");
+  EXPECT_EQ(code_of([&] { stranger.commit_prepared(some_preparation); }), "VOW-5112");
   branch->commit();
 }
 
@@ -109,8 +115,8 @@ TEST_F(NamesOnPostgres, ListsOnlyValidNamesWithAge) {
     query(std::string("begin; lock table account in row share mode; prepare transaction '") + name + "'");
   const auto found = adapter().list_prepared();
   ASSERT_EQ(found.size(), 2u);  // the coordinator determines which cluster owns them
-  EXPECT_EQ(found[0].id, name_of(ours));
-  EXPECT_EQ(found[1].id, name_of(theirs));
+  EXPECT_EQ(found[0].id, some_preparation);
+  EXPECT_EQ(found[1].id, other_cluster);
   EXPECT_GE(found[0].age, found[1].age);
   EXPECT_LT(found[0].age, std::chrono::minutes(1));
   ASSERT_TRUE(eventually_true([&] { return adapter().list_prepared()[1].age > milliseconds(20); }));

@@ -9,6 +9,7 @@
 #include <thread>
 #include <vector>
 
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -57,7 +58,12 @@ class OnPostgres : public ::testing::Test {
     return server;
   }
 
-  OnPostgres() { query("create table account (id int primary key, balance int)"); }
+  OnPostgres() {
+    query("create table account (id int primary key, balance int)");
+    // As open() does. Some tests use other roles, or block all commits.
+    query(fmt::format("{}; {}; grant all on vow_xa, vow_expiry to public", sql::marker_schema.postgres,
+                      sql::expiry_schema.postgres));
+  }
   ~OnPostgres() override {
     // Leftover prepared transactions would prevent a restart with a lower max_prepared_transactions.
     adapter_.reset();
@@ -103,10 +109,8 @@ class OnPostgres : public ::testing::Test {
                                           milliseconds time_left = milliseconds(20'000)) {
     return owner.begin({.id = xa_id, .deadline = std::chrono::steady_clock::now() + time_left});
   }
-  // Begins a branch that is predicted to write if the earlier branches of that name wrote.
-  static std::unique_ptr<branch> begin_named(Server& owner, std::string_view name, const preparation& xa_id) {
-    return owner.begin(
-        {.id = xa_id, .deadline = std::chrono::steady_clock::now() + std::chrono::seconds(20), .name = name});
+  std::unique_ptr<branch> begin_reader(const preparation& xa_id) {
+    return adapter().begin({.id = xa_id, .deadline = sql::Instant::max(), .mode = access_mode::read_only});
   }
   static std::string current_xid() {
     static std::uint32_t sequence = 0;
@@ -133,7 +137,7 @@ class OnPostgres : public ::testing::Test {
     EXPECT_EQ(branch->prepare(), prepare_result::prepared);
     return branch;
   }
-  static preparation name_of(const std::unique_ptr<branch>& prepared) { return prepared->prepared_id({}); }
+  [[nodiscard]] std::size_t idle_sessions() { return adapter().connections().work_pool().idle(); }
   [[nodiscard]] bool waits(const std::string& event) const {
     return query("select count(*) from pg_stat_activity where wait_event = '" + event +
                  "' and datname = current_database()") != "0";

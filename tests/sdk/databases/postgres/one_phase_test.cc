@@ -32,7 +32,7 @@ TEST_F(OnePhase, CommitsWithRowAndWithoutPrepare) {
 }
 
 TEST_F(OnePhase, ReadOnlyLeavesNoRow) {
-  const auto branch = begin(id_);
+  const auto branch = begin_reader(id_);
   work_of(*branch).exec("select * from account");
   branch->commit_one_phase(id_);
   EXPECT_EQ(row(), "");

@@ -11,19 +11,20 @@ using PoolOnPostgres = OnPostgres;
 
 TEST_F(PoolOnPostgres, IsBoundedWithTimeout) {
   Server two(connecting(), {.max_connections = 2, .pool_timeout = milliseconds(50)});
-  const auto first = two.acquire();
+  const auto first = two.connections().acquire_for_action();
   {
-    const auto second = two.acquire();
-    EXPECT_EQ(code_of([&] { (void)two.acquire(); }), "VOW-5210");
+    const auto second = two.connections().acquire_for_action();
+    EXPECT_EQ(code_of([&] { (void)two.connections().acquire_for_action(); }), "VOW-5210");
   }
-  EXPECT_NO_THROW((void)two.acquire());
+  EXPECT_NO_THROW((void)two.connections().acquire_for_action());
 }
 
 TEST_F(PoolOnPostgres, WaiterGetsReleasedSession) {
   Server one(connecting(), {.max_connections = 1, .pool_timeout = milliseconds(20'000)});
-  auto first = one.acquire();
+  auto first = one.connections().acquire_for_action();
   const auto backend = first->backend_pid();
-  auto second = std::async(std::launch::async, [&] { return one.acquire()->backend_pid(); });
+  auto second =
+      std::async(std::launch::async, [&] { return one.connections().acquire_for_action()->backend_pid(); });
   first.release();
   EXPECT_EQ(second.get(), backend);
 }
@@ -35,14 +36,14 @@ TEST_F(PoolOnPostgres, FailedConnectFreesSlot) {
                return std::make_unique<pqxx::connection>(dsn_);
              }),
              {.max_connections = 1, .pool_timeout = milliseconds(50)});
-  EXPECT_EQ(code_of([&] { (void)one.acquire(); }), "VOW-5211");
+  EXPECT_EQ(code_of([&] { (void)one.connections().acquire_for_action(); }), "VOW-5211");
   is_down = false;
-  EXPECT_NO_THROW((void)one.acquire());
+  EXPECT_NO_THROW((void)one.connections().acquire_for_action());
 }
 
 TEST_F(PoolOnPostgres, ClosesUnreleasedSession) {
-  const auto backend = adapter().acquire()->backend_pid();
-  EXPECT_EQ(adapter().idle(), 0u);
+  const auto backend = adapter().connections().acquire_for_action()->backend_pid();
+  EXPECT_EQ(idle_sessions(), 0u);
   EXPECT_TRUE(eventually_true([&] {
     return query("select count(*) from pg_stat_activity where pid = " + std::to_string(backend)) == "0";
   }));
@@ -93,46 +94,35 @@ TEST_F(PoolOnPostgres, NothingLeaksFromOneBranchToTheNext) {
   }
 }
 
-TEST_F(PoolOnPostgres, RestoresOnlyTheSettingsThatVowDependsOn) {
+TEST_F(PoolOnPostgres, SessionStateBelongsToTheApplication) {
   adapter({.max_connections = 1}).records()->create_table();
   const std::string changes =
-      "insert into account select count(*), 10 from account; set work_mem = '5MB'; set synchronous_commit = "
-      "off; "
-      "set local synchronous_commit = on; set statement_timeout = '1h'; set search_path = nowhere; "
-      "set session authorization pg_monitor; set role pg_read_all_stats";
+      "insert into public.account select count(*), 10 from public.account; set synchronous_commit = off; "
+      "set search_path = nowhere; set session authorization pg_monitor; set role pg_read_all_stats";
   const auto changed = [&](const preparation& id) {
-    auto branch = begin_named(adapter(), "order", id);
+    auto branch = begin(id);
     work_of(*branch).exec(changes);
     return branch;
   };
-  const auto expect_restored = [&] {
-    EXPECT_EQ(
-        adapter()
-            .read("reading settings",
-                  "select concat_ws(' ', session_user, current_user, current_setting('synchronous_commit'), "
-                  "current_setting('statement_timeout'), current_setting('search_path'), "
-                  "current_setting('work_mem'))")
-            .rows.at(0)[0],
-        "vow vow on 0 \"$user\", public 5MB");
-  };
-  for (const char* inspected_then_predicted : {"a", "b"}) {
-    const auto branch = changed(preparation_of(inspected_then_predicted));
-    ASSERT_EQ(branch->prepare(), prepare_result::prepared);
-    expect_restored();
-    EXPECT_EQ(query("select owner from pg_prepared_xacts where database = current_database()"), "vow");
-    branch->commit();
-  }
+
+  const auto branch = changed(some_preparation);
+  ASSERT_EQ(branch->prepare(), prepare_result::prepared);
+  EXPECT_EQ(query("select owner from pg_prepared_xacts where database = current_database()"), "vow");
+  branch->commit();
+
   const preparation one_phase{current_xid(), "c", 1};
   changed(one_phase)->commit_one_phase(one_phase);
-  expect_restored();
-  adapter().records()->transact(one_phase, [&](void* handle, record::rows&) {
+  adapter().records()->transact(one_phase, [&](void* handle, record::rows& rows) {
     static_cast<pqxx::dbtransaction*>(handle)->exec(changes);
+    EXPECT_TRUE(rows.find(one_phase).has_value());
   });
-  expect_restored();
-  const auto rogue = changed(preparation_of("d"));
-  work_of(*rogue).exec("commit; begin");
-  rogue->rollback();
-  expect_restored();
+  EXPECT_EQ(balances(), "0=10 1=10 2=10");
+
+  const std::string settings =
+      "select concat_ws(' ', current_user, current_setting('synchronous_commit'), "
+      "current_setting('search_path'))";
+  EXPECT_EQ(work_of(*begin(preparation_of("d"))).exec(settings)[0][0].as<std::string>(), "vow off nowhere");
+  EXPECT_EQ(adapter().read("reading settings", settings).rows.at(0)[0], "vow on \"$user\", public");
 }
 
 TEST_F(PoolOnPostgres, LeftoverStateDoesNotBlockOrHideRecords) {
@@ -166,12 +156,17 @@ TEST_F(PoolOnPostgres, NewSessionOverridesSynchronousCommitOfServer) {
 }
 
 TEST_F(PoolOnPostgres, StatementTimeoutDoesNotEndWaitForStandby) {
-  const preparation id = name_of(prepare(preparation_of("b"), 1, 10));
+  const preparation id = preparation_of("b");
+  prepare(id, 1, 10);
   block_commits();
   Server impatient(connecting_to(dsn_ + " options=-cstatement_timeout=500"), {});
   auto commit = std::async(std::launch::async, [&] { impatient.commit_prepared(id); });
   const auto is_over = [&] { return commit.wait_for(milliseconds(0)) == std::future_status::ready; };
-  EXPECT_TRUE(eventually_true([&] { return is_over() || (prepared() == "0" && waits("SyncRep")); }));
+  EXPECT_TRUE(eventually_true([&] {
+    return is_over() || query(
+                            "select count(*) from pg_stat_activity where wait_event = 'SyncRep' and "
+                            "query_start < now() - interval '1 s'") == "1";
+  }));
   EXPECT_FALSE(is_over());
   set_standby("");
   commit.get();
@@ -227,16 +222,17 @@ TEST_F(PoolOnPostgres, ReservesSlotsForPhaseTwo) {
   while (code.empty())
     code = code_of([&] { active.push_back(begin(preparation_of("b", active.size() + 1))); });
   EXPECT_EQ(code, "VOW-5210");
-  EXPECT_EQ(active.size(), 2u);
-  EXPECT_NO_THROW(adapter().records()->create_table()) << "action callbacks have reserved slots too";
+  EXPECT_EQ(active.size(), 3u);
+  EXPECT_NO_THROW(adapter().records()->transact(some_preparation, [](void*, record::rows&) {}))
+      << "action callbacks have reserved slots too";
   prepared_branch->commit();
   EXPECT_EQ(balances(), "1=10");
 }
 
 TEST_F(PoolOnPostgres, ReplacesSessionThatDiedWhileIdle) {
   for (int i = 0; i < 2; ++i) {
-    prepare(preparation_of("b"), i, 10)->commit();
-    ASSERT_EQ(adapter().idle(), 1u);
+    prepare(preparation_of(std::to_string(i)), i, 10)->commit();
+    ASSERT_EQ(idle_sessions(), 1u);
     server_.kill();
     server_.start(default_settings());
   }
@@ -266,7 +262,7 @@ TEST_F(PoolOnPostgres, PreparesUnderLoginRole) {
   });
   Server tenants(as_tenant, {.max_connections = 1, .session_sql = "set app.shop = '42'"});
   for (int i = 0; i < 2; ++i) {
-    const auto id = preparation_of("b", i + 1);
+    const auto id = preparation_of(std::to_string(i));
     const auto branch = begin_on(tenants, id);
     const auto row = work_of(*branch).exec(
         "select current_user, current_setting('app.shop'), current_setting('log_min_duration_statement')")[0];
@@ -275,7 +271,7 @@ TEST_F(PoolOnPostgres, PreparesUnderLoginRole) {
     EXPECT_EQ(row[2].as<std::string>(), "5ms");
     work_of(*branch).exec("insert into account values (" + std::to_string(i) + ", 10)");
     ASSERT_EQ(branch->prepare(), prepare_result::prepared);
-    EXPECT_EQ(query("select owner from pg_prepared_xacts where gid = '" + name_of(branch).name() + "'"),
+    EXPECT_EQ(query("select owner from pg_prepared_xacts where gid = '" + id.name() + "'"),
               testing::PostgresServer::user);
     branch->commit();
   }
@@ -287,7 +283,8 @@ class ApplicationPool {
  public:
   explicit ApplicationPool(const std::string& dsn) : one_(dsn) {
     pqxx::nontransaction(one_).exec(
-        "set time zone 'Asia/Tokyo'; set synchronous_commit = off; set role pg_monitor");
+        "set time zone 'Asia/Tokyo'; set app.tenant = '42'; set synchronous_commit = off; set role "
+        "pg_monitor");
   }
   std::shared_ptr<pqxx::connection> take() {
     EXPECT_FALSE(std::exchange(is_taken_, true));
@@ -304,23 +301,22 @@ class ApplicationPool {
 TEST_F(PoolOnPostgres, BorrowedConnectionsAreReturnedUnchanged) {
   query("grant all on account to pg_monitor");
   ApplicationPool pool(dsn_);
-  Server borrowing(adapt([&] { return pool.take(); }), {.max_connections = 1, .keep_connections = false});
+  Server borrowing(adapt([&] { return pool.take(); }),
+                   {.max_connections = 1, .keep_connections = false, .phase_two_connect = connecting()});
   const auto expect_unchanged = [&] {
     ASSERT_FALSE(pool.is_taken());
     pqxx::nontransaction txn(pool.one());
     const auto row = txn.exec(
         "select current_setting('timezone'), current_setting('synchronous_commit'), current_user, "
-        "current_setting('application_name')")[0];
+        "current_setting('app.tenant') || ' ' || current_setting('lock_timeout')")[0];
     EXPECT_EQ(row[0].as<std::string>(), "Asia/Tokyo");
     EXPECT_EQ(row[1].as<std::string>(), "off");
     EXPECT_EQ(row[2].as<std::string>(), "pg_monitor");
-    EXPECT_EQ(row[3].as<std::string>(), "");
+    EXPECT_EQ(row[3].as<std::string>(), "42 0");
   };
   for (const bool commits : {true, false}) {
     const auto branch = begin_on(borrowing, preparation_of("b", commits ? 1 : 2));
-    EXPECT_EQ(work_of(*branch).exec("show synchronous_commit")[0][0].as<std::string>(), "on");
-    work_of(*branch).exec("set application_name = 'strayed'; reset role; insert into account values (" +
-                          std::to_string(commits) + ", 10)");
+    work_of(*branch).exec("reset role; insert into account values (" + std::to_string(commits) + ", 10)");
     if (commits) {
       ASSERT_EQ(branch->prepare(), prepare_result::prepared);
       expect_unchanged();
@@ -366,6 +362,10 @@ TEST_F(PoolOnPostgres, SupportsSubtransactionsAndLargeObjects) {
   EXPECT_EQ(query("select convert_from(lo_get(" + std::to_string(picture) + "), 'UTF8')"), "portrait");
   const auto hasty = begin(preparation_of("c"));
   EXPECT_THROW(work_of(*hasty).commit(), pqxx::usage_error);
+}
+
+TEST_F(PoolOnPostgres, BorrowingRequiresOwnConnectionsForPhaseTwo) {
+  EXPECT_EQ(code_of([&] { return open_adapter({.keep_connections = false}); }), "VOW-5004");
 }
 
 }  // namespace

@@ -10,7 +10,7 @@ class ThroughPgBouncer : public OnPostgres {
  protected:
   [[nodiscard]] sql::connect_function pooled() const { return connecting_to(pooler_.dsn(dsn_)); }
   static std::unique_ptr<branch> inserting(Server& owner, int id) {
-    auto branch = begin_named(owner, "order", preparation_of("b" + std::to_string(id)));
+    auto branch = begin_on(owner, preparation_of("b" + std::to_string(id)));
     work_of(*branch).exec("insert into account values (" + std::to_string(id) + ", 10)");
     return branch;
   }
@@ -28,11 +28,11 @@ TEST_F(ThroughPgBouncer, CommitsByDefaultAndLeavesNoState) {
       EXPECT_EQ(item->session_id(), row[0].as<std::int64_t>())
           << "deadlock detection needs the current backend";
       EXPECT_EQ(row[1].as<std::string>(), "42");
-      work_of(*item).exec("set search_path = nowhere; set role pg_monitor");
+      work_of(*item).exec("set local search_path = nowhere; set role pg_monitor");
       ASSERT_EQ(item->prepare(), prepare_result::prepared);
     }
     first->commit();
-    owner.rollback_prepared(name_of(second));
+    owner.rollback_prepared(preparation_of("b" + std::to_string(id + 1)));
   }
   EXPECT_EQ(balances(), "1=10 3=10");
   pqxx::connection other(pooler_.dsn(dsn_));
@@ -47,7 +47,8 @@ TEST_F(ThroughPgBouncer, DoesNotSpreadAsynchronousCommitOfAnotherClient) {
   pqxx::connection other(one_backend.dsn(dsn_));
   run(other, "set synchronous_commit = off");
   Server owner(connecting_to(one_backend.dsn(dsn_)), {});
-  (void)owner.list_prepared();
+  owner.records()->require_marker_tables();
+  begin_on(owner, some_preparation)->rollback();
   run(other, "reset synchronous_commit");
   ASSERT_EQ(inserting(owner, 1)->prepare(), prepare_result::prepared);
   EXPECT_EQ(run(other, "show synchronous_commit")[0][0].as<std::string>(), "on");
@@ -59,7 +60,7 @@ TEST_F(ThroughPgBouncer, RejectsPhaseTwoConnectionsToAnotherDatabase) {
     return code_of([&] { return open(pooled(), opts); });
   };
   EXPECT_EQ(code_with(dsn_), "");
-  EXPECT_EQ(code_with(server_.dsn(server_.new_database())), "VOW-5110");
+  EXPECT_EQ(code_with(server_.dsn(server_.new_database())), "VOW-5004");
 }
 
 TEST_F(ThroughPgBouncer, RecoveryLockIsExclusive) {
@@ -95,7 +96,8 @@ TEST_F(ThroughPgBouncer, CheckWarnsUnlessPhaseTwoHasItsOwnPool) {
 }
 
 TEST_F(ThroughPgBouncer, WaitsForStandbyDespiteAsynchronousBackends) {
-  const preparation decided = name_of(prepare(preparation_of("decided"), 1, 10));
+  const preparation decided = preparation_of("decided");
+  prepare(decided, 1, 10);
   block_commits();
   const sdk::ScopeExit unblock([&] { set_standby(""); });
   for (const char* setting : {"synchronous_commit = off", "client_min_messages = error"})

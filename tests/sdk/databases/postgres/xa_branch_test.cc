@@ -29,7 +29,7 @@ TEST_F(XaOnPostgres, WorkIsInvisibleUntilCommit) {
   EXPECT_EQ(branch->prepare(), prepare_result::prepared);
   EXPECT_EQ(balances(), "");
   EXPECT_EQ(query("select gid from pg_prepared_xacts where database = current_database()"),
-            name_of(branch).name());
+            some_preparation.name());
   branch->commit();
   EXPECT_EQ(balances(), "1=10");
   EXPECT_EQ(prepared(), "0");
@@ -48,7 +48,7 @@ TEST_F(XaOnPostgres, PreparedBranchHoldsNoConnection) {
   adapter({.max_connections = 1});
   const auto first = prepare(some_preparation, 1, 10);
   const auto second = prepare(preparation_of("b"), 2, 20);
-  EXPECT_EQ(adapter().idle(), 1u);
+  EXPECT_EQ(idle_sessions(), 1u);
   first->commit();
   second->commit();
   EXPECT_EQ(balances(), "1=10 2=20");
@@ -65,7 +65,8 @@ TEST_F(XaOnPostgres, CommitAndRollbackAreIdempotent) {
 }
 
 TEST_F(XaOnPostgres, DestructorKeepsOnlyPreparedBranch) {
-  const preparation left = name_of(prepare(some_preparation, 1, 10));
+  const preparation left = some_preparation;
+  prepare(left, 1, 10);
   {
     auto working = begin(preparation_of("b"));
     work_of(*working).exec("insert into account values (2, 20)");
@@ -115,11 +116,11 @@ TEST_F(XaOnPostgres, PreparedBranchSurvivesProcessCrash) {
 
 TEST_F(XaOnPostgres, ReadingVotesReadOnly) {
   query("insert into account values (1, 10)");
-  auto branch = begin(some_preparation);
+  auto branch = begin_reader(some_preparation);
   work_of(*branch).exec("select * from account");
   EXPECT_EQ(branch->prepare(), prepare_result::read_only);
   EXPECT_EQ(prepared(), "0");
-  EXPECT_EQ(adapter().idle(), 1u);
+  EXPECT_EQ(idle_sessions(), 1u);
 }
 
 TEST_F(XaOnPostgres, LockOnlyBranchIsPrepared) {
@@ -149,7 +150,6 @@ TEST_F(XaOnPostgres, DeferredConstraintsUseWorkSettings) {
   EXPECT_EQ(branch->prepare(), prepare_result::prepared);
   branch->commit();
   EXPECT_EQ(query("select id from shop.seen"), "1");
-  EXPECT_EQ(adapter().acquire()->run("show search_path").rows[0][0], "\"$user\", public");
 }
 
 TEST_F(XaOnPostgres, HoldsLockUntilCommit) {
@@ -170,7 +170,7 @@ TEST_F(XaOnPostgres, SerializableReaderIsCommitted) {
   pqxx::connection first(dsn_), second(dsn_);
   run(first, "begin isolation level serializable; select sum(balance) from account");
   run(second, "begin isolation level serializable; update account set balance = 20 where id = 2; commit");
-  auto reader = begin(some_preparation);
+  auto reader = begin_reader(some_preparation);
   work_of(*reader).exec("select * from account");
   EXPECT_EQ(work_of(*reader).exec("show transaction_isolation")[0][0].as<std::string>(), "serializable");
   EXPECT_EQ(reader->prepare(), prepare_result::read_only);
@@ -193,7 +193,7 @@ TEST_F(XaOnPostgres, AppliesIsolationOption) {
 
 TEST_F(XaOnPostgres, LockTimeoutIsRetryable) {
   const auto holder = prepare(some_preparation, 1, 10);
-  auto waiter = begin(preparation_of("b"), milliseconds(100));
+  auto waiter = begin(preparation_of("b"), milliseconds(1'500));
   const auto start = std::chrono::steady_clock::now();
   try {
     work_of(*waiter).exec("insert into account values (1, 11)");
@@ -201,7 +201,7 @@ TEST_F(XaOnPostgres, LockTimeoutIsRetryable) {
   } catch (const std::exception& cause) {
     EXPECT_TRUE(waiter->is_transient(cause)) << cause.what();
   }
-  EXPECT_LT(std::chrono::steady_clock::now() - start, milliseconds(5'000));
+  EXPECT_LT(std::chrono::steady_clock::now() - start, milliseconds(10'000));
   waiter->rollback();
   holder->commit();
   EXPECT_EQ(balances(), "1=10");
@@ -225,7 +225,7 @@ TEST_F(XaOnPostgres, LockTimeoutNamesHolder) {
   EXPECT_THAT(lock_error(), ::testing::ContainsRegex(
                                 "held by session [0-9]+ \\(.+\\), whose transaction began [0-9]+ s ago"));
   ASSERT_EQ(holder->prepare(), prepare_result::prepared);
-  EXPECT_THAT(lock_error(), ::testing::HasSubstr("held by " + name_of(holder).name() + ", prepared "));
+  EXPECT_THAT(lock_error(), ::testing::HasSubstr("held by " + preparation_of("h").name() + ", prepared "));
   holder->rollback();
   EXPECT_EQ(lock_error(), "it got the row");
 }
@@ -241,14 +241,29 @@ TEST_F(XaOnPostgres, ApplicationErrorIsNotRetryable) {
 }
 
 TEST_F(XaOnPostgres, ForcesSynchronousCommit) {
-  query("alter database " + query("select current_database()") + " set synchronous_commit = off");
-  auto branch = begin(some_preparation);
-  EXPECT_EQ(work_of(*branch).exec("show synchronous_commit")[0][0].as<std::string>(), "on");
-  branch->rollback();
-  query("alter database " + query("select current_database()") + " set synchronous_commit = remote_apply");
-  adapter().drop_idle();
-  auto more = begin(some_preparation);
-  EXPECT_EQ(work_of(*more).exec("show synchronous_commit")[0][0].as<std::string>(), "remote_apply");
+  for (const auto& [configured, used] : {std::pair{"off", "on"}, {"remote_apply", "remote_apply"}}) {
+    query("alter database " + query("select current_database()") + " set synchronous_commit = " + configured);
+    EXPECT_EQ(open_adapter()->read("reading a setting", "show synchronous_commit").rows.at(0)[0], used);
+  }
+}
+
+TEST_F(XaOnPostgres, DeclaredReaderCannotWrite) {
+  for (const char* sql : {"insert into account values (1, 10)", "set transaction read write"}) {
+    const auto reader = begin_reader(some_preparation);
+    try {
+      work_of(*reader).exec(sql);
+      ADD_FAILURE() << sql;
+    } catch (const std::exception& cause) {
+      EXPECT_FALSE(reader->is_transient(cause));
+    }
+    EXPECT_EQ(code_of([&] { return reader->prepare(); }), "VOW-5216");
+  }
+}
+
+TEST_F(XaOnPostgres, WorkMaySetItsIsolationLevel) {
+  const auto branch = begin(some_preparation);
+  work_of(*branch).exec("set transaction isolation level serializable");
+  EXPECT_EQ(branch->prepare(), prepare_result::prepared);
 }
 
 }  // namespace

@@ -29,6 +29,7 @@ class GatedConnection final : public sql::connection {
     return inner_->describe_error(thrown);
   }
   [[nodiscard]] std::int64_t session_id() const override { return inner_->session_id(); }
+  [[nodiscard]] int socket() const override { return inner_->socket(); }
 
  private:
   const std::unique_ptr<sql::connection> inner_;
@@ -51,16 +52,8 @@ class DoubtOnPostgres : public OnPostgres {
   void shut_gate_after() { block_commits(); }
   void open_gate_after() { set_standby(""); }
 
-  static begin_request request(std::uint64_t nonce) {
-    return {.id = preparation_of("b", nonce),
-            .deadline = std::chrono::steady_clock::now() + std::chrono::seconds(20),
-            .may_be_repeated = true};
-  }
-  std::unique_ptr<branch> active_branch(bool may_be_repeated = false) {
-    // Repeatable requests are inspected before PREPARE; the others are predicted to write.
-    adapter().predictor().observe("order", true);
-    auto branch =
-        may_be_repeated ? adapter().begin(request(1)) : begin_named(adapter(), "order", some_preparation);
+  std::unique_ptr<branch> active_branch() {
+    auto branch = begin(some_preparation);
     work_of(*branch).exec("insert into account values (1, 10)");
     backend_ = work_of(*branch).exec("select pg_backend_pid()")[0][0].as<std::string>();
     socket_ = work_of(*branch).conn().sock();
@@ -92,7 +85,7 @@ class DoubtOnPostgres : public OnPostgres {
     failed.rollback();
     const auto left = adapter().list_prepared();
     ASSERT_EQ(left.size(), 1u);
-    EXPECT_EQ(left[0].id, failed.prepared_id({}));
+    EXPECT_EQ(left[0].id, some_preparation);
 
     adapter().rollback_prepared(left[0].id);
     EXPECT_EQ(prepared(), "0");
@@ -139,7 +132,7 @@ TEST_F(DoubtOnPostgres, ConnectionLostAfterPrepare) {
 TEST_F(DoubtOnPostgres, CancelledWaitFailsPrepareEvenIfWorkHidesWarnings) {
   use_gate_after();
   auto branch = active_branch();
-  work_of(*branch).exec("set client_min_messages = error");
+  work_of(*branch).exec("set client_min_messages = error; set synchronous_commit = off");
   shut_gate_after();
   auto prepared_as = preparing(*branch);
   ASSERT_TRUE(eventually_true([&] { return waits("SyncRep"); }));
@@ -151,7 +144,7 @@ TEST_F(DoubtOnPostgres, CancelledWaitFailsPrepareEvenIfWorkHidesWarnings) {
 
 TEST_F(DoubtOnPostgres, ServerKilledAfterPrepare) {
   use_gate_after();
-  auto branch = active_branch(true);
+  auto branch = active_branch();
   shut_gate_after();
   auto prepared_as = preparing(*branch);
   ASSERT_TRUE(eventually_true([&] { return waits("SyncRep"); }));
@@ -173,23 +166,6 @@ TEST_F(DoubtOnPostgres, ServerKilledBeforePrepare) {
   branch->rollback();
   EXPECT_EQ(prepared(), "0");
   EXPECT_EQ(balances(), "");
-}
-
-TEST_F(DoubtOnPostgres, KeepsRetryThatReusesNameAfterCrash) {
-  use_gate_before();
-  const auto first = active_branch(true);
-  auto prepared_as = preparing(*first);
-  ASSERT_TRUE(eventually_true([&] { return waits("advisory"); }));
-  server_.kill();
-  EXPECT_EQ(prepared_as.get(), "VOW-5219");
-  server_.start(default_settings());
-  // The server reuses a transaction ID only if it never reached the WAL, so the test forces the name.
-  const auto repeated = open_adapter();
-  const auto second = repeated->begin(request(2));
-  work_of(*second).exec("insert into account values (2, 20)");
-  work_of(*second).exec("prepare transaction '" + name_of(first).name() + "'");
-  first->rollback();
-  EXPECT_EQ(prepared(), "1");
 }
 
 TEST_F(DoubtOnPostgres, UnresolvedPrepareIsLeftToRecovery) {

@@ -27,7 +27,7 @@ class PrepareErrorOnPostgres : public OnPostgres {
     branch->rollback();
     EXPECT_EQ(balances(), "");
     EXPECT_EQ(prepared(), "0");
-    EXPECT_EQ(adapter().idle(), 0u) << "a session that failed is not used again";
+    EXPECT_EQ(idle_sessions(), 0u) << "a session that failed is not used again";
   }
 };
 
@@ -78,7 +78,7 @@ TEST_F(PrepareErrorOnPostgres, NeverReconnectsInsideBranch) {
     EXPECT_TRUE(branch->is_transient(cause)) << cause.what();
   }
   EXPECT_ANY_THROW(work_of(*branch).exec("insert into account values (2, 20)"));
-  EXPECT_EQ(code_of([&] { return branch->prepare(); }), "VOW-5218");
+  EXPECT_EQ(code_of([&] { return branch->prepare(); }), "VOW-5219");
   EXPECT_EQ(balances(), "");
 }
 
@@ -93,16 +93,17 @@ TEST_F(PrepareErrorOnPostgres, ReadOnlyDatabaseKeepsPreparedBranch) {
   query(
       "do $$ begin execute format('alter database %I set default_transaction_read_only = on', "
       "current_database()); end $$");
-  adapter().drop_idle();  // open sessions keep the old setting
+  adapter().connections().drop_idle();  // open sessions keep the old setting
   auto branch = begin(preparation_of("b"));
   try {
     work_of(*branch).exec("insert into account values (1, 10)");
     ADD_FAILURE() << "it was written";
   } catch (const std::exception& cause) {
     EXPECT_THAT(cause.what(), HasSubstr("read-only"));
-    EXPECT_FALSE(branch->is_transient(cause)) << "a retry cannot succeed";
+    EXPECT_TRUE(branch->is_transient(cause)) << "a retry may reach the new primary";
   }
   branch->rollback();
+  EXPECT_EQ(idle_sessions(), 0u);
   prepared_branch->commit();
   EXPECT_EQ(balances(), "2=20");
 }

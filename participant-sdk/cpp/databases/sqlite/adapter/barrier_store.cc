@@ -62,6 +62,13 @@ void run(const Database& db, const record::store::transaction& work, sqlite3* co
 
 }  // namespace
 
+std::string RecordStore::create(const sql::TableSchema& schema) {
+  const std::string name(schema.name);
+  between_branches(db_, "cannot create the table " + name, {},
+                   [&](Engine& conn) { execute(conn, std::string(schema.sqlite)); });
+  return "main." + name;
+}
+
 void RecordStore::create_table() {
   between_branches(db_, access_failed, {}, [](Engine& conn) {
     if (records::table_exists(conn)) return;
@@ -69,6 +76,7 @@ void RecordStore::create_table() {
     records::create_table(conn);
     txn.commit();
   });
+  table(sql::expiry_schema);
 }
 
 void RecordStore::transact(const preparation& id, const transaction& work) {

@@ -19,6 +19,7 @@ class RecordStore final : public sql::Store {
  public:
   RecordStore(Database& db, std::chrono::milliseconds retention) : Store(dialect, retention), db_(db) {}
 
+  std::string create(const sql::TableSchema& schema) override;
   void create_table() override;
   // Any branch creates the table, and queries treat a missing one as empty.
   [[nodiscard]] bool table_exists() const override { return true; }

@@ -73,6 +73,7 @@ std::vector<finding> check(sqlite3* connection, const std::string& version_colum
   const bool has_wrong_schema = findings.size() > before && findings.back().level == severity::error;
   if (!has_wrong_schema) check_tables(conn, findings);
   check_own_table(conn, sql::fence_schema, findings);
+  check_own_table(conn, sql::expiry_schema, findings);
   const std::string tables =
       "SELECT t.name, EXISTS (SELECT 1 FROM pragma_table_xinfo(t.name, 'main') WHERE name = {} COLLATE "
       "NOCASE) FROM pragma_table_list t "

@@ -17,10 +17,19 @@ class Participant final : public vow::database {
   Participant(std::string path, options opts)
       : database_(std::move(path), std::move(opts)), records_(database_, database_.config().retention) {}
 
+  void attach(const std::string& resource, const std::function<void()>&) override {
+    records_.set_resource(resource);
+  }
   std::unique_ptr<branch> begin(const begin_request& request) override {
     return std::make_unique<XaBranch>(database_, request.id, request.deadline, request.cancellation);
   }
-  void commit_prepared(const preparation& id) override { sqlite::commit_prepared(database_, id); }
+  void commit_prepared(const preparation& id) override {
+    try {
+      sqlite::commit_prepared(database_, id);
+    } catch (const error& cause) {
+      if (cause.code() != failures::branch_missing.code() || !records_.is_below_expiry_bound(id)) throw;
+    }
+  }
   void rollback_prepared(const preparation& id) override { sqlite::rollback_prepared(database_, id); }
   std::vector<prepared_branch> list_prepared() override { return sqlite::list_prepared(database_); }
   bool try_run_exclusive(const std::function<void()>& task) override {

@@ -16,7 +16,8 @@ using sql::isolation;
 
 /// Options of a postgres::resource. All have defaults.
 struct options {
-  /// Size of the connection pool.
+  /// Size of the pool for branches and actions. Phase two and recovery open up to half as many more connections, or four if
+  /// that is greater, and one connection monitors the server.
   std::size_t max_connections = 32;
   /// Maximum wait for a free connection.
   std::chrono::milliseconds pool_timeout{5'000};
@@ -25,7 +26,7 @@ struct options {
   std::chrono::milliseconds lock_timeout{2'000};
   /// Maximum time spent determining the outcome of a commit or rollback whose response was lost.
   std::chrono::milliseconds in_doubt_timeout{5'000};
-  /// Time for which rows of vow_branch are kept after the branch has finished and its deadline has passed.
+  /// Time for which rows of vow_branch and vow_xa are kept after the branch has finished and its deadline has passed.
   std::chrono::milliseconds retention{3'600'000};
   /// Isolation level of branches and of the local transactions of actions.
   vow::postgres::isolation isolation = vow::postgres::isolation::server_default;
@@ -34,20 +35,19 @@ struct options {
   /// apply to Vow's own tables, which are found through the search_path of a new connection.
   std::string session_sql{};
   /// Whether Vow pools idle connections. Set to false if the connect function borrows from the application's
-  /// pool. Each connection is then returned after its branch, at the cost of one more round trip, and is
-  /// reset as with reset_session. Vow uses up to three connections beyond max_connections.
+  /// pool. Each connection is then returned after its branch, at the cost of one more round trip.
+  /// That requires phase_two_connect.
   bool keep_connections = true;
   /// Column used by resource::expect_version() and resource::advance_version().
   std::string version_column = "version";
   /// Allows a server with fsync or full_page_writes off, which can lose prepared branches. For tests only.
   bool allow_non_durable = false;
   /// Whether to clear all session state after each branch: settings, temporary tables, cursors, listeners and
-  /// session-level advisory locks. Otherwise later branches inherit it, except for the role, search_path,
-  /// synchronous_commit and statement_timeout, which are always restored.
+  /// session-level advisory locks. Otherwise later branches inherit it, except for the role.
   bool reset_session = false;
   /// Opens separate connections, with the same database, role and settings, for phase two, recovery and deadlock
   /// detection. Set it behind a pooler, so that work waiting for locks cannot take the connections that release
-  /// them. It must lead to another pool of at least two connections, or to the server. See adapt().
+  /// them. It must lead to another pool of at least three connections, or to the server. See adapt().
   sql::connect_function phase_two_connect{};
 };
 

@@ -208,7 +208,7 @@ TEST_F(RecordsInSqlite, AreRemovedInBatches) {
       "SELECT printf('%040d', i), '-b', i, 'tcc', 'take', 'committed', NULL, 1, 1 FROM n");
   attempt(recorded());
   const preparation holder = prepare(db_, "INSERT INTO t VALUES (4)");
-  store_.remove_expired(0, nullptr);
+  store_.remove_expired({0}, nullptr);
   EXPECT_EQ(plain(path_).text("SELECT count(*) FROM vow_branch"), "2");
   rollback_prepared(db_, holder);
 }
@@ -229,15 +229,15 @@ TEST_F(RecordsInSqlite, ExpiryReadsNeitherForeignNorRecentRows) {
   add_many({.cluster_id = 6, .term = 1, .begin_ms = 2});
   add_many({.cluster_id = 7, .term = 1, .begin_ms = txn::Xid::max_clock_ms});
   add_many({.cluster_id = 7, .term = 2, .begin_ms = 1});
-  EXPECT_TRUE(store_.remove_expired(7, nullptr));
+  EXPECT_TRUE(store_.remove_expired({7}, nullptr));
   EXPECT_EQ(count_old(), "1500") << "one batch finds recent rows, and the other 19 remove 500 each";
-  EXPECT_FALSE(store_.remove_expired(7, nullptr));
+  EXPECT_FALSE(store_.remove_expired({7}, nullptr));
   EXPECT_EQ(count_old(), "0");
   EXPECT_EQ(plain(path_).text("SELECT count(*) FROM vow_branch"), "22000");
   ASSERT_EQ(
       plain(path_).run(fmt::format("UPDATE vow_branch SET deadline = {}", record::running_saga_deadline)),
       "");
-  EXPECT_FALSE(store_.remove_expired(6, nullptr)) << "rows that stay are no reason for an early scan";
+  EXPECT_FALSE(store_.remove_expired({6}, nullptr)) << "rows that stay are no reason for an early scan";
 }
 
 }  // namespace

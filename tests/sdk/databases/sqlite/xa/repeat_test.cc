@@ -93,7 +93,7 @@ TEST_F(RepeatsOnSqlite, OnlyRecoveryRemovesExpiredTombstones) {
       "UPDATE vow_branch SET deadline = deadline - 2*86400000, created_at = created_at - 2*86400000");
   rollback_prepared(db_, prepare(db_, "INSERT INTO t VALUES (10)"));
   EXPECT_EQ(plain(path_).text("SELECT count(*) FROM vow_branch"), "2");
-  RecordStore(db_, db_.config().retention).remove_expired(7, nullptr);
+  RecordStore(db_, db_.config().retention).remove_expired({7}, nullptr);
   EXPECT_EQ(plain(path_).text("SELECT count(*) FROM vow_branch"), "1");
 }
 

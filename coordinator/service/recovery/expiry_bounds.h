@@ -1,0 +1,50 @@
+// Computes `finished_before` for each resource: no unfinished or future decision on the resource has an earlier deadline.
+// Participants keep the rows from that time on, because a repeated commit and an operator need them as evidence. Pure.
+//
+// A background pass over the replicated state keeps this work off the commit path. A pass starts from the replicated
+// time. Decisions and registrations precede their deadline, so those that are applied during or after the pass have a
+// later deadline, even if this leader has been deposed.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "coordinator/state/registered/table.h"
+#include "coordinator/state/txn/decisions.h"
+
+namespace vow::services {
+
+class ExpiryBounds {
+ public:
+  static constexpr std::size_t slots_per_call = 1'024;
+  static constexpr std::uint64_t pass_interval_ms = 1'000;
+
+  // Continues the current pass, or starts one if it is due.
+  void advance(const txn::Decisions& decisions, const registered::Table& transactions,
+               std::uint64_t clock_ms);
+  // Returns the result of the last complete pass, or 0 before the first.
+  [[nodiscard]] std::uint64_t finished_before(const std::string& resource) const {
+    return complete_.of(resource);
+  }
+
+ private:
+  struct Bounds {
+    std::uint64_t time_ms = 0;
+    std::map<std::string, std::uint64_t> earlier;  // only the resources with an overdue transaction
+
+    [[nodiscard]] std::uint64_t of(const std::string& resource) const;
+    void hold_back(const std::string& resource, const txn::Xid& xid);
+  };
+
+  void visit(const txn::Decisions& decisions);
+  void visit(const registered::Table& transactions);
+
+  Bounds complete_;
+  Bounds partial_;
+  std::size_t slot_ = 0;  // the next one to visit in both tables; 0 between passes
+  std::uint64_t next_pass_ms_ = 0;
+};
+
+}  // namespace vow::services

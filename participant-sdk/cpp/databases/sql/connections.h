@@ -1,0 +1,185 @@
+// The connections of one resource to a database server: a pool for the application's work, a pool for phase two and
+// recovery, and a monitor that moves both to the new primary after a failover.
+//
+// The pools are separate because phase two releases the locks that the work may be waiting for.
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <utility>
+
+#include "participant-sdk/cpp/databases/sql/pool.h"
+#include "participant-sdk/cpp/databases/sql/session.h"
+#include "participant-sdk/cpp/databases/sql/values.h"
+#include "participant-sdk/cpp/support/errors.h"
+
+namespace vow::sql {
+
+// Thread-safe. `Session` derives from sql::Session, and supplies the database's options, queries and errors.
+template <class Session>
+class Connections {
+ public:
+  using Lease = Pool<Session>::Lease;
+  using Options = Session::Options;
+
+  // `options` must outlive this object.
+  Connections(connect_function connect, const Options& options)
+      : options_(options),
+        connect_(std::move(connect)),
+        work_(make_pool(Role::work, options.max_connections)),
+        control_(make_pool(Role::control, std::max<std::size_t>(4, options.max_connections / 2))) {
+    if (!options.keep_connections && !options.phase_two_connect)
+      throw sdk::bad_options("a resource that borrows its connections needs its own for phase two",
+                             "set options::phase_two_connect to a function that opens a new connection");
+  }
+
+  // Branches leave spare connections for the action callbacks that they may wait for.
+  [[nodiscard]] Lease acquire_for_branch(const std::stop_token& stop = {}) {
+    return work_.acquire(pool_deadline(), work_.reserve(), stop);
+  }
+  [[nodiscard]] Lease acquire_for_action() { return work_.acquire(pool_deadline()); }
+  // Returns a connection for an optional query. Throws unless one is free.
+  [[nodiscard]] Lease acquire_spare() {
+    return work_.acquire(std::chrono::steady_clock::now(), work_.reserve());
+  }
+  [[nodiscard]] Lease acquire_control() { return control_.acquire(pool_deadline()); }
+
+  // Calls `use`, and repeats it on a new session if the connection has died while it was idle.
+  void first_use(Lease& conn, const std::function<void(Session&)>& use) {
+    for (;;) {
+      try {
+        return use(*conn);
+      } catch (const failure& cause) {
+        if (!conn.is_reused() || conn->has_timed_out() || !Session::is_lost(cause.info())) throw;
+      }
+      drop_idle();
+      conn.replace();
+    }
+  }
+
+  // Calls `use`, possibly twice, with a control session. It must not leave a transaction open.
+  void with_control(const std::function<void(Session&)>& use) {
+    Lease conn = acquire_control();
+    try {
+      first_use(conn, use);
+    } catch (const failure& cause) {
+      if (!Session::is_lost(cause.info())) conn.release();
+      throw;
+    }
+    conn.release();
+  }
+
+  // Runs a statement on a control session.
+  query_result run(const std::string& sql) {
+    query_result result;
+    with_control([&](Session& conn) { result = conn.run(sql); });
+    return result;
+  }
+
+  // Opens a session outside the pools.
+  [[nodiscard]] std::unique_ptr<Session> open(Role role, bool must_be_writable) {
+    const bool is_separate = role == Role::control && options_.phase_two_connect;
+    const connect_function& connect = is_separate ? options_.phase_two_connect : connect_;
+    try {
+      // The application's pool has its own timeout, and may depend on the calling thread.
+      auto conn = is_borrowed(role) ? connect() : watchdog_.connect(connect);
+      auto session = std::make_unique<Session>(std::move(conn), watchdog_, role, options_);
+      if (must_be_writable && !session->was_writable()) throw std::runtime_error("the server is read-only");
+      return session;
+    } catch (const error&) {
+      throw;
+    } catch (const std::exception& cause) {
+      throw Session::connect_error(trimmed(cause.what()));
+    }
+  }
+
+  // Throws if options::phase_two_connect leads to another database, where recovery would find no branches.
+  void require_one_database() {
+    if (!options_.phase_two_connect) return;
+    Lease work = acquire_for_action();
+    const std::string expected = text(work->run(Session::name_query).rows.at(0).at(0));
+    work.release();
+
+    const std::string found = text(run(Session::name_query).rows.at(0).at(0));
+    if (found != expected)
+      throw sdk::bad_options("options::phase_two_connect leads to " + found + " instead of " + expected,
+                             "connect both functions to the same database");
+  }
+
+  // Starts the monitor, and accepts only a writable server from now on. An operator's read-only tools do not call it.
+  void follow_primary(std::function<void()> on_failover) {
+    is_following_ = true;
+    monitor_.emplace(std::chrono::seconds(1), [this, on_failover = std::move(on_failover)] {
+      if (sentinel_) check_primary();
+      if (!sentinel_ && reconnect()) on_failover();
+    });
+  }
+  void stop_following() { monitor_.reset(); }
+
+  void drop_idle() {
+    work_.drop_idle();
+    control_.drop_idle();
+  }
+  [[nodiscard]] const Pool<Session>& work_pool() const { return work_; }
+  [[nodiscard]] const connect_function& connect() const { return connect_; }
+
+ private:
+  // The state of the connections that were open when the monitor's query failed.
+  enum class Outage : std::uint8_t { none, closed, lingering };
+
+  [[nodiscard]] Pool<Session> make_pool(Role role, std::size_t size) {
+    return {size, !is_borrowed(role), [this, role] { return open(role, is_following_); },
+            [this, size] { return Session::pool_error(size, options_); }};
+  }
+  [[nodiscard]] bool is_borrowed(Role role) const { return role == Role::work && !options_.keep_connections; }
+  [[nodiscard]] Instant pool_deadline() const {
+    return std::chrono::steady_clock::now() + options_.pool_timeout;
+  }
+
+  // Starts a new generation of connections unless the sentinel's server responds and is writable.
+  void check_primary() {
+    try {
+      if (is_true(sentinel_->run(Session::writable_query).rows.at(0).at(0))) return;
+      outage_ = Outage::lingering;
+    } catch (const std::exception&) {
+      outage_ = sentinel_->has_timed_out() ? Outage::lingering : Outage::closed;
+    }
+
+    sentinel_.reset();
+    watchdog_.start_generation();
+    drop_idle();
+  }
+
+  // Opens the sentinel. Returns true if that ends an outage.
+  [[nodiscard]] bool reconnect() {
+    try {
+      sentinel_ = open(Role::control, true);
+    } catch (const std::exception&) {
+      return false;
+    }
+
+    // Running work is ended only now, when its retry has a server to go to.
+    if (outage_ == Outage::lingering) watchdog_.shut_down_outdated();
+    return std::exchange(outage_, Outage::none) != Outage::none;
+  }
+
+  const Options& options_;
+  const connect_function connect_;
+  Watchdog watchdog_;
+  std::atomic<bool> is_following_{false};
+  Pool<Session> work_;
+  Pool<Session> control_;
+
+  // Only the monitor's thread uses the next two members.
+  std::unique_ptr<Session> sentinel_;
+  Outage outage_ = Outage::none;
+  std::optional<sdk::PeriodicTask> monitor_;
+};
+
+}  // namespace vow::sql

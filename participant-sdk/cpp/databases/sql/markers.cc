@@ -1,0 +1,131 @@
+// The parts of sql::Store that use vow_xa and vow_expiry. docs/participant-sql.md specifies the statements.
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "common/types/xid.h"
+#include "participant-sdk/cpp/databases/sql/branch_table.h"
+#include "participant-sdk/cpp/databases/sql/values.h"
+#include "participant-sdk/cpp/support/errors.h"
+
+namespace vow::sql {
+namespace {
+
+constexpr std::int64_t marker_batch_rows = 1'000;
+
+std::int64_t scope_of(std::uint32_t cluster_id, const std::string& resource) {
+  return static_cast<std::int64_t>(fnv1a(fmt::format("{}.{}", cluster_id, resource)));
+}
+
+txn::Xid xid_of(const preparation& id) {
+  validate_name(id);
+  return txn::parse_xid(id.xid).value();
+}
+
+}  // namespace
+
+std::string marker_key(const std::string& resource, const preparation& id) {
+  const txn::Xid xid = xid_of(id);
+  return fmt::format("{}, {}, '{}', '{}'", scope_of(xid.cluster_id, resource), xid.deadline_ms(), id.xid,
+                     id.branch);
+}
+
+std::string Store::table(const TableSchema& schema) {
+  const std::lock_guard lock(tables_mutex_);
+  std::string& name = tables_[schema.name];
+  if (name.empty()) name = create(schema);
+  return name;
+}
+
+// A missing privilege would otherwise go unnoticed until a failover needs the probe.
+void Store::require_marker_tables() {
+  for (const TableSchema* schema : {&marker_schema, &expiry_schema}) {
+    const std::string name = table(*schema);
+    with_table("checking the table " + name, [&](const RunFunction& run) {
+      run(substitute("insert into {0} select * from {0} where 1 = 0", name));
+      run(substitute("update {} set deadline = deadline where 1 = 0", name));
+      if (schema->privileges.ends_with("delete")) run(substitute("delete from {} where 1 = 0", name));
+    });
+  }
+}
+
+std::string Store::insert_marker_sql(const preparation& id, std::string_view nonce) {
+  return fmt::format("insert into {} values ({}, {}, 0)", table(marker_schema), marker_key(resource_, id),
+                     nonce);
+}
+
+void Store::confirm_missing(const preparation& id, bool is_commit, const RunFunction& run_replicated) {
+  if (is_below_expiry_bound(id)) return;
+
+  // The probe changes the marker, which proves that the standbys have it. It waits for a marker that is still prepared,
+  // and otherwise inserts a row that keeps the branch from ever committing.
+  const query_result probed = run_replicated(
+      fmt::format(fmt::runtime(dialect_.probe), table(marker_schema), marker_key(resource_, id)));
+  const std::uint64_t nonce =
+      probed.rows.empty() ? probed.last_insert_id : static_cast<std::uint64_t>(number(probed.rows[0].at(0)));
+
+  const bool has_committed = nonce == id.nonce;
+  if (is_commit && !has_committed) throw sdk::branch_lost(id);
+  if (!is_commit && has_committed) throw sdk::branch_committed_manually(id);
+}
+
+bool Store::is_below_expiry_bound(const preparation& id) {
+  const txn::Xid xid = xid_of(id);
+  const std::string sql =
+      fmt::format("select 1 from {} where scope = {} and deadline > {}", table(expiry_schema),
+                  scope_of(xid.cluster_id, resource_), xid.deadline_ms());
+  bool is_below = false;
+  with_table("reading vow_expiry", [&](const RunFunction& run) { is_below = !run(sql).rows.empty(); });
+  return is_below;
+}
+
+std::int64_t Store::cutoff(const RunFunction& run, const expiry_scope& scope) const {
+  const std::int64_t now = number(run(fmt::format("select {}", dialect_.now)).rows.at(0).at(0));
+  return std::min(now - retention_.count(), scope.finished_before);
+}
+
+void Store::delete_below(std::uint32_t cluster_id, std::int64_t cutoff, const std::string& statement) {
+  // One-phase commits, which have the cluster ID 0, get no commands.
+  const std::string raise_bound = cluster_id == 0
+                                      ? ""
+                                      : fmt::format(fmt::runtime(dialect_.raise_bound), table(expiry_schema),
+                                                    scope_of(cluster_id, resource_), cutoff);
+  with_table("removing expired rows", [&](const RunFunction& run) {
+    if (!raise_bound.empty()) run(raise_bound);
+    run(statement);
+  });
+}
+
+bool Store::remove_expired_markers(const expiry_scope& scope) {
+  if (dialect_.delete_markers.empty()) return false;
+  const std::string markers = table(marker_schema);
+
+  for (int i = 0; i < max_expiry_batches; ++i) {
+    // Deleting an exact number keeps InnoDB from waiting for the next marker, which may be prepared.
+    std::int64_t before = 0;
+    std::int64_t count = 0;
+    std::string is_expired;
+    with_table("counting expired markers", [&](const RunFunction& run) {
+      before = cutoff(run, scope);
+      is_expired = fmt::format("scope = {} and deadline < {}", scope_of(scope.cluster_id, resource_), before);
+      const query_result counted =
+          run(fmt::format("select count(*) from (select 1 from {} where {} limit {}) as expired", markers,
+                          is_expired, marker_batch_rows));
+      count = number(counted.rows.at(0).at(0));
+    });
+    if (count == 0) return false;
+
+    try {
+      delete_below(scope.cluster_id, before,
+                   fmt::format(fmt::runtime(dialect_.delete_markers), markers, is_expired, count));
+    } catch (const error& cause) {
+      // A lock timeout: an old branch is still prepared, which the scan has reported.
+      if (cause.code() != "VOW-5231") throw;
+      return false;
+    }
+    if (count < marker_batch_rows) return false;
+  }
+  return true;
+}
+
+}  // namespace vow::sql

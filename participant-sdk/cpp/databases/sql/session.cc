@@ -1,0 +1,82 @@
+#include "participant-sdk/cpp/databases/sql/session.h"
+
+#include <utility>
+
+#include "participant-sdk/cpp/support/scope_exit.h"
+
+namespace vow::sql {
+namespace {
+
+constexpr std::chrono::minutes max_session_age{30};
+// Lets a lock timeout that ends at the deadline report the better error.
+constexpr std::chrono::milliseconds deadline_grace{500};
+
+}  // namespace
+
+Session::Session(std::unique_ptr<connection> conn, Watchdog& watchdog, Role role,
+                 std::chrono::milliseconds lock_timeout)
+    : connection_(std::move(conn)),
+      watchdog_(watchdog),
+      socket_(watchdog, connection_->socket()),
+      timeout_(role == Role::control ? request_timeout : request_timeout + lock_timeout) {}
+
+query_result Session::run(const std::string& sql, std::string* notices) {
+  if (!has_deadline_) socket_.set_deadline(std::chrono::steady_clock::now() + timeout_);
+  const sdk::ScopeExit disarm([&] {
+    if (!has_deadline_) clear_deadline();
+  });
+
+  try {
+    return notices == nullptr ? connection_->run(sql) : connection_->run_with_notices(sql, *notices);
+  } catch (const failure& cause) {
+    throw failure(describe_error(cause));
+  }
+}
+
+void Session::run_throttled(const std::string& sql) {
+  watchdog_.throttle(socket_, [&] { run_replicated(sql); });
+}
+
+void Session::set_deadline(Instant deadline) {
+  has_deadline_ = true;
+  socket_.set_deadline(deadline == Instant::max() ? deadline : deadline + deadline_grace);
+}
+
+void Session::clear_deadline() {
+  has_deadline_ = false;
+  socket_.set_deadline(Instant::max());
+}
+
+error_info Session::describe_error(const std::exception& cause) const {
+  const auto* const known = dynamic_cast<const failure*>(&cause);
+  error_info info = known != nullptr ? known->info() : connection_->describe_error(cause);
+  info.message = trimmed(std::move(info.message));
+
+  // The driver would blame the server for closing the connection.
+  if (known != nullptr && has_timed_out()) {
+    info.message = "Vow closed the connection, because its deadline passed or the primary changed";
+    info.connection_lost = true;
+  }
+  return info;
+}
+
+bool Session::is_reusable() const {
+  return socket_.is_current() && !has_timed_out() &&
+         std::chrono::steady_clock::now() < opened_at_ + max_session_age;
+}
+
+void Session::release_to_pool() noexcept {
+  try {
+    if (!release_sql_.empty()) run(release_sql_);
+    connection_->release_to_pool();
+  } catch (const std::exception&) {
+    // The connection is closed instead.
+  }
+}
+
+std::string trimmed(std::string message) {
+  while (!message.empty() && (message.back() == '\n' || message.back() == ' ')) message.pop_back();
+  return message;
+}
+
+}  // namespace vow::sql

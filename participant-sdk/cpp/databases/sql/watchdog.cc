@@ -1,0 +1,106 @@
+#include "participant-sdk/cpp/databases/sql/watchdog.h"
+
+#include <cerrno>
+#include <stdexcept>
+#include <system_error>
+
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+
+#include "participant-sdk/cpp/support/scope_exit.h"
+
+namespace vow::sql {
+namespace {
+
+constexpr std::size_t max_abandoned_attempts = 256;
+constexpr std::chrono::seconds admission_timeout{2};
+
+// Ignores errors, because a Unix socket has no TCP options.
+void enable_keepalive(int descriptor) {
+  const auto set = [&](int level, int option, int value) {
+    (void)::setsockopt(descriptor, level, option, &value, sizeof(value));
+  };
+  set(SOL_SOCKET, SO_KEEPALIVE, 1);
+  set(IPPROTO_TCP, TCP_KEEPIDLE, 2);
+  set(IPPROTO_TCP, TCP_KEEPINTVL, 1);
+  set(IPPROTO_TCP, TCP_USER_TIMEOUT, 5'000);
+}
+
+}  // namespace
+
+Watchdog::Socket::Socket(Watchdog& watchdog, int descriptor)
+    : watchdog_(watchdog),
+      descriptor_(::fcntl(descriptor, F_DUPFD_CLOEXEC, 0)),
+      generation_(watchdog.generation_) {
+  if (descriptor < 0) return;
+  if (descriptor_ < 0) throw std::system_error(errno, std::generic_category(), "cannot duplicate the socket");
+  enable_keepalive(descriptor_);
+
+  const std::lock_guard lock(watchdog_.mutex_);
+  watchdog_.sockets_.insert(this);
+}
+
+Watchdog::Socket::~Socket() {
+  if (descriptor_ < 0) return;
+  const std::lock_guard lock(watchdog_.mutex_);
+  watchdog_.sockets_.erase(this);
+  ::close(descriptor_);
+}
+
+void Watchdog::Socket::shut_down() {
+  if (!is_shut_down_.exchange(true)) (void)::shutdown(descriptor_, SHUT_RDWR);
+}
+
+void Watchdog::shut_down_overdue() {
+  const Instant now = std::chrono::steady_clock::now();
+  const std::lock_guard lock(mutex_);
+  for (Socket* const socket : sockets_) {
+    if (socket->deadline_.load() <= now) socket->shut_down();
+  }
+
+  // Close the connections that have arrived too late.
+  abandoned_.remove_if([](const Attempt& attempt) {
+    return attempt.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
+  });
+}
+
+void Watchdog::shut_down_outdated() {
+  const std::lock_guard lock(mutex_);
+  for (Socket* const socket : sockets_) {
+    if (!socket->is_current()) socket->shut_down();
+  }
+}
+
+std::unique_ptr<connection> Watchdog::connect(const connect_function& connect) {
+  if (const std::lock_guard lock(mutex_); abandoned_.size() >= max_abandoned_attempts)
+    throw std::runtime_error(
+        "too many earlier attempts have not returned; set a timeout in the connect function");
+
+  Attempt attempt = std::async(std::launch::async, std::cref(connect));
+  if (attempt.wait_for(request_timeout) == std::future_status::ready) return attempt.get();
+
+  const std::lock_guard lock(mutex_);
+  abandoned_.push_back(std::move(attempt));
+  throw std::runtime_error("the server did not respond within 5 s");
+}
+
+void Watchdog::throttle(const Socket& socket, const std::function<void()>& request) {
+  std::unique_lock admission(admission_, std::defer_lock);
+  // The codes are those of "too many connections", which the throttle prevents.
+  if (is_throttled_ && !admission.try_lock_until(std::chrono::system_clock::now() + admission_timeout))
+    throw failure(
+        {.sqlstate = "53300",
+         .code = 1040,
+         .message = "earlier commits have timed out; check the server and its synchronous standby"});
+
+  const bool was_open = !socket.is_shut_down();
+  const sdk::ScopeExit detect_timeout([&] {
+    if (was_open && socket.is_shut_down()) is_throttled_ = true;
+  });
+  request();
+  is_throttled_ = false;
+}
+
+}  // namespace vow::sql

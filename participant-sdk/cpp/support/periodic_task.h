@@ -1,0 +1,42 @@
+// A thread that calls a function at an interval until it is destroyed.
+#pragma once
+
+#include <chrono>
+#include <condition_variable>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <thread>
+#include <utility>
+
+#include <unistd.h>
+
+namespace vow::sdk {
+
+class PeriodicTask {
+ public:
+  // The first call starts immediately. `task` must not throw.
+  PeriodicTask(std::chrono::milliseconds interval, std::function<void()> task)
+      : thread_(std::make_unique<std::jthread>(run, interval, std::move(task))) {}
+  // Waits for a running call. The child of a fork() has no thread to join.
+  ~PeriodicTask() {
+    if (owner_ != ::getpid()) (void)thread_.release();
+  }
+
+ private:
+  static void run(const std::stop_token& stop, std::chrono::milliseconds interval,
+                  const std::function<void()>& task) {
+    std::mutex mutex;
+    std::condition_variable_any stopped;
+    while (!stop.stop_requested()) {
+      task();
+      std::unique_lock lock(mutex);
+      stopped.wait_for(lock, stop, interval, [] { return false; });
+    }
+  }
+
+  const ::pid_t owner_ = ::getpid();
+  std::unique_ptr<std::jthread> thread_;
+};
+
+}  // namespace vow::sdk

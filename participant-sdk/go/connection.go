@@ -1,0 +1,290 @@
+package vow
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/url"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	lockTimeout    = 2 * time.Second // ends the deadlocks that span several databases
+	poolTimeout    = 5 * time.Second // includes connecting
+	requestTimeout = 5 * time.Second
+	turnTimeout    = 2 * time.Second // for which a write waits while the database is stalled
+)
+
+var (
+	errTimedOut   = errors.New("the database did not respond in time")
+	errOldPrimary = errors.New("the connection was closed after a failover")
+	errReadOnly   = errors.New("the server is a standby or read-only")
+	errStalled    = errors.New("an earlier write has timed out, and the database may be waiting for a standby")
+)
+
+// Conn is a connection of a driver adapter, such as the package vowpgx. Applications do not use it.
+//
+// If the context of a request ends, the adapter closes the socket. It must not cancel a request without arguments,
+// because the server would stop waiting for its standby.
+type Conn interface {
+	// Exec runs a statement. For PostgreSQL and without arguments, it also runs several.
+	Exec(ctx context.Context, query string, args ...any) (sql.Result, error)
+	// Query returns rows as text, with "" for NULL. Statements before a ";\n" return no rows, and form one transaction
+	// with the query.
+	Query(ctx context.Context, query string, args ...any) ([][]string, error)
+	// State returns the same object for the lifetime of the server's session.
+	State() *ConnState
+	// CloseSocket ends the session. It may run concurrently with any other method.
+	CloseSocket()
+	// Release returns the connection to its pool, or closes it.
+	Release(reusable bool)
+}
+
+// ConnState is the SDK's data about a [Conn].
+type ConnState struct {
+	PID uint32 // the process ID from PostgreSQL's handshake, or 0 if the driver hides it
+	// ReportsCancelledWaits promises that a request without arguments fails with the SQLSTATE 57014 if PostgreSQL warns
+	// that its wait for a synchronous standby was cancelled. A server with such standbys requires that.
+	ReportsCancelledWaits bool
+
+	ready, direct bool   // the session is configured; it has no pooler
+	durable       string // PostgreSQL's statements that make a transaction wait for the standbys
+}
+
+// Pool is a connection pool of a driver adapter.
+type Pool interface {
+	// Acquire returns [context.DeadlineExceeded] itself only if all connections stayed in use.
+	Acquire(ctx context.Context) (Conn, error)
+	// Reset closes the idle connections, and the others when they are released.
+	Reset()
+	Close()
+}
+
+// Pools are the pools of a resource. They are separate because a user of one may wait for a lock that only a user
+// of the next can release.
+type Pools struct {
+	work     Pool // xa branches, other tries and saga steps
+	tries    Pool // tries of a transaction that already holds the connection of an xa branch
+	barriers Pool // confirms and cancels
+	control  Pool // phase two of xa branches, and recovery
+	monitor  Pool // one connection, or the overlapping attempts to replace it
+}
+
+// NewPools adds the SDK's own pools to that for the application's work, which has up to maxConns connections.
+func NewPools(work Pool, maxConns int, newPool func(size int) Pool) Pools {
+	return Pools{work: work, tries: newPool(4), barriers: newPool(4), control: newPool(max(4, maxConns/2)),
+		monitor: newPool(int(poolTimeout/monitorInterval) + 1)}
+}
+
+func (p Pools) each(fn func(Pool)) {
+	for _, pool := range []Pool{p.work, p.tries, p.barriers, p.control, p.monitor} {
+		fn(pool)
+	}
+}
+
+// connection is one use of a Conn, from its pool and back. It adds the deadlines.
+type connection struct {
+	native    Conn
+	state     *ConnState
+	resource  *Resource
+	isControl bool          // it never runs application work
+	timeout   time.Duration // of each request of the SDK; 0 for none
+	readOnly  atomic.Bool   // PostgreSQL has rejected a write
+
+	alive      context.Context         // ends with sever or release
+	sever      context.CancelCauseFunc // closes the socket from any goroutine, unless the connection is released
+	keepSocket func() bool             // disables sever, and reports whether that was in time
+}
+
+// take returns a connection, which may be new and not yet configured.
+func (r *Resource) take(ctx context.Context, pool Pool) (*connection, error) {
+	waiting, cancel := context.WithTimeout(ctx, poolTimeout)
+	defer cancel()
+	native, err := pool.Acquire(waiting)
+	if err == context.DeadlineExceeded && ctx.Err() == nil {
+		return nil, r.dialect.wrap(opWaitForPool, fmt.Sprint(r.options.MaxConns), err)
+	}
+	if err != nil {
+		return nil, r.dialect.wrap(opConnect, r.name, err)
+	}
+
+	c := &connection{native: native, state: native.State(), resource: r, timeout: requestTimeout,
+		isControl: pool == r.pools.control || pool == r.pools.monitor}
+	c.alive, c.sever = context.WithCancelCause(context.Background())
+	c.keepSocket = context.AfterFunc(c.alive, native.CloseSocket)
+	r.inUse.Store(c, r.generation.Load())
+	return c, nil
+}
+
+// configure sets up a new connection, and fails unless it leads to the primary.
+func (c *connection) configure(ctx context.Context) error {
+	if c.state.ready {
+		return nil
+	}
+
+	r := c.resource
+	err := r.dialect.connect(ctx, c)
+	if err == nil && r.server != nil {
+		err = r.server.checkPrimary(ctx, c)
+	}
+	if err != nil && as[*Error](err) == nil {
+		return r.dialect.wrap(opConnect, r.name, err)
+	}
+
+	c.state.ready = err == nil
+	return err
+}
+
+func (c *connection) release(reusable bool) {
+	isOpen := c.keepSocket() && c.alive.Err() == nil
+	c.sever(nil)
+	c.resource.inUse.Delete(c)
+	c.native.Release(reusable && isOpen && !c.readOnly.Load())
+}
+
+// acquire returns a connection on which first has succeeded. It skips idle connections that turn out to be dead, so
+// first must be safe to repeat.
+func (r *Resource) acquire(ctx context.Context, pool Pool, first func(*connection) error) (*connection, error) {
+	for {
+		conn, err := r.take(ctx, pool)
+		if err != nil {
+			return nil, err
+		}
+
+		wasIdle := conn.state.ready
+		if err = conn.configure(ctx); err == nil {
+			err = protect(func() error { return first(conn) })
+		}
+		if err == nil {
+			return conn, nil
+		}
+
+		// After a timeout, each further idle connection would probably take as long.
+		conn.release(false)
+		if !wasIdle || !r.dialect.isLost(err) || isTimeout(err) || ctx.Err() != nil {
+			return nil, err
+		}
+	}
+}
+
+// withControl runs an idempotent function on a control connection.
+func (r *Resource) withControl(ctx context.Context, fn func(*connection) error) error {
+	conn, err := r.acquire(ctx, r.pools.control, fn)
+	if err == nil {
+		conn.release(true)
+	}
+	return err
+}
+
+// bind returns a context that also ends with the connection. Nothing else interrupts a statement of database/sql.
+func (c *connection) bind(ctx context.Context) (context.Context, context.CancelFunc) {
+	bound, cancel := context.WithCancel(ctx)
+	stop := context.AfterFunc(c.alive, cancel)
+	return bound, func() {
+		stop()
+		cancel()
+	}
+}
+
+// observe inspects the result of any statement, of the SDK or the application.
+func (c *connection) observe(err error) {
+	if err != nil && hasState(err, "25006") {
+		c.readOnly.Store(true)
+	}
+}
+
+// request sends one of the SDK's requests under the connection's timeout.
+func (c *connection) request(ctx context.Context, send func(context.Context) error) error {
+	if c.timeout > 0 && c.resource.server != nil {
+		defer time.AfterFunc(c.timeout, func() { c.sever(errTimedOut) }).Stop()
+	}
+	ctx, cancel := c.bind(ctx)
+	defer cancel()
+
+	err := send(ctx)
+	if err == nil {
+		return nil
+	}
+	c.observe(err)
+	return cmp.Or(context.Cause(c.alive), err)
+}
+
+func (c *connection) exec(ctx context.Context, statement string, args ...any) (result sql.Result, err error) {
+	err = c.request(ctx, func(ctx context.Context) error {
+		result, err = c.native.Exec(ctx, statement, args...)
+		return err
+	})
+	return result, err
+}
+
+func (c *connection) execAll(ctx context.Context, statements ...string) error {
+	for _, statement := range statements {
+		if _, err := c.exec(ctx, statement); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *connection) query(ctx context.Context, query string, args ...any) (rows [][]string, err error) {
+	err = c.request(ctx, func(ctx context.Context) error {
+		rows, err = c.native.Query(ctx, query, args...)
+		return err
+	})
+	return rows, err
+}
+
+// queryRow returns the first row of a query that always has one.
+func (c *connection) queryRow(ctx context.Context, query string) ([]string, error) {
+	rows, err := c.query(ctx, query)
+	if err != nil || len(rows) == 0 {
+		return nil, cmp.Or(err, sql.ErrNoRows)
+	}
+	return rows[0], nil
+}
+
+// admit runs a prepare or a local commit. After a timeout, it runs one at a time until one succeeds, because a session
+// that waits for a standby outlives its socket, and such sessions would fill the server.
+func (r *Resource) admit(write func() error) error {
+	if r.stalled.Load() {
+		select {
+		case r.turn <- struct{}{}:
+			defer func() { <-r.turn }()
+		case <-time.After(turnTimeout):
+			return errTransient.with(r.name, errStalled)
+		}
+	}
+
+	err := write()
+	if err == nil || isTimeout(err) {
+		r.stalled.Store(err != nil)
+	}
+	return err
+}
+
+// isTimeout recognizes the deadlines of the SDK and of the kernel.
+func isTimeout(err error) bool {
+	socketErr := as[*net.OpError](err)
+	return errors.Is(err, errTimedOut) || socketErr != nil && socketErr.Timeout()
+}
+
+// isNetworkError recognizes a lost connection without importing the drivers.
+func isNetworkError(err error) bool {
+	if as[*url.Error](err) != nil {
+		return false // an HTTP request of the application
+	}
+	for _, lost := range []error{errTimedOut, errOldPrimary, io.ErrUnexpectedEOF, driver.ErrBadConn, sql.ErrConnDone} {
+		if errors.Is(err, lost) {
+			return true
+		}
+	}
+	return as[*net.OpError](err) != nil || containsAny(err.Error(), "invalid connection", "conn closed")
+}
+
+func isLockTimeout(err error) bool { return hasState(err, "55P03") || mysqlNumber(err) == 1205 }

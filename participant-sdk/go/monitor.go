@@ -1,0 +1,80 @@
+package vow
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+)
+
+const (
+	monitorInterval  = time.Second
+	maxGenerationAge = 30 * time.Minute // bounds the age of every connection
+)
+
+// keepMonitoring makes the pools follow the primary. Each iteration is one generation of connections.
+func (r *Resource) keepMonitoring() {
+	ctx := r.client.ctx
+	for {
+		err := r.watchPrimary(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		if err != nil {
+			r.client.log.Warn("reconnecting to the database", "resource", r.name, "error", err)
+		}
+
+		r.pools.each(Pool.Reset)
+		current := r.generation.Add(1)
+		r.awaitPrimary(ctx)
+
+		// A frozen or demoted server keeps its connections open. Any other error may concern only the monitor's.
+		if isTimeout(err) || errors.Is(err, errReadOnly) {
+			for conn, generation := range r.inUse.Range {
+				if generation.(int64) < current {
+					conn.(*connection).sever(errOldPrimary)
+				}
+			}
+		}
+		notify(r.reconnected)
+	}
+}
+
+// watchPrimary checks one connection until that fails, the generation is too old, or ctx ends.
+func (r *Resource) watchPrimary(ctx context.Context) error {
+	conn, err := r.connectMonitor(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.release(false)
+
+	for start := time.Now(); time.Since(start) < maxGenerationAge && sleep(ctx, monitorInterval); {
+		if err := r.server.checkPrimary(ctx, conn); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitPrimary returns when the monitor's pool has a connection to a primary, or ctx ends. Its attempts overlap,
+// because one that reaches a frozen server takes the whole timeout.
+func (r *Resource) awaitPrimary(ctx context.Context) {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+
+	var attempts sync.WaitGroup
+	for ctx.Err() == nil {
+		attempts.Go(func() {
+			if conn, err := r.connectMonitor(ctx); err == nil {
+				conn.release(true)
+				stop()
+			}
+		})
+		sleep(ctx, monitorInterval)
+	}
+	attempts.Wait()
+}
+
+func (r *Resource) connectMonitor(ctx context.Context) (*connection, error) {
+	return r.acquire(ctx, r.pools.monitor, func(*connection) error { return nil })
+}

@@ -1,0 +1,150 @@
+package vowpgx
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"vow.invalid/vow"
+)
+
+var errWaitCancelled error = &pgconn.PgError{
+	Severity: "ERROR", Code: "57014", Message: "the wait for a synchronous standby was cancelled",
+}
+
+// conn is the vow.Conn of a pooled connection.
+type conn struct {
+	pool   *pgxpool.Pool
+	pooled *pgxpool.Conn
+	native *pgx.Conn
+	state  *vow.ConnState
+}
+
+func (c *conn) State() *vow.ConnState { return c.state }
+
+func (c *conn) CloseSocket() {
+	socket := c.native.PgConn().Conn()
+	if secure, ok := socket.(*tls.Conn); ok {
+		socket = secure.NetConn() // the closing alert could block
+	}
+	socket.Close()
+}
+
+// close ends the session without a cancel request.
+func (c *conn) close() {
+	c.CloseSocket()
+	c.native.Close(context.Background())
+}
+
+func (c *conn) Release(reusable bool) {
+	if reusable {
+		c.pooled.Release()
+		return
+	}
+
+	// The pool would keep the slot for 15 s while pgx tries to cancel an application's statement on a frozen server.
+	c.close()
+	c.pooled.Hijack()
+	if hook := c.pool.Config().BeforeClose; hook != nil {
+		hook(c.native)
+	}
+}
+
+func (c *conn) Exec(ctx context.Context, query string, args ...any) (sql.Result, error) {
+	if len(args) == 0 {
+		_, err := c.Query(ctx, query)
+		return driver.ResultNoRows, err
+	}
+	// The SDK's statements rarely repeat, so they bypass the statement cache.
+	tag, err := c.native.Exec(ctx, query, append([]any{pgx.QueryExecModeExec}, args...)...)
+	return driver.RowsAffected(tag.RowsAffected()), err
+}
+
+func (c *conn) Query(ctx context.Context, query string, args ...any) ([][]string, error) {
+	if len(args) > 0 {
+		return nil, errors.ErrUnsupported // only the MySQL dialect binds arguments of queries
+	}
+	session := c.native.PgConn()
+	if session.IsBusy() || session.IsClosed() || ctx.Err() != nil {
+		return nil, session.Exec(ctx, query).Close() // fails with pgx's own error, and sends nothing
+	}
+
+	keepSocket := context.AfterFunc(ctx, c.CloseSocket)
+	result, err := exchange(session, query)
+	if !keepSocket() {
+		err = ctx.Err()
+	}
+	if err != nil {
+		c.close()
+	}
+	return result.rows, cmp.Or(result.failure, err)
+}
+
+// response is the server's response to a simple query.
+type response struct {
+	rows    [][]string
+	failure error
+}
+
+// exchange runs a simple query, and returns an error only if the connection fails. It reads the messages itself,
+// because an existing pool accepts no notice handler, and because pgx sends a cancel request after any failed read.
+func exchange(session *pgconn.PgConn, query string) (result response, err error) {
+	session.Frontend().SendQuery(&pgproto3.Query{String: query})
+	if err := session.Frontend().Flush(); err != nil {
+		return result, err
+	}
+
+	for running := countStatements(query); ; {
+		var message pgproto3.BackendMessage
+		if running > 0 {
+			message, err = session.Frontend().Receive()
+		} else {
+			// Nothing is left to cancel, and pgx must see the state of the transaction.
+			message, err = session.ReceiveMessage(context.Background())
+		}
+		if err != nil {
+			return result, err
+		}
+
+		switch message := message.(type) {
+		case *pgproto3.DataRow:
+			row := make([]string, len(message.Values))
+			for i, value := range message.Values {
+				row[i] = string(value)
+			}
+			result.rows = append(result.rows, row)
+		case *pgproto3.NoticeResponse:
+			// The server reports a cancelled wait for its standby as success with this warning.
+			if message.Routine == "SyncRepWaitForLSN" {
+				result.failure = errWaitCancelled
+			}
+		case *pgproto3.CommandComplete:
+			running--
+		case *pgproto3.ErrorResponse:
+			result.failure = pgconn.ErrorResponseToPgError(message)
+			running = 0
+		case *pgproto3.ReadyForQuery:
+			return result, nil
+		}
+	}
+}
+
+// countStatements counts the SDK's statements, in which only the quoted name of a schema can contain a semicolon.
+func countStatements(query string) int {
+	count := 1
+	for i, part := range strings.Split(query, `"`) {
+		if i%2 == 0 {
+			count += strings.Count(part, ";")
+		}
+	}
+	return count
+}

@@ -1,0 +1,127 @@
+package vow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// deadlineGrace lets a statement end through its context, with the clearer error, before its socket is closed.
+const deadlineGrace = 500 * time.Millisecond
+
+// errUnproven means that only the marker can show the outcome of phase two, usually because the branch is missing.
+var errUnproven = errors.New("the outcome of the branch needs a probe")
+
+// scope separates the markers and the expiry bounds of the clusters and resources that share a table.
+func (r *Resource) scope(cluster uint64) int64 {
+	return int64(fnv1a(fmt.Sprintf("%d.%s", cluster, r.name)))
+}
+
+// markerKey returns the primary key of the branch's row in vow_xa, as SQL. The branch inserts that row as its last
+// statement, so the row commits if and only if the work does.
+func (b *branch) markerKey() string {
+	x, _ := parseXID(b.XID)
+	return fmt.Sprintf("%d, %d, '%s', '%s'", b.resource.scope(x.cluster), x.deadlineMs(), b.XID, b.Branch)
+}
+
+// begin starts the xa branch on a connection, which it keeps until the prepare or the deadline.
+func (b *branch) begin(ctx context.Context, deadline time.Time) error {
+	r := b.resource
+	if r.xaError != nil {
+		return r.xaError
+	}
+
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	conn, err := r.acquire(ctx, r.pools.work, func(conn *connection) error {
+		conn.timeout = 0
+		return r.server.begin(ctx, conn, b, deadline)
+	})
+	if time.Now().After(deadline) {
+		if err == nil {
+			conn.release(false)
+		}
+		return errDeadlinePassed.with(r.name, "begin")
+	}
+	if err != nil {
+		return err
+	}
+
+	b.conn, b.access = conn, &Access{conn: conn}
+	b.deadline = time.AfterFunc(time.Until(deadline)+deadlineGrace, func() { conn.sever(errTimedOut) })
+	r.client.branches.claim(b.branchID.String(), nil) // the random nonce makes it free
+	return nil
+}
+
+// isActive reports whether the branch is an xa branch that is not yet prepared.
+func (b *branch) isActive() bool { return b.conn != nil }
+
+func (b *branch) disconnect(reusable bool) {
+	b.deadline.Stop()
+	b.conn.release(reusable)
+	b.conn = nil
+}
+
+// prepare succeeds only if the server acknowledges it. Otherwise recovery rolls back the branch if it was prepared.
+func (b *branch) prepare(ctx context.Context) error {
+	r := b.resource
+	err := r.admit(func() error { return r.server.prepare(ctx, b) })
+	b.disconnect(err == nil)
+	if err != nil {
+		b.release("")
+	}
+	return err
+}
+
+// abort rolls back an active branch. If that fails, closing the connection does.
+func (b *branch) abort(ctx context.Context) {
+	b.conn.timeout = requestTimeout
+	err := b.resource.server.abort(ctx, b)
+	b.disconnect(err == nil)
+	b.release("")
+}
+
+// finishPrepared runs phase two of an xa branch. Only a branch from a listing can fail with errUnproven.
+func (b *branch) finishPrepared(ctx context.Context, commit bool) error {
+	r := b.resource
+	var result error // leaves the connection reusable
+	err := r.withControl(ctx, func(conn *connection) error {
+		proven, err := r.server.finish(ctx, conn, b.branchID, commit)
+		switch {
+		case err != nil || proven:
+		case b.isFromListing:
+			result = errUnproven // its marker may belong to another resource or schema
+		default:
+			result, err = b.checkMarker(ctx, conn, commit)
+		}
+		return err
+	})
+
+	if err != nil && as[*Error](err) == nil {
+		return r.server.wrapFinish(b.branchID, commit, err)
+	}
+	if err != nil {
+		return err
+	}
+	return result
+}
+
+// checkMarker returns a mismatch if a missing branch does not have the intended outcome.
+func (b *branch) checkMarker(ctx context.Context, conn *connection, commit bool) (mismatch, err error) {
+	r := b.resource
+	if expired, err := r.hasExpired(ctx, conn, b.XID); expired || err != nil {
+		return nil, err
+	}
+
+	nonce, err := r.server.probe(ctx, conn, b)
+	switch {
+	case err != nil:
+		return nil, err
+	case commit && nonce != b.Nonce:
+		return errBranchLost.with(b.branchID), nil
+	case !commit && nonce == b.Nonce:
+		return errBranchCommittedManually.with(b.branchID), nil
+	}
+	return nil, nil
+}

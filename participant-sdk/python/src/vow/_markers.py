@@ -1,0 +1,95 @@
+"""The tables vow_xa and vow_expiry, which tell the outcome of a branch that is no longer prepared.
+
+A branch inserts its marker as its last statement, so the marker commits if and only if the work does. Rows are deleted
+only below the expiry bound, and every commit below that bound has been confirmed.
+"""
+
+from __future__ import annotations
+
+import functools
+from typing import TYPE_CHECKING, Any
+
+from ._errors import Error, fail
+from ._link import REQUEST_TIMEOUT, Link
+from ._names import Preparation, Xid, fnv1a
+
+if TYPE_CHECKING:
+    from ._database import Database
+    from ._work import Work
+
+_EXPIRY_BATCH = 1000
+
+
+@functools.lru_cache(1024)
+def scope(cluster_id: int, resource: str) -> int:
+    return (fnv1a(f"{cluster_id}.{resource}") + 2**63) % 2**64 - 2**63
+
+
+def marker_key(preparation: Preparation, resource: str) -> str:
+    xid = Xid.parse(preparation.xid)
+    return f"{scope(xid.cluster_id, resource)}, {xid.deadline_ms}, '{preparation.xid}', '{preparation.branch}'"
+
+
+class Markers:
+    """The statements on the two tables of one database."""
+
+    def __init__(self, database: Database[Any]) -> None:
+        self._database = database
+        self._resource = database.name
+        self._bounds = database._table("vow_expiry")
+        self._table = "vow_xa" if database._without_xa else database._table("vow_xa")
+
+    def prepare(self, link: Link[Any], preparation: Preparation) -> None:
+        link.prepare(preparation, self._table, marker_key(preparation, self._resource))
+
+    def verify(self, link: Link[Any], preparation: Preparation, action: str) -> None:
+        """Raises an error unless a missing branch has the outcome of the action, also on the standbys."""
+        try:
+            if self.has_expired(link, preparation):
+                return
+            link.set_timeout(REQUEST_TIMEOUT)
+            nonce = link.probe(self._table, marker_key(preparation, self._resource))
+        except link.DRIVER_ERROR as error:
+            raise link.phase_two_error(error, preparation, action) from error
+
+        if action == "commit" and nonce != preparation.nonce:
+            raise fail("branch_lost", name=preparation)
+        if action == "rollback" and nonce == preparation.nonce:
+            raise fail("branch_committed_manually", name=preparation)
+
+    def has_expired(self, connection: Link[Any] | Work[Any], preparation: Preparation) -> bool:
+        """Returns true if the branch is below the expiry bound, so that its row may have been deleted."""
+        xid = Xid.parse(preparation.xid)
+        sql = f"select deadline from {self._bounds} where scope = {scope(xid.cluster_id, self._resource)} limit 1"
+        return any(xid.deadline_ms < bound for (bound,) in connection.query(sql))
+
+    def delete_below(self, cluster_id: int, cutoff: int, delete: str) -> None:
+        """Raises the expiry bound to the cutoff, and executes a statement that deletes markers or barrier rows."""
+
+        # Both statements use one connection, so no server has the deletion without the bound.
+        def execute(link: Link[Any]) -> None:
+            if cluster_id:
+                values = {"table": self._bounds, "scope": scope(cluster_id, self._resource), "cutoff": cutoff}
+                link.query(link.RAISE_BOUND.format(**values))
+            link.query(delete)
+
+        self._database._pools.control.run("deleting expired rows", execute)
+
+    def expire(self, cluster_id: int, cutoff: int) -> bool:
+        """Deletes a batch of expired markers, and returns true if it was full."""
+        sql = self._database._link_type
+        expired = f"{self._table} where scope = {scope(cluster_id, self._resource)} and deadline < {cutoff}"
+        query = f"select count(*) from (select 1 from {expired} limit {_EXPIRY_BATCH}) as expired limit 1"
+        count = int(self._database._query("scanning vow_xa", query)[0][0])
+        if not count:
+            return False
+
+        # The exact limit keeps InnoDB from waiting for the next marker, which may be prepared.
+        rows = f"{expired} order by deadline limit {count}"
+        try:
+            self.delete_below(cluster_id, cutoff, sql.DELETE_BATCH.format(table=self._table, rows=rows))
+        except Error as error:
+            if sql.classify(error.__cause__ or error) != "lock_timeout":
+                raise
+            return False
+        return count == _EXPIRY_BATCH

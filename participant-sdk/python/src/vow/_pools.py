@@ -1,0 +1,251 @@
+"""The connections to one database. They have deadlines, and follow the primary through a failover."""
+
+from __future__ import annotations
+
+import contextlib
+import math
+import threading
+import time
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING, Generic, TypeVar
+
+from ._errors import fail
+from ._link import REQUEST_TIMEOUT, C, Link
+from ._threads import log, spawn
+
+if TYPE_CHECKING:
+    from ._database import Database
+
+T = TypeVar("T")
+_MIN_PHASE_TWO_CONNECTIONS = 4
+_DEADLINE_INTERVAL = 0.2
+_MONITOR_INTERVAL = 1
+_RECONNECT_INTERVAL = 0.5
+_THROTTLE_TIMEOUT = 2
+_MAX_GENERATION_AGE = 30 * 60
+
+
+class Pool(Generic[C]):
+    """At most `size` connections, which are opened on demand."""
+
+    def __init__(self, pools: Pools[C], size: int, is_control: bool = False) -> None:
+        self.pools = pools
+        self._size = size
+        self._is_control = is_control
+        self._slots = threading.Semaphore(size)
+        self._idle: list[Link[C]] = []
+
+    def acquire(self, begin: Callable[[Link[C]], T]) -> tuple[Link[C], T]:
+        """Returns a connection and the result of `begin`, which is repeated if an idle connection is dead."""
+        database = self.pools.database
+        if not self._slots.acquire(timeout=database._pool_timeout):
+            raise database._exhausted(self._size)
+
+        try:
+            while True:
+                idle = self._take_idle()
+                link = idle or self.pools.open(self._is_control)
+                try:
+                    link.set_timeout(REQUEST_TIMEOUT)
+                    return link, begin(link)
+                except BaseException as error:
+                    self.pools.discard(link)
+                    if not idle or link.timed_out or link.classify(error.__cause__ or error) != "lost":
+                        raise
+        except BaseException:
+            self._slots.release()
+            raise
+
+    def release(self, link: Link[C], reuse: bool) -> None:
+        if self.pools.inherited:
+            return
+
+        if reuse and self.pools.can_reuse(link):
+            link.set_timeout(math.inf)
+            self._idle.append(link)
+        else:
+            self.pools.discard(link)
+        self._slots.release()
+
+    def run(self, operation: str, function: Callable[[Link[C]], T]) -> T:
+        """Calls an idempotent function outside any transaction."""
+
+        def translated(link: Link[C]) -> T:
+            try:
+                return function(link)
+            except link.DRIVER_ERROR as error:
+                raise link.translate(error, operation) from error
+
+        link, result = self.acquire(translated)
+        self.release(link, reuse=True)
+        return result
+
+    def close_idle(self) -> None:
+        while link := self._take_idle():
+            self.pools.discard(link)
+
+    def _take_idle(self) -> Link[C] | None:
+        with contextlib.suppress(IndexError):
+            while not self.pools.can_reuse(link := self._idle.pop()):
+                self.pools.discard(link)
+            return link
+        return None
+
+
+class Throttle(Generic[C]):
+    """Admits one prepare or local commit at a time after one has timed out, until one succeeds.
+
+    A session that waits for a standby outlives its socket, so unlimited attempts would use up the server's sessions.
+    """
+
+    def __init__(self, resource: str) -> None:
+        self._resource = resource
+        self._changed = threading.Condition()
+        self._is_active = False
+        self._admitted: Link[C] | None = None
+
+    @contextlib.contextmanager
+    def admit(self, link: Link[C], has_written: bool = True) -> Iterator[None]:
+        """Guards a prepare or commit. One without a write succeeds even without the standby, so it proves nothing."""
+        with self._changed:
+            if not self._changed.wait_for(lambda: not (self._is_active and self._admitted), _THROTTLE_TIMEOUT):
+                raise fail("transient", self._resource, "earlier commits have timed out; check the database's standbys")
+            if self._is_active:
+                self._admitted = link
+
+        succeeded = False
+        try:
+            yield
+            succeeded = True
+        finally:
+            with self._changed:
+                self._is_active = not (succeeded and has_written) and (self._is_active or link.timed_out)
+                if self._admitted is link:
+                    self._admitted = None
+                self._changed.notify_all()
+
+
+class Pools(Generic[C]):
+    """The pools of a database in one process. Their threads start on first use, so a forked child starts its own."""
+
+    def __init__(self, database: Database[C], size: int) -> None:
+        self.database = database
+        self.throttle = Throttle[C](database.name)
+        self.closed = threading.Event()
+        self.inherited = False
+        self._generation = 0
+        self._mutex = threading.Lock()  # guards the members below
+        self._links: set[Link[C]] = set()
+        self._watchdog: threading.Thread | None = None
+        self._monitor: threading.Thread | None = None
+
+        # Several writing connections in a process can corrupt a WAL database before SQLite 3.51.3.
+        self.work = self.confirmations = self.control = Pool(self, size)
+        if database._link_type.IS_SERVER:
+            # Application work can wait for the locks that a confirmation releases, and both for a prepared branch.
+            self.confirmations = Pool(self, _MIN_PHASE_TWO_CONNECTIONS)
+            self.control = Pool(self, max(_MIN_PHASE_TWO_CONNECTIONS, size // 2), is_control=True)
+
+    def open(self, is_control: bool, require_writable: bool = True) -> Link[C]:
+        """Returns a new connection, which the caller must pass to discard()."""
+        generation, deadline = self._generation, time.monotonic() + REQUEST_TIMEOUT
+        link = self.database._connect()
+        link.generation = generation
+
+        try:
+            # The driver may have spent its timeout on another host of its list.
+            link.set_timeout(max(1, deadline - time.monotonic()))
+            self._watch(link)
+            link.set_up(is_control, require_writable)
+        except BaseException:
+            self.discard(link)
+            raise
+        return link
+
+    def can_reuse(self, link: Link[C]) -> bool:
+        return link.generation == self._generation and not self.closed.is_set() and link.is_reusable()
+
+    def discard(self, link: Link[C]) -> None:
+        link.set_timeout(REQUEST_TIMEOUT)
+        link.close()
+        with self._mutex:
+            self._links.discard(link)
+
+    def close(self) -> None:
+        """Closes the idle connections, and the others when they are released."""
+        self.closed.set()
+        self._start_generation()
+        if self._monitor:
+            self._monitor.join(1)
+
+    def disown(self) -> None:
+        """Detaches a forked child from its parent's connections, without ending them."""
+        self.inherited = True
+        for link in self._links:
+            link.disown()
+
+    def _start_generation(self) -> None:
+        self._generation += 1
+        for pool in (self.work, self.confirmations, self.control):
+            pool.close_idle()
+
+    def _watch(self, link: Link[C]) -> None:
+        with self._mutex:
+            self._links.add(link)
+            if link.IS_SERVER:
+                self._watchdog = self._watchdog or spawn(f"deadlines-{self.database.name}", self._enforce_deadlines)
+                self._monitor = self._monitor or spawn(f"monitor-{self.database.name}", self._follow_primary)
+
+    def _enforce_deadlines(self) -> None:
+        """Runs while there are connections, because a request can outlast close()."""
+        while True:
+            time.sleep(_DEADLINE_INTERVAL)
+            with self._mutex:
+                if not self._links:
+                    self._watchdog = None
+                    return
+                for link in self._links:
+                    link.enforce_deadline()
+
+    def _follow_primary(self) -> None:
+        link = self._reconnect()
+        while link:
+            may_hang = self._monitor_generation(link)
+            self._start_generation()
+            if link := self._reconnect():
+                if may_hang:
+                    self._shut_down_old_generations()
+                self.database._scan_after_failover()
+
+    def _reconnect(self) -> Link[C] | None:
+        """Returns a connection to a writable server, or None after close()."""
+        while not self.closed.is_set():
+            try:
+                return self.open(is_control=True)
+            except Exception as error:
+                log.debug("the monitor of %s cannot connect: %s", self.database.name, error)
+                self.closed.wait(_RECONNECT_INTERVAL)
+        return None
+
+    def _monitor_generation(self, link: Link[C]) -> bool:
+        """Checks the server until the generation must end. Returns true if the server is silent or read-only."""
+        until = time.monotonic() + _MAX_GENERATION_AGE
+        try:
+            link.set_timeout(math.inf)
+            while time.monotonic() < until and not self.closed.wait(_MONITOR_INTERVAL):
+                link.set_timeout(REQUEST_TIMEOUT)
+                link.check_writable()
+                link.set_timeout(math.inf)
+            return False
+        except Exception as error:
+            link.enforce_deadline()  # the kernel's timeout may have come before the watchdog
+            log.warning("reconnecting to %s: %s", self.database.name, "no response" if link.timed_out else error)
+            return link.timed_out or link.classify(error) == "read_only"
+        finally:
+            self.discard(link)
+
+    def _shut_down_old_generations(self) -> None:
+        with self._mutex:
+            for link in self._links:
+                if link.generation < self._generation:
+                    link.shut_down()

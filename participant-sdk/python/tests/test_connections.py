@@ -1,0 +1,78 @@
+"""The deadlines of connections, and the threads that watch them."""
+
+import os
+import signal
+import socket
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from conftest import CREDIT, balance, databases, fork
+from processes import wait_until
+
+import vow
+from vow.mysql import MySQL
+
+
+@databases("postgres", "mysql")
+def test_deadline_ends_a_running_statement(client, database):
+    sleep = "sleep" if isinstance(database, MySQL) else "pg_sleep"
+    with pytest.raises(vow.RolledBack, match=r"VOW-5006.*cannot continue"), client.transaction(timeout=2):
+        database.connection().cursor().execute(f"select {sleep}(20)")
+
+
+@databases("mariadb")
+def test_local_statement_has_no_deadline(database):
+    with database.local() as connection:
+        connection.cursor().execute("select sleep(5.5)")
+        connection.cursor().execute(CREDIT)
+    assert balance(database) == 110
+
+
+def test_handshake_with_a_frozen_server_times_out(client, mariadb):
+    with ThreadPoolExecutor() as threads:
+        mariadb.process.signal(signal.SIGSTOP)
+        try:
+            error = threads.submit(MySQL, client, "frozen", mariadb.url("mysql"), connect_timeout=1).exception(20)
+        finally:
+            mariadb.process.signal(signal.SIGCONT)
+    assert (error.code, error.retryable) == ("VOW-5230", True)
+
+
+def test_socket_detects_a_silent_host(bank):
+    with bank.east.local() as connection, socket.socket(fileno=os.dup(connection.fileno())) as duplicate:
+        options = (socket.TCP_USER_TIMEOUT, socket.TCP_KEEPIDLE, socket.TCP_KEEPINTVL)
+        assert [duplicate.getsockopt(socket.IPPROTO_TCP, option) for option in options] == [5000, 2, 1]
+
+
+@databases("mariadb")
+def test_autocommit_does_not_reach_the_next_transaction(database):
+    with pytest.raises(vow.Misuse, match="VOW-5271"), database.local() as connection:
+        connection.cursor().execute("set autocommit = 1")
+
+    with pytest.raises(KeyError), database.local() as connection:
+        connection.cursor().execute(CREDIT)
+        raise KeyError
+    assert balance(database) == 100
+
+
+def test_forked_child_replaces_its_old_connections(bank):
+    def session():
+        with bank.east.local() as connection:
+            return connection.info.backend_pid
+
+    def child():
+        vow._pools._MAX_GENERATION_AGE = 1
+        first = session()
+        wait_until("the connection is replaced", lambda: session() != first, 20)
+
+    assert os.waitpid(fork(child), 0)[1] == 0
+
+
+def test_close_ends_the_threads_of_a_database(bank):
+    def threads():
+        return [thread for thread in threading.enumerate() if thread.name.endswith(bank.east.name)]
+
+    wait_until("the monitor, the watchdog and recovery run", lambda: len(threads()) == 3)
+    bank.client.close()
+    wait_until("the threads have ended", lambda: not threads(), 20)

@@ -1,0 +1,101 @@
+"""A loopback port that leads to a changing server, like a virtual IP address or a load balancer."""
+import contextlib
+import ctypes
+import socket
+import struct
+import threading
+
+from conformance.proxy import shut_down
+
+SO_ATTACH_FILTER, SO_DETACH_FILTER = 26, 27
+BPF_RETURN = 0x06
+
+
+def drop_packets(end):
+    """Makes the kernel discard all packets for a socket, so that it acknowledges neither data nor keepalive probes."""
+    program = ctypes.create_string_buffer(struct.pack("HBBI", BPF_RETURN, 0, 0, 0))
+    end.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", 1, ctypes.addressof(program)))
+
+
+class Address:
+    def __init__(self):
+        self._listener = socket.create_server(("127.0.0.1", 0))
+        self.port = self._listener.getsockname()[1]
+
+        self._lock = threading.RLock()
+        self._target = None
+        self._is_frozen = False
+        self._forwarded, self._frozen = set(), set()  # the sockets of clients
+        threading.Thread(target=self._accept, daemon=True).start()
+
+    def lead_to(self, port):
+        """Sends new connections to a port. The existing ones remain as they are."""
+        with self._lock:
+            self._target, self._is_frozen = port, False
+        with contextlib.suppress(FileNotFoundError):  # There is no filter.
+            self._listener.setsockopt(socket.SOL_SOCKET, SO_DETACH_FILTER, 0)
+
+    def disconnect(self):
+        """Closes the existing connections, and new ones until `lead_to`."""
+        with self._lock:
+            self._target = None
+            shut_down(*self._forwarded)
+
+    def freeze(self):
+        """Keeps the existing connections, and new ones until `lead_to`, open forever without a response."""
+        with self._lock:
+            self._is_frozen = True
+            self._frozen |= self._forwarded
+            self._forwarded.clear()
+
+    def silence(self):
+        """Like `freeze`, but not even TCP responds, as after a host has lost power."""
+        with self._lock:
+            for end in (self._listener, *self._forwarded):
+                drop_packets(end)
+            self.freeze()
+
+    def close(self):
+        with self._lock:
+            shut_down(self._listener, *self._forwarded)
+            for client in self._frozen:
+                client.close()
+
+    def _accept(self):
+        with self._listener, contextlib.suppress(OSError):
+            while True:
+                self._admit(self._listener.accept()[0])
+
+    def _admit(self, client):
+        with self._lock:
+            if self._is_frozen:
+                self._frozen.add(client)
+            elif self._target:
+                self._forwarded.add(client)
+                threading.Thread(target=self._serve, args=(client, self._target), daemon=True).start()
+            else:
+                client.close()
+
+    def _serve(self, client, port):
+        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port)) as server:
+            responses = threading.Thread(target=self._copy, args=(server, client, client), daemon=True)
+            responses.start()
+            self._copy(client, server, client)
+            responses.join()
+
+        with self._lock:
+            if client in self._forwarded:
+                self._forwarded.remove(client)
+                client.close()
+
+    def _copy(self, source, target, client):
+        with contextlib.suppress(OSError):
+            target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            while (data := source.recv(1 << 16)) and client not in self._frozen:
+                target.sendall(data)
+
+        if client not in self._frozen:
+            shut_down(source, target)
+        else:
+            with contextlib.suppress(OSError):
+                client.shutdown(socket.SHUT_RD)  # ends the other direction's thread without sending a packet

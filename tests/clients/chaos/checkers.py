@@ -1,0 +1,89 @@
+"""The checkers that apply to every workload. Each yields one message for each violation, under the function's name."""
+import collections
+import contextlib
+import re
+
+from chaos.nemesis import STALL_SECONDS
+from chaos.system import describe
+from processes import wait_until
+
+# The errors that tell an operator to repair a branch or a step.
+ALARMS = re.compile(rb"VOW-(?:5016|5017|5033|5037|5222|5223)")
+
+
+def wait_until_settled(system, history, options):
+    """Gives recovery its time. The checkers report whatever remains."""
+    def is_settled():
+        return not any(any(checker(system, history, options)) for checker in (unfinished, prepared, findings))
+
+    with contextlib.suppress(AssertionError):
+        wait_until("all work has finished", is_settled, STALL_SECONDS, interval=0.5)
+
+
+def unfinished(system, history, options):
+    for kind in ("transactions", "sagas"):
+        for work in system.cluster.get(f"/v1/{kind}?unfinished=true")[kind]:
+            yield f"one of the {kind} has not finished: {work}"
+
+
+def prepared(system, history, options):
+    for server in system.servers.values():
+        if branches := server.prepared_branches():
+            yield f"{server.name} has prepared branches: {' '.join(branches)}"
+    for service in system.services:
+        if reservations := service.database.reservations():
+            yield f"{describe(service)} has reservations: {' '.join(reservations)}"
+
+
+def findings(system, history, options):
+    for finding in system.cluster.get("/v1/status")["findings"]:
+        yield f"{finding['kind']}: {finding['message']} {finding.get('error', '')}"
+
+
+def alarms(system, history, options):
+    """Reads the logs, because an alarm is false even if it has cleared by the end."""
+    for service in system.services:
+        for code, count in collections.Counter(ALARMS.findall(service.process.log.read_bytes())).items():
+            yield f"{describe(service)} has logged {code.decode()} {count} times"
+
+
+def audit(system, history, options):
+    try:
+        system.cluster.vow("audit", *(f"--db={service.database.url}" for service in system.services))
+    except OSError as error:
+        yield str(error).partition(" failed: ")[2]
+
+
+def processes(system, history, options):
+    for owner in (*system.cluster.nodes, *system.services):
+        if not owner.process.is_running():
+            yield f"{owner.name} has exited; see {owner.process.log}"
+        if b"DATA RACE" in owner.process.log.read_bytes():
+            yield f"{owner.name} has a data race; see {owner.process.log}"
+
+
+def responses(system, history, options):
+    for operation in history.operations:
+        if operation.error:
+            services = ", ".join(map(describe, operation.services))
+            yield f"{operation.kind} at {operation.start:.1f} s through {services}: {operation.error}"
+
+
+def progress(system, history, options):
+    for injection in history.injections:
+        cause = f"the {injection} at {injection.start:.1f} s"
+        if injection.stalled:
+            yield f"no commit for {STALL_SECONDS} s after {cause}: {', '.join(map(describe, injection.stalled))}"
+        elif injection.promoted and injection.pause > options.max_pause:
+            yield f"commits resumed only {injection.pause:.1f} s after the promotion in {cause}"
+
+    for service, mode in history.broken_roles:
+        yield f"{describe(service)} does not commit in the mode {mode} after the last fault"
+
+    # An operation that always fails would satisfy all other checkers.
+    committed = {operation.kind for operation in history.operations if operation.outcome == "committed"}
+    for kind in sorted({operation.kind for operation in history.operations} - committed):
+        yield f"no operation of the kind {kind} has committed"
+
+
+CHECKERS = (unfinished, prepared, findings, alarms, audit, processes, responses, progress)

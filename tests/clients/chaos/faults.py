@@ -1,0 +1,121 @@
+"""The faults. Each function injects one into its target, and returns when every process is available again."""
+import functools
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from chaos.system import describe
+from processes import wait_until
+from replication import FAILOVERS, MEMBERS, Pair
+
+# MariaDB can acknowledge a write that its standby lacks, so only its switchover is lossless.
+LOSSLESS_DATABASES = ("postgres", "mysql")
+
+
+@dataclass(frozen=True)
+class Fault:
+    """A fault of the cluster. Subclasses have other targets."""
+
+    name: str
+    inject: Callable  # takes the system, a target and a random generator
+    promotes: bool = False
+
+    def applies_to(self, options):
+        return True
+
+    def targets(self, system, options):
+        """Returns the possible targets by their descriptions."""
+        return {"the cluster": system.cluster}
+
+
+class ServiceFault(Fault):
+    def targets(self, system, options):
+        return {describe(service): service for service in system.services}
+
+
+@dataclass(frozen=True)
+class DatabaseFault(Fault):
+    covered: tuple = tuple(MEMBERS)  # the databases on which Vow's guarantee holds under this fault
+
+    def applies_to(self, options):
+        return bool(self._databases(options))
+
+    def targets(self, system, options):
+        return {name: system.servers[name] for name in self._databases(options)}
+
+    def _databases(self, options):
+        return [name for name in options.databases if name in (MEMBERS if options.unsafe else self.covered)]
+
+
+def kill_service(system, service, chooser):
+    service.kill()
+    time.sleep(chooser.uniform(0, 1))
+    service.start()
+
+
+def pause_service(system, service, chooser):
+    with service.process.paused():
+        time.sleep(chooser.uniform(1, 5))
+
+
+def kill_leader(system, cluster, chooser):
+    leader = cluster.leader().process
+    leader.kill()
+    time.sleep(chooser.uniform(0, 1))
+    leader.start()
+    cluster.wait_until_healthy()
+
+
+def restart_database(system, pair, chooser):
+    pair.crash_and_restart()
+
+
+def fail_over(kind, system, pair, chooser):
+    pair.fail_over(kind)
+    if kind == "renamed":
+        for service in system.services_on(pair):
+            service.kill()
+            service.deploy()
+
+
+def fail_over_with_leader(system, pair, chooser):
+    """Kills the leader too. Its successor repeats the commands that the old primary has already executed."""
+    pair.fail_primary(chooser.choice(("crash", "switchover", "silent", "frozen", "read_only")))
+    kill_leader(system, system.cluster, chooser)
+    pair.promote()
+
+
+def lose_unreplicated_writes(end_waits, system, pair, chooser):
+    """Makes writes visible that the standby lacks, gives the services time to rely on them, and promotes the standby."""
+    pair.stop_standby()
+    wait_until("a session waits for the standby", pair.waiting_sessions)
+    time.sleep(chooser.uniform(0.2, 1))
+
+    end_waits(pair)
+    time.sleep(chooser.uniform(1, 2))
+    pair.fail_over("crash")
+
+
+def interrupt_waits(pair, kill=False):
+    """Repeats the interruption, so that it also reaches the retries and phase two."""
+    for _ in range(8):
+        pair.interrupt_waits(kill)
+        time.sleep(0.2)
+
+
+def failover(name, inject, *arguments):
+    covered = tuple(MEMBERS) if name == "switchover" else LOSSLESS_DATABASES
+    return DatabaseFault(name, functools.partial(inject, *arguments), promotes=True, covered=covered)
+
+
+FAULTS = (
+    ServiceFault("service_kill", kill_service),
+    ServiceFault("service_pause", pause_service),
+    Fault("leader_kill", kill_leader),
+    DatabaseFault("restart", restart_database),
+    *(failover(kind, fail_over, kind) for kind in FAILOVERS),
+    failover("double_failover", fail_over_with_leader),
+    failover("cancelled_waits", lose_unreplicated_writes, interrupt_waits),
+    failover("killed_waits", lose_unreplicated_writes, functools.partial(interrupt_waits, kill=True)),
+    failover("crashed_waits", lose_unreplicated_writes, Pair.crash_and_restart),
+)

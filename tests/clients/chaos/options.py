@@ -1,0 +1,38 @@
+"""The command line, which tools/dev/commands/chaos.sh documents."""
+import argparse
+import random
+
+from chaos.faults import FAULTS
+from chaos.workloads import WORKLOADS
+from conformance.sdks import DATABASES, SDKS
+
+
+def add_list(parser, flag, choices):
+    """Adds an option that selects values of the dictionary by their keys, and by default all of them."""
+    def select(text):
+        names = set(text.split(","))
+        if unknown := names - choices.keys():
+            raise argparse.ArgumentTypeError(f"unknown name '{min(unknown)}'; choose from: {', '.join(choices)}")
+        return [value for name, value in choices.items() if name in names]
+
+    parser.add_argument(flag, type=select, default=list(choices.values()))
+
+
+def parse_options():
+    parser = argparse.ArgumentParser(prog="./dev chaos", usage="see ./dev help chaos", add_help=False)
+    parser.add_argument("workload", choices=WORKLOADS)
+    parser.add_argument("--seconds", type=float, default=120)
+    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
+    add_list(parser, "--faults", {fault.name: fault for fault in FAULTS})
+    add_list(parser, "--sdks", {sdk.name.lower(): sdk for sdk in SDKS})
+    add_list(parser, "--databases", {name: name for name in DATABASES})
+    parser.add_argument("--callers", type=int, default=6)
+    parser.add_argument("--max-pause", type=float, default=10)
+    parser.add_argument("--unsafe", action="store_true")
+    parser.add_argument("--print-needs", action="store_true")  # tells ./dev what to build
+    options = parser.parse_args()
+
+    options.faults = [fault for fault in options.faults if fault.applies_to(options)]
+    if not options.faults:
+        parser.error("none of these faults applies to these databases; --unsafe allows every failover of MariaDB")
+    return options

@@ -1,0 +1,4 @@
+"""The workloads by name. ../README.md describes their interface."""
+from chaos.workloads.bank import Bank
+
+WORKLOADS = {"bank": Bank}

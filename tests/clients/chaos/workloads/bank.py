@@ -1,0 +1,91 @@
+"""Transfers through one to three services, as `xa` and TCC transactions, sagas and single-database commits."""
+import functools
+
+from chaos.history import Operation
+from chaos.system import describe
+from conformance.program import ACCOUNTS, Database, Program
+from conformance.transfers import Transfer
+
+# A dead initiator's branches keep their rows locked until the deadline. With few accounts, that would stop the load.
+ALL_ACCOUNTS = 1000
+HOT_ACCOUNTS = 4
+
+
+class Bank:
+    def __init__(self, system, options):
+        self._services = system.services
+        self._transfers = []
+        self._failing = set()  # the transfers that the application fails on purpose
+        self.checkers = (self.transfers, self.total)
+
+        placements = [(sdk, server) for server in system.servers.values() for sdk in options.sdks]
+        if len(placements) == 1:
+            placements *= 2
+        empty_accounts = ", ".join(f"({account}, 0, 0)" for account in range(ACCOUNTS, ALL_ACCOUNTS))
+        for sdk, server in placements:
+            database = Database(server)
+            database.query(f"INSERT INTO account VALUES {empty_accounts}")
+            system.services.append(Program(system.sandbox, sdk, system.cluster, database, system.service_environment,
+                                           is_proxied=False))
+
+    def next_operation(self, chooser):
+        count = min(chooser.choice((1, 2, 2, 2, 3, 3)), len(self._services))
+        # One order of databases avoids deadlocks, which some SDKs resolve only by a timeout.
+        services = sorted(chooser.sample(self._services, count), key=self._services.index)
+        account = chooser.randrange(HOT_ACCOUNTS if chooser.random() < 0.1 else ALL_ACCOUNTS)
+        fails = chooser.random() < 0.1
+
+        if chooser.random() < 0.2:
+            transfer = Transfer(services, ["saga"] * count, account)
+            kind = chooser.choice(("saga", "saga_as_code"))
+            send = functools.partial(run_saga, is_code=kind == "saga_as_code")
+        else:
+            transfer = Transfer(services, [chooser.choice(service.modes) for service in services], account)
+            kind = "single_database" if count == 1 else "+".join(sorted(set(transfer.modes)))
+            send = functools.partial(run_transaction, timeout_ms=choose_timeout_ms(transfer, chooser))
+        return Operation(kind, services, transfer.modes, functools.partial(self._run, send, transfer, fails))
+
+    def _run(self, send, transfer, fails):
+        self._transfers.append(transfer)
+        if fails:
+            self._failing.add(transfer)
+
+        send(transfer, fails)
+        return transfer.outcome
+
+    def transfers(self, system, history, options):
+        """Checks that each transfer is whole or absent, as its caller was told, and that no effect is repeated."""
+        effects = {service.name: service.database.effects() for service in system.services}
+        for transfer in self._transfers:
+            try:
+                outcome = transfer.verify(effects)
+                assert outcome == "rolled_back" or transfer not in self._failing, f"{transfer.id} committed failed work"
+            except AssertionError as error:
+                yield f"{error}, through {', '.join(map(describe, transfer.programs))}"
+
+    def total(self, system, history, options):
+        if gain := sum(service.database.gain() for service in system.services):
+            yield f"the sum of all balances has changed by {gain}"
+
+
+def choose_timeout_ms(transfer, chooser):
+    """Returns a timeout that is too long to hide a hang, unless an abandoned branch would lock a whole SQLite file."""
+    databases = [service.database.server.name for service in transfer.programs]
+    return 4000 if ("sqlite", "xa") in zip(databases, transfer.modes) else chooser.randint(30_000, 60_000)
+
+
+def run_transaction(transfer, fails, timeout_ms):
+    transfer.run(transfer.work() | ({"fail": True} if fails else {}), timeout_ms)
+
+
+def run_saga(transfer, fails, is_code):
+    starter = transfer.programs[0]
+    saga, saga_input = (starter.name, transfer.steps(fails)) if is_code else (transfer.definition(fails), None)
+    try:
+        transfer.response = starter.post("/start", saga=saga, input=saga_input, key=transfer.id)
+        if "id" in transfer.response:
+            transfer.wait(starter, transfer.response["id"])
+        else:
+            transfer.outcome = transfer.response["outcome"]
+    except OSError as error:  # If the starter has died, the outcome stays unknown.
+        assert not isinstance(error, TimeoutError), "the starter never responded"

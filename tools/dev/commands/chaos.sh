@@ -1,0 +1,42 @@
+# shellcheck shell=bash
+# ./dev chaos WORKLOAD [--seconds S] [--seed N] [--faults LIST] [--sdks LIST] [--databases LIST] [OPTION...]
+# Runs a workload on real nodes, databases and services under random faults, and checks the result.
+#
+#   WORKLOAD          bank
+#   --seconds S       inject faults for this long (default: 120)
+#   --seed N          repeat the order of faults and operations, but not their timing (default: random)
+#   --faults LIST     service_kill, service_pause, leader_kill, restart, and the database failovers: crash, switchover,
+#                     silent, frozen, read_only, renamed, double_failover, cancelled_waits, killed_waits, crashed_waits
+#   --sdks LIST       cpp, python, go
+#   --databases LIST  postgres, mysql, mariadb, sqlite
+#   --callers N       the number of concurrent callers (default: 6)
+#   --max-pause S     the time after a promotion within which commits must resume (default: 10)
+#   --unsafe          also inject the failovers in which MariaDB may lose acknowledged writes
+#
+# A list is separated by commas, and its default is everything. VOW_BINARY and VOW_CPP_BANK name binaries to use instead of
+# building them. The last line of output is JSON with the numbers of `operations`, `faults` and `violations`.
+# tests/clients/chaos/README.md describes the faults and the checks.
+
+# shellcheck source=tools/dev/mysql.sh
+source tools/dev/mysql.sh
+# shellcheck source=tools/dev/clients.sh
+source tools/dev/clients.sh
+
+need_packages_of chaos
+harness=(env PYTHONPATH="$PWD/tests/clients" python3 -B -m chaos "$@")
+needed=$("${harness[@]}" --print-needs)
+needs() { [[ " $needed " == *" $1 "* ]]; } # SDK_OR_DATABASE
+
+# These may install packages. They come first, so that sudo does not prompt after a long build.
+if needs python; then need_python_sdk test; fi
+if needs go; then need_go; fi
+if needs mysql; then
+  need_mysql
+  [ -x build/mysql/mysqld ] || die "there is no MySQL server; to run without it, pass --databases postgres,mariadb,sqlite"
+fi
+
+if [ -z "${VOW_BINARY:-}" ]; then build release vow; fi
+if needs cpp && [ -z "${VOW_CPP_BANK:-}" ]; then build release conformance_bank; fi
+if needs go; then build_go_program; fi
+
+exec "${harness[@]}"
