@@ -699,6 +699,10 @@ struct ReconcileRequest {
   7: i64 min_age_ms = 3000,
   /** Time between scans. The leader reports a resource whose scans are overdue. */
   8: i64 interval_ms = 5000,
+  /** Set while the prepares and local commits of this process keep failing or hang. Truncated to 500 bytes. */
+  9: string write_error = "",
+  /** Random ID in the resource's vow_branch table; -1 if it has been deleted, and 0 if it was not read. */
+  10: i64 table_id = 0 (min = "-1"),
 }
 
 /** Operation that a participant must perform on a branch that it has found. Clients treat unknown values as `keep`. */
