@@ -258,7 +258,7 @@ struct CommitRequest {
    * Votes of the caller's own branches, which are recorded first, as if by separate requests. If one of them is not
    * accepted, its response is the response to this request. Each vote needs the rights of a participant.
    */
-  9: optional list<Vote> votes (count = "1000"),
+  9: optional list<Vote> votes (count = "4096"),
 }
 
 /** Request to roll back a transaction. */

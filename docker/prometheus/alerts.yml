@@ -168,6 +168,14 @@ groups:
           summary: "The scans for prepared branches in {{ $labels.resource }} are failing or have stopped"
           runbook: docs/operations.md#vowrecoveryfailing
 
+      - alert: VowDatabaseFailing
+        expr: max by (cluster, resource) (max_over_time(vow_database_failing[1m])) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The database of {{ $labels.resource }} cannot commit, or its barrier table has changed"
+          runbook: docs/operations.md#vowdatabasefailing
+
       - alert: VowLongLockWait
         expr: max by (cluster) (vow_locks_oldest_wait_seconds) > 300
         for: 1m

@@ -90,6 +90,18 @@ tests:
           - {labels: '{alertname="VowBranchNeedsOperator"}', value: 1}
           - {labels: '{alertname="VowRecoveryFailing"}', value: 1}
 
+  - name: a database that cannot commit
+    interval: 15s
+    input_series:
+      - {series: 'vow_is_leader{instance="a"}', values: "1x20"}
+      - {series: 'vow_database_failing{resource="stuck"}', values: "1x20"}
+      - {series: 'vow_database_failing{resource="failed-over"}', values: "0x13 1 0x5"}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{alertname="VowDatabaseFailing"}', value: 1}
+
   - name: named locks
     interval: 15s
     input_series:

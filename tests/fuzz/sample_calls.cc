@@ -26,7 +26,7 @@ void fill_sample(const api::Field& field, T& value) {
   if constexpr (std::is_enum_v<T>) {
     value = static_cast<T>(api::enum_names(value).begin()->first);
   } else if constexpr (std::is_integral_v<T>) {
-    value = static_cast<T>(std::max<std::uint64_t>(field.min, 1));
+    value = static_cast<T>(std::max<std::int64_t>(field.min, 1));
   } else if constexpr (std::is_same_v<T, std::string>) {
     value = sample_string(field);
   } else if constexpr (api::is_list<T>) {

@@ -241,6 +241,9 @@ class ScriptedCoordinator : public services::Coordinator,
   const std::string* branch_resource(const txn::Xid&, const txn::BranchName&) const override {
     return nullptr;
   }
+  const std::string* committed_resource(const txn::Xid&, const txn::BranchName&) const override {
+    return nullptr;
+  }
   const std::string* command_resource(const txn::Xid&, const services::WorkKey&) const override {
     return nullptr;
   }

@@ -174,7 +174,13 @@ Denial Authorizer::authorize(services::ReconcileRequest& request) const {
   request.principal = grant.principal;
   for (const wire::FoundBranch& branch : request.scan.branches) {
     const auto parsed = txn::parse_prepared_name(branch.name);
-    if (parsed && !may_abort(parsed->xid)) request.protected_xids.insert(parsed->xid);
+    if (!parsed) continue;
+    if (!may_abort(parsed->xid)) request.protected_xids.insert(parsed->xid);
+
+    // An initiator can list a branch whose vote was denied under a resource of its own.
+    const std::string* const resource = state.committed_resource(parsed->xid, parsed->preparation.branch);
+    if (resource == nullptr || *resource != request.scan.resource)
+      request.foreign_branches.insert(branch.name);
   }
   return {};
 }

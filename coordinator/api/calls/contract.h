@@ -27,7 +27,7 @@ struct Field {
   bool as_string = false;     // a number encoded as a JSON string
   bool is_json = false;       // a string that holds JSON and is embedded unquoted
   bool is_post_only = false;  // not accepted in a GET request
-  std::uint64_t min = 0;      // range of a number or of a string's length
+  std::int64_t min = 0;       // range of a number or of a string's length
   std::uint64_t max = 0;
   std::uint64_t count = 0;  // maximum list length
   bool (*check)(const std::string&) = nullptr;

@@ -1,5 +1,7 @@
 #include "coordinator/api/calls/limits.h"
 
+#include <utility>
+
 #include <fmt/format.h>
 
 #include "common/base/endpoint.h"
@@ -33,13 +35,15 @@ bool is_state(const std::string& text) {
 }
 
 bool is_number_within_limits(const Field& field, std::int64_t number, ValidationError& error) {
-  const auto size = static_cast<std::uint64_t>(number);  // negative numbers wrap above any limit
-  return (size >= field.min && size <= field.max) ||
-         error.expected(field.expected_element, std::to_string(number));
+  // Most fields are unsigned, so a negative number stands for a very large one.
+  const auto size = static_cast<std::uint64_t>(number);
+  const bool fits =
+      (number < 0 && number >= field.min) || (std::cmp_greater_equal(size, field.min) && size <= field.max);
+  return fits || error.expected(field.expected_element, std::to_string(number));
 }
 
 bool is_within_limits(const Field& field, const std::string& text, ValidationError& error) {
-  const bool fits = text.size() >= field.min && text.size() <= field.max;
+  const bool fits = std::ssize(text) >= field.min && text.size() <= field.max;
   return (fits && (!field.check || field.check(text))) ||
          error.expected(field.expected_element, vow::quoted(text));
 }

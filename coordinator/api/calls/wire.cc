@@ -231,6 +231,7 @@ Result<services::PollRequest, std::string> from_wire(wire::PollRequest& from) {
 
 Result<services::ReconcileRequest, std::string> from_wire(wire::ReconcileRequest& from) {
   from.error = from.error.substr(0, max_reason_bytes);
+  from.write_error = from.write_error.substr(0, max_reason_bytes);
   for (wire::FoundBranch& branch : from.branches) branch.error = branch.error.substr(0, max_reason_bytes);
   return services::ReconcileRequest{.scan = std::move(from)};
 }

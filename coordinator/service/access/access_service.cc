@@ -71,6 +71,25 @@ const std::string* AccessService::branch_resource(const txn::Xid& xid, const txn
   return nullptr;
 }
 
+const std::string* AccessService::committed_resource(const txn::Xid& xid,
+                                                     const txn::BranchName& branch) const {
+  if (const std::string* const resource = branch_resource(xid, branch)) return resource;
+
+  const txn::Decisions& decisions = leader_.machine.decisions();
+  if (const auto decision = decisions.find(xid)) {
+    for (const txn::DecidedBranch& decided : decision->branches)
+      if (decided.preparation.branch == branch) return &decisions.resources().name(decided.resource_index);
+  }
+
+  // The decision may have been compacted.
+  const RecentTransactions::Entry* const finished = leader_.local.recent_transactions.find(xid);
+  if (finished == nullptr) return nullptr;
+  for (const txn::OpenBranch& candidate : finished->branches)
+    if (candidate.preparation.branch == branch) return &candidate.resource;
+  const registered::Branch* const registered = finished->details ? finished->details->find(branch) : nullptr;
+  return registered != nullptr ? &registered->resource : nullptr;
+}
+
 const std::string* AccessService::command_resource(const txn::Xid& xid, const WorkKey& key) const {
   if (!xid.is_registered()) return leader_.delivery.find_resource(xid, key);
   const registered::Transaction* const entry = leader_.machine.registered().find(xid);

@@ -20,6 +20,7 @@ class AccessService final : public AccessApi {
   std::optional<sagas::SagaId> keyed_saga(const std::string& principal,
                                           const sagas::Digest& key_hash) const override;
   const std::string* branch_resource(const txn::Xid& xid, const txn::BranchName& branch) const override;
+  const std::string* committed_resource(const txn::Xid& xid, const txn::BranchName& branch) const override;
   const std::string* command_resource(const txn::Xid& xid, const WorkKey& key) const override;
   const std::string* step_resource(const sagas::SagaId& saga, std::size_t step) const override;
 

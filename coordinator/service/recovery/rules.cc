@@ -69,7 +69,16 @@ Ruling reconcile_branch(const wire::FoundBranch& found, const ReconcileRequest& 
     ruling.stuck = StuckCause{StuckCause::Kind::needs_operator, reason};
     return ruling;
   }
+
+  // A foreign branch is never rolled back, because XA RECOVER also lists the branches of other services. An operator's
+  // forced outcome lists no resources.
   const txn::Verdict verdict = ruling.outcome.verdict;
+  if (verdict == txn::Verdict::committed && ruling.outcome.reason != txn::Reason::forced &&
+      request.foreign_branches.contains(found.name)) {
+    if (is_expired && age_ms >= overdue_branch_ms) ruling.stuck = StuckCause{StuckCause::Kind::foreign};
+    return ruling;
+  }
+
   const bool is_open = verdict == txn::Verdict::open;
   if (is_due && verdict == txn::Verdict::committed) ruling.action = wire::RecoveryAction::commit;
   if (is_due &&

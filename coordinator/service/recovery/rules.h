@@ -3,6 +3,7 @@
 //    found       outcome                                           action
 //    any         the name is not one of Vow's                      keep
 //    prepared    committed                                         commit, once the branch is due
+//    prepared    committed for another resource (access control)   keep
 //    prepared    rolled back                                       rollback, once the branch is due
 //    prepared    forgotten                                         needs_operator
 //    prepared    of another cluster, a minute after its deadline   needs_operator
@@ -26,6 +27,7 @@ struct StuckCause {
   enum class Kind : std::uint8_t {
     finish_failed,   // the participant has failed to commit or roll back the branch
     overdue,         // the transaction is no longer open, and the branch is old
+    foreign,         // the same, but the decision lists it for another resource
     needs_operator,  // the cluster cannot determine the outcome
   };
   Kind kind = Kind::overdue;

@@ -18,6 +18,17 @@ void add_stuck_branches(ScanReport::Groups& groups, const std::vector<wire::Foun
   }
 }
 
+void record_health(ScanReport& report, const wire::ReconcileRequest& scan, std::uint64_t now_ms) {
+  if (!scan.error.empty()) report.error = scan.error;
+  if (!scan.write_error.empty() || scan.process == report.writes.process)
+    report.writes = {scan.write_error, scan.process, now_ms};
+
+  if (scan.table_id == 0) return;
+  if (scan.table_id < 0 || (report.table_id != 0 && report.table_id != scan.table_id))
+    report.table_change = {scan.process, now_ms};
+  report.table_id = scan.table_id;
+}
+
 }  // namespace
 
 ScanReport* ScanReports::find_or_add(const ReconcileRequest& request, bool has_problem,
@@ -48,7 +59,8 @@ bool ScanReports::record(const ReconcileRequest& request, const std::vector<Ruli
   const wire::ReconcileRequest& scan = request.scan;
   ScanReport::Groups seen;
   add_stuck_branches(seen, scan.branches, rulings, now_ms);
-  const bool has_problem = !seen.empty() || !scan.error.empty();
+  const bool has_problem =
+      !seen.empty() || !scan.error.empty() || !scan.write_error.empty() || scan.table_id < 0;
   ScanReport* const report = find_or_add(request, has_problem, now_ms);
   if (report == nullptr) {
     if (!has_problem) return true;
@@ -63,7 +75,7 @@ bool ScanReports::record(const ReconcileRequest& request, const std::vector<Ruli
   report->process = scan.process;
   report->heard_at_ms = now_ms;
   report->interval_ms = std::min(static_cast<std::uint64_t>(scan.interval_ms), stuck_retention_ms);
-  if (!scan.error.empty()) report->error = scan.error;
+  record_health(*report, scan, now_ms);
 
   auto& pending = report->pending;
   if (scan.page == 1) pending = {{}, scan.process, 1};
@@ -96,7 +108,12 @@ void ScanReports::sweep(std::uint64_t now_ms, const std::function<bool(const std
     ScanReport& report = it->second;
     const bool served = is_served(it->first);
     report.is_stalled = served && now_ms >= report.scanned_at_ms + 3 * report.interval_ms + stall_margin_ms;
-    if (served || now_ms < report.heard_at_ms + (report.stuck.empty() ? retention_ms : stuck_retention_ms)) {
+    if (now_ms >= report.writes.at_ms + 3 * report.interval_ms + write_error_margin_ms) report.writes = {};
+    if (report.table_change && now_ms >= report.table_change->at_ms + table_change_retention_ms)
+      report.table_change.reset();
+
+    if (served || report.table_change ||
+        now_ms < report.heard_at_ms + (report.stuck.empty() ? retention_ms : stuck_retention_ms)) {
       ++it;
       continue;
     }
@@ -115,7 +132,7 @@ std::vector<std::pair<const std::string*, const ScanReport*>> ScanReports::worst
   std::map<std::pair<int, std::string_view>, std::size_t> turns;
   std::multimap<std::pair<int, std::size_t>, std::pair<const std::string*, const ScanReport*>> ordered;
   for (const auto& [resource, report] : reports_) {
-    const int rank = !report.stuck.empty() ? 0 : report.is_failing() ? 1 : 2;
+    const int rank = !report.stuck.empty() ? 0 : report.is_unhealthy() ? 1 : 2;
     ordered.insert({{rank, turns[{rank, report.principal}]++}, {&resource, &report}});
   }
   for (const auto& [order, entry] : ordered)

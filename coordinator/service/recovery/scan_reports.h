@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -46,8 +47,22 @@ struct ScanReport {
     std::string process;
     std::int64_t next_page = 0;
   } pending;
+  // The latest report of failing writes. Other processes of the resource may be idle, so they cannot clear it.
+  struct {
+    std::string error;
+    std::string process;
+    std::uint64_t at_ms = 0;
+  } writes;
+  std::int64_t table_id = 0;  // the latest one
+  // The latest scan whose table ID was missing or differed from the one before.
+  struct TableChange {
+    std::string process;
+    std::uint64_t at_ms = 0;
+  };
+  std::optional<TableChange> table_change;
 
   [[nodiscard]] bool is_failing() const { return is_stalled || !error.empty(); }
+  [[nodiscard]] bool is_unhealthy() const { return is_failing() || !writes.error.empty() || table_change; }
 };
 
 // All times are monotonic.
@@ -56,6 +71,9 @@ class ScanReports {
   static constexpr std::size_t max_reports = 4'096;
   // A scan is overdue after three intervals plus this time.
   static constexpr std::uint64_t stall_margin_ms = 60'000;
+  // A report of failing writes expires after three intervals plus this time.
+  static constexpr std::uint64_t write_error_margin_ms = 15'000;
+  static constexpr std::uint64_t table_change_retention_ms = 3'600'000;
   // The time after the last request for which the report of an unserved resource is kept.
   static constexpr std::uint64_t retention_ms = 600'000;
   static constexpr std::uint64_t stuck_retention_ms = 24 * 3'600'000;
@@ -71,7 +89,7 @@ class ScanReports {
 
   // Returns null if the resource has no report.
   [[nodiscard]] const ScanReport* find(const std::string& resource) const;
-  // Returns up to `limit` resources and their reports: first those with stuck branches, then those with failing scans. The principals take turns.
+  // Returns up to `limit` resources and their reports: first those with stuck branches, then the unhealthy ones. The principals take turns.
   [[nodiscard]] std::vector<std::pair<const std::string*, const ScanReport*>> worst(std::size_t limit) const;
   // Returns a resource whose problem was recently dropped for lack of capacity, or an empty string.
   [[nodiscard]] const std::string& dropped_resource() const { return dropped_resource_; }

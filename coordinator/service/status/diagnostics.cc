@@ -185,10 +185,9 @@ bool diagnose_backlog(const ResourceInfo& resource, Findings& findings) {
                     resource.lost_process.empty() ? "its service" : resource.lost_process + " again",
                     is_step ? "" : "; until then its rows stay locked"));
   } else if (resource.failing > 0) {
-    add_finding(
-        findings, "resource_failing", Severity::critical,
-        fmt::format("{} is failing to finish transactions: {}.", resource.resource, waiting),
-        "Fix its database. Vow retries automatically, and the affected rows stay locked until it succeeds.")
+    add_finding(findings, "resource_failing", Severity::critical,
+                fmt::format("{} is failing to finish transactions: {}.", resource.resource, waiting),
+                phase_two_remedy(resource.last_error))
         .__set_error(resource.last_error);
   } else if (resource.oldest_ms >= slow_after_ms) {
     add_finding(findings, "resource_slow", Severity::warning,
@@ -287,6 +286,19 @@ wire::Finding& add_finding(Findings& findings, std::string kind, Severity severi
   finding.message = std::move(message);
   finding.remedy = std::move(remedy);
   return finding;
+}
+
+std::string phase_two_remedy(std::string_view error) {
+  for (const std::string_view code : {"VOW-5016", "VOW-5017", "VOW-5222", "VOW-5223"}) {
+    if (error.find(code) == std::string_view::npos) continue;
+    return fmt::format(
+        "The database has lost a branch, or has finished it with the other outcome. Retries cannot repair "
+        "that; "
+        "follow `vow explain {}`.",
+        code);
+  }
+  return "Fix its database, or the service's access to it. Vow retries automatically, and the affected rows "
+         "stay locked until it succeeds.";
 }
 
 std::string pluralize(std::int64_t count, std::string_view singular, std::string_view plural) {

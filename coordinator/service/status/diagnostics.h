@@ -28,6 +28,8 @@ enum class Severity : std::uint8_t { warning, critical };
 
 wire::Finding& add_finding(Findings& findings, std::string kind, Severity severity, std::string message,
                            std::string remedy);
+// Returns the remedy for a branch that fails to commit or roll back with this error.
+[[nodiscard]] std::string phase_two_remedy(std::string_view error);
 // Returns "1 saga" or "2 sagas".
 [[nodiscard]] std::string pluralize(std::int64_t count, std::string_view singular, std::string_view plural);
 

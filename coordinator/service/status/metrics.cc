@@ -52,6 +52,10 @@ void add_recovery_metrics(const Leader& leader, std::vector<Metric>& result) {
     result.push_back(gauge("vow_recovery_failing",
                            "1 if the scans for prepared branches fail or have stopped, otherwise 0",
                            report->is_failing() ? 1 : 0, label));
+    result.push_back(
+        gauge("vow_database_failing",
+              "1 if the database's commits keep failing or its barrier table has changed, otherwise 0",
+              !report->writes.error.empty() || report->table_change ? 1 : 0, label));
   }
 }
 

@@ -24,10 +24,15 @@ wire::Finding stuck_finding(const std::string& resource, const ScanReport& repor
   } else if (ruling.stuck->kind == StuckCause::Kind::finish_failed) {
     cause = fmt::format("recovery cannot {}",
                         ruling.outcome.verdict == txn::Verdict::committed ? "commit it" : "roll it back");
-    finding.remedy =
-        "Fix the cause of the error, such as the service's database role. Vow retries automatically, and the "
-        "rows stay locked until it succeeds.";
+    finding.remedy = phase_two_remedy(group.error);
     finding.__set_error(group.error);
+  } else if (ruling.stuck->kind == StuckCause::Kind::foreign) {
+    cause = "its transaction has committed it for another resource";
+    finding.remedy =
+        "Look up the branch's resource with `vow tx show`. If that resource uses this database server, start "
+        "its "
+        "service. Otherwise the initiator has listed a branch whose vote was denied: roll the branch back "
+        "manually.";
   } else {
     cause = fmt::format("the state of its transaction is {}", name(ruling.outcome.verdict));
     finding.remedy = fmt::format(
@@ -56,13 +61,40 @@ wire::Finding failing_scan_finding(const std::string& resource, const ScanReport
                                   humanize_duration(now_ms - report.scanned_at_ms));
     finding.remedy = "A process that hangs may hold the recovery lock in the database. Restart it.";
   } else {
-    finding.message =
-        fmt::format("Recovery is failing in {}, so prepared branches may go unnoticed.", resource);
+    finding.message = fmt::format(
+        "Scans of {} are failing: its database may be down, and prepared branches may go unnoticed.",
+        resource);
     finding.remedy = "Fix the database, or the service's access to it. Vow retries automatically.";
     finding.__set_error(report.error);
   }
   finding.__set_resource(resource);
   return finding;
+}
+
+// This is only a warning, because the other processes of the resource may be healthy.
+void add_failing_writes(const std::string& resource, const ScanReport& report, Findings& findings) {
+  wire::Finding& finding =
+      add_finding(findings, "database_failing", Severity::warning,
+                  fmt::format("{} cannot commit in {}.", report.writes.process, resource),
+                  "Check the database and its synchronous "
+                  "standby. See docs/runbooks/database-failover.md.");
+  finding.__set_error(report.writes.error);
+  finding.__set_resource(resource);
+}
+
+void add_table_change(const std::string& resource, const ScanReport::TableChange& change,
+                      std::uint64_t now_ms, Findings& findings) {
+  add_finding(
+      findings, "barrier_table_changed", Severity::critical,
+      fmt::format("{} found the table vow_branch of {} missing, emptied or replaced {} ago, so cancellations "
+                  "and compensations may be skipped.",
+                  change.process, resource, humanize_duration(now_ms - change.at_ms)),
+      fmt::format(
+          "Connect all processes of {0} to one database, and keep migrations from dropping Vow's tables. "
+          "Then restart "
+          "the service, and run `vow audit --db {0}=URL`. This finding ends an hour after the last change.",
+          resource))
+      .__set_resource(resource);
 }
 
 }  // namespace
@@ -83,6 +115,8 @@ void diagnose_recovery(const Leader& leader, std::vector<wire::Finding>& finding
     for (const auto& [cause, group] : report->stuck)
       findings.push_back(stuck_finding(*resource, *report, group, now_ms));
     if (report->is_failing()) findings.push_back(failing_scan_finding(*resource, *report, now_ms));
+    if (!report->writes.error.empty()) add_failing_writes(*resource, *report, findings);
+    if (report->table_change) add_table_change(*resource, *report->table_change, now_ms, findings);
   }
 }
 

@@ -169,6 +169,9 @@ class AccessApi {
                                                             const WorkKey& key) const = 0;
   [[nodiscard]] virtual const std::string* step_resource(const sagas::SagaId& saga,
                                                          std::size_t step) const = 0;
+  // Returns the resource with which a committed transaction lists the branch, or null if that is not known.
+  [[nodiscard]] virtual const std::string* committed_resource(const txn::Xid& xid,
+                                                              const txn::BranchName& branch) const = 0;
 };
 
 // Read-only views of the current state of this node. A follower omits the state that only a leader has.

@@ -73,8 +73,9 @@ struct OpenSessionRequest {
 
 struct ReconcileRequest {
   wire::ReconcileRequest scan;
-  std::set<txn::Xid> protected_xids{};  // transactions that the caller has no right to abort
-  std::string principal{};              // empty if authentication is disabled
+  std::set<txn::Xid> protected_xids{};       // transactions that the caller has no right to abort
+  std::set<std::string> foreign_branches{};  // names that no decision lists for the scanned resource
+  std::string principal{};                   // empty if authentication is disabled
 };
 
 // The parameters that a client needs to generate xids locally.

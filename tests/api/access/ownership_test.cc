@@ -190,6 +190,28 @@ TEST_F(Ownership, ReconcileNeedsTheResourceAndAbortsOnlyWithinTheInitiatorsGrant
   EXPECT_THAT(reconcile(payments_, "payments-db").body, HasSubstr(R"("action":"rollback")"));
 }
 
+TEST_F(Ownership, ReconcileNeverCommitsABranchThatWasListedUnderAnotherResource) {
+  const std::string xid = begin(intruder_);
+  const auto reconcile = [&](const Credentials& caller, const char* resource) {
+    return post(
+               caller, "/v1/reconcile",
+               fmt::format(
+                   R"({{"resource":"{}","process":"p","branches":[{{"name":"vow.{}.a.00000001","age_ms":5000}}]}})",
+                   resource, xid))
+        .body;
+  };
+  ASSERT_EQ(vote(payments_, xid, "payments-db").status, 403);
+  ASSERT_EQ(vote(intruder_, xid, "other-db").member("verdict"), "accepted");
+  ASSERT_EQ(post(intruder_, path(xid, "commit"), R"({"preparations":[{"branch":"a","nonce":1}]})")
+                .member("verdict"),
+            "committed");
+
+  EXPECT_THAT(reconcile(payments_, "payments-db"), HasSubstr(R"("action":"keep")"));
+  const Credentials broad = add_principal("broad", both_roles_ + R"("serves":["*"])");
+  EXPECT_THAT(reconcile(broad, "payments-db"), HasSubstr(R"("action":"keep")"));
+  EXPECT_THAT(reconcile(intruder_, "other-db"), HasSubstr(R"("action":"commit")"));
+}
+
 TEST_F(Ownership, VotesAreCheckedAgainstTheStoredBranchAndSession) {
   const std::string xid = begin(orders_);
   const std::string session = open_session(orders_);

@@ -89,7 +89,7 @@ const std::map<std::string, Example>& examples() {
       {"POST /v1/reconcile",
        {"/v1/reconcile",
         R"({"resource":"r","process":"p","branches":[{"name":"n","state":"in_use","age_ms":1}],)"
-        R"("page":1,"has_more":true,"error":"e","min_age_ms":1,"interval_ms":1})"}},
+        R"("page":1,"has_more":true,"error":"e","min_age_ms":1,"interval_ms":1,"write_error":"w","table_id":-1})"}},
       {"GET /v1/history",
        {"/v1/history?id=" + xid +
             "&kind=saga&name=n&state=completed&resource=db&text=t&label=order%3D7&key=k&since_ms=1&until_ms="

@@ -26,6 +26,14 @@ class ReconcileTest : public SagaServiceTest {
       actions.push_back(to_string(entry.action));
     return actions;
   }
+  void report_health(const char* process, const char* write_error, std::int64_t table_id) {
+    ReconcileRequest request;
+    request.scan.resource = "orders-db";
+    request.scan.process = process;
+    request.scan.write_error = write_error;
+    request.scan.table_id = table_id;
+    (void)coordinator().sessions().reconcile(request);
+  }
   std::vector<wire::Finding> findings() {
     node.advance(1'000);
     std::vector<wire::Finding> all;
@@ -149,6 +157,42 @@ TEST_F(ReconcileTest, UnfinishedCommitHoldsBackTheExpiryOfAllItsResources) {
   confirm("a");
   confirm("b");
   EXPECT_GT(finished_before("a"), stuck.deadline_ms());
+}
+
+TEST_F(ReconcileTest, ReportsFailingWritesUntilTheirProcessRecoversOrExits) {
+  report_health("busy", "no standby", 0);
+  report_health("idle", "", 0);
+  EXPECT_EQ(findings().at(0).kind, "database_failing");
+  EXPECT_EQ(metric("vow_database_failing"), 1);
+
+  report_health("busy", "", 0);
+  EXPECT_THAT(findings(), ::testing::IsEmpty());
+
+  report_health("busy", "no standby", 0);
+  node.advance(31'000);
+  EXPECT_THAT(findings(), ::testing::IsEmpty());
+}
+
+TEST_F(ReconcileTest, ReportsAReplacedBarrierTable) {
+  for (const std::int64_t table_id : {7, 0, 7}) report_health("first", "", table_id);
+  EXPECT_THAT(findings(), ::testing::IsEmpty());
+
+  report_health("second", "", 8);
+  report_health("second", "", 8);
+  EXPECT_EQ(findings().at(0).kind, "barrier_table_changed");
+}
+
+TEST_F(ReconcileTest, ReportsAMissingTableIdWithoutAnEarlierOne) {
+  report_health("orders", "", -1);
+  EXPECT_EQ(findings().at(0).kind, "barrier_table_changed");
+}
+
+TEST_F(ReconcileTest, DoesNotPromiseThatRetriesRepairALostBranch) {
+  const txn::Xid xid = begin_with_votes();
+  commit(xid);
+  node.turn();
+  scan({prepared(xid, "a", "VOW-5223: this database has neither the branch nor its marker")});
+  EXPECT_THAT(findings().at(0).remedy, ::testing::HasSubstr("Retries cannot repair"));
 }
 
 }  // namespace
