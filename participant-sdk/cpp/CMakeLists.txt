@@ -12,7 +12,7 @@ vow_library(sdk
     databases/mysql/phase_two.cc databases/mysql/rows.cc databases/mysql/server.cc databases/mysql/session.cc
     databases/mysql/xa_branch.cc databases/postgres/branch_table.cc databases/postgres/check.cc databases/postgres/rows.cc
     databases/postgres/server.cc databases/postgres/session.cc databases/postgres/xa_branch.cc databases/sql/branch_table.cc databases/sql/dialect.cc
-    databases/sql/markers.cc databases/sql/session.cc databases/sql/watchdog.cc
+    databases/sql/markers.cc databases/sql/session.cc databases/sql/watchdog.cc databases/sql/write_gate.cc
     databases/sqlite/adapter/barrier_store.cc databases/sqlite/adapter/check.cc databases/sqlite/adapter/open.cc databases/sqlite/api.cc
     databases/sqlite/authorizer.cc databases/sqlite/branch_table.cc databases/sqlite/database.cc databases/sqlite/encoding.cc
     databases/sqlite/tables.cc databases/sqlite/write_set.cc databases/sqlite/write_transaction.cc databases/sqlite/xa/foreign_keys.cc

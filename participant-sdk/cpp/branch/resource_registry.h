@@ -1,6 +1,7 @@
 // The resources that this process serves, with their worker threads.
 #pragma once
 
+#include <algorithm>
 #include <map>
 
 #include "participant-sdk/cpp/session/clusters.h"
@@ -24,7 +25,8 @@ struct ResourceRef {
 class ResourceRegistry {
  public:
   struct Pools {
-    explicit Pools(std::uint32_t workers) : xa(workers), tcc(workers), saga(workers) {}
+    Pools(std::uint32_t workers, const database& db)
+        : xa(std::max(workers, db.phase_two_concurrency())), tcc(workers), saga(workers) {}
     ThreadPool xa;
     ThreadPool tcc;   // Barrier branches may wait for XA branches.
     ThreadPool saga;  // Saga steps may take long.
@@ -32,7 +34,7 @@ class ResourceRegistry {
   // Each resource has its own threads for each cluster, so that an unreachable database or cluster delays no other.
   struct Entry : ResourceRef {
     Entry(const ResourceRef& resource, Clusters& clusters, std::uint32_t workers) : ResourceRef(resource) {
-      for (const CoordinatorSession& session : clusters.sessions()) pools.try_emplace(&session, workers);
+      for (const CoordinatorSession& session : clusters.sessions()) pools.try_emplace(&session, workers, db);
     }
     const Instant added_at = std::chrono::steady_clock::now();
     std::uint32_t pins = 0;          // guarded by the client mutex

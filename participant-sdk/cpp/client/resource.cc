@@ -77,6 +77,7 @@ sdk::Actions& resource::actions() {
       throw sdk::bad_options("resource '" + name_ + "' does not support actions",
                              "register the action on a PostgreSQL, MariaDB, MySQL or SQLite resource");
     store->create_table();
+    store->create_table_id(core_->random_nonce());
     has_actions_ = true;
   });
   return *actions_;

@@ -16,7 +16,9 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// Most uncontended transactions finish sooner and cause no queries.
+// Most transactions finish sooner, even under load, and cause no queries.
+constexpr auto first_poll_delay = 50ms;
+// The shortest wait that is reported. It also replaces first_poll_delay while deadlocks keep occurring.
 constexpr auto min_wait = 3ms;
 // Polling backs off while nothing changes. The coordinator expires a wait that is not reported for 100 ms.
 constexpr auto max_poll_interval = 50ms;
@@ -105,12 +107,13 @@ std::optional<DeadlockReporter::Trackers> DeadlockReporter::next(std::chrono::mi
   std::unique_lock lock(mutex_);
   changed_.wait_for(lock, delay, [&] { return stopping_; });
   while (!stopping_) {
+    const auto min_age = std::chrono::steady_clock::now() < poll_quickly_until_ ? min_wait : first_poll_delay;
     Trackers due;
     Instant next_due = Instant::max();
     std::erase_if(trackers_, [&](const std::weak_ptr<WaitTracker>& item) {
       auto tracker = item.lock();
       if (tracker == nullptr || tracker->is_finished()) return true;
-      const Instant due_at = tracker->since() + min_wait;
+      const Instant due_at = tracker->since() + min_age;
       if (due_at <= std::chrono::steady_clock::now())
         due.push_back(std::move(tracker));
       else

@@ -1,7 +1,7 @@
 // Detects deadlocks that span databases, which no single database can see:
 //
 //  1. A transaction is tracked once it uses a second resource or process.
-//  2. If it is still running a few milliseconds later, its databases are queried for lock waits.
+//  2. If it is still running 50 ms later, its databases are queried for lock waits.
 //  3. The waits are reported to the home cluster, which chooses the victims.
 //  4. A victim's statement is interrupted, and client::run() rolls back and retries.
 //

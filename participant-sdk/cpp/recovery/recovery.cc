@@ -111,6 +111,8 @@ void Recovery::scan(const Resource& resource, State& state) {
   if (has_table) {
     for (auto& row : list_open_rows(*store, clusters_)) listed.push_back({std::move(row.id), row.age});
   }
+  if (has_table && resource.has_actions) state.table_id = store->table_id();
+
   Found found;
   auto errors = std::exchange(state.branch_errors, {});
   for (const auto& [id, listed_age] : listed) {
@@ -190,6 +192,8 @@ void Recovery::reconcile_share(CoordinatorSession& session, const Resource& reso
   request.resource = resource.name;
   request.process = options.process;
   request.error = state.scan_error.substr(0, max_reported_error_bytes);
+  request.write_error = resource.db.write_error().substr(0, max_reported_error_bytes);
+  request.table_id = is_scan ? state.table_id : 0;
   request.min_age_ms = is_scan ? options.recovery_age.count() : 0;
   request.interval_ms = options.recovery_interval.count();
   for (std::size_t first = 0; first == 0 || first < found.size(); first += max_outcome_queries) {

@@ -24,6 +24,7 @@ class Recovery {
   // The state that one scan of a resource passes to the next.
   struct State {
     std::string scan_error;
+    std::int64_t table_id = 0;
     std::map<std::string, std::string> branch_errors;  // by name
     std::size_t found = 0;                             // see scan_all()
     std::chrono::milliseconds delay{0};                // until the next scan

@@ -198,12 +198,8 @@ std::optional<wire::TransactionResponse> CoordinatorSession::request_unless_stop
   };
   const auto result = call_leader<wire::TransactionResponse>(send, retry_after_verdict, until, stop);
   if (!result || retry_after_verdict(*result)) return std::nullopt;
-  check_overload(*result);
+  if ((*result)->verdict == wire::Verdict::overloaded) mark_overloaded();
   return **result;
-}
-
-void CoordinatorSession::check_overload(const rpc::CallResult<wire::TransactionResponse>& result) {
-  if (result.ok() && result->verdict == wire::Verdict::overloaded) mark_overloaded();
 }
 
 std::optional<CoordinatorSession::Retry> CoordinatorSession::retry_after(const rpc::CallError& error) {

@@ -99,8 +99,6 @@ class CoordinatorSession {
   // Returns whether the cluster has rejected work for lack of capacity within the last second.
   [[nodiscard]] bool is_overloaded() const { return clock_.now() < overloaded_until_.load(); }
   void mark_overloaded() { overloaded_until_ = clock_.now() + std::chrono::seconds(1); }
-  // Calls mark_overloaded() if the result is such a rejection.
-  void check_overload(const rpc::CallResult<wire::TransactionResponse>& result);
 
   // Sets the resources and saga steps that this process serves, and opens a new session to announce them.
   void serve(std::vector<std::string> resources, std::vector<std::string> steps);

@@ -247,17 +247,17 @@ wire::Vote Transaction::vote_request(const Enlisted& enlisted, const Connection&
   return vote;
 }
 
-// Pipelines the votes and the commit request on one connection, in a single round trip. All are idempotent
-// and are resent if the response is lost.
+// The request carries the votes of this process. It is idempotent, and is resent if the response is lost.
 std::optional<wire::TransactionResponse> Transaction::decide(const std::vector<Enlisted*>& prepared) {
-  const wire::CommitRequest commit = commit_request(prepared);
+  wire::CommitRequest commit = commit_request(prepared);
   const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
+    commit.__set_votes({});
     for (const Enlisted* enlisted : prepared) {
       core_.before(step::vote, enlisted->resource);
-      connection.client().vote(vote_request(*enlisted, connection), timeout,
-                               [session = session_](const auto& result) { session->check_overload(result); });
+      commit.votes.push_back(vote_request(*enlisted, connection));
       core_.after(step::vote, enlisted->resource);
     }
+
     core_.before(step::commit);
     connection.client().commit(commit, timeout, done);
     core_.after(step::commit);

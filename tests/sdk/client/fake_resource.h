@@ -29,6 +29,8 @@ class FakeStore {
   record::store* records = nullptr;
   // Number of times that the prepared branches were listed.
   mutable std::atomic<int> scans{0};
+  // Held by the first scan, so that a test can stop the recovery thread.
+  mutable std::mutex first_scan;
   // Whether branches support one-phase commit.
   std::atomic<bool> supports_one_phase{false};
   // Returns the xid of the last one-phase commit.
@@ -93,7 +95,7 @@ class FakeStore {
   }
   // Returns the age of each prepared branch by name.
   [[nodiscard]] std::map<std::string, std::chrono::milliseconds> ages() const {
-    ++scans;
+    if (++scans == 1) const std::lock_guard wait(first_scan);
     const std::lock_guard lock(mutex_);
     std::map<std::string, std::chrono::milliseconds> result;
     for (const auto& [name, prepared] : prepared_) {

@@ -13,10 +13,16 @@ class ExpiryTest : public ClustersTest {
     sqlite3_open(path_.c_str(), &db_);
     sqlite3_busy_timeout(db_, 30'000);
     sqlite::run(db_, "pragma journal_mode = wal; create table counter (n int)");
-    // The first branch creates vow_branch.
-    client app(options({home}));
-    sqlite::resource stock(app, "stock", path_);
-    app.run("count", [&](tx& txn) { sqlite::run(stock.enlist(txn), "insert into counter values (1)"); });
+
+    // The first branch creates vow_branch. A cluster lets no rows expire before its first decision.
+    for (const std::size_t index : {home, std::size_t{1}}) {
+      client app(options({index}));
+      sqlite::resource stock(app, "stock", path_);
+      app.run("count", [&](tx& txn) {
+        (void)txn.xid();  // prevents a one-phase commit
+        sqlite::run(stock.enlist(txn), "insert into counter values (1)");
+      });
+    }
   }
   ~ExpiryTest() override { sqlite3_close(db_); }
 

@@ -92,11 +92,11 @@ TEST_F(NetworkTest, ResendsLostCommit) {
   expect_taken(store_, 1);
 }
 
-TEST_F(NetworkTest, LostVoteRetriesTransaction) {
+TEST_F(NetworkTest, OwnVotesTravelInTheCommitRequest) {
   cluster_.drop_request(request::vote);
   take();
-  EXPECT_EQ(attempts_, 2);
-  expect_taken(store_, 1);
+  EXPECT_EQ(attempts_, 1);
+  EXPECT_EQ(cluster_.pending_faults(), 1u);
 }
 
 TEST_F(NetworkTest, ResendsVoteAfterLostResponse) {

@@ -27,6 +27,12 @@ constexpr const char* traced_booking =
 
 class TracingTest : public ::testing::Test {
  protected:
+  // The scan that follows a new session could finish the service's branch before its traced command arrives.
+  TracingTest() {
+    EXPECT_TRUE(eventually([&] { return account_store_.scans > 0; }));
+  }
+  ~TracingTest() override { recovery_pause_.unlock(); }
+
   // Records an order and calls the payment service over HTTP.
   void order(tx& txn) {
     orders_.enlist(txn).add("order", 1);
@@ -41,6 +47,7 @@ class TracingTest : public ::testing::Test {
   testing::cluster cluster_;
   FakeStore order_store_{FakeStore::Ages::actual};
   FakeStore account_store_{FakeStore::Ages::actual};
+  std::unique_lock<std::mutex> recovery_pause_{account_store_.first_scan};
   client shop_{traced(cluster_.options("shop"), tracer_)};
   client payments_{traced(cluster_.options("payments"), tracer_)};
   FakeResource orders_{shop_, "orders-db", order_store_};

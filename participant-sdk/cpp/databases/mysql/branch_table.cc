@@ -47,7 +47,7 @@ Server::Lease begin_local(Server& owner, const preparation& id) {
   return conn;
 }
 
-void commit(Session& conn, const preparation& id) {
+void commit(Session& conn, const preparation& id, bool has_written) {
   if (const auto problem = conn.try_run("RELEASE SAVEPOINT vow_work")) {
     if (problem->code == code::no_such_savepoint) throw failures::ended_by_application(id);
     throw to_error(*problem, "finishing the local transaction of " + id.name(), id.xid);
@@ -55,7 +55,7 @@ void commit(Session& conn, const preparation& id) {
 
   // Any error from COMMIT leaves the outcome unknown.
   try {
-    conn.run_throttled("COMMIT AND NO CHAIN NO RELEASE");
+    conn.commit("COMMIT AND NO CHAIN NO RELEASE", has_written);
   } catch (const sql::failure& cause) {
     throw failures::local_commit_in_doubt(id, cause.what());
   }
@@ -126,7 +126,7 @@ void RecordStore::transact(const preparation& id, const transaction& work) {
   try {
     sql::RecordRows table(make_runner(id, *conn), dialect, conn->qualify("vow_branch"), access_row);
     work(conn->begin_work(), table);
-    commit(*conn, id);
+    commit(*conn, id, table.has_written());
     is_committed = true;
   } catch (const error&) {
     throw;

@@ -269,11 +269,15 @@ void throw_if_unusable(const std::vector<finding>& findings, const options& opts
     const bool is_accepted = std::find(opts.ignored_findings.begin(), opts.ignored_findings.end(),
                                        item.code) != opts.ignored_findings.end();
     if (item.level != severity::error || is_accepted) continue;
-    throw misuse(
-        {.code = item.code,
-         .message = "the database " + database + " is misconfigured: " + item.message,
-         .remedy = item.remedy + "; or accept the risk by adding this code to options::ignored_findings",
-         .xid = {}});
+
+    // The pools reject a read-only server in any case.
+    const char* const alternative =
+        item.code == "VOW-5133" ? ""
+                                : "; or accept the risk by adding this code to options::ignored_findings";
+    throw misuse({.code = item.code,
+                  .message = "the database " + database + " is misconfigured: " + item.message,
+                  .remedy = item.remedy + alternative,
+                  .xid = {}});
   }
 }
 

@@ -30,6 +30,8 @@ class Server final : public database {
     connections_.follow_primary(on_failover);
   }
   void detach() override { connections_.stop_following(); }
+  [[nodiscard]] std::uint32_t phase_two_concurrency() const override { return connections_.max_control(); }
+  [[nodiscard]] std::string write_error() override { return connections_.write_error(); }
   [[nodiscard]] std::unique_ptr<branch> begin(const begin_request& request) override;
   void commit_prepared(const preparation& id) override { finish(id, true); }
   void rollback_prepared(const preparation& id) override { finish(id, false); }

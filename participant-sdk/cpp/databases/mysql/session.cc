@@ -106,6 +106,16 @@ std::optional<sql::error_info> Session::try_run(const std::string& sql) {
   }
 }
 
+void Session::run_pipelined(const std::vector<std::string>& statements) {
+  write([&] {
+    try {
+      driver().run_pipelined(statements);
+    } catch (const sql::failure& cause) {
+      throw sql::failure(describe_error(cause));
+    }
+  });
+}
+
 std::string Session::qualify(std::string_view table) const {
   return fmt::format("{}.{}", sql::sql_quote(initial_database_, '`'), table);
 }

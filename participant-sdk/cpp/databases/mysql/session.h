@@ -8,6 +8,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "participant-sdk/cpp/databases/sql/session.h"
 
@@ -31,6 +32,8 @@ class Session final : public sql::Session {
 
   // Runs a statement. Returns the error, or nullopt on success.
   std::optional<sql::error_info> try_run(const std::string& sql);
+  // Same as run_write(), for several statements; see connection::run_pipelined(). Requires a deadline.
+  void run_pipelined(const std::vector<std::string>& statements);
 
   [[nodiscard]] bool is_mariadb() const { return version_.is_mariadb; }
   // Returns true if any connection can finish a branch as soon as it is prepared, as on MySQL 8.0.29 and later.

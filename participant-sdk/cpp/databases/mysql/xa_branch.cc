@@ -62,14 +62,13 @@ void XaBranch::send_prepare() {
   const std::string insert =
       owner_.records()->insert_marker_sql(id_, fmt::format("{} * @vow_session", id_.nonce));
   if (session().is_mariadb())
-    return session().run_throttled(
+    return session().run_write(
         fmt::format("BEGIN NOT ATOMIC {0}; IF GET_LOCK('{1}', 0) IS NOT TRUE THEN SIGNAL SQLSTATE '40001' "
                     "SET MYSQL_ERRNO = {3}; END IF; XA END {2}; XA PREPARE {2}; END",
                     insert, lock_name(id_), name_, code::lock_wait_timeout));
 
-  session().run(insert);
-  session().run("XA END " + name_);
-  session().run_throttled("XA PREPARE " + name_);
+  // If the insert fails, the branch may be prepared without its marker. It is then rolled back, and never votes.
+  session().run_pipelined({insert, "XA END " + name_, "XA PREPARE " + name_});
 }
 
 void XaBranch::finish_read_only() {
@@ -97,7 +96,7 @@ void XaBranch::commit_one_phase(const preparation& record_id) {
   }
 
   try {
-    session().run_throttled("XA COMMIT " + name_ + " ONE PHASE");
+    session().run_write("XA COMMIT " + name_ + " ONE PHASE");
     leave_session(true);
   } catch (const sql::failure& cause) {
     resolve_one_phase(record_id, cause.info());

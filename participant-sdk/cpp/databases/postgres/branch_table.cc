@@ -28,10 +28,10 @@ void check_transaction(Session& conn, const preparation& id) {
   if (found.rows.at(0)[0] != std::to_string(id.nonce)) throw failures::ended_by_application(id);
 }
 
-void commit(Session& conn, const preparation& id) {
+void commit(Session& conn, const preparation& id, bool has_written) {
   check_transaction(conn, id);
   try {
-    conn.run_throttled(conn.commit_sql());
+    conn.commit(conn.commit_sql(), has_written);
   } catch (const sql::failure& cause) {
     const sql::error_info info = conn.describe_error(cause);
     if (is_outcome_unknown(info)) throw failures::local_commit_in_doubt(id, info.message);
@@ -117,7 +117,7 @@ void RecordStore::transact(const preparation& id, const transaction& work) {
   try {
     sql::RecordRows rows(run, dialect, table_exists() ? branch_table() : "vow_branch", access_row);
     work(conn->begin_work(), rows);
-    commit(*conn, id);
+    commit(*conn, id, rows.has_written());
     is_committed = true;
   } catch (const error&) {
     throw;

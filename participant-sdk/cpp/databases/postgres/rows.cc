@@ -53,7 +53,6 @@ const sql::Dialect dialect{
     .bytes = "decode('{}', 'hex')",
     .text_to_hex = "encode(convert_to({}, 'UTF8'), 'hex')",
     .bytes_to_hex = "encode({}, 'hex')",
-    .on_conflict_ignore = "on conflict do nothing",
     .quote = '"',
     .literal = literal,
     .exclusive_lock = " for update",

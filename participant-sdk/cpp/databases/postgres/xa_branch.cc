@@ -71,7 +71,7 @@ prepare_result XaBranch::prepare() {
   Server::Lease conn = take_session();
   const std::string insert = server_.records()->insert_marker_sql(id_, Session::nonce_sql);
   try {
-    conn->run_throttled(Session::after_work_sql + insert + "; " + conn->prepare_sql(id_));
+    conn->run_write(Session::after_work_sql + insert + "; " + conn->prepare_sql(id_));
   } catch (const sql::failure& cause) {
     if (is_outcome_unknown(cause.info())) throw failures::prepare_in_doubt(id_, cause.what());
     throw_rolled_back(cause.info());
@@ -108,7 +108,7 @@ void XaBranch::commit_one_phase(const preparation& record_id) {
       throw failures::deadline_passed(record_id, "be committed");
 
     is_committing = true;
-    conn->run_throttled(conn->commit_sql());
+    conn->run_write(conn->commit_sql());
     conn.release();
   } catch (const sql::failure& cause) {
     if (!is_committing || !is_outcome_unknown(cause.info())) throw_rolled_back(cause.info());

@@ -65,7 +65,10 @@ bool RecordRows::add(const record::row& entry) {
                   substitute(dialect_.bytes, to_hex(entry.payload)), dialect_.now, deadline_ms,
                   dialect_.from_dual, entry.ignore_deadline ? "0" : dialect_.now,
                   entry.ignore_deadline ? 1 : deadline_ms, substitute(dialect_.on_conflict_ignore, table_)));
-  return added.affected_rows > 0 && added.last_insert_id == 0;
+
+  const bool is_added = added.affected_rows > 0 && added.last_insert_id == 0;
+  has_written_ |= is_added;
+  return is_added;
 }
 
 std::optional<record::row> RecordRows::find(const preparation& id) {
@@ -78,8 +81,10 @@ std::optional<record::row> RecordRows::find(const preparation& id) {
   const auto& cells = found.rows[0];
 
   // A visible row may not have reached the standbys. The commit of this change waits until it has.
-  if (cells[2] == "committed" || cells[2] == "cancelled")
+  if (cells[2] == "committed" || cells[2] == "cancelled") {
     run_(fmt::format("update {} set created_at = created_at + 1 where {}", table_, key_condition(id)));
+    has_written_ = true;
+  }
 
   return record::row{{id.xid, id.branch, static_cast<std::uint64_t>(number(cells[0]))},
                      record::parse_kind(text(cells[1])),
@@ -94,6 +99,7 @@ void RecordRows::update(const preparation& id, record::state new_state, std::str
                    record::name(new_state),
                    payload.empty() ? "null" : substitute(dialect_.bytes, to_hex(payload)), dialect_.now,
                    key_condition(id)));
+  has_written_ = true;
 }
 
 std::string xid_condition(const record::store::finished_query& query) {
@@ -143,6 +149,26 @@ std::vector<record::store::row_summary> Store::list_finished(const RunFunction& 
   const std::string condition =
       fmt::format("{} and {}", query.saga_steps ? "kind = 'step'" : is_action_row, xid_condition(query));
   return list_records(run, dialect_, condition, true, query.limit);
+}
+
+void Store::create_table_id(std::uint64_t id) {
+  if (table_id() > 0) return;
+  with_table("storing the ID of vow_branch", [&](const RunFunction& run) {
+    run(
+        fmt::format("insert into vow_branch (xid, branch, nonce, kind, action, state, created_at, deadline) "
+                    "values ('{}', 'id', {}, 'id', '', 'permanent', 0, 0) {}",
+                    txn::to_string(txn::Xid()), id, substitute(dialect_.on_conflict_ignore, "vow_branch")));
+  });
+}
+
+std::int64_t Store::table_id() {
+  std::int64_t id = -1;
+  with_table("reading the ID of vow_branch", [&](const RunFunction& run) {
+    const query_result found = run(fmt::format(
+        "select nonce from vow_branch where xid = '{}' and branch = 'id'", txn::to_string(txn::Xid())));
+    if (!found.rows.empty()) id = number(found.rows[0].at(0));
+  });
+  return id;
 }
 
 bool Store::has_committed_branch(const std::string& xid) {

@@ -36,12 +36,14 @@ class RecordRows final : public record::rows {
   [[nodiscard]] std::optional<record::row> find(const preparation& id) override;
   void update(const preparation& id, record::state new_state, std::string_view payload) override;
   [[nodiscard]] bool access_row(const row_request& request) override { return access_(request); }
+  [[nodiscard]] bool has_written() const { return has_written_; }
 
  private:
   const RunFunction run_;
   const Dialect& dialect_;
   const std::string table_;
   const AccessFunction access_;
+  bool has_written_ = false;
 };
 
 // Returns a condition that matches the query's cluster and xids in any collation. A malformed xid matches no row.
@@ -53,6 +55,8 @@ class RecordRows final : public record::rows {
                                                                    std::string_view condition, bool finished,
                                                                    std::size_t limit);
 
+// Returns the first column of the primary keys of vow_xa and vow_expiry.
+[[nodiscard]] std::int64_t scope_of(std::uint32_t cluster_id, const std::string& resource);
 // Returns the SQL values of the primary key of a branch's marker.
 [[nodiscard]] std::string marker_key(const std::string& resource, const preparation& id);
 
@@ -67,6 +71,8 @@ class Store : public record::store {
   // Same as above, on the caller's connection.
   [[nodiscard]] std::vector<row_summary> list_finished(const RunFunction& run,
                                                        const finished_query& query) const;
+  void create_table_id(std::uint64_t id) final;
+  [[nodiscard]] std::int64_t table_id() final;
   [[nodiscard]] bool has_committed_branch(const std::string& xid) final;
   // Examines up to 10,000 rows in the order of the primary key, in which the rows of a cluster are adjacent. The
   // rows of other clusters, which may never expire, therefore cost nothing.

@@ -33,7 +33,7 @@ class Connections {
       : options_(options),
         connect_(std::move(connect)),
         work_(make_pool(Role::work, options.max_connections)),
-        control_(make_pool(Role::control, std::max<std::size_t>(4, options.max_connections / 2))) {
+        control_(make_pool(Role::control, max_control())) {
     if (!options.keep_connections && !options.phase_two_connect)
       throw sdk::bad_options("a resource that borrows its connections needs its own for phase two",
                              "set options::phase_two_connect to a function that opens a new connection");
@@ -41,9 +41,13 @@ class Connections {
 
   // Branches leave spare connections for the action callbacks that they may wait for.
   [[nodiscard]] Lease acquire_for_branch(const std::stop_token& stop = {}) {
+    watchdog_.writes().note_work(std::chrono::steady_clock::now());
     return work_.acquire(pool_deadline(), work_.reserve(), stop);
   }
-  [[nodiscard]] Lease acquire_for_action() { return work_.acquire(pool_deadline()); }
+  [[nodiscard]] Lease acquire_for_action() {
+    watchdog_.writes().note_work(std::chrono::steady_clock::now());
+    return work_.acquire(pool_deadline());
+  }
   // Returns a connection for an optional query. Throws unless one is free.
   [[nodiscard]] Lease acquire_spare() {
     return work_.acquire(std::chrono::steady_clock::now(), work_.reserve());
@@ -92,9 +96,10 @@ class Connections {
       auto session = std::make_unique<Session>(std::move(conn), watchdog_, role, options_);
       if (must_be_writable && !session->was_writable()) throw std::runtime_error("the server is read-only");
       return session;
-    } catch (const error&) {
-      throw;
     } catch (const std::exception& cause) {
+      if (role == Role::work)
+        watchdog_.writes().note_connect_failure(std::chrono::steady_clock::now(), trimmed(cause.what()));
+      if (dynamic_cast<const error*>(&cause) != nullptr) throw;
       throw Session::connect_error(trimmed(cause.what()));
     }
   }
@@ -126,12 +131,18 @@ class Connections {
     work_.drop_idle();
     control_.drop_idle();
   }
+  [[nodiscard]] std::uint32_t max_control() const {
+    return static_cast<std::uint32_t>(std::max<std::size_t>(4, options_.max_connections / 2));
+  }
+  [[nodiscard]] std::string write_error() {
+    return watchdog_.writes().error(std::chrono::steady_clock::now());
+  }
   [[nodiscard]] const Pool<Session>& work_pool() const { return work_; }
   [[nodiscard]] const connect_function& connect() const { return connect_; }
 
  private:
   // The state of the connections that were open when the monitor's query failed.
-  enum class Outage : std::uint8_t { none, closed, lingering };
+  enum class Outage : std::uint8_t { none, closed, frozen, read_only };
 
   [[nodiscard]] Pool<Session> make_pool(Role role, std::size_t size) {
     return {size, !is_borrowed(role), [this, role] { return open(role, is_following_); },
@@ -146,13 +157,15 @@ class Connections {
   void check_primary() {
     try {
       if (is_true(sentinel_->run(Session::writable_query).rows.at(0).at(0))) return;
-      outage_ = Outage::lingering;
+      outage_ = Outage::read_only;
     } catch (const std::exception&) {
-      outage_ = sentinel_->has_timed_out() ? Outage::lingering : Outage::closed;
+      outage_ = sentinel_->has_timed_out() ? Outage::frozen : Outage::closed;
     }
 
     sentinel_.reset();
     watchdog_.start_generation();
+    // A read-only server lets running transactions prepare and commit, although its successor may not receive them.
+    if (outage_ == Outage::read_only) watchdog_.shut_down_outdated();
     drop_idle();
   }
 
@@ -165,7 +178,7 @@ class Connections {
     }
 
     // Running work is ended only now, when its retry has a server to go to.
-    if (outage_ == Outage::lingering) watchdog_.shut_down_outdated();
+    if (outage_ == Outage::frozen) watchdog_.shut_down_outdated();
     return std::exchange(outage_, Outage::none) != Outage::none;
   }
 

@@ -20,7 +20,7 @@ struct Dialect {
   std::string_view from_dual{};  // FROM clause of a SELECT without a table
   // Suffix that makes an INSERT into the table `{}` a no-op if the row exists. The result's last_insert_id is
   // 0 if the row was inserted.
-  std::string_view on_conflict_ignore{};
+  std::string_view on_conflict_ignore = "on conflict do nothing";
 
   char quote;  // identifier quote
   std::string (*literal)(const column_value& value);

@@ -13,16 +13,16 @@ namespace {
 
 constexpr std::int64_t marker_batch_rows = 1'000;
 
-std::int64_t scope_of(std::uint32_t cluster_id, const std::string& resource) {
-  return static_cast<std::int64_t>(fnv1a(fmt::format("{}.{}", cluster_id, resource)));
-}
-
 txn::Xid xid_of(const preparation& id) {
   validate_name(id);
   return txn::parse_xid(id.xid).value();
 }
 
 }  // namespace
+
+std::int64_t scope_of(std::uint32_t cluster_id, const std::string& resource) {
+  return static_cast<std::int64_t>(fnv1a(fmt::format("{}.{}", cluster_id, resource)));
+}
 
 std::string marker_key(const std::string& resource, const preparation& id) {
   const txn::Xid xid = xid_of(id);

@@ -33,8 +33,27 @@ query_result Session::run(const std::string& sql, std::string* notices) {
   }
 }
 
-void Session::run_throttled(const std::string& sql) {
-  watchdog_.throttle(socket_, [&] { run_replicated(sql); });
+void Session::run_write(const std::string& sql) {
+  write([&] { run_replicated(sql); });
+}
+
+void Session::commit(const std::string& sql, bool has_written) {
+  if (has_written) return run_write(sql);
+  run_replicated(sql);
+}
+
+void Session::write(const std::function<void()>& request) {
+  WriteGate& gate = watchdog_.writes();
+  gate.enter(std::chrono::steady_clock::now());
+
+  const bool was_open = !has_timed_out();
+  try {
+    request();
+  } catch (const std::exception& cause) {
+    gate.fail(std::chrono::steady_clock::now(), describe_error(cause), was_open && has_timed_out());
+    throw;
+  }
+  gate.succeed(std::chrono::steady_clock::now());
 }
 
 void Session::set_deadline(Instant deadline) {

@@ -28,8 +28,10 @@ class Session {
   query_result run(const std::string& sql, std::string* notices = nullptr);
   // Runs SQL that ends with a prepare or a commit, and returns only if the server has acknowledged it as replicated.
   virtual query_result run_replicated(const std::string& sql) { return run(sql); }
-  // Same as run_replicated(), for new work; see Watchdog::throttle().
-  void run_throttled(const std::string& sql);
+  // Same as run_replicated(), for new work, which must pass the WriteGate.
+  void run_write(const std::string& sql);
+  // Commits a local transaction. Without a write, it does not wait for the standby, so its success must not open the gate.
+  void commit(const std::string& sql, bool has_written);
 
   // Replaces the timeout of each request with one deadline, which also covers the application's statements.
   void set_deadline(Instant deadline);
@@ -51,6 +53,8 @@ class Session {
   void release_to_pool() noexcept;
 
  protected:
+  void write(const std::function<void()>& request);
+
   std::string release_sql_;  // undoes Vow's settings on a borrowed connection
 
  private:

@@ -9,13 +9,10 @@
 #include <netinet/tcp.h>
 #include <sys/socket.h>
 
-#include "participant-sdk/cpp/support/scope_exit.h"
-
 namespace vow::sql {
 namespace {
 
 constexpr std::size_t max_abandoned_attempts = 256;
-constexpr std::chrono::seconds admission_timeout{2};
 
 // Ignores errors, because a Unix socket has no TCP options.
 void enable_keepalive(int descriptor) {
@@ -84,23 +81,6 @@ std::unique_ptr<connection> Watchdog::connect(const connect_function& connect) {
   const std::lock_guard lock(mutex_);
   abandoned_.push_back(std::move(attempt));
   throw std::runtime_error("the server did not respond within 5 s");
-}
-
-void Watchdog::throttle(const Socket& socket, const std::function<void()>& request) {
-  std::unique_lock admission(admission_, std::defer_lock);
-  // The codes are those of "too many connections", which the throttle prevents.
-  if (is_throttled_ && !admission.try_lock_until(std::chrono::system_clock::now() + admission_timeout))
-    throw failure(
-        {.sqlstate = "53300",
-         .code = 1040,
-         .message = "earlier commits have timed out; check the server and its synchronous standby"});
-
-  const bool was_open = !socket.is_shut_down();
-  const sdk::ScopeExit detect_timeout([&] {
-    if (was_open && socket.is_shut_down()) is_throttled_ = true;
-  });
-  request();
-  is_throttled_ = false;
 }
 
 }  // namespace vow::sql

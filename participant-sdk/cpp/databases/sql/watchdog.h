@@ -14,13 +14,12 @@
 #include <mutex>
 #include <set>
 
+#include "participant-sdk/cpp/databases/sql/write_gate.h"
 #include "participant-sdk/cpp/support/periodic_task.h"
 
 #include "vow/sql.h"
 
 namespace vow::sql {
-
-using Instant = std::chrono::steady_clock::time_point;
 
 // The limit for connecting, and for a request that is not part of a branch.
 inline constexpr std::chrono::seconds request_timeout{5};
@@ -55,9 +54,7 @@ class Watchdog {
   // such calls, because the function may refer to the application's objects.
   [[nodiscard]] std::unique_ptr<connection> connect(const connect_function& connect);
 
-  // Runs a prepare or a local commit. After one has timed out, runs only one at a time until one succeeds, because each
-  // leaves a session on the server that waits for the standby. Throws a retryable `failure` if it is not admitted.
-  void throttle(const Socket& socket, const std::function<void()>& request);
+  [[nodiscard]] WriteGate& writes() { return writes_; }
 
   // Marks all existing sockets as outdated.
   void start_generation() { ++generation_; }
@@ -69,8 +66,7 @@ class Watchdog {
   void shut_down_overdue();
 
   std::atomic<std::uint64_t> generation_{0};
-  std::atomic<bool> is_throttled_{false};
-  std::timed_mutex admission_;
+  WriteGate writes_;
 
   std::mutex mutex_;  // guards the next two members
   std::set<Socket*> sockets_;

@@ -60,7 +60,8 @@ struct VOW_EXPORT client_options {
   std::uint32_t cluster_id = 0;
   /// The process name shown by `vow participants`. Defaults to the program name, process id and host.
   std::string process{};
-  /// The number of threads per resource and cluster that execute the coordinator's commands.
+  /// The number of threads per resource and cluster that execute the coordinator's commands. Phase two of prepared
+  /// branches uses more if the resource has more connections for it.
   std::uint32_t workers = 4;
   /// The maximum number of saga functions (see client::define_saga()) that run concurrently, each on its own thread.
   std::uint32_t saga_workers = 256;

@@ -41,6 +41,10 @@ class VOW_EXPORT database {
   virtual void attach(const std::string& /*resource*/, const std::function<void()>& /*on_failover*/) {}
   /// Called when the resource is destroyed. Abandoned branches may still use the database.
   virtual void detach() {}
+  /// Returns the number of prepared branches that can be finished in parallel.
+  [[nodiscard]] virtual std::uint32_t phase_two_concurrency() const { return 1; }
+  /// Describes prepares and commits that keep failing or hang, for `vow status`. Returns an empty string otherwise.
+  [[nodiscard]] virtual std::string write_error() { return {}; }
 
   /// Begins a branch. Its changes are invisible to other transactions until it commits.
   [[nodiscard]] virtual std::unique_ptr<branch> begin(const begin_request& request) = 0;

@@ -24,6 +24,7 @@
 #include <exception>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -74,6 +75,24 @@ class connection final : public sql::connection {
   [[nodiscard]] MYSQL* get() const { return handle_; }
 
   sql::query_result run(const std::string& sql) override { return execute(handle_, sql); }
+#ifdef MARIADB_PACKAGE_VERSION  // MySQL's own library cannot pipeline.
+  void run_pipelined(const std::vector<std::string>& statements) override {
+    if (handle_->net.compress != 0) return sql::connection::run_pipelined(statements);
+
+    for (const std::string& sql : statements) {
+      if (::mysql_send_query(handle_, sql.data(), static_cast<unsigned long>(sql.size())) != 0)
+        throw sql::failure(last_error(handle_));
+    }
+
+    // Read every response, or the next statement would receive it.
+    std::optional<sql::error_info> first_error;
+    for (std::size_t i = 0; i < statements.size(); ++i) {
+      const bool has_failed = ::mysql_read_query_result(handle_) != 0;
+      if (has_failed && !first_error) first_error = last_error(handle_);
+    }
+    if (first_error) throw sql::failure(*first_error);
+  }
+#endif
   void* begin_work() override { return handle_; }
   /// Returns the connection's last error, since the C API throws no exceptions of its own.
   [[nodiscard]] sql::error_info describe_error(const std::exception&) const override {

@@ -107,6 +107,10 @@ class VOW_EXPORT store {
 
   /// Creates the table if it is missing.
   virtual void create_table() = 0;
+  /// Stores a random ID in a permanent row, unless there is one. The coordinator uses it to detect a replaced table.
+  virtual void create_table_id(std::uint64_t /*id*/) {}
+  /// Returns that ID, -1 if its row is missing, or 0 if the store does not support it.
+  [[nodiscard]] virtual std::int64_t table_id() { return 0; }
   /// Checks whether the table exists, and caches the result for table_exists(). One-phase commit needs it.
   virtual void detect_table() {}
   /// Returns whether the table is known to exist, or is created on demand. If so, recovery removes expired rows

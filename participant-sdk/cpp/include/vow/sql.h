@@ -67,6 +67,11 @@ class VOW_EXPORT connection {
                                         [[maybe_unused]] std::string& notices) {
     throw failure({.sqlstate = "HYC00", .message = "the driver does not implement run_with_notices()"});
   }
+  /// Runs statements that return no rows, in one round trip if the driver can. Throws the first `failure`; the statements
+  /// after it may have run too.
+  virtual void run_pipelined(const std::vector<std::string>& statements) {
+    for (const std::string& sql : statements) run(sql);
+  }
   /// Returns a pointer to the driver object that the application uses. It is valid until end_work().
   virtual void* begin_work() = 0;
   /// Invalidates the pointer that begin_work() returned.

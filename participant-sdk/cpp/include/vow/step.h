@@ -13,7 +13,7 @@ namespace vow {
 enum class step : std::uint8_t {
   enlist,       ///< a branch begins
   prepare,      ///< a branch is prepared in its database
-  vote,         ///< the branch's vote is sent to the coordinator
+  vote,         ///< the branch's vote is sent to the coordinator, or added to the initiator's commit request
   commit,       ///< the commit request is sent to the coordinator
   decide,       ///< the coordinator's decision arrives
   finish,       ///< a prepared branch is committed or rolled back in its database

@@ -38,7 +38,7 @@ struct crashed {
 
 /// A type of request from a client to the coordinator.
 enum class request : std::uint8_t {
-  vote,
+  vote,  ///< of a called service; the initiator's votes are part of its commit
   commit,
   rollback,
   outcome,

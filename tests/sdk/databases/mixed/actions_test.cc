@@ -124,9 +124,9 @@ TEST_F(ActionsInAllDatabases, ConfirmWithXaBranches) {
     EXPECT_EQ(goods(), "free 90, reserved 10, notes 0");
   });
   EXPECT_EQ(goods(), "free 90, reserved 0, notes 1");
-  EXPECT_EQ(
-      query_stock("select group_concat(kind || ' ' || state) from (select * from vow_branch order by kind)"),
-      "tcc committed,xa committed");
+  EXPECT_EQ(query_stock("select group_concat(kind || ' ' || state) from (select * from vow_branch where kind "
+                        "<> 'id' order by kind)"),
+            "tcc committed,xa committed");
 }
 
 TEST_F(ActionsInAllDatabases, CancelOnException) {
@@ -238,7 +238,8 @@ TEST_F(ActionsInAllDatabases, MayBeRegisteredAfterResource) {
     stores::run_sqlite(db, stores::move(goods, "reserved", ""));
   };
   const action reserve = stock.tcc("reserve", nothing, hand_out, nothing);
-  EXPECT_TRUE(eventually([&] { return query_stock("select state from vow_branch") == "committed"; }));
+  EXPECT_TRUE(eventually(
+      [&] { return query_stock("select state from vow_branch where kind <> 'id'") == "committed"; }));
   const std::lock_guard lock(mutex);
   EXPECT_THAT(output, ::testing::Not(::testing::HasSubstr("VOW-5010")));
 }

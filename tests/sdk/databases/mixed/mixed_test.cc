@@ -136,29 +136,29 @@ TEST_F(MixedTest, FailureInOneDatabaseRollsBackAll) {
   EXPECT_TRUE(is_quiescent());
 }
 
-TEST_F(MixedTest, LockTimeoutIsCappedByDeadline) {
+TEST_F(MixedTest, ALockWaitEndsAtTheDeadline) {
   vow::client client(options());
   postgres::resource orders(client, "orders-db",
                             [&] { return std::make_unique<pqxx::connection>(places_.orders); },
                             {.lock_timeout = 1h});
   mysql::resource money(client, "money-db", mysql::connect_to(money_parameters(places_)),
                         {.lock_timeout = 1h, .ignored_findings = {}});
-  // The first round uses new connections, the second reuses them.
-  for (int round = 0; round < 2; ++round) {
-    client.run("buy", {.timeout = 30s}, [&](tx& txn) {
-      const int wait_ms = orders.enlist(txn)
-                              .exec("select setting from pg_settings where name = 'lock_timeout'")[0][0]
-                              .as<int>();
-      EXPECT_LE(wait_ms, 30'000);
-      EXPECT_GT(wait_ms, 0) << "the lock timeout is disabled";
-      const auto wait_s = mysql::run(money.enlist(txn), "SELECT @@innodb_lock_wait_timeout")[0][0];
-      EXPECT_LE(std::stoi(wait_s), 30);
+  const auto expect_timeout = [&](const auto& lock_row) {
+    client.run("hold", {.timeout = 60s}, [&](tx& holder) {
+      lock_row(holder);
+      const auto began_at = std::chrono::steady_clock::now();
+      auto waiter = client.begin("wait", {.timeout = 1s});
+      EXPECT_ANY_THROW(lock_row(waiter));
+      EXPECT_LT(std::chrono::steady_clock::now() - began_at, 20s);
     });
-  }
+  };
+
+  expect_timeout([&](tx& txn) { orders.enlist(txn).exec("select pg_advisory_xact_lock(1)"); });
+  expect_timeout([&](tx& txn) { mysql::run(money.enlist(txn), "SELECT * FROM account FOR UPDATE"); });
 }
 
-// The second client has no state from the first, so it must find the branch in the database.
-TEST_F(MixedTest, DuplicateOnAnotherProcessFindsPreparedBranch) {
+// The second client has no state from the first, so it runs the handler and meets the first one's locks.
+TEST_F(MixedTest, DuplicateOnAnotherProcessCommitsOnce) {
   Shop first(places_);
   ShopAddresses others = places_;
   others.stock += "-2";  // a process may open a SQLite file only once
@@ -174,9 +174,8 @@ TEST_F(MixedTest, DuplicateOnAnotherProcessFindsPreparedBranch) {
       try {
         (void)serve(second);
         ADD_FAILURE() << "the purchase ran twice";
-      } catch (const rolled_back& cause) {
-        EXPECT_EQ(cause.code(), "VOW-5024");
-        EXPECT_THAT(cause.what(), ::testing::HasSubstr("is already prepared as vow." + txn.xid()));
+      } catch (const error& cause) {
+        EXPECT_TRUE(cause.retryable()) << cause.what();
       }
       call.complete(response.headers);
     });

@@ -63,7 +63,8 @@ class StuckInPostgres : public StuckBranch {
  protected:
   StuckInPostgres() {
     run("create role before_move login; create role after_move login; create table account (balance int); "
-        "insert into account values (100); grant all on account to before_move, after_move");
+        "insert into account values (100); grant all on account to before_move, after_move; "
+        "grant create on schema public to after_move");
   }
   pqxx::result run(const std::string& sql, const std::string& role = testing::PostgresServer::user) {
     pqxx::connection connection(dsn(role));

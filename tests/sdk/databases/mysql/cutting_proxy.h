@@ -115,25 +115,48 @@ class CuttingProxy {
     return size > 0 && ::send(to, bytes, static_cast<std::size_t>(size), MSG_NOSIGNAL) == size;
   }
 
+  static bool receive(int from, std::string& buffer) {
+    char bytes[1 << 16];
+    const ssize_t size = ::recv(from, bytes, sizeof bytes, 0);
+    if (size > 0) buffer.append(bytes, static_cast<std::size_t>(size));
+    return size > 0;
+  }
+
+  // A packet has a header of four bytes, which begins with the size of the rest.
+  static void discard_packets(int from, int count) {
+    unsigned char bytes[1 << 16];
+    for (int i = 0; i < count && ::recv(from, bytes, 4, MSG_WAITALL) == 4; ++i)
+      (void)::recv(from, bytes, static_cast<std::size_t>(bytes[0] | bytes[1] << 8), MSG_WAITALL);
+  }
+
   // Forwards a request. Returns false if the connection is cut or closed.
   bool forward_request(Pair& pair) {
-    char bytes[1 << 16];
-    const ssize_t size = ::recv(pair.client, bytes, sizeof bytes, 0);
-    if (size <= 0) return false;
-    const std::string_view statement(bytes, static_cast<std::size_t>(size));
+    std::string statement;
+    if (!receive(pair.client, statement)) return false;
+
+    // MySQL's prepare is three packets, which arrive without a response in between if they are pipelined.
+    const auto has = [&](const char* text) { return statement.find(text) != std::string::npos; };
+    const bool is_pipeline = has("* @vow_session") && !has("ATOMIC");
+    pollfd next{pair.client, POLLIN, 0};
+    while (is_pipeline && !has("XA PREPARE") && ::poll(&next, 1, 2'000) > 0) {
+      if (!receive(pair.client, statement)) return false;
+    }
+
     const std::lock_guard lock(mutex_);
     const bool begins_with_it = statement.size() > 5 && statement.substr(5).starts_with(text_);
     const auto follows = [&](const char* prefix) {
       return statement.find(prefix + text_) != std::string_view::npos;
     };
-    const bool is_cut = !text_.empty() && (begins_with_it || follows("; ") || follows("ATOMIC "));
+    const bool is_cut = !text_.empty() && (begins_with_it || follows("; ") || follows("ATOMIC ") ||
+                                           (is_pipeline && follows("")));
     ++requests_;
     if (!is_cut || point_ == Cut::before_response) {
-      if (::send(pair.server, bytes, statement.size(), MSG_NOSIGNAL) != size) return false;
+      if (::send(pair.server, statement.data(), statement.size(), MSG_NOSIGNAL) != std::ssize(statement))
+        return false;
     }
     if (!is_cut) return true;
     text_.clear();
-    if (point_ == Cut::before_response) (void)::recv(pair.server, bytes, sizeof bytes, 0);
+    if (point_ == Cut::before_response) discard_packets(pair.server, is_pipeline ? 3 : 1);
     if (notice_ == Notice::on_demand) held_.push_back(std::exchange(pair.server, -1));
     return false;
   }

@@ -64,7 +64,7 @@ TEST_F(SessionReuse, CountsRoundTrips) {
     const int before = proxy.requests();
     pay(proxied);
     const int work = 1;
-    EXPECT_EQ(proxy.requests() - before - work, (prepared_stays_attached() ? 3 : 5) + (resets ? 4 : 0));
+    EXPECT_EQ(proxy.requests() - before - work, 3 + (resets ? 4 : 0));
   }
 }
 

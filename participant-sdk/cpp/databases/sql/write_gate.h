@@ -1,0 +1,56 @@
+// Tracks the prepares and local commits of a resource, which are the only sign of a server that reads but cannot commit.
+//
+// A write that has timed out leaves a session on the server that waits for the standby. The gate then admits one write at a
+// time until one succeeds, so that such sessions do not pile up.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <condition_variable>
+#include <cstdint>
+#include <mutex>
+#include <optional>
+#include <string>
+
+#include "vow/sql.h"
+
+namespace vow::sql {
+
+using Instant = std::chrono::steady_clock::time_point;
+
+// Thread-safe.
+class WriteGate {
+ public:
+  // Admits a write, whose result must be passed to one of the next two functions. Throws a retryable `failure` if
+  // another write keeps the gate for 2 s.
+  void enter(Instant now);
+  void succeed(Instant now);
+  void fail(Instant now, const error_info& cause, bool has_timed_out);
+
+  // Records that work requests a connection. It may never reach its write, if a stuck commit holds a lock that it needs.
+  void note_work(Instant now) { active_at_ = now; }
+  void note_connect_failure(Instant now, std::string message);
+
+  // Describes writes that keep failing or hang. Returns an empty string otherwise.
+  [[nodiscard]] std::string error(Instant now) const;
+
+ private:
+  // The state since the last success.
+  struct Outage {
+    Instant began_at;
+    std::uint64_t failures = 0;
+    bool has_timed_out = false;
+    std::string message{};
+  };
+
+  void add_failure(Instant began_at, Instant now, std::string message);
+
+  std::atomic<Instant> active_at_{};  // the last failure or work
+  mutable std::mutex mutex_;          // guards the members below
+  std::condition_variable changed_;
+  std::size_t in_flight_ = 0;
+  Instant busy_since_;  // the last success, or the last time that no write was in flight
+  std::optional<Outage> outage_;
+};
+
+}  // namespace vow::sql
