@@ -9,7 +9,7 @@ vow_library(cli
     commands/config_flags.cc commands/explain.cc commands/flags.cc commands/history.cc commands/saga.cc commands/saga_start.cc commands/tx.cc
     commands/doctor.cc commands/doctor_orphans.cc commands/lock.cc commands/participants.cc commands/serve.cc
     backup/evidence.cc backup/recover.cc backup/snapshot.cc
-    commands/status.cc commands/version.cc inspect/database_flags.cc inspect/orphans.cc
+    commands/status.cc commands/version.cc inspect/database_flags.cc inspect/lost_work.cc inspect/orphans.cc
     inspect/mysql.cc inspect/postgres.cc inspect/sqlite.cc
 
     client/api_client.cc client/context.cc client/history_query.cc client/ids.cc client/search.cc commands/lock_run.cc

@@ -46,6 +46,8 @@ class FileSeries {
   [[nodiscard]] std::uint64_t last_ms() const { return last_ms_; }
   // Returns the timestamp of the oldest entry, or 0 if the series is empty.
   [[nodiscard]] std::uint64_t first_ms() const { return files_.empty() ? 0 : files_.front().first_ms; }
+  // Returns true if older entries have been removed.
+  [[nodiscard]] bool is_trimmed() const { return !files_.empty() && files_.front().number > 1; }
   [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
 
   [[nodiscard]] storage::Result<void> append(const Block& block);

@@ -264,6 +264,8 @@ class HistoryStore final : public services::HistorySink {
       (series == Search::Series::commits ? result.commits_since_ms : result.since_ms) = since_ms;
       const Search::Span span = search.begin(series);
       if (span.since_ms > span.until_ms) continue;
+      if (files->is_trimmed()) search.note_trimmed(since_ms);
+
       const Clock::time_point deadline = Clock::now() + timeout;
       const auto visit = [&](std::uint64_t first_ms, std::string_view entries) {
         const bool needs_more = search.scan(entries);

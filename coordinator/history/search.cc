@@ -130,6 +130,13 @@ Search::Span Search::begin(Series series) {
   return span_;
 }
 
+void Search::note_trimmed(std::int64_t first_ms) {
+  if (request_.since_ms == 0 || request_.since_ms >= first_ms) return;
+  wire::HistoryGap& gap = gaps_.emplace_back();
+  gap.from_ms = request_.since_ms;
+  gap.to_ms = first_ms;
+}
+
 bool Search::scan(std::string_view entries) {
   const std::vector<Entry> parsed = parse_entries(entries);
   for (auto entry = parsed.rbegin(); entry != parsed.rend(); ++entry) {

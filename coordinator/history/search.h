@@ -40,6 +40,8 @@ class Search {
     std::uint64_t until_ms = 0;
   };
   [[nodiscard]] Span begin(Series series);
+  // Adds a gap if the request explicitly begins before `first_ms`, up to which the series has been removed.
+  void note_trimmed(std::int64_t first_ms);
   // Scans a block, newest entry first. Returns false once this series has yielded enough results;
   // reached_ms() then gives the time at which the scan stopped.
   [[nodiscard]] bool scan(std::string_view entries);

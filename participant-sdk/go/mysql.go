@@ -55,7 +55,7 @@ var mysqlText = statements{
 func (mysql) text() *statements { return &mysqlText }
 
 // mysqlErrorPattern matches the errors of github.com/go-sql-driver/mysql, which this package does not import.
-var mysqlErrorPattern = regexp.MustCompile(`\bError (\d{4})(?: \(\w{5}\))?: `)
+var mysqlErrorPattern = regexp.MustCompile(`\bError (\d{4})(?: \((\w{5})\))?: `)
 
 // mysqlNumber returns the server's error number, or 0.
 func mysqlNumber(err error) int {
@@ -72,6 +72,14 @@ func mysqlNumber(err error) int {
 		return 2013
 	}
 	return 0
+}
+
+// mysqlState returns the server's SQLSTATE, or "".
+func mysqlState(err error) string {
+	if parts := mysqlErrorPattern.FindStringSubmatch(err.Error()); parts != nil {
+		return parts[2]
+	}
+	return ""
 }
 
 func mysqlTemplate(n int) template {
@@ -170,8 +178,10 @@ func checkMySQL(name string, settings map[string]string, recoverErr error, ignor
 			"on MySQL 8: GRANT XA_RECOVER_ADMIN ON *.* TO the user"},
 	} {
 		if finding.applies && !slices.Contains(ignored, fmt.Sprint("VOW-", finding.code)) {
-			return define(finding.code, ErrMisuse, permanent, RolledBack, "the database %v is misconfigured: %v",
-				"%v; or accept the risk by adding this code to DBOptions.IgnoredFindings").
+			if finding.code != 5133 { // The pools reject a read-only server in any case.
+				finding.remedy += "; or accept the risk by adding this code to DBOptions.IgnoredFindings"
+			}
+			return define(finding.code, ErrMisuse, permanent, RolledBack, "the database %v is misconfigured: %v", "%v").
 				with(name, finding.problem, finding.remedy)
 		}
 	}

@@ -86,7 +86,7 @@ class TestCluster {
       vote.xid = prepared.xid;
       vote.branch = prepared.branch;
       vote.nonce = static_cast<std::int64_t>(prepared.nonce);
-      vote.resource = "unserved";
+      vote.resource = &prepared == &preparations.front() ? "unserved" : "unserved-" + prepared.branch;
       vote.vote_kind = wire::VoteKind::prepared;
       EXPECT_EQ(client_.vote(vote, call_timeout)->verdict, wire::Verdict::accepted);
       wire::Preparation& listed = commit.preparations.emplace_back();

@@ -73,12 +73,14 @@ class DatabaseServersTest : public ::testing::Test {
   // Prepares a branch and disconnects.
   void prepare_in_postgres(const preparation& id) {
     postgres::Server server(postgres_connector(), {});
+    server.records()->set_resource("unserved");
     const auto branch = server.begin(begin_options(id));
     static_cast<pqxx::dbtransaction*>(branch->handle())->exec("insert into purchase values (1)");
     EXPECT_EQ(branch->prepare(), prepare_result::prepared);
   }
   void prepare_in_mysql(const preparation& id) {
     mysql::Server server(mysql_connector(), {});
+    server.records()->set_resource("unserved");
     const auto branch = server.begin(begin_options(id));
     mysql::run(static_cast<MYSQL*>(branch->handle()), "INSERT INTO account VALUES (1)");
     EXPECT_EQ(branch->prepare(), prepare_result::prepared);

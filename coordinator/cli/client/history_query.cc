@@ -22,15 +22,23 @@ wire::SearchHistoryResponse query_member(const Client& client, const Endpoint& e
                                          const std::string& error_prefix, wire::SearchHistoryRequest query) {
   history::ResultMerger merged;
   wire::SearchHistoryResponse result;
+  std::int64_t contiguous = 0;  // entries that no unscanned entry can displace
   while (true) {
     auto found = client.call_nodes({endpoint}, error_prefix, calls::search_history, query).body;
+    const auto is_contiguous = [&](const auto& entry) {
+      return entry.end_time_ms == 0 || entry.end_time_ms >= found.scanned_to_ms;
+    };
+    contiguous += std::ranges::count_if(found.transactions, is_contiguous) +
+                  std::ranges::count_if(found.sagas, is_contiguous);
+
     for (auto& entry : found.transactions) merged.add(std::move(entry));
     for (auto& entry : found.sagas) merged.add(std::move(entry));
     result.node = found.node;
     result.since_ms = found.since_ms;
     result.commits_since_ms = found.commits_since_ms;
     result.gaps.insert(result.gaps.end(), found.gaps.begin(), found.gaps.end());
-    const bool is_enough = merged.size() >= static_cast<std::size_t>(query.limit);
+    const bool is_enough =
+        contiguous >= query.limit && merged.size() >= static_cast<std::size_t>(query.limit);
     if (found.scanned_to_ms == 0 || is_enough) break;
     // Rescan the boundary millisecond, unless the previous request made no progress.
     const bool made_progress = query.until_ms == 0 || found.scanned_to_ms < query.until_ms;
@@ -46,8 +54,7 @@ bool overlap(const wire::HistoryGap& a, const wire::HistoryGap& b) {
 
 // Adds a warning for each gap that no other member covers. Every member records commits and sagas, but only
 // the leader records rollbacks.
-void warn_about_gaps(const std::vector<wire::SearchHistoryResponse>& responses,
-                     std::vector<std::string>& warnings) {
+void warn_about_gaps(const std::vector<wire::SearchHistoryResponse>& responses, HistoryResult& result) {
   const auto covers = [](const wire::SearchHistoryResponse& response, const wire::HistoryGap& gap) {
     return response.commits_since_ms != 0 && response.commits_since_ms <= gap.from_ms &&
            std::ranges::none_of(response.gaps,
@@ -57,9 +64,11 @@ void warn_about_gaps(const std::vector<wire::SearchHistoryResponse>& responses,
     for (const wire::HistoryGap& gap : response.gaps) {
       const bool is_covered =
           !gap.lost && std::ranges::any_of(responses, [&](const auto& other) { return covers(other, gap); });
-      if (!is_covered)
-        warnings.push_back(fmt::format("node {} recorded no history from {} to {}; results may be incomplete",
-                                       response.node, ago(gap.from_ms), ago(gap.to_ms)));
+      if (is_covered) continue;
+      result.entries.gaps.push_back(gap);
+      result.warnings.push_back(
+          fmt::format("node {} recorded no history from {} to {}; results may be incomplete", response.node,
+                      ago(gap.from_ms), ago(gap.to_ms)));
     }
   }
 }
@@ -135,7 +144,7 @@ HistoryResult query_history(const Client& client, const std::string& error_prefi
     throw CommandFailed({error_prefix, "",
                          result.warnings.empty() ? "the cluster has no members" : result.warnings.front(),
                          "See `vow cluster status`.", "VOW-4001"});
-  warn_about_gaps(responses, result.warnings);
+  warn_about_gaps(responses, result);
   result.entries.since_ms = earliest(responses, &wire::SearchHistoryResponse::since_ms);
   result.entries.commits_since_ms = earliest(responses, &wire::SearchHistoryResponse::commits_since_ms);
   merged.move_to(result.entries, static_cast<std::size_t>(query.limit));

@@ -11,7 +11,7 @@
 namespace vow::cli {
 
 struct HistoryResult {
-  wire::SearchHistoryResponse entries;
+  wire::SearchHistoryResponse entries;  // with the gaps that no member covers
   // Descriptions of possible gaps in the results.
   std::vector<std::string> warnings;
 };

@@ -5,6 +5,7 @@
 
 #include <Poco/JSON/Array.h>
 #include <fmt/ostream.h>
+#include <fmt/ranges.h>
 
 #include "coordinator/cli/commands/commands.h"
 #include "coordinator/cli/commands/flags.h"
@@ -12,18 +13,18 @@
 #include "coordinator/cli/format/time.h"
 #include "coordinator/cli/inspect/audit_rules.h"
 #include "coordinator/cli/inspect/database_flags.h"
+#include "coordinator/cli/inspect/lost_work.h"
 #include "coordinator/cli/inspect/outcome_router.h"
 #include "coordinator/cli/inspect/seata_branches.h"
 
 namespace vow::cli {
 namespace {
 
-constexpr const char* audit_limits =
-    "branches that a database has lost or whose rows have expired, which leave no record to check";
-
 struct AuditFlags {
   DatabaseFlags databases;
   std::string grace_period = "5s";
+  std::string since;
+  std::vector<std::string> ignored_steps;
   std::size_t rows = 100'000;
 };
 
@@ -91,8 +92,14 @@ JsonObject to_json_object(const Violation& violation) {
                       {"remedy", violation.remedy}});
 }
 
-void print_json(const Context& context, const AuditResult& result, const OutcomeRouter& clusters,
-                const std::vector<preparation>& branches, bool passed) {
+Poco::JSON::Array to_json_array(const auto& strings) {
+  Poco::JSON::Array array;
+  for (const std::string& text : strings) array.add(text);
+  return array;
+}
+
+void print_json(const Context& context, const AuditResult& result, const LostWork& lost,
+                const OutcomeRouter& clusters, const std::vector<preparation>& branches, bool passed) {
   const JsonObject checked = json_object({{"databases", result.counts.databases},
                                           {"transactions", result.counts.transactions},
                                           {"prepared", result.counts.prepared},
@@ -100,7 +107,9 @@ void print_json(const Context& context, const AuditResult& result, const Outcome
                                           {"compacted", result.counts.compacted},
                                           {"in_flight", result.counts.in_flight},
                                           {"lost", result.counts.lost},
-                                          {"unknown", result.counts.unknown}});
+                                          {"unknown", result.counts.unknown},
+                                          {"from_history", lost.checked},
+                                          {"resources", to_json_array(lost.resources)}});
   Poco::JSON::Array violations;
   for (const Violation& violation : result.violations) {
     JsonObject entry = to_json_object(violation);
@@ -111,14 +120,14 @@ void print_json(const Context& context, const AuditResult& result, const Outcome
   JsonObject report = json_object({{"passed", passed},
                                    {"cluster_id", clusters.only_cluster_id()},
                                    {"checked", checked},
-                                   {"not_checked", std::string(audit_limits)},
+                                   {"not_checked", to_json_array(lost.unchecked)},
                                    {"violations", violations}});
   if (clusters.has_several()) clusters.add_summary(report, branches);
   context.out << pretty(report);
 }
 
-void print_text(const Context& context, const AuditResult& result, const OutcomeRouter& clusters,
-                const std::vector<preparation>& branches, bool passed) {
+void print_text(const Context& context, const AuditResult& result, const LostWork& lost,
+                const OutcomeRouter& clusters, const std::vector<preparation>& branches, bool passed) {
   if (clusters.has_several()) context.out << clusters.summary_table(branches).text(context.color) << "\n";
   for (const Violation& violation : result.violations) {
     std::string branch_name = violation.id.xid.empty() ? std::string() : " " + branch_label(violation.id);
@@ -145,13 +154,22 @@ void print_text(const Context& context, const AuditResult& result, const Outcome
                "Finished branches that cannot be checked, because a restore lost their history: {}.\n",
                counts.lost);
   if (counts.is_empty() && result.violations.empty()) context.out << "No branch is left prepared.\n";
-  fmt::print(context.out, "Not checked: {}.\n", audit_limits);
-  if (passed) context.out << "Audit passed.\n";
+
+  if (lost.checked > 0)
+    fmt::print(context.out, "Checked for loss: {} branches and steps in {}; the oldest finished {}.\n",
+               lost.checked, sanitize(fmt::to_string(fmt::join(lost.resources, ", "))), ago(lost.oldest_ms));
+  for (const std::string& unchecked : lost.unchecked)
+    fmt::print(context.out, "Not checked: {}.\n", sanitize(unchecked));
+
+  if (result.violations.empty()) context.out << (passed ? "Audit passed.\n" : "The audit is inconclusive.\n");
   if (!result.violations.empty()) fmt::print(context.out, "Violations: {}.\n", result.violations.size());
 }
 
 Exit audit(const Context& context, const AuditFlags& flags) {
   const auto grace_period = parse_duration_flag("--grace-period", flags.grace_period);
+  const std::int64_t since_ms = flags.since.empty() ? 0
+                                                    : static_cast<std::int64_t>(now_ms()) -
+                                                          parse_duration_flag("--since", flags.since).count();
   const Databases databases = open_databases(context, flags.databases);
   OutcomeRouter clusters(context, "cannot audit");
   std::vector<DatabaseSnapshot> snapshots = take_snapshots(databases, clusters, flags.rows);
@@ -166,12 +184,16 @@ Exit audit(const Context& context, const AuditFlags& flags) {
     recheck.violations = persistent_violations(result.violations, recheck.violations);
     result = std::move(recheck);
   }
+
+  const LostWork lost = find_lost_work(context, databases, {since_ms, flags.rows, flags.ignored_steps});
+  result.violations.insert(result.violations.end(), lost.violations.begin(), lost.violations.end());
+
   const bool is_truncated = report_truncated_tables(context, databases);
-  const bool passed =
-      result.violations.empty() && result.counts.unknown == 0 && !is_truncated && !clusters.is_partial();
+  const bool passed = result.violations.empty() && result.counts.unknown == 0 && !is_truncated &&
+                      !clusters.is_partial() && lost.is_conclusive;
   const std::vector<preparation> branches = audited_branches(snapshots);
-  context.as_json() ? print_json(context, result, clusters, branches, passed)
-                    : print_text(context, result, clusters, branches, passed);
+  context.as_json() ? print_json(context, result, lost, clusters, branches, passed)
+                    : print_text(context, result, lost, clusters, branches, passed);
   if (!result.violations.empty()) return Exit::error;
   return passed ? Exit::ok : Exit::degraded;
 }
@@ -184,13 +206,23 @@ void add_audit(CLI::App& app, Context& context) {
       app, context, "audit",
       "Check participant databases against the cluster's decisions (exit 1 on violations, 2 if "
       "inconclusive)",
-      "vow audit --db postgresql://vow@db.example/orders --db sqlite:/var/lib/shop/stock.db",
+      "vow audit --db orders-db=postgresql://vow@db.example/orders --db "
+      "stock-db=sqlite:/var/lib/shop/stock.db",
       [&context, flags] { return audit(context, *flags); });
   add_database_flags(*subcommand, flags->databases);
   subcommand
       ->add_option("--grace-period", flags->grace_period,
                    "How long a mismatch must persist to be reported (default: 5s)")
       ->option_text("DURATION");
+  subcommand
+      ->add_option("--since", flags->since,
+                   "Look for lost work only in this recent period (default: the retention of the rows)")
+      ->option_text("DURATION");
+  subcommand
+      ->add_option("--ignore-step", flags->ignored_steps,
+                   "A saga step that writes no row, because it is external or a transaction; repeatable")
+      ->allow_extra_args(false)
+      ->option_text("RESOURCE/STEP");
   subcommand->add_option("--max-rows", flags->rows,
                          "Maximum number of finished branches to check per database (default: 100000)");
 }

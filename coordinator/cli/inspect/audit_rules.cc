@@ -113,6 +113,8 @@ const char* name(Violation::Kind kind) {
       return "leaked_lock";
     case Violation::Kind::outcome_mismatch:
       return "outcome_mismatch";
+    case Violation::Kind::lost_branch:
+      return "lost_branch";
   }
   return "orphan";
 }

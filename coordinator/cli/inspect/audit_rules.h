@@ -40,7 +40,7 @@ struct DatabaseSnapshot {
 };
 
 struct Violation {
-  enum class Kind : std::uint8_t { orphan, partial_commit, leaked_lock, outcome_mismatch };
+  enum class Kind : std::uint8_t { orphan, partial_commit, leaked_lock, outcome_mismatch, lost_branch };
   Kind kind = Kind::orphan;
   std::string database;
   preparation id;  // empty for a leaked lock

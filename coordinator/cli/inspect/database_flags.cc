@@ -1,6 +1,8 @@
 #include "coordinator/cli/inspect/database_flags.h"
 
+#include <map>
 #include <sstream>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -9,11 +11,22 @@
 #include "coordinator/cli/format/table.h"
 
 namespace vow::cli {
+namespace {
+
+// Splits "[RESOURCE=]URL". A URL's own equals signs follow the colon of its scheme.
+std::pair<std::string, std::string> split_resource(const std::string& argument) {
+  const std::size_t separator = argument.find_first_of("=:");
+  if (separator == std::string::npos || argument[separator] != '=') return {"", argument};
+  return {argument.substr(0, separator), argument.substr(separator + 1)};
+}
+
+}  // namespace
 
 void add_database_flags(CLI::App& app, DatabaseFlags& flags) {
   app.add_option(
          "--db", flags.urls,
-         "postgresql://user@host/database, mysql://user@host/database or sqlite:PATH; repeatable "
+         "postgresql://user@host/database, mysql://user@host/database or sqlite:PATH, optionally after "
+         "RESOURCE=; repeatable "
          "(default: VOW_DB, space-separated). Passwords are read from PGPASSWORD or .pgpass, and from "
          "VOW_DB_PASSWORD for MySQL")
       ->allow_extra_args(false)
@@ -30,14 +43,22 @@ Databases open_databases(const Context& context, const DatabaseFlags& flags) {
                          "For example: --db postgresql://vow@db.example/shop --db sqlite:/var/lib/shop.db",
                          "VOW-4005"});
   }
+
   Databases databases;
-  for (const std::string& url : urls) {
+  std::map<std::string, ParticipantDatabase*> opened;  // by URL, which several resources may share
+  for (const std::string& argument : urls) {
+    const auto [resource, url] = split_resource(argument);
     auto parsed = parse_database_url(url);
     // The URL is not printed because it may contain a password anywhere.
     if (!parsed)
       throw CommandFailed(
           {"invalid database URL", from_flag ? "--db" : "VOW_DB", parsed.error(), "", "VOW-4005"});
-    databases.push_back(participant_database(*std::move(parsed), context.variable("VOW_DB_PASSWORD")));
+
+    if (!opened.contains(url)) {
+      databases.push_back(participant_database(*std::move(parsed), context.variable("VOW_DB_PASSWORD")));
+      opened[url] = databases.back().get();
+    }
+    if (!resource.empty()) opened[url]->add_resource(resource);
   }
   return databases;
 }

@@ -6,22 +6,17 @@
 
 #include "coordinator/cli/inspect/seata_branches.h"
 #include "participant-sdk/cpp/databases/sql/branch_table.h"
+#include "participant-sdk/cpp/databases/sql/session.h"
 #include "participant-sdk/cpp/databases/sql/values.h"
 
 namespace vow::cli {
 namespace {
 
 // Returns the committed xa branches, newest first. A row with the nonce 0 is only the trace of a probe.
-std::vector<FinishedBranch> committed_markers(sql::connection& conn, const FinishedQuery& query) {
-  sql::query_result found;
-  try {
-    found = conn.run(fmt::format(
-        "select xid, branch, nonce from vow_xa where nonce <> 0 and {} order by deadline desc limit {}",
-        sql::xid_condition(query), query.limit));
-  } catch (const sql::failure& cause) {
-    const bool is_missing = cause.info().sqlstate == "42P01" || cause.info().sqlstate == "42S02";
-    if (!is_missing) throw;
-  }
+std::vector<FinishedBranch> committed_markers(ParticipantDatabase& database, const FinishedQuery& query) {
+  const sql::query_result found = database.query(fmt::format(
+      "select xid, branch, nonce from vow_xa where nonce <> 0 and {} order by deadline desc limit {}",
+      sql::xid_condition(query), query.limit));
 
   std::vector<FinishedBranch> branches;
   for (const auto& row : found.rows) {
@@ -51,22 +46,30 @@ class ServerDatabase final : public ParticipantDatabase {
     if (has_branch_table()) rows = adapter_->records()->list(max_listed_branches, std::nullopt);
     if (rows.size() >= max_listed_branches) truncated_tables_.emplace("vow_branch");
     for (auto& row : rows) branches.push_back({std::move(row.id), std::move(row.kind), row.age, true});
-    for (auto& branch : prepared_seata_branches(*connect_(), kind(), truncated_tables_))
+    for (auto& branch : prepared_seata_branches(connection(), kind(), truncated_tables_))
       branches.push_back(std::move(branch));
     return branches;
   }
 
   std::vector<FinishedBranch> finished(const FinishedQuery& query) override {
     std::vector<FinishedBranch> branches;
-    // These listings can take longer than the adapter's timeout.
-    const auto conn = connect_();
-    const sql::RunFunction run = [&](const std::string& sql) { return conn->run(sql); };
+    const sql::RunFunction run = [&](const std::string& sql) { return connection().run(sql); };
     if (has_branch_table()) branches = to_finished(store().list_finished(run, query));
     if (query.saga_steps) return branches;
 
-    for (auto& row : committed_markers(*conn, query)) branches.push_back(std::move(row));
-    for (auto& row : finished_seata_branches(*conn, kind(), query)) branches.push_back(std::move(row));
+    for (auto& row : committed_markers(*this, query)) branches.push_back(std::move(row));
+    for (auto& row : finished_seata_branches(connection(), kind(), query)) branches.push_back(std::move(row));
     return branches;
+  }
+
+  sql::query_result query(const std::string& statement) override {
+    try {
+      return connection().run(statement);
+    } catch (const sql::failure& cause) {
+      const bool is_missing = cause.info().sqlstate == "42P01" || cause.info().sqlstate == "42S02";
+      if (!is_missing) throw;
+      return {};
+    }
   }
 
   // Locks cannot leak here: they are released with their session or prepared transaction.
@@ -74,13 +77,22 @@ class ServerDatabase final : public ParticipantDatabase {
 
   void roll_back(const preparation& id) override {
     if (is_seata_branch(id)) {
-      connect_()->run(seata_xa_statement(kind(), id, false));
+      connection().run(seata_xa_statement(kind(), id, false));
     } else {
       adapter_->finish_listed(id, false);
     }
   }
 
  private:
+  // Returns a connection that works for the next minute. Listings can take longer than the adapter's timeout.
+  [[nodiscard]] sql::connection& connection() {
+    if (session_) session_->clear_deadline();
+    if (!session_ || !session_->is_reusable())
+      session_.emplace(watchdog_.connect(connect_), watchdog_, sql::Role::control,
+                       std::chrono::milliseconds(0));
+    session_->set_deadline(std::chrono::steady_clock::now() + std::chrono::minutes(1));
+    return session_->driver();
+  }
   [[nodiscard]] sql::Store& store() { return dynamic_cast<sql::Store&>(*adapter_->records()); }
   [[nodiscard]] bool has_branch_table() {
     adapter_->records()->detect_table();
@@ -89,6 +101,8 @@ class ServerDatabase final : public ParticipantDatabase {
 
   const std::unique_ptr<database> adapter_;
   const sql::connect_function connect_;
+  sql::Watchdog watchdog_;
+  std::optional<sql::Session> session_;
 };
 
 }  // namespace

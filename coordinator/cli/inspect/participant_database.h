@@ -57,6 +57,9 @@ class ParticipantDatabase {
   [[nodiscard]] DatabaseUrl::Kind kind() const { return kind_; }
   // Returns the URL without its password.
   [[nodiscard]] const std::string& redacted_url() const { return redacted_url_; }
+  // Returns the resources that --db has named for this database.
+  [[nodiscard]] const std::vector<std::string>& resources() const { return resources_; }
+  void add_resource(std::string name) { resources_.push_back(std::move(name)); }
 
   virtual std::vector<finding> examine() = 0;
   // Creates one of Vow's tables and its indexes, unless it exists.
@@ -65,6 +68,8 @@ class ParticipantDatabase {
   virtual std::vector<PreparedBranch> prepared() = 0;
   // Returns finished branches or saga steps, newest first. A cancelled step was refused or compensated.
   virtual std::vector<FinishedBranch> finished(const FinishedQuery& query) = 0;
+  // Runs a query on one of Vow's tables. A missing table has no rows.
+  virtual sql::query_result query(const std::string& statement) = 0;
   // Describes locks of Vow that belong to no prepared branch.
   virtual std::vector<std::string> leaked_locks() = 0;
   // Rolls back a prepared branch that is not a row.
@@ -79,6 +84,7 @@ class ParticipantDatabase {
  private:
   const DatabaseUrl::Kind kind_;
   const std::string redacted_url_;
+  std::vector<std::string> resources_;
 };
 
 // Creates the database object without connecting. `password` applies to a MySQL URL that has none.

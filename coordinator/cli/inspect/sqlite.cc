@@ -72,6 +72,15 @@ class SqliteDatabase final : public ParticipantDatabase {
     return to_finished(sqlite::records::list(open_read_only().get(), true, query.limit, condition));
   }
 
+  sql::query_result query(const std::string& statement) override {
+    try {
+      return sqlite::query_all(open_read_only().get(), statement);
+    } catch (const sqlite::EngineError& cause) {
+      if (std::string_view(cause.what()).find("no such table") == std::string_view::npos) throw;
+      return {};
+    }
+  }
+
   // Reports guard triggers that block all writes because their table was dropped.
   std::vector<std::string> leaked_locks() override {
     Connection connection = open_read_only();

@@ -80,8 +80,9 @@ TEST_F(Recovering, OmittedDatabaseStaysPreparedUntilItIsAdded) {
 
   const CliResult listed = run_with_all({"recover", "list"});
   EXPECT_EQ(listed.exit, Exit::degraded) << listed.err;
-  EXPECT_THAT(listed.out, ::testing::AllOf(HasSubstr(in_postgres.name()), HasSubstr(in_mysql.name()),
-                                           HasSubstr("Commit it: branch " + finished.branch + " has committed")));
+  EXPECT_THAT(listed.out,
+              ::testing::AllOf(HasSubstr(in_postgres.name()), HasSubstr(in_mysql.name()),
+                               HasSubstr("Commit it: branch " + finished.branch + " has committed")));
   const std::vector<std::string> resolve{"recover",  "force-outcome", finished.xid,
                                          "--commit", "--reason",      "has a marker"};
   const CliResult resolved = run_with(resolve, {postgres_url()});

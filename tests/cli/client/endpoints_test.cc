@@ -7,6 +7,7 @@
 
 #include "tests/cli/json_view.h"
 #include "tests/cli/terminal.h"
+#include "tests/support/eventually.h"
 #include "tests/support/in_process_cluster.h"
 #include "tests/support/temporary_directory.h"
 
@@ -21,6 +22,14 @@ using ::testing::HasSubstr;
 
 class RealNode : public ::testing::Test {
  protected:
+  // A new leader replicates its addresses shortly after its election.
+  void SetUp() override {
+    ASSERT_TRUE(eventually([&] {
+      const Client client({*parse_node_addresses("http://" + http_)});
+      return !client.call("cannot list", calls::show_cluster)->members.at(0).http.empty();
+    }));
+  }
+
   const vow::testing::TemporaryDirectory directory_{vow::testing::TemporaryDirectory::Location::memory};
   vow::testing::InProcessCluster cluster_{1, directory_.path()};
   const std::string client_ = cluster_.addresses().at(0);

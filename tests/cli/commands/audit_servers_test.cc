@@ -23,7 +23,7 @@ using ::testing::UnorderedElementsAre;
 class ServerAudit : public DatabaseServersTest {
  protected:
   CliResult run_cli(std::vector<std::string> words) {
-    words.insert(words.end(), {"--db", postgres_url(), "--db", mysql_url()});
+    words.insert(words.end(), {"--db", postgres_url(), "--db", "money=" + mysql_url()});
     return run_vow(words, {{"VOW_ENDPOINTS", cluster_.address()}});
   }
   std::vector<std::string> kinds() {
@@ -41,7 +41,7 @@ class ServerAudit : public DatabaseServersTest {
       mysql::run(on.get(), sql);
   }
 
-  TestCluster& cluster_ = shared_cluster();
+  TestCluster cluster_;  // not shared, because the audit reads its history
 };
 
 TEST_F(ServerAudit, RollsBackOnlyOrphansOfLostCluster) {
@@ -78,14 +78,50 @@ TEST_F(ServerAudit, PassesAndSaysWhatItCannotCheck) {
   preparation finished = cluster_.new_preparation();
   prepare_in_postgres(finished);
   EXPECT_THAT(run_cli({"audit"}).out,
-              AllOf(HasSubstr("prepared branches 1"), HasSubstr("Not checked: finished `xa`")));
+              AllOf(HasSubstr("prepared branches 1"), HasSubstr("Not checked: the loss of one-phase")));
   cluster_.commit({finished});
   query_postgres("commit prepared '" + finished.name() + "'");
   const CliResult result = run_cli({"audit"});
   EXPECT_EQ(result.exit, Exit::ok) << result.out << result.err;
-  EXPECT_THAT(result.out, AllOf(HasSubstr("Checked: databases 2"), HasSubstr("Not checked: finished `xa`"),
-                                HasSubstr("Audit passed.")));
-  EXPECT_THAT(Json::parse(run_cli({"audit", "-o", "json"}).out).text("not_checked"), HasSubstr("`xa`"));
+  EXPECT_THAT(result.out, AllOf(HasSubstr("Checked: databases 2"),
+                                HasSubstr("Not checked: the loss of one-phase"), HasSubstr("Audit passed.")));
+  EXPECT_THAT(result.out, HasSubstr("Checked for loss: 1 branches and steps in unserved"));
+}
+
+TEST_F(ServerAudit, NamesExactlyTheLostBranches) {
+  const preparation kept = cluster_.new_preparation();
+  const preparation lost = cluster_.new_preparation();
+  for (const preparation& id : {kept, lost}) {
+    prepare_in_postgres(id);
+    cluster_.commit({id});
+  }
+  query_postgres("commit prepared '" + kept.name() + "'");
+  EXPECT_THAT(kinds(), ElementsAre("orphan")) << "a prepared branch is not lost";
+
+  query_postgres("rollback prepared '" + lost.name() + "'");
+  const CliResult result = run_cli({"audit"});
+  EXPECT_EQ(result.exit, Exit::error);
+  EXPECT_THAT(result.out, AllOf(HasSubstr("FAIL lost_branch " + lost.name()), Not(HasSubstr(kept.xid))));
+  EXPECT_EQ(run_cli({"audit", "--since", "1ms"}).exit, Exit::ok);
+
+  query_postgres(std::string(sql::expiry_schema.postgres));
+  query_postgres(fmt::format("insert into vow_expiry values ({}, {})",
+                             sql::scope_of(cluster_.id(), "unserved"),
+                             txn::parse_xid(lost.xid)->deadline_ms() + 1));
+  EXPECT_THAT(kinds(), IsEmpty()) << "the marker may have expired";
+}
+
+// There are more commits than fit in one page of the history.
+TEST_F(ServerAudit, ADatabaseThatHasLostEverythingNeedsItsResourceName) {
+  constexpr std::size_t commits = 2'100;
+  for (std::size_t i = 0; i < commits; ++i) cluster_.commit({cluster_.new_preparation()});
+
+  const CliResult unnamed = run_cli({"audit"});
+  EXPECT_EQ(unnamed.exit, Exit::degraded);
+  EXPECT_THAT(unnamed.out, AllOf(HasSubstr("pass --db RESOURCE=URL"), Not(HasSubstr("passed"))));
+
+  const CliResult named = run_cli({"audit", "-o", "json", "--db", "unserved=" + postgres_url()});
+  EXPECT_EQ(Json::parse(named.out).list("violations").size(), commits);
 }
 
 TEST_F(ServerAudit, ReportsOrphansButNotBranchesInFlight) {

@@ -33,7 +33,7 @@ class Auditing : public ::testing::Test {
     return values;
   }
 
-  TestCluster& cluster_ = shared_cluster();
+  TestCluster cluster_;  // not shared, because the audit reads its history
   TestSqlite stock_;
 };
 
@@ -52,7 +52,8 @@ TEST_F(Auditing, PassesWhenCommittedEverywhere) {
 TEST_F(Auditing, EmptyAuditSaysWhatItCannotCheck) {
   const CliResult result = run_cli();
   EXPECT_EQ(result.exit, Exit::ok);
-  EXPECT_THAT(result.out, AllOf(HasSubstr("No branch is left prepared"), HasSubstr("no record to check")));
+  EXPECT_THAT(result.out, AllOf(HasSubstr("No branch is left prepared"),
+                                HasSubstr("Not checked: the loss of one-phase")));
   EXPECT_TRUE(Json::parse(run_cli({"-o", "json"}).out).boolean("passed"));
 }
 

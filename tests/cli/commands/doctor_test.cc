@@ -131,7 +131,7 @@ TEST_F(SqliteDoctor, JsonHasEveryCheck) {
 }
 
 TEST_F(SqliteDoctor, ReadsDatabasesFromEnvironment) {
-  const CliResult result = run_vow({"doctor"}, {{"VOW_DB", url_ + " " + url_}});
+  const CliResult result = run_vow({"doctor"}, {{"VOW_DB", url_ + " sqlite:other"}});
   EXPECT_THAT(result.out, HasSubstr("2 databases:")) << result.err;
   EXPECT_THAT(run_vow({"doctor", "--db", url_}, {{"VOW_DB", "sqlite:other"}}).out, Not(HasSubstr("other")));
 }

@@ -100,7 +100,7 @@ resolve_branches_in_doubt() {
   committed_branches >committed.txt
   for xid in $xids; do
     if grep -q "$xid" committed.txt; then outcome=commit; else outcome=rollback; fi
-    tools vow recover force-outcome "$xid" "--$outcome" --reason "searched the databases and their logs" >>commands.txt 2>&1 ||
+    tools vow recover force-outcome "$xid" "--$outcome" --reason "searched the databases" >>commands.txt 2>&1 ||
       die "vow recover force-outcome: $(tail -n 5 commands.txt)"
     log "        resolved $xid: $outcome"
   done

@@ -34,16 +34,10 @@ prepared_branches() { { in_postgres 'SELECT gid FROM pg_prepared_xacts' && in_ma
 has_prepared_branches() { [ -n "$(prepared_branches)" ]; }
 are_still_prepared() { [ -n "$1" ] && ! grep -vxFf <(prepared_branches) <<<"$1"; } # BRANCHES
 
-# Prints the names of the branches that the databases show as committed. PostgreSQL's log names a branch only when it is
-# prepared, and refers to its commit by the local transaction id.
+# Prints the xids of the branches that the databases show as committed.
 committed_branches() {
-  # shellcheck disable=SC2016  # expanded in the pod
-  kubectl exec deploy/postgres -- bash -c \
-    'cd "$PGDATA/pg_wal" && for segment in 0*; do pg_waldump --rmgr=Transaction "$segment" 2>/dev/null; done; true' |
-    sed -nE 's/.*tx: +([0-9]+),.* PREPARE gid ([^:]+):.*/name \1 \2/p; s/.* COMMIT_PREPARED ([0-9]+):.*/commit \1/p' |
-    awk '$1 == "name" { names[$2] = $3 } $1 == "commit" { print names[$2] }'
-  kubectl exec deploy/mariadb -- bash -c 'mariadb-binlog /var/lib/mysql/binlog.0*' |
-    sed -nE "s/^XA COMMIT X'([0-9a-f]+)'.*/\10a/p" | sed 's/../\\x&/g' | while read -r name; do printf '%b' "$name"; done
+  in_postgres 'SELECT xid FROM vow_xa WHERE nonce <> 0'
+  in_mariadb 'SELECT xid FROM vow_xa WHERE nonce <> 0'
   in_sqlite "SELECT xid FROM vow_branch WHERE state = 'committed'"
 }
 

@@ -159,7 +159,7 @@ ERRORS = {
         "SET GLOBAL innodb_flush_log_at_trx_commit = 1, and update the server's configuration file; or accept the risk by adding this code to ignored_findings"),
     "mysql.read_only": Template("VOW-5133", "Misuse", "rolled_back", False,
         "the database {} is misconfigured: the server is read_only and may be a replica",
-        "connect to the primary, or SET GLOBAL read_only = 0; or accept the risk by adding this code to ignored_findings"),
+        "connect to the primary, or SET GLOBAL read_only = 0"),
     "mysql.proxy": Template("VOW-5137", "Misuse", "rolled_back", False,
         "the database {} is misconfigured: a proxy (such as MaxScale or ProxySQL) is in front of the server and may route the statements of one branch to several servers or sessions",
         "connect directly to the server, or pin each connection to one session on the primary, and add VOW-5137 to ignored_findings"),
