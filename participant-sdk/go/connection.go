@@ -18,14 +18,12 @@ const (
 	lockTimeout    = 2 * time.Second // ends the deadlocks that span several databases
 	poolTimeout    = 5 * time.Second // includes connecting
 	requestTimeout = 5 * time.Second
-	turnTimeout    = 2 * time.Second // for which a write waits while the database is stalled
 )
 
 var (
 	errTimedOut   = errors.New("the database did not respond in time")
 	errOldPrimary = errors.New("the connection was closed after a failover")
 	errReadOnly   = errors.New("the server is a standby or read-only")
-	errStalled    = errors.New("an earlier write has timed out, and the database may be waiting for a standby")
 )
 
 // Conn is a connection of a driver adapter, such as the package vowpgx. Applications do not use it.
@@ -88,6 +86,8 @@ func (p Pools) each(fn func(Pool)) {
 	}
 }
 
+func (p Pools) isControl(pool Pool) bool { return pool == p.control || pool == p.monitor }
+
 // connection is one use of a Conn, from its pool and back. It adds the deadlines.
 type connection struct {
 	native    Conn
@@ -104,6 +104,7 @@ type connection struct {
 
 // take returns a connection, which may be new and not yet configured.
 func (r *Resource) take(ctx context.Context, pool Pool) (*connection, error) {
+	began := time.Now()
 	waiting, cancel := context.WithTimeout(ctx, poolTimeout)
 	defer cancel()
 	native, err := pool.Acquire(waiting)
@@ -111,15 +112,24 @@ func (r *Resource) take(ctx context.Context, pool Pool) (*connection, error) {
 		return nil, r.dialect.wrap(opWaitForPool, fmt.Sprint(r.options.MaxConns), err)
 	}
 	if err != nil {
-		return nil, r.dialect.wrap(opConnect, r.name, err)
+		err = r.dialect.wrap(opConnect, r.name, err)
+		r.connectFailed(ctx, pool, err, began)
+		return nil, err
 	}
 
 	c := &connection{native: native, state: native.State(), resource: r, timeout: requestTimeout,
-		isControl: pool == r.pools.control || pool == r.pools.monitor}
+		isControl: r.pools.isControl(pool)}
 	c.alive, c.sever = context.WithCancelCause(context.Background())
 	c.keepSocket = context.AfterFunc(c.alive, native.CloseSocket)
 	r.inUse.Store(c, r.generation.Load())
 	return c, nil
+}
+
+// connectFailed counts a failure to open a connection for work, unless the caller has given up.
+func (r *Resource) connectFailed(ctx context.Context, pool Pool, err error, began time.Time) {
+	if !r.pools.isControl(pool) && ctx.Err() == nil {
+		r.throttle.recordConnectFailure(err, began)
+	}
 }
 
 // configure sets up a new connection, and fails unless it leads to the primary.
@@ -152,6 +162,7 @@ func (c *connection) release(reusable bool) {
 // first must be safe to repeat.
 func (r *Resource) acquire(ctx context.Context, pool Pool, first func(*connection) error) (*connection, error) {
 	for {
+		began := time.Now()
 		conn, err := r.take(ctx, pool)
 		if err != nil {
 			return nil, err
@@ -160,6 +171,8 @@ func (r *Resource) acquire(ctx context.Context, pool Pool, first func(*connectio
 		wasIdle := conn.state.ready
 		if err = conn.configure(ctx); err == nil {
 			err = protect(func() error { return first(conn) })
+		} else {
+			r.connectFailed(ctx, pool, err, began)
 		}
 		if err == nil {
 			return conn, nil
@@ -249,25 +262,6 @@ func (c *connection) queryRow(ctx context.Context, query string) ([]string, erro
 	return rows[0], nil
 }
 
-// admit runs a prepare or a local commit. After a timeout, it runs one at a time until one succeeds, because a session
-// that waits for a standby outlives its socket, and such sessions would fill the server.
-func (r *Resource) admit(write func() error) error {
-	if r.stalled.Load() {
-		select {
-		case r.turn <- struct{}{}:
-			defer func() { <-r.turn }()
-		case <-time.After(turnTimeout):
-			return errTransient.with(r.name, errStalled)
-		}
-	}
-
-	err := write()
-	if err == nil || isTimeout(err) {
-		r.stalled.Store(err != nil)
-	}
-	return err
-}
-
 // isTimeout recognizes the deadlines of the SDK and of the kernel.
 func isTimeout(err error) bool {
 	socketErr := as[*net.OpError](err)
@@ -288,3 +282,7 @@ func isNetworkError(err error) bool {
 }
 
 func isLockTimeout(err error) bool { return hasState(err, "55P03") || mysqlNumber(err) == 1205 }
+
+func isMissingTable(err error) bool {
+	return err != nil && (hasState(err, "42P01") || mysqlNumber(err) == 1146 || containsAny(err.Error(), "no such table"))
+}

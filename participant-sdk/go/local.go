@@ -46,6 +46,7 @@ func (r *Resource) Local(ctx context.Context, fn func(context.Context) error) er
 // transact runs body in a local transaction. A cancellation does not interrupt the commit.
 func (r *Resource) transact(ctx context.Context, pool Pool, id branchID, body func(*local) error) (err error) {
 	l := &local{Resource: r, id: id}
+	r.throttle.recordRequest()
 	l.conn, err = r.acquire(ctx, pool, func(conn *connection) (err error) {
 		conn.timeout = localTimeout
 		l.check, err = r.dialect.beginLocal(ctx, conn)
@@ -70,7 +71,7 @@ func (r *Resource) transact(ctx context.Context, pool Pool, id branchID, body fu
 
 	commit := func() error { return l.wrap(opCommit, l.conn.execAll(ending, text.commit)) }
 	if l.wrote {
-		err = r.admit(commit)
+		err = r.throttle.admit(commit)
 	} else {
 		err = commit() // succeeds without the standbys, so it must not end a stall
 	}

@@ -26,17 +26,25 @@ func (r *Resource) keepMonitoring() {
 
 		r.pools.each(Pool.Reset)
 		current := r.generation.Add(1)
-		r.awaitPrimary(ctx)
+		if errors.Is(err, errReadOnly) {
+			r.severBefore(current) // the server still lets running transactions prepare and commit
+		}
 
-		// A frozen or demoted server keeps its connections open. Any other error may concern only the monitor's.
-		if isTimeout(err) || errors.Is(err, errReadOnly) {
-			for conn, generation := range r.inUse.Range {
-				if generation.(int64) < current {
-					conn.(*connection).sever(errOldPrimary)
-				}
-			}
+		// A frozen server keeps its connections open. Any other error may concern only the monitor's.
+		r.awaitPrimary(ctx)
+		if isTimeout(err) {
+			r.severBefore(current)
 		}
 		notify(r.reconnected)
+	}
+}
+
+// severBefore closes the sockets of earlier generations that are in use.
+func (r *Resource) severBefore(current int64) {
+	for conn, generation := range r.inUse.Range {
+		if generation.(int64) < current {
+			conn.(*connection).sever(errOldPrimary)
+		}
 	}
 }
 

@@ -72,6 +72,10 @@ func (s *scanner) reconcile(ctx context.Context, body object) (response resoluti
 	body["resource"], body["process"] = s.name, c.config.Process
 	body["interval_ms"] = c.config.RecoveryInterval.Milliseconds()
 	body["min_age_ms"] = c.config.RecoveryAge.Milliseconds()
+	if message := s.throttle.writeError(); message != "" {
+		body["write_error"] = message
+	}
+
 	// A retry in a later session could act on a stale list; every new session triggers a scan.
 	current, err := c.session(ctx)
 	if err == nil {
@@ -88,12 +92,16 @@ func (s *scanner) scan(ctx context.Context) (repeatSoon bool, err error) {
 		return false, nil // keepSession logs it
 	}
 	var branches []found
+	var tableID int64
 	if err := s.withControl(ctx, func(conn *connection) (err error) {
 		branches, err = s.list(ctx, conn, current.ClusterID)
+		if err == nil && s.expectsTableID.Load() {
+			tableID, err = s.readTableID(ctx, conn)
+		}
 		return err
 	}); err != nil {
-		_, _ = s.reconcile(ctx, object{"page": 0, "error": brief(err)}) // the next scan repeats it
-		return false, err
+		_, reportErr := s.reconcile(ctx, object{"page": 0, "error": brief(err)})
+		return false, errors.Join(err, reportErr)
 	}
 
 	failures, keepRows, finishedBefore := map[string]string{}, false, int64(math.MaxInt64)
@@ -101,7 +109,8 @@ func (s *scanner) scan(ctx context.Context) (repeatSoon bool, err error) {
 	for page := 1; page == 1 || len(branches) > 0; page++ {
 		batch := branches[:min(len(branches), pageSize)]
 		branches = branches[len(batch):]
-		response, err := s.reconcile(ctx, object{"page": page, "has_more": len(branches) > 0, "branches": batch})
+		response, err := s.reconcile(ctx,
+			object{"page": page, "has_more": len(branches) > 0, "branches": batch, "table_id": tableID})
 		if err != nil {
 			return repeatSoon, err
 		}
@@ -147,6 +156,9 @@ func (s *scanner) listOpenRows(ctx context.Context, conn *connection, table stri
 			s.dialect.text().now, table, condition, limit))
 	}
 	rows, err := query("")
+	if isMissingTable(err) {
+		return nil, nil // the scan continues, and reports the missing ID
+	}
 	if err != nil || len(rows) < limit {
 		return rows, err
 	}

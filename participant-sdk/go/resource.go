@@ -96,8 +96,8 @@ type Resource struct {
 	generation  atomic.Int64
 	inUse       sync.Map // the generation of each *connection
 
-	stalled atomic.Bool   // the last prepare or local commit has timed out
-	turn    chan struct{} // held by the only such write while stalled is set
+	throttle       *throttle
+	expectsTableID atomic.Bool // an action or a step is registered
 }
 
 // Database is a [DB] or a vowpgx.DB.
@@ -118,7 +118,7 @@ func checkName(name string) error {
 // NewResource registers a database for a driver adapter. It takes over the pools, even if it fails.
 func NewResource(ctx context.Context, c *Client, name string, d Dialect, pools Pools, o DBOptions) (*Resource, error) {
 	r := &Resource{client: c, name: name, dialect: d, pools: pools, options: o,
-		rescan: make(chan struct{}, 1), reconnected: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
+		rescan: make(chan struct{}, 1), reconnected: make(chan struct{}, 1), throttle: newThrottle(name)}
 	r.server, _ = d.(serverDialect)
 
 	err := checkName(name)
@@ -216,6 +216,51 @@ func (r *Resource) ensureTable(ctx context.Context, name string) (qualified stri
 		return err
 	})
 	return qualified, err
+}
+
+// The permanent row of vow_branch has a random ID, by which the leader notices a dropped or a second table.
+const (
+	tableIDXID     = "0000000000000000000000000000000000000000"
+	missingTableID = -1
+)
+
+// ensureTableID creates vow_branch and its permanent row.
+func (r *Resource) ensureTableID(ctx context.Context) error {
+	table, err := r.ensureTable(ctx, "vow_branch")
+	if err != nil || r.expectsTableID.Load() {
+		return err
+	}
+
+	return r.withControl(ctx, func(conn *connection) error {
+		id, err := r.readTableID(ctx, conn)
+		if err != nil {
+			return err
+		}
+
+		if id == missingTableID {
+			err = conn.execAll(ctx, fmt.Sprintf(`insert into %s
+				(xid, branch, nonce, kind, action, state, created_at, deadline)
+				values ('%s', 'id', %d, 'id', '', 'permanent', 0, 0) %s`,
+				table, tableIDXID, newNonce(), r.dialect.text().onConflict))
+			if err != nil {
+				return r.dialect.wrap(opQuery, "inserting the ID of vow_branch", err)
+			}
+		}
+		r.expectsTableID.Store(true)
+		return nil
+	})
+}
+
+func (r *Resource) readTableID(ctx context.Context, conn *connection) (int64, error) {
+	rows, err := conn.query(ctx, fmt.Sprintf("select nonce from %s where xid = '%s' and branch = 'id' limit 1",
+		r.tableName("vow_branch"), tableIDXID))
+	switch {
+	case err != nil && !isMissingTable(err):
+		return 0, r.dialect.wrap(opQuery, "reading the ID of vow_branch", err)
+	case len(rows) == 0:
+		return missingTableID, nil
+	}
+	return number(rows[0][0]), nil
 }
 
 func containsAny(text string, parts ...string) bool {

@@ -40,7 +40,7 @@ func (r *refusal) Error() string { return r.reason }
 // its context, and takes effect exactly once.
 func RegisterStep[In, Out any](ctx context.Context, db Database, action string, step Step[In, Out]) error {
 	r := db.resource()
-	if _, err := r.ensureTable(ctx, "vow_branch"); err != nil {
+	if err := r.ensureTableID(ctx); err != nil {
 		return err
 	}
 	return step.register(r.client, r, r.name+"/"+action)

@@ -34,7 +34,7 @@ func RegisterTCC[P any](ctx context.Context, db Database, name string, tcc TCC[P
 	if err := checkName(name); err != nil {
 		return nil, err
 	}
-	if _, err := r.ensureTable(ctx, "vow_branch"); err != nil {
+	if err := r.ensureTableID(ctx); err != nil {
 		return nil, err
 	}
 	_, exists := r.actions.LoadOrStore(name, finisher(func(ctx context.Context, confirm bool, stored []byte) error {

@@ -34,6 +34,7 @@ func (b *branch) begin(ctx context.Context, deadline time.Time) error {
 
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
+	r.throttle.recordRequest()
 	conn, err := r.acquire(ctx, r.pools.work, func(conn *connection) error {
 		conn.timeout = 0
 		return r.server.begin(ctx, conn, b, deadline)
@@ -66,7 +67,7 @@ func (b *branch) disconnect(reusable bool) {
 // prepare succeeds only if the server acknowledges it. Otherwise recovery rolls back the branch if it was prepared.
 func (b *branch) prepare(ctx context.Context) error {
 	r := b.resource
-	err := r.admit(func() error { return r.server.prepare(ctx, b) })
+	err := r.throttle.admit(func() error { return r.server.prepare(ctx, b) })
 	b.disconnect(err == nil)
 	if err != nil {
 		b.release("")

@@ -16,6 +16,7 @@ from ._transaction import Branch, current
 
 if TYPE_CHECKING:
     from ._database import Database
+    from ._link import Link
     from ._work import Work
 
 T = TypeVar("T")
@@ -24,6 +25,8 @@ _NO_DEADLINE = 253402300800000
 _EXPIRY_BATCH = 500
 _MAX_LISTED = 10_000
 _FINISHED = ("committed", "cancelled")
+_ID_XID = "0" * 40
+_MISSING_ID = -1
 
 
 def _decode(payload: bytes) -> Any:
@@ -58,6 +61,7 @@ class Rows:
     def __init__(self, database: Database[Any]) -> None:
         self._database = database
         self._sql = database._link_type
+        self._expects_id = False
 
     @property
     def _table(self) -> str:
@@ -68,7 +72,7 @@ class Rows:
         return work.write(
             f"insert into {self._table} (xid, branch, nonce, kind, action, state, payload, created_at, deadline) "
             f"select '{xid}', '{work.branch}', {row.nonce}, '{row.kind}', %s, '{row.state}', %s, {self._sql.NOW}, "
-            f"{deadline_ms} {self._sql.ADD_SUFFIX.format(condition=f'{self._sql.NOW} < {deadline_ms}')}",
+            f"{deadline_ms} {self._sql.FROM_DUAL} where {self._sql.NOW} < {deadline_ms} {self._sql.ON_CONFLICT}",
             row.action,
             row.payload,
         )
@@ -91,7 +95,36 @@ class Rows:
         work.write(f"update {self._table} set {changes} where {_key(xid, work.branch)}", payload)
 
     def _query(self, sql: str) -> Sequence[Sequence[Any]]:
-        return self._database._query("scanning vow_branch", sql)
+        """Treats a dropped table as empty, so that the scan continues and reports the missing ID."""
+
+        def query(link: Link[Any]) -> Sequence[Sequence[Any]]:
+            try:
+                return link.query(sql)
+            except link.DRIVER_ERROR as error:
+                if link.is_missing_table(error):
+                    return []
+                raise
+
+        return self._database._pools.control.run("scanning vow_branch", query)
+
+    def ensure_table_id(self) -> None:
+        """Creates the table and its permanent row, by which the leader notices a dropped or a second table."""
+        if not self._expects_id and self._read_id() == _MISSING_ID:
+            nonce = Preparation.random(_ID_XID, "id").nonce
+            self._database._query(
+                "inserting the ID of vow_branch",
+                f"insert into {self._table} (xid, branch, nonce, kind, action, state, created_at, deadline) "
+                f"values ('{_ID_XID}', 'id', {nonce}, 'id', '', 'permanent', 0, 0) {self._sql.ON_CONFLICT}",
+            )
+        self._expects_id = True
+
+    def table_id(self) -> int:
+        """Returns the ID, -1 if it is missing, or 0 if the resource has no actions or steps."""
+        return self._read_id() if self._expects_id else 0
+
+    def _read_id(self) -> int:
+        rows = self._query(f"select nonce from {self._table} where {_key(_ID_XID, 'id')} limit 1")
+        return int(rows[0][0]) if rows else _MISSING_ID
 
     def list_open(self, cluster_id: int) -> list[tuple[str, int, bool]]:
         if not self._database._find_table("vow_branch"):

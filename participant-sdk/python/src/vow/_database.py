@@ -109,7 +109,7 @@ class Database(Generic[C]):
         payload reach the other callbacks, and its result is returned to the caller.
         """
         action = Action(self, checked_name("action", name), try_, confirm, cancel)
-        self._table("vow_branch")
+        self._rows.ensure_table_id()
         if self._actions.setdefault(name, action) is not action:
             raise misuse(f"the action '{name}' is already registered", "use each name once in a resource")
         return action
@@ -122,7 +122,7 @@ class Database(Generic[C]):
 
         def register(function: F) -> F:
             step = DatabaseStep(self, name, function, compensate)
-            self._table("vow_branch")
+            self._rows.ensure_table_id()
             self._client._register(self._client._registry.steps, step.name, step)
             return function
 

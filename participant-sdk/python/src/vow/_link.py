@@ -65,7 +65,8 @@ class Link(ABC, Generic[C]):
     DRIVER_ERROR: ClassVar[type[Exception]]
     HANDLE: ClassVar[type[Handle]]
     NOW: ClassVar[str]
-    ADD_SUFFIX: ClassVar[str] = "where {condition} on conflict do nothing"
+    FROM_DUAL: ClassVar[str] = ""
+    ON_CONFLICT: ClassVar[str] = "on conflict do nothing"
     RAISE_BOUND: ClassVar[str] = (
         "insert into {table} as e values ({scope}, {cutoff}) "
         "on conflict (scope) do update set deadline = excluded.deadline where e.deadline < excluded.deadline"
@@ -132,6 +133,13 @@ class Link(ABC, Generic[C]):
     @abstractmethod
     def classify(error: BaseException) -> Fault | None:
         """Returns the kind of a transient error of the driver, or None for any other error."""
+
+    @abstractmethod
+    def is_application_error(self, error: BaseException) -> bool:
+        """Returns true if the application's work has caused this error of a prepare or commit."""
+
+    @abstractmethod
+    def is_missing_table(self, error: Exception) -> bool: ...
 
     @abstractmethod
     def translate(self, error: Exception, operation: str, branch: str | None = None) -> Error:

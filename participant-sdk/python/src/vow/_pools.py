@@ -6,12 +6,12 @@ import contextlib
 import math
 import threading
 import time
-from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, Generic, TypeVar
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Generic, Literal, TypeVar
 
-from ._errors import fail
 from ._link import REQUEST_TIMEOUT, C, Link
 from ._threads import log, spawn
+from ._throttle import Throttle
 
 if TYPE_CHECKING:
     from ._database import Database
@@ -21,7 +21,6 @@ _MIN_PHASE_TWO_CONNECTIONS = 4
 _DEADLINE_INTERVAL = 0.2
 _MONITOR_INTERVAL = 1
 _RECONNECT_INTERVAL = 0.5
-_THROTTLE_TIMEOUT = 2
 _MAX_GENERATION_AGE = 30 * 60
 
 
@@ -35,16 +34,18 @@ class Pool(Generic[C]):
         self._slots = threading.Semaphore(size)
         self._idle: list[Link[C]] = []
 
-    def acquire(self, begin: Callable[[Link[C]], T]) -> tuple[Link[C], T]:
+    def acquire(self, begin: Callable[[Link[C]], T], is_work: bool = True) -> tuple[Link[C], T]:
         """Returns a connection and the result of `begin`, which is repeated if an idle connection is dead."""
         database = self.pools.database
+        if is_work:
+            self.pools.throttle.record_request()
         if not self._slots.acquire(timeout=database._pool_timeout):
             raise database._exhausted(self._size)
 
         try:
             while True:
                 idle = self._take_idle()
-                link = idle or self.pools.open(self._is_control)
+                link = idle or self._open(is_work)
                 try:
                     link.set_timeout(REQUEST_TIMEOUT)
                     return link, begin(link)
@@ -76,7 +77,7 @@ class Pool(Generic[C]):
             except link.DRIVER_ERROR as error:
                 raise link.translate(error, operation) from error
 
-        link, result = self.acquire(translated)
+        link, result = self.acquire(translated, is_work=False)
         self.release(link, reuse=True)
         return result
 
@@ -84,45 +85,16 @@ class Pool(Generic[C]):
         while link := self._take_idle():
             self.pools.discard(link)
 
+    def _open(self, is_work: bool) -> Link[C]:
+        with self.pools.throttle.connecting() if is_work else contextlib.nullcontext():
+            return self.pools.open(self._is_control)
+
     def _take_idle(self) -> Link[C] | None:
         with contextlib.suppress(IndexError):
             while not self.pools.can_reuse(link := self._idle.pop()):
                 self.pools.discard(link)
             return link
         return None
-
-
-class Throttle(Generic[C]):
-    """Admits one prepare or local commit at a time after one has timed out, until one succeeds.
-
-    A session that waits for a standby outlives its socket, so unlimited attempts would use up the server's sessions.
-    """
-
-    def __init__(self, resource: str) -> None:
-        self._resource = resource
-        self._changed = threading.Condition()
-        self._is_active = False
-        self._admitted: Link[C] | None = None
-
-    @contextlib.contextmanager
-    def admit(self, link: Link[C], has_written: bool = True) -> Iterator[None]:
-        """Guards a prepare or commit. One without a write succeeds even without the standby, so it proves nothing."""
-        with self._changed:
-            if not self._changed.wait_for(lambda: not (self._is_active and self._admitted), _THROTTLE_TIMEOUT):
-                raise fail("transient", self._resource, "earlier commits have timed out; check the database's standbys")
-            if self._is_active:
-                self._admitted = link
-
-        succeeded = False
-        try:
-            yield
-            succeeded = True
-        finally:
-            with self._changed:
-                self._is_active = not (succeeded and has_written) and (self._is_active or link.timed_out)
-                if self._admitted is link:
-                    self._admitted = None
-                self._changed.notify_all()
 
 
 class Pools(Generic[C]):
@@ -210,10 +182,13 @@ class Pools(Generic[C]):
     def _follow_primary(self) -> None:
         link = self._reconnect()
         while link:
-            may_hang = self._monitor_generation(link)
+            state = self._monitor_generation(link)
             self._start_generation()
+            if state == "read_only":  # the server still lets running transactions prepare and commit
+                self._shut_down_old_generations()
+
             if link := self._reconnect():
-                if may_hang:
+                if state == "silent":
                     self._shut_down_old_generations()
                 self.database._scan_after_failover()
 
@@ -227,8 +202,8 @@ class Pools(Generic[C]):
                 self.closed.wait(_RECONNECT_INTERVAL)
         return None
 
-    def _monitor_generation(self, link: Link[C]) -> bool:
-        """Checks the server until the generation must end. Returns true if the server is silent or read-only."""
+    def _monitor_generation(self, link: Link[C]) -> Literal["read_only", "silent"] | None:
+        """Checks the server until the generation must end. Returns its state, if that concerns all connections."""
         until = time.monotonic() + _MAX_GENERATION_AGE
         try:
             link.set_timeout(math.inf)
@@ -236,11 +211,13 @@ class Pools(Generic[C]):
                 link.set_timeout(REQUEST_TIMEOUT)
                 link.check_writable()
                 link.set_timeout(math.inf)
-            return False
+            return None
         except Exception as error:
             link.enforce_deadline()  # the kernel's timeout may have come before the watchdog
             log.warning("reconnecting to %s: %s", self.database.name, "no response" if link.timed_out else error)
-            return link.timed_out or link.classify(error) == "read_only"
+            if link.classify(error) == "read_only":
+                return "read_only"
+            return "silent" if link.timed_out else None
         finally:
             self.discard(link)
 

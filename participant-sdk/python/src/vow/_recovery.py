@@ -9,6 +9,7 @@ import time
 from typing import TYPE_CHECKING, Any
 
 from ._errors import describe
+from ._http import REJECTIONS
 from ._names import Preparation
 from ._threads import log, spawn
 
@@ -70,11 +71,17 @@ class Recovery:
             "min_age_ms": round(coordinator.settings.recovery_age * 1000),
             **fields,
         }
+        if write_error := self._database._pools.throttle.write_error():
+            body["write_error"] = write_error
+
         reply = coordinator.request("POST", "/v1/reconcile", body, 0)
+        if reply.code == "denied" or reply.code in REJECTIONS:
+            log.warning("the leader rejected the recovery scan of %s: %s", self._database.name, reply.message)
         return reply.body if reply.code == "ok" else None
 
     def _scan(self) -> bool:
         """Returns true after a repair or a new error, and while expired rows remain."""
+        table_id = self._database._rows.table_id()
         found = []
         for name, age_ms, can_finish in self._database._list_open(self._runtime.coordinator.cluster_id):
             try:
@@ -89,7 +96,8 @@ class Recovery:
         repaired = keep_rows = False
         for start in range(0, len(found) or 1, _PAGE_SIZE):
             page, has_more = found[start : start + _PAGE_SIZE], start + _PAGE_SIZE < len(found)
-            if (response := self._reconcile(branches=page, page=start // _PAGE_SIZE + 1, has_more=has_more)) is None:
+            number = start // _PAGE_SIZE + 1
+            if (response := self._reconcile(branches=page, page=number, has_more=has_more, table_id=table_id)) is None:
                 return False
             keep_rows |= response["keep_rows"]
             bounds.append(response["finished_before"])

@@ -120,6 +120,7 @@ class Work(Generic[C]):
         """Prepares the branch, and gives up the connection. After a failure, the branch is left to recovery."""
         prepared = False
         try:
+            self._check_deadline()  # slow work must not count as a failure of the database
             with self.pool.pools.throttle.admit(self.link):
                 self._check_deadline()
                 self.database._markers.prepare(self.link, preparation)

@@ -30,6 +30,8 @@ else:
 _FORMAT_ID = 7761783
 _ERRORS = {number: key for key, entry in ERRORS.items() for number in entry.mysql_numbers}
 _FAULTS: dict[str, Fault] = {_ERRORS[2013]: "lost", _ERRORS[1290]: "read_only"}
+# The errors of a prepare or commit in the SQLSTATE classes 23, 25, 40 and XA. PyMySQL 1.1 drops the SQLSTATE.
+_APPLICATION_ERRORS = {1048, 1062, 1792, 1213, 3101, *range(1397, 1403), 1440, 1613, 1614}
 _SETTINGS = ("version", "wsrep_on", "read_only", "super_read_only", "innodb_flush_log_at_trx_commit")
 _ASCII = "CHARACTER SET ascii COLLATE ascii_bin NOT NULL"
 _TABLES = {
@@ -88,8 +90,9 @@ class _Link(Link[Connection]):
     DRIVER_ERROR = pymysql.MySQLError
     HANDLE = _Handle
     NOW = "(TIMESTAMPDIFF(MICROSECOND,'1970-01-01',UTC_TIMESTAMP(3)) DIV 1000)"
+    FROM_DUAL = "FROM DUAL"
     # INSERT IGNORE would take a shared lock, on which two callers deadlock.
-    ADD_SUFFIX = "FROM DUAL where {condition} ON DUPLICATE KEY UPDATE state=IF(LAST_INSERT_ID(1),vow_branch.state,NULL)"
+    ON_CONFLICT = "ON DUPLICATE KEY UPDATE state=IF(LAST_INSERT_ID(1),vow_branch.state,NULL)"
     RAISE_BOUND = (
         "INSERT INTO {table} VALUES ({scope}, {cutoff}) ON DUPLICATE KEY UPDATE deadline = GREATEST(deadline, {cutoff})"
     )
@@ -153,6 +156,12 @@ class _Link(Link[Connection]):
         if key is None or not ERRORS[key].retryable:
             return None
         return "lock_timeout" if _number(error) == 1205 else _FAULTS.get(key, "conflict")
+
+    def is_application_error(self, error: BaseException) -> bool:
+        return _number(error) in _APPLICATION_ERRORS
+
+    def is_missing_table(self, error: Exception) -> bool:
+        return _number(error) == 1146
 
     def translate(self, error: Exception, operation: str, branch: str | None = None) -> Error:
         return _translate(error, operation)

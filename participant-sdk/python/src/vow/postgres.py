@@ -181,6 +181,12 @@ class _Link(Link[Connection]):
             return "read_only"
         return "lock_timeout" if state == "55P03" else "conflict" if state.startswith("40") else None
 
+    def is_application_error(self, error: BaseException) -> bool:
+        return _state(error).startswith(("0A", "22", "23", "25", "40", "P0"))
+
+    def is_missing_table(self, error: Exception) -> bool:
+        return _state(error) == "42P01"
+
     def translate(self, error: Exception, operation: str, branch: str | None = None) -> Error:
         if branch is None:
             rejected = _state(error).startswith(("42", "3F000"))

@@ -98,6 +98,12 @@ class _Link(Link[sqlite3.Connection]):
         is_busy = isinstance(error, sqlite3.OperationalError) and "database is locked" in str(error)
         return "conflict" if is_busy else None
 
+    def is_application_error(self, error: BaseException) -> bool:
+        return isinstance(error, sqlite3.IntegrityError)
+
+    def is_missing_table(self, error: Exception) -> bool:
+        return "no such table" in str(error)
+
     def translate(self, error: Exception, operation: str, branch: str | None = None) -> Error:
         if self.classify(error):
             return fail("sqlite.busy", self._path, error)
@@ -183,7 +189,7 @@ class SQLite(Database[sqlite3.Connection]):
         # SQLite tracks its file locks in process memory, so a child would assume locks that only its parent holds.
         if not self._pools.closed.is_set():
             with contextlib.suppress(Error):
-                self._forking.append(self._pools.work.acquire(lambda link: link.close())[0])
+                self._forking.append(self._pools.work.acquire(lambda link: link.close(), is_work=False)[0])
 
     def _after_fork(self) -> None:
         while self._forking:

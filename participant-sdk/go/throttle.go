@@ -1,0 +1,147 @@
+package vow
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	turnTimeout     = 2 * time.Second // for which a write waits while the database is stalled
+	writeErrorDelay = 5 * time.Second
+	minFailures     = 3
+	maxIdleTime     = 30 * time.Second
+)
+
+var errStalled = errors.New("an earlier write has timed out, and the database may be waiting for a standby")
+
+// throttle tracks the prepares and local commits of a resource. After a timeout, it runs one at a time until one
+// succeeds, because a session that waits for a standby outlives its socket, and such sessions would fill the server.
+type throttle struct {
+	resource string
+	turn     chan struct{} // held by the only write while the database is stalled
+
+	mu         sync.Mutex
+	inFlight   int
+	busySince  time.Time // the last success, or the end of the last pause
+	lastActive time.Time // the last failure, or the last request for a connection
+	failures   writeFailures
+}
+
+// writeFailures describes the failures since the last success.
+type writeFailures struct {
+	count   int
+	stalled bool      // a write has timed out
+	since   time.Time // the begin of the first attempt
+	message string    // of the last one
+}
+
+func newThrottle(resource string) *throttle {
+	return &throttle{resource: resource, turn: make(chan struct{}, 1)}
+}
+
+// admit runs a prepare or a local commit.
+func (t *throttle) admit(write func() error) error {
+	if t.isStalled() {
+		select {
+		case t.turn <- struct{}{}:
+			defer func() { <-t.turn }()
+		case <-time.After(turnTimeout):
+			return errTransient.with(t.resource, errStalled)
+		}
+	}
+
+	t.enter()
+	err := write()
+	t.leave(err)
+	return err
+}
+
+func (t *throttle) isStalled() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.failures.stalled
+}
+
+func (t *throttle) enter() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	if t.inFlight == 0 {
+		t.busySince = time.Now()
+	}
+	t.inFlight++
+}
+
+func (t *throttle) leave(err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	t.inFlight--
+	switch {
+	case err == nil:
+		t.busySince = time.Now()
+		t.failures = writeFailures{}
+	case !isApplicationError(err):
+		t.recordFailure(err, t.busySince)
+		t.failures.stalled = t.failures.stalled || isTimeout(err)
+	}
+}
+
+// recordRequest keeps the failures current. Work that waits for the locks of a hanging commit never attempts its own.
+func (t *throttle) recordRequest() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.lastActive = time.Now()
+}
+
+// recordConnectFailure counts a failure to open a connection. It leaves no waiting session, so it limits nothing.
+func (t *throttle) recordConnectFailure(err error, began time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.recordFailure(err, began)
+}
+
+// recordFailure requires the mutex.
+func (t *throttle) recordFailure(err error, began time.Time) {
+	f := &t.failures
+	f.count++
+	f.since = cmp.Or(f.since, began)
+	f.message = brief(err)
+	t.lastActive = time.Now()
+}
+
+// isApplicationError reports whether the application's work has caused the failure of a prepare or commit.
+func isApplicationError(err error) bool {
+	// These errors replace the driver's.
+	for _, t := range []template{errPgEndedByApplication, errDuplicateBranch, errBadOptions} {
+		if e := as[*Error](err); e != nil && e.Code == fmt.Sprint("VOW-", t.code) {
+			return true
+		}
+	}
+
+	state := cmp.Or(sqlState(err), mysqlState(err))
+	if len(state) < 2 {
+		return containsAny(err.Error(), "constraint failed") // SQLite has no SQLSTATE
+	}
+	return slices.Contains([]string{"0A", "22", "23", "25", "40", "P0", "XA"}, state[:2])
+}
+
+// writeError returns a message while the writes keep failing or hang, and otherwise "".
+func (t *throttle) writeError() string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	f := t.failures
+	keepsFailing := f.stalled || f.count >= minFailures
+	switch {
+	case keepsFailing && time.Since(f.since) >= writeErrorDelay && time.Since(t.lastActive) < maxIdleTime:
+		return f.message
+	case t.inFlight > 0 && time.Since(t.busySince) >= writeErrorDelay:
+		return "commits have not returned for 5 s; check the server and its synchronous standby"
+	}
+	return ""
+}
