@@ -10,6 +10,7 @@
 
 #include "bench/options.h"
 #include "bench/processes.h"
+#include "bench/xa/called_service.h"
 #include "bench/xa/comparison.h"
 #include "bench/xa/floor.h"
 #include "bench/xa/server_cpu.h"
@@ -24,15 +25,18 @@ using std::chrono::milliseconds;
 constexpr std::size_t hot_accounts = 8;
 
 enum class Rows : std::uint8_t { disjoint, hot };
+// The owner of the databases.
+enum class Topology : std::uint8_t { initiator, called_services };
 
 // Both implementations of a transfer, on the same databases.
 class Environment {
  public:
-  Environment(const TwoBranchesOptions& options, Accounts& from, Accounts& to)
+  Environment(const TwoBranchesOptions& options, Topology topology, Accounts& from, Accounts& to)
       : threads_(options.threads),
-        from_(from),
-        to_(to),
-        floor_(from, to, options.threads, dir_.path(), options.is_floor_parallel) {
+        transfers_(to.sum()),
+        from_(place(from, topology)),
+        to_(place(to, topology)),
+        floor_(from_, to_, options.threads, dir_.path(), options.is_floor_parallel) {
     from_.serve(client_, "from");
     to_.serve(client_, "to");
   }
@@ -49,10 +53,6 @@ class Environment {
     return side(rows, [this](std::size_t thread, std::size_t id) { floor_.transfer(thread, id); });
   }
 
-  [[nodiscard]] bool is_on_disk() const {
-    struct statfs file_system{};
-    return ::statfs(dir_.path().c_str(), &file_system) == 0 && file_system.f_type != TMPFS_MAGIC;
-  }
   void finish() {
     if (coordinator_.count_unfinished() != 0) fatal("the coordinator has unfinished decisions");
     from_.leave();
@@ -61,6 +61,11 @@ class Environment {
   }
 
  private:
+  [[nodiscard]] Accounts& place(Accounts& accounts, Topology topology) {
+    if (topology == Topology::initiator) return accounts;
+    return *services_.emplace_back(behind_service(accounts, client_options_));
+  }
+
   [[nodiscard]] client_options connection_options() const {
     watch_coordinator(coordinator_.client_port(coordinator_.leader()));
     client_options options;
@@ -115,14 +120,22 @@ class Environment {
   }
 
   const std::size_t threads_;
-  Accounts& from_;
-  Accounts& to_;
+  std::atomic<std::int64_t> transfers_;
   const testing::TemporaryDirectory dir_;
   const ProcessCluster coordinator_{dir_.path(), 1};
-  client client_{connection_options()};
+  const client_options client_options_ = connection_options();
+  client client_{client_options_};
+  std::vector<std::unique_ptr<Accounts>> services_;
+  Accounts& from_;
+  Accounts& to_;
   Floor floor_;
-  std::atomic<std::int64_t> transfers_{0};
 };
+
+bool is_on_disk() {
+  struct statfs file_system{};
+  return ::statfs(testing::TemporaryDirectory().path().c_str(), &file_system) == 0 &&
+         file_system.f_type != TMPFS_MAGIC;
+}
 
 // Prints a row of the table, and returns both values as JSON members.
 std::string report(const std::string& prefix, const std::string& name, double with_vow, double with_floor) {
@@ -181,21 +194,27 @@ TwoBranchesOptions TwoBranchesOptions::parse(int argc, char** argv) {
 
 void compare_two_branches(const std::string& name, const TwoBranchesOptions& options, Accounts& from,
                           Accounts& to) {
-  Environment environment(options, from, to);
-  if (!environment.is_on_disk())
-    fmt::print(stderr, "syncs are not measured: set TMPDIR to a directory on disk\n");
+  if (!is_on_disk()) fmt::print(stderr, "syncs are not measured: set TMPDIR to a directory on disk\n");
   const auto part = [&](double share) {
     return milliseconds(static_cast<std::int64_t>(options.seconds * 1'000 * share));
   };
   std::string json =
       fmt::format(R"({{"bench":"{}","threads":{},"rounds":{},"parallel_floor":{},"on_disk":{})", name,
-                  options.threads, options.rounds, options.is_floor_parallel, environment.is_on_disk());
-  for (const Variant& variant :
-       {Variant{"Disjoint rows", "", Rows::disjoint, options.threads, part(0.35), part(0.05)},
-        Variant{"Eight hot rows", "hot_", Rows::hot, options.threads, part(0.35), part(0.05)},
-        Variant{"One thread", "one_thread_", Rows::disjoint, 1, part(0.1), part(0)}})
-    json += run_variant(environment, variant, options.rounds);
-  environment.finish();
+                  options.threads, options.rounds, options.is_floor_parallel, is_on_disk());
+  const auto run = [&](Topology topology, std::initializer_list<Variant> variants) {
+    Environment environment(options, topology, from, to);
+    for (const Variant& variant : variants) json += run_variant(environment, variant, options.rounds);
+    environment.finish();
+  };
+
+  run(Topology::initiator, {{"Disjoint rows", "", Rows::disjoint, options.threads, part(0.22), part(0.03)},
+                            {"Eight hot rows", "hot_", Rows::hot, options.threads, part(0.18), part(0)},
+                            {"One thread", "one_thread_", Rows::disjoint, 1, part(0.08), part(0)}});
+  if (!from.is_embedded())
+    run(Topology::called_services,
+        {{"Two called services", "services_", Rows::disjoint, options.threads, part(0.22), part(0.03)},
+         {"Two called services, hot rows", "services_hot_", Rows::hot, options.threads, part(0.18),
+          part(0)}});
   print_result(json + "}", options.json);
 }
 

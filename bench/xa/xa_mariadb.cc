@@ -1,5 +1,5 @@
 // Measures transactions across two MariaDB servers, with Vow and with hand-written two-phase commit.
-#include "bench/xa/accounts_mariadb.h"
+#include "bench/xa/accounts_mysql.h"
 #include "bench/xa/two_branches.h"
 
 int main(int argc, char** argv) {

@@ -25,6 +25,8 @@ done
 source tools/dev/maven.sh
 # shellcheck source=tools/dev/languages.sh
 source tools/dev/languages.sh
+# shellcheck source=tools/dev/mysql.sh
+source tools/dev/mysql.sh
 
 need_packages_of bench
 configure release
@@ -51,6 +53,10 @@ fi
 if [[ " ${names[*]} " == *" sdks "* ]]; then
   { need_python_sdk test && need_go && go build -C participant-sdk/go/integration -o "$PWD/build/clients/bench-go" ./bench; } || exit
 fi
+if [[ " ${names[*]} " == *" xa_mysql "* && -z ${VOW_MYSQLD:-} ]]; then
+  need_mysql
+  [ -x build/mysql/mysqld ] || die "there is no MySQL server; set VOW_MYSQLD to the path of one"
+fi
 targets=()
 for name in "${names[@]}"; do
   if [ -f "bench/$name/compare.py" ]; then targets+=(vow); else targets+=("bench_$name"); fi
@@ -67,6 +73,7 @@ for name in "${names[@]}"; do
   output=build/release/bench/$name.out
   program=("build/release/bench/bench_$name")
   [ ! -f "bench/$name/compare.py" ] || program=(python3 -B "bench/$name/compare.py")
+  [ "$name" != xa_mysql ] || program=(env "VOW_MYSQLD=${VOW_MYSQLD:-$PWD/build/mysql/mysqld}" "${program[@]}")
   "${program[@]}" "${options[@]}" | tee "$output" || die "bench $name failed"
   results+=("$(tail -n 1 "$output")")
   [[ ${results[-1]} == '{'*'}' ]] || die "the last line of bench $name is not a JSON object: ${results[-1]}"

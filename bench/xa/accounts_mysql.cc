@@ -1,4 +1,4 @@
-#include "bench/xa/accounts_mariadb.h"
+#include "bench/xa/accounts_mysql.h"
 
 #include <optional>
 #include <stdexcept>
@@ -19,15 +19,15 @@ std::string update_sql(std::size_t account, int amount) {
   return fmt::format("UPDATE account SET balance = balance + {} WHERE id = {}", amount, account);
 }
 
-class BareOnMariadb : public BareBranch {
+class BareOnMysql : public BareBranch {
  public:
-  BareOnMariadb(MYSQL* connection, std::size_t index)
+  BareOnMysql(MYSQL* connection, std::size_t index)
       : connection_(connection), name_(fmt::format("'bare-{}'", index)) {
     check(::mysql_set_server_option(connection_, MYSQL_OPTION_MULTI_STATEMENTS_ON) == 0);
   }
-  ~BareOnMariadb() override { ::mysql_close(connection_); }
-  BareOnMariadb(const BareOnMariadb&) = delete;
-  BareOnMariadb& operator=(const BareOnMariadb&) = delete;
+  ~BareOnMysql() override { ::mysql_close(connection_); }
+  BareOnMysql(const BareOnMysql&) = delete;
+  BareOnMysql& operator=(const BareOnMysql&) = delete;
 
   void work(std::size_t account, int amount) override {
     mysql::run(connection_, "XA START " + name_);
@@ -55,14 +55,18 @@ class BareOnMariadb : public BareBranch {
   bool is_pending_ = false;
 };
 
-class MariadbAccounts : public Accounts {
+class MysqlAccounts : public Accounts {
  public:
-  explicit MariadbAccounts(std::size_t threads)
+  // An empty `mysqld` selects MariaDB.
+  MysqlAccounts(std::size_t threads, const std::string& mysqld)
       : threads_(threads),
-        server_({.innodb_flush_log_at_trx_commit = 1,
-                 .arguments = {"--innodb-buffer-pool-size=256M", log_size,
-                               "--max-connections=" + std::to_string(4 * threads + 50)},
-                 .data = testing::TemporaryDirectory::Location::temporary_files}) {
+        server_(
+            {.innodb_flush_log_at_trx_commit = 1,
+             .arguments = {"--innodb-buffer-pool-size=256M",
+                           mysqld.empty() ? "--innodb-log-file-size=512M" : "--innodb-redo-log-capacity=512M",
+                           "--max-connections=" + std::to_string(4 * threads + 50)},
+             .data = testing::TemporaryDirectory::Location::temporary_files,
+             .mysqld = mysqld}) {
     parameters_.socket = server_.socket();
     parameters_.user = "root";
     parameters_.database = server_.new_database();
@@ -78,7 +82,7 @@ class MariadbAccounts : public Accounts {
   }
 
   std::unique_ptr<BareBranch> connect() override {
-    return std::make_unique<BareOnMariadb>(mysql::connect_to(parameters_)(), ++connections_);
+    return std::make_unique<BareOnMysql>(mysql::connect_to(parameters_)(), ++connections_);
   }
   void serve(client& sdk_client, const std::string& name) override {
     mysql::options options;
@@ -106,8 +110,6 @@ class MariadbAccounts : public Accounts {
     return mysql::run(connection.get(), sql);
   }
 
-  static inline const std::string log_size =
-      testing::MysqlServer::is_mariadb() ? "--innodb-log-file-size=512M" : "--innodb-redo-log-capacity=512M";
   const std::size_t threads_;
   testing::MysqlServer server_;
   mysql::parameters parameters_;
@@ -118,7 +120,13 @@ class MariadbAccounts : public Accounts {
 }  // namespace
 
 std::unique_ptr<Accounts> accounts_in_mariadb(std::size_t threads) {
-  return std::make_unique<MariadbAccounts>(threads);
+  return std::make_unique<MysqlAccounts>(threads, "");
+}
+
+std::unique_ptr<Accounts> accounts_in_mysql(std::size_t threads) {
+  const std::string mysqld = testing::MysqlServer::mysqld_from_env();
+  if (mysqld.empty()) fatal("set VOW_MYSQLD to the path of a MySQL server");
+  return std::make_unique<MysqlAccounts>(threads, mysqld);
 }
 
 }  // namespace vow::bench

@@ -1,0 +1,14 @@
+// Accounts on a private, durable (innodb_flush_log_at_trx_commit = 1) MariaDB or MySQL server with its data on disk.
+#pragma once
+
+#include <memory>
+
+#include "bench/xa/accounts.h"
+
+namespace vow::bench {
+
+[[nodiscard]] std::unique_ptr<Accounts> accounts_in_mariadb(std::size_t threads);
+// Requires the path of the server in VOW_MYSQLD.
+[[nodiscard]] std::unique_ptr<Accounts> accounts_in_mysql(std::size_t threads);
+
+}  // namespace vow::bench

@@ -1,0 +1,159 @@
+#include "bench/xa/called_service.h"
+
+#include <array>
+#include <functional>
+#include <mutex>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include <sys/socket.h>
+#include <unistd.h>
+
+namespace vow::bench {
+namespace {
+
+// A request or a response.
+struct ServiceMessage {
+  std::size_t account = 0;
+  int amount = 0;                  // 0 in the floor's request to commit
+  std::array<char, 500> header{};  // Vow's context or branches
+
+  void set_header(const std::string& value) { value.copy(header.data(), header.size() - 1); }
+};
+
+// A connection to a service, and the thread that serves it.
+class ServiceConnection {
+ public:
+  explicit ServiceConnection(std::function<ServiceMessage(const ServiceMessage&)> handler) {
+    if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sockets_.data()) != 0)
+      fatal("cannot create a socket");
+    server_ = std::thread([this, handler = std::move(handler)] {
+      try {
+        for (ServiceMessage request; read_from(sockets_[1], request);)
+          write_to(sockets_[1], handler(request));
+      } catch (const std::exception& cause) {
+        fatal(std::string("a service failed: ") + cause.what());
+      }
+    });
+  }
+  ~ServiceConnection() {
+    ::close(sockets_[0]);
+    server_.join();
+    ::close(sockets_[1]);
+  }
+
+  void send(const ServiceMessage& request) { write_to(sockets_[0], request); }
+  ServiceMessage receive() {
+    ServiceMessage response;
+    if (!read_from(sockets_[0], response)) fatal("a service did not respond");
+    return response;
+  }
+
+ private:
+  static bool read_from(int socket, ServiceMessage& message) {
+    return ::read(socket, &message, sizeof message) > 0;
+  }
+  static void write_to(int socket, const ServiceMessage& message) {
+    if (::write(socket, &message, sizeof message) < 0) fatal("cannot write to a socket");
+  }
+
+  std::array<int, 2> sockets_{};
+  std::thread server_;
+};
+
+class BareBehindService final : public BareBranch {
+ public:
+  explicit BareBehindService(std::unique_ptr<BareBranch> branch) : branch_(std::move(branch)) {}
+
+  void work(std::size_t account, int amount) override {
+    connection_.send({account, amount});
+    connection_.receive();
+  }
+  void send_prepare() override {}
+  void send_commit() override {
+    connection_.send({});
+    is_pending_ = true;
+  }
+  void wait() override {
+    if (std::exchange(is_pending_, false)) connection_.receive();
+  }
+
+ private:
+  ServiceMessage handle(const ServiceMessage& request) {
+    if (request.amount == 0) {
+      branch_->send_commit();
+    } else {
+      branch_->work(request.account, request.amount);
+      branch_->send_prepare();
+    }
+    branch_->wait();
+    return {};
+  }
+
+  const std::unique_ptr<BareBranch> branch_;
+  ServiceConnection connection_{std::bind_front(&BareBehindService::handle, this)};
+  bool is_pending_ = false;
+};
+
+class AccountsBehindService final : public Accounts {
+ public:
+  AccountsBehindService(Accounts& accounts, const client_options& options)
+      : accounts_(accounts), client_(options) {}
+
+  std::unique_ptr<BareBranch> connect() override {
+    return std::make_unique<BareBehindService>(accounts_.connect());
+  }
+  void serve(client&, const std::string& name) override { accounts_.serve(client_, name); }
+  void leave() override { accounts_.leave(); }
+
+  void work(tx& txn, std::size_t account, int amount) override {
+    vow::call call = txn.call();
+    ServiceMessage request{account, amount};
+    request.set_header(call.headers().at(std::string(context_header)));
+
+    std::unique_ptr<ServiceConnection> connection = acquire();
+    connection->send(request);
+    call.complete({{std::string(branches_header), connection->receive().header.data()}});
+
+    const std::lock_guard lock(mutex_);
+    idle_.push_back(std::move(connection));
+  }
+
+  DatabaseUsage usage() override { return accounts_.usage(); }
+  std::int64_t sum() override { return accounts_.sum(); }
+  std::size_t prepared() override { return accounts_.prepared(); }
+
+ private:
+  std::unique_ptr<ServiceConnection> acquire() {
+    const std::lock_guard lock(mutex_);
+    if (idle_.empty())
+      return std::make_unique<ServiceConnection>(std::bind_front(&AccountsBehindService::handle, this));
+
+    std::unique_ptr<ServiceConnection> connection = std::move(idle_.back());
+    idle_.pop_back();
+    return connection;
+  }
+
+  ServiceMessage handle(const ServiceMessage& request) {
+    const reply result =
+        client_.serve("move", {{std::string(context_header), request.header.data()}},
+                      [&](tx& txn) { accounts_.work(txn, request.account, request.amount); });
+    ServiceMessage response;
+    response.set_header(result.headers.at(std::string(branches_header)));
+    return response;
+  }
+
+  Accounts& accounts_;
+  client client_;
+  std::mutex mutex_;  // guards idle_
+  std::vector<std::unique_ptr<ServiceConnection>> idle_;
+};
+
+}  // namespace
+
+std::unique_ptr<Accounts> behind_service(Accounts& accounts, const client_options& options) {
+  return std::make_unique<AccountsBehindService>(accounts, options);
+}
+
+}  // namespace vow::bench

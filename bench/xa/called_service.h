@@ -1,0 +1,16 @@
+// Puts a database behind a service, which both Vow and the floor call over Unix sockets.
+//
+// The service has its own threads and its own vow::client, but shares the benchmark's process. It prepares its branch
+// before it responds. The floor then commits with a second call; Vow's coordinator sends a command instead.
+#pragma once
+
+#include <memory>
+
+#include "bench/xa/accounts.h"
+
+namespace vow::bench {
+
+// `accounts` must outlive the result.
+[[nodiscard]] std::unique_ptr<Accounts> behind_service(Accounts& accounts, const client_options& options);
+
+}  // namespace vow::bench

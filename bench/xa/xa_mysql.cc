@@ -1,0 +1,12 @@
+// Measures transactions across two MySQL servers, with Vow and with hand-written two-phase commit.
+#include "bench/xa/accounts_mysql.h"
+#include "bench/xa/two_branches.h"
+
+int main(int argc, char** argv) {
+  using namespace vow::bench;
+  const auto options = TwoBranchesOptions::parse(argc, argv);
+  const auto from = accounts_in_mysql(options.threads);
+  const auto to = accounts_in_mysql(options.threads);
+  compare_two_branches("xa_mysql", options, *from, *to);
+  return 0;
+}
