@@ -63,6 +63,16 @@ class Process:
     def signal(self, number):
         self._child.send_signal(number)
 
+    def signal_tree(self, number):
+        """Signals the process and its descendants, each parent before its children are listed."""
+        pids = [str(self._child.pid)]
+        while pids:
+            for pid in pids:
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(int(pid), number)
+            children = subprocess.run(["pgrep", "--parent", ",".join(pids)], capture_output=True, text=True, check=False)
+            pids = children.stdout.split()
+
     @contextlib.contextmanager
     def paused(self):
         self.signal(signal.SIGSTOP)

@@ -24,6 +24,9 @@ ACKNOWLEDGEMENT_TIMEOUT_MS = 24 * 3600 * 1000
 class Pair:
     """Has the interface of a server. Only `url` and `port` pass through the address; queries go directly to the primary."""
 
+    # The failovers during which another fault can be injected.
+    double_failovers = ("crash", "switchover", "silent", "frozen", "read_only")
+
     def __init__(self, sandbox, name, flags=()):
         self.name, self._sandbox = name, sandbox
         self.primary = MEMBERS[name](sandbox, durable=True, flags=[*MEMBERS[name].replication_flags, *flags])
@@ -86,6 +89,18 @@ class Pair:
     def fail_over(self, kind="crash"):
         self.fail_primary(kind)
         self.promote()
+
+    def stale_standby(self):
+        """Returns a copy of the primary that receives nothing more, like an asynchronous standby that lags."""
+        stale = self.primary.new_standby()
+        stale.stop_receiving()
+        return stale
+
+    def fail_over_to(self, stale):
+        """Promotes a `stale_standby`, which loses all later writes."""
+        self._discard(self.standby)
+        self.standby = stale
+        self.fail_over()
 
     def fail_primary(self, kind="crash"):
         """Begins one of FAILOVERS. A stopped standby catches up only in the planned ones, `switchover` and `read_only`."""

@@ -42,9 +42,9 @@ class Sandbox(contextlib.ExitStack):
         assert process.wait() == 0, f"{command[0]} failed; see {process.log}"
 
 
-def output_of(*command):
+def output_of(*command, exit_codes=(0,)):
     result = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
-    if result.returncode != 0:
+    if result.returncode not in exit_codes:
         raise OSError(f"{command} failed: {result.stdout}{result.stderr}")
     return result.stdout
 
@@ -287,9 +287,9 @@ class Cluster:
     def addresses(self, key):
         return ",".join(node.address(key) for node in self.nodes)
 
-    def vow(self, *arguments):
+    def vow(self, *arguments, **options):
         """Runs the command line against the cluster."""
-        return output_of(VOW, *arguments, "--endpoints", self.addresses("http.listen"), *self._credentials)
+        return output_of(VOW, *arguments, "--endpoints", self.addresses("http.listen"), *self._credentials, **options)
 
     def wait_until_healthy(self):
         wait_until("all members are healthy", lambda: self.vow("cluster", "status"))

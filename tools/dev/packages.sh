@@ -40,6 +40,7 @@ packages_of() { # COMMAND
     go) echo ca-certificates gcc libc6-dev ;; # for downloading modules, and for cgo
     python) echo python3-venv ;;
     bench | chaos) echo "${build[@]}" "${databases[@]}" ;;
+    chaos_patroni) echo patroni python3-etcd etcd-server haproxy procps ;;
     bench_compare) echo gnuplot-nox ;;
     bench_locks) echo etcd-server ;;
     mutate) echo "${build[@]}" "${databases[@]}" python3-venv ;;
@@ -95,6 +96,19 @@ If you have installed their equivalents manually, set VOW_SKIP_PACKAGES=1."
     die "cannot install the packages (apt's output is in $log). $remedy"
   fi
   rm -f "$log"
+  disable_services_of "$@"
+}
+
+# Stops and disables the services that Debian starts with these new packages. The tests run private instances.
+disable_services_of() { # PACKAGE...
+  local package options=(--quiet)
+  command -v systemctl >/dev/null || return 0
+  [ ! -d /run/systemd/system ] || options+=(--now)
+  for package in "$@"; do
+    case $package in
+      patroni | haproxy | etcd-server) as_root systemctl disable "${options[@]}" "${package%-server}" ;;
+    esac
+  done
 }
 
 apt_get() { # install|update [PACKAGE...]

@@ -1,4 +1,5 @@
 """One run: start the system, inject faults under load, let it settle, check it, and report."""
+import collections
 import json
 import resource
 import signal
@@ -40,6 +41,7 @@ def summarize(history, violations, options):
     pauses = [injection.pause for injection in history.failovers()]
     return {"workload": options.workload, "seed": options.seed, "operations": len(history.operations),
             **history.outcomes(), "faults": len(history.injections), "failovers": len(pauses),
+            "failovers_by_kind": collections.Counter(sorted(map(str, history.failovers()))),
             "longest_pause_seconds": round(max(pauses, default=0), 1), "violations": sum(map(len, violations.values()))}
 
 

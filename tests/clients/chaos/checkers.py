@@ -49,7 +49,7 @@ def alarms(system, history, options):
 
 def audit(system, history, options):
     try:
-        system.cluster.vow("audit", *(f"--db={service.database.url}" for service in system.services))
+        system.cluster.vow("audit", *(f"--db={service.name}={service.database.url}" for service in system.services))
     except OSError as error:
         yield str(error).partition(" failed: ")[2]
 

@@ -10,6 +10,7 @@ from replication import FAILOVERS, MEMBERS, Pair
 
 # MariaDB can acknowledge a write that its standby lacks, so only its switchover is lossless.
 LOSSLESS_DATABASES = ("postgres", "mysql")
+PATRONI_FAILOVERS = ("crash", "switchover", "frozen", "double_failover")
 
 
 @dataclass(frozen=True)
@@ -44,7 +45,7 @@ class DatabaseFault(Fault):
         return {name: system.servers[name] for name in self._databases(options)}
 
     def _databases(self, options):
-        return [name for name in options.databases if name in (MEMBERS if options.unsafe else self.covered)]
+        return [name for name in options.databases if name in self.covered or (options.unsafe and name in MEMBERS)]
 
 
 def kill_service(system, service, chooser):
@@ -80,7 +81,7 @@ def fail_over(kind, system, pair, chooser):
 
 def fail_over_with_leader(system, pair, chooser):
     """Kills the leader too. Its successor repeats the commands that the old primary has already executed."""
-    pair.fail_primary(chooser.choice(("crash", "switchover", "silent", "frozen", "read_only")))
+    pair.fail_primary(chooser.choice(pair.double_failovers))
     kill_leader(system, system.cluster, chooser)
     pair.promote()
 
@@ -105,6 +106,8 @@ def interrupt_waits(pair, kill=False):
 
 def failover(name, inject, *arguments):
     covered = tuple(MEMBERS) if name == "switchover" else LOSSLESS_DATABASES
+    if name in PATRONI_FAILOVERS:
+        covered += ("patroni",)
     return DatabaseFault(name, functools.partial(inject, *arguments), promotes=True, covered=covered)
 
 

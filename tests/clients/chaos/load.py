@@ -14,6 +14,7 @@ MAX_OPERATIONS_PER_SERVICE = 14
 class Load:
     def __init__(self, workload, history, options):
         self._workload, self._history = workload, history
+        self._interval = options.callers / options.rate  # between the operations of one caller
         self._is_over = threading.Event()
         self._lock = threading.Lock()
         self._running = collections.Counter()  # by service
@@ -35,6 +36,7 @@ class Load:
 
     def _call(self, chooser):
         while not self._is_over.is_set():
+            next_start = self._history.now() + self._interval
             operation = self._workload.next_operation(chooser)
             if self._admit(operation):
                 thread = threading.Thread(target=self._run, args=(operation,), daemon=True)
@@ -43,6 +45,7 @@ class Load:
 
             if operation.outcome != "committed":
                 self._is_over.wait(0.03)  # A dead service fails immediately.
+            self._is_over.wait(next_start - self._history.now())
 
     def _admit(self, operation):
         with self._lock:

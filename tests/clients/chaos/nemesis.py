@@ -49,8 +49,14 @@ def observe_recovery(system, history, injection):
     history.report(f"  {result}; {history.outcomes()['committed']} of {len(history.operations)} operations committed")
 
 
+def is_complete(history, options):
+    if options.failovers:
+        return len(history.failovers()) >= options.failovers
+    return history.now() >= options.seconds
+
+
 def inject_faults(system, history, options):
-    """Returns when the time is over, or a service has stalled."""
+    """Returns when the run is complete, or a service has stalled."""
     working = wait_for_commits(history, system.services)
     broken = [describe(service) for service in system.services if service not in working]
     assert not broken, f"no commits even without a fault: {', '.join(broken)}"
@@ -68,7 +74,7 @@ def inject_faults(system, history, options):
         observe_recovery(system, history, injection)
         if injection.stalled:
             return
-        if history.now() >= options.seconds:
+        if is_complete(history, options):
             break
 
     # One working mode ends a pause, but the others must have recovered too.

@@ -1,5 +1,6 @@
 """The command line, which tools/dev/commands/chaos.sh documents."""
 import argparse
+import math
 import random
 
 from chaos.faults import FAULTS
@@ -7,26 +8,29 @@ from chaos.workloads import WORKLOADS
 from conformance.sdks import DATABASES, SDKS
 
 
-def add_list(parser, flag, choices):
-    """Adds an option that selects values of the dictionary by their keys, and by default all of them."""
+def add_list(parser, flag, choices, default=None):
+    """Adds an option that selects values of the dictionary by their keys. Without a default, it selects all of them."""
     def select(text):
         names = set(text.split(","))
         if unknown := names - choices.keys():
             raise argparse.ArgumentTypeError(f"unknown name '{min(unknown)}'; choose from: {', '.join(choices)}")
         return [value for name, value in choices.items() if name in names]
 
-    parser.add_argument(flag, type=select, default=list(choices.values()))
+    parser.add_argument(flag, type=select, default=list(default or choices.values()))
 
 
 def parse_options():
     parser = argparse.ArgumentParser(prog="./dev chaos", usage="see ./dev help chaos", add_help=False)
     parser.add_argument("workload", choices=WORKLOADS)
-    parser.add_argument("--seconds", type=float, default=120)
+    length = parser.add_mutually_exclusive_group()
+    length.add_argument("--seconds", type=float, default=120)
+    length.add_argument("--failovers", type=int)
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
     add_list(parser, "--faults", {fault.name: fault for fault in FAULTS})
     add_list(parser, "--sdks", {sdk.name.lower(): sdk for sdk in SDKS})
-    add_list(parser, "--databases", {name: name for name in DATABASES})
+    add_list(parser, "--databases", {name: name for name in (*DATABASES, "patroni")}, default=DATABASES)
     parser.add_argument("--callers", type=int, default=6)
+    parser.add_argument("--rate", type=float, default=math.inf)
     parser.add_argument("--max-pause", type=float, default=10)
     parser.add_argument("--unsafe", action="store_true")
     parser.add_argument("--print-needs", action="store_true")  # tells ./dev what to build
@@ -35,4 +39,6 @@ def parse_options():
     options.faults = [fault for fault in options.faults if fault.applies_to(options)]
     if not options.faults:
         parser.error("none of these faults applies to these databases; --unsafe allows every failover of MariaDB")
+    if options.failovers and not any(fault.promotes for fault in options.faults):
+        parser.error("--failovers needs a fault that is a failover of one of these databases")
     return options

@@ -1,6 +1,7 @@
 """The system under test."""
 from concurrent.futures import ThreadPoolExecutor
 
+from chaos.patroni import Patroni
 from replication import Pair
 from servers import Cluster, Sqlite
 
@@ -10,6 +11,8 @@ class System:
 
     def __init__(self, sandbox, databases):
         def start_server(name):
+            if name == "patroni":
+                return Patroni(sandbox)
             return Sqlite(sandbox) if name == "sqlite" else Pair(sandbox, name)
 
         self.sandbox = sandbox
@@ -18,7 +21,7 @@ class System:
             starting = pool.map(start_server, databases)
             # A short pause of a service outlasts this session timeout.
             self.cluster = Cluster(sandbox, flags=["--sessions.timeout=3s"], secure=True)
-            self.servers = {server.name: server for server in starting}
+            self.servers = dict(zip(databases, starting))
         self.service_environment = self.cluster.admit_services()
 
     def services_on(self, server):

@@ -6,13 +6,13 @@ from concurrent.futures import wait
 
 from conformance.branches import WITHOUT_RECOVERY, Branch
 from conformance.fixture import QUICK, ConformanceTest, background, for_each_sdk, nightly
+from conformance.pairs import borrowed_pair
 from conformance.pooler import Pooler
 from conformance.program import Database
 from conformance.proxy import Message, contains
-from conformance.transfers import MESSAGES
-from processes import suite_scope, wait_until
-from replication import Pair
-from servers import Sandbox
+from conformance.sdks import SDKS
+from conformance.transfers import MESSAGES, statements
+from processes import wait_until
 
 SETUPS = ("postgres", "pgbouncer", "mysql")
 POSTGRES = ("postgres", "pgbouncer")
@@ -24,6 +24,11 @@ LONG_TIMEOUT_MS = 90_000
 
 ANY_COMMIT = Message("database", MESSAGES["commit_prepared"].request + b"|" + MESSAGES["update_commit"].request)
 LIST_BRANCHES = Message("database", rb"pg_prepared_xacts\s+where|xa recover")
+MONITOR = Message("database", rb"select not .*read_only")
+
+# A statement that outlasts a scenario, and the query for the sessions that run it.
+SLEEPS = {"postgres": ("DO $$ BEGIN PERFORM pg_sleep(90); END $$", "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'"),
+          "mysql": ("DO SLEEP(90)", "SELECT 1 FROM information_schema.processlist WHERE state = 'User sleep'")}
 
 # For each write that the standby misses: the workload, the first message without a standby, and the outcome.
 UNREPLICATED_WRITES = {
@@ -44,14 +49,6 @@ QUICK_CASES = {"test_unreplicated_prepare_and_terminate": ["postgres"],
                "test_unreplicated_commit_and_terminate": ["pgbouncer"],
                "test_unreplicated_step_and_restart": ["mysql"],
                "test_resume_after_read_only": ["postgres"]}
-
-_healthy_pairs = {}  # by setup, with their sandboxes
-_numbers = itertools.count(1)
-
-
-def new_pair(setup):
-    sandbox = suite_scope.enter_context(Sandbox(f"conformance/pair{next(_numbers)}.{setup}"))
-    return sandbox, Pair(sandbox, "postgres" if setup in POSTGRES else setup)
 
 
 def start(workload, bank, service, peer):
@@ -98,18 +95,12 @@ class Failover(ConformanceTest):
     def on_pairs(self, scenario, setups, environment=(), **options):
         """Runs `scenario(bank, pair, service)` and then the checks, with a new service on the pair of each setup."""
         def run(setup):
-            sandbox, pair = _healthy_pairs.pop(setup, None) or new_pair(setup)
             bank = self.new_bank(f".{setup}")
-            try:
+            with borrowed_pair(setup, bank) as pair:
                 server = Pooler(bank.sandbox, pair) if setup == "pgbouncer" else pair
                 scenario(bank, pair, bank.add(self.sdk, Database(server), environment, **options))
                 if not bank.is_checked:
                     bank.check()
-            except Exception as error:
-                sandbox.close()  # The next test must not inherit a stopped standby or a prepared branch.
-                error.add_note(f"The logs are in {bank.sandbox.logs} and {sandbox.logs}")
-                raise
-            _healthy_pairs[setup] = sandbox, pair
 
         self.in_parallel(run, QUICK_CASES[self._testMethodName] if QUICK else setups)
 
@@ -187,7 +178,7 @@ class Failover(ConformanceTest):
                 return True
 
             # The monitor can notice a freeze only after it has connected.
-            service.trap("after", Message("database", rb"select not .*read_only"), lambda: True).wait()
+            service.trap("after", MONITOR, lambda: True).wait()
             trap = service.trap("before", MESSAGES["execute"], freeze)
             _, running = start("saga", bank, service, bank.add(self.sdk, "sqlite"))
             trap.wait()
@@ -202,13 +193,10 @@ class Failover(ConformanceTest):
     @nightly
     def test_branch_that_a_stale_standby_lacks_is_not_confirmed(self):
         def scenario(bank, pair, service):
-            stale = pair.primary.new_standby()
-            stale.stop_receiving()
+            stale = pair.stale_standby()
             branch = Branch(bank, service).prepare()
 
-            pair.standby.process.kill()
-            pair.standby = stale
-            pair.fail_over()
+            pair.fail_over_to(stale)
             branch.commit()
 
             branch.await_failed_commit("VOW-5223")
@@ -252,6 +240,38 @@ class Failover(ConformanceTest):
                 branch.roll_back()
 
         self.on_pairs(scenario, SETUPS)
+
+
+class AllLanguages(ConformanceTest):
+    def test_running_work_ends_as_soon_as_the_primary_is_read_only(self):
+        """A second standby could acknowledge the work after the promotion, before the address leads to the new primary."""
+        def run(setup):
+            bank = self.new_bank(f".{setup}")
+            sleep, sleepers = SLEEPS[setup]
+            with borrowed_pair(setup, bank) as pair:
+                services = [bank.add(sdk, Database(pair)) for sdk in SDKS]
+                for trap in [service.trap("after", MONITOR, lambda: True) for service in services]:
+                    trap.wait()
+
+                branches = [Branch(bank, service, mode, account=account)
+                            for service in services for account, mode in enumerate(service.modes)]
+                for branch in branches:
+                    statements(branch.work).append(sleep)
+                calls = [background.submit(branch.call) for branch in branches]
+                wait_until("all work is running", lambda: len(pair.query(pair.admin_database, sleepers)) == len(calls))
+
+                pair.fail_primary("read_only")
+                wait(calls, RESUME_TIMEOUT)
+                survivors = [branch.transfer.programs[0].sdk.name for branch, call in zip(branches, calls) if not call.done()]
+                self.assertEqual(survivors, [])
+
+                pair.promote()
+                for branch, call in zip(branches, calls):
+                    self.assertIsNotNone(call.result())
+                    branch.roll_back()
+                bank.check(RESUME_TIMEOUT)
+
+        self.in_parallel(run, ["postgres"] if QUICK else DIRECT)
 
 
 def add_case(run, *arguments):

@@ -84,6 +84,11 @@ class Bank:
             require_none("reservations", database.reservations())
         return True
 
+    def audit(self, *options, exit_codes=(0,)):
+        """Returns the report of `vow audit`. Raises OSError if it has another exit code."""
+        databases = [f"--db={database.name}={database.url}" for database in self._databases()]
+        return json.loads(self.cluster.vow("audit", *databases, *options, "--output=json", exit_codes=exit_codes))
+
     def check(self, timeout=RECOVERY_TIMEOUT):
         """Waits for all work to finish, verifies the databases, and returns the actual outcome of each transfer."""
         wait_until("all work has finished", self._is_finished, timeout, interval=0.15)
@@ -91,7 +96,7 @@ class Bank:
         outcomes = {transfer: transfer.verify(effects) for transfer in self.transfers}
         gains = [database.gain() for database in self._databases()]
         assert sum(gains) == 0, f"the sum of all balances has changed: {gains}"
-        self.cluster.vow("audit", *(f"--db={database.url}" for database in self._databases()))
+        self.audit()
         for program in self.programs:  # A scenario that kills the program would hide the race detector's exit.
             assert b"DATA RACE" not in program.process.log.read_bytes(), f"data race; see {program.process.log}"
         self.is_checked = True
@@ -127,6 +132,11 @@ class ConformanceTest(unittest.TestCase):
         bank = Bank(f"{type(self).__name__}.{self._testMethodName}{suffix}", cluster)
         self.enterContext(bank.sandbox)
         return bank
+
+    def private_bank(self, name, *flags, secure=False):
+        """Returns an empty bank on a new cluster of one node."""
+        sandbox = self.enterContext(Sandbox(f"conformance/cluster.{self._testMethodName}.{name}"))
+        return self.new_bank(f".{name}", Cluster(sandbox, 1, ["--delivery.max_backoff=1s", *flags], secure))
 
     def in_parallel(self, scenario, databases=DATABASES):
         """Runs `scenario(database)` for all databases concurrently, because a scenario mostly waits."""

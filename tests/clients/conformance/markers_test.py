@@ -249,6 +249,10 @@ class Markers(ConformanceTest):
         service.database.query(";".join(branch.work["tcc"]["confirm"]))
         self.assert_commit_completes_only_below_the_bound(service.database, branch, "vow_branch", "VOW-5016")
 
+        # Without the bound, an audit would miss the row.
+        service.database.query(f"INSERT INTO vow_branch VALUES ('{branch.xid}', '{branch.branch}', {branch.nonce}, 'tcc', "
+                               f"'transfer', 'committed', NULL, {branch.deadline}, {branch.deadline})")
+
     @on_each_xa_server
     def test_round_trips_of_a_branch(self, bank, *programs):
         def measure(program):

@@ -54,7 +54,7 @@ class Database:
     def reservations(self):
         """Returns the accounts with a reservation, and the xids of the open rows in vow_branch."""
         return self.query("SELECT id FROM account WHERE reserved <> 0;"
-                          "SELECT xid FROM vow_branch WHERE state NOT IN ('committed', 'cancelled')")
+                          "SELECT xid FROM vow_branch WHERE state NOT IN ('committed', 'cancelled', 'permanent')")
 
 
 class Program:

@@ -4,17 +4,19 @@
 #
 #   WORKLOAD          bank
 #   --seconds S       inject faults for this long (default: 120)
+#   --failovers N     instead, inject faults until the databases have failed over this many times in total
 #   --seed N          repeat the order of faults and operations, but not their timing (default: random)
 #   --faults LIST     service_kill, service_pause, leader_kill, restart, and the database failovers: crash, switchover,
 #                     silent, frozen, read_only, renamed, double_failover, cancelled_waits, killed_waits, crashed_waits
 #   --sdks LIST       cpp, python, go
-#   --databases LIST  postgres, mysql, mariadb, sqlite
+#   --databases LIST  postgres, mysql, mariadb, sqlite, patroni (PostgreSQL under Patroni, behind HAProxy)
 #   --callers N       the number of concurrent callers (default: 6)
+#   --rate N          the most operations per second, of all callers together (default: no limit)
 #   --max-pause S     the time after a promotion within which commits must resume (default: 10)
 #   --unsafe          also inject the failovers in which MariaDB may lose acknowledged writes
 #
-# A list is separated by commas, and its default is everything. VOW_BINARY and VOW_CPP_BANK name binaries to use instead of
-# building them. The last line of output is JSON with the numbers of `operations`, `faults` and `violations`.
+# A list is separated by commas, and its default is everything but patroni. VOW_BINARY and VOW_CPP_BANK name binaries to use
+# instead of building them. The last line is JSON with the numbers of `operations`, `faults`, `failovers` and `violations`.
 # tests/clients/chaos/README.md describes the faults and the checks.
 
 # shellcheck source=tools/dev/mysql.sh
@@ -30,6 +32,7 @@ needs() { [[ " $needed " == *" $1 "* ]]; } # SDK_OR_DATABASE
 # These may install packages. They come first, so that sudo does not prompt after a long build.
 if needs python; then need_python_sdk test; fi
 if needs go; then need_go; fi
+if needs patroni; then need_packages_of chaos_patroni; fi
 if needs mysql; then
   need_mysql
   [ -x build/mysql/mysqld ] || die "there is no MySQL server; to run without it, pass --databases postgres,mariadb,sqlite"
