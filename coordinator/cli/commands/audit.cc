@@ -167,9 +167,8 @@ void print_text(const Context& context, const AuditResult& result, const LostWor
 
 Exit audit(const Context& context, const AuditFlags& flags) {
   const auto grace_period = parse_duration_flag("--grace-period", flags.grace_period);
-  const std::int64_t since_ms = flags.since.empty() ? 0
-                                                    : static_cast<std::int64_t>(now_ms()) -
-                                                          parse_duration_flag("--since", flags.since).count();
+  const std::int64_t since_ms =
+      flags.since.empty() ? 0 : now_ms() - parse_duration_flag("--since", flags.since).count();
   const Databases databases = open_databases(context, flags.databases);
   OutcomeRouter clusters(context, "cannot audit");
   std::vector<DatabaseSnapshot> snapshots = take_snapshots(databases, clusters, flags.rows);

@@ -160,8 +160,7 @@ class LostWorkFinder {
 LostWorkFinder::LostWorkFinder(const Databases& databases, const LostWorkOptions& options)
     : databases_(databases),
       options_(options),
-      required_since_ms_(options.since_ms > 0 ? options.since_ms
-                                              : static_cast<std::int64_t>(now_ms()) - default_retention_ms),
+      required_since_ms_(options.since_ms > 0 ? options.since_ms : now_ms() - default_retention_ms),
       since_ms_(required_since_ms_) {
   for (const auto& database : databases_) {
     with_database("audit a database", *database, [&] {

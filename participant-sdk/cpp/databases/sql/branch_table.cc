@@ -137,13 +137,6 @@ std::vector<record::store::row_summary> Store::list(std::size_t limit,
   return result;
 }
 
-std::vector<record::store::row_summary> Store::list_finished(const finished_query& query) {
-  std::vector<row_summary> result;
-  with_table("listing the finished rows of vow_branch",
-             [&](const RunFunction& run) { result = list_finished(run, query); });
-  return result;
-}
-
 std::vector<record::store::row_summary> Store::list_finished(const RunFunction& run,
                                                              const finished_query& query) const {
   const std::string condition =

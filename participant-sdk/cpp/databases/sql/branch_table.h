@@ -49,7 +49,7 @@ class RecordRows final : public record::rows {
 // Returns a condition that matches the query's cluster and xids in any collation. A malformed xid matches no row.
 [[nodiscard]] std::string xid_condition(const record::store::finished_query& query);
 
-// Implements record::store::list() and list_finished() for the rows that match `condition`.
+// Implements Store::list() and list_finished() for the rows that match `condition`.
 [[nodiscard]] std::vector<record::store::row_summary> list_records(const RunFunction& run,
                                                                    const Dialect& syntax,
                                                                    std::string_view condition, bool finished,
@@ -67,8 +67,7 @@ class Store : public record::store {
 
   [[nodiscard]] std::vector<row_summary> list(std::size_t limit,
                                               std::optional<std::uint32_t> cluster_id) final;
-  [[nodiscard]] std::vector<row_summary> list_finished(const finished_query& query) final;
-  // Same as above, on the caller's connection.
+  // Returns finished rows, newest first, on the caller's connection.
   [[nodiscard]] std::vector<row_summary> list_finished(const RunFunction& run,
                                                        const finished_query& query) const;
   void create_table_id(std::uint64_t id) final;

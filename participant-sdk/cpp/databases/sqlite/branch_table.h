@@ -41,7 +41,7 @@ void create_table(Engine& database);
 void update(Engine& database, const preparation& id, record::state new_state, std::string_view payload = {});
 [[nodiscard]] bool is_past_deadline(Engine& database, const std::string& xid);
 
-// Like record::store::list() or list_finished(), but includes rows of kind "xa".
+// Like sql::Store::list() or list_finished(), but includes rows of kind "xa".
 [[nodiscard]] std::vector<record::store::row_summary> list(Engine& database, bool finished, std::size_t limit,
                                                            std::string_view condition = "kind <> 'step'");
 

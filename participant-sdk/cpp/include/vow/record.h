@@ -138,8 +138,6 @@ class VOW_EXPORT store {
     std::vector<std::string> xids{};            ///< If not empty, selects only these xids.
     std::size_t limit = 0;
   };
-  /// Returns finished rows, newest first, for an operator.
-  [[nodiscard]] virtual std::vector<row_summary> list_finished(const finished_query& /*query*/) { return {}; }
   /// Returns true if the table has a committed branch of the transaction.
   [[nodiscard]] virtual bool has_committed_branch(const std::string& /*xid*/) { return false; }
   /// Function that returns those of `xids` whose sagas have finished, or nullopt if no row may be removed now.
