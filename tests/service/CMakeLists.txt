@@ -18,4 +18,5 @@ vow_test(coordinator IN service
     membership/membership_test.cc placement_test.cc
     recovery/recovery_service_test.cc recovery/rules_test.cc recovery/scan_reports_test.cc
   DEPENDS service test_support
-  LABELS asan)
+  LABELS asan
+  SHARDS 4)
