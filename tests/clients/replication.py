@@ -7,7 +7,7 @@ from address import Address
 from processes import ROOT, wait_until
 from servers import Mariadb, Mysql, Postgres, output_of
 
-# What the clients see of the old primary.
+# The old primary's behaviour toward its clients.
 FAILOVERS = {
     "crash": "it dies, and its connections close",
     "switchover": "it closes its connections, and the standby receives everything",

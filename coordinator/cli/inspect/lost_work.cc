@@ -335,6 +335,13 @@ LostWork LostWorkFinder::finish() {
       with_database("audit a database", *subject.database, [&] { conclude(entry.first, subject); });
   }
 
+  // A misspelled name looks like an idle resource.
+  for (const auto& [resource, database] : located) {
+    if (result_.resources.contains(resource)) continue;
+    result_.unchecked.push_back(
+        fmt::format("any work of {}; if there was some in this period, check the name", resource));
+  }
+
   // A step without any row either uses no database, or has lost them all.
   std::set<std::string> other_resources;
   for (const auto& [name, subject] : subjects_) {

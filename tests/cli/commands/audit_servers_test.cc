@@ -86,6 +86,8 @@ TEST_F(ServerAudit, PassesAndSaysWhatItCannotCheck) {
   EXPECT_THAT(result.out, AllOf(HasSubstr("Checked: databases 2"),
                                 HasSubstr("Not checked: the loss of one-phase"), HasSubstr("Audit passed.")));
   EXPECT_THAT(result.out, HasSubstr("Checked for loss: 1 branches and steps in unserved"));
+  EXPECT_THAT(result.out,
+              AllOf(HasSubstr("Not checked: any work of money"), Not(HasSubstr("any work of unserved"))));
 }
 
 TEST_F(ServerAudit, NamesExactlyTheLostBranches) {

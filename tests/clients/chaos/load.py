@@ -6,7 +6,7 @@ import threading
 from processes import wait_until
 
 # After this time, a caller starts its next operation anyway, so that requests keep arriving during an outage.
-PATIENCE_SECONDS = 0.5
+JOIN_TIMEOUT_SECONDS = 0.5
 # The C++ service has 16 threads.
 MAX_OPERATIONS_PER_SERVICE = 14
 
@@ -41,7 +41,7 @@ class Load:
             if self._admit(operation):
                 thread = threading.Thread(target=self._run, args=(operation,), daemon=True)
                 thread.start()
-                thread.join(PATIENCE_SECONDS)
+                thread.join(JOIN_TIMEOUT_SECONDS)
 
             if operation.outcome != "committed":
                 self._is_over.wait(0.03)  # A dead service fails immediately.
