@@ -6,7 +6,7 @@
 
 namespace vow {
 
-// Behaves like std::optional, but occupies one pointer while it is empty. Suits large members that are rarely set.
+// Behaves like std::optional, but occupies one pointer while empty. Suits large members that are rarely set.
 template <class T>
 class Boxed {
  public:
@@ -28,7 +28,10 @@ class Boxed {
   const T& operator*() const { return *value_; }
   T* operator->() { return value_.get(); }
   const T* operator->() const { return value_.get(); }
-  T& emplace() { return *(value_ = std::make_unique<T>()); }
+  T& emplace() {
+    value_ = std::make_unique<T>();
+    return *value_;
+  }
   void reset() { value_.reset(); }
 
   bool operator==(const Boxed& other) const {

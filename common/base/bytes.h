@@ -44,10 +44,12 @@ class ByteReader {
   U fixed() {
     static_assert(std::is_unsigned_v<U>);
     if (!require(sizeof(U))) return 0;
+
     U value = 0;
-    for (std::size_t i = 0; i < sizeof(U); ++i)
-      value = static_cast<U>(value |
-                             static_cast<U>(static_cast<U>(static_cast<unsigned char>(in_[i])) << (8 * i)));
+    for (std::size_t i = 0; i < sizeof(U); ++i) {
+      const auto byte = static_cast<U>(static_cast<unsigned char>(in_[i]));
+      value = static_cast<U>(value | static_cast<U>(byte << (8 * i)));
+    }
     in_.remove_prefix(sizeof(U));
     return value;
   }

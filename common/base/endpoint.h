@@ -34,7 +34,8 @@ struct Endpoint {
 inline constexpr std::uint16_t default_client_port = 7400;
 inline constexpr std::uint16_t default_http_port = 7480;
 
-// One element of VOW_ENDPOINTS or --endpoints: `host`, `host:port`, `http://host[:port]` or `vow://host[:port]`.
+// One element of VOW_ENDPOINTS or --endpoints: `host`, `host:port`, `http://host[:port]` or
+// `vow://host[:port]`.
 struct NodeAddress {
   enum class Protocol : std::uint8_t { unspecified, client, http };
 
@@ -55,7 +56,7 @@ struct AddressError {
 
 // Parses a comma-separated list of at least one address.
 [[nodiscard]] Result<std::vector<NodeAddress>, AddressError> parse_node_addresses(std::string_view text);
-// Returns the client ports in such a list as `host:port`. Skips HTTP addresses, and fails if no others remain.
+// Returns the client ports in such a list as `host:port`. Skips HTTP addresses, and fails if none remain.
 [[nodiscard]] Result<std::vector<std::string>, AddressError> parse_client_addresses(std::string_view text);
 
 struct ClusterEndpoints {
@@ -63,7 +64,8 @@ struct ClusterEndpoints {
   std::string addresses;
   bool operator==(const ClusterEndpoints&) const = default;
 };
-// Splits `a=a0,a1;b=b0,b1` into clusters with distinct names. A plain list is one cluster. The lists are not parsed.
+// Splits `a=a0,a1;b=b0,b1` into clusters with distinct names. A plain list is one cluster. The lists are not
+// parsed.
 [[nodiscard]] Result<std::vector<ClusterEndpoints>, AddressError> split_clusters(std::string_view text);
 
 }  // namespace vow

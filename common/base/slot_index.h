@@ -1,8 +1,8 @@
 // A hash index from keys to slot numbers. It stores no keys; the caller compares them.
 //
 // An entry has eight bytes: the slot and part of the hash. Open addressing lets most lookups, including
-// misses, touch one cache line. The index is sharded into small tables that grow and shrink independently, so a rehash
-// takes microseconds.
+// misses, touch one cache line. The index is sharded into small tables that grow and shrink independently, so
+// a rehash takes microseconds.
 //
 // Invariant: there is no empty bucket between an entry's home bucket and its actual bucket.
 #pragma once
@@ -28,6 +28,7 @@ class SlotIndex {
   [[nodiscard]] Slot find(std::size_t hash, Predicate matches) const {
     const Table& table = tables_[table_index(hash)];
     if (table.entries.empty()) return no_slot;
+
     const auto tag = static_cast<std::uint32_t>(hash);
     for (std::size_t bucket = tag & table.mask();; bucket = (bucket + 1) & table.mask()) {
       const Entry& entry = table.entries[bucket];
@@ -38,9 +39,13 @@ class SlotIndex {
   // Adds a slot. Several slots may have the same hash.
   void insert(std::size_t hash, Slot slot) {
     VOW_CHECK(slot != no_slot, "the limit of {} slots is reached", no_slot);
+
+    // Keep the load factor at most 3/4, so that every probe sequence ends at an empty bucket.
     Table& table = tables_[table_index(hash)];
-    if ((table.size + 1) * 4 > table.entries.size() * 3)
+    if ((table.size + 1) * 4 > table.entries.size() * 3) {
       table.resize(table.entries.empty() ? min_buckets : table.entries.size() * 2);
+    }
+
     table.place({static_cast<std::uint32_t>(hash), slot});
     ++size_;
   }
@@ -49,15 +54,17 @@ class SlotIndex {
     Table& table = tables_[table_index(hash)];
     const auto tag = static_cast<std::uint32_t>(hash);
     VOW_CHECK(!table.entries.empty(), "slot {} is not in the index", slot);
+
     std::size_t bucket = tag & table.mask();
     while (table.entries[bucket].slot != slot) {
       VOW_CHECK(table.entries[bucket].slot != no_slot, "slot {} is not in the index", slot);
       bucket = (bucket + 1) & table.mask();
     }
     table.vacate(bucket);
-    if (table.size * 4 < table.entries.size() && table.entries.size() > min_buckets)
-      table.resize(table.entries.size() / 2);
     --size_;
+
+    const bool is_sparse = table.size * 4 < table.entries.size();
+    if (is_sparse && table.entries.size() > min_buckets) table.resize(table.entries.size() / 2);
   }
   [[nodiscard]] std::size_t size() const { return size_; }
 
@@ -81,12 +88,14 @@ class SlotIndex {
     void vacate(std::size_t hole) {
       for (std::size_t bucket = (hole + 1) & mask(); entries[bucket].slot != no_slot;
            bucket = (bucket + 1) & mask()) {
+        // An entry may fill the hole only if that does not move it before its home bucket.
         const std::size_t home_distance = (bucket - entries[bucket].tag) & mask();
         const std::size_t hole_distance = (bucket - hole) & mask();
         if (home_distance < hole_distance) continue;
         entries[hole] = entries[bucket];
         hole = bucket;
       }
+
       entries[hole] = {};
       --size;
     }

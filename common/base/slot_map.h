@@ -26,7 +26,8 @@ class SlotMap {
   [[nodiscard]] const Value* find(const Key& key) const { return const_cast<SlotMap*>(this)->find(key); }
   // Inserts an empty value if the key is absent.
   [[nodiscard]] Value& operator[](const Key& key) { return *insert(key).second; }
-  // Inserts an empty value if the key is absent. Returns the key's slot, which is reused after erase(), and its value.
+  // Inserts an empty value if the key is absent. Returns the key's slot, which is reused after erase(), and
+  // its value.
   std::pair<Slot, Value*> insert(const Key& key) {
     const std::size_t hash = std::hash<Key>{}(key);
     Slot slot = find_slot(key, hash);
@@ -49,6 +50,7 @@ class SlotMap {
     const std::size_t hash = std::hash<Key>{}(key);
     const Slot slot = find_slot(key, hash);
     if (slot == SlotIndex::no_slot) return false;
+
     index_.erase(hash, slot);
     record(slot).value.clear();
     record(slot).is_used = false;
@@ -90,6 +92,7 @@ class SlotMap {
       pages_.push_back(std::make_unique<Record[]>(page_records));
       for (std::size_t i = page_records; i-- > 0;) free_.push_back(first + static_cast<Slot>(i));
     }
+
     const Slot slot = free_.back();
     free_.pop_back();
     return slot;

@@ -24,6 +24,7 @@ class SmallVector {
   SmallVector(SmallVector&& other) noexcept { *this = std::move(other); }
   SmallVector& operator=(const SmallVector& other) {
     if (this == &other) return *this;
+
     clear();
     reserve(other.size_);
     std::copy(other.begin(), other.end(), data());
@@ -54,6 +55,7 @@ class SmallVector {
   }
   void reserve(std::size_t count) {
     if (count <= capacity_) return;
+
     auto grown = std::make_unique<Value[]>(count);
     std::copy(begin(), end(), grown.get());
     heap_ = std::move(grown);

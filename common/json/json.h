@@ -1,4 +1,5 @@
-// Strict parsing of untrusted JSON into POCO's values, and serialization. text.h handles JSON without converting it.
+// Strict parsing of untrusted JSON into POCO's values, and serialization. text.h handles JSON without
+// converting it.
 #pragma once
 
 #include <cstddef>
@@ -17,8 +18,8 @@
 
 namespace vow::json {
 
-// Compact JSON inside a Value, which is printed as it is: a number that is not a 64-bit integer, or an array or an
-// object that has not been expanded.
+// Compact JSON inside a Value, which is printed as it is: a number that is not a 64-bit integer, or an array
+// or an object that has not been expanded.
 struct Raw {
   std::string text;
 };
@@ -52,8 +53,8 @@ using Array = Poco::JSON::Array::Ptr;
 // Allows for a value of `max_text_depth` inside a request or a response.
 inline constexpr std::size_t max_document_depth = max_text_depth + 16;
 
-// Parses a JSON object, or returns an error message. Blank input is an empty object. Arrays and objects below `levels`
-// stay Raw. Duplicate keys are rejected in the other objects.
+// Parses a JSON object, or returns an error message. Blank input is an empty object. Arrays and objects below
+// `levels` stay Raw. Duplicate keys are rejected in the other objects.
 [[nodiscard]] Result<Object, std::string> parse_object(std::string_view text,
                                                        std::size_t levels = max_document_depth);
 // Converts one more level of a Raw array or object, and copies other values. Fails on duplicate keys.

@@ -1,5 +1,5 @@
-// Accepts the connections of one listening socket, within limits on their number. It performs TLS handshakes on its own
-// thread, so that they never delay established connections.
+// Accepts the connections of one listening socket, within limits on their number. It performs TLS handshakes
+// on its own thread, so that they never delay established connections.
 #pragma once
 
 #include <atomic>
@@ -29,7 +29,8 @@ struct ListenOptions {
   std::shared_ptr<const tls::Context> tls;  // null for plain connections
   bool requires_node = false;               // with TLS, only members of the cluster may connect
   std::uint64_t handshake_timeout_ms = 10'000;
-  // If set, a connection is a stranger until the server assigns it to a principal; otherwise until its handshake ends.
+  // If set, a connection is a stranger until the server assigns it to a principal; otherwise until its
+  // handshake ends.
   bool requires_authentication = false;
   std::size_t max_strangers = 512;
   std::size_t max_total_partial_bytes = 64u << 20;  // requests that have not fully arrived
@@ -37,7 +38,7 @@ struct ListenOptions {
   // Runs on the acceptor's thread. It is not called for a client that disconnects without sending anything.
   std::function<void(const std::string& address, const std::string& reason)> on_handshake_failure =
       [](const std::string&, const std::string&) {};
-  // Returns false to close a new connection, after its handshake if it has one. Runs on the acceptor's thread.
+  // Returns false to close a new connection, after its handshake if any. Runs on the acceptor's thread.
   std::function<bool(const Peer&)> admits = [](const Peer&) { return true; };
 
   // Receives rate-limited warnings, on any thread.

@@ -2,13 +2,13 @@
 //
 //    a connection is   while                                 and is limited by
 //    a stranger        it has not proven a principal         a small pool, and an allowance of input
-//    assigned          its last request had a principal      the principal's share of each limit (fair_share.h)
+//    assigned          its last request had a principal      the principal's share of each limit
 //    trusted           authentication is off, or it is a     the limits alone
 //                      member's
 //
-// Strangers use none of the capacity of the others. When their pool is full, a new one displaces the oldest connection of
-// the largest group. A group has one source host, and holds either silent connections or those that have begun a
-// handshake. A flood therefore displaces its own connections first.
+// Strangers use none of the capacity of the others. When their pool is full, a new one displaces the oldest
+// connection of the largest group. A group has one source host, and holds either silent connections or those
+// that have begun a handshake. A flood therefore displaces its own connections first.
 #pragma once
 
 #include <array>
@@ -62,7 +62,7 @@ class ConnectionTable {
   std::uint64_t last_arrival_ = 0;
 };
 
-// The entry of one connection. It is used by one thread at a time, and must be destroyed before the socket is closed.
+// The entry of one connection. One thread uses it at a time. It must be destroyed before the socket closes.
 class ConnectionSlot {
  public:
   // Each connection may always buffer this much, so that small calls succeed while others exhaust a limit.
@@ -81,8 +81,9 @@ class ConnectionSlot {
   // Records that a stranger has begun its handshake.
   void end_silence();
   void trust();
-  // Assigns the connection to a principal, or makes it a stranger if the name is empty. Returns false, and makes it a
-  // stranger, if the principal has its share of the connections. A trusted connection stays trusted.
+  // Assigns the connection to a principal, or makes it a stranger if the name is empty. Returns false, and
+  // makes it a stranger, if the principal has its share of the connections. A trusted connection stays
+  // trusted.
   [[nodiscard]] bool assign(std::string_view principal);
   // Counts a request. Returns false if a stranger has used its allowance, and must be disconnected.
   [[nodiscard]] bool count_request(std::size_t bytes);

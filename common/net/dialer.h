@@ -1,4 +1,5 @@
-// Opens one outgoing connection: resolves the host name, tries its addresses in turn, and performs the TLS handshake.
+// Opens one outgoing connection: resolves the host name, tries its addresses in turn, and performs the TLS
+// handshake.
 #pragma once
 
 #include <functional>
@@ -13,8 +14,8 @@ namespace vow::net {
 
 struct DialOptions {
   Endpoint endpoint;
-  // Includes name resolution. Each address gets an equal share of the remaining time, so that one that drops packets
-  // does not starve the others.
+  // Includes name resolution. Each address gets an equal share of the remaining time, so that one that drops
+  // packets does not starve the others.
   std::uint64_t timeout_ms = 5'000;
   std::size_t first_address = 0;              // modulo the number of addresses
   std::shared_ptr<const tls::Context> tls{};  // null for a plain connection
@@ -32,7 +33,8 @@ class Dialer {
  public:
   using Done = std::function<void(Result<Transport, DialError>)>;
 
-  // Calls `done` once, later, on the loop. `done` may destroy the dialer. Destroying it earlier cancels the attempt.
+  // Calls `done` once, later, on the loop. `done` may destroy the dialer. Destroying it earlier cancels the
+  // attempt.
   Dialer(EventLoop& loop, DialOptions options, Done done);
 
   Dialer(const Dialer&) = delete;

@@ -18,8 +18,8 @@ namespace vow::net {
 
 class EventLoop;
 
-// Runs an action on a loop. An event may be used and destroyed only on that loop, or after the loop has stopped. Its
-// action may destroy it.
+// Runs an action on a loop. An event may be used and destroyed only on that loop, or after the loop has
+// stopped. Its action may destroy it.
 class Event {
  public:
   Event() = default;
@@ -46,8 +46,8 @@ class Mailbox {
  public:
   Mailbox();
 
-  // Runs `task` on the loop, in FIFO order. Tasks posted together share one wakeup. Drops the task if the loop has
-  // stopped.
+  // Runs `task` on the loop, in FIFO order. Tasks posted together share one wakeup. Drops the task if the
+  // loop has stopped.
   void post(std::function<void()> task);
 
  private:

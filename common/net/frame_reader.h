@@ -31,17 +31,21 @@ class FrameReader {
   // `on_end`, while the messages are still valid, so that callers can process them as a batch.
   template <class OnFrame, class OnEnd>
   [[nodiscard]] Status feed(Bytes input, OnFrame on_frame, OnEnd on_end) {
+    // Without a partial frame, messages are delivered from the input, and only the remainder is copied.
     if (buffer_.empty()) {
       const SplitResult result = split(input, on_frame);
       on_end();
       buffer_.assign(reinterpret_cast<const char*>(input.data()) + result.used, input.size() - result.used);
       return result.status;
     }
+
     buffer_.append(reinterpret_cast<const char*>(input.data()), input.size());
     if (buffer_.size() < needed_) return Status::ok;
+
     const SplitResult result =
         split({reinterpret_cast<const std::uint8_t*>(buffer_.data()), buffer_.size()}, on_frame);
     on_end();
+
     buffer_.erase(0, result.used);
     if (buffer_.empty() && buffer_.capacity() > max_idle_buffer_bytes) buffer_.shrink_to_fit();
     return result.status;
@@ -77,6 +81,7 @@ class FrameReader {
         needed_ = skipped + size;
         return {Status::ok, offset};
       }
+
       const Bytes message = bytes.subspan(offset + skipped, size);
       offset += skipped + size;
       if (!on_frame(message)) {
@@ -84,6 +89,7 @@ class FrameReader {
         return {Status::stopped, offset};
       }
     }
+
     needed_ = 0;
     return {Status::ok, offset};
   }

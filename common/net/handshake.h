@@ -17,7 +17,7 @@ class Handshake {
     std::uint64_t timeout_ms = 0;
     std::function<void()> on_hello{};  // called while the handshake continues after this side's first message
   };
-  // On the server, the error is empty if the client sent nothing and disconnected, as a TCP health check does.
+  // On the server, the error is empty if the client disconnected without sending, as a TCP health check does.
   using Done = std::function<void(Result<Transport, std::string>)>;
 
   // Calls `done` once, later, on the loop. `done` may destroy this object. `context` must outlive it.

@@ -1,7 +1,7 @@
 // An I/O thread of a server: an event loop and its connections.
 //
-// Each iteration reads input and dispatches it as calls, runs posted tasks, ends the service's batch, and then
-// flushes each connection once.
+// Each iteration reads input and dispatches it as calls, runs posted tasks, ends the service's batch, and
+// then flushes each connection once.
 #pragma once
 
 #include <atomic>

@@ -54,7 +54,8 @@ class Io {
   // These two functions return null if the connection has closed.
   [[nodiscard]] virtual const Peer* peer(const CallId& connection) = 0;
   [[nodiscard]] virtual ConnectionSlot* slot(const CallId& connection) = 0;
-  // Sends the buffered responses that the socket accepts, and closes the connection. A non-empty `reason` is logged.
+  // Sends the buffered responses that the socket accepts, and closes the connection. A non-empty `reason` is
+  // logged.
   virtual void close(const CallId& connection, std::string_view reason) = 0;
 };
 
@@ -63,8 +64,8 @@ class Service {
   virtual ~Service() = default;
   // Called once, before the first call.
   virtual void on_start(const std::vector<std::shared_ptr<Io>>& io_threads) = 0;
-  // Handles one message, as delimited by the server's FrameFormat, which is valid until this method returns. The
-  // service reads the seqid from the message; `id.seqid` is unset. Returns an empty string, or an error
+  // Handles one message, as delimited by the server's FrameFormat, which is valid until this method returns.
+  // The service reads the seqid from the message; `id.seqid` is unset. Returns an empty string, or an error
   // message if the call is malformed, which closes the connection.
   [[nodiscard]] virtual std::string call(Io& io, CallId id, std::span<const std::uint8_t> message) = 0;
   // Called before the first call of a connection, and when it has closed.

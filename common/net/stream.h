@@ -1,4 +1,5 @@
-// An established connection on an event loop, with or without TLS. All servers and clients read and write through this class.
+// An established connection on an event loop, with or without TLS. All servers and clients read and write
+// through this class.
 #pragma once
 
 #include <cstdint>
@@ -34,7 +35,8 @@ class Stream {
     virtual void on_data(std::span<const std::uint8_t> input) = 0;
     // Reports that the socket has accepted output which flush() had left unsent.
     virtual void on_sent() {}
-    // Reports a failure, or the end of the input if `error` is empty. After the end of the input, writing is possible.
+    // Reports a failure, or the end of the input if `error` is empty. After the end of the input, writing is
+    // possible.
     virtual void on_end(const std::string& error) = 0;
   };
 
@@ -60,7 +62,7 @@ class Stream {
   [[nodiscard]] std::size_t unsent() const { return output_.size() - offset_; }
   // Returns true if the socket's buffer was full at the last attempt to send.
   [[nodiscard]] bool is_blocked() const { return writable_.is_enabled(); }
-  // Returns the number of bytes that may have reached the peer. This includes a TLS record that is being sent.
+  // Returns the number of bytes that may have reached the peer, including a TLS record that is being sent.
   [[nodiscard]] std::uint64_t total_sent() const { return total_sent_ + record_bytes_; }
 
  private:

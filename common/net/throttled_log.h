@@ -21,11 +21,14 @@ class ThrottledLog {
 
   void operator()(LogLine line) {
     const std::lock_guard lock(mutex_);
-    if (const std::uint64_t now_ms = steady_ms(); now_ms >= interval_end_ms_) {
+    const std::uint64_t now_ms = steady_ms();
+    if (now_ms >= interval_end_ms_) {
       interval_end_ms_ = now_ms + interval_ms_;
       lines_ = 0;
     }
-    if (++lines_ > max_lines_) {
+
+    ++lines_;
+    if (lines_ > max_lines_) {
       ++suppressed_;
       return;
     }

@@ -1,4 +1,5 @@
-// Interface through which a client sends its requests. Channel implements it; tests wrap a channel to inject faults.
+// Interface through which a client sends its requests. Channel implements it; tests wrap a channel to inject
+// faults.
 #pragma once
 
 #include <chrono>
@@ -36,9 +37,12 @@ class CallFrame {
   [[nodiscard]] static CallFrame& encode(std::string_view method, const Args& args) {
     CallFrame& frame = thread_instance();
     frame.bytes_.clear();
+
     const std::size_t begin = net::begin_frame(frame.bytes_);
     frame.writer_.write(frame.bytes_, apache::thrift::protocol::T_CALL, method, 0, args);
     net::end_frame(frame.bytes_, begin);
+
+    // The seqid follows the version and the name length, of four bytes each, and the name.
     frame.seqid_offset_ = begin + net::frame_header_bytes + 8 + method.size();
     return frame;
   }

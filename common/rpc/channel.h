@@ -47,8 +47,8 @@ struct ChannelOptions {
 
   std::shared_ptr<const tls::Context> tls{};  // null for a plain connection
   bool requires_node = false;                 // with TLS, the server must be a member of the cluster
-  // A frame with a negative seqid that is sent first on every connection, such as a call that presents a token. Its response is
-  // dropped.
+  // A frame with a negative seqid that is sent first on every connection, such as a call that presents a
+  // token. Its response is dropped.
   std::string greeting{};
 };
 
@@ -59,8 +59,8 @@ class Channel final : public Caller {
   // Calls close().
   ~Channel() override;
 
-  // Fails pending calls, as on a connection failure, and all later ones as `unsent`. Idempotent. Must not be called from
-  // a callback of this channel.
+  // Fails pending calls, as on a connection failure, and all later ones as `unsent`. Idempotent. Must not be
+  // called from a callback of this channel.
   void close();
 
   // `done` runs on the loop, or immediately on this thread if the call cannot be sent. It may make

@@ -29,6 +29,7 @@ class PendingCalls {
   std::int32_t add(std::uint64_t deadline_ms, std::uint64_t position, CallCallback done) {
     if (2 * count_ >= ring_.size()) grow();
     while (slot(next_).done) advance();
+
     const std::int32_t seqid = next_;
     slot(seqid) = {seqid, deadline_ms, position, std::move(done)};
     ++count_;
@@ -46,15 +47,17 @@ class PendingCalls {
   template <class Predicate>
   [[nodiscard]] std::vector<PendingCall> take_if(Predicate predicate) {
     std::vector<PendingCall> taken;
-    for (PendingCall& call : ring_)
+    for (PendingCall& call : ring_) {
       if (call.done && predicate(call)) taken.push_back(std::exchange(call, {}));
+    }
     count_ -= taken.size();
     return taken;
   }
   [[nodiscard]] std::optional<std::uint64_t> earliest_deadline_ms() const {
     std::optional<std::uint64_t> earliest;
-    for (const PendingCall& call : ring_)
+    for (const PendingCall& call : ring_) {
       if (call.done && (!earliest || call.deadline_ms < *earliest)) earliest = call.deadline_ms;
+    }
     return earliest;
   }
   [[nodiscard]] std::size_t size() const { return count_; }
@@ -69,8 +72,9 @@ class PendingCalls {
   void grow() {
     std::vector<PendingCall> old(2 * ring_.size());
     old.swap(ring_);
-    for (PendingCall& call : old)
+    for (PendingCall& call : old) {
       if (call.done) slot(call.seqid) = std::move(call);
+    }
   }
 
   std::vector<PendingCall> ring_;

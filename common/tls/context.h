@@ -20,8 +20,8 @@ struct Options {
   std::string ca_file{};    // the trusted authorities; empty selects those of the system
   std::string cert_file{};  // may be empty for a client; intermediate certificates follow the first
   std::string key_file{};
-  // Set for a node. A certificate belongs to a node if it is valid for servers and one of its names matches one of these
-  // patterns, in which `*` stands for any characters except `.` and `/`.
+  // Set for a node. A certificate belongs to a node if it is valid for servers and one of its names matches
+  // one of these patterns, in which `*` stands for any characters except `.` and `/`.
   std::vector<std::string> node_names{};
 };
 
@@ -51,10 +51,10 @@ class Context {
     std::shared_ptr<SSL_CTX> settings{};
   };
 
-  // Returns an error that names the file and the remedy. A node's certificate must be acceptable to other nodes.
+  // Returns an error that names the file and the remedy. Other nodes must accept a node's certificate.
   [[nodiscard]] static Result<std::shared_ptr<Context>, std::string> load(Options options);
-  // Reads the files again, and returns true if they have changed. Open connections are not affected. After an error,
-  // the previous certificates stay in use.
+  // Reads the files again, and returns true if they have changed. Open connections are not affected. After an
+  // error, the previous certificates stay in use.
   Result<bool, std::string> reload();
   [[nodiscard]] std::shared_ptr<const Loaded> current() const;
 

@@ -29,13 +29,14 @@ using Owned = std::unique_ptr<T, Free>;
 // Returns null if the key is malformed or encrypted.
 [[nodiscard]] Owned<EVP_PKEY> parse_key(std::string_view pem);
 
-// Returns the common name, if there is exactly one, followed by the DNS and URI alternative names. Omits names that are
-// too long or not printable.
+// Returns the common name, if there is exactly one, followed by the DNS and URI alternative names. Omits
+// names that are too long or not printable.
 [[nodiscard]] std::vector<std::string> names_of(const X509& certificate);
 
 // Times are in milliseconds since the Unix epoch.
 struct Validity {
-  // Renewal is due 30 days before the expiry, or after three quarters of a lifetime that is shorter than 120 days.
+  // Renewal is due 30 days before the expiry, or after three quarters of a lifetime that is shorter than 120
+  // days.
   std::uint64_t renewal_ms = 0;
   std::uint64_t expiry_ms = 0;
 };

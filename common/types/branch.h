@@ -20,6 +20,7 @@ class BranchName {
   BranchName() = default;
   [[nodiscard]] static std::optional<BranchName> parse(std::string_view text) {
     if (text.empty() || text.size() > max_size) return std::nullopt;
+
     BranchName name;
     for (std::size_t i = 0; i < text.size(); ++i) {
       const char c = text[i];

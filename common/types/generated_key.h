@@ -1,7 +1,8 @@
 // Idempotency keys that a client generates for the start of a saga.
 //
 // A client of named clusters may place such a start on any of them. The key then names that cluster, as in
-// "vow-17-<32 hexadecimal digits>", so that a repeated start reaches the only cluster that can detect the duplicate.
+// "vow-17-<32 hexadecimal digits>", so that a repeated start reaches the only cluster that can detect the
+// duplicate.
 #pragma once
 
 #include <cstdint>
@@ -28,10 +29,13 @@ namespace vow {
   constexpr std::size_t random_digits = 32;
   if (!key.starts_with(prefix)) return std::nullopt;
   key.remove_prefix(prefix.size());
+
   const std::size_t dash = key.find('-');
-  if (dash == key.npos || key.size() - dash - 1 != random_digits ||
-      key.find_first_not_of("0123456789abcdef", dash + 1) != key.npos)
-    return std::nullopt;
+  if (dash == key.npos) return std::nullopt;
+  const std::string_view digits = key.substr(dash + 1);
+  const bool is_hexadecimal = digits.find_first_not_of("0123456789abcdef") == digits.npos;
+  if (digits.size() != random_digits || !is_hexadecimal) return std::nullopt;
+
   const std::uint64_t cluster_id = parse_number(key.substr(0, dash)).value_or(0);
   if (cluster_id == 0 || cluster_id > UINT32_MAX) return std::nullopt;
   return static_cast<std::uint32_t>(cluster_id);

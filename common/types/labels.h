@@ -19,13 +19,13 @@ inline constexpr std::size_t max_label_bytes = 128;
 // The start of the label that an SDK puts on a retried transaction. The xid of the first attempt follows.
 inline constexpr std::string_view retry_label_prefix = "retry_of=";
 
-// Returns whether `text` is a name of letters, digits, '_', '-' and '.', followed by '=' and a printable value.
+// Returns whether `text` is a name of letters, digits, '_', '-' and '.', then '=' and a printable value.
 [[nodiscard]] inline bool is_valid_label(std::string_view text) {
   constexpr std::string_view name_characters =
       "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.";
   const std::size_t name_end = text.find_first_not_of(name_characters);
-  return name_end != 0 && name_end != std::string_view::npos && text[name_end] == '=' &&
-         text.size() <= max_label_bytes && is_printable(text);
+  const bool has_name = name_end != 0 && name_end != std::string_view::npos && text[name_end] == '=';
+  return has_name && text.size() <= max_label_bytes && is_printable(text);
 }
 
 // Returns whether `wanted` is one of the labels, or is empty.
@@ -33,8 +33,8 @@ inline constexpr std::string_view retry_label_prefix = "retry_of=";
   return wanted.empty() || std::ranges::find(labels, wanted) != labels.end();
 }
 
-// Returns the xid in a retry label, or an empty string for any other label. A search for the label also returns the
-// transaction with that xid, which has no such label.
+// Returns the xid in a retry label, or an empty string for any other label. A search for the label also
+// returns the transaction with that xid, which has no such label.
 [[nodiscard]] inline std::string_view first_attempt_xid(std::string_view label) {
   return label.starts_with(retry_label_prefix) ? label.substr(retry_label_prefix.size()) : std::string_view();
 }

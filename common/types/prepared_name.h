@@ -1,5 +1,5 @@
-// The name under which a branch is prepared in a database: "vow.<xid>.<branch>.<nonce>". The nonce has eight digits of
-// lowercase base32hex.
+// The name under which a branch is prepared in a database: "vow.<xid>.<branch>.<nonce>". The nonce has eight
+// digits of lowercase base32hex.
 #pragma once
 
 #include <cstdint>

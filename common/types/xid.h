@@ -2,7 +2,7 @@
 // transaction needs no coordination.
 //
 //    cluster_id   32 bits   generated at cluster bootstrap
-//    term         28 bits   of the leader that opened the session; only that leader may decide the transaction
+//    term         28 bits   of the leader that opened the session; only it may decide the transaction
 //    begin        42 bits   milliseconds since the Unix epoch, by that leader's clock
 //    timeout      18 bits   seconds
 //    epoch        24 bits   replicated before the xid was created; reveals lost history (state/txn/epochs.h)
