@@ -1,6 +1,6 @@
-// Validation of incoming messages. Without TLS anyone can reach the peer port, a disk can be cloned, and a node can be
-// faulty. A message that no correct member could have sent must therefore not change the log or the term, and
-// no value in a message may violate an invariant.
+// Validation of incoming messages. Without TLS anyone can reach the peer port, a disk can be cloned, and a
+// node can be faulty. A message that no correct member could have sent must therefore not change the log or
+// the term, and no value in a message may violate an invariant.
 //
 // A node may not know all members. A node that has just joined knows none, and one that was offline may have
 // missed the addition of a member that is now the leader or needs its vote. A non-member may therefore act as
@@ -39,6 +39,7 @@ bool has_valid_entries(const Append& append, Term leader_term) {
   for (const Entry& entry : append.entries) {
     if (entry.term < previous_term || entry.term > leader_term) return false;
     previous_term = entry.term;
+
     if (entry.kind != EntryKind::configuration) continue;
     const auto configuration = decode_configuration(entry.payload.view());
     if (!configuration || configuration->voters.empty()) return false;
@@ -54,8 +55,7 @@ const char* to_string(MessageError error) {
       return "the sender is not a member of this cluster";
     case MessageError::term_too_high:
       return "the term is too high to be the result of elections, so this node approaches it gradually: "
-             "check "
-             "that only members can reach the peer port";
+             "check that only members can reach the peer port";
     case MessageError::duplicate_leader:
       return "the sender claims to lead a term that has another leader: two nodes may have the same ID";
     case MessageError::out_of_range:
@@ -69,16 +69,21 @@ const char* to_string(MessageError error) {
 
 std::optional<MessageError> Raft::validate_message(const Message& m) const {
   if (max_term_of(m).value() > limits::max_term) return MessageError::term_too_high;
+
   const bool knows_members = !configuration().voters.empty();
   const bool is_non_member = knows_members && !may_be_member(m.from);
   if (is_non_member && !is_allowed_from_non_member(m)) return MessageError::not_a_member;
-  if (m.term < hard_state_.term) return std::nullopt;  // stale, so it has no effect
-  if (is_from_leader(m) && m.term == hard_state_.term && has_other_leader(m.from))
-    return MessageError::duplicate_leader;
-  if (const auto* append = std::get_if<Append>(&m.body);
-      append != nullptr && !has_valid_entries(*append, m.term))
-    return MessageError::invalid_entries;
-  return is_out_of_range(m) ? std::optional(MessageError::out_of_range) : std::nullopt;
+
+  // A message of an earlier term has no effect, so its contents do not matter.
+  if (m.term < hard_state_.term) return std::nullopt;
+
+  const bool claims_current_term = is_from_leader(m) && m.term == hard_state_.term;
+  if (claims_current_term && has_other_leader(m.from)) return MessageError::duplicate_leader;
+
+  const auto* append = std::get_if<Append>(&m.body);
+  if (append != nullptr && !has_valid_entries(*append, m.term)) return MessageError::invalid_entries;
+  if (is_out_of_range(m)) return MessageError::out_of_range;
+  return std::nullopt;
 }
 
 // Returns true if the node belongs to a configuration that is, or may still become, effective.
@@ -89,9 +94,12 @@ bool Raft::may_be_member(NodeId node) const {
 
 bool Raft::is_allowed_from_non_member(const Message& m) const {
   if (std::holds_alternative<PreVoteRequest>(m.body)) return true;  // has no effect on this node
+
   // A new member can win this node's vote only if its log is at least as up to date.
-  if (const auto* request = std::get_if<VoteRequest>(&m.body))
+  if (const auto* request = std::get_if<VoteRequest>(&m.body)) {
     return !has_active_leader() && log_.is_up_to_date(request->last);
+  }
+
   return is_from_leader(m) && (!has_active_leader() || leadership().leader == m.from);
 }
 
@@ -103,12 +111,16 @@ bool Raft::has_other_leader(NodeId sender) const {
 
 bool Raft::is_out_of_range(const Message& m) const {
   // A leader never sends a commit index beyond the last index that this node acknowledged to it.
-  if (const auto* heartbeat = std::get_if<Heartbeat>(&m.body))
+  if (const auto* heartbeat = std::get_if<Heartbeat>(&m.body)) {
     return heartbeat->commit > log_.last().index && !VOW_INJECTED_BUG(heartbeat_commits_unmatched);
+  }
+
+  // A follower cannot acknowledge an entry or a read round that this leader has not sent.
   const Leader* leader = leader_state();
   if (leader == nullptr || m.term != hard_state_.term) return false;
-  if (const auto* reply = std::get_if<AppendReply>(&m.body))
+  if (const auto* reply = std::get_if<AppendReply>(&m.body)) {
     return reply->accepted && reply->index > log_.last().index;
+  }
   const auto* reply = std::get_if<HeartbeatReply>(&m.body);
   return reply != nullptr && reply->round > leader->reads.round();
 }
@@ -122,11 +134,13 @@ void Raft::raise_term_limit() {
   if (term_limit_ < max_term_limit()) term_limit_ = term_limit_.next();
 }
 
-// Approaches a term that is above the limit, because its sender may be a correct member. Every advance deposes
-// the leader, so the node waits until the limit has stopped rising, and the cluster works in the meantime.
+// Approaches a term that is above the limit, because its sender may be a correct member. Every advance
+// deposes the leader, so the node waits until the limit has stopped rising, and the cluster works in the
+// meantime.
 void Raft::advance_to_term_limit() {
-  if (term_limit_ == max_term_limit() && !VOW_INJECTED_BUG(high_term_never_approached))
+  if (term_limit_ == max_term_limit() && !VOW_INJECTED_BUG(high_term_never_approached)) {
     become_follower(term_limit_, NodeId());
+  }
 }
 
 }  // namespace vow::raft

@@ -13,10 +13,12 @@ namespace {
 std::uint64_t majority_value(const std::set<NodeId>& voters,
                              const std::function<std::uint64_t(NodeId)>& value) {
   if (voters.empty()) return 0;
+
   std::vector<std::uint64_t> values;
   values.reserve(voters.size());
   for (const NodeId voter : voters) values.push_back(value(voter));
   std::sort(values.begin(), values.end(), std::greater<>());
+
   // A majority of the voters have at least this value.
   return values[voters.size() / 2];
 }

@@ -76,7 +76,7 @@ void Raft::count_votes() {
     });
   };
   if (const auto* pre_candidate = std::get_if<PreCandidate>(&role_)) {
-    if (tally(pre_candidate->votes, true)) become_candidate(false);
+    if (tally(pre_candidate->votes, true)) become_candidate(/*is_transfer=*/false);
   } else if (const auto* candidate = std::get_if<Candidate>(&role_)) {
     if (tally(candidate->votes, true)) {
       become_leader();
@@ -121,11 +121,10 @@ void Raft::handle(const Message& m, const VoteReply& reply) {
   count_votes();
 }
 
-void Raft::handle(const Message& m, const TimeoutNow&) {
-  (void)m;
+void Raft::handle(const Message&, const TimeoutNow&) {
   // All logs fill up together under overload. A leader change would then only abort the open transactions.
   if (log_.is_backlogged()) return;
-  if (std::holds_alternative<Follower>(role_) && can_campaign()) become_candidate(true);
+  if (std::holds_alternative<Follower>(role_) && can_campaign()) become_candidate(/*is_transfer=*/true);
 }
 
 }  // namespace vow::raft

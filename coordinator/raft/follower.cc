@@ -16,6 +16,7 @@ void Raft::follow(const Message& m) {
 
 void Raft::handle(const Message& m, const Append& append) {
   follow(m);
+
   // Drop the append without responding. The leader probes again later, when the disk may have recovered.
   if (!writable_ || log_.is_backlogged()) return;
 
@@ -24,14 +25,19 @@ void Raft::handle(const Message& m, const Append& append) {
     send_when_durable(m.from, AppendReply{.accepted = true, .index = commit_, .hint = {}});
     return;
   }
-  if (!log_.contains(append.prev) &&
-      !(VOW_INJECTED_BUG(previous_entry_not_compared) && append.prev.index <= log_.last().index)) {
-    send(m.from,
-         AppendReply{
-             .accepted = false, .index = append.prev.index, .hint = log_.find_possible_match(append.prev)});
+
+  const bool skips_comparison =
+      VOW_INJECTED_BUG(previous_entry_not_compared) && append.prev.index <= log_.last().index;
+  if (!log_.contains(append.prev) && !skips_comparison) {
+    // A rejection promises nothing, so it need not wait for the disk.
+    const LogPosition hint = log_.find_possible_match(append.prev);
+    send(m.from, AppendReply{.accepted = false, .index = append.prev.index, .hint = hint});
     return;
   }
+
   append_entries(append);
+
+  // Entries after `match` may be left over from another leader, so they must not be committed.
   const Index match = append.prev.index + append.entries.size();
   commit_to(std::min(append.commit, match));
   send_when_durable(m.from, AppendReply{.accepted = true, .index = match, .hint = {}});
@@ -43,16 +49,19 @@ void Raft::append_entries(const Append& append) {
     truncate_configurations_from(append.entries.front().index);
     log_.truncate_from(append.entries.front().index);
   }
+
   for (const Entry& entry : append.entries) {
     if (const auto local_term = log_.term_at(entry.index)) {
       // An entry that is already present must not truncate the entries after it, which may have arrived in a
       // newer message.
       if (*local_term == entry.term || VOW_INJECTED_BUG(conflict_check_skipped)) continue;
+
       VOW_CHECK(entry.index > commit_, "entry {} of node {} conflicts with a committed entry of term {}",
                 describe(entry.position()), options_.self.value(), local_term->value());
       truncate_configurations_from(entry.index);
       log_.truncate_from(entry.index);
     }
+
     log_.append(entry);
     if (entry.kind == EntryKind::configuration) {
       const auto configuration = decode_configuration(entry.payload.view());
@@ -72,19 +81,22 @@ void Raft::handle(const Message& m, const Heartbeat& heartbeat) {
 void Raft::snapshot_received(NodeId from, Term term, LogPosition position,
                              const Configuration& configuration) {
   if (leader_state() != nullptr) return;  // a leader already has every committed entry
+
   // Safe in any term, because the snapshot contains only committed state and is durable on this node.
   if (position.index > commit_) {
     if (log_.contains(position)) {
       commit_to(position.index);
     } else {
       log_.restart_at(position);
-      commit_ = delivered_ = position.index;
+      commit_ = position.index;
+      delivered_ = position.index;
       configurations_.clear();
       configurations_.emplace_back(
           position.index, VOW_INJECTED_BUG(snapshot_loses_configuration) ? Configuration{} : configuration);
       output_.install = position;
     }
   }
+
   if (term == hard_state_.term) {
     send_when_durable(from, AppendReply{.accepted = true, .index = commit_, .hint = {}});
   }

@@ -15,37 +15,55 @@ void Raft::become_leader() {
   for (const NodeId node : configuration().members()) {
     if (node != options_.self) leader.followers.emplace(node, Progress(log_.last().index));
   }
-  leader.term_start = log_.last().index.next();
+
   // Committing this entry also commits all remaining entries of earlier terms.
+  leader.term_start = log_.last().index.next();
   append_local(EntryKind::empty, Payload());
 }
 
 void Raft::tick_leader(Leader& leader) {
-  if (leader.transfer && ++leader.transfer->ticks >= options_.election_ticks) leader.transfer.reset();
+  // Abandon a transfer that has not completed within an election timeout, so that proposals can resume.
+  if (leader.transfer) {
+    ++leader.transfer->ticks;
+    if (leader.transfer->ticks >= options_.election_ticks) leader.transfer.reset();
+  }
 
-  if (++leader.ticks_since_quorum_check >= options_.election_ticks) {
+  ++leader.ticks_since_quorum_check;
+  if (leader.ticks_since_quorum_check >= options_.election_ticks) {
     leader.ticks_since_quorum_check = 0;
-    const bool quorum_active = configuration().is_quorum([&](NodeId node) {
-      if (node == options_.self) return true;
-      const auto follower = leader.followers.find(node);
-      return follower != leader.followers.end() && follower->second.recently_active;
-    });
-    if (!quorum_active) {
+    if (!check_quorum(leader)) {
       become_follower(hard_state_.term, NodeId());
       return;
     }
-    for (auto& [node, progress] : leader.followers) {
-      progress.previously_active = std::exchange(progress.recently_active, false);
-    }
   }
-  if (++leader.ticks_since_heartbeat >= options_.heartbeat_ticks) {
+
+  ++leader.ticks_since_heartbeat;
+  if (leader.ticks_since_heartbeat >= options_.heartbeat_ticks) {
     leader.ticks_since_heartbeat = 0;
     for (auto& [node, progress] : leader.followers) progress.on_heartbeat_sent();
     broadcast_heartbeat();
   }
+
   for (auto& [node, progress] : leader.followers) progress.tick();
-  if (is_disk_stalled() && !leader.transfer && !VOW_INJECTED_BUG(leader_ignores_hung_disk))
+  if (is_disk_stalled() && !leader.transfer && !VOW_INJECTED_BUG(leader_ignores_hung_disk)) {
     transfer_to_healthy_disk();
+  }
+}
+
+// Returns true, and starts the next period, if a quorum has responded since the previous check (dissertation,
+// section 6.2).
+bool Raft::check_quorum(Leader& leader) {
+  const bool quorum_active = configuration().is_quorum([&](NodeId node) {
+    if (node == options_.self) return true;
+    const auto follower = leader.followers.find(node);
+    return follower != leader.followers.end() && follower->second.recently_active;
+  });
+  if (!quorum_active) return false;
+
+  for (auto& [node, progress] : leader.followers) {
+    progress.previously_active = std::exchange(progress.recently_active, false);
+  }
+  return true;
 }
 
 // Transfers leadership away from a stalled disk. A quorum can commit without the leader's disk, but the
@@ -60,6 +78,7 @@ void Raft::transfer_to_healthy_disk() {
            follower->second.ticks_unacked() <= options_.write_timeout_ticks / 2;
   };
   if (!configuration().is_quorum(is_healthy)) return;
+
   // Choose randomly among the followers with the highest match index. A deterministic choice could repeatedly
   // pick a node that cannot win.
   std::vector<NodeId> best;
@@ -70,7 +89,10 @@ void Raft::transfer_to_healthy_disk() {
     max_match = progress.match();
     best.push_back(node);
   }
-  if (!best.empty()) (void)transfer_leadership(best[random_.below(best.size())]);
+  if (best.empty()) return;
+
+  const NodeId target = best[random_.below(best.size())];
+  (void)transfer_leadership(target);
 }
 
 // Sends heartbeats, either periodic ones or those of a read round. A read round does not replace the periodic
@@ -88,8 +110,10 @@ Result<LogPosition, RejectReason> Raft::propose(std::vector<Payload> commands) {
   Leader* leader = leader_state();
   if (leader == nullptr) return Failure{RejectReason::not_leader};
   if (leader->transfer) return Failure{RejectReason::transferring};
-  if (leader->uncommitted_bytes > limits::max_uncommitted_bytes || log_.is_backlogged())
+  if (leader->uncommitted_bytes > limits::max_uncommitted_bytes || log_.is_backlogged()) {
     return Failure{RejectReason::overloaded};
+  }
+
   const LogPosition first{log_.last().index.next(), hard_state_.term};
   for (Payload& command : commands) append_local(EntryKind::command, std::move(command));
   return first;
@@ -103,13 +127,17 @@ void Raft::append_local(EntryKind kind, Payload payload) {
 // Runs once per output, so that all entries proposed since the last output are sent together.
 void Raft::replicate_to_all() {
   Leader& leader = *leader_state();
-  for (auto& [node, progress] : leader.followers) replicate_to(node, progress, false);
+  for (auto& [node, progress] : leader.followers) replicate_to(node, progress, /*even_if_empty=*/false);
 }
 
+// Sends as many appends as the follower's window allows. With `even_if_empty`, sends one even if it carries
+// no entries, so that the follower compares its log.
 void Raft::replicate_to(NodeId to, Progress& progress, bool even_if_empty) {
   while (progress.can_send() || even_if_empty) {
     if (progress.state() == Progress::State::snapshot) return;
     if (progress.next() > log_.last().index && !even_if_empty) return;
+
+    // An append names the entry before its first. If that entry is compacted, only a snapshot can help.
     const auto prev_term = log_.term_at(progress.next().prev());
     if (!prev_term) {
       // Snapshots are expensive, so do not send one to an unresponsive follower.
@@ -118,17 +146,20 @@ void Raft::replicate_to(NodeId to, Progress& progress, bool even_if_empty) {
       output_.snapshot_needed.push_back(to);
       return;
     }
+
     Append append{.prev = {progress.next().prev(), *prev_term}, .entries = {}, .commit = commit_};
     if (progress.can_send()) {
       append.entries = log_.slice(progress.next(), log_.last().index, options_.max_append_bytes,
                                   options_.max_append_entries);
       std::size_t bytes = 0;
       for (const Entry& entry : append.entries) bytes += entry.payload.size();
-      if (!append.entries.empty())
+      if (!append.entries.empty()) {
         progress.on_send(append.entries.back().index, bytes);
-      else if (progress.state() == Progress::State::probe)
+      } else if (progress.state() == Progress::State::probe) {
         progress.on_send(append.prev.index, 0);
+      }
     }
+
     send(to, std::move(append));
     even_if_empty = false;
   }
@@ -139,14 +170,20 @@ void Raft::handle(const Message& m, const AppendReply& reply) {
   if (leader == nullptr) return;
   const auto found = leader->followers.find(m.from);
   if (found == leader->followers.end()) return;  // no longer a member
+
   Progress& progress = found->second;
   progress.recently_active = true;
+
   if (!reply.accepted) {
-    if (progress.on_reject(reply.index, log_.find_possible_match(reply.hint).index))
-      replicate_to(m.from, progress, true);
+    const Index match_hint = log_.find_possible_match(reply.hint).index;
+    const bool moved_back = progress.on_reject(reply.index, match_hint);
+    if (moved_back) replicate_to(m.from, progress, /*even_if_empty=*/true);
     return;
   }
-  if (progress.on_ack(reply.index)) maybe_commit();
+
+  const bool advanced = progress.on_ack(reply.index);
+  if (advanced) maybe_commit();
+
   leader = leader_state();  // the commit may have made this node step down
   if (leader == nullptr) return;
   if (leader->transfer && leader->transfer->to == m.from) maybe_send_timeout_now(m.from);
@@ -157,15 +194,20 @@ void Raft::handle(const Message& m, const HeartbeatReply& reply) {
   if (leader == nullptr) return;
   const auto found = leader->followers.find(m.from);
   if (found == leader->followers.end()) return;
+
   Progress& progress = found->second;
   progress.recently_active = true;
   progress.version = reply.version;
   progress.round = std::max(progress.round, reply.round);
+
   // The follower is behind: either entries are still in flight or an append was lost. Send an append that
   // follows the last one sent; the follower rejects it if there is a gap. Responses to read rounds are too
   // frequent to do this for each of them.
-  if (progress.on_heartbeat_reply() && progress.match() < log_.last().index)
-    replicate_to(m.from, progress, true);
+  const bool is_periodic = progress.on_heartbeat_reply();
+  if (is_periodic && progress.match() < log_.last().index) {
+    replicate_to(m.from, progress, /*even_if_empty=*/true);
+  }
+
   confirm_reads();
 }
 
@@ -179,9 +221,11 @@ void Raft::maybe_commit() {
     return follower == leader.followers.end() ? 0 : follower->second.match().value();
   }));
   if (quorum_index <= commit_) return;
+
   // An entry of an earlier term can be overwritten even though a quorum has stored it (Raft paper, figure 8).
   // It commits only together with a later entry of the current term.
   if (log_.term_at(quorum_index) != hard_state_.term && !VOW_INJECTED_BUG(commit_by_counting)) return;
+
   const Index old_commit = commit_;
   commit_to(quorum_index);
   on_commit_advanced(old_commit);
@@ -192,10 +236,13 @@ void Raft::on_commit_advanced(Index old_commit) {
   for (Index i = old_commit.next(); i <= commit_; i = i.next()) {
     leader.uncommitted_bytes -= std::min(leader.uncommitted_bytes, log_.at(i).payload.size());
   }
+
+  // Reads that arrived before the first commit of this term recorded a commit index that may be too low.
   if (old_commit < leader.term_start && commit_ >= leader.term_start) {
     leader.reads.raise_indices(leader.term_start);
     confirm_reads();
   }
+
   continue_membership_change();
 }
 
@@ -203,11 +250,13 @@ Result<void, RejectReason> Raft::read(ReadId id) {
   Leader* leader = leader_state();
   if (leader == nullptr) return Failure{RejectReason::not_leader};
   if (leader->reads.size() >= limits::max_pending_reads) return Failure{RejectReason::overloaded};
+
   leader->reads.add(id, commit_);
   if (VOW_INJECTED_BUG(read_without_confirming)) {
     (void)leader->reads.begin_round();
-    for (ReadReady ready : leader->reads.take_confirmed(leader->reads.round()))
+    for (ReadReady ready : leader->reads.take_confirmed(leader->reads.round())) {
       output_.reads.push_back(ready);
+    }
   }
   return {};
 }
@@ -216,11 +265,13 @@ void Raft::confirm_reads() {
   Leader& leader = *leader_state();
   // The commit index is known to cover all earlier terms only after an entry of this term has committed.
   if (commit_ < leader.term_start && !VOW_INJECTED_BUG(read_before_own_term)) return;
+
   const std::uint64_t round = configuration().quorum_value([&](NodeId node) -> std::uint64_t {
     if (node == options_.self) return leader.reads.round();
     const auto follower = leader.followers.find(node);
     return follower == leader.followers.end() ? 0 : follower->second.round;
   });
+
   const std::uint64_t confirmed_round =
       VOW_INJECTED_BUG(read_confirmed_by_older_round) && round > 0 ? leader.reads.round() : round;
   for (const ReadReady ready : leader.reads.take_confirmed(confirmed_round)) output_.reads.push_back(ready);
@@ -231,8 +282,9 @@ void Raft::snapshot_sent(NodeId to, Index index) {
   if (leader == nullptr) return;
   const auto follower = leader->followers.find(to);
   if (follower == leader->followers.end()) return;
+
   follower->second.snapshot_sent(index);
-  replicate_to(to, follower->second, true);
+  replicate_to(to, follower->second, /*even_if_empty=*/true);
 }
 
 void Raft::snapshot_failed(NodeId to) {

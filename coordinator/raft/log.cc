@@ -11,7 +11,8 @@ namespace vow::raft {
 Log::Log(LogPosition base, std::vector<Entry> entries)
     : base_(base),
       entries_(std::make_move_iterator(entries.begin()), std::make_move_iterator(entries.end())) {
-  stable_ = written_ = last().index;
+  written_ = last().index;
+  stable_ = written_;
   for (const Entry& entry : entries_) payload_bytes_ += entry.payload.size();
   check_invariants();
 }
@@ -68,6 +69,7 @@ void Log::append(Entry entry) {
             last().index.value());
   VOW_CHECK(entry.term >= last().term, "entry {} of term {} follows an entry of term {}", entry.index.value(),
             entry.term.value(), last().term.value());
+
   payload_bytes_ += entry.payload.size();
   unwritten_bytes_ += entry.payload.size();
   unpersisted_bytes_ += entry.payload.size();
@@ -77,6 +79,7 @@ void Log::append(Entry entry) {
 void Log::truncate_from(Index index) {
   VOW_CHECK(index > base_.index, "cannot truncate at {}: the log is compacted up to {}", index.value(),
             base_.index.value());
+
   while (last().index >= index) {
     if (last().index > written_) {
       unwritten_bytes_ -= entries_.back().payload.size();
@@ -85,10 +88,13 @@ void Log::truncate_from(Index index) {
     payload_bytes_ -= entries_.back().payload.size();
     entries_.pop_back();
   }
+
+  // Entries that were already handed to the disk must be removed by the next write.
   if (index <= written_) {
     unwritten_truncation_ = std::min(index, unwritten_truncation_.value_or(index));
     written_ = index.prev();
   }
+
   // In-flight writes may still persist truncated entries, and must not advance `stable_` over them.
   stable_ = std::min(stable_, index.prev());
   if (VOW_INJECTED_BUG(truncation_ignores_pending_writes)) return;
@@ -99,8 +105,11 @@ void Log::compact(LogPosition to) {
   VOW_CHECK(contains(to), "cannot compact to {}, which is not in the log", describe(to));
   VOW_CHECK(to.index <= stable_, "cannot compact to {}: the log is durable only up to {}", describe(to),
             stable_.value());
-  for (; !entries_.empty() && entries_.front().index <= to.index; entries_.pop_front())
+
+  while (!entries_.empty() && entries_.front().index <= to.index) {
     payload_bytes_ -= entries_.front().payload.size();
+    entries_.pop_front();
+  }
   base_ = to;
   unwritten_compaction_ = to;
 }
@@ -109,8 +118,13 @@ void Log::restart_at(LogPosition position) {
   entries_.clear();
   payload_bytes_ = 0;
   base_ = position;
-  stable_ = written_ = position.index;
+  written_ = position.index;
+  stable_ = position.index;
+
+  // Writes in flight belong to the discarded log, so their completion must not advance `stable_`.
   for (auto& write : pending_writes_) write.last = Index();
+
+  // The restart supersedes every change that has not been written.
   unpersisted_bytes_ -= unwritten_bytes_;
   unwritten_bytes_ = 0;
   unwritten_truncation_.reset();
@@ -128,6 +142,7 @@ storage::LogWrite Log::take_unwritten(PersistSeq seq) {
   write.truncate_from = std::exchange(unwritten_truncation_, std::nullopt);
   write.compact_to = std::exchange(unwritten_compaction_, std::nullopt);
   for (Index i = written_.next(); i <= last().index; i = i.next()) write.entries.push_back(at(i));
+
   written_ = last().index;
   pending_writes_.push_back({seq, written_, std::exchange(unwritten_bytes_, 0)});
   return write;
@@ -151,6 +166,7 @@ void Log::check_invariants() const {
   VOW_CHECK(base_.index <= stable_ && stable_ <= written_ && written_ <= last().index,
             "base {} stable {} written {} last {}", base_.index.value(), stable_.value(), written_.value(),
             last().index.value());
+
   LogPosition previous = base_;
   std::size_t payload_bytes = 0;
   for (const Entry& entry : entries_) {
@@ -159,6 +175,7 @@ void Log::check_invariants() const {
     previous = entry.position();
     payload_bytes += entry.payload.size();
   }
+
   VOW_CHECK(payload_bytes == payload_bytes_, "{} bytes are counted as {}", payload_bytes, payload_bytes_);
   VOW_CHECK(unwritten_bytes_ <= unpersisted_bytes_, "{} unwritten of {} unpersisted bytes", unwritten_bytes_,
             unpersisted_bytes_);

@@ -18,6 +18,8 @@ void Raft::add_configuration(Index config_index, const Configuration& configurat
             "configuration at {} does not follow the previous one at {}", config_index.value(),
             configurations_.back().first.value());
   configurations_.emplace_back(config_index, configuration);
+
+  // A leader replicates to the new members immediately, before the entry commits.
   Leader* leader = leader_state();
   if (leader == nullptr) return;
   std::erase_if(leader->followers,
@@ -50,46 +52,55 @@ std::optional<RejectReason> Raft::check_can_reconfigure() const {
   const Leader* leader = leader_state();
   if (leader == nullptr) return RejectReason::not_leader;
   if (leader->transfer) return RejectReason::transferring;
+
   // If leaders could append a change before committing an entry of their own term, two of them could create
   // configurations with disjoint quorums.
-  if (commit_ < leader->term_start && !VOW_INJECTED_BUG(change_before_own_entry))
+  if (commit_ < leader->term_start && !VOW_INJECTED_BUG(change_before_own_entry)) {
     return RejectReason::not_ready;
-  if (configurations_.back().first > commit_ || configuration().joint())
+  }
+
+  if (configurations_.back().first > commit_ || configuration().joint()) {
     return RejectReason::change_in_progress;
+  }
   return std::nullopt;
 }
 
 std::optional<RejectReason> Raft::validate_membership(const Membership& target) const {
   if (const auto reason = check_can_reconfigure()) return reason;
-  const Leader* leader = leader_state();
-  const Configuration& current = configuration();
+
   const bool overlap = std::any_of(target.voters.begin(), target.voters.end(),
                                    [&](NodeId node) { return target.learners.contains(node); });
-  if (target.voters.empty() || overlap || target.voters.contains(NodeId()) ||
-      target.learners.contains(NodeId()) ||
-      target.voters.size() + target.learners.size() > limits::max_members) {
-    return RejectReason::invalid;
-  }
+  const bool has_zero_id = target.voters.contains(NodeId()) || target.learners.contains(NodeId());
+  const bool too_large = target.voters.size() + target.learners.size() > limits::max_members;
+  if (target.voters.empty() || overlap || has_zero_id || too_large) return RejectReason::invalid;
+
+  const Configuration& current = configuration();
   if (target.voters == current.voters && target.learners == current.learners) return RejectReason::unchanged;
+
+  // A new voter that is behind would delay commits until it catches up (dissertation, section 4.2.1).
+  const Leader* leader = leader_state();
   for (const NodeId node : target.voters) {
     if (current.voters.contains(node)) continue;
-    const auto learner = leader->followers.find(node);
-    if (learner == leader->followers.end() || !learner->second.is_active() ||
-        log_.last().index - learner->second.match() > options_.max_promotion_lag) {
-      return RejectReason::learner_behind;
-    }
-    if (learner->second.version < current.version) return RejectReason::version_too_old;
+    const auto found = leader->followers.find(node);
+    if (found == leader->followers.end()) return RejectReason::learner_behind;
+
+    const Progress& learner = found->second;
+    const std::uint64_t lag = log_.last().index - learner.match();
+    if (!learner.is_active() || lag > options_.max_promotion_lag) return RejectReason::learner_behind;
+    if (learner.version < current.version) return RejectReason::version_too_old;
   }
   return std::nullopt;
 }
 
 Result<LogPosition, RejectReason> Raft::change_membership(const Membership& target) {
   if (const auto reason = validate_membership(target)) return Failure{*reason};
+
   Configuration next = configuration();
   if (target.voters != next.voters) next.voters_outgoing = next.voters;
   next.voters = target.voters;
   next.learners = target.learners;
   if (VOW_INJECTED_BUG(joint_step_skipped)) next.voters_outgoing.clear();
+
   propose_configuration(next);
   return log_.last();
 }
@@ -102,6 +113,7 @@ void Raft::propose_configuration(const Configuration& configuration) {
 // Called on the leader whenever the commit index advances.
 void Raft::continue_membership_change() {
   if (configurations_.back().first > commit_) return;
+
   if (configuration().joint()) {
     Configuration next = configuration();
     next.voters_outgoing.clear();
@@ -111,20 +123,23 @@ void Raft::continue_membership_change() {
   }
 }
 
-// The version is part of the configuration, so that validate_membership() can require future voters to support it. A
-// member that does not respond may have been rolled back since it announced its version. A member that is rolled back
-// before the leader notices stops when it receives the entry.
+// The version is part of the configuration, so that validate_membership() can require future voters to
+// support it. A member that does not respond may have been rolled back since it announced its version. A
+// member that is rolled back before the leader notices stops when it receives the entry.
 Result<LogPosition, RejectReason> Raft::raise_version() {
   if (const auto reason = check_can_reconfigure()) return Failure{*reason};
+
   std::uint32_t highest = options_.version;
   bool all_agree = true;
   for (const auto& [node, progress] : leader_state()->followers) {
     highest = std::max(highest, progress.version);
     all_agree = all_agree && progress.is_active() && progress.version == options_.version;
   }
+
   // A repeated request has the same result while a member is down.
   if (highest <= configuration().version) return Failure{RejectReason::unchanged};
   if (!all_agree) return Failure{RejectReason::version_too_old};
+
   Configuration next = configuration();
   next.version = options_.version;
   propose_configuration(next);
@@ -136,8 +151,10 @@ Result<void, RejectReason> Raft::transfer_leadership(NodeId to) {
   if (leader == nullptr) return Failure{RejectReason::not_leader};
   if (leader->transfer) return Failure{RejectReason::transferring};
   if (to == options_.self) return Failure{RejectReason::unchanged};
-  if (!configuration().voters.contains(to) || !leader->followers.contains(to))
+  if (!configuration().voters.contains(to) || !leader->followers.contains(to)) {
     return Failure{RejectReason::unknown_node};
+  }
+
   leader->transfer = Transfer{.to = to};
   maybe_send_timeout_now(to);
   return {};
@@ -162,6 +179,7 @@ void Raft::step_down_to_best_voter() {
       max_match = progress.match();
     }
   }
+
   // The heartbeat notifies the members that the change has committed.
   broadcast_heartbeat();
   if (!best.is_zero()) send(best, TimeoutNow{});

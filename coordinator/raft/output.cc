@@ -33,11 +33,14 @@ void Raft::persisted(PersistSeq seq) {
   persisted_ = std::max(persisted_, seq);
   ticks_without_write_ = 0;
   log_.persisted(seq);
-  if (auto* candidate = std::get_if<Candidate>(&role_);
-      candidate != nullptr && candidate->self_vote_seq <= seq) {
+
+  auto* candidate = std::get_if<Candidate>(&role_);
+  if (candidate != nullptr && candidate->self_vote_seq <= seq) {
     candidate->votes[options_.self] = true;
     count_votes();
   }
+
+  // The leader's own log counts toward the quorum only as far as it is durable.
   if (leader_state() != nullptr) maybe_commit();
 }
 
@@ -45,9 +48,26 @@ void Raft::compact(Index upto) {
   VOW_CHECK(upto <= delivered_, "cannot compact to entry {}: it has not been delivered", upto.value());
   const auto term = log_.term_at(upto);
   if (!term || upto == log_.base().index) return;  // already compacted
+
   log_.compact({upto, *term});
   // Among the configurations up to `upto`, only the latest can still be queried.
   while (configurations_.size() > 1 && configurations_[1].first <= upto) configurations_.pop_front();
+}
+
+// Returns the next write: the changes to the log and the hard state, and the messages that wait for them.
+Persist Raft::take_persist() {
+  Persist persist{.seq = next_seq_,
+                  .write = log_.take_unwritten(next_seq_),
+                  .send_after = std::exchange(send_after_, {})};
+  next_seq_ = next_seq_.next();
+
+  if (hard_state_ != written_hard_state_) {
+    persist.write.hard_state = hard_state_;
+    if (VOW_INJECTED_BUG(vote_not_persisted)) persist.write.hard_state->vote = NodeId();
+    written_hard_state_ = hard_state_;
+  }
+  persist.write.committed = commit_;
+  return persist;
 }
 
 Output Raft::take_output() {
@@ -58,19 +78,11 @@ Output Raft::take_output() {
   }
   Output output = std::exchange(output_, {});
 
-  const bool state_changed = hard_state_ != written_hard_state_;
-  if (state_changed || log_.has_unwritten() || (!send_after_.empty() && log_.has_pending_writes())) {
-    Persist persist{.seq = next_seq_,
-                    .write = log_.take_unwritten(next_seq_),
-                    .send_after = std::exchange(send_after_, {})};
-    if (state_changed) {
-      persist.write.hard_state = hard_state_;
-      if (VOW_INJECTED_BUG(vote_not_persisted)) persist.write.hard_state->vote = NodeId();
-      written_hard_state_ = hard_state_;
-    }
-    persist.write.committed = commit_;
-    next_seq_ = next_seq_.next();
-    output.persist = std::move(persist);
+  // A message that depends on a write in flight needs a write of its own to wait for, even an empty one.
+  const bool has_changes = hard_state_ != written_hard_state_ || log_.has_unwritten();
+  const bool messages_must_wait = !send_after_.empty() && log_.has_pending_writes();
+  if (has_changes || messages_must_wait) {
+    output.persist = take_persist();
   } else {
     // The state that these messages depend on is already durable.
     std::move(send_after_.begin(), send_after_.end(), std::back_inserter(output.send));
@@ -83,7 +95,12 @@ Output Raft::take_output() {
         log_.slice(delivered_.next(), ready, limits::max_apply_bytes, limits::max_append_entries);
     delivered_ = output.committed.back().index;
   }
-  if (const Leadership current = leadership(); current != reported_) output.leadership = reported_ = current;
+
+  const Leadership current = leadership();
+  if (current != reported_) {
+    reported_ = current;
+    output.leadership = current;
+  }
   return output;
 }
 

@@ -25,6 +25,7 @@ void Progress::on_send(Index last, std::size_t bytes) {
     probe_sent_ = true;
     return;
   }
+
   VOW_CHECK(last >= next_, "sent up to {} although next is {}", last.value(), next_.value());
   next_ = last.next();
   inflight_.push_back({last, bytes});
@@ -34,20 +35,24 @@ void Progress::on_send(Index last, std::size_t bytes) {
 bool Progress::on_ack(Index index) {
   const bool advanced = index > match_;
   match_ = std::max(match_, index);
-  if (advanced) ticks_unacked_ = 0;
   next_ = std::max(next_, match_.next());
+  if (advanced) {
+    ticks_unacked_ = 0;
+    lost_data = false;
+  }
+
   while (!inflight_.empty() && inflight_.front().last <= match_) {
     inflight_bytes_ -= inflight_.front().bytes;
     inflight_.pop_front();
   }
-  if (state_ == State::probe && index.next() >= next_) {
-    state_ = State::replicate;
-    next_ = match_.next();
-  } else if (state_ == State::snapshot && advanced) {
+
+  // Pipelining starts once the point where the logs match is known.
+  const bool probe_succeeded = state_ == State::probe && index.next() >= next_;
+  const bool snapshot_succeeded = state_ == State::snapshot && advanced;
+  if (probe_succeeded || snapshot_succeeded) {
     state_ = State::replicate;
     next_ = match_.next();
   }
-  lost_data = lost_data && !advanced;
   return advanced;
 }
 
@@ -58,14 +63,18 @@ bool Progress::on_reject(Index prev, Index match_hint) {
       if (prev <= match_) return false;
       probe_from(match_.next());
       return true;
+
     case State::probe:
+      // Stale: the rejection is not for the current probe.
       if (prev != next_.prev()) return false;
       if (prev <= match_) {
+        // The follower rejects an entry that it has acknowledged.
         lost_data = lost_data || match_hint < match_;
         return false;
       }
       probe_from(std::max(match_.next(), std::min(prev, match_hint.next())));
       return true;
+
     case State::snapshot:
       return false;
   }

@@ -19,6 +19,8 @@ Raft::Raft(const Options& options, RecoveredState restored, Random random)
   VOW_CHECK(!options_.self.is_zero(), "the node ID must not be 0");
   VOW_CHECK(log_.contains(restored.snapshot), "the log {}..{} does not contain the snapshot position {}",
             describe(log_.base()), describe(log_.last()), describe(restored.snapshot));
+
+  // A configuration is in effect as soon as it is in the log, so recover those after the snapshot as well.
   configurations_.emplace_back(restored.snapshot.index, std::move(restored.configuration));
   for (Index i = commit_.next(); i <= log_.last().index; i = i.next()) {
     const Entry& entry = log_.at(i);
@@ -27,22 +29,27 @@ Raft::Raft(const Options& options, RecoveredState restored, Random random)
     VOW_CHECK(configuration.has_value(), "entry {} has an invalid configuration", describe(entry.position()));
     configurations_.emplace_back(i, *std::move(configuration));
   }
+
   reported_ = leadership();
   reset_election_timer();
   // A sole voter has no leader to wait for, so it campaigns on its first tick.
-  if (configuration().is_quorum([&](NodeId node) { return node == options_.self; }))
+  if (configuration().is_quorum([&](NodeId node) { return node == options_.self; })) {
     ticks_ = election_timeout_;
+  }
 }
 
 void Raft::tick() {
   raise_term_limit();
+
   // A full log waits for a snapshot and accepts no entries, so no write to the log would reveal a hung disk.
   const bool awaits_disk = log_.has_pending_writes() || log_.is_backlogged();
   ticks_without_write_ = awaits_disk ? ticks_without_write_ + 1 : 0;
+
   if (Leader* leader = leader_state()) {
     tick_leader(*leader);
     return;
   }
+
   ++ticks_;
   if (ticks_ >= election_timeout_) campaign();
 }
@@ -51,18 +58,23 @@ std::optional<MessageError> Raft::step(const Message& m) {
   VOW_CHECK(m.to == options_.self, "a message for node {} reached node {}", m.to.value(),
             options_.self.value());
   if (m.from == options_.self) return MessageError::duplicate_leader;  // another node uses this node's ID
+
   if (const auto error = validate_message(m)) {
     const bool contradicts = *error == MessageError::duplicate_leader || *error == MessageError::out_of_range;
-    if (contradicts && leader_state() != nullptr && may_be_member(m.from))
+    if (contradicts && leader_state() != nullptr && may_be_member(m.from)) {
       become_follower(hard_state_.term, NodeId());
+    }
     return error;
   }
+
   if (VOW_INJECTED_BUG(term_limited_per_message)) term_limit_ = max_term_limit();
   if (m.term > term_limit_ && advances_term(m)) {
     advance_to_term_limit();
     return MessageError::term_too_high;
   }
-  if (check_term(m)) std::visit([&](const auto& body) { handle(m, body); }, m.body);
+
+  const bool should_handle = check_term(m);
+  if (should_handle) std::visit([&](const auto& body) { handle(m, body); }, m.body);
   return std::nullopt;
 }
 
@@ -79,6 +91,7 @@ bool Raft::check_term(const Message& m) {
   const bool from_leader = std::holds_alternative<Append>(m.body) ||
                            std::holds_alternative<Heartbeat>(m.body) ||
                            std::holds_alternative<TimeoutNow>(m.body);
+
   // A pre-vote refers to a future term and must not advance the current one.
   if (std::holds_alternative<PreVoteRequest>(m.body)) {
     if (VOW_INJECTED_BUG(term_taken_from_pre_vote)) {
@@ -87,13 +100,15 @@ bool Raft::check_term(const Message& m) {
     }
     return true;
   }
-  if (const auto* reply = std::get_if<PreVoteReply>(&m.body); reply != nullptr && reply->granted) return true;
+  const auto* pre_vote_reply = std::get_if<PreVoteReply>(&m.body);
+  if (pre_vote_reply != nullptr && pre_vote_reply->granted) return true;
 
   if (const auto* request = std::get_if<VoteRequest>(&m.body)) {
     // Leader stickiness: a node that was partitioned, or removed without knowing it, must not depose a
     // healthy leader (dissertation, section 4.2.3).
     if (!request->is_transfer && has_active_leader()) return false;
   }
+
   if (advances_term(m)) {
     become_follower(m.term, from_leader ? m.from : NodeId());
     return true;
@@ -142,6 +157,7 @@ Status Raft::status() const {
   status.delivered = delivered_;
   status.configuration = configuration();
   status.configuration_index = configurations_.back().first;
+
   if (const Leader* leader = leader_state()) {
     status.ready = commit_ >= leader->term_start;
     for (const auto& [node, progress] : leader->followers) {
@@ -163,6 +179,7 @@ void Raft::check_invariants() const {
             hard_state_.term.value(), log_.last().term.value());
   VOW_CHECK(hard_state_.term <= term_limit_, "term {} is above the limit {}", hard_state_.term.value(),
             term_limit_.value());
+
   VOW_CHECK(!configurations_.empty() && configurations_.front().first <= commit_,
             "no committed configuration");
   for (std::size_t i = 1; i < configurations_.size(); ++i) {
@@ -170,6 +187,7 @@ void Raft::check_invariants() const {
     VOW_CHECK(configurations_[i - 1].first < config_index && config_index <= log_.last().index,
               "configuration at {} out of order", config_index.value());
   }
+
   const Leader* leader = leader_state();
   if (leader == nullptr) return;
   VOW_CHECK(log_.last().term == hard_state_.term, "the leader of term {} has a log that ends in term {}",

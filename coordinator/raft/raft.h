@@ -101,7 +101,7 @@ class Raft {
   // While the log takes more memory than this, a leader rejects proposals and a follower drops appends.
   void set_max_log_bytes(std::size_t bytes) { log_.set_max_bytes(bytes); }
   [[nodiscard]] bool is_writable() const { return writable_; }
-  // Returns true if a write is pending or the log is full, and no write has completed within the write timeout.
+  // Returns true if a write is pending or the log is full, and no write completed within the write timeout.
   [[nodiscard]] bool is_disk_stalled() const { return ticks_without_write_ >= options_.write_timeout_ticks; }
   // Returns the number of ticks since the last write completed, or 0 if the node does not wait for its disk.
   [[nodiscard]] std::uint32_t ticks_without_write() const { return ticks_without_write_; }
@@ -167,6 +167,7 @@ class Raft {
   // leader.cc
   void become_leader();
   void tick_leader(Leader& leader);
+  [[nodiscard]] bool check_quorum(Leader& leader);
   void transfer_to_healthy_disk();
   void append_local(EntryKind kind, Payload payload);
   void replicate_to_all();
@@ -190,6 +191,7 @@ class Raft {
   void commit_to(Index index);
   void send(NodeId to, decltype(Message::body) body);
   void send_when_durable(NodeId to, decltype(Message::body) body);
+  [[nodiscard]] Persist take_persist();
   [[nodiscard]] PersistSeq next_seq() const { return next_seq_; }
 
   Leader* leader_state() { return std::get_if<Leader>(&role_); }

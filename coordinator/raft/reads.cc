@@ -6,9 +6,11 @@ namespace vow::raft {
 
 bool Reads::begin_round() {
   if (pending_.empty() || pending_.back().round != 0) return false;
+
   ++round_;
-  for (auto read = pending_.rbegin(); read != pending_.rend() && read->round == 0; ++read)
+  for (auto read = pending_.rbegin(); read != pending_.rend() && read->round == 0; ++read) {
     read->round = round_;
+  }
   return true;
 }
 
