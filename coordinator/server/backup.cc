@@ -27,6 +27,10 @@ Failure<storage::Error> backup_error(storage::Error error) {
   return {std::move(error)};
 }
 
+std::uint64_t extend_digest(std::uint64_t digest, std::string_view chunk) {
+  return storage::snapshot_format::stored_checksum(storage::snapshot_format::encode_chunk(chunk, digest));
+}
+
 }  // namespace
 
 storage::Result<Backup> Backup::load(const std::string& path) {
@@ -63,6 +67,7 @@ storage::Result<void> Backup::read_file(const std::string& path, bool header_onl
     const auto chunk = scan->next();
     if (!chunk) return Failure{chunk.error()};
     if (!*chunk) break;
+    digest_ = extend_digest(digest_.value_or(0), **chunk);
     if ((chunks == 0 || !header_only) && !loader->add_chunk(**chunk)) return undecodable;
   }
   const auto configuration = raft::decode_configuration(scan->configuration());
@@ -86,6 +91,13 @@ storage::Result<void> Backup::read_directory(const std::string& path) {
   if (!replayed) return Failure{replayed.error()};
   source_ = *replayed;
   return {};
+}
+
+std::uint64_t Backup::reencoded_digest() const {
+  const auto frozen = replica_->freeze();
+  std::uint64_t digest = 0;
+  while (const auto chunk = frozen->next_chunk()) digest = extend_digest(digest, *chunk);
+  return digest;
 }
 
 storage::Result<NodeId> Backup::restore_to(const std::string& directory, machine::Restore restore) {

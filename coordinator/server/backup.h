@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "coordinator/node/boot.h"
@@ -23,6 +24,11 @@ class Backup {
   [[nodiscard]] const machine::Machine& state() const { return replica_->machine(); }
   // Returns the number of log entries of a data directory that are not known to be committed, and were left out.
   [[nodiscard]] std::uint64_t skipped_entries() const { return source_.skipped; }
+  // Returns a digest of the encoded state in a snapshot file, or nullopt if the source is a data directory.
+  [[nodiscard]] std::optional<std::uint64_t> digest() const { return digest_; }
+  // Encodes the loaded state, and returns its digest. It equals digest() if loading has changed nothing, and
+  // this release wrote the file.
+  [[nodiscard]] std::uint64_t reencoded_digest() const;
 
   // Makes `directory` the only voter of a new incarnation of the cluster, and returns its node id. Chooses the node id
   // and the incarnation in `restore`. Fails, and changes nothing, if the directory belongs to a cluster.
@@ -35,6 +41,7 @@ class Backup {
 
   std::unique_ptr<services::Replica> replica_ = std::make_unique<services::Replica>();
   node::Replayed source_;
+  std::optional<std::uint64_t> digest_;
 };
 
 }  // namespace vow::server

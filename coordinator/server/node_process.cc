@@ -24,6 +24,7 @@
 #include "coordinator/server/peer_network.h"
 #include "coordinator/server/process_memory.h"
 #include "coordinator/service/coordinator_loop.h"
+#include "coordinator/service/iteration_timer.h"
 
 namespace vow::server {
 namespace {
@@ -76,6 +77,8 @@ struct NodeProcess::Impl {
   void enable_authentication();
   [[nodiscard]] MaybeError start_discovery();
   [[nodiscard]] MaybeError start_http_server();
+  // Returns the metrics that do not need the loop. Thread-safe.
+  [[nodiscard]] std::vector<services::Metric> process_metrics() const;
   // Describes a node whose loop has not started. Thread-safe.
   [[nodiscard]] std::optional<std::string> startup_state() const;
   [[nodiscard]] MaybeError ensure_cluster(const std::atomic<bool>& stop);
@@ -105,6 +108,7 @@ struct NodeProcess::Impl {
   MemberAddresses own_addresses;
   std::unique_ptr<services::Replica> replica;
   std::unique_ptr<services::NodeCoordinator> coordinator;
+  services::IterationTimer iteration_timer;
   std::unique_ptr<services::CoordinatorLoop> loop;
   std::unique_ptr<HttpStepSender> step_sender;
   std::unique_ptr<http::Relay> relay;
@@ -295,6 +299,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::run(const std::atomic<bool>& st
     log(check.ok ? LogLevel::info : LogLevel::warning, check.detail);
   });
   if (is_logged(LogLevel::debug)) enable_debug_log();
+  loop->on_iteration_end([this] { iteration_timer.end_iteration(); });
   loop->start(std::move(node));
   network->start_delivery(*loop, *coordinator);
   is_running = true;
@@ -380,19 +385,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_http_server() {
   http::Options http_options = http_server_options(config);
   http_options.budget = coordinator->call_budget();
   configure(http_options, descriptors.http);
-  http_options.process_metrics = [this] {
-    std::map<std::string, net::ServerStats> ports{{"client", client_server->stats()},
-                                                  {"peer", network->server_stats()}};
-    if (seata_listener) ports["seata"] = seata_listener->stats();
-    std::vector<services::Metric> metrics = connection_metrics(ports);
-    for (services::Metric& metric : audit->audit_log()->metrics()) metrics.push_back(std::move(metric));
-    metrics.push_back({.name = "process_resident_memory_bytes",
-                       .help = "Resident memory of the process",
-                       .kind = services::Metric::Kind::gauge,
-                       .labels = {},
-                       .value = static_cast<double>(resident_bytes())});
-    return metrics;
-  };
+  http_options.process_metrics = [this] { return process_metrics(); };
   http_options.startup_state = [this] { return startup_state(); };
   http_options.request_init = [this] {
     return cluster_discovery ? cluster_discovery->request_init() : std::nullopt;
@@ -414,6 +407,23 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_http_server() {
   if (!http_port) return with_code(http_port.error(), "VOW-1010");
   own_addresses.http = with_port(config.http.advertise, *http_port);
   return std::nullopt;
+}
+
+std::vector<services::Metric> NodeProcess::Impl::process_metrics() const {
+  std::map<std::string, net::ServerStats> ports{{"client", client_server->stats()},
+                                                {"peer", network->server_stats()}};
+  if (seata_listener) ports["seata"] = seata_listener->stats();
+  std::vector<services::Metric> metrics = connection_metrics(ports);
+
+  for (services::Metric& metric : audit->audit_log()->metrics()) metrics.push_back(std::move(metric));
+  metrics.push_back(iteration_timer.metric());
+
+  const auto add_gauge = [&](const char* name, const char* help, std::size_t bytes) {
+    metrics.push_back({name, help, services::Metric::Kind::gauge, {}, static_cast<double>(bytes)});
+  };
+  add_gauge("process_resident_memory_bytes", "Resident memory of the process", resident_bytes());
+  add_gauge("vow_heap_bytes", "Heap in use, as the allocator measures it", allocated_bytes());
+  return metrics;
 }
 
 void NodeProcess::Impl::allow_member_hosts(const machine::Members& members) const {

@@ -14,6 +14,11 @@ std::size_t resident_bytes() {
   return resident_pages * static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
 }
 
+std::size_t allocated_bytes() {
+  const struct mallinfo2 heap = ::mallinfo2();
+  return heap.uordblks + heap.hblkhd;  // in the arenas, and mapped separately
+}
+
 HeapTrimmer::HeapTrimmer(std::size_t budget_bytes) : budget_bytes_(budget_bytes) {
   // By default, these thresholds adapt until each arena keeps 64 MiB of free memory.
   ::mallopt(M_MMAP_THRESHOLD, 2 << 20);

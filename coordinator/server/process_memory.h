@@ -9,6 +9,9 @@
 namespace vow::server {
 
 [[nodiscard]] std::size_t resident_bytes();
+// Returns the heap that is in use, including the allocator's overhead, or 0 under a sanitizer. Visits every
+// free chunk while it locks the chunk's arena, which takes milliseconds on a fragmented heap.
+[[nodiscard]] std::size_t allocated_bytes();
 
 class HeapTrimmer {
  public:

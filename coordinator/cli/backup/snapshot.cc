@@ -188,6 +188,10 @@ Exit verify_backup(const Context& context, const SnapshotFlags& flags) {
   JsonObject json = backup_json(flags.path, state);
   json.set("decisions", state.decisions().size());
   json.set("sagas", state.sagas().size());
+  if (const auto digest = backup.digest()) {
+    json.set("digest", fmt::format("{:016x}", *digest));
+    json.set("reencoded_digest", fmt::format("{:016x}", backup.reencoded_digest()));
+  }
   context.print(json, fmt::format("{} is intact: {}.\nDecisions: {} ({} unfinished). Running sagas: {}.\n",
                                   flags.path, describe_backup(state), state.decisions().size(),
                                   state.decisions().unfinished(), state.sagas().size()));

@@ -236,13 +236,8 @@ void StatusService::add_leader_metrics(std::vector<Metric>& result) const {
   for (const Limit& limit : leader_->limits())
     result.push_back(gauge("vow_limit_used_ratio", "Fraction of a limit in use; requests are rejected at 1",
                            limit.ratio(), {{"limit", std::string(limit.setting)}}));
-  const DecisionLatency& latency = transactions.decision_latency();
-  result.push_back({"vow_decision_duration_seconds",
-                    "Latency from proposing a commit decision to applying it",
-                    Metric::Kind::histogram,
-                    {},
-                    latency.sum_seconds(),
-                    latency.buckets()});
+  result.push_back(transactions.decision_latency().metric(
+      "vow_decision_duration_seconds", "Latency from proposing a commit decision to applying it"));
   result.push_back(counter("vow_deadlocks_total",
                            "Total number of transactions chosen as victims of cross-resource deadlocks",
                            leader_->deadlocks().victim_count()));

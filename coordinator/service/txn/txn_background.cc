@@ -142,7 +142,7 @@ void TxnService::resume_batch() {
 void TxnService::on_decided(const txn::Decide& decide) {
   if (decide.xid.deciding_term() != leader_.term) return;
   const std::uint64_t now_ms = leader_.clock_ms();
-  decision_latency_.observe(now_ms - std::min(decide.timestamp_ms, now_ms));
+  decision_latency_.observe(std::chrono::milliseconds(now_ms - std::min(decide.timestamp_ms, now_ms)));
   quotas_.release_sagas(decide.xid);
   table_.decided(decide.xid);
 }

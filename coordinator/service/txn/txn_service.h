@@ -10,9 +10,9 @@
 
 #include "coordinator/service/context/leader_context.h"
 #include "coordinator/service/txn/commit_quotas.h"
-#include "coordinator/service/txn/decision_latency.h"
 #include "coordinator/service/txn/later_terms.h"
 #include "coordinator/service/txn/outcome_waiters.h"
+#include "coordinator/service/types/duration_histogram.h"
 #include "coordinator/service/types/interfaces.h"
 #include "coordinator/service/types/limits.h"
 #include "coordinator/state/saga/quota.h"
@@ -105,7 +105,7 @@ class TxnService final : public TxnApi {
   [[nodiscard]] sagas::Quota& saga_quota() { return saga_quota_; }
   [[nodiscard]] const sagas::Quota& saga_quota() const { return saga_quota_; }
   [[nodiscard]] std::vector<Limit> limits() const;
-  [[nodiscard]] const DecisionLatency& decision_latency() const { return decision_latency_; }
+  [[nodiscard]] const DurationHistogram& decision_latency() const { return decision_latency_; }
   [[nodiscard]] std::size_t waiter_count() const { return waiters_.size(); }
   void check_invariants() const { table_.check_invariants(); }
 
@@ -151,7 +151,7 @@ class TxnService final : public TxnApi {
   // Kept until the rollback finishes or the decision is proposed; if is_retained(), until the commit finishes.
   std::unordered_map<txn::Xid, RequestDetails> details_;
   Counters counters_;
-  DecisionLatency decision_latency_;
+  DurationHistogram decision_latency_;
   // The session in the xids that begin() creates.
   struct XidSession {
     txn::SessionNumber number;
