@@ -23,6 +23,7 @@ void free_gradually(int descriptor) {
   struct stat status{};
   const bool has_links = ::fstat(descriptor, &status) != 0 || status.st_nlink > 0;
   if (has_links) return;
+
   for (off_t size = status.st_size - truncate_step_bytes; size > 0; size -= truncate_step_bytes) {
     if (::ftruncate(descriptor, size) != 0) return;
   }
@@ -34,18 +35,20 @@ Result<std::unique_ptr<PosixDisk>> PosixDisk::open_directory(const std::string& 
   const int directory =
       retry_on_eintr([&] { return ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); });
   if (directory == -1) return posix_failure("open the data directory", path, errno);
+
+  // `disk` owns both descriptors, so that every failure below closes them.
   const int lock = retry_on_eintr(
       [&] { return ::openat(directory, lock_name, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, file_mode); });
-  // From here on, the destructor closes the descriptors.
   std::unique_ptr<PosixDisk> disk(new PosixDisk(path, directory, lock));
   if (lock == -1) return posix_failure("create", disk->path_of(lock_name), errno);
-  if (retry_on_eintr([&] { return ::flock(lock, LOCK_EX | LOCK_NB); }) == 0) return disk;
+
+  const bool is_locked = retry_on_eintr([&] { return ::flock(lock, LOCK_EX | LOCK_NB); }) == 0;
+  if (is_locked) return disk;
   if (errno != EWOULDBLOCK) return posix_failure("lock", disk->path_of(lock_name), errno);
-  return failure(
-      Fault::failed,
-      fmt::format("cannot lock {}: another process is using this data directory; stop it, or choose "
-                  "another directory (`vow explain VOW-1007`)",
-                  disk->path_of(lock_name)));
+  return failure(Fault::failed,
+                 fmt::format("cannot lock {}: another process is using this data directory; stop it, "
+                             "or choose another directory (`vow explain VOW-1007`)",
+                             disk->path_of(lock_name)));
 }
 
 PosixDisk::~PosixDisk() {
@@ -57,6 +60,7 @@ Result<std::unique_ptr<File>> PosixDisk::open(const std::string& name, OpenMode 
   const int flags = O_RDWR | O_CLOEXEC | O_NOFOLLOW | (mode == OpenMode::create ? O_CREAT : 0);
   const int descriptor = retry_on_eintr([&] { return ::openat(directory_, name.c_str(), flags, file_mode); });
   if (descriptor == -1) return posix_failure("open", path_of(name), errno);
+
   (void)retry_on_eintr([&] { return ::flock(descriptor, LOCK_SH); });  // see remove()
   return std::unique_ptr<File>(std::make_unique<PosixFile>(descriptor, path_of(name)));
 }
@@ -74,18 +78,27 @@ Result<void> PosixDisk::rename(const std::string& from, const std::string& to) {
 }
 
 Result<void> PosixDisk::remove(const std::string& name) {
+  // An open descriptor keeps the unlink from freeing the whole file in one operation.
   const int flags = O_RDWR | O_CLOEXEC | O_NOFOLLOW;
   const int descriptor = retry_on_eintr([&] { return ::openat(directory_, name.c_str(), flags); });
   const bool removed = ::unlinkat(directory_, name.c_str(), 0) == 0;
   const int error_number = errno;
-  // Do not truncate a file that is still open elsewhere, because it may still be read.
-  if (removed && descriptor != -1 && ::flock(descriptor, LOCK_EX | LOCK_NB) == 0) free_gradually(descriptor);
-  if (descriptor != -1) ::close(descriptor);
-  return removed ? Result<void>() : posix_failure("remove", path_of(name), error_number);
+
+  if (descriptor != -1) {
+    // Do not truncate a file that is still open elsewhere, because it may still be read.
+    const bool is_unused = removed && ::flock(descriptor, LOCK_EX | LOCK_NB) == 0;
+    if (is_unused) free_gradually(descriptor);
+    ::close(descriptor);
+  }
+
+  if (!removed) return posix_failure("remove", path_of(name), error_number);
+  return {};
 }
 
 Result<void> PosixDisk::sync_directory() {
   if (retry_on_eintr([&] { return ::fsync(directory_); }) == 0) return {};
+
+  // A failed sync is never transient, whatever its errno: it is unknown which changes are durable.
   Error error = posix_failure("sync the directory", path_, errno).error;
   error.fault = Fault::failed;
   return Failure{std::move(error)};
@@ -102,6 +115,8 @@ Result<std::vector<std::string>> PosixDisk::list() {
     ::close(descriptor);
     return posix_failure("list", path_, error_number);
   }
+
+  // readdir() returns null both at the end and on an error; only errno distinguishes them.
   std::vector<std::string> names;
   for (;;) {
     errno = 0;
@@ -111,6 +126,7 @@ Result<std::vector<std::string>> PosixDisk::list() {
     if (name != "." && name != ".." && name != lock_name) names.push_back(name);
   }
   if (errno != 0) return posix_failure("list", path_, errno);
+
   std::sort(names.begin(), names.end());
   return names;
 }

@@ -11,8 +11,9 @@ namespace vow::storage {
 namespace {
 
 Fault fault_of(int error_number) {
-  if (error_number == ENOSPC || error_number == EDQUOT || is_out_of_descriptors(error_number))
+  if (error_number == ENOSPC || error_number == EDQUOT || is_out_of_descriptors(error_number)) {
     return Fault::no_space;
+  }
   return error_number == ENOENT ? Fault::not_found : Fault::failed;
 }
 
@@ -31,10 +32,9 @@ const char* remedy_for(Fault fault) {
 
 Failure<Error> posix_failure(std::string_view operation, const std::string& path, int error_number) {
   const Fault fault = fault_of(error_number);
-  return failure(
-      fault,
-      fmt::format("cannot {} {}: {}; {}", operation, path, std::generic_category().message(error_number),
-                  is_out_of_descriptors(error_number) ? open_files_remedy : remedy_for(fault)));
+  const std::string cause = std::generic_category().message(error_number);
+  const char* remedy = is_out_of_descriptors(error_number) ? open_files_remedy : remedy_for(fault);
+  return failure(fault, fmt::format("cannot {} {}: {}; {}", operation, path, cause, remedy));
 }
 
 PosixFile::~PosixFile() { ::close(descriptor_); }
@@ -48,20 +48,25 @@ Result<std::string> PosixFile::read(std::uint64_t offset, std::size_t bytes) {
                      static_cast<off_t>(offset + bytes_read));
     });
     if (n == -1) return posix_failure("read", path_, errno);
-    if (n == 0) break;
+    if (n == 0) break;  // end of file
     bytes_read += static_cast<std::size_t>(n);
   }
+
   content.resize(bytes_read);
   return content;
 }
 
 Result<void> PosixFile::write(std::uint64_t offset, std::string_view bytes) {
-  // Dirty pages count against a container's memory limit and cannot be reclaimed, so a growing file keeps few of them.
+  // Dirty pages count against a container's memory limit and cannot be reclaimed, so a growing file keeps few
+  // of them.
   constexpr std::uint64_t writeback_bytes = 1u << 20;
-  if (offset / writeback_bytes != (offset + bytes.size()) / writeback_bytes &&
-      ::sync_file_range(descriptor_, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE) == -1 &&
-      errno != ENOSYS)
-    return posix_failure("sync", path_, errno);
+  const bool crosses_boundary = offset / writeback_bytes != (offset + bytes.size()) / writeback_bytes;
+  if (crosses_boundary) {
+    const int result =
+        ::sync_file_range(descriptor_, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE);
+    if (result == -1 && errno != ENOSYS) return posix_failure("sync", path_, errno);
+  }
+
   while (!bytes.empty()) {
     const ssize_t n = retry_on_eintr(
         [&] { return ::pwrite(descriptor_, bytes.data(), bytes.size(), static_cast<off_t>(offset)); });
@@ -74,8 +79,8 @@ Result<void> PosixFile::write(std::uint64_t offset, std::string_view bytes) {
 }
 
 Result<void> PosixFile::truncate(std::uint64_t size) {
-  if (retry_on_eintr([&] { return ::ftruncate(descriptor_, static_cast<off_t>(size)); }) == -1)
-    return posix_failure("truncate", path_, errno);
+  const int result = retry_on_eintr([&] { return ::ftruncate(descriptor_, static_cast<off_t>(size)); });
+  if (result == -1) return posix_failure("truncate", path_, errno);
   return {};
 }
 
@@ -87,6 +92,8 @@ Result<std::uint64_t> PosixFile::size() {
 
 Result<void> PosixFile::sync() {
   if (retry_on_eintr([&] { return ::fdatasync(descriptor_); }) == 0) return {};
+
+  // A failed sync is never transient, whatever its errno: it is unknown which writes are durable.
   Error error = posix_failure("sync", path_, errno).error;
   error.fault = Fault::failed;
   return Failure{std::move(error)};

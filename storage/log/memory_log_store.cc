@@ -21,6 +21,7 @@ Result<void> MemoryLogStore::write(std::span<const LogWrite> batch) {
 Result<std::vector<Entry>> MemoryLogStore::read(Index first, std::size_t max_bytes) {
   VOW_CHECK(first > base_.index, "cannot read entry {}: the log starts after {}", first.value(),
             base_.index.value());
+
   std::vector<Entry> found;
   std::size_t bytes = 0;
   for (Index i = first; i <= last().index; i = i.next()) {
@@ -40,6 +41,7 @@ void MemoryLogStore::apply(const LogWrite& write) {
     hard_state_ = *write.hard_state;
   }
   committed_ = std::max(committed_, write.committed);
+
   if (write.restart_at) restart_at(*write.restart_at);
   if (write.truncate_from) truncate_from(*write.truncate_from);
   for (const Entry& entry : write.entries) append(entry);
@@ -73,6 +75,7 @@ void MemoryLogStore::compact_to(LogPosition position) {
             last().index.value());
   VOW_CHECK(position.term == term_at(position.index), "cannot compact to term {} at {}, which has term {}",
             position.term.value(), position.index.value(), term_at(position.index).value());
+
   entries_.erase(entries_.begin(),
                  entries_.begin() + static_cast<std::ptrdiff_t>(position.index - base_.index));
   base_ = position;

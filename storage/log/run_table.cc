@@ -16,17 +16,22 @@ Failure<Error> missing_entry(Index entry) {
 }
 
 Result<RunTable> RunTable::open(Connection& connection) {
-  std::vector<Statement> statements;
-  for (const char* sql :
-       {"INSERT INTO runs (last, record) VALUES (?1, ?2)", "DELETE FROM runs WHERE last >= ?1",
-        "DELETE FROM runs WHERE last <= ?1", "SELECT last, record FROM runs WHERE last >= ?1 ORDER BY last",
-        "SELECT last, length(record) FROM runs WHERE last <= ?1 ORDER BY last"}) {
-    Result<Statement> statement = connection.prepare(sql);
-    if (!statement) return Failure{statement.error()};
-    statements.push_back(std::move(*statement));
-  }
-  return RunTable(std::move(statements[0]), std::move(statements[1]), std::move(statements[2]),
-                  std::move(statements[3]), std::move(statements[4]));
+  Result<Statement> insert = connection.prepare("INSERT INTO runs (last, record) VALUES (?1, ?2)");
+  if (!insert) return Failure{insert.error()};
+  Result<Statement> remove_from = connection.prepare("DELETE FROM runs WHERE last >= ?1");
+  if (!remove_from) return Failure{remove_from.error()};
+  Result<Statement> remove_range = connection.prepare("DELETE FROM runs WHERE last <= ?1");
+  if (!remove_range) return Failure{remove_range.error()};
+
+  Result<Statement> select =
+      connection.prepare("SELECT last, record FROM runs WHERE last >= ?1 ORDER BY last");
+  if (!select) return Failure{select.error()};
+  Result<Statement> sizes =
+      connection.prepare("SELECT last, length(record) FROM runs WHERE last <= ?1 ORDER BY last");
+  if (!sizes) return Failure{sizes.error()};
+
+  return RunTable(std::move(*insert), std::move(*remove_from), std::move(*remove_range), std::move(*select),
+                  std::move(*sizes));
 }
 
 Result<void> RunTable::insert(std::uint64_t key, std::string_view record) {
@@ -40,8 +45,10 @@ Result<RunEnd> RunTable::append(std::span<const Entry> entries, std::uint64_t pr
   while (!entries.empty()) {
     const auto run = entries.first(run_length(entries));
     const EncodedRun encoded = encode_run(run, end.chain);
-    if (auto status = insert(run.back().index.value(), encoded.record); !status)
+    if (auto status = insert(run.back().index.value(), encoded.record); !status) {
       return Failure{status.error()};
+    }
+
     end.chain = encoded.chain;
     entries = entries.subspan(run.size());
   }
@@ -68,18 +75,24 @@ Result<RunEnd> RunTable::truncate_after(Index last) {
   RunEnd end;
   std::uint64_t previous = 0;
   bool splits_run = false;
+
+  // The run refers to the statement's row, so copy what is needed before the statement is reset.
   {
     const StatementScope scope(select_);
     const Result<StoredRun> run = find(last);
     if (!run) return Failure{run.error()};
+
     retained = decode_entries(*run);
     retained.resize(last - run->first + 1);
     end = {retained.back().position(), run->chain};
     previous = run->previous;
     splits_run = run->last > last;
   }
+
+  // A run that extends beyond `last` is removed as well, and its first part is appended again.
   if (auto status = remove_from(last.next()); !status) return Failure{status.error()};
-  return splits_run ? append(retained, previous) : Result<RunEnd>(end);
+  if (splits_run) return append(retained, previous);
+  return end;
 }
 
 Result<void> RunTable::remove_from(Index first) {
@@ -88,6 +101,7 @@ Result<void> RunTable::remove_from(Index first) {
 }
 
 Result<bool> RunTable::reclaim(Index base, std::uint64_t max_bytes) {
+  // Find the last run to remove, without reading the records.
   sizes_.bind(1, base.value());
   std::uint64_t bytes = 0;
   std::uint64_t last = 0;
@@ -104,6 +118,7 @@ Result<bool> RunTable::reclaim(Index base, std::uint64_t max_bytes) {
     }
   }
   if (bytes == 0) return false;
+
   remove_range_.bind(1, last);
   if (auto status = remove_range_.run(); !status) return Failure{status.error()};
   return has_more;
@@ -115,6 +130,7 @@ Result<std::optional<StoredRun>> RunTable::next() {
   const Result<bool> row = select_.step();
   if (!row) return Failure{row.error()};
   if (!*row) return std::optional<StoredRun>();
+
   Result<StoredRun> run = parse_run(select_.number(0), select_.bytes(1));
   if (!run) return Failure{run.error()};
   return std::optional<StoredRun>(*run);

@@ -7,8 +7,10 @@
 namespace vow::storage {
 
 Fault fault_of_sqlite(int code, int system_error) {
-  if ((code & 0xff) == SQLITE_CANTOPEN && is_out_of_descriptors(system_error)) return Fault::no_space;
-  switch (code & 0xff) {
+  const int primary_code = code & 0xff;
+  if (primary_code == SQLITE_CANTOPEN && is_out_of_descriptors(system_error)) return Fault::no_space;
+
+  switch (primary_code) {
     case SQLITE_FULL:
       return Fault::no_space;
     case SQLITE_CORRUPT:
@@ -27,11 +29,13 @@ Fault fault_of_sqlite(int code, int system_error) {
 namespace {
 
 std::string_view sqlite_remedy(Fault fault, int code) {
-  if ((code & 0xff) == SQLITE_CANTOPEN && fault == Fault::no_space) return open_files_remedy;
+  const int primary_code = code & 0xff;
+  if (primary_code == SQLITE_CANTOPEN && fault == Fault::no_space) return open_files_remedy;
   if (fault == Fault::no_space) return "free up space on the volume so that the write can be retried";
   if (fault == Fault::corrupt) return "the file is corrupt";
-  if ((code & 0xff) == SQLITE_BUSY)
+  if (primary_code == SQLITE_BUSY) {
     return "the file is locked; check whether another vow process uses this directory";
+  }
   return "look for disk or permission errors in the system log before restarting";
 }
 
@@ -41,10 +45,11 @@ Failure<Error> sqlite_failure(sqlite3* handle, int code, std::string_view operat
   const char* path = sqlite3_db_filename(handle, "main");
   const int system_error = sqlite3_system_errno(handle);
   const Fault fault = fault_of_sqlite(code, system_error);
-  const std::string message = fmt::format(
-      "cannot {} in {}: {} (SQLite code {}{}); {}", operation, path ? path : "?", sqlite3_errmsg(handle),
-      code, system_error ? fmt::format(", {}", std::strerror(system_error)) : std::string(),
-      sqlite_remedy(fault, code));
+
+  const std::string system_cause = system_error ? fmt::format(", {}", std::strerror(system_error)) : "";
+  const std::string message =
+      fmt::format("cannot {} in {}: {} (SQLite code {}{}); {}", operation, path ? path : "?",
+                  sqlite3_errmsg(handle), code, system_cause, sqlite_remedy(fault, code));
   return fault == Fault::corrupt ? corruption(message) : failure(fault, message);
 }
 
@@ -67,6 +72,7 @@ Result<bool> Statement::step() {
     reset();
     return false;
   }
+
   const auto error = sqlite_failure(sqlite3_db_handle(statement_.get()), code,
                                     fmt::format("run \"{}\"", sqlite3_sql(statement_.get())));
   reset();
@@ -98,6 +104,8 @@ Result<std::unique_ptr<Connection>> Connection::open(const std::string& path, in
   const int code =
       sqlite3_open_v2(path.c_str(), &handle, flags | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE, vfs);
   VOW_CHECK(handle != nullptr, "out of memory opening {}", path);
+
+  // SQLite returns a handle even if opening fails, and that handle must be closed too.
   std::unique_ptr<Connection> connection(new Connection(handle));
   if (code != SQLITE_OK) return sqlite_failure(handle, code, "open the log");
   return connection;

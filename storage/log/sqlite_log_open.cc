@@ -11,12 +11,11 @@ namespace {
 
 Result<void> check_identity(const Identity& found, const Identity& expected) {
   if (found == expected) return {};
-  return failure(
-      Fault::wrong_identity,
-      fmt::format(
-          "the log belongs to node {} of cluster {}, not to node {} of cluster {}; give each node its "
-          "own data directory",
-          found.node.value(), found.cluster.value(), expected.node.value(), expected.cluster.value()));
+  return failure(Fault::wrong_identity,
+                 fmt::format("the log belongs to node {} of cluster {}, not to node {} of cluster {}; "
+                             "give each node its own data directory",
+                             found.node.value(), found.cluster.value(), expected.node.value(),
+                             expected.cluster.value()));
 }
 
 }  // namespace
@@ -25,10 +24,12 @@ Result<void> SqliteLogStore::create(const LogLocation& location, const Identity&
                                     const LogGeometry& geometry) {
   const Result<bool> exists = log_files_exist(location.disk);
   if (!exists) return Failure{exists.error()};
-  if (*exists)
+  if (*exists) {
     return failure(Fault::failed,
                    fmt::format("a log already exists in {}; open it, or choose an empty directory",
                                location.sqlite_path_prefix));
+  }
+
   LogState state;
   state.identity = identity;
   state.commits = 1;
@@ -39,9 +40,10 @@ Result<std::unique_ptr<SqliteLogStore>> SqliteLogStore::open(const LogLocation& 
                                                              const Identity& identity) {
   const Result<bool> exists = log_files_exist(location.disk);
   if (!exists) return Failure{exists.error()};
-  if (!*exists)
+  if (!*exists) {
     return failure(Fault::not_found,
                    fmt::format("no log found in {}; create one", location.sqlite_path_prefix));
+  }
 
   auto connection = connect_to_log(location);
   if (!connection) return Failure{connection.error()};
@@ -50,27 +52,33 @@ Result<std::unique_ptr<SqliteLogStore>> SqliteLogStore::open(const LogLocation& 
   const LogGeometry& geometry = witness->last().geometry;
   auto wal = location.disk.open(log_wal_name, Disk::OpenMode::existing);
   if (!wal) return Failure{wal.error()};
+
+  // Verify everything before the first write, so that a corrupt store is left as it was found.
   const Result<WalScan> scan = scan_wal(**wal, geometry.page_bytes);
   if (!scan) return Failure{scan.error()};
-  if (auto status = check_checkpointed(**connection, **wal, *scan, geometry.page_bytes); !status)
+  if (auto status = check_checkpointed(**connection, **wal, *scan, geometry.page_bytes); !status) {
     return Failure{status.error()};
+  }
   if (auto status = check_structure(**connection); !status) return Failure{status.error()};
+
   const Result<LogState> state = load_state(**connection);
   if (!state) return Failure{state.error()};
   if (auto status = check_identity(state->identity, identity); !status) return Failure{status.error()};
 
-  if (auto status = check_against_witness(witness->last(), *state, scan->size);
-      !status && !VOW_INJECTED_BUG(missing_commits_ignored))
-    return Failure{status.error()};
+  const Result<void> witnessed = check_against_witness(witness->last(), *state, scan->size);
+  if (!witnessed && !VOW_INJECTED_BUG(missing_commits_ignored)) return Failure{witnessed.error()};
   Result<Statements> statements = prepare(**connection);
   if (!statements) return Failure{statements.error()};
   if (auto status = check_chain(statements->runs, *state); !status) return Failure{status.error()};
 
+  // The recovered commits must be durable before the witness records them.
   if (auto status = repair_wal(**wal, *scan); !status) return Failure{status.error()};
   if (auto status = witness->record(*state); !status) return Failure{status.error()};
   if (auto status = witness->sync(); !status) return Failure{status.error()};
+
   const std::string limit = fmt::format("PRAGMA journal_size_limit={}", geometry.wal_bytes);
   if (auto status = (*connection)->run(limit.c_str()); !status) return Failure{status.error()};
+
   std::unique_ptr<SqliteLogStore> store(new SqliteLogStore(
       location, std::move(*connection), std::move(*statements), std::move(*witness), *state));
   store->wal_frames_ = scan->frames;
@@ -80,32 +88,39 @@ Result<std::unique_ptr<SqliteLogStore>> SqliteLogStore::open(const LogLocation& 
 Result<SqliteLogStore::Statements> SqliteLogStore::prepare(Connection& connection) {
   Result<RunTable> runs = RunTable::open(connection);
   if (!runs) return Failure{runs.error()};
+
   Result<Statement> begin = connection.prepare("BEGIN IMMEDIATE");
   if (!begin) return Failure{begin.error()};
   Result<Statement> commit = connection.prepare("COMMIT");
   if (!commit) return Failure{commit.error()};
   Result<Statement> save_state = connection.prepare("UPDATE state SET record = ?1 WHERE id = 1");
   if (!save_state) return Failure{save_state.error()};
+
   return Statements{std::move(*runs), std::move(*begin), std::move(*commit), std::move(*save_state)};
 }
 
 Result<void> SqliteLogStore::check_chain(RunTable& runs, const LogState& state) {
   Index expected = state.base.index.next();
   std::optional<std::uint64_t> previous;
+
   runs.seek(expected);
   for (;;) {
-    const Result<std::optional<StoredRun>> run = runs.next();
-    if (!run) return Failure{run.error()};
-    if (!*run) break;
+    const Result<std::optional<StoredRun>> next = runs.next();
+    if (!next) return Failure{next.error()};
+    if (!*next) break;
+    const StoredRun& run = **next;
+
     // Only the first run may start before `expected`, because compaction removes only whole runs.
     const bool follows =
-        previous ? (*run)->first == expected && (*run)->previous == *previous : (*run)->first <= expected;
-    if (!follows || (*run)->last > state.last.index) return missing_entry(expected);
-    previous = (*run)->chain;
-    expected = (*run)->last.next();
+        previous ? run.first == expected && run.previous == *previous : run.first <= expected;
+    if (!follows || run.last > state.last.index) return missing_entry(expected);
+    previous = run.chain;
+    expected = run.last.next();
   }
-  if (expected != state.last.index.next() || (previous && *previous != state.chain))
-    return missing_entry(expected);
+
+  const bool reaches_last_entry = expected == state.last.index.next();
+  const bool chain_matches = !previous || *previous == state.chain;
+  if (!reaches_last_entry || !chain_matches) return missing_entry(expected);
   return {};
 }
 

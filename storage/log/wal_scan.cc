@@ -60,14 +60,23 @@ std::uint64_t salts_at(std::string_view bytes, std::size_t pos) {
   return static_cast<std::uint64_t>(big_endian(bytes, pos)) << 32 | big_endian(bytes, pos + 4);
 }
 
+// The fields of a frame's header. Only a commit frame records the size of the database.
+std::uint32_t page_number_of(std::string_view frame) { return big_endian(frame, 0); }
+bool is_commit_frame(std::string_view frame) { return big_endian(frame, 4) != 0; }
+std::uint64_t salts_of(std::string_view frame) { return salts_at(frame, 8); }
+
 std::optional<WalHeader> decode_header(std::string_view bytes) {
   const std::uint32_t magic = big_endian(bytes, 0);
   if (magic != magic_little_endian && magic != magic_big_endian) return std::nullopt;
+
   WalHeader header;
   header.page_bytes = big_endian(bytes, 8);
-  if (!std::has_single_bit(header.page_bytes) || header.page_bytes < 512 || header.page_bytes > 65536)
+  if (!std::has_single_bit(header.page_bytes) || header.page_bytes < 512 || header.page_bytes > 65536) {
     return std::nullopt;
+  }
   header.salts = salts_at(bytes, 16);
+
+  // The checksum covers the 24 bytes that precede it.
   header.sum.words_are_big_endian = magic == magic_big_endian;
   header.sum.add(bytes.substr(0, 24));
   if (!header.sum.equals(bytes, 24)) return std::nullopt;
@@ -91,10 +100,12 @@ class FrameScan {
 
   void add(std::string_view frame) {
     ++frame_count_;
-    if (is_valid_ && !follows(frame)) is_valid_ = false;
-    const bool is_commit = big_endian(frame, 4) != 0;
+    if (is_valid_) is_valid_ = follows(frame);
+
+    const bool is_commit = is_commit_frame(frame);
     if (!is_valid_) {
-      if (!is_current_generation(salts_at(frame, 8))) return;
+      // SQLite ignores the frames from here on. Those of older generations are expected.
+      if (!is_current_generation(salts_of(frame))) return;
       scan_.has_torn_tail = true;
       if (is_commit && !may_be_mixed()) ++commits_beyond_;
     } else if (is_commit) {
@@ -105,11 +116,12 @@ class FrameScan {
   }
 
   [[nodiscard]] Result<WalScan> finish() {
-    if (commits_beyond_ > 1 && !VOW_INJECTED_BUG(missing_commits_ignored))
+    if (commits_beyond_ > 1 && !VOW_INJECTED_BUG(missing_commits_ignored)) {
       return corrupt_wal(
-          fmt::format("frame {} is invalid and is followed by {} commits, but a crash can leave at most "
-                      "one",
+          fmt::format("frame {} is invalid and is followed by {} commits, but a crash can leave at most one",
                       scan_.frames + 1, commits_beyond_));
+    }
+
     // Valid frames without a commit frame are an unfinished transaction.
     if (valid_frames_ > scan_.frames) scan_.has_torn_tail = true;
     return scan_;
@@ -117,10 +129,13 @@ class FrameScan {
 
  private:
   bool follows(std::string_view frame) {
-    if (salts_at(frame, 8) != header_.salts || big_endian(frame, 0) == 0) return false;
+    if (salts_of(frame) != header_.salts || page_number_of(frame) == 0) return false;
+
+    // The checksum covers the first 8 bytes of the header and the page, and continues that of the last frame.
     sum_.add(frame.substr(0, 8));
     sum_.add(frame.substr(frame_header_bytes));
     if (!sum_.equals(frame, 16)) return false;
+
     valid_frames_ = frame_count_;
     return true;
   }
@@ -128,7 +143,10 @@ class FrameScan {
   // Returns true if a sector boundary lies between the frame's commit mark and its salts. A torn write can
   // then combine an older generation's mark with this generation's salts.
   [[nodiscard]] bool may_be_mixed() const {
-    constexpr std::uint64_t sector_bytes = 512, mark_offset = 4, salts_end_offset = 16;
+    constexpr std::uint64_t sector_bytes = 512;
+    constexpr std::uint64_t mark_offset = 4;
+    constexpr std::uint64_t salts_end_offset = 16;
+
     const std::uint64_t frame_offset = header_bytes + (frame_count_ - 1) * frame_bytes();
     return (frame_offset + mark_offset) / sector_bytes !=
            (frame_offset + salts_end_offset - 1) / sector_bytes;
@@ -158,10 +176,12 @@ Result<void> read_in_chunks(File& file, std::uint64_t offset, std::uint64_t end,
     const std::uint64_t length = std::min<std::uint64_t>(chunk, (end - offset) / unit * unit);
     const Result<std::string> bytes = file.read(offset, length);
     if (!bytes) return Failure{bytes.error()};
-    if (bytes->size() != length)
+    if (bytes->size() != length) {
       return failure(Fault::failed,
-                     "short read from the write-ahead log; look for disk errors in the "
-                     "system log before restarting");
+                     "short read from the write-ahead log; "
+                     "look for disk errors in the system log before restarting");
+    }
+
     if (auto status = visit(offset, std::string_view(*bytes)); !status) return status;
     offset += length;
   }
@@ -173,7 +193,10 @@ Result<WalScan> scan_without_header(File& wal, std::uint64_t size) {
     if (is_zero(bytes)) return {};
     return corrupt_wal(fmt::format("the header is zeroed but there is data near byte {}", offset));
   };
-  if (auto status = read_in_chunks(wal, 0, size, 1, must_be_zero); !status) return Failure{status.error()};
+  if (auto status = read_in_chunks(wal, 0, size, /*unit=*/1, must_be_zero); !status) {
+    return Failure{status.error()};
+  }
+
   WalScan scan;
   scan.size = size;
   return scan;
@@ -183,11 +206,13 @@ Result<WalScan> scan_without_header(File& wal, std::uint64_t size) {
 class FirstGenerationPages {
  public:
   void add(std::uint64_t offset, std::string_view frame) {
-    if (salts_ == 0) salts_ = salts_at(frame, 8);
-    has_ended_ = has_ended_ || salts_ == 0 || salts_at(frame, 8) != salts_;
+    if (salts_ == 0) salts_ = salts_of(frame);
+    if (salts_ == 0 || salts_of(frame) != salts_) has_ended_ = true;
     if (has_ended_) return;
-    pending_[big_endian(frame, 0)] = offset + frame_header_bytes;
-    if (big_endian(frame, 4) == 0) return;
+
+    pending_[page_number_of(frame)] = offset + frame_header_bytes;
+    if (!is_commit_frame(frame)) return;
+
     for (const auto& [page, pos] : pending_) committed_[page] = pos;
     pending_.clear();
   }
@@ -208,18 +233,20 @@ class FirstGenerationPages {
 template <class Visit>
 Result<void> for_each_frame(File& wal, std::uint64_t size, std::uint32_t page_bytes, Visit visit) {
   const std::size_t frame_bytes = frame_header_bytes + page_bytes;
-  return read_in_chunks(wal, header_bytes, size, frame_bytes,
-                        [&](std::uint64_t offset, std::string_view bytes) -> Result<void> {
-                          for (; !bytes.empty(); bytes.remove_prefix(frame_bytes), offset += frame_bytes)
-                            visit(offset, bytes.substr(0, frame_bytes));
-                          return {};
-                        });
+  const auto visit_frames = [&](std::uint64_t offset, std::string_view chunk) -> Result<void> {
+    for (std::size_t pos = 0; pos < chunk.size(); pos += frame_bytes) {
+      visit(offset + pos, chunk.substr(pos, frame_bytes));
+    }
+    return {};
+  };
+  return read_in_chunks(wal, header_bytes, size, frame_bytes, visit_frames);
 }
 
 Result<WalScan> scan_with_torn_header(File& wal, std::uint64_t size, std::uint32_t page_bytes) {
   FirstGenerationPages pages;
   const auto add = [&](std::uint64_t offset, std::string_view frame) { pages.add(offset, frame); };
   if (auto status = for_each_frame(wal, size, page_bytes, add); !status) return Failure{status.error()};
+
   WalScan scan;
   scan.size = size;
   scan.has_torn_header = true;
@@ -242,11 +269,14 @@ Result<WalScan> scan_wal(File& wal, std::uint32_t page_bytes) {
   const Result<std::uint64_t> size = wal.size();
   if (!size) return Failure{size.error()};
   if (*size < header_bytes) return scan_without_header(wal, *size);
+
   const Result<std::string> start = wal.read(0, header_bytes);
   if (!start) return Failure{start.error()};
-  if (start->size() != header_bytes)
+  if (start->size() != header_bytes) {
     return failure(Fault::failed, "short read from the write-ahead log header");
+  }
   if (is_zero(*start)) return scan_without_header(wal, *size);
+
   const std::optional<WalHeader> header = decode_header(*start);
   if (!header) return scan_with_torn_header(wal, *size, page_bytes);
   if (header->page_bytes != page_bytes) return corrupt_wal("the page size does not match");
@@ -264,10 +294,15 @@ Result<void> repair_wal(File& wal, const WalScan& scan) {
     if (auto status = wal.sync(); !status) return status;
     if (auto status = write_zeros(wal, 0, header_bytes); !status) return status;
   }
+
+  // After a failed sync the kernel considers the pages clean, so only rewriting makes the next sync save
+  // them.
   const auto rewrite = [&](std::uint64_t offset, std::string_view bytes) { return wal.write(offset, bytes); };
-  if (auto status = read_in_chunks(wal, 0, scan.end, 1, rewrite); !status) return status;
-  if (scan.has_torn_tail)
+  if (auto status = read_in_chunks(wal, 0, scan.end, /*unit=*/1, rewrite); !status) return status;
+
+  if (scan.has_torn_tail) {
     if (auto status = write_zeros(wal, scan.end, scan.size); !status) return status;
+  }
   return wal.sync();
 }
 

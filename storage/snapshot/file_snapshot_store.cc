@@ -56,20 +56,29 @@ Result<std::unique_ptr<FileSnapshotStore>> FileSnapshotStore::open_on(Disk& disk
 Result<void> FileSnapshotStore::clean_up() {
   const auto all = disk_.list();
   if (!all.ok()) return Failure{all.error()};
-  for (const std::string& name : *all)
-    if (const auto id = names::parse_installed(name); id && is_newer(*id, newest_)) newest_ = id;
-  std::optional<SnapshotId> resumable = newest_;
-  for (const std::string& name : *all)
-    if (const auto id = names::parse_partial(name); id && is_newer(*id, resumable)) resumable = id;
 
-  if (newest_)
+  // Keep the newest installed snapshot, and the newest partial one if it is newer still.
+  for (const std::string& name : *all) {
+    const auto id = names::parse_installed(name);
+    if (id && is_newer(*id, newest_)) newest_ = id;
+  }
+  std::optional<SnapshotId> resumable = newest_;
+  for (const std::string& name : *all) {
+    const auto id = names::parse_partial(name);
+    if (id && is_newer(*id, resumable)) resumable = id;
+  }
+
+  // The name of the newest snapshot must be durable before older ones are removed.
+  if (newest_) {
     if (auto synced = disk_.sync_directory(); !synced.ok()) return synced;
+  }
+
   for (const std::string& name : *all) {
     const auto installed = names::parse_installed(name);
     const auto partial = names::parse_partial(name);
-    const bool is_stray = (installed && installed != newest_) || (partial && partial != resumable) ||
-                          name == names::written_temporary || name == names::received_temporary;
-    if (!is_stray) continue;
+    const bool is_superseded = (installed && installed != newest_) || (partial && partial != resumable);
+    const bool is_temporary = name == names::written_temporary || name == names::received_temporary;
+    if (!is_superseded && !is_temporary) continue;
     if (auto removed = disk_.remove(name); !removed.ok()) return removed;
   }
   return {};
@@ -77,6 +86,7 @@ Result<void> FileSnapshotStore::clean_up() {
 
 Result<std::optional<SnapshotMeta>> FileSnapshotStore::latest() {
   if (!newest_) return std::optional<SnapshotMeta>();
+
   const auto file = open_installed(*newest_);
   if (!file.ok()) return Failure{file.error()};
   auto meta = verify_header_and_footer(**file, *newest_);
@@ -86,10 +96,12 @@ Result<std::optional<SnapshotMeta>> FileSnapshotStore::latest() {
 
 Result<std::unique_ptr<SnapshotReader>> FileSnapshotStore::open(const SnapshotId& id) {
   if (id != newest_) return snapshot_not_found(id);
+
   auto file = open_installed(id);
   if (!file.ok()) return Failure{file.error()};
   auto meta = verify_header_and_footer(**file, id);
   if (!meta.ok()) return Failure{meta.error()};
+
   auto scan = SnapshotScan::begin(**file, names::installed(id));
   if (!scan.ok()) return Failure{scan.error()};
   return std::unique_ptr<SnapshotReader>(std::make_unique<FileSnapshotReader>(
@@ -106,11 +118,13 @@ Result<std::string> FileSnapshotStore::read_raw(const SnapshotId& id, std::uint6
   if (!is_needed(id)) return snapshot_not_found(id);
   const auto file = open_installed(id);
   if (!file.ok()) return Failure{file.error()};
+
   const std::uint64_t length = offset < id.size ? std::min<std::uint64_t>(max_bytes, id.size - offset) : 0;
   auto bytes = (*file)->read(offset, length);
-  if (bytes.ok() && bytes->size() != length)
+  if (bytes.ok() && bytes->size() != length) {
     return corruption(
         fmt::format("snapshot file {} is shorter than the size in its name", names::installed(id)));
+  }
   return bytes;
 }
 
@@ -125,6 +139,7 @@ void FileSnapshotStore::retain(const std::vector<std::optional<SnapshotId>>& in_
     // A snapshot that was already removed cannot be retained.
     if (id && is_needed(*id)) retained.push_back(*id);
   }
+
   retained_ = std::move(retained);
   remove_outdated();
 }
@@ -134,12 +149,16 @@ Result<ReceiveProgress> FileSnapshotStore::receive(const SnapshotId& id, std::ui
   auto newer = find_superseding(id);
   if (!newer.ok()) return Failure{newer.error()};
   if (newer->has_value()) return ReceiveProgress{id.size, std::move(newer).value()};
+
+  // Data at any other offset is ignored. The returned progress makes the sender continue at the right one.
   if (auto ready = resume_partial(id); !ready.ok()) return Failure{ready.error()};
-  if (offset == partial_->size() && !partial_->is_complete())
+  if (offset == partial_->size() && !partial_->is_complete()) {
     if (auto written = partial_->append(bytes); !written.ok()) {
       if (written.error().fault != Fault::no_space) partial_.reset();
       return Failure{written.error()};
     }
+  }
+
   if (partial_->is_complete()) return install_partial();
   return ReceiveProgress{partial_->size(), std::nullopt};
 }
@@ -153,9 +172,12 @@ Result<std::unique_ptr<File>> FileSnapshotStore::open_installed(const SnapshotId
 
 Result<std::optional<SnapshotMeta>> FileSnapshotStore::find_superseding(const SnapshotId& id) {
   if (is_newer(id, newest_)) return std::optional<SnapshotMeta>();
+
   const auto file = open_installed(*newest_);
   auto meta = file.ok() ? verify_file(**file, *newest_) : Result<SnapshotMeta>(Failure{file.error()});
   if (meta.ok()) return std::optional(std::move(meta).value());
+
+  // An intact copy of the same snapshot may replace a corrupt file.
   if (meta.error().fault == Fault::corrupt && id == newest_) return std::optional<SnapshotMeta>();
   return Failure{meta.error()};
 }
@@ -163,6 +185,7 @@ Result<std::optional<SnapshotMeta>> FileSnapshotStore::find_superseding(const Sn
 Result<void> FileSnapshotStore::resume_partial(const SnapshotId& id) {
   if (partial_ && partial_->id() == id) return {};
   partial_.reset();
+
   const auto all = disk_.list();
   if (!all.ok()) return Failure{all.error()};
   for (const std::string& name : *all) {
@@ -170,6 +193,7 @@ Result<void> FileSnapshotStore::resume_partial(const SnapshotId& id) {
     if (!other || *other == id) continue;
     if (auto removed = disk_.remove(name); !removed.ok()) return removed;
   }
+
   auto partial = PartialSnapshot::resume(disk_, id);
   if (!partial.ok()) return Failure{partial.error()};
   partial_ = std::move(partial).value();
@@ -181,13 +205,18 @@ Result<ReceiveProgress> FileSnapshotStore::install_partial() {
   auto meta = verify_file(partial_->file(), id);
   if (!meta.ok()) {
     drop_partial();
+    // The transfer restarts at offset 0.
     if (meta.error().fault == Fault::corrupt) return ReceiveProgress{};
     return Failure{meta.error()};
   }
+
+  // Rename before the sync, so that a file whose sync failed is never resumed.
   PartialSnapshot complete = std::move(*partial_);
   partial_.reset();
-  if (auto renamed = disk_.rename(names::partial(id), names::received_temporary); !renamed.ok())
+  if (auto renamed = disk_.rename(names::partial(id), names::received_temporary); !renamed.ok()) {
     return Failure{renamed.error()};
+  }
+
   if (auto status = install(complete.file(), names::received_temporary, id); !status.ok()) {
     // If this fails, the next open removes the file.
     (void)disk_.remove(names::received_temporary);
@@ -198,11 +227,15 @@ Result<ReceiveProgress> FileSnapshotStore::install_partial() {
 
 Result<void> FileSnapshotStore::install(File& file, const std::string& temporary, const SnapshotId& id) {
   const std::string name = names::installed(id);
-  if (VOW_INJECTED_BUG(snapshot_removes_older_first) && newest_)
+  if (VOW_INJECTED_BUG(snapshot_removes_older_first) && newest_) {
     (void)disk_.remove(names::installed(*newest_));
+  }
+
+  // The contents must be durable before the final name can be.
   auto file_synced = VOW_INJECTED_BUG(snapshot_file_not_synced) ? Result<void>() : file.sync();
   if (!file_synced && VOW_INJECTED_BUG(failed_fsync_retried)) file_synced = file.sync();
   if (!file_synced.ok()) return file_synced;
+
   if (auto renamed = disk_.rename(temporary, name); !renamed.ok()) return renamed;
   auto name_synced = VOW_INJECTED_BUG(snapshot_name_not_synced) ? Result<void>() : disk_.sync_directory();
   if (!name_synced.ok()) {
@@ -211,6 +244,7 @@ Result<void> FileSnapshotStore::install(File& file, const std::string& temporary
     if (newest_ != id) (void)disk_.rename(name, temporary);
     return name_synced;
   }
+
   newest_ = id;
   remove_outdated();
   return {};
@@ -219,6 +253,7 @@ Result<void> FileSnapshotStore::install(File& file, const std::string& temporary
 void FileSnapshotStore::remove_outdated() {
   // The latest snapshot is durable, so these removals may fail. The next open retries them.
   if (partial_ && !is_newer(partial_->id(), newest_)) partial_.reset();
+
   const auto all = disk_.list();
   if (!all.ok()) return;
   for (const std::string& name : *all) {

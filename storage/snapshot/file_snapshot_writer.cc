@@ -14,10 +14,12 @@ Result<std::unique_ptr<SnapshotWriter>> FileSnapshotWriter::begin(FileSnapshotSt
   if (!file.ok()) return Failure{file.error()};
   std::unique_ptr<FileSnapshotWriter> writer(
       new FileSnapshotWriter(store, std::move(file).value(), position, configuration));
+
   // An earlier writer may have failed to remove the file.
   if (auto emptied = writer->file_->truncate(0); !emptied.ok()) return Failure{emptied.error()};
-  if (auto written = writer->write(format::encode_header(position, configuration)); !written.ok())
+  if (auto written = writer->write(format::encode_header(position, configuration)); !written.ok()) {
     return Failure{written.error()};
+  }
   return std::unique_ptr<SnapshotWriter>(std::move(writer));
 }
 
@@ -45,12 +47,16 @@ Result<SnapshotMeta> FileSnapshotWriter::finish() {
   auto written = write(format::encode_footer(totals_, checksum_));
   closed_ = true;
   if (!written.ok()) return Failure{written.error()};
+
+  // A snapshot that was received meanwhile may have made this one redundant.
   const SnapshotMeta meta{{position_, size_, checksum_}, configuration_};
   auto newer = store_.find_superseding(meta.id);
   if (!newer.ok()) return Failure{newer.error()};
   if (newer->has_value()) return **newer;
-  if (auto status = store_.install(*file_, snapshot_names::written_temporary, meta.id); !status.ok())
+
+  if (auto status = store_.install(*file_, snapshot_names::written_temporary, meta.id); !status.ok()) {
     return Failure{status.error()};
+  }
   installed_ = true;
   return meta;
 }
@@ -69,6 +75,7 @@ Result<void> FileSnapshotWriter::write(const std::string& record) {
   auto written = file_->write(size_, record);
   closed_ = !written.ok();
   if (closed_) return written;
+
   size_ += record.size();
   checksum_ = format::stored_checksum(record);
   return {};

@@ -14,6 +14,8 @@ Result<std::uint64_t> intact_bytes(File& file, const SnapshotId& id) {
     return std::uint64_t{0};
   }
   if (scan->log_position() != id.position) return std::uint64_t{0};
+
+  // The prefix ends at the first invalid record. Only an I/O error is a failure.
   for (;;) {
     const auto chunk = scan->next();
     if (!chunk.ok() && chunk.error().fault == Fault::failed) return Failure{chunk.error()};
@@ -28,6 +30,7 @@ Result<PartialSnapshot> PartialSnapshot::resume(Disk& disk, const SnapshotId& id
   auto file = disk.open(snapshot_names::partial(id), Disk::OpenMode::create);
   if (!file.ok()) return Failure{file.error()};
   PartialSnapshot partial(id, std::move(file).value());
+
   const auto intact = intact_bytes(*partial.file_, id);
   if (!intact.ok()) return Failure{intact.error()};
   if (auto truncated = partial.file_->truncate(*intact); !truncated.ok()) return Failure{truncated.error()};

@@ -33,6 +33,7 @@ std::string encode_header(LogPosition position, std::string_view configuration) 
   VOW_CHECK(configuration.size() <= max_configuration_bytes, "configuration too large: {} bytes",
             configuration.size());
   const std::string preamble = encode_preamble();
+
   ByteWriter header;
   header.u64(position.index.value());
   header.u64(position.term.value());

@@ -25,11 +25,13 @@ std::string partial(const SnapshotId& id) { return installed(id) + std::string(p
 std::optional<SnapshotId> parse_installed(const std::string& name) {
   std::array<std::uint64_t, 4> numbers{};
   if (name.size() != prefix.size() + numbers.size() * (digits + 1) - 1) return std::nullopt;
+
   for (std::size_t i = 0; i < numbers.size(); ++i) {
     const char* begin = name.data() + prefix.size() + i * (digits + 1);
     std::from_chars(begin, begin + digits, numbers[i], 16);
   }
   const SnapshotId id{{Index(numbers[0]), Term(numbers[1])}, numbers[2], numbers[3]};
+
   // The round trip also rejects invalid digits and non-canonical spellings.
   return installed(id) == name ? std::optional(id) : std::nullopt;
 }

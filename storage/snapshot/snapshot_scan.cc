@@ -34,26 +34,34 @@ Result<SnapshotScan> SnapshotScan::begin(File& file, std::string name) {
 Result<void> SnapshotScan::read_header() {
   const auto fixed = peek(format::preamble_bytes + format::header_fixed_bytes);
   if (!fixed.ok()) return Failure{fixed.error()};
+
   const std::string preamble = fixed->substr(0, format::preamble_bytes);
   const auto version = format::decode_preamble(preamble);
   if (!version) return corruption_here("not a snapshot: invalid preamble");
-  if (*version != format::version)
-    return failure(
-        Fault::wrong_version,
-        fmt::format("snapshot file {} has format version {}, but this version of Vow supports {}; run the "
-                    "version that wrote it, or a later one",
-                    name_, *version, format::version));
+  if (*version != format::version) {
+    return failure(Fault::wrong_version,
+                   fmt::format("snapshot file {} has format version {}, but this version of Vow supports {}; "
+                               "run the version that wrote it, or a later one",
+                               name_, *version, format::version));
+  }
+
+  // The checksum is not verified yet, so bound the length before reading that many bytes.
   ByteReader numbers(std::string_view(*fixed).substr(format::preamble_bytes));
-  const LogPosition log_position{Index(numbers.u64()), Term(numbers.u64())};
+  LogPosition log_position;
+  log_position.index = Index(numbers.u64());
+  log_position.term = Term(numbers.u64());
   const std::uint32_t configuration_bytes = numbers.u32();
-  if (configuration_bytes > format::max_configuration_bytes)
+  if (configuration_bytes > format::max_configuration_bytes) {
     return corruption_here("the configuration is too long");
+  }
 
   const auto header = peek(fixed->size() + configuration_bytes + format::checksum_bytes);
   if (!header.ok()) return Failure{header.error()};
-  if (!format::is_intact(std::string_view(*header).substr(format::preamble_bytes),
-                         format::preamble_seed(preamble)))
+  const std::string_view record = std::string_view(*header).substr(format::preamble_bytes);
+  if (!format::is_intact(record, format::preamble_seed(preamble))) {
     return corruption_here("header checksum mismatch");
+  }
+
   accept(*header);
   log_position_ = log_position;
   configuration_ = header->substr(fixed->size(), configuration_bytes);
@@ -63,6 +71,7 @@ Result<void> SnapshotScan::read_header() {
 Result<std::optional<std::string>> SnapshotScan::next() {
   const auto frame = peek(format::frame_bytes);
   if (!frame.ok()) return Failure{frame.error()};
+
   switch (static_cast<format::RecordKind>(frame->front())) {
     case format::RecordKind::chunk: {
       auto content = read_chunk(*frame);
@@ -82,6 +91,7 @@ Result<std::string> SnapshotScan::read_chunk(const std::string& frame) {
   const auto record = peek(format::frame_bytes + length + format::checksum_bytes);
   if (!record.ok()) return Failure{record.error()};
   if (!format::is_intact(*record, checksum_)) return corruption_here("chunk checksum mismatch");
+
   accept(*record);
   ++totals_.chunks;
   totals_.bytes += length;
@@ -92,9 +102,11 @@ Result<void> SnapshotScan::read_footer() {
   const auto record = peek(format::footer_bytes);
   if (!record.ok()) return Failure{record.error()};
   if (!format::is_intact(*record, checksum_)) return corruption_here("footer checksum mismatch");
-  if (format::decode_footer(*record) != totals_)
+  if (format::decode_footer(*record) != totals_) {
     return corruption_here("the footer totals do not match the chunks");
+  }
   if (offset_ + record->size() != size_) return corruption_here("trailing bytes after the footer");
+
   accept(*record);
   return {};
 }
@@ -123,11 +135,13 @@ Failure<Error> SnapshotScan::corruption_here(std::string_view reason) const {
 Result<SnapshotMeta> verify_file(File& file, const SnapshotId& id) {
   auto scan = SnapshotScan::begin(file, snapshot_names::installed(id));
   if (!scan.ok()) return Failure{scan.error()};
+
   for (;;) {
     const auto chunk = scan->next();
     if (!chunk.ok()) return Failure{chunk.error()};
     if (!chunk->has_value()) break;
   }
+
   SnapshotMeta meta = scan->meta();
   if (meta.id != id) return id_mismatch(id);
   return meta;
@@ -137,22 +151,28 @@ Result<SnapshotMeta> verify_header_and_footer(File& file, const SnapshotId& id) 
   const std::string name = snapshot_names::installed(id);
   auto scan = SnapshotScan::begin(file, name);
   if (!scan.ok()) return Failure{scan.error()};
-  // The footer is seeded with the checksum that ends the record before it.
-  const std::uint64_t tail_bytes = format::checksum_bytes + format::footer_bytes;
+
   const auto size = file.size();
   if (!size.ok()) return Failure{size.error()};
-  if (*size != id.size || id.size < scan->offset() + format::footer_bytes ||
-      scan->log_position() != id.position)
+  const bool has_space_for_footer = id.size >= scan->offset() + format::footer_bytes;
+  if (*size != id.size || !has_space_for_footer || scan->log_position() != id.position) {
     return id_mismatch(id);
+  }
+
+  // The footer is seeded with the checksum that ends the record before it.
+  const std::uint64_t tail_bytes = format::checksum_bytes + format::footer_bytes;
   const auto tail = file.read(id.size - tail_bytes, tail_bytes);
   if (!tail.ok()) return Failure{tail.error()};
-  if (tail->size() != tail_bytes)
+  if (tail->size() != tail_bytes) {
     return corrupt_snapshot(name, id.size - tail_bytes, "the file shrank while it was being read");
+  }
+
   const std::string_view footer = std::string_view(*tail).substr(format::checksum_bytes);
   const std::uint64_t seed =
       format::stored_checksum(std::string_view(*tail).substr(0, format::checksum_bytes));
-  if (!format::is_intact(footer, seed) || !format::decode_footer(footer))
+  if (!format::is_intact(footer, seed) || !format::decode_footer(footer)) {
     return corrupt_snapshot(name, id.size - footer.size(), "footer checksum mismatch");
+  }
   if (format::stored_checksum(footer) != id.digest) return id_mismatch(id);
   return SnapshotMeta{id, scan->configuration()};
 }
