@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/cluster/discovery/peer_query.h"
 #include "coordinator/cluster/discovery/wire.h"
 
 namespace vow::discovery {
@@ -20,6 +19,12 @@ BootstrapMode bootstrap_mode(const DiscoveryOptions& options) {
   return options.is_manual ? BootstrapMode::manual : BootstrapMode::automatic;
 }
 
+std::string describe_join_wait(bool has_leader, const std::string& join_error) {
+  if (!has_leader) return "the cluster has no leader; see the /readyz of its members";
+  if (join_error.empty()) return "the leader is admitting it";
+  return join_error + " (`vow explain VOW-1011`)";
+}
+
 }  // namespace
 
 ClusterDiscovery::ClusterDiscovery(DiscoveryOptions options, peers::PeerService& service)
@@ -27,14 +32,19 @@ ClusterDiscovery::ClusterDiscovery(DiscoveryOptions options, peers::PeerService&
       service_(service),
       discovery_(options_.self, options_.process_id, options_.initial, bootstrap_mode(options_)) {
   service_.set_discovery_response(to_wire(discovery_.response()));
+
+  // A standby blocks the bootstrap until its first query has ended.
   const std::lock_guard lock(mutex_);
   for (const std::string& address : options_.standbys) {
-    discovery_.on_standby(address, true);
+    discovery_.on_standby(address, /*may_have_cluster=*/true);
     pollers_.emplace_back([this, address] { poll_standby(address); });
   }
+
+  // A node whose list contains only itself has no peer to query.
   if (options_.initial == peers::PeerList{options_.address}) return;
-  for (const std::string& address : options_.initial)
+  for (const std::string& address : options_.initial) {
     pollers_.emplace_back([this, address] { poll_peer(address); });
+  }
 }
 
 ClusterDiscovery::~ClusterDiscovery() {
@@ -53,6 +63,7 @@ DiscoveryResult ClusterDiscovery::wait(const std::atomic<bool>& stop) {
     const DiscoveryStep step = discovery_.step();
     if (const auto* begin = std::get_if<InitCluster>(&step)) return std::optional(*begin);
     if (const auto* abort_step = std::get_if<AbortDiscovery>(&step)) return Failure{abort_step->reason};
+
     if (Clock::now() >= next_progress) {
       options_.log(*describe_wait());
       next_progress = Clock::now() + milliseconds(options_.progress_interval_ms);
@@ -70,7 +81,10 @@ std::optional<std::string> ClusterDiscovery::blocked_on() const {
 std::optional<std::string> ClusterDiscovery::request_init() {
   const std::lock_guard lock(mutex_);
   // Discovery remembers the last response of an address that has since become unreachable.
-  if (errors_.empty() && discovery_.approve()) changed_.notify_all();
+  if (errors_.empty()) {
+    const bool approved = discovery_.approve();
+    if (approved) changed_.notify_all();
+  }
   return describe_wait();
 }
 
@@ -78,12 +92,12 @@ std::optional<std::string> ClusterDiscovery::describe_wait() const {
   const DiscoveryStep step = discovery_.step();
   if (std::holds_alternative<InitCluster>(step)) return std::nullopt;
   if (const auto* abort_step = std::get_if<AbortDiscovery>(&step)) return abort_step->reason;
+
   std::string text = fmt::format("node {} has no cluster and is waiting ", options_.self.value());
   if (const auto* join = std::get_if<RequestJoin>(&step)) {
-    text += fmt::format("to join cluster {}: {}", join->cluster_id,
-                        led_.empty()          ? "the cluster has no leader; see the /readyz of its members"
-                        : join_error_.empty() ? "the leader is admitting it"
-                                              : join_error_ + " (`vow explain VOW-1011`)");
+    const bool has_leader = !led_.empty();
+    text +=
+        fmt::format("to join cluster {}: {}", join->cluster_id, describe_join_wait(has_leader, join_error_));
   } else {
     text += "for " + std::get<KeepPolling>(step).blocked_on;
   }
@@ -100,10 +114,25 @@ void ClusterDiscovery::poll_standby(const std::string& address) {
     const auto response = query_peer(address, options_.query_timeout_ms, options_.tls, attempt);
     lock.lock();
     if (is_finished()) return;
+
     if (response) has_cluster = response->formed.has_value();
     discovery_.on_standby(address, has_cluster);
     changed_.wait_for(lock, milliseconds(options_.query_interval_ms), [this] { return closing_; });
   }
+}
+
+void ClusterDiscovery::record_query(const std::string& address, QueryResult response) {
+  led_.erase(address);
+  if (!response) {
+    errors_[address] = response.error();
+    return;
+  }
+
+  if (!response->leader.empty()) led_.insert(address);
+  errors_.erase(address);
+  discovery_.on_response(address, *std::move(response));
+  service_.set_discovery_response(to_wire(discovery_.response()));
+  changed_.notify_all();
 }
 
 void ClusterDiscovery::poll_peer(const std::string& address) {
@@ -113,17 +142,10 @@ void ClusterDiscovery::poll_peer(const std::string& address) {
     auto response = query_peer(address, options_.query_timeout_ms, options_.tls, attempt);
     lock.lock();
     if (is_finished()) return;
+
     const std::string leader = response ? response->leader : "";
-    led_.erase(address);
-    if (!leader.empty()) led_.insert(address);
-    if (response) {
-      errors_.erase(address);
-      discovery_.on_response(address, *std::move(response));
-      service_.set_discovery_response(to_wire(discovery_.response()));
-      changed_.notify_all();
-    } else {
-      errors_[address] = response.error();
-    }
+    record_query(address, std::move(response));
+
     // If the leader is in the list, only its own poller sends the request.
     const bool reaches_leader = leader == address || (!leader.empty() && !options_.initial.contains(leader));
     if (reaches_leader && std::holds_alternative<RequestJoin>(discovery_.step())) {
@@ -133,6 +155,7 @@ void ClusterDiscovery::poll_peer(const std::string& address) {
       lock.lock();
       join_error_ = std::move(error);
     }
+
     changed_.wait_for(lock, milliseconds(options_.query_interval_ms), [this] { return closing_; });
   }
 }

@@ -21,6 +21,7 @@
 #include "common/base/log_line.h"
 #include "common/base/result.h"
 #include "coordinator/cluster/discovery/discovery.h"
+#include "coordinator/cluster/discovery/peer_query.h"
 #include "coordinator/cluster/peers/service.h"
 
 namespace vow::discovery {
@@ -56,16 +57,19 @@ class ClusterDiscovery {
   [[nodiscard]] DiscoveryResult wait(const std::atomic<bool>& stop);
   // Describes the event that the node is waiting for, or returns nullopt if it has found its cluster.
   [[nodiscard]] std::optional<std::string> blocked_on() const;
-  // Approves a manual bootstrap. Returns the reason if the node can neither bootstrap nor adopt a cluster now.
+  // Approves a manual bootstrap. Returns the reason if the node cannot bootstrap or adopt a cluster now.
   [[nodiscard]] std::optional<std::string> request_init();
 
  private:
   void poll_peer(const std::string& address);
   void poll_standby(const std::string& address);
-  // Requires the lock. After the decision to initialize, the node keeps advertising the view on which it was based.
+  // Requires the lock. After the decision to initialize, the node keeps advertising the view on which it was
+  // based.
   [[nodiscard]] bool is_finished() const {
     return closing_ || std::holds_alternative<InitCluster>(discovery_.step());
   }
+  // Requires the lock.
+  void record_query(const std::string& address, QueryResult response);
   // Requires the lock.
   [[nodiscard]] std::optional<std::string> describe_wait() const;
 

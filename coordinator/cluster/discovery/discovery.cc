@@ -22,6 +22,12 @@ std::string join_names(const std::vector<std::string>& names) {
   return text;
 }
 
+std::set<NodeId> member_ids(const FormedCluster& cluster) {
+  std::set<NodeId> ids;
+  for (const auto& [node, address] : cluster.members) ids.insert(node);
+  return ids;
+}
+
 }  // namespace
 
 ClusterIdentity derive_identity(const std::set<NodeId>& initial_members) {
@@ -29,6 +35,8 @@ ClusterIdentity derive_identity(const std::set<NodeId>& initial_members) {
   out.bytes("vow cluster");
   for (const NodeId node : initial_members) out.u64(node.value());
   const std::uint64_t hash = checksum(out.view());
+
+  // The low 32 bits and the high 24 bits of the hash, neither of which may be 0.
   const auto cluster_id = static_cast<std::uint32_t>(hash);
   const auto incarnation = static_cast<std::uint32_t>(hash >> 40);
   return {cluster_id == 0 ? 1 : cluster_id, incarnation == 0 ? 1 : incarnation};
@@ -56,6 +64,7 @@ bool Discovery::approve() {
   const BootstrapMode before = mode_;
   if (mode_ == BootstrapMode::manual) mode_ = BootstrapMode::automatic;
   if (std::holds_alternative<InitCluster>(step())) return true;
+
   mode_ = before;
   return false;
 }
@@ -72,8 +81,9 @@ DiscoveryStep Discovery::bootstrap() const {
                     "(docs/runbooks/lose-the-majority.md)",
                     *occupied_standbys_.begin())};
   }
-  if (mode_ == BootstrapMode::manual)
+  if (mode_ == BootstrapMode::manual) {
     return KeepPolling{"`vow cluster init`, because cluster.bootstrap is manual"};
+  }
   return InitCluster{.cluster = new_cluster()};
 }
 
@@ -87,6 +97,7 @@ DiscoveryStep Discovery::step() const {
   if (initial_.size() <= 1) return bootstrap();
   if (const auto reason = find_conflict()) return AbortDiscovery{*reason};
 
+  // A bootstrap is safe only once every member has reported exactly this node's view.
   const std::map<std::string, NodeId> own_view = view();
   std::vector<std::string> unresponsive;
   std::vector<std::string> behind;
@@ -101,6 +112,7 @@ DiscoveryStep Discovery::step() const {
       behind.push_back(address);
     }
   }
+
   if (!unresponsive.empty()) return KeepPolling{join_names(unresponsive) + " to respond"};
   if (!is_listed) {
     return AbortDiscovery{
@@ -114,29 +126,35 @@ DiscoveryStep Discovery::step() const {
 
 // Returns nullopt if no peer has a cluster.
 std::optional<DiscoveryStep> Discovery::join_formed() const {
-  const std::string* first = nullptr;
+  const std::string* first_address = nullptr;
+  const FormedCluster* first_cluster = nullptr;
   const FormedCluster* own_cluster = nullptr;
   for (const auto& [address, response] : responses_) {
     if (!response.formed) continue;
-    if (first == nullptr) first = &address;
-    if (const auto& other = responses_.at(*first); response.formed->identity != other.formed->identity) {
-      return AbortDiscovery{
-          fmt::format("{} belongs to cluster {} (incarnation {}) and {} to cluster {} (incarnation {}); "
-                      "remove the members of the wrong cluster from "
-                      "cluster.initial, or give them empty data directories",
-                      *first, other.formed->identity.cluster_id, other.formed->identity.incarnation, address,
-                      response.formed->identity.cluster_id, response.formed->identity.incarnation)};
+    const FormedCluster& cluster = *response.formed;
+    if (first_cluster == nullptr) {
+      first_address = &address;
+      first_cluster = &cluster;
     }
+
+    if (cluster.identity != first_cluster->identity) {
+      return AbortDiscovery{fmt::format(
+          "{} belongs to cluster {} (incarnation {}) and {} to cluster {} (incarnation {}); remove the "
+          "members of the wrong cluster from cluster.initial, or give them empty data directories",
+          *first_address, first_cluster->identity.cluster_id, first_cluster->identity.incarnation, address,
+          cluster.identity.cluster_id, cluster.identity.incarnation)};
+    }
+
     // An admission is final once the member's address is replicated.
-    const auto member = response.formed->members.find(self_);
-    if (member != response.formed->members.end() && !member->second.empty()) own_cluster = &*response.formed;
+    const auto member = cluster.members.find(self_);
+    if (member != cluster.members.end() && !member->second.empty()) own_cluster = &cluster;
   }
+
   if (own_cluster != nullptr) {
-    std::set<NodeId> ids;
-    for (const auto& [node, address] : own_cluster->members) ids.insert(node);
-    return InitCluster{*own_cluster, derive_identity(ids) == own_cluster->identity};
+    const bool has_initial_members = derive_identity(member_ids(*own_cluster)) == own_cluster->identity;
+    return InitCluster{*own_cluster, has_initial_members};
   }
-  if (first != nullptr) return RequestJoin{responses_.at(*first).formed->identity.cluster_id};
+  if (first_cluster != nullptr) return RequestJoin{first_cluster->identity.cluster_id};
   return std::nullopt;
 }
 
@@ -150,6 +168,7 @@ std::optional<std::string> Discovery::find_conflict() const {
           "on this node",
           address, peers::to_string(initial_));
     }
+
     // The lists differ while a cluster is being scaled, and one of its members may be yet to respond.
     if (response.initial != initial_ && responses_.size() == initial_.size()) {
       return fmt::format(
@@ -157,6 +176,8 @@ std::optional<std::string> Discovery::find_conflict() const {
           "on all nodes (`vow explain VOW-1012`)",
           peers::to_string(initial_), peers::to_string(response.initial), address);
     }
+
+    // One node id at two addresses is either one process that is listed twice, or a copied disk.
     const auto [other, is_new] = addresses.try_emplace(response.node, &address);
     if (!is_new && responses_.at(*other->second).process_id == response.process_id) {
       return fmt::format("{} and {} are the same node ({}); list each initial member once in cluster.initial",
@@ -185,9 +206,7 @@ FormedCluster Discovery::new_cluster() const {
   } else {
     for (const auto& [address, response] : responses_) cluster.members.emplace(response.node, address);
   }
-  std::set<NodeId> ids;
-  for (const auto& [node, address] : cluster.members) ids.insert(node);
-  cluster.identity = derive_identity(ids);
+  cluster.identity = derive_identity(member_ids(cluster));
   return cluster;
 }
 

@@ -9,12 +9,12 @@
 //      │  a peer has a cluster that includes this node
 //      ├────────────────────────────────────────────────────────────────────────▶ adopt that cluster
 //      │  a peer has a cluster without this node
-//      ├────────────────────────────────────────────────────────────────────────▶ request to join, and keep polling
+//      ├────────────────────────────────────────────────────────────────────────▶ request to join and retry
 //      │  lists differ; one id at two addresses; two clusters
 //      └────────────────────────────────────────────────────────────────────────▶ abort
 //
-// With a manual bootstrap, the first transition also needs an admin's approval on one node; the other nodes adopt the
-// cluster from that one. A node that is not in its own list never takes the first transition.
+// With a manual bootstrap, the first transition also needs an admin's approval on one node; the other nodes
+// adopt the cluster from that one. A node that is not in its own list never takes the first transition.
 //
 // A node persists its cluster before announcing it. If it crashes earlier, it resumes polling with the same
 // id. A node that loses its disk gets a new id.
@@ -88,12 +88,13 @@ enum class BootstrapMode : std::uint8_t { automatic, manual, never };
 
 class Discovery {
  public:
-  // `self` is the persistent node id. If the node may bootstrap, a list of at most one address needs no responses.
+  // `self` is the persistent node id. If the node may bootstrap, a list of at most one address needs no
+  // responses.
   Discovery(NodeId self, std::uint64_t process_id, peers::PeerList initial,
             BootstrapMode mode = BootstrapMode::automatic);
 
-  // Approves a manual bootstrap. Returns true if the step is now InitCluster. Otherwise the approval is discarded, so
-  // that it cannot take effect after a later loss of data.
+  // Approves a manual bootstrap. Returns true if the step is now InitCluster. Otherwise the approval is
+  // discarded, so that it cannot take effect after a later loss of data.
   [[nodiscard]] bool approve();
   // Records the response from `address`, which must be in the list. The caller must not query an address
   // again until it has recorded or abandoned the previous query.

@@ -16,6 +16,7 @@ Result<Response, std::string> call_peer(const std::string& address, std::string_
                                         std::shared_ptr<const tls::Context> tls, std::size_t attempt) {
   const auto parsed = peers::parse_peer_address(address);
   if (!parsed) return Failure{parsed.error()};
+
   net::EventLoop loop("vow-discovery");
   rpc::Channel channel(loop, {.host = parsed->host,
                               .port = parsed->port,
@@ -25,18 +26,23 @@ Result<Response, std::string> call_peer(const std::string& address, std::string_
                               .first_address = attempt,
                               .tls = std::move(tls),
                               .requires_node = true});
+
   Response response;
   std::optional<std::string> error;
+  const auto on_outcome = [&](const rpc::CallOutcome& outcome) {
+    if (outcome.response == nullptr) {
+      error = outcome.failure->message;
+      return;
+    }
+    Results results;
+    results.success = &response;
+    const std::string decode_error = outcome.response->read(results);
+    if (!decode_error.empty() || !results.__isset.success) error = invalid_response;
+  };
+
   // The call outlasts the connection attempt, whose error names the cause, such as a slow name lookup.
   channel.call_and_wait(rpc::CallFrame::encode(method, arguments), rpc::CallTimeout(2 * timeout_ms),
-                        [&](const rpc::CallOutcome& outcome) {
-                          Results results;
-                          results.success = &response;
-                          if (outcome.response == nullptr)
-                            error = outcome.failure->message;
-                          else if (!outcome.response->read(results).empty() || !results.__isset.success)
-                            error = invalid_response;
-                        });
+                        on_outcome);
   if (error) return Failure{*error};
   return response;
 }
@@ -58,6 +64,7 @@ std::string request_join(const std::string& address, NodeId self, const std::str
   wire::peer::Peer_join_args arguments;
   arguments.request.node = static_cast<std::int64_t>(self.value());
   arguments.request.address = own_address;
+
   const auto response = call_peer<wire::peer::JoinResponse, wire::peer::Peer_join_presult>(
       address, "join", arguments, timeout_ms, std::move(tls), attempt);
   return response ? response->blocked_on : response.error();

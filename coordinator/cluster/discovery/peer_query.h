@@ -17,7 +17,8 @@ using QueryResult = Result<DiscoveryResponse, std::string>;
 [[nodiscard]] QueryResult query_peer(const std::string& address, std::uint64_t timeout_ms,
                                      std::shared_ptr<const tls::Context> tls = {}, std::size_t attempt = 0);
 
-// Sends a request to join to the leader at `address`. Returns the reason why the node was not admitted, or an empty string.
+// Sends a request to join to the leader at `address`. Returns the reason why the node was not admitted, or an
+// empty string.
 [[nodiscard]] std::string request_join(const std::string& address, NodeId self,
                                        const std::string& own_address, std::uint64_t timeout_ms,
                                        std::shared_ptr<const tls::Context> tls = {}, std::size_t attempt = 0);

@@ -18,6 +18,7 @@ std::optional<FormedCluster> from_wire(const wire::peer::Cluster& message) {
                                      .incarnation = static_cast<std::uint32_t>(message.incarnation)},
                         .members = {}};
   if (cluster.identity.cluster_id == 0 || cluster.identity.incarnation == 0) return std::nullopt;
+
   for (const auto& [node, address] : message.members) {
     if (node == 0) return std::nullopt;
     cluster.members.emplace(node_id_from_wire(node), address);
@@ -34,12 +35,14 @@ wire::peer::DiscoveryResponse to_wire(const DiscoveryResponse& response) {
   message.initial = response.initial;
   message.leader = response.leader;
   for (const auto& [address, node] : response.view) message.view.emplace(address, to_wire(node));
+
   if (response.formed) {
     wire::peer::Cluster cluster;
     cluster.cluster_id = static_cast<std::int32_t>(response.formed->identity.cluster_id);
     cluster.incarnation = static_cast<std::int32_t>(response.formed->identity.incarnation);
-    for (const auto& [node, address] : response.formed->members)
+    for (const auto& [node, address] : response.formed->members) {
       cluster.members.emplace(to_wire(node), address);
+    }
     message.__set_formed(cluster);
   }
   return message;
@@ -47,12 +50,14 @@ wire::peer::DiscoveryResponse to_wire(const DiscoveryResponse& response) {
 
 std::optional<DiscoveryResponse> from_wire(const wire::peer::DiscoveryResponse& message) {
   if (message.node == 0) return std::nullopt;
+
   DiscoveryResponse response{.node = node_id_from_wire(message.node),
                              .process_id = static_cast<std::uint64_t>(message.process_id),
                              .initial = {},
                              .view = {},
                              .formed = {}};
   if (is_address(message.leader)) response.leader = message.leader;
+
   for (const std::string& address : message.initial) {
     if (!is_address(address)) return std::nullopt;
     response.initial.insert(address);
@@ -61,8 +66,10 @@ std::optional<DiscoveryResponse> from_wire(const wire::peer::DiscoveryResponse& 
     if (!is_address(address) || node == 0) return std::nullopt;
     response.view.emplace(address, node_id_from_wire(node));
   }
-  if (response.initial.size() > limits::max_members || response.view.size() > limits::max_members)
+  if (response.initial.size() > limits::max_members || response.view.size() > limits::max_members) {
     return std::nullopt;
+  }
+
   if (message.__isset.formed) {
     response.formed = from_wire(message.formed);
     if (!response.formed) return std::nullopt;

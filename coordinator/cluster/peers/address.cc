@@ -24,6 +24,7 @@ Result<Endpoint, std::string> parse_peer_address(std::string_view text) {
   if (!address) return invalid_address(text, address.error());
   if (address->host.size() > max_host_size) return invalid_address(text, "host name is too long");
   if (address->port == 0) return invalid_address(text, "port must be a number from 1 to 65535");
+
   for (char& c : address->host) {
     if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
   }
@@ -37,6 +38,7 @@ Result<PeerList, std::string> parse_peer_list(std::span<const std::string> addre
     if (!address) return Failure{address.error()};
     list.insert(to_string(*address));
   }
+
   if (list.size() > limits::max_members) {
     return Failure{fmt::format("too many initial members ({}): a cluster has at most {}", list.size(),
                                limits::max_members)};

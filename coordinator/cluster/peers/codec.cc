@@ -17,6 +17,11 @@ constexpr std::size_t checksum_bytes = 8;
 constexpr std::size_t message_overhead_bytes = 4 + 1 + checksum_bytes;
 constexpr std::size_t entry_overhead_bytes = 8 + 1 + 4;
 
+bool is_known_entry_kind(std::uint8_t kind) {
+  return kind >= static_cast<std::uint8_t>(raft::EntryKind::empty) &&
+         kind <= static_cast<std::uint8_t>(raft::EntryKind::configuration);
+}
+
 // Visitors for peer_fields() that write, read and measure fields.
 
 struct WriteVisitor {
@@ -29,8 +34,11 @@ struct WriteVisitor {
   void operator()(const Number<K>& v) {
     out.u64(v.value());
   }
+
   void entries(const raft::Append& append) {
     out.u32(static_cast<std::uint32_t>(append.entries.size()));
+
+    // The indexes are not sent: they follow from `prev`.
     Index expected = append.prev.index;
     for (const raft::Entry& entry : append.entries) {
       expected = expected.next();
@@ -58,6 +66,7 @@ struct ReadVisitor {
   void operator()(Number<K>& v) {
     v = Number<K>(in.u64());
   }
+
   void entries(raft::Append& append) {
     const std::uint32_t count = in.u32();
     // Validate the count against the input size before reserving memory.
@@ -65,14 +74,14 @@ struct ReadVisitor {
       valid = false;
       return;
     }
+
     append.entries.reserve(count);
     Index index = append.prev.index;
     for (std::uint32_t i = 0; i < count; ++i) {
       index = index.next();
       raft::Entry entry{.index = index, .term = Term(in.u64()), .payload = {}};
       const std::uint8_t kind = in.u8();
-      valid = valid && kind >= static_cast<std::uint8_t>(raft::EntryKind::empty) &&
-              kind <= static_cast<std::uint8_t>(raft::EntryKind::configuration);
+      valid = valid && is_known_entry_kind(kind);
       entry.kind = static_cast<raft::EntryKind>(kind);
       entry.payload = Payload(std::string(in.bytes()));
       append.entries.push_back(std::move(entry));
@@ -119,6 +128,8 @@ std::optional<PeerMessage> read_as(ByteReader& in, const FrameHeader& header) {
   T body;
   peer_fields(read, body);
   if (!read.valid || !in.at_end()) return std::nullopt;
+
+  // Snapshot and clock messages contain their addressing; a Raft body is wrapped in a raft::Message.
   if constexpr (requires { body.from; }) {
     body.from = header.from;
     body.to = header.to;
@@ -165,7 +176,7 @@ std::optional<PeerMessage> read_message(PeerKind kind, ByteReader in, const Fram
 std::size_t encoded_size(const PeerMessage& message) {
   SizeVisitor measure;
   visit_body(message, [&](PeerKind, Term, const auto& body) { peer_fields(measure, body); });
-  return message_overhead_bytes + 8 + measure.size;
+  return message_overhead_bytes + sizeof(Term) + measure.size;
 }
 
 FrameWriter::FrameWriter(const FrameHeader& header) : header_(header) {
@@ -181,6 +192,7 @@ FrameWriter::FrameWriter(const FrameHeader& header) : header_(header) {
   out_.bytes(header.seata_metadata_address);
   out_.u64(header.process_id);
   out_.u8(header.confirmed ? 1 : 0);
+
   checksum_ = checksum(out_.view());
   out_.u64(checksum_);
 }
@@ -192,6 +204,7 @@ void FrameWriter::add(const PeerMessage& message) {
   const std::size_t size = encoded_size(message);
   VOW_CHECK(size <= max_peer_message_bytes, "message of {} bytes exceeds the limit of {}", size,
             max_peer_message_bytes);
+
   const std::size_t begin = out_.view().size();
   out_.u32(static_cast<std::uint32_t>(size - message_overhead_bytes));
   visit_body(message, [&](PeerKind kind, Term term, const auto& body) {
@@ -200,6 +213,7 @@ void FrameWriter::add(const PeerMessage& message) {
     WriteVisitor write{out_};
     peer_fields(write, body);
   });
+
   checksum_ = checksum(std::string_view(out_.view()).substr(begin), checksum_);
   out_.u64(checksum_);
   VOW_CHECK(out_.view().size() == begin + size, "encoded {} bytes, expected {}", out_.view().size() - begin,
@@ -221,25 +235,31 @@ Result<FrameReader, std::string> FrameReader::open(std::string_view frame) {
   header.seata_metadata_address = in.bytes();
   header.process_id = in.u64();
   header.confirmed = in.u8() == 1;
+
+  // The checksum is verified before the version, so that a corrupt version is reported as corruption.
   const std::size_t covered = frame.size() - in.remaining();
   const std::uint64_t expected = in.u64();
   if (!in.ok()) return Failure{fmt::format("frame of {} bytes is too short for its header", frame.size())};
-  if (expected != checksum(frame.substr(0, covered)))
+  if (expected != checksum(frame.substr(0, covered))) {
     return Failure{std::string("frame header checksum mismatch")};
-  if (version != frame_version)
+  }
+  if (version != frame_version) {
     return Failure{fmt::format("unsupported frame version {}, expected {}", version, frame_version)};
+  }
   return FrameReader(std::move(header), frame.substr(frame.size() - in.remaining()), expected);
 }
 
 std::optional<std::string_view> FrameReader::next_bytes() {
   const std::size_t length = ByteReader(rest_).u32();
   if (length > max_peer_message_bytes || rest_.size() < message_overhead_bytes + length) return std::nullopt;
+
   const std::string_view covered = rest_.substr(0, message_overhead_bytes - checksum_bytes + length);
   const std::uint64_t expected = checksum(covered, checksum_);
   if (ByteReader(rest_.substr(covered.size())).u64() != expected) return std::nullopt;
+
   checksum_ = expected;
   rest_.remove_prefix(covered.size() + checksum_bytes);
-  return covered.substr(4);
+  return covered.substr(sizeof(std::uint32_t));
 }
 
 std::optional<node::PeerMessage> FrameReader::next() {
@@ -247,6 +267,8 @@ std::optional<node::PeerMessage> FrameReader::next() {
     const auto bytes = next_bytes();
     corrupt_ = !bytes;
     if (corrupt_) break;
+
+    // Unknown kinds come from a later version, and are skipped.
     const auto kind = static_cast<std::uint8_t>(bytes->front());
     if (!is_known_peer_kind(kind)) continue;
     auto message = read_message(static_cast<PeerKind>(kind), ByteReader(bytes->substr(1)), header_);

@@ -31,7 +31,8 @@ inline constexpr std::size_t max_peer_message_bytes = 8u << 20;
 inline constexpr std::size_t peer_frame_bytes = 1u << 20;
 inline constexpr std::size_t max_peer_frame_bytes = peer_frame_bytes + 3 * max_peer_message_bytes;
 
-// Returns the cluster id in frames. It includes the incarnation, so that a restored cluster and its old members reject each other.
+// Returns the cluster id in frames. It includes the incarnation, so that a restored cluster and its old
+// members reject each other.
 [[nodiscard]] inline ClusterId frame_cluster_id(std::uint32_t cluster_id, std::uint32_t incarnation) {
   return ClusterId(std::uint64_t{incarnation} << 32 | cluster_id);
 }

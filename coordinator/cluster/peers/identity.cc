@@ -16,10 +16,12 @@ void PeerIdentity::set_known_address(const std::string& address) {
 
 void PeerIdentity::move_to(const std::string& address) {
   if (address == address_) return;
+
   address_ = address;
   unresponsive_since_ms_.reset();
   paused_at_ms_.reset();
   refused_ = false;
+
   if (process_address_ == address) return;  // the accepted process advertised this address
   process_id_.reset();
   process_address_.clear();
@@ -33,12 +35,17 @@ PeerIdentity::Decision PeerIdentity::on_frame(const Claimant& claimant, std::uin
     confirmed_ = confirmed_ || claimant.confirmed;
     return is_at_known_address() || claimant.confirmed ? Decision::accept : Decision::handshake;
   }
+
+  // Remember the other process, and since when it has been running.
   std::erase_if(others_, [&](const auto& entry) { return now_ms > entry.second.last_ms + other_expiry_ms; });
   if (others_.size() >= max_others && !others_.contains(claimant.process_id)) return Decision::wait;
   OtherProcess& other =
       others_.try_emplace(claimant.process_id, OtherProcess{.address = {}, .since_ms = now_ms}).first->second;
   other.address = claimant.address;
   other.last_ms = now_ms;
+
+  // The accepted process responded to a request that was sent after the other one appeared, so both are
+  // running.
   if (last_request_ms_ > other.since_ms && (is_at_known_address() || confirmed_)) return Decision::reject;
   maybe_follow(other, now_ms);
   return Decision::wait;
@@ -46,11 +53,13 @@ PeerIdentity::Decision PeerIdentity::on_frame(const Claimant& claimant, std::uin
 
 void PeerIdentity::on_response(const std::string& address, std::uint64_t process_id, std::uint64_t sent_ms) {
   if (address != address_) return;
+
   if (process_id_ != process_id) {
     process_id_ = process_id;
     process_address_.clear();
     confirmed_ = false;
   }
+
   last_request_ms_ = sent_ms;
   unresponsive_since_ms_.reset();
   paused_at_ms_.reset();

@@ -11,8 +11,8 @@
 // frames as keepalives, which detect a vanished peer and prompt a peer in backoff to reconnect.
 //
 // Every frame is an RPC. This bounds the data in flight, and missing responses reveal a dead connection even
-// if TCP reports no error. A frame is built only after the previous one was sent, so that urgent messages queued in the
-// meantime go first.
+// if TCP reports no error. A frame is built only after the previous one was sent, so that urgent messages
+// queued in the meantime go first.
 #pragma once
 
 #include <cstdint>
@@ -151,9 +151,11 @@ class PeerLink final : private net::Stream::Handler {
   void on_end(const std::string& error) override;
   [[nodiscard]] bool can_send() const { return state_ == State::connected && stream_->unsent() == 0; }
   void handle_response(std::int32_t seqid, const wire::peer::DeliverResponse& response);
+  void handle_verdict(const wire::peer::DeliverResponse& response);
   void send_handshake();
   void finish_handshake(bool is_ready);
   void on_timer();
+  void check_liveness();
   void send(const PeerQueue::Batch& batch);
   void fail(const std::string& reason, ProbeFailure failure = ProbeFailure::unreachable);
   void disconnect(const std::string& reason, bool is_displaced = false);

@@ -28,7 +28,11 @@ void PeerLinks::send(node::PeerMessage message) {
   const auto found = peers_.find(node::receiver(message));
   if (found == peers_.end()) return;  // removed or not yet known; Raft retries
   found->second.outbox->push(std::move(message));
-  if (!std::exchange(is_pump_posted_, true)) loop_.post([this] { pump(); });
+
+  // One pump sends everything that is queued until it runs.
+  if (is_pump_posted_) return;
+  is_pump_posted_ = true;
+  loop_.post([this] { pump(); });
 }
 
 void PeerLinks::on_rejected(NodeId from, raft::MessageError reason) {
@@ -48,21 +52,27 @@ void PeerLinks::set_peers(const std::map<NodeId, std::string>& peers, const std:
     const auto found = peers.find(node);
     if (found == peers.end()) return false;
     if (node != options_.self) return true;
+    // This node links to its own listed address only if it has moved, to detect a duplicate there.
     return !options_.address.empty() && !found->second.empty() && found->second != options_.address;
   };
   std::erase_if(peers_, [&](const auto& entry) { return !is_peer(entry.first); });
+
   std::map<NodeId, std::pair<std::shared_ptr<PeerOutbox>, std::string>> current;
   std::set<NodeId> other_voters;
   for (const auto& [node, address] : peers) {
     if (node != options_.self && (voters.empty() || voters.contains(node))) other_voters.insert(node);
     if (!is_peer(node)) continue;
+
     Peer& peer = peers_.try_emplace(node, options_.link).first->second;
     // Ignore an unchanged address: the peer may have been found elsewhere since.
-    if (std::exchange(peer.address, address) != address) {
+    if (peer.address != address) {
+      peer.address = address;
       peer.identity.set_known_address(address.empty() ? peer.advertised.peer : address);
     }
     current.emplace(node, std::pair(peer.outbox, peer.identity.address()));
   }
+
+  // The links belong to the loop.
   loop_.post([this, current = std::move(current), other_voters = std::move(other_voters)] {
     other_voters_ = other_voters;
     std::erase_if(links_, [&](const auto& entry) { return !current.contains(entry.first); });
@@ -83,18 +93,9 @@ bool PeerLinks::is_from_removed_member(const FrameHeader& header) const {
   return is_same_cluster && std::ranges::count(removed_, header.from) > 0;
 }
 
-PeerLinks::Admission PeerLinks::admit(const FrameHeader& header) {
-  std::uint64_t known = 0;
-  if (!cluster_id_.compare_exchange_strong(known, header.cluster_id.value()) &&
-      known != header.cluster_id.value())
-    return {Verdict::wrong_cluster};
-  const std::lock_guard lock(mutex_);
-  auto found = peers_.find(header.from);
-  if (found == peers_.end()) {
-    if (header.address.empty() || peers_.size() >= limits::max_members) return {};
-    found = peers_.try_emplace(header.from, options_.link).first;
-  }
-  Peer& peer = found->second;
+// Decides whether the process that sent the frame is the peer, and records its addresses if so. Requires the
+// lock.
+PeerIdentity::Decision PeerLinks::identify_sender(const FrameHeader& header, Peer& peer) {
   if (peer.identity.address().empty()) peer.identity.set_known_address(header.address);
   const PeerIdentity::Decision decision =
       peer.identity.on_frame({header.process_id, header.address, header.confirmed}, net::steady_ms());
@@ -102,6 +103,7 @@ PeerLinks::Admission PeerLinks::admit(const FrameHeader& header) {
       decision == PeerIdentity::Decision::accept || decision == PeerIdentity::Decision::handshake;
   const bool needs_link_update =
       !is_admitted || !peer.outbox->is_online() || peer.advertised.peer != header.address;
+
   if (is_admitted) {
     peer.advertised = {.peer = header.address,
                        .client = header.client_address,
@@ -112,12 +114,32 @@ PeerLinks::Admission PeerLinks::admit(const FrameHeader& header) {
     peer.advertised_by = header.process_id;
     if (peer.address.empty()) peer.identity.set_known_address(header.address);
   }
+
+  // The frame shows that a process is running, so probe or reconnect without waiting for the backoff.
   if (needs_link_update) {
     loop_.post([this, node = header.from, outbox = peer.outbox, address = peer.identity.address()] {
       link(node, outbox, address);
       links_.at(node)->on_peer_activity();
     });
   }
+  return decision;
+}
+
+PeerLinks::Admission PeerLinks::admit(const FrameHeader& header) {
+  // A joining node adopts the cluster id of the first frame.
+  std::uint64_t known = 0;
+  const bool is_adopted = cluster_id_.compare_exchange_strong(known, header.cluster_id.value());
+  if (!is_adopted && known != header.cluster_id.value()) return {Verdict::wrong_cluster};
+
+  const std::lock_guard lock(mutex_);
+  auto found = peers_.find(header.from);
+  if (found == peers_.end()) {
+    if (header.address.empty() || peers_.size() >= limits::max_members) return {};
+    found = peers_.try_emplace(header.from, options_.link).first;
+  }
+  Peer& peer = found->second;
+
+  const PeerIdentity::Decision decision = identify_sender(header, peer);
   switch (decision) {
     case PeerIdentity::Decision::accept:
       return {};
@@ -134,7 +156,9 @@ PeerLinks::Admission PeerLinks::admit(const FrameHeader& header) {
 
 // Logs from the loop, because logging may be slow and the caller holds the lock.
 void PeerLinks::log_duplicate(const FrameHeader& header, const Peer& peer) {
-  if (std::exchange(rejected_process_id_, header.process_id) == header.process_id) return;
+  if (rejected_process_id_ == header.process_id) return;
+  rejected_process_id_ = header.process_id;
+
   std::string text = fmt::format(
       "node {0} is running twice, at {1} and at '{2}', because its data directory was copied. The process at "
       "{1} remains the member; the one at '{2}' is rejected. Stop it, restart it with an empty data "
@@ -147,6 +171,7 @@ void PeerLinks::on_response(NodeId node, const std::string& address,
                             const wire::peer::DeliverResponse& response, std::uint64_t sent_ms) {
   const auto responder = NodeId(static_cast<std::uint64_t>(response.node));
   const auto process_id = static_cast<std::uint64_t>(response.process_id);
+
   if (response.verdict == Verdict::removed && !is_removed_.exchange(true)) {
     options_.alarm(
         fmt::format("this node ({}) was removed from the cluster. It stays unready and keeps its data. To "
@@ -154,13 +179,17 @@ void PeerLinks::on_response(NodeId node, const std::string& address,
                     options_.self.value()));
   }
   if (responder != node || response.verdict == Verdict::wrong_cluster) return;  // a different node responded
+
   const std::lock_guard lock(mutex_);
   const auto found = peers_.find(node);
   if (found == peers_.end()) return;
   found->second.identity.on_response(address, process_id, sent_ms);
+
+  // This process must stop if another one responds at this node's address, or is the one that a peer accepts.
   const bool is_other = node == options_.self && process_id != options_.process_id;
-  if (!replaced_ && (is_other || response.verdict == Verdict::duplicate))
+  if (!replaced_ && (is_other || response.verdict == Verdict::duplicate)) {
     replaced_ = Replacement{is_other ? address : response.other_address, net::steady_ms()};
+  }
 }
 
 std::optional<std::string> PeerLinks::replaced_by() const {
@@ -175,6 +204,7 @@ bool PeerLinks::is_old_address_vacated() const {
   const auto self = peers_.find(options_.self);
   if (self == peers_.end()) return true;
   if (replaced_) return false;
+
   const PeerIdentity& old = self->second.identity;
   return old.process_id() == options_.process_id || old.is_closed(net::steady_ms()) ||
          old.is_abandoned(net::steady_ms());
@@ -217,6 +247,7 @@ FrameHeader PeerLinks::header(NodeId to) const {
     const auto found = links_.find(voter);
     return found != links_.end() && found->second->is_connected();
   });
+
   return {.cluster_id = cluster_id(),
           .from = options_.self,
           .to = to,
@@ -231,19 +262,17 @@ FrameHeader PeerLinks::header(NodeId to) const {
 }
 
 PeerLink::Context PeerLinks::link_context() {
+  const auto on_probe_failure = [this](NodeId peer, const std::string& address, ProbeFailure failure) {
+    const std::lock_guard lock(mutex_);
+    const auto found = peers_.find(peer);
+    if (found != peers_.end()) found->second.identity.on_probe_failure(address, failure, net::steady_ms());
+  };
+
   return {.loop = loop_,
           .options = options_.link,
           .header = [this](NodeId to) { return header(to); },
-          .on_response = [this](NodeId peer, const std::string& address,
-                                const wire::peer::DeliverResponse& response,
-                                std::uint64_t sent_ms) { on_response(peer, address, response, sent_ms); },
-          .on_probe_failure =
-              [this](NodeId peer, const std::string& address, ProbeFailure failure) {
-                const std::lock_guard lock(mutex_);
-                const auto found = peers_.find(peer);
-                if (found != peers_.end())
-                  found->second.identity.on_probe_failure(address, failure, net::steady_ms());
-              },
+          .on_response = std::bind_front(&PeerLinks::on_response, this),
+          .on_probe_failure = on_probe_failure,
           .log = options_.log};
 }
 

@@ -117,6 +117,7 @@ class PeerLinks final : public node::Transport {
   [[nodiscard]] FrameHeader header(NodeId to) const;
   void on_response(NodeId node, const std::string& address, const wire::peer::DeliverResponse& response,
                    std::uint64_t sent_ms);
+  [[nodiscard]] PeerIdentity::Decision identify_sender(const FrameHeader& header, Peer& peer);
   void log_duplicate(const FrameHeader& header, const Peer& peer);
 
   const Options options_;

@@ -21,6 +21,8 @@ void PeerQueue::push(node::PeerMessage message) {
     ++dropped_;
     return;
   }
+
+  // Make space by dropping older messages, the bulky lanes first.
   if (!online_ && small_.size() >= limits_.max_offline_messages) drop_first(small_);
   const auto is_full = [&] {
     return messages() >= limits_.max_messages || bytes_ + bytes > limits_.max_bytes;
@@ -30,6 +32,7 @@ void PeerQueue::push(node::PeerMessage message) {
     drop_all(chunks_);
   }
   if (is_full()) drop_all(small_);
+
   lane.push_back({std::move(message), bytes});
   bytes_ += bytes;
 }
@@ -37,10 +40,11 @@ void PeerQueue::push(node::PeerMessage message) {
 PeerQueue::Batch PeerQueue::take(std::size_t max_bytes, bool with_chunk) {
   Batch batch;
   for (Lane* lane : {&small_, &appends_}) {
-    for (bool first = true; !lane->empty() && (first || batch.bytes + lane->front().bytes <= max_bytes);
-         first = false)
-      move_first(*lane, batch);
+    // The first message of a lane is taken whatever its size, so that neither lane starves.
+    if (!lane->empty()) move_first(*lane, batch);
+    while (!lane->empty() && batch.bytes + lane->front().bytes <= max_bytes) move_first(*lane, batch);
   }
+
   if (with_chunk && !chunks_.empty()) {
     move_first(chunks_, batch);
     batch.chunks = 1;

@@ -53,10 +53,12 @@ void PeerService::on_start(const std::vector<std::shared_ptr<net::Io>>& ios) {
 std::string PeerService::call(net::Io& io, CallId id, net::Bytes message) {
   namespace protocol = apache::thrift::protocol;
   using apache::thrift::TApplicationException;
+
   Codec& codec = codecs_[id.io];
   const auto head = codec.reader.begin(message);
   if (!head || head->type != protocol::T_CALL) return "the message is not a call in Thrift's binary protocol";
   id.seqid = head->seqid;
+
   // These two functions capture by value, because the response to a join request comes later.
   const auto respond = [&codec, &io, id, name = std::string(head->name.substr(0, 64))](
                            protocol::TMessageType type, const auto& body) {
@@ -70,6 +72,7 @@ std::string PeerService::call(net::Io& io, CallId id, net::Bytes message) {
     result.__isset.success = true;
     respond(protocol::T_REPLY, result);
   };
+
   if (head->name == "deliver") {
     wire::peer::Peer_deliver_args arguments;
     if (std::string error = codec.reader.read(arguments); !error.empty()) return error;
@@ -83,6 +86,8 @@ std::string PeerService::call(net::Io& io, CallId id, net::Bytes message) {
     if (std::string error = codec.reader.read(arguments); !error.empty()) return error;
     const net::Peer* const peer = io.peer(id);
     if (peer == nullptr) return {};
+
+    // The result may arrive on any thread, but only the connection's I/O thread may respond.
     join(*peer, arguments.request, [reply, thread = ios_[id.io]](JoinResult result) {
       wire::peer::JoinResponse response;
       response.blocked_on = std::move(result.blocked_on);
@@ -99,7 +104,11 @@ void PeerService::join(const net::Peer& peer, const wire::peer::JoinRequest& req
                        const std::function<void(JoinResult)>& done) {
   const NodeId node(static_cast<std::uint64_t>(request.node));
   const auto endpoint = parse_peer_address(request.address);
-  if (node.is_zero() || !endpoint) return done({"the node id or the peer address is invalid"});
+  if (node.is_zero() || !endpoint) {
+    done({.blocked_on = "the node id or the peer address is invalid"});
+    return;
+  }
+
   const std::string address = to_string(*endpoint);
   const auto finish = [this, done, node, address](JoinResult result) {
     if (result.is_rejected) {
@@ -108,13 +117,20 @@ void PeerService::join(const net::Peer& peer, const wire::peer::JoinRequest& req
     }
     done(std::move(result));
   };
+
   if (peer.is_node && !peer.certificate_covers(endpoint->host)) {
-    return finish(
-        {fmt::format("the node's certificate is not valid for {}; issue one that is", endpoint->host), true});
+    finish({.blocked_on =
+                fmt::format("the node's certificate is not valid for {}; issue one that is", endpoint->host),
+            .is_rejected = true});
+    return;
   }
+
   const std::shared_lock lock(delivery_mutex_);
-  if (!join_) return finish({"the member is starting or stopping"});
-  join_({node, address, peer.is_node}, finish);
+  if (!join_) {
+    finish({.blocked_on = "the member is starting or stopping"});
+    return;
+  }
+  join_({.node = node, .address = address, .is_verified = peer.is_node}, finish);
 }
 
 // A rejected node repeats its request several times a second.
@@ -123,21 +139,24 @@ void PeerService::log_join_rejection(const LogLine& line) {
   {
     const std::lock_guard lock(mutex_);
     if (logged_join_rejections_.size() >= max_remembered) logged_join_rejections_.clear();
-    if (!logged_join_rejections_.insert(line).second) return;
+    const bool is_new = logged_join_rejections_.insert(line).second;
+    if (!is_new) return;
   }
   join_log_(line);
 }
 
 wire::peer::DeliverResponse PeerService::deliver(const std::string& frame) {
-  wire::peer::DeliverResponse delivered;
   const PeerLinks::Admission admission = handle_frame(frame);
+
+  wire::peer::DeliverResponse delivered;
   delivered.verdict = admission.verdict;
   delivered.node = static_cast<std::int64_t>(self_.value());
   delivered.__set_process_id(static_cast<std::int64_t>(process_id_));
   if (!admission.other_address.empty()) delivered.__set_other_address(admission.other_address);
+
   const std::lock_guard lock(mutex_);
   ++stats_.frames;
-  stats_.rejected += delivered.verdict == Verdict::accepted ? 0 : 1;
+  if (delivered.verdict != Verdict::accepted) ++stats_.rejected;
   return delivered;
 }
 
@@ -148,14 +167,15 @@ PeerLinks::Admission PeerService::handle_frame(const std::string& frame) {
     return {Verdict::corrupt};
   }
   const FrameHeader& header = reader->header();
+
   const std::shared_lock lock(delivery_mutex_);
   // Checked first, because the members that a removed node remembers may all have been replaced.
   if (links_ != nullptr && links_->is_from_removed_member(header)) return {Verdict::removed};
+
   if (header.to != self_) {
     log_rejection(
         fmt::format("node {} at '{}' sent this node ({}) a message for node {}; unless this node replaces "
-                    "that one, correct that member's peer "
-                    "address, or start the right node here",
+                    "that one, correct that member's peer address, or start the right node here",
                     header.from.value(), header.address, self_.value(), header.to.value()));
     return {Verdict::wrong_receiver};
   }
@@ -168,6 +188,7 @@ PeerLinks::Admission PeerService::handle_frame(const std::string& frame) {
         header.address, self_.value()));
     return {Verdict::wrong_receiver};
   }
+
   if (links_ == nullptr) return {Verdict::not_ready};
   PeerLinks::Admission admission = links_->admit(header);
   if (admission.verdict == Verdict::wrong_cluster) {
@@ -180,7 +201,11 @@ PeerLinks::Admission PeerService::handle_frame(const std::string& frame) {
         header.from.value(), header.address, describe(header.cluster_id), describe(links_->cluster_id())));
   }
   if (admission.verdict != Verdict::accepted) return admission;
-  if (!admission.accepts_messages) return {reader->next() ? Verdict::not_ready : Verdict::accepted};
+
+  if (!admission.accepts_messages) {
+    const bool has_messages = reader->next().has_value();
+    return {has_messages ? Verdict::not_ready : Verdict::accepted};
+  }
   return {deliver_messages(*reader)};
 }
 
@@ -188,6 +213,8 @@ Verdict::type PeerService::deliver_messages(FrameReader& reader) {
   std::vector<node::PeerMessage> messages;
   while (auto message = reader.next()) messages.push_back(*std::move(message));
   const bool accepted = messages.empty() || deliver_(std::move(messages));
+
+  // The messages before a corrupt one have valid checksums, so they were delivered anyway.
   if (reader.is_corrupt()) {
     log_rejection(fmt::format("frame from node {} at '{}' is corrupt", reader.header().from.value(),
                               reader.header().address));
