@@ -78,6 +78,7 @@ std::optional<EntryInfo> decode_attempt(const Entry& entry) {
   AttemptEntry decoded;
   if (!machine::decode_struct(entry.bytes, decoded)) return std::nullopt;
   decoded.attempt.at_ms = static_cast<std::int64_t>(entry.timestamp_ms);
+
   wire::SagaInfo saga;
   saga.saga = to_string(decoded.saga);
   saga.name = std::move(decoded.saga_name);

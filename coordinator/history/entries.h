@@ -48,7 +48,8 @@ void append(std::string& entries, const Entry& entry);
 [[nodiscard]] std::optional<wire::HistoryGap> decode_gap(const Entry& entry);
 
 using EntryInfo = std::variant<wire::TransactionInfo, wire::SagaInfo>;
-// Decodes an entry for the API. Returns nullopt for a gap, or if the entry is malformed or from a newer version.
+// Decodes an entry for the API. Returns nullopt for a gap, or if the entry is malformed or from a newer
+// version.
 [[nodiscard]] std::optional<EntryInfo> decode_entry(const Entry& entry);
 
 }  // namespace vow::history

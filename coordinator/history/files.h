@@ -36,7 +36,8 @@ class FileSeries {
   // Opens the series, and truncates the last file after its last intact block.
   [[nodiscard]] static storage::Result<FileSeries> open(storage::Disk& disk, Options options);
 
-  // Visits the entries of all intact blocks without modifying the series. Returns the names of the damaged files.
+  // Visits the entries of all intact blocks without modifying the series. Returns the names of the damaged
+  // files.
   [[nodiscard]] static storage::Result<std::vector<std::string>> salvage(
       storage::Disk& disk, const std::string& name, std::uint64_t since_ms,
       const std::function<void(std::string_view entries)>& visit);

@@ -26,7 +26,8 @@ struct StoreOptions {
   LogSink warn = [](const LogLine&) {};
 };
 
-// Search callbacks run on `loop`, which must outlive the store. Destroying the store flushes the buffered entries.
+// Search callbacks run on `loop`, which must outlive the store. Destroying the store flushes the buffered
+// entries.
 [[nodiscard]] std::unique_ptr<services::HistorySink> open_store(StoreOptions options,
                                                                 std::unique_ptr<storage::Disk> disk,
                                                                 services::Loop& loop);

@@ -65,6 +65,7 @@ void ResultMerger::add(wire::TransactionInfo transaction) {
     existing = std::move(transaction);
     return;
   }
+
   if (existing.state.empty()) existing.end_time_ms = transaction.end_time_ms;
   move_if_empty(existing.state, transaction.state);
   move_if_empty(existing.reason, transaction.reason);
@@ -82,9 +83,12 @@ void ResultMerger::add(wire::SagaInfo saga) {
     existing = std::move(saga);
     return;
   }
+
   append_unique(existing.attempts, saga.attempts);
   std::sort(existing.attempts.begin(), existing.attempts.end(),
             [](const auto& a, const auto& b) { return a.at_ms < b.at_ms; });
+
+  // The entry of the finished saga replaces everything but the collected attempts.
   if (has_only_attempts(saga)) return;
   saga.attempts = std::move(existing.attempts);
   existing = std::move(saga);
@@ -93,17 +97,23 @@ void ResultMerger::add(wire::SagaInfo saga) {
 void ResultMerger::move_to(wire::SearchHistoryResponse& history, std::size_t limit) {
   history.transactions = sorted(transactions_);
   history.sagas = sorted(sagas_);
+
   while (history.transactions.size() + history.sagas.size() > limit) {
     const bool saga_is_older = history.transactions.empty() ||
                                (!history.sagas.empty() &&
                                 end_time_ms(history.sagas.back()) < end_time_ms(history.transactions.back()));
-    saga_is_older ? history.sagas.pop_back() : history.transactions.pop_back();
+    if (saga_is_older) {
+      history.sagas.pop_back();
+    } else {
+      history.transactions.pop_back();
+    }
   }
 }
 
 Search::Search(wire::SearchHistoryRequest request) : request_(std::move(request)) {
-  if (const auto first = txn::parse_xid(first_attempt_xid(request_.label)))
-    first_attempt_bytes_ = encoded_xid(*first);
+  const auto first_attempt = txn::parse_xid(first_attempt_xid(request_.label));
+  if (first_attempt) first_attempt_bytes_ = encoded_xid(*first_attempt);
+
   if (!request_.__isset.id) return;
   xid_ = sagas::parse_saga_id(request_.id).value_or(sagas::SagaId()).xid;
   xid_bytes_ = encoded_xid(*xid_);
@@ -112,20 +122,28 @@ Search::Search(wire::SearchHistoryRequest request) : request_(std::move(request)
 Search::Span Search::begin(Series series) {
   earlier_results_ = results_.size();
   bytes_ = 0;
+
   constexpr Span empty_span{.since_ms = 1, .until_ms = 0};
   const bool wants_sagas =
       !request_.key.empty() || (request_.__isset.kind && request_.kind == wire::HistoryKind::saga);
   const bool wants_committed = !request_.__isset.state || request_.state == name(txn::Verdict::committed);
   const bool is_in_commits = wants_committed && !wants_sagas;
-  if (series == Series::commits && !is_in_commits) return span_ = empty_span;
+  if (series == Series::commits && !is_in_commits) {
+    span_ = empty_span;
+    return span_;
+  }
+
   span_ = {.since_ms = static_cast<std::uint64_t>(request_.since_ms),
            .until_ms = request_.until_ms == 0 ? std::numeric_limits<std::uint64_t>::max() - tolerance_ms
                                               : static_cast<std::uint64_t>(request_.until_ms)};
+
+  // An xid contains its begin time and its deadline, which narrow the span.
   if (xid_) {
     span_.since_ms = std::max(span_.since_ms, xid_->begin_ms - std::min(xid_->begin_ms, tolerance_ms));
     // A transaction cannot commit after its deadline.
-    if (series == Series::commits)
+    if (series == Series::commits) {
       span_.until_ms = std::min(span_.until_ms, xid_->deadline_ms() + tolerance_ms);
+    }
   }
   return span_;
 }
@@ -142,20 +160,24 @@ bool Search::scan(std::string_view entries) {
   for (auto entry = parsed.rbegin(); entry != parsed.rend(); ++entry) {
     if (entry->kind == Kind::gap) {
       const std::optional<wire::HistoryGap> gap = decode_gap(*entry);
-      if (gap && static_cast<std::uint64_t>(gap->from_ms) <= span_.until_ms &&
-          entry->timestamp_ms >= span_.since_ms)
-        gaps_.push_back(*gap);
+      const bool overlaps = gap && static_cast<std::uint64_t>(gap->from_ms) <= span_.until_ms &&
+                            entry->timestamp_ms >= span_.since_ms;
+      if (overlaps) gaps_.push_back(*gap);
       continue;
     }
+
     if (entry->timestamp_ms < span_.since_ms || entry->timestamp_ms > span_.until_ms) continue;
     reached_ms_ = entry->timestamp_ms;
     if (!may_match(*entry)) continue;
     auto info = decode_entry(*entry);
     if (!info || !std::visit([this](const auto& value) { return matches(value); }, *info)) continue;
+
     // A result is computed, and can be much larger than its entry.
     if (const auto* saga = std::get_if<wire::SagaInfo>(&*info)) bytes_ += saga->result.size();
     std::visit([this](auto& value) { results_.add(std::move(value)); }, *info);
     bytes_ += entry->bytes.size();
+
+    // A search by id ignores the limit, because the entries of its one result must all be merged.
     const bool is_enough =
         !xid_ && results_.size() - earlier_results_ >= static_cast<std::size_t>(request_.limit);
     if (is_enough || bytes_ >= max_result_bytes) return false;
@@ -168,9 +190,12 @@ bool Search::may_match(const Entry& entry) const {
   const bool is_saga = entry.kind == Kind::saga || entry.kind == Kind::attempt;
   if (request_.__isset.kind && (request_.kind == wire::HistoryKind::saga) != is_saga) return false;
   if (xid_ && !contains_bytes(entry.bytes, xid_bytes_)) return false;
-  if (!contains_bytes(entry.bytes, request_.label) &&
-      (first_attempt_bytes_.empty() || !contains_bytes(entry.bytes, first_attempt_bytes_)))
-    return false;
+
+  const bool may_have_label =
+      contains_bytes(entry.bytes, request_.label) ||
+      (!first_attempt_bytes_.empty() && contains_bytes(entry.bytes, first_attempt_bytes_));
+  if (!may_have_label) return false;
+
   return contains_bytes(entry.bytes, request_.name) && contains_bytes(entry.bytes, request_.resource) &&
          contains_bytes(entry.bytes, request_.text) && contains_bytes(entry.bytes, request_.key);
 }
@@ -178,16 +203,21 @@ bool Search::may_match(const Entry& entry) const {
 bool Search::matches(const wire::TransactionInfo& transaction) const {
   if (request_.__isset.id && transaction.xid != request_.id) return false;
   if (!request_.key.empty()) return false;
-  if (!matches_label(transaction.labels, request_.label) &&
-      transaction.xid != first_attempt_xid(request_.label))
-    return false;
   if (request_.__isset.name && transaction.name != request_.name) return false;
-  if (request_.__isset.state && transaction.state != request_.state &&
-      (request_.state != "forced" || transaction.forced.empty()))
-    return false;
-  return !request_.__isset.resource ||
-         std::any_of(transaction.branches.begin(), transaction.branches.end(),
-                     [&](const wire::BranchInfo& entry) { return entry.resource == request_.resource; });
+
+  // The first attempt of a retried transaction is named by the retry label, but does not have it.
+  const bool has_label = matches_label(transaction.labels, request_.label) ||
+                         transaction.xid == first_attempt_xid(request_.label);
+  if (!has_label) return false;
+
+  if (request_.__isset.state) {
+    const bool matches_forced = request_.state == "forced" && !transaction.forced.empty();
+    if (transaction.state != request_.state && !matches_forced) return false;
+  }
+
+  if (!request_.__isset.resource) return true;
+  return std::any_of(transaction.branches.begin(), transaction.branches.end(),
+                     [&](const wire::BranchInfo& branch) { return branch.resource == request_.resource; });
 }
 
 // A step attempt matches by itself only in a search by id or by text.
@@ -198,10 +228,11 @@ bool Search::matches(const wire::SagaInfo& saga) const {
   if (!matches_label(saga.labels, request_.label)) return false;
   if (request_.__isset.name && saga.name != request_.name) return false;
   if (request_.__isset.state && saga.state != request_.state) return false;
-  return !request_.__isset.resource ||
-         std::any_of(saga.steps.begin(), saga.steps.end(), [&](const wire::StepInfo& entry) {
-           return entry.call.starts_with(request_.resource + "/");
-         });
+
+  if (!request_.__isset.resource) return true;
+  return std::any_of(saga.steps.begin(), saga.steps.end(), [&](const wire::StepInfo& step) {
+    return step.call.starts_with(request_.resource + "/");
+  });
 }
 
 void Search::move_to(wire::SearchHistoryResponse& history) {
