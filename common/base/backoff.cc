@@ -6,8 +6,11 @@ namespace vow {
 
 std::uint64_t max_backoff_ms(const BackoffOptions& options, std::uint32_t failures) {
   VOW_CHECK(failures > 0, "a backoff requires at least one failure");
+
+  // Shift the cap down for the comparison, because shifting the delay up could overflow.
   const std::uint32_t doublings = std::min<std::uint32_t>(failures - 1, 63);
-  return options.first_ms > options.cap_ms >> doublings ? options.cap_ms : options.first_ms << doublings;
+  if (options.first_ms > (options.cap_ms >> doublings)) return options.cap_ms;
+  return options.first_ms << doublings;
 }
 
 std::uint64_t backoff_ms(const BackoffOptions& options, std::uint32_t failures, Random& random) {

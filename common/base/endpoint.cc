@@ -15,17 +15,26 @@ constexpr std::string_view ipv6_characters = "0123456789abcdefABCDEF:.%";
 constexpr std::string_view host_name_characters =
     "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ.-_";
 
+NodeAddress::Protocol protocol_of_scheme(std::string_view text) {
+  if (text.starts_with("http://") || text.starts_with("https://")) return NodeAddress::Protocol::http;
+  if (text.starts_with("vow://")) return NodeAddress::Protocol::client;
+  return NodeAddress::Protocol::unspecified;
+}
+
 std::optional<NodeAddress> parse_node_address(std::string_view text) {
   using enum NodeAddress::Protocol;
-  const auto protocol = text.starts_with("http://") || text.starts_with("https://") ? http
-                        : text.starts_with("vow://")                                ? client
-                                                                                    : unspecified;
+  const NodeAddress::Protocol protocol = protocol_of_scheme(text);
   if (protocol != unspecified) {
     text.remove_prefix(text.find("//") + 2);
     if (text.ends_with('/')) text.remove_suffix(1);
   }
-  if (const auto without_port = parse_endpoint(fmt::format("{}:0", text)))
+
+  // The text has no port if it is valid with one appended.
+  if (const auto without_port = parse_endpoint(fmt::format("{}:0", text))) {
     return NodeAddress{protocol, without_port->host, std::nullopt};
+  }
+
+  // Without a scheme, a default port implies its protocol.
   const auto endpoint = parse_endpoint(text);
   if (!endpoint) return std::nullopt;
   NodeAddress address{protocol, endpoint->host, endpoint->port};
@@ -50,14 +59,18 @@ Result<Endpoint, std::string> parse_host_port(std::string_view text,
   const std::string_view host = text.substr(0, text.find(in_brackets ? ']' : ':'));
   if (in_brackets && host.size() == text.size()) return Failure{std::string("missing ']'")};
   if (host.empty()) return Failure{std::string("missing host")};
+
   const std::size_t invalid = host.find_first_not_of(in_brackets ? ipv6_characters : host_name_characters);
-  if (invalid != std::string_view::npos)
+  if (invalid != std::string_view::npos) {
     return Failure{fmt::format("'{}' is not allowed in a host name", host[invalid])};
+  }
 
   text.remove_prefix(host.size() + (in_brackets ? 1 : 0));
   if (text.empty() && default_port) return Endpoint{std::string(host), *default_port};
-  if (!in_brackets && std::count(text.begin(), text.end(), ':') > 1)
+  if (!in_brackets && std::count(text.begin(), text.end(), ':') > 1) {
     return Failure{std::string("an IPv6 address must be in brackets")};
+  }
+
   const auto port = parse_number(text.starts_with(':') ? text.substr(1) : std::string_view());
   if (!port || *port > UINT16_MAX) return Failure{std::string("port must be a number from 1 to 65535")};
   return Endpoint{std::string(host), static_cast<std::uint16_t>(*port)};
@@ -103,6 +116,7 @@ Result<std::vector<NodeAddress>, AddressError> parse_node_addresses(std::string_
 Result<std::vector<std::string>, AddressError> parse_client_addresses(std::string_view text) {
   const auto addresses = parse_node_addresses(text);
   if (!addresses) return Failure{addresses.error()};
+
   std::vector<std::string> usable;
   std::vector<std::string> suggested;
   for (const NodeAddress& address : *addresses) {
@@ -110,6 +124,7 @@ Result<std::vector<std::string>, AddressError> parse_client_addresses(std::strin
     suggested.push_back("vow://" + to_string(Endpoint{address.host, default_client_port}));
   }
   if (!usable.empty()) return usable;
+
   return Failure{AddressError{
       fmt::format("'{}' names only the HTTP API, but the SDK connects to the client port", text),
       fmt::format("set VOW_ENDPOINTS={}, or use the CLIENT addresses that `vow cluster members` lists",
@@ -118,6 +133,7 @@ Result<std::vector<std::string>, AddressError> parse_client_addresses(std::strin
 
 Result<std::vector<ClusterEndpoints>, AddressError> split_clusters(std::string_view text) {
   if (text.find_first_of("=;") == text.npos) return std::vector{ClusterEndpoints{{}, std::string(text)}};
+
   std::vector<ClusterEndpoints> clusters;
   for (const std::string_view group : split_at(text, ';')) {
     const std::size_t equals = group.find('=');
@@ -128,9 +144,11 @@ Result<std::vector<ClusterEndpoints>, AddressError> split_clusters(std::string_v
           AddressError{fmt::format("'{}' does not begin with the name of a cluster", trim_blanks(group)),
                        "list several clusters as NAME=HOST,HOST;NAME=HOST,HOST"}};
     }
-    if (std::ranges::count(clusters, name, &ClusterEndpoints::name) > 0)
+    if (std::ranges::count(clusters, name, &ClusterEndpoints::name) > 0) {
       return Failure{AddressError{fmt::format("the cluster '{}' is listed twice", name),
                                   "give each cluster its own name"}};
+    }
+
     clusters.push_back({name, std::string(trim_blanks(group.substr(equals + 1)))});
   }
   return clusters;

@@ -13,19 +13,26 @@ namespace {
 
 constexpr std::string_view replacement = "\xef\xbf\xbd";
 
+// Returns the length of a multibyte UTF-8 sequence from its first byte, or 0 if no sequence starts with it.
+std::size_t utf8_declared_size(unsigned char first) {
+  if (first >= 0xc2 && first <= 0xdf) return 2;
+  if (first >= 0xe0 && first <= 0xef) return 3;
+  if (first >= 0xf0 && first <= 0xf4) return 4;
+  return 0;
+}
+
 // Returns the length of the first UTF-8 sequence in `text`, or 0 if it is invalid.
 std::size_t utf8_size(std::string_view text) {
   const auto byte = [&](std::size_t i) { return static_cast<unsigned char>(text[i]); };
   const unsigned char first = byte(0);
   if (first < 0x80) return 1;
-  const std::size_t size = first >= 0xc2 && first <= 0xdf   ? 2
-                           : first >= 0xe0 && first <= 0xef ? 3
-                           : first >= 0xf0 && first <= 0xf4 ? 4
-                                                            : 0;
+
+  const std::size_t size = utf8_declared_size(first);
   if (size == 0 || text.size() < size) return 0;
   for (std::size_t i = 1; i < size; ++i) {
     if ((byte(i) & 0xc0) != 0x80) return 0;
   }
+
   // Reject overlong forms, surrogates, and code points above U+10FFFF.
   const bool is_invalid = (first == 0xe0 && byte(1) < 0xa0) || (first == 0xed && byte(1) > 0x9f) ||
                           (first == 0xf0 && byte(1) < 0x90) || (first == 0xf4 && byte(1) > 0x8f);
@@ -79,17 +86,24 @@ std::vector<std::string_view> split_at(std::string_view text, char separator) {
 std::optional<std::uint64_t> parse_number(std::string_view text) {
   std::uint64_t number = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  return error == std::errc() && end == text.data() + text.size() ? std::optional(number) : std::nullopt;
+  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
+  return number;
 }
 
 std::size_t edit_distance(std::string_view a, std::string_view b) {
+  // After step i, row[j] is the distance between the first i characters of `a` and the first j of `b`.
   std::vector<std::size_t> row(b.size() + 1);
   std::iota(row.begin(), row.end(), std::size_t{0});
+
   for (std::size_t i = 1; i <= a.size(); ++i) {
-    std::size_t diagonal = std::exchange(row[0], i);
+    std::size_t diagonal = row[0];
+    row[0] = i;
     for (std::size_t j = 1; j <= b.size(); ++j) {
       const std::size_t replaced = diagonal + (a[i - 1] == b[j - 1] ? 0 : 1);
-      diagonal = std::exchange(row[j], std::min({row[j] + 1, row[j - 1] + 1, replaced}));
+      const std::size_t deleted = row[j] + 1;
+      const std::size_t inserted = row[j - 1] + 1;
+      diagonal = row[j];
+      row[j] = std::min({deleted, inserted, replaced});
     }
   }
   return row.back();
@@ -98,6 +112,8 @@ std::size_t edit_distance(std::string_view a, std::string_view b) {
 std::optional<std::string> closest_match(std::string_view word, const std::vector<std::string>& known) {
   constexpr std::size_t max_word_size = 64;  // longer input is not a typo
   if (word.size() > max_word_size) return std::nullopt;
+
+  // Allow one edit for every three characters, or at least two, but never one for each of the candidate's.
   std::optional<std::string> best;
   std::size_t best_edits = std::max<std::size_t>(2, word.size() / 3) + 1;
   for (const std::string& candidate : known) {
@@ -112,8 +128,9 @@ std::optional<std::string> closest_match(std::string_view word, const std::vecto
 std::string unknown_name_error(std::string_view kind, std::string_view word,
                                const std::vector<std::string>& known) {
   const std::string prefix = fmt::format("unknown {} {}", kind, quoted(word));
-  if (const auto suggestion = closest_match(word, known))
+  if (const auto suggestion = closest_match(word, known)) {
     return fmt::format("{}; did you mean \"{}\"?", prefix, *suggestion);
+  }
   if (known.empty()) return fmt::format("{}; none is expected here", prefix);
   return fmt::format("{}; expected one of: {}", prefix, fmt::join(known, ", "));
 }

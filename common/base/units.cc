@@ -31,6 +31,7 @@ std::optional<std::uint64_t> parse(std::string_view text, std::span<const Unit> 
   if (digits == std::string_view::npos) digits = text.size();
   const auto number = parse_number(text.substr(0, digits));
   if (!number) return std::nullopt;
+
   const std::string_view name = text.substr(digits);
   for (const Unit& unit : units) {
     if (unit.name != name) continue;
@@ -64,6 +65,7 @@ std::string format_size(std::uint64_t bytes) { return format(bytes, size_units);
 std::string humanize_duration(std::uint64_t ms) {
   if (ms < 1000) return fmt::format("{}ms", ms);
   if (ms < 10'000) return fmt::format("{:.1f}s", static_cast<double>(ms) / 1000);
+
   const std::uint64_t s = ms / 1000;
   if (s < 60) return fmt::format("{}s", s);
   if (s < 3600) return fmt::format("{}m {}s", s / 60, s % 60);

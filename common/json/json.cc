@@ -16,7 +16,8 @@ template <class Integer>
 std::optional<Integer> to_integer(std::string_view text) {
   Integer number = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  return error == std::errc() && end == text.data() + text.size() ? std::optional(number) : std::nullopt;
+  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
+  return number;
 }
 
 struct Converter {
@@ -32,11 +33,13 @@ struct Converter {
       if (const auto number = to_integer<Poco::UInt64>(text.view())) return *number;
     }
     if (text.type() == Text::Type::number || levels == 0) return Raw{text.compact()};
+
     if (text.type() == Text::Type::array) {
       Array array = new Poco::JSON::Array;
       for (const Text& element : text.elements()) array->add(convert(element, levels - 1));
       return array;
     }
+
     Object object = new Poco::JSON::Object(object_options);
     for (const auto& [name, member] : text.members()) {
       if (object->has(name)) error = fmt::format("duplicate field {}", vow::quoted(name));
@@ -49,6 +52,7 @@ struct Converter {
 Result<void, std::string> parse_levels(std::string_view source, std::size_t levels, Value& to) {
   const auto text = Text::parse(source, max_document_depth);
   if (!text) return Failure{text.error()};
+
   Converter converter;
   to = converter.convert(*text, levels);
   if (!converter.error.empty()) return Failure{converter.error};
@@ -59,15 +63,17 @@ Result<void, std::string> parse_levels(std::string_view source, std::size_t leve
 
 Result<Object, std::string> parse_object(std::string_view text, std::size_t levels) {
   if (text.find_first_not_of(" \t\r\n") == std::string_view::npos) return Object(new Poco::JSON::Object);
+
   Value value;
-  if (const auto parsed = parse_levels(text, levels, value); !parsed)
+  if (const auto parsed = parse_levels(text, levels, value); !parsed) {
     return Failure{"the body is not a valid JSON object: " + parsed.error()};
+  }
   if (value.type() == typeid(Object)) return value.extract<Object>();
   return Failure{std::string("the body is JSON, but not an object: expected {\"field\": value, …}")};
 }
 
 Result<void, std::string> expand(const Value& from, Value& to) {
-  if (from.type() == typeid(Raw)) return parse_levels(from.extract<Raw>().text, 1, to);
+  if (from.type() == typeid(Raw)) return parse_levels(from.extract<Raw>().text, /*levels=*/1, to);
   to = from;
   return {};
 }
@@ -78,7 +84,7 @@ Value to_ordered_value(const Text& text) {
 
 std::string print(const Value& value) {
   std::ostringstream text;
-  Poco::JSON::Stringifier::stringify(value, text, 0, -1, Poco::JSON_WRAP_STRINGS);
+  Poco::JSON::Stringifier::stringify(value, text, /*indent=*/0, /*step=*/-1, Poco::JSON_WRAP_STRINGS);
   return text.str();
 }
 

@@ -40,25 +40,38 @@ void Acceptor::accept() {
     // The process is out of file descriptors or memory. An immediate retry would spin.
     reject(fmt::format("{}; check the open file limit", std::strerror(errno)));
     acceptable_.disable();
-    return retry_.enable_after(retry_ms);
+    retry_.enable_after(retry_ms);
+    return;
   }
+
   // An eviction frees a descriptor below the limit, to which the new connection moves.
-  if (socket.get() >= options_.max_descriptors && callbacks_.evict())
+  if (socket.get() >= options_.max_descriptors && callbacks_.evict()) {
     socket = Socket(::fcntl(socket.get(), F_DUPFD_CLOEXEC, 0));
-  if (!socket.is_open() || socket.get() >= options_.max_descriptors) {
-    return reject(
-        "too many open files; the remaining descriptors are reserved for the node: raise the limit "
-        "(LimitNOFILE, "
-        "ulimit -n)");
   }
+  if (!socket.is_open() || socket.get() >= options_.max_descriptors) {
+    reject(
+        "too many open files; the remaining descriptors are reserved for the node: "
+        "raise the limit (LimitNOFILE, ulimit -n)");
+    return;
+  }
+
+  // With TLS, admission and capacity are checked after the handshake.
   set_connection_options(socket);
   Peer peer{.address = remote_address(socket)};
-  if (!options_.tls && !options_.admits(peer)) return void(++rejected_);
+  if (!options_.tls && !options_.admits(peer)) {
+    ++rejected_;
+    return;
+  }
   const bool is_stranger = options_.tls || options_.requires_authentication;
   if (!is_stranger && !has_capacity()) return;
+
   auto slot = std::make_shared<ConnectionSlot>(table_, socket.get(), peer.address, is_stranger);
   Transport transport{.socket = std::move(socket), .peer = std::move(peer), .slot = std::move(slot)};
-  options_.tls ? start_handshake(std::move(transport)) : admit(std::move(transport));
+  if (options_.tls) {
+    start_handshake(std::move(transport));
+  } else {
+    admit(std::move(transport));
+  }
 }
 
 void Acceptor::start_handshake(Transport transport) {
@@ -69,7 +82,12 @@ void Acceptor::start_handshake(Transport transport) {
       if (!result.error().empty()) options_.on_handshake_failure(address, result.error());
       return;
     }
-    if (!options_.admits(result->peer)) return void(++rejected_);
+    if (!options_.admits(result->peer)) {
+      ++rejected_;
+      return;
+    }
+
+    // A connection that must still authenticate remains a stranger.
     result->slot->end_silence();
     if (!options_.requires_authentication || result->peer.is_node) {
       if (!has_capacity()) return;
@@ -77,6 +95,7 @@ void Acceptor::start_handshake(Transport transport) {
     }
     admit(*std::move(result));
   };
+
   const Handshake::Options options{.requires_node = options_.requires_node,
                                    .timeout_ms = options_.handshake_timeout_ms,
                                    .on_hello = [slot = transport.slot.get()] { slot->end_silence(); }};
@@ -84,7 +103,10 @@ void Acceptor::start_handshake(Transport transport) {
 }
 
 bool Acceptor::has_capacity() {
-  if (table_->stats().admitted.connections < options_.max_connections || callbacks_.evict()) return true;
+  if (table_->stats().admitted.connections < options_.max_connections) return true;
+  const bool evicted = callbacks_.evict();
+  if (evicted) return true;
+
   reject(fmt::format("the limit of {} connections is reached", options_.max_connections));
   return false;
 }

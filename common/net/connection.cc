@@ -27,8 +27,10 @@ void Connection::close(std::string_view reason) {
   if (state_ == State::closed) return;
   state_ = State::closed;
   stream_.pause_reading();
+
   io_.stats().calls_in_flight.subtract(calls_in_flight_);
   for (const Buffer buffer : {Buffer::partial, Buffer::unsent}) static_cast<void>(slot().charge(buffer, 0));
+
   if (!reason.empty()) {
     core_.log(fmt::format("closed the connection from {}: {}", peer().address, reason));
     io_.stats().dropped.add(1);
@@ -43,13 +45,15 @@ void Connection::on_data(Bytes input) {
 }
 
 void Connection::on_sent() {
-  last_write_ms_ = last_activity_ms_ = coarse_ms();
+  last_activity_ms_ = coarse_ms();
+  last_write_ms_ = last_activity_ms_;
   io_.schedule(*this);
 }
 
 void Connection::dispatch(Bytes input) {
   const bool had_partial = frame_reader_.buffered() > 0;
-  bool dispatched = false, has_allowance = true;
+  bool dispatched = false;
+  bool has_allowance = true;
   std::string error;
   const auto status = frame_reader_.feed(input, [&](Bytes message) {
     dispatched = true;
@@ -60,23 +64,38 @@ void Connection::dispatch(Bytes input) {
     has_allowance = slot().count_request(message.size());
     return error.empty() && has_allowance && state_ == State::reading && !is_full();
   });
+
   if (dispatched) {
     has_received_call_ = true;
     io_.schedule(*this);
   }
+  // The frame timeout runs from the first byte of the frame that is now incomplete.
   if (!had_partial || dispatched) partial_since_ms_ = coarse_ms();
   if (state_ == State::closed) return;
-  if (!error.empty()) return close("malformed call: " + error);
-  if (status == FrameReader::Status::too_large)
-    return close(fmt::format("frame exceeds the limit of {} bytes", core_.options.max_frame_bytes));
-  if (status == FrameReader::Status::empty) return close("empty frame");
-  const std::size_t charge = frame_reader_.buffered() > 0 ? frame_reader_.capacity() : 0;
-  if (!has_allowance || !slot().charge(Buffer::partial, charge)) {
-    if (!slot().is_stranger()) return close("the server's memory limit for partial frames is exceeded");
-    stream_.flush();
-    return close("too much input from a client without credentials or without a role");
+
+  if (!error.empty()) {
+    close("malformed call: " + error);
+    return;
   }
-  if (is_full()) pause();
+  if (status == FrameReader::Status::too_large) {
+    close(fmt::format("frame exceeds the limit of {} bytes", core_.options.max_frame_bytes));
+    return;
+  }
+  if (status == FrameReader::Status::empty) {
+    close("empty frame");
+    return;
+  }
+
+  const std::size_t charge = frame_reader_.buffered() > 0 ? frame_reader_.capacity() : 0;
+  const bool is_within_limits = has_allowance && slot().charge(Buffer::partial, charge);
+  if (is_within_limits) {
+    if (is_full()) pause();
+  } else if (slot().is_stranger()) {
+    stream_.flush();  // the responses so far may explain the rejection
+    close("too much input from a client without credentials or without a role");
+  } else {
+    close("the server's memory limit for partial frames is exceeded");
+  }
 }
 
 bool Connection::is_full() const {
@@ -133,31 +152,47 @@ void Connection::flush() {
   if (state_ == State::closed) return;
   if (!stream_.is_blocked() && unsent() > 0) {
     stream_.flush();
-    last_write_ms_ = last_activity_ms_ = coarse_ms();
+    last_activity_ms_ = coarse_ms();
+    last_write_ms_ = last_activity_ms_;
   }
+
   const std::size_t charge = unsent() > 0 ? stream_.output().capacity() : 0;
-  if (!slot().charge(Buffer::unsent, charge))
-    return close("the server's memory limit for unsent responses is exceeded");
+  if (!slot().charge(Buffer::unsent, charge)) {
+    close("the server's memory limit for unsent responses is exceeded");
+    return;
+  }
+
   // A single response, such as a list of transactions, may have any size.
-  if (unsent() > 4 * core_.options.max_unsent_bytes + last_response_bytes_)
-    return close(fmt::format("the client has not read {} bytes of responses", unsent()));
+  if (unsent() > 4 * core_.options.max_unsent_bytes + last_response_bytes_) {
+    close(fmt::format("the client has not read {} bytes of responses", unsent()));
+    return;
+  }
   if (is_full()) pause();
 }
 
 void Connection::check_timeouts(std::uint64_t now_ms) {
-  const ServerOptions& options = core_.options;
   if (state_ == State::closed) return;
-  if (state_ == State::paused && stream_.has_hung_up()) return close();
-  // Output buffered in this iteration has not been offered to the peer yet, so it does not count.
-  if (stream_.is_blocked() && now_ms - last_write_ms_ > options.write_timeout_ms)
-    return close(fmt::format("the client read no responses for {} ms", now_ms - last_write_ms_));
-  if (state_ == State::reading && frame_reader_.buffered() > 0 &&
-      now_ms - partial_since_ms_ > options.frame_timeout_ms)
-    return close(fmt::format("frame still incomplete after {} ms", now_ms - partial_since_ms_));
-  if (!has_received_call_ && now_ms - last_activity_ms_ > options.first_call_timeout_ms &&
-      frame_reader_.buffered() == 0)
-    return close(fmt::format("no call within {} ms of connecting", now_ms - last_activity_ms_));
-  if (calls_in_flight_ == 0 && unsent() == 0 && now_ms - last_activity_ms_ > options.idle_timeout_ms) close();
+  if (state_ == State::paused && stream_.has_hung_up()) {
+    close();
+    return;
+  }
+
+  const ServerOptions& options = core_.options;
+  const std::uint64_t blocked_ms = now_ms - last_write_ms_;
+  const std::uint64_t partial_ms = now_ms - partial_since_ms_;
+  const std::uint64_t idle_ms = now_ms - last_activity_ms_;
+  const bool has_partial = frame_reader_.buffered() > 0;
+
+  // Output buffered in this iteration has not been offered to the peer yet, so it does not count as blocked.
+  if (stream_.is_blocked() && blocked_ms > options.write_timeout_ms) {
+    close(fmt::format("the client read no responses for {} ms", blocked_ms));
+  } else if (state_ == State::reading && has_partial && partial_ms > options.frame_timeout_ms) {
+    close(fmt::format("frame still incomplete after {} ms", partial_ms));
+  } else if (!has_received_call_ && !has_partial && idle_ms > options.first_call_timeout_ms) {
+    close(fmt::format("no call within {} ms of connecting", idle_ms));
+  } else if (calls_in_flight_ == 0 && unsent() == 0 && idle_ms > options.idle_timeout_ms) {
+    close();
+  }
 }
 
 }  // namespace vow::net

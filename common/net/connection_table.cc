@@ -15,11 +15,16 @@ ConnectionTable::Stats ConnectionTable::stats() const {
 
 // The thread that owns the connection sees the end of its stream, and closes it.
 void ConnectionTable::displace_stranger() {
+  // Of equally large groups, choose the one with the oldest connection.
   const auto largest = std::ranges::max_element(strangers_, {}, [](const auto& group) {
     return std::pair(group.second.size(), ~group.second.begin()->first);
   });
-  ::shutdown(largest->second.extract(largest->second.begin()).mapped(), SHUT_RDWR);
+
+  const auto oldest = largest->second.begin();
+  ::shutdown(oldest->second, SHUT_RDWR);
+  largest->second.erase(oldest);
   if (largest->second.empty()) strangers_.erase(largest);
+
   --stats_.strangers;
   ++stats_.displaced;
 }
@@ -28,7 +33,7 @@ ConnectionSlot::ConnectionSlot(std::shared_ptr<ConnectionTable> table, int socke
                                bool is_stranger)
     : table_(std::move(table)),
       socket_(socket),
-      group_(address.substr(0, address.rfind(':')), true),
+      group_(address.substr(0, address.rfind(':')), /*is_silent=*/true),
       is_trusted_(!is_stranger) {
   const std::lock_guard lock(table_->mutex_);
   enter();
@@ -37,17 +42,22 @@ ConnectionSlot::ConnectionSlot(std::shared_ptr<ConnectionTable> table, int socke
 ConnectionSlot::~ConnectionSlot() {
   const std::lock_guard lock(table_->mutex_);
   leave();
-  if (principal_ != nullptr && principal_->second.connections == 0)
+  if (principal_ != nullptr && principal_->second.connections == 0) {
     table_->principals_.erase(table_->principals_.find(principal_->first));
+  }
 }
 
 void ConnectionSlot::enter() {
   ConnectionTable& table = *table_;
   if (is_stranger()) {
-    table.strangers_[group_][arrival_ = ++table.last_arrival_] = socket_;
-    if (++table.stats_.strangers > table.limits_.strangers) table.displace_stranger();
+    ++table.last_arrival_;
+    arrival_ = table.last_arrival_;
+    table.strangers_[group_][arrival_] = socket_;
+    ++table.stats_.strangers;
+    if (table.stats_.strangers > table.limits_.strangers) table.displace_stranger();
     return;
   }
+
   for (ConnectionTable::Usage* usage : {&table.stats_.admitted, principal_ ? &principal_->second : nullptr}) {
     if (usage == nullptr) continue;
     ++usage->connections;
@@ -59,11 +69,15 @@ void ConnectionSlot::leave() {
   ConnectionTable& table = *table_;
   if (is_stranger()) {
     const auto group = table.strangers_.find(group_);
-    if (group == table.strangers_.end() || group->second.erase(arrival_) == 0) return;  // displaced
+    if (group == table.strangers_.end()) return;  // displaced
+    const bool was_present = group->second.erase(arrival_) > 0;
+    if (!was_present) return;  // displaced
+
     if (group->second.empty()) table.strangers_.erase(group);
     --table.stats_.strangers;
     return;
   }
+
   for (ConnectionTable::Usage* usage : {&table.stats_.admitted, principal_ ? &principal_->second : nullptr}) {
     if (usage == nullptr) continue;
     --usage->connections;
@@ -87,7 +101,9 @@ void ConnectionSlot::trust() {
 }
 
 bool ConnectionSlot::assign(std::string_view principal) {
-  if (is_trusted_ || principal == (principal_ ? std::string_view(principal_->first) : "")) return true;
+  const std::string_view current = principal_ ? std::string_view(principal_->first) : "";
+  if (is_trusted_ || principal == current) return true;
+
   ConnectionTable& table = *table_;
   const std::lock_guard lock(table.mutex_);
   auto* const entry =
@@ -96,6 +112,8 @@ bool ConnectionSlot::assign(std::string_view principal) {
       entry == nullptr || is_within_share(entry->second.connections, table.stats_.admitted.connections,
                                           table.limits_.connections);
   if (!fits && is_stranger()) return false;
+
+  // A connection that does not fit loses its previous principal, and becomes a stranger.
   leave();
   principal_ = fits ? entry : nullptr;
   enter();
@@ -103,20 +121,29 @@ bool ConnectionSlot::assign(std::string_view principal) {
 }
 
 bool ConnectionSlot::count_request(std::size_t bytes) {
-  return !is_stranger() || (received_bytes_ += std::max(bytes, min_request_bytes)) < stranger_bytes;
+  if (!is_stranger()) return true;
+  received_bytes_ += std::max(bytes, min_request_bytes);
+  return received_bytes_ < stranger_bytes;
 }
 
 bool ConnectionSlot::charge(Buffer buffer, std::size_t bytes) {
   const auto index = static_cast<std::size_t>(buffer);
   const std::size_t before = std::exchange(bytes_[index], bytes);
+
   // The responses to a stranger are small or static, and its allowance limits their number.
   if (is_stranger()) return buffer == Buffer::unsent || bytes <= stranger_bytes;
   if (bytes == before) return true;
+
+  // The difference wraps around if the buffer shrinks, which the additions undo.
   const std::lock_guard lock(table_->mutex_);
-  const std::size_t total = table_->stats_.admitted.bytes[index] += bytes - before;
-  const std::size_t own = principal_ ? principal_->second.bytes[index] += bytes - before : 0;
-  return bytes < before || bytes <= guaranteed_bytes ||
-         is_within_share(own, total, table_->limits_.bytes[index]);
+  const std::size_t change = bytes - before;
+  table_->stats_.admitted.bytes[index] += change;
+  if (principal_) principal_->second.bytes[index] += change;
+  if (bytes < before || bytes <= guaranteed_bytes) return true;
+
+  const std::size_t total = table_->stats_.admitted.bytes[index];
+  const std::size_t own = principal_ ? principal_->second.bytes[index] : 0;
+  return is_within_share(own, total, table_->limits_.bytes[index]);
 }
 
 }  // namespace vow::net

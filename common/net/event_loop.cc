@@ -49,7 +49,9 @@ void Event::enable_after(std::uint64_t ms) {
 }
 
 void Event::disable() {
-  if (std::exchange(enabled_, false)) event_del(event_.get());
+  if (!enabled_) return;
+  enabled_ = false;
+  event_del(event_.get());
 }
 
 Mailbox::Mailbox() : wakeup_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {
@@ -74,6 +76,7 @@ void EventLoop::stop() {
   if (!thread_.joinable()) return;
   post([this] { event_base_loopbreak(base_.get()); });
   thread_.join();
+
   std::vector<std::function<void()>> dropped;  // destroyed without the lock, because a destructor may post
   const std::lock_guard lock(mailbox_->mutex_);
   mailbox_->is_closed_ = true;
@@ -81,7 +84,11 @@ void EventLoop::stop() {
 }
 
 void EventLoop::run_and_wait(const std::function<void()>& task) {
-  if (is_current_thread()) return task();
+  if (is_current_thread()) {
+    task();
+    return;
+  }
+
   const auto done = std::make_shared<std::promise<void>>();
   const std::future<void> finished = done->get_future();
   post([&task, done] {
@@ -95,11 +102,13 @@ bool EventLoop::is_current_thread() const { return current_loop == this; }
 
 void EventLoop::run() {
   current_loop = this;
+
   // A write to a closed connection must not end the process, which may be an application that links the SDK.
   sigset_t blocked;
   sigemptyset(&blocked);
   sigaddset(&blocked, SIGPIPE);
   pthread_sigmask(SIG_BLOCK, &blocked, nullptr);
+
   wakeup_.enable();
   event_base_dispatch(base_.get());
 }
@@ -111,6 +120,7 @@ void EventLoop::run_posted() {
     const std::lock_guard lock(mailbox_->mutex_);
     running_.swap(mailbox_->tasks_);
   }
+
   for (const auto& task : running_) task();
   running_.clear();
 }

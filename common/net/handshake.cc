@@ -15,22 +15,27 @@ namespace {
 // Returns the cause of a failed handshake, with the remedy.
 std::string describe_failure(const Transport& transport, bool is_server) {
   const long verified = SSL_get_verify_result(transport.tls.get());
-  if (verified == X509_V_ERR_HOSTNAME_MISMATCH || verified == X509_V_ERR_IP_ADDRESS_MISMATCH)
-    return "the server's certificate does not contain this host; use a name that it contains, or issue a new "
-           "one";
+  if (verified == X509_V_ERR_HOSTNAME_MISMATCH || verified == X509_V_ERR_IP_ADDRESS_MISMATCH) {
+    return "the server's certificate does not contain this host; "
+           "use a name that it contains, or issue a new one";
+  }
   if (verified != X509_V_OK) {
     return fmt::format("the {}'s certificate is not valid: {}; check its expiry and the trusted authorities",
                        is_server ? "client" : "server", X509_verify_cert_error_string(verified));
   }
+
+  // A client that sent nothing, such as a TCP health check, is not an error.
   if (is_server && BIO_number_read(SSL_get_rbio(transport.tls.get())) == 0) return "";
+
   const int reason = ERR_GET_REASON(ERR_peek_error());
   if (reason == SSL_R_HTTP_REQUEST) {
     constexpr std::string_view response =
         "HTTP/1.0 400 Bad Request\r\nContent-Length: 39\r\n\r\nThis port requires TLS: use https://.\r\n";
     ::send(transport.socket.get(), response.data(), response.size(), MSG_NOSIGNAL);
   }
-  if (reason == SSL_R_HTTP_REQUEST || reason == SSL_R_WRONG_VERSION_NUMBER)
+  if (reason == SSL_R_HTTP_REQUEST || reason == SSL_R_WRONG_VERSION_NUMBER) {
     return fmt::format("the {} does not use TLS", is_server ? "client" : "server");
+  }
   if (reason != 0) return tls::take_error();
   return is_server ? "the client closed the connection"
                    : "the server closed the connection; check that it uses TLS";
@@ -47,7 +52,12 @@ Handshake::Handshake(EventLoop& loop, const tls::Context& context, Transport tra
       readable_(loop, transport_.socket.get(), EV_READ, [this] { proceed(); }),
       writable_(loop, transport_.socket.get(), EV_WRITE, [this] { proceed(); }),
       timer_(loop, [this] { finish(Failure{fmt::format("timed out after {} ms", options_.timeout_ms)}); }) {
-  (options_.host.empty() ? readable_ : writable_).enable();
+  // The client sends the first message.
+  if (options_.host.empty()) {
+    readable_.enable();
+  } else {
+    writable_.enable();
+  }
   timer_.enable_after(options_.timeout_ms);
 }
 
@@ -57,21 +67,40 @@ void Handshake::proceed() {
     const int socket = transport_.socket.get();
     transport_.tls = is_server ? context_.accept(socket, options_.requires_node)
                                : context_.connect(socket, options_.host, is_ip_address(options_.host));
-    if (!transport_.tls) return finish(Failure{tls::take_error()});
+    if (!transport_.tls) {
+      finish(Failure{tls::take_error()});
+      return;
+    }
   }
+
   SSL* const connection = transport_.tls.get();
-  const int status = SSL_get_error(connection, SSL_do_handshake(connection));
+  const int result = SSL_do_handshake(connection);
+  const int status = SSL_get_error(connection, result);
   if (status == SSL_ERROR_WANT_READ || status == SSL_ERROR_WANT_WRITE) {
+    // A server writes only after it has received a valid hello.
     if (options_.on_hello && BIO_number_written(SSL_get_wbio(connection)) > 0) options_.on_hello();
-    (status == SSL_ERROR_WANT_READ ? writable_ : readable_).disable();
-    return (status == SSL_ERROR_WANT_READ ? readable_ : writable_).enable();
+
+    if (status == SSL_ERROR_WANT_READ) {
+      writable_.disable();
+      readable_.enable();
+    } else {
+      readable_.disable();
+      writable_.enable();
+    }
+    return;
   }
-  if (status != SSL_ERROR_NONE) return finish(Failure{describe_failure(transport_, is_server)});
+  if (status != SSL_ERROR_NONE) {
+    finish(Failure{describe_failure(transport_, is_server)});
+    return;
+  }
+
   tls::Identity identity = context_.identify(*connection);
   if (options_.requires_node && !identity.is_node) {
-    return finish(Failure{fmt::format("the certificate {} does not belong to a node; see tls.node_names",
-                                      vow::quoted(identity.name))});
+    finish(Failure{fmt::format("the certificate {} does not belong to a node; see tls.node_names",
+                               vow::quoted(identity.name))});
+    return;
   }
+
   transport_.peer = {.address = std::move(transport_.peer.address),
                      .certificate_name = std::move(identity.name),
                      .certificate_expiry_ms = identity.expiry_ms,
@@ -85,7 +114,10 @@ void Handshake::finish(Result<Transport, std::string> result) {
   readable_.disable();
   writable_.disable();
   timer_.disable();
-  std::exchange(done_, nullptr)(std::move(result));
+
+  // The callback may destroy this handshake, so it must not run from a member.
+  const Done done = std::exchange(done_, nullptr);
+  done(std::move(result));
 }
 
 }  // namespace vow::net

@@ -25,10 +25,13 @@ IoThread::IoThread(ServerCore& core, std::uint32_t index)
 }
 
 void IoThread::stop() {
-  if (std::exchange(is_stopped_, true)) return;
+  if (is_stopped_) return;
+  is_stopped_ = true;
+
   loop_.post([this] {
-    for (Slot& slot : slots_)
+    for (Slot& slot : slots_) {
       if (slot.connection) slot.connection->close();
+    }
   });
   loop_.stop();
   closed_.clear();
@@ -36,6 +39,7 @@ void IoThread::stop() {
 
 void IoThread::end_iteration() {
   core_.service.on_batch_end(*this);
+
   // A resumed connection dispatches more calls, and is thereby scheduled again.
   flushing_.swap(scheduled_);
   for (Connection* connection : flushing_) {
@@ -44,11 +48,14 @@ void IoThread::end_iteration() {
     if (connection->can_resume()) connection->resume();
   }
   flushing_.clear();
+
+  // A closed connection may still be scheduled, and must live until that iteration.
   if (scheduled_.empty()) closed_.clear();
 }
 
 void IoThread::schedule(Connection& connection) {
-  if (std::exchange(connection.is_scheduled, true)) return;
+  if (connection.is_scheduled) return;
+  connection.is_scheduled = true;
   if (scheduled_.empty()) iteration_end_.activate();
   scheduled_.push_back(&connection);
 }
@@ -60,6 +67,7 @@ void IoThread::adopt(Transport transport) {
   }
   const std::uint32_t index = free_slots_.back();
   free_slots_.pop_back();
+
   const CallId id{index_, index, slots_[index].generation, 0};
   slots_[index].connection = std::make_unique<Connection>(core_, *this, std::move(transport), id);
   core_.service.on_open(*this, id);
@@ -67,6 +75,8 @@ void IoThread::adopt(Transport transport) {
 
 void IoThread::release(const CallId& id) {
   core_.service.on_close(*this, id);
+
+  // The new generation invalidates the ids of the connection's calls.
   Slot& slot = slots_[id.connection];
   ++slot.generation;
   closed_.push_back(std::move(slot.connection));
@@ -115,8 +125,9 @@ void IoThread::close(const CallId& id, std::string_view reason) {
 }
 
 void IoThread::sweep() {
-  for (Slot& slot : slots_)
+  for (Slot& slot : slots_) {
     if (slot.connection) slot.connection->check_timeouts(coarse_ms());
+  }
   sweeper_.enable_after(sweep_period_ms(core_.options));
 }
 

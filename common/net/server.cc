@@ -12,12 +12,15 @@ class Server::Impl {
  public:
   Impl(const ServerOptions& options, const std::shared_ptr<Service>& service, Socket socket)
       : service_(service), core_(options, *service) {
-    for (std::uint32_t i = 0; i < options.io_threads; ++i)
+    for (std::uint32_t i = 0; i < options.io_threads; ++i) {
       io_threads_.push_back(std::make_shared<IoThread>(core_, i));
+    }
     service->on_start({io_threads_.begin(), io_threads_.end()});
+
     // If the server stops before the task runs, destroying the task closes the connection.
     auto distribute = [this, next = std::size_t{0}](const std::shared_ptr<Transport>& transport) mutable {
-      IoThread* const io = io_threads_[next++ % io_threads_.size()].get();
+      IoThread* const io = io_threads_[next % io_threads_.size()].get();
+      ++next;
       io->post([io, transport] { io->adopt(std::move(*transport)); });
     };
     acceptor_.emplace(options, std::move(socket), Acceptor::Callbacks{.on_accept = distribute});
@@ -39,6 +42,7 @@ class Server::Impl {
     total.rejected = acceptor_->rejected() + table.displaced;
     total.partial_bytes = table.admitted.bytes[static_cast<std::size_t>(Buffer::partial)];
     total.unsent_bytes = table.admitted.bytes[static_cast<std::size_t>(Buffer::unsent)];
+
     for (const auto& io : io_threads_) {
       const IoStats& thread_stats = io->stats();
       total.dropped += thread_stats.dropped.get();
@@ -66,6 +70,7 @@ Server::~Server() { stop(); }
 Result<std::uint16_t, std::string> Server::start() {
   VOW_CHECK(!impl_, "the server is already running");
   VOW_CHECK(options_.io_threads > 0, "a server needs an I/O thread");
+
   auto socket = listen_tcp(options_.address, options_.port);
   if (!socket) return Failure{socket.error()};
   const std::uint16_t port = local_port(*socket);

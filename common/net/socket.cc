@@ -22,11 +22,14 @@ constexpr int backlog = 4096;
 Result<Socket, std::string> listen_on(const SocketAddress& address) {
   Socket socket(::socket(address.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (!socket.is_open()) return Failure{std::string(std::strerror(errno))};
+
   set_option(socket, SOL_SOCKET, SO_REUSEADDR, 1);
   if (address.storage.ss_family == AF_INET6) set_option(socket, IPPROTO_IPV6, IPV6_V6ONLY, 1);
-  if (::bind(socket.get(), reinterpret_cast<const sockaddr*>(&address.storage), address.size) != 0 ||
-      ::listen(socket.get(), backlog) != 0)
+
+  if (::bind(socket.get(), reinterpret_cast<const sockaddr*>(&address.storage), address.size) != 0) {
     return Failure{std::string(std::strerror(errno))};
+  }
+  if (::listen(socket.get(), backlog) != 0) return Failure{std::string(std::strerror(errno))};
   return socket;
 }
 
@@ -35,12 +38,21 @@ Endpoint endpoint_of(const Socket& socket, decltype(::getsockname) get_name) {
   sockaddr_storage storage{};
   auto* const address = reinterpret_cast<sockaddr*>(&storage);
   socklen_t size = sizeof storage;
+  if (get_name(socket.get(), address, &size) != 0) return {};
+
   std::array<char, NI_MAXHOST> host{};
-  if (get_name(socket.get(), address, &size) != 0 ||
-      ::getnameinfo(address, size, host.data(), host.size(), nullptr, 0, NI_NUMERICHOST) != 0)
-    return {};
+  if (::getnameinfo(address, size, host.data(), host.size(), nullptr, 0, NI_NUMERICHOST) != 0) return {};
   // The port has the same offset in sockaddr_in6.
   return {host.data(), ntohs(reinterpret_cast<const sockaddr_in*>(address)->sin_port)};
+}
+
+bool is_loopback_address(const SocketAddress& address) {
+  if (address.storage.ss_family == AF_INET6) {
+    const auto* const v6 = reinterpret_cast<const sockaddr_in6*>(&address.storage);
+    return IN6_IS_ADDR_LOOPBACK(&v6->sin6_addr) != 0;
+  }
+  const auto* const v4 = reinterpret_cast<const sockaddr_in*>(&address.storage);
+  return ntohl(v4->sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
 }
 
 }  // namespace
@@ -56,8 +68,10 @@ ResolveResult resolve(const Endpoint& endpoint) {
   addrinfo* first = nullptr;
   const int error =
       ::getaddrinfo(endpoint.host.c_str(), std::to_string(endpoint.port).c_str(), &hints, &first);
-  if (error != 0)
+  if (error != 0) {
     return Failure{fmt::format("cannot resolve host {}: {}", endpoint.host, ::gai_strerror(error))};
+  }
+
   std::vector<SocketAddress> found;
   for (const addrinfo* entry = first; entry != nullptr; entry = entry->ai_next) {
     SocketAddress& next = found.emplace_back();
@@ -76,19 +90,15 @@ bool is_ip_address(const std::string& host) {
 
 bool is_loopback(const std::string& host) {
   const ResolveResult addresses = resolve({host, 0});
-  return addresses && std::ranges::all_of(*addresses, [](const SocketAddress& address) {
-           if (address.storage.ss_family == AF_INET6)
-             return IN6_IS_ADDR_LOOPBACK(
-                        &reinterpret_cast<const sockaddr_in6*>(&address.storage)->sin6_addr) != 0;
-           return ntohl(reinterpret_cast<const sockaddr_in*>(&address.storage)->sin_addr.s_addr) >> 24 ==
-                  IN_LOOPBACKNET;
-         });
+  return addresses && std::ranges::all_of(*addresses, is_loopback_address);
 }
 
 Result<Socket, std::string> listen_tcp(const std::string& address, std::uint16_t port) {
   const ResolveResult addresses = resolve({address, port});
-  if (!addresses)
+  if (!addresses) {
     return Failure{fmt::format("cannot listen on {}: {}; use a local address", address, addresses.error())};
+  }
+
   std::string reason;
   for (const SocketAddress& candidate : *addresses) {
     auto socket = listen_on(candidate);

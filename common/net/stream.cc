@@ -23,8 +23,9 @@ std::string last_tls_error() {
   const int alert = ERR_GET_REASON(ERR_peek_error()) - SSL_AD_REASON_OFFSET;
   std::string reason = tls::take_error();
   if (alert == SSL_AD_CERTIFICATE_EXPIRED) return "this process's certificate has expired; issue a new one";
-  if (alert == SSL_AD_UNKNOWN_CA)
+  if (alert == SSL_AD_UNKNOWN_CA) {
     return "the peer does not trust the authority of this process's certificate";
+  }
   return reason;
 }
 
@@ -53,16 +54,19 @@ bool Stream::has_hung_up() const {
 
 Stream::IoResult Stream::tls_result(int result, int would_block) {
   if (result > 0) return {.bytes = static_cast<std::size_t>(result)};
+
   const int socket_error = errno;
   const int status = SSL_get_error(transport_.tls.get(), result);
   if (status == would_block) return {};
+
+  // This also clears the thread's error queue, which all of its connections share.
   std::string error = last_tls_error();
   if (status == SSL_ERROR_ZERO_RETURN && would_block == SSL_ERROR_WANT_READ) return {.is_eof = true};
   return {.error = status == SSL_ERROR_SYSCALL ? std::strerror(socket_error) : std::move(error)};
 }
 
-// Reads only whole records, and OpenSSL does not read ahead. No input therefore stays buffered while the socket is not
-// readable.
+// Reads only whole records, and OpenSSL does not read ahead. No input therefore stays buffered while the
+// socket is not readable.
 Stream::IoResult Stream::read_tls(std::span<std::uint8_t> buffer) {
   constexpr int max_records = 64;
   std::size_t bytes = 0;
@@ -74,6 +78,8 @@ Stream::IoResult Stream::read_tls(std::span<std::uint8_t> buffer) {
     if (result.is_eof || !result.error.empty()) tls_end_ = std::move(result);
     break;
   }
+
+  // Input that precedes the end is delivered first, and the end in the next call.
   if (tls_end_ && bytes == 0) return *tls_end_;
   if (tls_end_) readable_.activate();
   return {.bytes = bytes};
@@ -88,12 +94,14 @@ Stream::IoResult Stream::read(std::span<std::uint8_t> buffer) {
 
 Stream::IoResult Stream::write(std::string_view bytes) {
   if (transport_.tls) {
+    // OpenSSL requires that a blocked write is repeated with the same size.
     if (record_bytes_ == 0) record_bytes_ = std::min(bytes.size(), max_record_bytes);
-    IoResult result = tls_result(
-        SSL_write(transport_.tls.get(), bytes.data(), static_cast<int>(record_bytes_)), SSL_ERROR_WANT_WRITE);
+    const int written = SSL_write(transport_.tls.get(), bytes.data(), static_cast<int>(record_bytes_));
+    IoResult result = tls_result(written, SSL_ERROR_WANT_WRITE);
     record_bytes_ -= result.bytes;
     return result;
   }
+
   const ssize_t written = ::send(transport_.socket.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
   if (written < 0) return {.error = last_socket_error()};
   return {.bytes = static_cast<std::size_t>(written)};
@@ -102,8 +110,12 @@ Stream::IoResult Stream::write(std::string_view bytes) {
 // Reads once in each iteration, for fairness among connections.
 void Stream::on_readable() {
   const IoResult result = read(loop_.read_buffer());
-  if (result.bytes > 0) return handler_.on_data(loop_.read_buffer().first(result.bytes));
-  if (!result.is_eof && result.error.empty()) return;
+  if (result.bytes > 0) {
+    handler_.on_data(loop_.read_buffer().first(result.bytes));
+    return;
+  }
+  if (!result.is_eof && result.error.empty()) return;  // the read would have blocked
+
   readable_.disable();
   handler_.on_end(result.error);
 }
@@ -116,16 +128,29 @@ void Stream::flush() {
     offset_ += result.bytes;
     total_sent_ += result.bytes;
   }
-  if (offset_ >= output_.size() / 2) output_.erase(0, std::exchange(offset_, 0));
+
+  // Discard the sent prefix only once it is half of the buffer, so that the cost of moving stays linear.
+  if (offset_ >= output_.size() / 2) {
+    output_.erase(0, offset_);
+    offset_ = 0;
+  }
+
   // A failed socket is writable, so on_writable() also reports errors.
-  if (unsent() > 0) return writable_.enable();
+  if (unsent() > 0) {
+    writable_.enable();
+    return;
+  }
   if (output_.capacity() > max_idle_output_bytes) std::string().swap(output_);
   writable_.disable();
 }
 
 void Stream::on_writable() {
   flush();
-  if (write_error_.empty()) return handler_.on_sent();
+  if (write_error_.empty()) {
+    handler_.on_sent();
+    return;
+  }
+
   writable_.disable();
   // An alert from the peer explains the failure better than the socket's error.
   const IoResult last = transport_.tls ? read_tls(loop_.read_buffer()) : IoResult();

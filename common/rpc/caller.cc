@@ -28,13 +28,18 @@ CallFrame& CallFrame::thread_instance() {
 
 std::optional<ResponseHeader> read_response_header(net::MessageReader& reader, net::Bytes message) {
   const auto header = reader.begin(message);
-  if (!header || (header->type != protocol::T_REPLY && header->type != protocol::T_EXCEPTION))
+  if (!header || (header->type != protocol::T_REPLY && header->type != protocol::T_EXCEPTION)) {
     return std::nullopt;
+  }
   return ResponseHeader{header->seqid, header->type == protocol::T_EXCEPTION};
 }
 
 void deliver_response(net::MessageReader& reader, const ResponseHeader& header, const CallCallback& done) {
-  if (!header.is_exception) return done({&reader, nullptr});
+  if (!header.is_exception) {
+    done({.response = &reader});
+    return;
+  }
+
   TApplicationException exception;
   CallFailure failure;
   if (const std::string reason = reader.read(exception); !reason.empty()) {
@@ -44,7 +49,7 @@ void deliver_response(net::MessageReader& reader, const ResponseHeader& header, 
     failure = {not_executed ? CallFailure::Kind::rejected : CallFailure::Kind::no_response,
                fmt::format("the server returned an exception: {}", exception.what())};
   }
-  done({nullptr, &failure});
+  done({.failure = &failure});
 }
 
 }  // namespace vow::rpc

@@ -36,6 +36,7 @@ void Channel::call(CallFrame& frame, CallTimeout timeout, CallCallback done) {
 
 void Channel::call_and_wait(CallFrame& frame, CallTimeout timeout, const CallCallback& done) {
   VOW_CHECK(!loop_.is_current_thread(), "a blocking call on the loop would deadlock");
+
   thread_local Waiter waiter;
   waiter.is_done = false;
   link_->call(frame, timeout, [&done, target = &waiter](const CallOutcome& outcome) {
@@ -44,6 +45,7 @@ void Channel::call_and_wait(CallFrame& frame, CallTimeout timeout, const CallCal
     target->is_done = true;
     target->wake.notify_one();
   });
+
   std::unique_lock lock(waiter.mutex);
   waiter.wake.wait(lock, [] { return waiter.is_done; });
 }

@@ -29,16 +29,19 @@ std::string Channel::Link::target_name() const { return to_string(Endpoint{optio
 
 std::string Channel::Link::check_state(std::uint64_t now_ms) const {
   if (state_ == State::closed) return "the channel is closed";
-  if (state_ == State::backoff && now_ms < backoff_until_ms_)
+  if (state_ == State::backoff && now_ms < backoff_until_ms_) {
     return fmt::format("{}; the next attempt is in {} ms", last_error_, backoff_until_ms_ - now_ms);
+  }
   return {};
 }
 
 std::string Channel::Link::check_capacity() const {
-  if (pending_.size() >= options_.max_calls_in_flight)
+  if (pending_.size() >= options_.max_calls_in_flight) {
     return fmt::format("too many calls in flight ({}) to {}", pending_.size(), target_name());
-  if (out_.size() >= options_.max_unsent_bytes)
+  }
+  if (out_.size() >= options_.max_unsent_bytes) {
     return fmt::format("the send buffer for {} is full ({} bytes)", target_name(), out_.size());
+  }
   return {};
 }
 
@@ -46,23 +49,35 @@ void Channel::Link::call(CallFrame& frame, CallTimeout timeout, CallCallback don
   const std::uint64_t now_ms = net::coarse_ms();
   const std::uint64_t deadline_ms =
       now_ms + static_cast<std::uint64_t>(std::max<std::int64_t>(timeout.count(), 0));
+
   CallFailure failure;
   bool must_schedule = false;
   if (loop_.is_current_thread()) {
+    // The capacity is checked later, once for all staged calls.
     failure.message = check_state(now_ms);
-    if (failure.message.empty()) return stage(frame, deadline_ms, std::move(done));
+    if (failure.message.empty()) {
+      stage(frame, deadline_ms, std::move(done));
+      return;
+    }
   } else {
     const std::lock_guard lock(mutex_);
     failure.message = check_state(now_ms);
     if (failure.message.empty()) failure.message = check_capacity();
     if (failure.message.empty()) {
-      frame.set_seqid(add(deadline_ms, frame.bytes().size(), std::move(done)));
+      const std::int32_t seqid = add(deadline_ms, frame.bytes().size(), std::move(done));
+      frame.set_seqid(seqid);
       out_.append(frame.bytes());
-      must_schedule = !std::exchange(scheduled_, true);
+      must_schedule = !scheduled_;
+      scheduled_ = true;
     }
   }
-  // NOLINTNEXTLINE(bugprone-use-after-move): `done` was moved only if there is no failure
-  if (!failure.message.empty()) return done({nullptr, &failure});
+
+  // The callback may make further calls, so it runs without the lock.
+  if (!failure.message.empty()) {
+    // NOLINTNEXTLINE(bugprone-use-after-move): `done` was moved only if there is no failure
+    done({.failure = &failure});
+    return;
+  }
   if (must_schedule) loop_.post([self = shared_from_this()] { self->flush(); });
 }
 
@@ -92,21 +107,25 @@ void Channel::Link::enqueue_staged() {
         const std::int32_t seqid = add(call.deadline_ms, call.bytes, std::move(call.done));
         net::store_u32(staged_bytes_.data() + call.seqid_offset, static_cast<std::uint32_t>(seqid));
       }
-      if (out_.empty())
+      if (out_.empty()) {
         out_.swap(staged_bytes_);
-      else
+      } else {
         out_.append(staged_bytes_);
+      }
     } else {
       rejected.swap(staged_);
     }
   }
+
+  // The callbacks may stage further calls, so they run last.
   staged_.clear();
   staged_bytes_.clear();
-  for (const StagedCall& call : rejected) call.done({nullptr, &failure});
+  for (const StagedCall& call : rejected) call.done({.failure = &failure});
 }
 
 void Channel::Link::flush() {
   if (!staged_.empty()) enqueue_staged();
+
   bool must_connect = false;
   {
     const std::lock_guard lock(mutex_);
@@ -114,6 +133,7 @@ void Channel::Link::flush() {
     must_connect = (state_ == State::down || state_ == State::backoff) && pending_.size() > 0;
     if (must_connect) state_ = State::connecting;
   }
+
   if (must_connect) {
     dialer_.emplace(loop_,
                     net::DialOptions{.endpoint = {options_.host, options_.port},
@@ -128,10 +148,15 @@ void Channel::Link::flush() {
 }
 
 void Channel::Link::on_dialed(Result<net::Transport, net::DialError> dialed) {
-  if (!dialed) return fail(dialed.error().message);
+  if (!dialed) {
+    fail(dialed.error().message);
+    return;
+  }
+
   stream_.emplace(loop_, *std::move(dialed), static_cast<Handler&>(*this));
   stream_->output() = options_.greeting;
   stream_->flush();
+
   {
     const std::lock_guard lock(mutex_);
     state_ = State::up;
@@ -150,24 +175,30 @@ void Channel::Link::send() {
 }
 
 void Channel::Link::on_data(net::Bytes input) {
-  bool is_valid = true;
+  // Collect all responses first, so that their calls are looked up under one lock.
   received_.clear();
   const auto collect = [&](net::Bytes message) {
     received_.push_back(message);
     return true;
   };
+  bool is_valid = true;
   const auto status = frame_reader_.feed(input, collect, [&] { is_valid = deliver_responses(); });
-  if (!is_valid) return fail(fmt::format("{} sent an invalid response", target_name()));
-  if (status != net::FrameReader::Status::ok)
+
+  if (!is_valid) {
+    fail(fmt::format("{} sent an invalid response", target_name()));
+  } else if (status != net::FrameReader::Status::ok) {
     fail(fmt::format("{} sent a frame with an invalid size", target_name()));
+  }
 }
 
 void Channel::Link::on_end(const std::string& error) {
-  if (!options_.tls && !has_response_)
-    return fail(
-        fmt::format("{} closed the connection without a response; it may require TLS", target_name()));
-  fail(error.empty() ? fmt::format("{} closed the connection", target_name())
-                     : fmt::format("the connection to {} failed: {}", target_name(), error));
+  if (!options_.tls && !has_response_) {
+    fail(fmt::format("{} closed the connection without a response; it may require TLS", target_name()));
+  } else if (error.empty()) {
+    fail(fmt::format("{} closed the connection", target_name()));
+  } else {
+    fail(fmt::format("the connection to {} failed: {}", target_name(), error));
+  }
 }
 
 void Channel::Link::close() {
@@ -175,6 +206,7 @@ void Channel::Link::close() {
     const std::lock_guard lock(mutex_);
     state_ = State::closed;
   }
+
   if (!staged_.empty()) enqueue_staged();
   fail("the channel was closed");
   flush_ = {};
@@ -186,18 +218,24 @@ bool Channel::Link::deliver_responses() {
   completed_.resize(received_.size());
   {
     const std::lock_guard lock(mutex_);
-    for (std::size_t i = 0; i < received_.size() && is_valid; ++i) {
+    for (std::size_t i = 0; i < received_.size(); ++i) {
       const auto header = read_response_header(reader_, received_[i]);
-      is_valid = header.has_value();
-      if (!is_valid) continue;
+      if (!header) {
+        is_valid = false;
+        break;
+      }
+
       has_response_ = true;
       completed_[i].header = *header;
-      if (auto call = pending_.take(header->seqid))
+      if (auto call = pending_.take(header->seqid)) {
         completed_[i].done = std::move(call->done);
-      else
+      } else {
         ++stats_.late_responses;
+      }
     }
   }
+
+  // The callbacks run without the lock. Reading the header again positions the reader at the body.
   for (std::size_t i = 0; i < completed_.size(); ++i) {
     if (!completed_[i].done) continue;
     static_cast<void>(reader_.begin(received_[i]));
@@ -214,6 +252,8 @@ void Channel::Link::fail(const std::string& reason) {
   frame_reader_ = net::FrameReader(options_.max_frame_bytes);
   const bool had_response = std::exchange(has_response_, false);
   failures_ = had_response ? 0 : failures_ + 1;
+
+  // Reconnect without a backoff only if the connection has worked.
   std::vector<PendingCall> calls;
   {
     const std::lock_guard lock(mutex_);
@@ -225,15 +265,16 @@ void Channel::Link::fail(const std::string& reason) {
     if (state_ != State::closed) state_ = had_response ? State::down : State::backoff;
     if (state_ == State::backoff) {
       ++stats_.failed_connects;
-      backoff_until_ms_ =
-          net::coarse_ms() +
-          backoff_ms({options_.initial_backoff_ms, options_.max_backoff_ms}, failures_, random_);
+      const BackoffOptions backoff{options_.initial_backoff_ms, options_.max_backoff_ms};
+      backoff_until_ms_ = net::coarse_ms() + backoff_ms(backoff, failures_, random_);
     }
   }
+
+  // A call was definitely not executed only if none of its bytes left this process.
   for (const PendingCall& call : calls) {
     const bool unsent = options_.greeting.size() + call.position >= sent;
     const CallFailure failure{unsent ? CallFailure::Kind::unsent : CallFailure::Kind::no_response, reason};
-    call.done({nullptr, &failure});
+    call.done({.failure = &failure});
   }
 }
 
@@ -246,10 +287,11 @@ void Channel::Link::expire() {
     calls = pending_.take_if([&](const PendingCall& call) { return call.deadline_ms <= now_ms; });
     earliest_deadline_ms_ = pending_.earliest_deadline_ms().value_or(0);
   }
+
   // Unsent frames of expired calls remain queued and may still be sent.
   const CallFailure failure{CallFailure::Kind::no_response,
                             fmt::format("timed out waiting for a response from {}", target_name())};
-  for (const PendingCall& call : calls) call.done({nullptr, &failure});
+  for (const PendingCall& call : calls) call.done({.failure = &failure});
   arm_timer();
 }
 
@@ -257,7 +299,10 @@ void Channel::Link::arm_timer() {
   std::unique_lock lock(mutex_);
   const std::uint64_t deadline_ms = earliest_deadline_ms_;
   lock.unlock();
-  if (deadline_ms == 0 || (timer_deadline_ms_ != 0 && timer_deadline_ms_ <= deadline_ms)) return;
+
+  const bool fires_in_time = timer_deadline_ms_ != 0 && timer_deadline_ms_ <= deadline_ms;
+  if (deadline_ms == 0 || fires_in_time) return;
+
   const std::uint64_t now_ms = net::coarse_ms();
   timer_.enable_after(deadline_ms > now_ms ? deadline_ms - now_ms + 1 : 1);
   timer_deadline_ms_ = deadline_ms;

@@ -23,14 +23,18 @@ CallFrame& encode_call(std::string_view name, const Request& request) {
 template <class Results, class Response>
 CallResult<Response> read(const CallOutcome& outcome) {
   if (outcome.failure != nullptr) return Failure{CallError{*outcome.failure}};
+
   Response response;
   Results results;
   results.success = &response;
-  if (std::string cause = outcome.response->read(results); !cause.empty())
+  if (std::string cause = outcome.response->read(results); !cause.empty()) {
     return malformed_response("cannot decode the response: " + cause);
+  }
+
   if (results.__isset.success) return response;
-  if constexpr (requires { results.error; })
+  if constexpr (requires { results.error; }) {
     if (results.__isset.error) return Failure{CallError{std::move(results.error)}};
+  }
   return malformed_response("the response has neither a result nor an error");
 }
 
@@ -53,8 +57,9 @@ CallResult<Response> wait(Caller& caller, CallFrame& frame, CallTimeout timeout)
 }  // namespace
 
 std::string CallError::message() const {
-  if (const CallFailure* failed = failure())
+  if (const CallFailure* failed = failure()) {
     return fmt::format("{}: {}", name(failed->kind), failed->message);
+  }
   return server_error()->message;
 }
 

@@ -49,8 +49,11 @@ std::string take_error() {
 std::vector<Owned<X509>> parse_certificates(std::string_view pem) {
   const Owned<BIO> input = open_memory(pem);
   std::vector<Owned<X509>> certificates;
-  while (X509* const next = PEM_read_bio_X509(input.get(), nullptr, no_password, nullptr))
+  while (X509* const next = PEM_read_bio_X509(input.get(), nullptr, no_password, nullptr)) {
     certificates.emplace_back(next);
+  }
+
+  // At the end of valid input, OpenSSL reports that it found no further certificate.
   if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) certificates.clear();
   ERR_clear_error();
   return certificates;
@@ -64,10 +67,13 @@ Owned<EVP_PKEY> parse_key(std::string_view pem) {
 
 std::vector<std::string> names_of(const X509& certificate) {
   std::vector<std::string> names;
+
   const X509_NAME* const subject = X509_get_subject_name(&certificate);
   const int index = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
-  if (index >= 0 && X509_NAME_get_index_by_NID(subject, NID_commonName, index) < 0)
+  if (index >= 0 && X509_NAME_get_index_by_NID(subject, NID_commonName, index) < 0) {
     add_name(names, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, index)));
+  }
+
   auto* const alternatives =
       static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(&certificate, NID_subject_alt_name, nullptr, nullptr));
   for (int i = 0; i < sk_GENERAL_NAME_num(alternatives); ++i) {
@@ -85,6 +91,7 @@ Validity validity_of(const X509& certificate) {
     if (ASN1_TIME_to_tm(encoded, &time) != 1) return 0;
     return static_cast<std::uint64_t>(std::max<std::time_t>(::timegm(&time), 0)) * 1000;
   };
+
   const std::uint64_t expiry_ms = to_ms(X509_get0_notAfter(&certificate));
   const std::uint64_t lifetime_ms = expiry_ms - std::min(expiry_ms, to_ms(X509_get0_notBefore(&certificate)));
   return {expiry_ms - std::min(max_notice_ms, lifetime_ms / 4), expiry_ms};

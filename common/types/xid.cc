@@ -37,6 +37,14 @@ using Groups = std::array<std::uint64_t, 6>;
 using TwoGroups = __uint128_t;
 constexpr unsigned group_bits = 40;
 
+// Returns the position of a character's five bits within its group.
+constexpr std::size_t digit_shift(std::size_t position) { return 5 * (7 - position % 8); }
+
+// Returns the position of a field's lowest bit within the two groups that contain the field.
+constexpr unsigned field_shift(unsigned offset, unsigned bits) {
+  return 2 * group_bits - offset % group_bits - bits;
+}
+
 std::uint64_t mix(std::uint64_t v) {
   v = (v ^ v >> 31) * 0x9e3779b97f4a7c15ull;
   return v ^ v >> 29;
@@ -55,28 +63,33 @@ std::string to_string(const Xid& xid) {
   Groups groups{};
   for_each_field(xid, [&](std::uint64_t value, unsigned offset, unsigned bits) {
     VOW_CHECK(value >> bits == 0, "{} does not fit in {} bits of an xid", value, bits);
-    const TwoGroups window = TwoGroups{value} << (2 * group_bits - offset % group_bits - bits);
+    const TwoGroups window = TwoGroups{value} << field_shift(offset, bits);
     groups[offset / group_bits] |= static_cast<std::uint64_t>(window >> group_bits);
     groups[offset / group_bits + 1] |= static_cast<std::uint64_t>(window) & ((1ull << group_bits) - 1);
   });
+
   std::array<char, Xid::text_size> text;
 #pragma GCC unroll 40
-  for (std::size_t i = 0; i < text.size(); ++i) text[i] = digits[groups[i / 8] >> 5 * (7 - i % 8) & 31];
+  for (std::size_t i = 0; i < text.size(); ++i) text[i] = digits[(groups[i / 8] >> digit_shift(i)) & 31];
   return {text.data(), text.size()};
 }
 
 std::optional<Xid> parse_xid(std::string_view text) {
   if (text.size() != Xid::text_size) return std::nullopt;
+
   Groups groups{};
 #pragma GCC unroll 40
-  for (std::size_t i = 0; i < Xid::text_size; ++i)
-    groups[i / 8] |= digit_values[static_cast<unsigned char>(text[i])] << 5 * (7 - i % 8);
-  if ((groups[0] | groups[1] | groups[2] | groups[3] | groups[4]) >> group_bits != 0) return std::nullopt;
+  for (std::size_t i = 0; i < Xid::text_size; ++i) {
+    groups[i / 8] |= digit_values[static_cast<unsigned char>(text[i])] << digit_shift(i);
+  }
+  const std::uint64_t all_bits = groups[0] | groups[1] | groups[2] | groups[3] | groups[4];
+  if (all_bits >> group_bits != 0) return std::nullopt;  // an invalid character
+
   Xid xid;
   for_each_field(xid, [&]<class T>(T& value, unsigned offset, unsigned bits) {
     const TwoGroups window =
         TwoGroups{groups[offset / group_bits]} << group_bits | groups[offset / group_bits + 1];
-    value = static_cast<T>(window >> (2 * group_bits - offset % group_bits - bits) & ((1ull << bits) - 1));
+    value = static_cast<T>((window >> field_shift(offset, bits)) & ((1ull << bits) - 1));
   });
   return xid;
 }
