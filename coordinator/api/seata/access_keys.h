@@ -17,7 +17,8 @@ namespace vow::seata {
 // A signature is valid for this time before and after its timestamp.
 inline constexpr std::uint64_t max_signature_age_ms = 15 * 60'000;
 
-// Returns the signature of version V4 for the text "vgroup,ip,timestamp", with the key of the UTC day of `time_ms`.
+// Returns the signature of version V4 for the text "vgroup,ip,timestamp", with the key of the UTC day of
+// `time_ms`.
 [[nodiscard]] std::string sign(std::string_view secret, std::string_view text, std::uint64_t time_ms);
 
 // Thread-safe.
@@ -25,13 +26,16 @@ class AccessKeys {
  public:
   explicit AccessKeys(std::string path) : path_(std::move(path)) {}
 
-  // Reads the lines ACCESS_KEY=SECRET_KEY of the file. Returns true after a change. On error, the previous keys remain.
+  // Reads the lines ACCESS_KEY=SECRET_KEY of the file. Returns true after a change. On error, the previous
+  // keys remain.
   [[nodiscard]] Result<bool, std::string> reload();
-  // Checks the field `extra` of an initiator's registration. Returns its access key, or the cause of the rejection.
+  // Checks the field `extra` of an initiator's registration. Returns its access key, or the cause of the
+  // rejection.
   [[nodiscard]] Result<std::string, std::string> verify(std::string_view extra, std::uint64_t now_ms) const;
 
-  // A line metadata:USER=PASSWORD defines a user of the metadata port, and no access key. Without such lines, that port
-  // is open, and both functions accept anything. A token is valid on all nodes until its password changes.
+  // A line metadata:USER=PASSWORD defines a user of the metadata port, and no access key. Without such lines,
+  // that port is open, and both functions accept anything. A token is valid on all nodes until its password
+  // changes.
   [[nodiscard]] std::optional<std::string> log_in(std::string_view user, std::string_view password) const;
   [[nodiscard]] bool accepts_token(std::string_view token) const;
 

@@ -25,8 +25,11 @@ class Charge {
   // Returns false, and adds nothing, if the usage would exceed the share.
   [[nodiscard]] bool add(std::size_t bytes, Share share) {
     const bool fits = account_.budget->try_charge(method_index, "Seata", bytes, share, account_.usage.get());
-    if (fits) bytes_ += bytes;
-    if (!fits) account_.budget->count_overload();
+    if (fits) {
+      bytes_ += bytes;
+    } else {
+      account_.budget->count_overload();
+    }
     return fits;
   }
 

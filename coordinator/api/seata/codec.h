@@ -104,8 +104,8 @@ struct Frame {
   std::vector<Message> messages{};  // empty for a heartbeat
 };
 
-// Returns the size of the frame with this prefix. A prefix of another protocol counts as a whole frame, for which
-// decode() explains the mismatch.
+// Returns the size of the frame with this prefix. A prefix of another protocol counts as a whole frame, for
+// which decode() explains the mismatch.
 inline constexpr std::size_t frame_prefix_bytes = 7;
 [[nodiscard]] std::uint32_t frame_size(const std::uint8_t* prefix);
 // Decodes one whole frame. If a client setting causes the error, the message names that setting.

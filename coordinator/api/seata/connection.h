@@ -1,9 +1,11 @@
-// One connection of a Seata client: its registration and identity, and its requests until they have a response.
+// One connection of a Seata client: its registration and identity, and its requests until they have a
+// response.
 //
 //    unregistered ──type 101 or 103──▶ registered ──▶ closed
 //
-// A request has one attempt in flight at a time. It is repeated unchanged, and so with the same branch id, until it has
-// a definite result or the client has timed out. A commit or rollback without a definite result gets no response.
+// A request has one attempt in flight at a time. It is repeated unchanged, and so with the same branch id,
+// until it has a definite result or the client has timed out. A commit or rollback without a definite result
+// gets no response.
 #pragma once
 
 #include <map>
@@ -27,11 +29,13 @@ struct ListenerContext {
   std::function<void(const CallId&)> wake;  // schedules a flush() at the end of the iteration
   std::string leader{};      // the client address of the last known leader, unless it is this node
   bool is_isolated = false;  // no leader has been known for Options::leader_timeout_ms
-  // The connections of one host or principal share a quota of the budget, unless the authenticator provides one.
+  // The connections of one host or principal share a quota of the budget, unless the authenticator provides
+  // one.
   std::map<std::string, std::weak_ptr<services::PrincipalUsage>> usages{};
 };
 
-// Must be owned by a shared_ptr, which the caller of a method holds, because the method may close the connection.
+// Must be owned by a shared_ptr, which the caller of a method holds, because the method may close the
+// connection.
 class Connection : public std::enable_shared_from_this<Connection> {
  public:
   Connection(ListenerContext& context, const CallId& id);
@@ -44,7 +48,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void on_close();
 
  private:
-  // A frame of requests. It counts as a call of the server until all of them have ended, which provides backpressure.
+  // A frame of requests. It counts as a call of the server until all of them have ended, which provides
+  // backpressure.
   struct Inbound {
     explicit Inbound(const Account& account) : charge(account) {}
     std::int32_t id = 0;
@@ -72,8 +77,13 @@ class Connection : public std::enable_shared_from_this<Connection> {
   [[nodiscard]] Result<api::Identity, std::string> identify(const Message& message) const;
   // Returns the cause of the rejection, or an empty string.
   [[nodiscard]] std::string admit(const Message& message);
+  // These two functions complete admit() for their type of registration.
+  void admit_initiator(const Message& message, bool may_serve);
+  [[nodiscard]] std::string admit_participant(const Message& message);
   [[nodiscard]] Participant& participant();
   void on_requests(const Frame& frame);
+  // Returns false, and ends the request, if it needs an access key that the client has not presented.
+  [[nodiscard]] bool check_access_key(const Message& message, const Slot& slot);
   void start(const Message& message, Slot slot);
   void attempt(const std::shared_ptr<Pending>& pending);
   // Ends a request whose result is not known.

@@ -84,6 +84,8 @@ void Listener::Gateway::on_start(const std::vector<std::shared_ptr<net::Io>>& io
     awake_.push_back(id.connection);
   };
   context_.emplace(ListenerContext{options, *io_, local_, log_, wake});
+
+  // Events may be used only on their own loop.
   io_->post([this] {
     flush_ = net::Event(io_->loop(), [this] { flush(); });
     ticker_ = net::Event(io_->loop(), [this] { tick(); });
@@ -93,6 +95,7 @@ void Listener::Gateway::on_start(const std::vector<std::shared_ptr<net::Io>>& io
 
 bool Listener::Gateway::admits(const net::Peer& peer) {
   if (!peer.certificate_name.empty() || net::is_in_networks(peer.address, options.allowed)) return true;
+
   const services::Error error{services::Code::forbidden, "the address is not in seata.allow", {}};
   options.audit->record_rejection({.address = peer.address}, {.call = "seata_connect"}, error);
   log_(fmt::format("rejected a Seata connection from {}: {} (VOW-1039)", peer.address, error.message));
@@ -101,14 +104,19 @@ bool Listener::Gateway::admits(const net::Peer& peer) {
 
 void Listener::Gateway::on_iteration_end(const services::Coordinator& coordinator) {
   local_.post_responses(*io_->loop().mailbox());
+
+  // A change of leadership is published immediately. Comparing the members is costlier, and less frequent.
   const raft::Leadership leadership = coordinator.node().raft().leadership();
   const std::uint64_t now_ms = net::coarse_ms();
-  const bool has_changed = std::exchange(leadership_, leadership) != leadership;
+  const bool has_changed = leadership != leadership_;
+  leadership_ = leadership;
   if (!has_changed && now_ms < members_checked_ms_ + members_interval_ms) return;
   members_checked_ms_ = now_ms;
   machine::Members members = coordinator.members();
   members[topology.self] = own_addresses;
   if (!has_changed && members == topology.members) return;
+
+  // During an election, the topology keeps the last known leader.
   topology.members = std::move(members);
   const bool has_leader = !leadership.leader.is_zero();
   if (has_leader) {
@@ -116,6 +124,7 @@ void Listener::Gateway::on_iteration_end(const services::Coordinator& coordinato
     topology.term = leadership.term;
   }
   metadata.publish(topology);
+
   // This node's own entry has no client address, which selects local calls.
   const auto leader = topology.members.find(topology.leader);
   io_->post([this, has_leader, address = leader == topology.members.end() ? "" : leader->second.client] {
@@ -126,8 +135,10 @@ void Listener::Gateway::on_iteration_end(const services::Coordinator& coordinato
 }
 
 void Listener::Gateway::flush() {
-  for (const std::uint32_t slot : std::exchange(awake_, {}))
-    if (const auto it = connections_.find(slot); it != connections_.end()) it->second->flush();
+  for (const std::uint32_t slot : std::exchange(awake_, {})) {
+    const auto it = connections_.find(slot);
+    if (it != connections_.end()) it->second->flush();
+  }
   local_.post_calls();
 }
 
@@ -136,9 +147,11 @@ void Listener::Gateway::tick() {
   const std::uint64_t now_ms = net::coarse_ms();
   if (has_leader_) leader_seen_ms_ = now_ms;
   context_->is_isolated = now_ms - leader_seen_ms_ > options.leader_timeout_ms;
+
   // A connection may close itself, which erases its entry.
   for (auto it = connections_.begin(); it != connections_.end();) {
-    const std::shared_ptr<Connection> connection = (it++)->second;
+    const std::shared_ptr<Connection> connection = it->second;
+    ++it;
     connection->tick();
   }
   local_.post_calls();
@@ -152,6 +165,7 @@ Listener::~Listener() { stop(); }
 Result<Listener::Addresses, std::string> Listener::start(NodeId self) {
   const Options& options = gateway_->options;
   const auto admits = [gateway = gateway_.get()](const net::Peer& peer) { return gateway->admits(peer); };
+
   net::ServerOptions server = options.server;
   server.admits = admits;
   server.requires_authentication = true;  // a connection is a stranger until it has registered
@@ -160,6 +174,7 @@ Result<Listener::Addresses, std::string> Listener::start(NodeId self) {
   server.max_frame_bytes = max_frame_bytes;
   server.frame_format = {frame_prefix_bytes, frame_size};
   server.max_unsent_bytes = 4u << 20;
+
   server_ = std::make_unique<net::Server>(server, gateway_);
   const auto port = server_->start();
   if (!port) return Failure{port.error()};
@@ -171,11 +186,14 @@ Result<Listener::Addresses, std::string> Listener::start(NodeId self) {
     metadata.admits = admits;
     metadata.max_body_bytes = 4'096;
     metadata.routes = &gateway_->metadata;
+
     metadata_server_ = std::make_unique<http::Server>(metadata, loop_);
     const auto metadata_port = metadata_server_->start();
     if (!metadata_port) return Failure{metadata_port.error()};
     addresses.metadata = advertised(options.metadata_advertise, *metadata_port);
   }
+
+  // Until the loop publishes the members, the metadata lists only this node.
   gateway_->own_addresses.seata = addresses.seata;
   gateway_->own_addresses.seata_metadata = addresses.metadata;
   gateway_->topology = {.self = self, .members = {{self, gateway_->own_addresses}}};
@@ -185,11 +203,14 @@ Result<Listener::Addresses, std::string> Listener::start(NodeId self) {
   return addresses;
 }
 
-// A client waits up to 30 s for a lost response, and does not repeat a begin or the registration of a branch. With the raft
-// registry, it needs a moment to follow a leadership transfer.
+// A client waits up to 30 s for a lost response, and does not repeat a begin or the registration of a branch.
+// With the raft registry, it needs a moment to follow a leadership transfer.
 void Listener::drain(std::chrono::steady_clock::time_point deadline) const {
-  constexpr std::chrono::milliseconds quiet_time{250}, max_time{3'000};
+  constexpr std::chrono::milliseconds quiet_time{250};
+  constexpr std::chrono::milliseconds max_time{3'000};
   deadline = std::min(deadline, std::chrono::steady_clock::now() + max_time);
+
+  // Wait for one interval in which no call was in flight or arrived.
   net::ServerStats current = stats();
   while (current.connections > 0 && std::chrono::steady_clock::now() + quiet_time < deadline) {
     std::this_thread::sleep_for(quiet_time);

@@ -28,7 +28,8 @@ class Listener {
 
   // Starts listening, before the loop starts. Returns the advertised addresses or an error message.
   [[nodiscard]] Result<Addresses, std::string> start(NodeId self);
-  // Blocks until the clients have stopped using this node, for at most three seconds, and not beyond `deadline`.
+  // Blocks until the clients have stopped using this node, for at most three seconds, and not beyond
+  // `deadline`.
   void drain(std::chrono::steady_clock::time_point deadline) const;
   // Closes all connections. Pending requests receive no response.
   void stop();

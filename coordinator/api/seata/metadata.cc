@@ -29,9 +29,10 @@ std::string requested_group(const http::Target& target) {
   const auto is_plain = [](char c) {
     return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '-' || c == '_' || c == '.';
   };
-  for (const auto& [name, value] : target.query)
-    if (name == "group" && !value.empty() && value.size() <= 128 && std::ranges::all_of(value, is_plain))
-      return value;
+  for (const auto& [name, value] : target.query) {
+    if (name != "group" || value.empty() || value.size() > 128) continue;
+    if (std::ranges::all_of(value, is_plain)) return value;
+  }
   return "default";
 }
 
@@ -51,8 +52,10 @@ http::RouteResult Metadata::dispatch(const http::Request& request, const http::T
                                      std::function<void()> done) {
   const std::string route = fmt::format("{} /{}", request.method, fmt::join(target.segments, "/"));
   if (route == "POST /api/v1/auth/login") return log_in(request);
-  if (options_.access_keys && !options_.access_keys->accepts_token(request.header("authorization")))
+  if (options_.access_keys && !options_.access_keys->accepts_token(request.header("authorization"))) {
     return reject(request, "no valid token");
+  }
+
   const std::lock_guard lock(mutex_);
   if (route == "GET /metadata/v1/cluster") return cluster(target);
   if (route == "POST /metadata/v1/watch") return watch(request, std::move(done));
@@ -66,6 +69,7 @@ http::Response Metadata::log_in(const http::Request& request) const {
     const std::optional<json::Text> value = body ? body->find(key) : std::nullopt;
     return value ? value->to_string() : std::string();
   };
+
   const std::optional<std::string> token =
       options_.access_keys ? options_.access_keys->log_in(member("username"), member("password"))
                            : std::optional<std::string>("vow");
@@ -85,11 +89,13 @@ http::Response Metadata::reject(const http::Request& request, const char* cause)
 http::Response Metadata::cluster(const http::Target& target) const {
   std::map<NodeId, std::string> addresses;
   for (const auto& [node, member] : topology_.members) {
-    const std::string control = endpoint_json(member.seata_metadata),
-                      transaction = endpoint_json(member.seata);
-    if (!control.empty() && !transaction.empty())
+    const std::string control = endpoint_json(member.seata_metadata);
+    const std::string transaction = endpoint_json(member.seata);
+    if (!control.empty() && !transaction.empty()) {
       addresses[node] = fmt::format(R"("control":{},"transaction":{})", control, transaction);
+    }
   }
+
   // Clients need a leader, and this node forwards their requests to the actual one.
   const NodeId leader = addresses.contains(topology_.leader) ? topology_.leader : topology_.self;
   const std::string group = requested_group(target);
@@ -98,6 +104,7 @@ http::Response Metadata::cluster(const http::Target& target) const {
     nodes.push_back(fmt::format(R"({{"group":"{}","role":"{}",{}}})", group,
                                 node == leader ? "LEADER" : "FOLLOWER", fields));
   }
+
   return {.body = fmt::format(R"({{"storeMode":"raft","term":{},"nodes":[{}]}})", topology_.term.value(),
                               fmt::join(nodes, ","))};
 }
@@ -112,13 +119,17 @@ http::RouteResult Metadata::watch(const http::Request& request, std::function<vo
   }
   if (!known) return http::plain(400, "expected a form such as default=7\n");
   if (*known < topology_.term) return http::plain(200, "");
+
   // The server never evicts a connection that waits.
   std::string host = request.peer.address.substr(0, request.peer.address.rfind(':'));
   const auto own =
       std::ranges::count_if(watches_, [&](const auto& entry) { return entry.second.host == host; });
-  if (!is_within_share(static_cast<std::size_t>(own), watches_.size(), options_.metadata->max_connections))
+  if (!is_within_share(static_cast<std::size_t>(own), watches_.size(), options_.metadata->max_connections)) {
     return http::plain(429, "this host has reached its quota of watches (seata.max_connections)\n");
-  watches_[++last_watch_] = {*known, std::move(done), std::move(host)};
+  }
+
+  ++last_watch_;
+  watches_[last_watch_] = {*known, std::move(done), std::move(host)};
   const auto on_abort = [this, id = last_watch_](http::AbortReason) {
     const std::lock_guard lock(mutex_);
     watches_.erase(id);

@@ -1,8 +1,9 @@
-// Phase two for one participant connection: its delivery session at the leader, and the commands that the client has not
-// yet answered.
+// Phase two for one participant connection: its delivery session at the leader, and the commands that the
+// client has not yet answered.
 //
-// The connection outlives leaders and sessions, so it assigns the frame ids itself. A late response then cannot confirm
-// another command. The class has no clock and no I/O: its callbacks only record results, and advance() acts on them.
+// The connection outlives leaders and sessions, so it assigns the frame ids itself. A late response then
+// cannot confirm another command. The class has no clock and no I/O: its callbacks only record results, and
+// advance() acts on them.
 #pragma once
 
 #include <deque>
@@ -82,7 +83,8 @@ class Participant : public std::enable_shared_from_this<Participant> {
   std::int64_t polling_ = 0;  // the session whose poll is in flight
   std::uint64_t retry_at_ms_ = 0;
 
-  // A Java client responds on its current connection, also to commands from an earlier one, so the first id is random.
+  // A Java client responds on its current connection, also to commands from an earlier one, so the first id
+  // is random.
   std::uint32_t last_frame_id_ = static_cast<std::uint32_t>(options_.connection_id & 0x3fff'ffff);
   std::map<std::int32_t, Outstanding> outstanding_;  // by frame id
   std::deque<std::int32_t> unsent_;

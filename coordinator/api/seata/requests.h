@@ -26,7 +26,8 @@ struct Origin {
   std::size_t max_rows = 0;
 };
 
-// Returns the concatenated 16-byte hashes of the rows in "table:key,key;table:key". The hash is part of the log format.
+// Returns the concatenated 16-byte hashes of the rows in "table:key,key;table:key". The hash is part of the
+// log format.
 [[nodiscard]] Result<std::string, std::string> hash_rows(std::string_view resource,
                                                          std::string_view lock_keys, std::size_t max_rows);
 // Returns at most `max_bytes` of valid UTF-8.
