@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 )
 
-// Access is the application's right to use a connection, which ends when the function of its transaction returns. A
-// goroutine or a statement that outlives the function would otherwise write outside the transaction. Only driver
-// adapters use this type.
+// Access is the application's right to use a connection, which ends when the function of its transaction
+// returns. A goroutine or a statement that outlives the function would otherwise write outside the
+// transaction. Only driver adapters use this type.
 type Access struct {
 	conn    *connection
 	gate    sync.RWMutex // shared by the statements; end takes it permanently
@@ -26,6 +26,7 @@ func (a *Access) Do(fn func(Conn) error) error {
 		return errTransactionFinished.with(a.conn.resource.name)
 	}
 	defer a.gate.RUnlock()
+
 	err := fn(a.conn.native)
 	a.conn.observe(err)
 	if err != nil && a.conn.resource.dialect.isLost(err) {
@@ -49,12 +50,16 @@ func (a *Access) isTransient(err error) bool {
 	if a.conn.alive.Err() != nil && errors.Is(err, context.Canceled) {
 		return true // the SDK has interrupted the statement
 	}
-	ambiguous := as[*net.OpError](err) != nil || errors.Is(err, io.ErrUnexpectedEOF) // any socket or parser has these
-	return a.conn.resource.dialect.isTransient(err) && (!ambiguous || a.lost.Load())
+
+	// Any socket or parser of the application can return these errors, so they count only after a statement
+	// has lost the connection.
+	isAmbiguous := as[*net.OpError](err) != nil || errors.Is(err, io.ErrUnexpectedEOF)
+	return a.conn.resource.dialect.isTransient(err) && (!isAmbiguous || a.lost.Load())
 }
 
-// Enlist returns the access through which a driver adapter runs the application's statements. Its connection is that of
-// the local transaction in ctx, or else of the resource's xa branch, which begins with the first call.
+// Enlist returns the access through which a driver adapter runs the application's statements. Its connection
+// is that of the local transaction in ctx, or else of the resource's xa branch, which begins with the first
+// call.
 func Enlist(ctx context.Context, r *Resource) (*Access, error) {
 	if l := localOf(ctx); l != nil && l.Resource == r {
 		return l.access, nil
@@ -63,24 +68,32 @@ func Enlist(ctx context.Context, r *Resource) (*Access, error) {
 	if t == nil {
 		return nil, noTransaction(ctx, r.name)
 	}
+
+	// Without this lock, two goroutines could each begin a branch on the same resource.
 	t.enlisting.Lock()
 	defer t.enlisting.Unlock()
+
 	var access *Access
-	if err := t.enter(r.name, func() {
+	err := t.enter(r.name, func() {
 		for _, b := range t.branches {
 			if b.resource == r && b.isActive() {
 				access = b.access
 			}
 		}
-	}); err != nil {
+	})
+	if err != nil {
 		return nil, err
 	}
 	if access != nil {
-		return access, t.leave(r.name, nil, func() {})
+		return access, t.leave(r.name, nil, noUpdate)
 	}
-	b := &branch{branchID: branchID{t.xid, preparation{branchName(t.path, r.name), newNonce()}}, resource: r}
-	err := b.begin(ctx, t.deadline)
-	return b.access, t.adopt(ctx, b, err)
+
+	// This is the transaction's first use of the resource.
+	id := branchID{t.xid, preparation{Branch: branchName(t.path, r.name), Nonce: newNonce()}}
+	b := &branch{branchID: id, resource: r}
+	err = b.begin(ctx, t.deadline)
+	err = t.adopt(ctx, b, err)
+	return b.access, err
 }
 
 // use calls fn with the connection of the transaction in ctx.

@@ -1,11 +1,12 @@
 // Package vow is the Go SDK of Vow, a coordinator for distributed transactions, sagas and named locks.
 //
-// A process creates one [Client], and opens each database with [Open] or the package vowpgx. [Client.Run] runs a
-// function in a transaction, which travels in the function's context: all work on those databases commits or rolls back
-// together. [Transport] and [Client.Middleware] extend the transaction to other services.
+// A process creates one [Client], and opens each database with [Open] or the package vowpgx. [Client.Run]
+// runs a function in a transaction, which travels in the function's context: all work on those databases
+// commits or rolls back together. [Transport] and [Client.Middleware] extend the transaction to other
+// services.
 //
-// A Client and its databases are safe for concurrent use. Within one transaction, only one goroutine at a time may use
-// each database.
+// A Client and its databases are safe for concurrent use. Within one transaction, only one goroutine at a
+// time may use each database.
 package vow
 
 import (
@@ -16,6 +17,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"math/rand/v2"
 	"net/http"
 	"os"
@@ -45,8 +47,8 @@ type Config struct {
 	Tracer Tracer       // none
 }
 
-// Client is the connection of a process to a cluster. Until it is closed, it finishes branches, recovers abandoned
-// ones, and runs saga steps in the background.
+// Client is the connection of a process to a cluster. Until it is closed, it finishes branches, recovers
+// abandoned ones, and runs saga steps in the background.
 type Client struct {
 	config    Config
 	log       *slog.Logger
@@ -81,45 +83,68 @@ func NewClient(config Config) (*Client, error) {
 	if err != nil {
 		return nil, errBadOptions.with(err, "correct the Config or the VOW_ environment variables")
 	}
+
+	transport := &http.Transport{
+		TLSClientConfig:     config.TLS,
+		TLSHandshakeTimeout: callTimeout,
+		MaxIdleConnsPerHost: 256,
+		IdleConnTimeout:     20 * time.Second,
+		DisableCompression:  true,
+	}
 	c := &Client{
-		config: config, log: config.Logger.With("component", "vow"), endpoints: endpoints,
-		transport: &http.Transport{TLSClientConfig: config.TLS, TLSHandshakeTimeout: callTimeout,
-			MaxIdleConnsPerHost: 256, IdleConnTimeout: 20 * time.Second, DisableCompression: true},
-		branches: branchTable{inUse: map[string]*command{}},
-		reports:  reportQueue{ready: make(chan struct{}, 1)},
-		leasing:  make(chan struct{}, 1), opened: make(chan struct{}),
-		resources: map[string]*Resource{}, steps: map[string]stepHandler{}, sagas: map[string]sagaHandler{},
+		config:    config,
+		log:       config.Logger.With("component", "vow"),
+		endpoints: endpoints,
+		transport: transport,
+		branches:  branchTable{inUse: map[string]*command{}},
+		reports:   reportQueue{ready: make(chan struct{}, 1)},
+		leasing:   make(chan struct{}, 1),
+		opened:    make(chan struct{}),
+		resources: map[string]*Resource{},
+		steps:     map[string]stepHandler{},
+		sagas:     map[string]sagaHandler{},
 	}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
+
 	c.spawn(c.keepSession)
 	c.spawn(c.keepReporting)
 	return c, nil
 }
 
-// Close stops the background work, releases the named locks, and closes the databases. It waits for running callbacks,
-// whose contexts it cancels. Other processes, or the next start of this one, finish the remaining branches.
+// Close stops the background work, releases the named locks, and closes the databases. It waits for running
+// callbacks, whose contexts it cancels. Other processes, or the next start of this one, finish the remaining
+// branches.
 func (c *Client) Close() error {
 	c.closeOnce.Do(func() {
+		// The mutex orders the cancellation with spawn, so no worker starts during the wait.
 		c.mu.Lock()
 		c.cancel(errClosed)
 		c.mu.Unlock()
 		c.workers.Wait()
-		if s := c.current; s != nil {
-			ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
-			defer cancel()
-			for c.sendReports(ctx, s) { // until the queue is empty
-			}
-			if c.lease != nil {
-				_ = c.send(ctx, s.endpoint, request{method: "DELETE", path: c.lease.path}, nil) // or it expires
-			}
-			c.closeSession(s)
+
+		if c.current != nil {
+			c.leaveCluster(c.current)
 		}
+
 		for _, r := range c.resources {
 			r.close()
 		}
 		c.transport.CloseIdleConnections()
 	})
 	return nil
+}
+
+// leaveCluster sends the remaining reports, and ends the lease and the session. The workers have stopped.
+func (c *Client) leaveCluster(s *session) {
+	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+	defer cancel()
+
+	for c.sendReports(ctx, s) { // until the queue is empty
+	}
+	if c.lease != nil {
+		_ = c.send(ctx, s.endpoint, request{method: "DELETE", path: c.lease.path}, nil) // or it expires
+	}
+	c.closeSession(s)
 }
 
 // spawn runs fn on a goroutine that Close waits for, unless the client is closed.
@@ -131,16 +156,19 @@ func (c *Client) spawn(fn func()) {
 	}
 }
 
-// announce adds an entry to one of the client's maps, and replaces the session so that the leader learns of it.
+// announce adds an entry to one of the client's maps, and replaces the session so that the leader learns of
+// it.
 func announce[T any](c *Client, entries map[string]T, name string, entry T) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.ctx.Err() != nil {
 		return errBadOptions.with(errClosed, "create a new client")
 	}
 	if _, exists := entries[name]; exists {
 		return errBadOptions.with("'"+name+"' is already registered", "register each name once")
 	}
+
 	entries[name] = entry
 	c.version++
 	if c.current != nil {
@@ -157,20 +185,11 @@ func lookUp[T any](c *Client, entries map[string]T, name string) T {
 
 // complete fills in the defaults, and returns the URLs of the endpoints.
 func (c *Config) complete() (urls []string, err error) {
-	host, _ := os.Hostname()
-	process := fmt.Sprintf("%s/%d@%s", filepath.Base(os.Args[0]), os.Getpid(), host)
-	c.Process = cmp.Or(c.Process, os.Getenv("VOW_PROCESS"), process)
-	// A token would take precedence over the certificate that the application has chosen.
-	if c.TLS == nil || len(c.TLS.Certificates) == 0 && c.TLS.GetClientCertificate == nil {
-		c.Token = cmp.Or(c.Token, os.Getenv("VOW_TOKEN"))
-	}
-	c.RecoveryInterval = cmp.Or(c.RecoveryInterval, 5*time.Second)
-	c.RecoveryAge = cmp.Or(c.RecoveryAge, 3*time.Second)
-	c.LeaseTTL = cmp.Or(c.LeaseTTL, 10*time.Second)
-	c.Logger = cmp.Or(c.Logger, slog.Default())
+	c.setDefaults()
 	if min(c.RecoveryInterval, c.RecoveryAge, c.LeaseTTL) < time.Millisecond {
 		return nil, errors.New("a duration is below 1 ms")
 	}
+
 	if text := os.Getenv("VOW_CLUSTER_ID"); text != "" && c.ClusterID == 0 {
 		id, err := strconv.ParseUint(text, 10, 32)
 		if err != nil {
@@ -178,11 +197,21 @@ func (c *Config) complete() (urls []string, err error) {
 		}
 		c.ClusterID = uint32(id)
 	}
+
 	list := cmp.Or(strings.Join(c.Endpoints, ","), os.Getenv("VOW_ENDPOINTS"), "127.0.0.1")
 	addresses, err := parseEndpoints(list)
-	if err == nil && c.TLS == nil {
-		c.TLS, err = tlsFromEnvironment(c.Token != "" || strings.Contains(list, "https://"))
+	if err != nil {
+		return nil, err
 	}
+
+	if c.TLS == nil {
+		requiresTLS := c.Token != "" || strings.Contains(list, "https://")
+		c.TLS, err = tlsFromEnvironment(requiresTLS)
+		if err != nil {
+			return nil, err
+		}
+	}
+
 	scheme := "http://"
 	if c.TLS != nil {
 		scheme = "https://"
@@ -190,36 +219,73 @@ func (c *Config) complete() (urls []string, err error) {
 	for _, address := range addresses {
 		urls = append(urls, scheme+address)
 	}
-	return urls, err
+	return urls, nil
+}
+
+// setDefaults fills in the fields whose defaults cannot be invalid.
+func (c *Config) setDefaults() {
+	host, _ := os.Hostname()
+	process := fmt.Sprintf("%s/%d@%s", filepath.Base(os.Args[0]), os.Getpid(), host)
+	c.Process = cmp.Or(c.Process, os.Getenv("VOW_PROCESS"), process)
+
+	// A token would take precedence over the certificate that the application has chosen.
+	hasCertificate := c.TLS != nil && (len(c.TLS.Certificates) > 0 || c.TLS.GetClientCertificate != nil)
+	if !hasCertificate {
+		c.Token = cmp.Or(c.Token, os.Getenv("VOW_TOKEN"))
+	}
+
+	c.RecoveryInterval = cmp.Or(c.RecoveryInterval, 5*time.Second)
+	c.RecoveryAge = cmp.Or(c.RecoveryAge, 3*time.Second)
+	c.LeaseTTL = cmp.Or(c.LeaseTTL, 10*time.Second)
+	c.Logger = cmp.Or(c.Logger, slog.Default())
 }
 
 var endpointPattern = regexp.MustCompile(`^(?:(https?|vow)://)?([\w.-]+|\[[\w:.%]+\])(?::([0-9]{1,5}))?(/?)$`)
 
+// parseEndpoints returns the HTTP addresses in a list, as HOST:PORT.
 func parseEndpoints(list string) (addresses []string, err error) {
 	if strings.ContainsAny(list, "=;") {
 		return nil, fmt.Errorf("the endpoints %q name clusters, but this SDK supports only one: "+
 			"list only the nodes of the home cluster, without a name", list)
 	}
+
 	for element := range strings.SplitSeq(list, ",") {
 		parts := endpointPattern.FindStringSubmatch(strings.TrimSpace(element))
-		if parts == nil || number(parts[3]) > 65535 || parts[1] == "" && parts[4] != "" {
-			return nil, fmt.Errorf("the endpoint %q is not [http://|https://]HOST[:PORT]", element)
+		if parts == nil {
+			return nil, invalidEndpoint(element)
 		}
-		if scheme, port := parts[1], parts[3]; scheme != "vow" && (scheme != "" || port != "7400") {
-			addresses = append(addresses, parts[2]+":"+cmp.Or(port, "7480"))
+		scheme, host, port, slash := parts[1], parts[2], parts[3], parts[4]
+		if number(port) > math.MaxUint16 || (scheme == "" && slash != "") {
+			return nil, invalidEndpoint(element)
+		}
+
+		// The same list can serve the clients of the Thrift API.
+		isThrift := scheme == "vow" || (scheme == "" && port == "7400")
+		if !isThrift {
+			addresses = append(addresses, host+":"+cmp.Or(port, "7480"))
 		}
 	}
+
 	if addresses == nil {
-		return nil, fmt.Errorf("the endpoints %q have no address of the HTTP API, whose default port is 7480", list)
+		return nil, fmt.Errorf(
+			"the endpoints %q have no address of the HTTP API, whose default port is 7480", list)
 	}
 	return addresses, nil
 }
 
+func invalidEndpoint(element string) error {
+	return fmt.Errorf("the endpoint %q is not [http://|https://]HOST[:PORT]", element)
+}
+
+// tlsFromEnvironment returns nil if TLS is neither required nor configured.
 func tlsFromEnvironment(required bool) (*tls.Config, error) {
-	authorities, certificate, key := os.Getenv("VOW_CA_FILE"), os.Getenv("VOW_CERT_FILE"), os.Getenv("VOW_KEY_FILE")
+	authorities := os.Getenv("VOW_CA_FILE")
+	certificate := os.Getenv("VOW_CERT_FILE")
+	key := os.Getenv("VOW_KEY_FILE")
 	if !required && authorities+certificate+key == "" {
 		return nil, nil
 	}
+
 	config := &tls.Config{}
 	if authorities != "" {
 		pem, err := os.ReadFile(authorities)
@@ -231,11 +297,14 @@ func tlsFromEnvironment(required bool) (*tls.Config, error) {
 	if certificate+key == "" {
 		return config, nil
 	}
+
 	// Each handshake reads the files, so that a renewed certificate needs no restart.
 	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		pair, err := tls.LoadX509KeyPair(certificate, key)
 		return &pair, err
 	}
+
+	// Unusable files must fail now, and not at the first handshake.
 	_, err := config.GetClientCertificate(nil)
 	return config, err
 }

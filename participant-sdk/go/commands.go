@@ -14,7 +14,15 @@ const (
 	maxQueuedReports = 10_000
 	reportPause      = 3 * time.Millisecond
 	reportDelay      = 20 * time.Millisecond // of a report that nothing waits for
+	noDelay          = 0
+
+	maxBatchBytes  = 400 << 10 // the estimated size at which a batch of reports is full
+	reportOverhead = 200       // bytes of a report without its output and its error
+	maxEscapeBytes = 6         // of one byte in a JSON string
 )
+
+// unfinished is the action with which a branch is released while its phase two is still open.
+const unfinished = ""
 
 // command is an instruction from the leader.
 type command struct {
@@ -33,10 +41,12 @@ type branchTable struct {
 	finished, older map[string]string   // two generations of the action that finished each branch
 }
 
-// claim marks a branch as in use, and reports whether it was free. Otherwise a non-nil waiter runs after the release.
+// claim marks a branch as in use, and reports whether it was free. Otherwise a non-nil waiter runs after the
+// release.
 func (t *branchTable) claim(name string, waiter *command) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	_, used := t.inUse[name]
 	if !used {
 		t.inUse[name] = nil
@@ -59,20 +69,29 @@ func (t *branchTable) wasFinished(name, action string) bool {
 	return t.finished[name] == action || t.older[name] == action
 }
 
-// release ends the use of a branch. finishedBy is the action that finished it, which the caller reports, or empty.
-func (c *Client) release(name, finishedBy string) {
-	t := &c.branches
+// release marks a branch as free, remembers how it was finished, and returns the command that waited for it.
+func (t *branchTable) release(name, finishedBy string) *command {
 	t.mu.Lock()
+	defer t.mu.Unlock()
+
 	waiter := t.inUse[name]
 	delete(t.inUse, name)
-	if finishedBy != "" {
+
+	if finishedBy != unfinished {
 		if t.finished == nil || len(t.finished) == maxRemembered {
-			t.finished, t.older = map[string]string{}, t.finished
+			t.older = t.finished
+			t.finished = map[string]string{}
 		}
 		t.finished[name] = finishedBy
 	}
-	t.mu.Unlock()
-	if waiter != nil && finishedBy == "" {
+	return waiter
+}
+
+// release ends the use of a branch. finishedBy is the action that finished it, which the caller reports, or
+// unfinished.
+func (c *Client) release(name, finishedBy string) {
+	waiter := c.branches.release(name, finishedBy)
+	if waiter != nil && finishedBy == unfinished {
 		c.dispatch(waiter)
 	}
 }
@@ -91,26 +110,59 @@ func (c *Client) startOnce(key string, cmd *command, run func(*command)) bool {
 
 // dispatch reports whether the command started any work.
 func (c *Client) dispatch(cmd *command) bool {
-	name, r := cmd.branchID.String(), lookUp(c, c.resources, cmd.Resource)
-	switch {
-	case cmd.Action == "run_saga":
-		return c.startOnce(fmt.Sprint(cmd.session.ID, " ", cmd.Run.Saga, " ", cmd.Nonce), cmd, c.runSaga)
-	case !preparedPattern.MatchString(name) || cmd.Nonce > maxNonce:
-		c.log.Error("ignoring a command with an invalid branch", "branch", name)
-	case cmd.Action == "execute_step" || cmd.Action == "compensate_step":
-		return c.startOnce(cmd.key()+" "+cmd.Action, cmd, c.runStep)
-	case cmd.Action != "commit" && cmd.Action != "rollback":
-		c.report(cmd.result(reassign{errors.New("this SDK does not support the command " + cmd.Action)}), 0)
-	case cmd.Action == "rollback" && cmd.Nonce == 0, c.branches.wasFinished(name, cmd.Action):
-		c.report(cmd.result(nil), 0)
-	case r == nil:
-		c.report(cmd.result(reassign{errors.New("this process does not serve " + cmd.Resource)}), 0)
-	case c.branches.claim(name, cmd):
-		b := &branch{branchID: cmd.branchID, resource: r}
-		c.spawn(func() { c.report(cmd.result(b.finish(c.ctx, cmd.Action, cmd.Traceparent)), 0) })
-		return true
+	if cmd.Action == "run_saga" {
+		key := fmt.Sprint(cmd.session.ID, " ", cmd.Run.Saga, " ", cmd.Nonce)
+		return c.startOnce(key, cmd, c.runSaga)
 	}
-	return false
+
+	// The parts of the name end up in SQL statements.
+	name := cmd.branchID.String()
+	if !preparedPattern.MatchString(name) || cmd.Nonce > maxNonce {
+		c.log.Error("ignoring a command with an invalid branch", "branch", name)
+		return false
+	}
+
+	switch cmd.Action {
+	case "execute_step", "compensate_step":
+		return c.startOnce(cmd.key()+" "+cmd.Action, cmd, c.runStep)
+	case "commit", "rollback":
+		return c.startPhaseTwo(cmd, name)
+	default:
+		c.decline(cmd, "this SDK does not support the command "+cmd.Action)
+		return false
+	}
+}
+
+// startPhaseTwo reports whether it started to commit or roll back the branch with this prepared name.
+func (c *Client) startPhaseTwo(cmd *command, name string) bool {
+	// The nonce 0 denotes an unprepared shared branch of another process, which has nothing to roll back
+	// here.
+	isNoOp := cmd.Action == "rollback" && cmd.Nonce == 0
+	if isNoOp || c.branches.wasFinished(name, cmd.Action) {
+		c.report(cmd.result(nil), noDelay)
+		return false
+	}
+
+	r := lookUp(c, c.resources, cmd.Resource)
+	if r == nil {
+		c.decline(cmd, "this process does not serve "+cmd.Resource)
+		return false
+	}
+	if !c.branches.claim(name, cmd) {
+		return false // the command waits for the release
+	}
+
+	b := &branch{branchID: cmd.branchID, resource: r}
+	c.spawn(func() {
+		err := b.finish(c.ctx, cmd.Action, cmd.Traceparent)
+		c.report(cmd.result(err), noDelay)
+	})
+	return true
+}
+
+// decline requests that the leader send the command to another process.
+func (c *Client) decline(cmd *command, reason string) {
+	c.report(cmd.result(reassign{errors.New(reason)}), noDelay)
 }
 
 // reassign is a failure after which another process should get the command.
@@ -132,7 +184,8 @@ type report struct {
 func (cmd *command) result(err error) report {
 	r := report{branchID: cmd.branchID, Action: cmd.Action, Completed: err == nil}
 	if err != nil {
-		r.Error, r.Reassign = brief(err), errors.As(err, new(reassign))
+		r.Error = brief(err)
+		r.Reassign = errors.As(err, new(reassign))
 	}
 	return r
 }
@@ -148,16 +201,20 @@ func (c *Client) report(r report, delay time.Duration) {
 	q := &c.reports
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	if len(q.items) < maxQueuedReports {
 		q.items = append(q.items, r)
 	}
-	if delay == 0 {
+
+	// The first report in the queue starts the timer for all that follow.
+	if delay == noDelay {
 		notify(q.ready)
 	} else if len(q.items) == 1 {
 		time.AfterFunc(delay, func() { notify(q.ready) })
 	}
 }
 
+// keepReporting sends the queued reports until the client is closed.
 func (c *Client) keepReporting() {
 	for {
 		select {
@@ -165,8 +222,15 @@ func (c *Client) keepReporting() {
 			return
 		case <-c.reports.ready:
 		}
+
+		s, err := c.session(c.ctx)
+		if err != nil {
+			continue
+		}
+
 		// Close lets the last batch arrive, because no process may be left to repeat its commands.
-		if s, err := c.session(c.ctx); err == nil && c.sendReports(context.Background(), s) {
+		sent := c.sendReports(context.Background(), s)
+		if sent {
 			sleep(c.ctx, reportPause)
 		}
 	}
@@ -174,23 +238,35 @@ func (c *Client) keepReporting() {
 
 // sendReports sends one batch, and reports whether there was one.
 func (c *Client) sendReports(ctx context.Context, s *session) bool {
-	q := &c.reports
-	q.mu.Lock()
-	n := 0
-	for size := 0; n < len(q.items) && size < 400<<10; n++ {
-		size += 200 + len(q.items[n].Output) + 6*len(q.items[n].Error) // an escape is at most 6 bytes
-	}
-	batch := q.items[:n]
-	if q.items = q.items[n:]; len(q.items) > 0 {
-		notify(q.ready)
-	}
-	q.mu.Unlock()
-	if n == 0 {
+	batch := c.reports.takeBatch()
+	if len(batch) == 0 {
 		return false
 	}
+
+	// A lost batch is not retried, because the leader resends its commands.
 	r := request{path: "/v1/sessions/" + s.ID + "/reports", body: object{"reports": batch}}
 	if err := c.callOn(ctx, s, r, nil); isRejected(err) {
 		c.log.Warn("the coordinator rejected reports", "error", err)
 	}
 	return true
+}
+
+// takeBatch removes and returns the oldest reports, as many as fit into a request.
+func (q *reportQueue) takeBatch() []report {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+
+	count, size := 0, 0
+	for count < len(q.items) && size < maxBatchBytes {
+		r := &q.items[count]
+		size += reportOverhead + len(r.Output) + maxEscapeBytes*len(r.Error)
+		count++
+	}
+
+	batch := q.items[:count]
+	q.items = q.items[count:]
+	if len(q.items) > 0 {
+		notify(q.ready)
+	}
+	return batch
 }

@@ -10,7 +10,10 @@ import (
 	"time"
 )
 
-const confirmTimeout = 5 * time.Second
+const (
+	confirmTimeout        = 5 * time.Second
+	defaultOutcomeTimeout = 30 * time.Second
+)
 
 // branch is work of a transaction on one resource. It is in use from its claim until release or finish.
 type branch struct {
@@ -26,7 +29,7 @@ type branch struct {
 
 func (b *branch) release(finishedBy string) {
 	if b.isActive() {
-		b.disconnect(false)
+		b.disconnect(discard)
 	}
 	if !b.released {
 		b.released = true
@@ -47,10 +50,7 @@ func (b *branch) finish(ctx context.Context, action, traceparent string) (err er
 	ctx, span := r.client.startSpan(ctx, "vow.phase_two", traceparent)
 	switch {
 	case b.isBarrier():
-		var group sync.WaitGroup // on this goroutine, runtime.Goexit would leave the branch in use
-		err = errors.New("the callback called runtime.Goexit")
-		group.Go(func() { err = protect(func() error { return r.finishBarrier(ctx, b.branchID, action == "commit") }) })
-		group.Wait()
+		err = b.finishBarrierIsolated(ctx, action == "commit")
 	case r.xaError != nil:
 		err = reassign{r.xaError}
 	default:
@@ -67,15 +67,28 @@ func (b *branch) finish(ctx context.Context, action, traceparent string) (err er
 		b.release(action)
 		return nil
 	}
-	b.release("")
+	b.release(unfinished)
 	if err != errUnproven {
 		r.client.log.WarnContext(ctx, "cannot finish a branch yet", "action", action, "error", err)
 	}
 	return err
 }
 
-// prepare prepares the xa branches. A cancellation does not interrupt it, because a branch in doubt would keep its
-// locks until recovery.
+// finishBarrierIsolated runs the confirm or cancel on its own goroutine. On the caller's, a callback that
+// calls runtime.Goexit would leave the branch in use.
+func (b *branch) finishBarrierIsolated(ctx context.Context, confirm bool) error {
+	err := errors.New("the callback called runtime.Goexit")
+
+	var group sync.WaitGroup
+	group.Go(func() {
+		err = protect(func() error { return b.resource.finishBarrier(ctx, b.branchID, confirm) })
+	})
+	group.Wait()
+	return err
+}
+
+// prepare prepares the xa branches. A cancellation does not interrupt it, because a branch in doubt would
+// keep its locks until recovery.
 func (t *transaction) prepare(ctx context.Context) error {
 	ctx = context.WithoutCancel(ctx)
 	return t.eachBranch(func(b *branch) error {
@@ -85,6 +98,7 @@ func (t *transaction) prepare(ctx context.Context) error {
 		if time.Now().After(t.deadline) {
 			return errDeadlinePassed.with(b.resource.name, "prepare")
 		}
+
 		ctx, span := t.client.startSpan(ctx, "vow.prepare", "")
 		err := b.prepare(ctx)
 		span.set("vow.resource", b.resource.name).end(t.xid, err, "prepared", "failed")
@@ -104,15 +118,19 @@ func (t *transaction) rollBack(ctx context.Context, cause error) {
 func (t *transaction) requestRollback(ctx context.Context, reason string) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 	defer cancel()
+
 	body := t.describe(ctx, object{"reason": reason})
 	v, _ := t.client.decide(ctx, request{path: "/v1/transactions/" + t.xid + "/rollback", body: body})
 	return v.Verdict == "rolled_back"
 }
 
+// describe adds the transaction's name, labels and trace to the body of a request.
 func (t *transaction) describe(ctx context.Context, body object) object {
 	traceparent := t.client.traceparent(ctx)
-	return body.set(t.name != "", "name", t.name).set(len(t.labels) > 0, "labels", t.labels).
-		set(traceparent != "", "traceparent", traceparent)
+	body.set(t.name != "", "name", t.name)
+	body.set(len(t.labels) > 0, "labels", t.labels)
+	body.set(traceparent != "", "traceparent", traceparent)
+	return body
 }
 
 // decide repeats a request until it gets a verdict that another attempt would not change, or ctx ends.
@@ -130,12 +148,11 @@ func (c *Client) decide(ctx context.Context, r request) (verdict, error) {
 		case err != nil:
 			return verdict{}, err
 		}
-		switch v.Verdict {
-		case "committed", "rolled_back", "nothing_to_commit", "forgotten", "accepted", "wrong_cluster", "overloaded",
-			"invalid", "denied":
+
+		if v.isFinal() {
 			return v, nil
 		}
-		sleep(ctx, 20*time.Millisecond)
+		sleep(ctx, retryPause)
 	}
 }
 
@@ -160,11 +177,13 @@ type vote struct {
 	Session  string `json:"session"`
 }
 
+// preparations returns the own and the remote branches, sorted and without duplicates.
 func (t *transaction) preparations() []preparation {
 	list := append([]preparation{}, t.remote...)
 	for _, b := range t.branches {
 		list = append(list, b.preparation)
 	}
+
 	slices.SortFunc(list, func(a, b preparation) int {
 		return cmp.Or(cmp.Compare(a.Branch, b.Branch), cmp.Compare(a.Nonce, b.Nonce))
 	})
@@ -176,58 +195,104 @@ func (t *transaction) commit(ctx context.Context) error {
 	if len(t.branches)+len(t.remote)+len(t.sagas) == 0 {
 		return nil
 	}
-	body := t.describe(ctx, object{"preparations": t.preparations()}).set(t.sagas != nil, "sagas", t.sagas)
-	r := request{path: "/v1/transactions/" + t.xid + "/commit", body: body, before: func(s *session) {
-		votes := make([]vote, len(t.branches))
-		for i, b := range t.branches {
-			votes[i] = vote{t.xid, b.preparation, b.resource.name, "prepared", s.ID}
-		}
-		body["votes"] = votes
-		t.voted = true
-	}}
+
+	body := t.describe(ctx, object{"preparations": t.preparations()})
+	body.set(t.sagas != nil, "sagas", t.sagas)
+
+	// Once the request may have been sent, only the coordinator can decide. The wait therefore outlives ctx.
 	_, span := t.client.startSpan(ctx, "vow.decision", "")
-	deciding, cancel := outlive(ctx, t.deadline.Add(cmp.Or(t.options.OutcomeTimeout, 30*time.Second)))
+	outcomeTimeout := cmp.Or(t.options.OutcomeTimeout, defaultOutcomeTimeout)
+	deciding, cancel := outlive(ctx, t.deadline.Add(outcomeTimeout))
 	defer cancel()
-	v, err := t.client.decide(deciding, r)
-	switch {
-	case !t.voted:
-		err = errNoCoordinator.with(t.name, cmp.Or[any](err, v))
-	case err != nil:
-		err = errInDoubt.with(t.name, err)
-	case v.Verdict == "committed" || v.Verdict == "nothing_to_commit":
-	// An earlier attempt whose response was lost may have been accepted, so only a rollback proves the outcome.
-	case v.Verdict == "rolled_back" || t.requestRollback(ctx, v.String()):
-		err = v.asError(t.name, RolledBack)
-	default:
-		err = v.asError(t.name, Unknown)
-	}
+	v, err := t.client.decide(deciding, t.commitRequest(body))
+	err = t.resolveOutcome(ctx, v, err)
 	span.end(t.xid, err, Committed, outcomeOf(err))
+
+	// Further xids of this session would fail for the same reason.
 	if v.Reason == "leader_changed" || v.Reason == "unknown_session" || v.Reason == "session_retired" {
 		t.origin.end()
 	}
+
+	// Without a vote, run rolls the branches back. After an unknown outcome, they must stay prepared.
 	if err != nil {
 		if t.voted && outcomeOf(err) == RolledBack {
 			t.execute(ctx, "rollback")
 		}
 		return err
 	}
-	if !t.execute(ctx, "commit") || len(t.remote) > 0 {
-		// The caller must be able to read its own writes.
-		confirming, cancel := context.WithTimeout(ctx, confirmTimeout+callTimeout)
-		defer cancel()
-		body["wait_finished_ms"], r.wait = confirmTimeout.Milliseconds(), confirmTimeout
-		notify(t.client.reports.ready)
-		_, _ = t.client.decide(confirming, r)
+
+	// The caller must be able to read its own writes.
+	allFinished := t.execute(ctx, "commit")
+	if !allFinished || len(t.remote) > 0 {
+		t.awaitConfirmation(ctx, body)
 	}
 	return nil
+}
+
+// commitRequest returns a request that adds the votes to the body before each attempt, because a vote names
+// the current session.
+func (t *transaction) commitRequest(body object) request {
+	addVotes := func(s *session) {
+		votes := make([]vote, len(t.branches))
+		for i, b := range t.branches {
+			votes[i] = vote{
+				XID:         t.xid,
+				preparation: b.preparation,
+				Resource:    b.resource.name,
+				Kind:        "prepared",
+				Session:     s.ID,
+			}
+		}
+		body["votes"] = votes
+		t.voted = true
+	}
+	return request{path: "/v1/transactions/" + t.xid + "/commit", body: body, before: addVotes}
+}
+
+// resolveOutcome turns the result of the commit request into that of the transaction, which is nil after a
+// commit.
+func (t *transaction) resolveOutcome(ctx context.Context, v verdict, err error) error {
+	switch {
+	case !t.voted:
+		return errNoCoordinator.with(t.name, cmp.Or[any](err, v))
+	case err != nil:
+		return errInDoubt.with(t.name, err)
+	case v.Verdict == "committed" || v.Verdict == "nothing_to_commit":
+		return nil
+	case v.Verdict == "rolled_back":
+		return v.asError(t.name, RolledBack)
+	}
+
+	// An earlier attempt whose response was lost may have been accepted, so only a rollback proves the
+	// outcome.
+	rolledBack := t.requestRollback(ctx, v.String())
+	if rolledBack {
+		return v.asError(t.name, RolledBack)
+	}
+	return v.asError(t.name, Unknown)
+}
+
+// awaitConfirmation repeats the commit request, which the leader now holds until all branches are finished.
+// The transaction has committed whatever the response is.
+func (t *transaction) awaitConfirmation(ctx context.Context, body object) {
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout+callTimeout)
+	defer cancel()
+
+	body["wait_finished_ms"] = confirmTimeout.Milliseconds()
+	r := t.commitRequest(body)
+	r.wait = confirmTimeout
+
+	notify(t.client.reports.ready) // the leader also waits for the delayed reports of the own branches
+	_, _ = t.client.decide(ctx, r)
 }
 
 // execute applies a final verdict to the own branches, and reports whether it finished all of them.
 func (t *transaction) execute(ctx context.Context, action string) bool {
 	delay := reportDelay
 	if t.sagas != nil {
-		delay = 0 // the sagas wait for the branches
+		delay = noDelay // the sagas wait for the branches
 	}
+
 	err := t.eachBranch(func(b *branch) error {
 		err := b.finish(context.WithoutCancel(ctx), action, "")
 		if err == nil {
@@ -238,10 +303,11 @@ func (t *transaction) execute(ctx context.Context, action string) bool {
 	return err == nil
 }
 
-// WaitOutcome waits until a transaction has committed or rolled back, or ctx ends. Call it with [Error.XID] after
-// [ErrOutcomeUnknown]. The result is [Unknown] exactly if the error is not nil.
+// WaitOutcome waits until a transaction has committed or rolled back, or ctx ends. Call it with [Error.XID]
+// after [ErrOutcomeUnknown]. The result is [Unknown] exactly if the error is not nil.
 func (c *Client) WaitOutcome(ctx context.Context, xid string) (Outcome, error) {
-	v, err := c.decide(ctx, request{method: "GET", path: "/v1/transactions/" + url.PathEscape(xid) + "/outcome"})
+	path := "/v1/transactions/" + url.PathEscape(xid) + "/outcome"
+	v, err := c.decide(ctx, request{method: "GET", path: path})
 	switch {
 	case err != nil:
 		return Unknown, errInDoubt.with(xid, err)

@@ -20,6 +20,12 @@ const (
 	requestTimeout = 5 * time.Second
 )
 
+// The arguments of connection.release and Conn.Release.
+const (
+	reuse   = true
+	discard = false
+)
+
 var (
 	errTimedOut   = errors.New("the database did not respond in time")
 	errOldPrimary = errors.New("the connection was closed after a failover")
@@ -28,13 +34,13 @@ var (
 
 // Conn is a connection of a driver adapter, such as the package vowpgx. Applications do not use it.
 //
-// If the context of a request ends, the adapter closes the socket. It must not cancel a request without arguments,
-// because the server would stop waiting for its standby.
+// If the context of a request ends, the adapter closes the socket. It must not cancel a request without
+// arguments, because the server would stop waiting for its standby.
 type Conn interface {
 	// Exec runs a statement. For PostgreSQL and without arguments, it also runs several.
 	Exec(ctx context.Context, query string, args ...any) (sql.Result, error)
-	// Query returns rows as text, with "" for NULL. Statements before a ";\n" return no rows, and form one transaction
-	// with the query.
+	// Query returns rows as text, with "" for NULL. Statements before a ";\n" return no rows, and form one
+	// transaction with the query.
 	Query(ctx context.Context, query string, args ...any) ([][]string, error)
 	// State returns the same object for the lifetime of the server's session.
 	State() *ConnState
@@ -47,8 +53,9 @@ type Conn interface {
 // ConnState is the SDK's data about a [Conn].
 type ConnState struct {
 	PID uint32 // the process ID from PostgreSQL's handshake, or 0 if the driver hides it
-	// ReportsCancelledWaits promises that a request without arguments fails with the SQLSTATE 57014 if PostgreSQL warns
-	// that its wait for a synchronous standby was cancelled. A server with such standbys requires that.
+	// ReportsCancelledWaits promises that a request without arguments fails with the SQLSTATE 57014 if
+	// PostgreSQL warns that its wait for a synchronous standby was cancelled. A server with such standbys
+	// requires that.
 	ReportsCancelledWaits bool
 
 	ready, direct bool   // the session is configured; it has no pooler
@@ -64,8 +71,8 @@ type Pool interface {
 	Close()
 }
 
-// Pools are the pools of a resource. They are separate because a user of one may wait for a lock that only a user
-// of the next can release.
+// Pools are the pools of a resource. They are separate because a user of one may wait for a lock that only a
+// user of the next can release.
 type Pools struct {
 	work     Pool // xa branches, other tries and saga steps
 	tries    Pool // tries of a transaction that already holds the connection of an xa branch
@@ -76,8 +83,13 @@ type Pools struct {
 
 // NewPools adds the SDK's own pools to that for the application's work, which has up to maxConns connections.
 func NewPools(work Pool, maxConns int, newPool func(size int) Pool) Pools {
-	return Pools{work: work, tries: newPool(4), barriers: newPool(4), control: newPool(max(4, maxConns/2)),
-		monitor: newPool(int(poolTimeout/monitorInterval) + 1)}
+	return Pools{
+		work:     work,
+		tries:    newPool(4),
+		barriers: newPool(4),
+		control:  newPool(max(4, maxConns/2)),
+		monitor:  newPool(int(poolTimeout/monitorInterval) + 1),
+	}
 }
 
 func (p Pools) each(fn func(Pool)) {
@@ -98,7 +110,7 @@ type connection struct {
 	readOnly  atomic.Bool   // PostgreSQL has rejected a write
 
 	alive      context.Context         // ends with sever or release
-	sever      context.CancelCauseFunc // closes the socket from any goroutine, unless the connection is released
+	sever      context.CancelCauseFunc // closes the socket from any goroutine, until the release
 	keepSocket func() bool             // disables sever, and reports whether that was in time
 }
 
@@ -107,6 +119,7 @@ func (r *Resource) take(ctx context.Context, pool Pool) (*connection, error) {
 	began := time.Now()
 	waiting, cancel := context.WithTimeout(ctx, poolTimeout)
 	defer cancel()
+
 	native, err := pool.Acquire(waiting)
 	if err == context.DeadlineExceeded && ctx.Err() == nil {
 		return nil, r.dialect.wrap(opWaitForPool, fmt.Sprint(r.options.MaxConns), err)
@@ -117,8 +130,13 @@ func (r *Resource) take(ctx context.Context, pool Pool) (*connection, error) {
 		return nil, err
 	}
 
-	c := &connection{native: native, state: native.State(), resource: r, timeout: requestTimeout,
-		isControl: r.pools.isControl(pool)}
+	c := &connection{
+		native:    native,
+		state:     native.State(),
+		resource:  r,
+		isControl: r.pools.isControl(pool),
+		timeout:   requestTimeout,
+	}
 	c.alive, c.sever = context.WithCancelCause(context.Background())
 	c.keepSocket = context.AfterFunc(c.alive, native.CloseSocket)
 	r.inUse.Store(c, r.generation.Load())
@@ -158,8 +176,8 @@ func (c *connection) release(reusable bool) {
 	c.native.Release(reusable && isOpen && !c.readOnly.Load())
 }
 
-// acquire returns a connection on which first has succeeded. It skips idle connections that turn out to be dead, so
-// first must be safe to repeat.
+// acquire returns a connection on which first has succeeded. It skips idle connections that turn out to be
+// dead, so first must be safe to repeat.
 func (r *Resource) acquire(ctx context.Context, pool Pool, first func(*connection) error) (*connection, error) {
 	for {
 		began := time.Now()
@@ -169,7 +187,8 @@ func (r *Resource) acquire(ctx context.Context, pool Pool, first func(*connectio
 		}
 
 		wasIdle := conn.state.ready
-		if err = conn.configure(ctx); err == nil {
+		err = conn.configure(ctx)
+		if err == nil {
 			err = protect(func() error { return first(conn) })
 		} else {
 			r.connectFailed(ctx, pool, err, began)
@@ -179,8 +198,9 @@ func (r *Resource) acquire(ctx context.Context, pool Pool, first func(*connectio
 		}
 
 		// After a timeout, each further idle connection would probably take as long.
-		conn.release(false)
-		if !wasIdle || !r.dialect.isLost(err) || isTimeout(err) || ctx.Err() != nil {
+		conn.release(discard)
+		diedWhileIdle := wasIdle && r.dialect.isLost(err) && !isTimeout(err)
+		if !diedWhileIdle || ctx.Err() != nil {
 			return nil, err
 		}
 	}
@@ -190,12 +210,13 @@ func (r *Resource) acquire(ctx context.Context, pool Pool, first func(*connectio
 func (r *Resource) withControl(ctx context.Context, fn func(*connection) error) error {
 	conn, err := r.acquire(ctx, r.pools.control, fn)
 	if err == nil {
-		conn.release(true)
+		conn.release(reuse)
 	}
 	return err
 }
 
-// bind returns a context that also ends with the connection. Nothing else interrupts a statement of database/sql.
+// bind returns a context that also ends with the connection. Nothing else interrupts a statement of
+// database/sql.
 func (c *connection) bind(ctx context.Context) (context.Context, context.CancelFunc) {
 	bound, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(c.alive, cancel)
@@ -207,7 +228,7 @@ func (c *connection) bind(ctx context.Context) (context.Context, context.CancelF
 
 // observe inspects the result of any statement, of the SDK or the application.
 func (c *connection) observe(err error) {
-	if err != nil && hasState(err, "25006") {
+	if err != nil && hasState(err, pgReadOnlyTransaction) {
 		c.readOnly.Store(true)
 	}
 }
@@ -215,7 +236,8 @@ func (c *connection) observe(err error) {
 // request sends one of the SDK's requests under the connection's timeout.
 func (c *connection) request(ctx context.Context, send func(context.Context) error) error {
 	if c.timeout > 0 && c.resource.server != nil {
-		defer time.AfterFunc(c.timeout, func() { c.sever(errTimedOut) }).Stop()
+		timer := time.AfterFunc(c.timeout, func() { c.sever(errTimedOut) })
+		defer timer.Stop()
 	}
 	ctx, cancel := c.bind(ctx)
 	defer cancel()
@@ -224,6 +246,8 @@ func (c *connection) request(ctx context.Context, send func(context.Context) err
 	if err == nil {
 		return nil
 	}
+
+	// If the connection was severed, the reason says more than the driver's error.
 	c.observe(err)
 	return cmp.Or(context.Cause(c.alive), err)
 }
@@ -273,7 +297,9 @@ func isNetworkError(err error) bool {
 	if as[*url.Error](err) != nil {
 		return false // an HTTP request of the application
 	}
-	for _, lost := range []error{errTimedOut, errOldPrimary, io.ErrUnexpectedEOF, driver.ErrBadConn, sql.ErrConnDone} {
+
+	sentinels := []error{errTimedOut, errOldPrimary, io.ErrUnexpectedEOF, driver.ErrBadConn, sql.ErrConnDone}
+	for _, lost := range sentinels {
 		if errors.Is(err, lost) {
 			return true
 		}
@@ -281,8 +307,15 @@ func isNetworkError(err error) bool {
 	return as[*net.OpError](err) != nil || containsAny(err.Error(), "invalid connection", "conn closed")
 }
 
-func isLockTimeout(err error) bool { return hasState(err, "55P03") || mysqlNumber(err) == 1205 }
+func isLockTimeout(err error) bool {
+	return hasState(err, pgLockNotAvailable) || mysqlNumber(err) == mysqlLockWaitTimeout
+}
 
 func isMissingTable(err error) bool {
-	return err != nil && (hasState(err, "42P01") || mysqlNumber(err) == 1146 || containsAny(err.Error(), "no such table"))
+	if err == nil {
+		return false
+	}
+	return hasState(err, pgUndefinedTable) ||
+		mysqlNumber(err) == mysqlNoSuchTable ||
+		containsAny(err.Error(), "no such table")
 }

@@ -11,7 +11,8 @@ import (
 var (
 	// ErrRolledBack means that the transaction can never commit.
 	ErrRolledBack = errors.New("vow: rolled back")
-	// ErrOutcomeUnknown means that the transaction or request may have taken effect, and must not be repeated.
+	// ErrOutcomeUnknown means that the transaction or request may have taken effect, and must not be
+	// repeated.
 	ErrOutcomeUnknown = errors.New("vow: outcome unknown")
 	// ErrUnavailable means that no coordinator was reached, and that nothing took effect.
 	ErrUnavailable = errors.New("vow: coordinator unavailable")
@@ -61,7 +62,8 @@ func (e *Error) Error() string {
 // Is reports whether e belongs to a class, such as [ErrRolledBack].
 func (e *Error) Is(class error) bool { return errors.Is(e.class, class) }
 
-// Unwrap returns the underlying error of the driver, the network, the context or the application, if there is one.
+// Unwrap returns the underlying error of the driver, the network, the context or the application, if there is
+// one.
 func (e *Error) Unwrap() error { return e.cause }
 
 // Must returns v, or panics if err is not nil. It shortens the startup of a program.
@@ -87,11 +89,19 @@ func define(code int, class error, retryable bool, outcome Outcome, message, rem
 	return template{code, class, retryable, outcome, message, remedy}
 }
 
-// with fills the message and then the remedy with details. A detail that is a foreign error becomes the cause.
+// with fills the message and then the remedy with details. A detail that is a foreign error becomes the
+// cause.
 func (t template) with(details ...any) *Error {
 	n := strings.Count(t.message, "%v")
-	e := &Error{Code: fmt.Sprint("VOW-", t.code), Outcome: t.outcome, Retryable: t.retryable, class: t.class,
-		Message: fmt.Sprintf(t.message, details[:n]...), Remedy: fmt.Sprintf(t.remedy, details[n:]...)}
+	e := &Error{
+		Code:      fmt.Sprint("VOW-", t.code),
+		Message:   fmt.Sprintf(t.message, details[:n]...),
+		Remedy:    fmt.Sprintf(t.remedy, details[n:]...),
+		Outcome:   t.outcome,
+		Retryable: t.retryable,
+		class:     t.class,
+	}
+
 	for _, detail := range details {
 		// A nested Error stays hidden, because errors.Is would match its class too.
 		if err, ok := detail.(error); ok && as[*Error](err) == nil {
@@ -136,22 +146,41 @@ func (v verdict) String() string {
 	return cause
 }
 
+// isFinal reports whether repeating the request would not change the verdict.
+func (v verdict) isFinal() bool {
+	switch v.Verdict {
+	case "committed", "rolled_back", "nothing_to_commit", "forgotten", "accepted":
+		return true
+	case "wrong_cluster", "overloaded", "invalid", "denied": // the request was rejected
+		return true
+	}
+	return false
+}
+
+// verdictCodes has the error codes of the verdicts that reject a request.
+var verdictCodes = map[string]int{"overloaded": 3003, "invalid": 3004, "denied": 2013, "wrong_cluster": 2010}
+
 // asError returns the error for a transaction that is not known to have committed.
 func (v verdict) asError(name string, outcome Outcome) *Error {
 	reason := reasons[v.Reason]
-	t := template{class: ErrRolledBack, outcome: outcome, message: "'%v' was not committed: %v"}
+	t := template{outcome: outcome}
+
+	// The reason has a more specific code than the verdict.
 	if outcome == RolledBack {
-		byVerdict := map[string]int{"overloaded": 3003, "invalid": 3004, "denied": 2013, "wrong_cluster": 2010}
-		t.code = cmp.Or(reason.code, byVerdict[v.Verdict], 2101)
+		t.code = cmp.Or(reason.code, verdictCodes[v.Verdict], 2101)
+		t.class = ErrRolledBack
 		t.retryable = reason.retryable || v.Verdict == "overloaded"
+		t.message = "'%v' was not committed: %v"
 	} else {
-		t.code, t.class = 2008, ErrOutcomeUnknown
+		t.code = 2008
 		if v.Verdict == "forgotten" {
 			t.code = cmp.Or(reason.code, 2004)
 		}
+		t.class = ErrOutcomeUnknown
 		t.message = "the outcome of '%v' is unknown: the last response was %v"
 		t.remedy = "do not retry; call Client.WaitOutcome to get the outcome; "
 	}
+
 	t.remedy += fmt.Sprintf("see `vow explain VOW-%d`", t.code)
 	return t.with(name, v)
 }
@@ -168,6 +197,7 @@ func protect(fn func() error) (err error) {
 
 // brief returns a non-empty text of err that fits into a request.
 func brief(err error) string {
+	const maxBytes = 500
 	text := cmp.Or(err.Error(), "error")
-	return strings.ToValidUTF8(text[:min(len(text), 500)], "")
+	return strings.ToValidUTF8(text[:min(len(text), maxBytes)], "")
 }

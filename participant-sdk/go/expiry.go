@@ -45,8 +45,9 @@ func (s *scanner) query(ctx context.Context, format string, args ...any) (rows [
 	return rows, err
 }
 
-// hasExpired reports whether the transaction is below the expiry bound. Its rows may be deleted, but if it committed,
-// all its branches were confirmed. Only a coordinator that was restored from a backup repeats such a commit.
+// hasExpired reports whether the transaction is below the expiry bound. Its rows may be deleted, but if it
+// committed, all its branches were confirmed. Only a coordinator that was restored from a backup repeats such
+// a commit.
 func (r *Resource) hasExpired(ctx context.Context, conn *connection, xid string) (bool, error) {
 	x, _ := parseXID(xid)
 	rows, err := conn.query(ctx, fmt.Sprintf("select deadline from %s where scope = %d limit 1",
@@ -54,8 +55,9 @@ func (r *Resource) hasExpired(ctx context.Context, conn *connection, xid string)
 	return len(rows) > 0 && x.deadlineMs() < number(rows[0][0]), err
 }
 
-// deleteExpired deletes the cluster's markers and barrier rows whose retention has ended. Its work is limited, and the
-// next call continues it. hasBacklog means that it reached the limit while it was changing rows.
+// deleteExpired deletes the cluster's markers and barrier rows whose retention has ended. Its work is
+// limited, and the next call continues it. hasBacklog means that it reached the limit while it was changing
+// rows.
 func (s *scanner) deleteExpired(ctx context.Context, cluster uint64, finishedBefore int64) (hasBacklog bool, _ error) {
 	text := s.dialect.text()
 	now, err := s.query(ctx, "select %s limit 1", text.now)
@@ -70,10 +72,12 @@ func (s *scanner) deleteExpired(ctx context.Context, cluster uint64, finishedBef
 	return moreMarkers || moreBarriers, errors.Join(markersErr, barriersErr)
 }
 
-// delete runs a statement that deletes rows. It raises the expiry bound first, or the rows would appear to be lost.
+// delete runs a statement that deletes rows. It raises the expiry bound first, or the rows would appear to be
+// lost.
 func (e *expiry) delete(ctx context.Context, format string, args ...any) error {
 	if e.cluster != 0 && !e.boundRaised {
-		_, err := e.query(ctx, e.dialect.text().raiseBound, e.tableName("vow_expiry"), e.scope(e.cluster), e.cutoff)
+		raiseBound := e.dialect.text().raiseBound
+		_, err := e.query(ctx, raiseBound, e.tableName("vow_expiry"), e.scope(e.cluster), e.cutoff)
 		if err != nil {
 			return err
 		}
@@ -84,6 +88,7 @@ func (e *expiry) delete(ctx context.Context, format string, args ...any) error {
 	return err
 }
 
+// deleteMarkers deletes expired rows of vow_xa.
 func (e *expiry) deleteMarkers(ctx context.Context) (hasBacklog bool, err error) {
 	table := e.tableName("vow_xa")
 	if table == "" || e.server == nil || e.cluster == 0 {
@@ -92,7 +97,8 @@ func (e *expiry) deleteMarkers(ctx context.Context) (hasBacklog bool, err error)
 
 	isExpired := fmt.Sprintf("scope = %d and deadline < %d", e.scope(e.cluster), e.cutoff)
 	for range maxExpiryBatches {
-		rows, err := e.query(ctx, "select count(*) from (select 1 from %s where %s limit %d) as expired limit 1",
+		rows, err := e.query(ctx,
+			"select count(*) from (select 1 from %s where %s limit %d) as expired limit 1",
 			table, isExpired, markerBatchRows)
 		if err != nil || rows[0][0] == "0" {
 			return false, err
@@ -111,6 +117,7 @@ func (e *expiry) deleteMarkers(ctx context.Context) (hasBacklog bool, err error)
 	return true, nil
 }
 
+// deleteBarriers deletes expired rows of vow_branch, continuing where the last scan stopped.
 func (e *expiry) deleteBarriers(ctx context.Context) (hasBacklog bool, err error) {
 	table := e.tableName("vow_branch")
 	if table == "" {
@@ -123,6 +130,8 @@ func (e *expiry) deleteBarriers(ctx context.Context) (hasBacklog bool, err error
 			return false, err
 		}
 		e.positions[e.cluster] = batch.next
+
+		// The rows of steps expire only after their sagas have finished.
 		if batch.sagas != nil {
 			released, keepRows, err := e.releaseSteps(ctx, batch.sagas)
 			if err != nil || keepRows {
@@ -130,41 +139,54 @@ func (e *expiry) deleteBarriers(ctx context.Context) (hasBacklog bool, err error
 			}
 			hasBacklog = hasBacklog || released
 		}
+
 		if batch.xids != nil {
 			hasBacklog = true
-			// A delete along the state index can deadlock with updates.
-			err = e.delete(ctx, `delete /*+ INDEX(vow_branch PRIMARY) */ from %s
-				where xid in ('%s') and coalesce(state, '') in ('committed', 'cancelled')
-				and created_at < %d and deadline < %[3]d`, table, strings.Join(batch.xids, "', '"), e.cutoff)
+			if err := e.deleteRows(ctx, table, batch.xids); err != nil {
+				return false, err
+			}
 		}
-		if err != nil || batch.next == "" {
-			return false, err
+		if batch.next == "" {
+			return false, nil
 		}
 	}
 	return hasBacklog, nil
 }
 
-// findExpired examines the cluster's rows that follow an xid, or else its first rows. They are adjacent in the primary
-// key, so the rows of other clusters cost nothing.
+// deleteRows deletes the expired barrier rows of the transactions, and keeps their other rows.
+func (e *expiry) deleteRows(ctx context.Context, table string, xids []string) error {
+	// A delete along the state index can deadlock with updates.
+	return e.delete(ctx, `delete /*+ INDEX(vow_branch PRIMARY) */ from %s
+		where xid in ('%s') and coalesce(state, '') in ('committed', 'cancelled')
+		and created_at < %d and deadline < %[3]d`, table, strings.Join(xids, "', '"), e.cutoff)
+}
+
+// findExpired examines the cluster's rows that follow an xid, or else its first rows. They are adjacent in
+// the primary key, so the rows of other clusters cost nothing.
 func (e *expiry) findExpired(ctx context.Context, after string) (batch expiryBatch, err error) {
 	cluster, cutoff := e.cluster, e.cutoff
+	start := cmp.Or(after, xidFields{cluster: cluster}.String())
+	end := lastXID(cluster, maxTerm)
 
 	// Any further condition could make the database use the state index, or read more rows than the limit.
 	rows, err := e.query(ctx, `select xid, state, created_at, deadline from %s
-		where xid > '%s' and xid <= '%s' order by xid limit %d`, e.tableName("vow_branch"),
-		cmp.Or(after, xidFields{cluster: cluster}.String()), lastXID(cluster, maxTerm), expiryBatchRows)
+		where xid > '%s' and xid <= '%s' order by xid limit %d`,
+		e.tableName("vow_branch"), start, end, expiryBatchRows)
+
 	for _, row := range rows {
 		xid, state, createdAt, deadline := row[0], row[1], number(row[2]), number(row[3])
 		x, valid := parseXID(xid)
 		if !valid {
 			continue
 		}
+
 		batch.next = xid
 		if int64(x.beginMs) >= cutoff { // the rest of the term began even later, so none of it has expired
 			batch.next = lastXID(x.cluster, x.term)
 		}
+
 		// Some collations sort the xids of other clusters into the range.
-		if x.cluster != cluster || state != "committed" && state != "cancelled" || createdAt >= cutoff {
+		if x.cluster != cluster || !isFinished(state) || createdAt >= cutoff {
 			continue
 		}
 		if deadline < cutoff {
@@ -173,6 +195,7 @@ func (e *expiry) findExpired(ctx context.Context, after string) (batch expiryBat
 			batch.sagas = append(batch.sagas, found{Name: xid, State: "finished"})
 		}
 	}
+
 	batch.sagas = slices.Compact(batch.sagas)
 	if len(rows) < expiryBatchRows {
 		batch.next = ""
@@ -186,16 +209,20 @@ func (s *scanner) releaseSteps(ctx context.Context, sagas []found) (released, ke
 	if err != nil || response.KeepRows {
 		return false, true, err
 	}
+
 	var finished []string
 	for i, resolution := range response.Resolutions[:min(len(sagas), len(response.Resolutions))] {
 		if resolution.Action == "delete_rows" {
 			finished = append(finished, sagas[i].Name)
 		}
 	}
+
 	if finished != nil {
-		_, err = s.query(ctx, `update /*+ INDEX(vow_branch PRIMARY) */ %s set deadline = %[2]s, created_at = %[2]s
+		_, err = s.query(ctx,
+			`update /*+ INDEX(vow_branch PRIMARY) */ %s set deadline = %[2]s, created_at = %[2]s
 			where xid in ('%s') and kind = 'step' and deadline = %d`,
-			s.tableName("vow_branch"), s.dialect.text().now, strings.Join(finished, "', '"), int64(noDeadline))
+			s.tableName("vow_branch"), s.dialect.text().now,
+			strings.Join(finished, "', '"), int64(noDeadline))
 	}
 	return finished != nil, false, err
 }

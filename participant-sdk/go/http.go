@@ -14,12 +14,26 @@ import (
 	"strings"
 )
 
-// Transport is an [http.RoundTripper] that adds a request to the transaction in its context. Requests without a
-// transaction pass unchanged.
+// The limits for reading the body of an error response.
+const (
+	maxProblemBytes = 64 << 10
+	maxDetailBytes  = 500
+)
+
+// retryableStatuses indicate a transient failure, unless a problem in the body says otherwise.
+var retryableStatuses = []int{
+	http.StatusTooManyRequests,
+	http.StatusBadGateway,
+	http.StatusServiceUnavailable,
+	http.StatusGatewayTimeout,
+}
+
+// Transport is an [http.RoundTripper] that adds a request to the transaction in its context. Requests without
+// a transaction pass unchanged.
 //
-// After any status other than 2xx, the transaction cannot commit. The application still receives the response; see
-// [CheckResponse]. Transport follows the redirects 307 and 308 within one origin. Any other redirect is an error,
-// because it would change the request or disclose the transaction.
+// After any status other than 2xx, the transaction cannot commit. The application still receives the
+// response; see [CheckResponse]. Transport follows the redirects 307 and 308 within one origin. Any other
+// redirect is an error, because it would change the request or disclose the transaction.
 type Transport struct {
 	Base http.RoundTripper // http.DefaultTransport if nil
 }
@@ -33,17 +47,14 @@ func (t *Transport) RoundTrip(request *http.Request) (response *http.Response, e
 	if transactionOf(ctx) == nil {
 		return base.RoundTrip(request)
 	}
+
 	sent := false
 	target := request.Method + " " + request.URL.Host + request.URL.Path
 	err = Call(ctx, target, func(headers map[string]string) (string, error) {
-		request, sent = request.Clone(ctx), true
-		request.RequestURI = "" // a proxy keeps it, and http.Client rejects it
-		for name, value := range headers {
-			if name == ContextHeader || request.Header.Get(name) == "" {
-				request.Header.Set(name, value)
-			}
-		}
-		if response, err = (&http.Client{Transport: base, CheckRedirect: checkRedirect}).Do(request); err != nil {
+		sent = true
+		client := &http.Client{Transport: base, CheckRedirect: checkRedirect}
+		response, err = client.Do(withHeaders(request, headers))
+		if err != nil {
 			return "", errors.Unwrap(err) // the application's client adds the URL
 		}
 		if err := CheckResponse(response); err != nil {
@@ -51,20 +62,41 @@ func (t *Transport) RoundTrip(request *http.Request) (response *http.Response, e
 		}
 		return strings.Join(response.Header.Values(BranchesHeader), ","), nil
 	})
-	switch {
-	case err == nil || response != nil && response.StatusCode >= 400:
+
+	// An error status has already failed the transaction, and the application may read the response.
+	hasErrorStatus := response != nil && response.StatusCode >= http.StatusBadRequest
+	if err == nil || hasErrorStatus {
 		return response, nil
-	case response != nil:
+	}
+
+	// A RoundTripper that fails must leave no body open.
+	if response != nil {
 		response.Body.Close()
-	case !sent && request.Body != nil:
+	} else if !sent && request.Body != nil {
 		request.Body.Close()
 	}
 	return nil, err
 }
 
+// withHeaders returns a copy of the request with the SDK's headers. The application's own take precedence,
+// except for the transaction's context.
+func withHeaders(original *http.Request, headers map[string]string) *http.Request {
+	request := original.Clone(original.Context())
+	request.RequestURI = "" // a proxy keeps it, and http.Client rejects it
+
+	for name, value := range headers {
+		if name == ContextHeader || request.Header.Get(name) == "" {
+			request.Header.Set(name, value)
+		}
+	}
+	return request
+}
+
 func checkRedirect(next *http.Request, via []*http.Request) error {
+	const maxRequests = 10
 	sameOrigin := next.URL.Scheme == via[0].URL.Scheme && next.URL.Host == via[0].URL.Host
-	if next.Response.StatusCode < http.StatusTemporaryRedirect || !sameOrigin || len(via) >= 10 {
+	keepsRequest := next.Response.StatusCode >= http.StatusTemporaryRedirect
+	if !keepsRequest || !sameOrigin || len(via) >= maxRequests {
 		return http.ErrUseLastResponse
 	}
 	return nil
@@ -76,14 +108,18 @@ func CheckResponse(response *http.Response) error {
 	if response.StatusCode/100 == 2 {
 		return nil
 	}
-	p := &Problem{Detail: response.Status}
-	p.Retryable = slices.Contains([]int{429, 502, 503, 504}, response.StatusCode)
-	switch kind := response.Header.Get("Content-Type"); {
-	case strings.HasPrefix(kind, "application/problem+json"):
-		_ = json.Unmarshal(peek(response, 64<<10), p) // the status suffices
-	case strings.HasPrefix(kind, "text/plain"):
-		p.Detail = cmp.Or(strings.TrimSpace(strings.ToValidUTF8(string(peek(response, 500)), "")), p.Detail)
+
+	p := &Problem{Detail: response.Status, Retryable: slices.Contains(retryableStatuses, response.StatusCode)}
+	contentType := response.Header.Get("Content-Type")
+	switch {
+	case strings.HasPrefix(contentType, "application/problem+json"):
+		_ = json.Unmarshal(peek(response, maxProblemBytes), p) // the status suffices
+	case strings.HasPrefix(contentType, "text/plain"):
+		text := strings.ToValidUTF8(string(peek(response, maxDetailBytes)), "")
+		p.Detail = cmp.Or(strings.TrimSpace(text), p.Detail)
 	}
+
+	// The body may have named another status.
 	p.Status = response.StatusCode
 	return p
 }
@@ -100,20 +136,22 @@ func peek(response *http.Response, limit int64) []byte {
 
 var errStatus = errors.New("the handler responded with a status other than 2xx")
 
-// Middleware runs a handler in the caller's transaction. It holds back the response until the work is prepared and has
-// voted, so the handler cannot stream. A status other than 2xx, even after a write, or a panic rolls the work back.
-// If the handler is a proxy, the branches in its response join those of this service.
+// Middleware runs a handler in the caller's transaction. It holds back the response until the work is
+// prepared and has voted, so the handler cannot stream. A status other than 2xx, even after a write, or a
+// panic rolls the work back. If the handler is a proxy, the branches in its response join those of this
+// service.
 //
 // Requests without a transaction pass through. Their transactional work fails with VOW-5008.
 func (c *Client) Middleware(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var held *heldResponse
-		branches, err := c.Serve(r.Context(), r.Method+" "+r.URL.Path, r.Header.Get, func(ctx context.Context) error {
+		var held *heldResponse // nil unless the handler ran in a transaction
+		handle := func(ctx context.Context) error {
 			t := transactionOf(ctx)
 			if t == nil {
 				next.ServeHTTP(w, r.WithContext(ctx))
 				return nil
 			}
+
 			held = &heldResponse{header: w.Header().Clone()}
 			next.ServeHTTP(held, r.WithContext(ctx))
 			held.WriteHeader(http.StatusOK) // unless the handler has set a status
@@ -121,18 +159,15 @@ func (c *Client) Middleware(next http.Handler) http.Handler {
 				return errStatus
 			}
 			return t.forward(held.header.Values(BranchesHeader))
-		})
-		if err != nil && (held == nil || held.status/100 == 2) {
+		}
+		branches, err := c.Serve(r.Context(), r.Method+" "+r.URL.Path, r.Header.Get, handle)
+
+		// The handler's own error response stands, but its success must not reach the caller after a failure.
+		hasErrorResponse := held != nil && held.status/100 != 2
+		if err != nil && !hasErrorResponse {
 			WriteError(w, r, err)
 		} else if held != nil {
-			clear(w.Header())
-			maps.Copy(w.Header(), held.header)
-			w.Header().Del(BranchesHeader)
-			if branches != "" {
-				w.Header().Set(BranchesHeader, branches)
-			}
-			w.WriteHeader(held.status)
-			_, _ = held.body.WriteTo(w) // a caller without the response rolls back
+			held.send(w, branches)
 		}
 	})
 }
@@ -143,6 +178,7 @@ func (t *transaction) forward(headers []string) error {
 	if headers != nil && !valid {
 		return errBadResponse.with(t.name + " relayed an invalid " + BranchesHeader + " header")
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.closed { // a nested handler may outlive the transaction, which has then failed
@@ -151,29 +187,31 @@ func (t *transaction) forward(headers []string) error {
 	return nil
 }
 
-// WriteError responds with the [ProblemOf] an error. Unlike [http.Error], it lets the caller retry after a deadlock or
-// another transient failure. It prevents the commit, and logs the errors that the response does not describe. To choose
-// the status, pass a [*Problem].
+// WriteError responds with the [ProblemOf] an error. Unlike [http.Error], it lets the caller retry after a
+// deadlock or another transient failure. It prevents the commit, and logs the errors that the response does
+// not describe. To choose the status, pass a [*Problem].
 //
-// A request without a transaction may come from an end user. Its response omits the message of an [Error], which can
-// name internal addresses, and never invites a retry after [ErrOutcomeUnknown].
+// A request without a transaction may come from an end user. Its response omits the message of an [Error],
+// which can name internal addresses, and never invites a retry after [ErrOutcomeUnknown].
 func WriteError(w http.ResponseWriter, r *http.Request, err error) {
-	p, log := ProblemOf(r.Context(), err), slog.Default()
-	described := p.Code != "" || chosenProblem(err) != nil
-	if t := transactionOf(r.Context()); t != nil {
-		t.fail(t.classify(r.Context(), cmp.Or(err, errStatus))) // w ignores the status after a write
+	ctx := r.Context()
+	p := ProblemOf(ctx, err)
+	log := slog.Default()
+	isChosen := chosenProblem(err) != nil
+	described := p.Code != "" || isChosen
+
+	mayBeEndUser := r.Header.Get(ContextHeader) == "" && r.Header.Get("tx_xid") == ""
+	if t := transactionOf(ctx); t != nil {
+		t.fail(t.classify(ctx, cmp.Or(err, errStatus))) // w ignores the status after a write
 		log = t.client.log.With("name", t.name, "xid", t.xid)
-	} else if r.Header.Get(ContextHeader)+r.Header.Get("tx_xid") == "" && chosenProblem(err) == nil &&
-		!errors.Is(err, ErrMisuse) {
-		p.Detail, p.Remedy, described = "the handler failed", "", false
-		if outcomeOf(err) == Unknown {
-			p.Status, p.Retryable, p.Detail = http.StatusInternalServerError, false, "the request may have taken effect"
-			p.Title = http.StatusText(p.Status)
-		}
+	} else if mayBeEndUser && !isChosen && !errors.Is(err, ErrMisuse) {
+		p.redact(outcomeOf(err))
+		described = false
 	}
 	if !described {
-		log.ErrorContext(r.Context(), "the handler failed", "error", err)
+		log.ErrorContext(ctx, "the handler failed", "error", err)
 	}
+
 	w.Header().Set("Content-Type", "application/problem+json")
 	if p.Status == http.StatusServiceUnavailable {
 		w.Header().Set("Retry-After", "1")
@@ -182,6 +220,20 @@ func WriteError(w http.ResponseWriter, r *http.Request, err error) {
 	_ = json.NewEncoder(w).Encode(p) // a caller without the response rolls back
 }
 
+// redact makes the problem suitable for an end user.
+func (p *Problem) redact(outcome Outcome) {
+	p.Detail = "the handler failed"
+	p.Remedy = ""
+
+	if outcome == Unknown {
+		p.Status = http.StatusInternalServerError
+		p.Title = http.StatusText(p.Status)
+		p.Detail = "the request may have taken effect"
+		p.Retryable = false
+	}
+}
+
+// heldResponse buffers a handler's response until its work has voted.
 type heldResponse struct {
 	header http.Header
 	status int
@@ -192,12 +244,27 @@ type heldResponse struct {
 func (h *heldResponse) Header() http.Header { return h.header }
 
 func (h *heldResponse) WriteHeader(status int) {
-	if status >= 200 {
-		h.status, h.failed = cmp.Or(h.status, status), h.failed || status >= 300
+	if status < http.StatusOK {
+		return // an informational status precedes the real one
 	}
+	h.status = cmp.Or(h.status, status)
+	h.failed = h.failed || status >= http.StatusMultipleChoices
 }
 
 func (h *heldResponse) Write(data []byte) (int, error) {
 	h.WriteHeader(http.StatusOK)
 	return h.body.Write(data)
+}
+
+// send writes the response to w, with these branches instead of any that the handler has set.
+func (h *heldResponse) send(w http.ResponseWriter, branches string) {
+	clear(w.Header())
+	maps.Copy(w.Header(), h.header)
+	w.Header().Del(BranchesHeader)
+	if branches != "" {
+		w.Header().Set(BranchesHeader, branches)
+	}
+
+	w.WriteHeader(h.status)
+	_, _ = h.body.WriteTo(w) // a caller without the response rolls back
 }

@@ -27,18 +27,20 @@ func localOf(ctx context.Context) *local {
 	return l
 }
 
-// Local runs fn in an ordinary transaction of this database alone, without the coordinator and without retries. Its
-// main use is a write under [Resource.Fence] on a database without xa.
+// Local runs fn in an ordinary transaction of this database alone, without the coordinator and without
+// retries. Its main use is a write under [Resource.Fence] on a database without xa.
 func (r *Resource) Local(ctx context.Context, fn func(context.Context) error) error {
 	if localOf(ctx) != nil || transactionOf(ctx) != nil {
 		return errNested.with("a local transaction")
 	}
-	err := r.transact(ctx, r.pools.work, branchID{preparation: preparation{Branch: "local"}}, func(l *local) error {
-		return l.call(ctx, fn)
-	})
+
+	id := branchID{preparation: preparation{Branch: "local"}}
+	err := r.transact(ctx, r.pools.work, id, func(l *local) error { return l.call(ctx, fn) })
 	if e, ok := err.(*Error); ok && e.Outcome == Unknown {
 		// No barrier row records the outcome.
-		e.class, e.Retryable, e.Remedy = ErrOutcomeUnknown, false, "check in the database whether the work took effect"
+		e.class = ErrOutcomeUnknown
+		e.Retryable = false
+		e.Remedy = "check in the database whether the work took effect"
 	}
 	return err
 }
@@ -56,11 +58,20 @@ func (r *Resource) transact(ctx context.Context, pool Pool, id branchID, body fu
 		return err
 	}
 
-	text, ending := r.dialect.text(), context.WithoutCancel(ctx)
+	// The connection is reusable only if its transaction is known to have ended.
+	text := r.dialect.text()
+	ending := context.WithoutCancel(ctx)
 	committed := false
-	defer func() { l.conn.release(committed || l.conn.execAll(ending, text.rollback...) == nil) }()
+	defer func() {
+		ended := committed
+		if !committed {
+			ended = l.conn.execAll(ending, text.rollback...) == nil
+		}
+		l.conn.release(ended)
+	}()
 
-	// Even a failure that rests on a finished row counts only after the commit, because a failover can lose the row.
+	// Even a failure that rests on a finished row counts only after the commit, because a failover can lose
+	// the row.
 	result := body(l)
 	if result != nil && !l.isProof {
 		return result
@@ -86,6 +97,7 @@ func (l *local) wrap(op operation, err error) error {
 	return l.dialect.wrap(op, l.id.Branch, err)
 }
 
+// verify fails if the application has ended the transaction. Only the first call checks.
 func (l *local) verify(ctx context.Context) (err error) {
 	if l.check != "" {
 		_, err = l.conn.exec(ctx, l.check)
@@ -108,10 +120,15 @@ func (l *local) call(ctx context.Context, fn func(context.Context) error) error 
 		defer cancel() // interrupts the statements of other goroutines
 		return fn(work)
 	}()
-	if err = cmp.Or(err, l.failure); err == nil {
+
+	// A failed fence counts even if the callback has ignored its error.
+	err = cmp.Or(err, l.failure)
+	if err == nil {
 		return l.verify(ctx)
 	}
-	if as[*Error](err) == nil && as[*refusal](err) == nil && l.access.isTransient(err) {
+
+	isClassified := as[*Error](err) != nil || as[*refusal](err) != nil
+	if !isClassified && l.access.isTransient(err) {
 		return errTransient.with(l.name, err)
 	}
 	return err
@@ -126,8 +143,8 @@ func withKey(ctx context.Context, id branchID) context.Context {
 	return context.WithValue(ctx, keyKey{}, id.key())
 }
 
-// IdempotencyKey returns a key that is the same in all attempts of all callbacks of one TCC branch or saga step. Pass
-// it to systems outside the database. It is "" outside such a callback.
+// IdempotencyKey returns a key that is the same in all attempts of all callbacks of one TCC branch or saga
+// step. Pass it to systems outside the database. It is "" outside such a callback.
 func IdempotencyKey(ctx context.Context) string {
 	key, _ := ctx.Value(keyKey{}).(string)
 	return key
@@ -140,18 +157,23 @@ type barrier struct {
 	payload             []byte
 }
 
+// isFinished reports whether the state of a barrier row is final.
+func isFinished(state string) bool { return state == "committed" || state == "cancelled" }
+
 // add inserts the row, unless the branch has one or the deadline has passed.
 func (l *local) add(ctx context.Context, row barrier, deadlineMs int64) (added bool, err error) {
 	t := l.dialect.text()
-	result, err := l.conn.exec(ctx, fmt.Sprintf(`insert into %s
+	statement := fmt.Sprintf(`insert into %s
 		(xid, branch, nonce, kind, action, state, payload, created_at, deadline)
 		select '%s', '%s', %d, '%s', %s, '%s', %s, %s, %d %s where %s < %d %s`,
-		l.tableName("vow_branch"), l.id.XID, l.id.Branch,
-		row.nonce, row.kind, t.arg1, row.state, t.arg2, t.now, deadlineMs, t.fromDual, t.now, deadlineMs, t.onConflict),
-		row.action, row.payload)
+		l.tableName("vow_branch"),
+		l.id.XID, l.id.Branch, row.nonce, row.kind, t.arg1, row.state, t.arg2, t.now, deadlineMs,
+		t.fromDual, t.now, deadlineMs, t.onConflict)
+	result, err := l.conn.exec(ctx, statement, row.action, row.payload)
 	if err != nil {
 		return false, l.wrap(opLocal, err)
 	}
+
 	count, err := result.RowsAffected()
 	if err == nil && l.dialect == MySQL {
 		var existed int64
@@ -160,6 +182,7 @@ func (l *local) add(ctx context.Context, row barrier, deadlineMs int64) (added b
 			count = 0
 		}
 	}
+
 	l.wrote = l.wrote || count > 0
 	return count > 0, l.wrap(opLocal, err)
 }
@@ -173,25 +196,31 @@ func (l *local) find(ctx context.Context) (barrier, error) {
 	if err != nil || len(rows) == 0 {
 		return barrier{}, l.wrap(opLocal, err)
 	}
-	row := rows[0]
+	columns := rows[0]
+	row := barrier{nonce: uint64(number(columns[0])), kind: columns[1], action: columns[2], state: columns[3]}
 
-	// The primary can show a commit that its standbys lack. Committing a change of the row proves that they have it.
-	if state := row[3]; l.server != nil && (state == "committed" || state == "cancelled") {
+	// The primary can show a commit that its standbys lack. Committing a change of the row proves that they
+	// have it.
+	if l.server != nil && isFinished(row.state) {
 		err := l.conn.execAll(ctx, fmt.Sprintf(
 			"update %s set created_at = created_at + 1 where xid = '%s' and branch = '%s'",
 			l.tableName("vow_branch"), l.id.XID, l.id.Branch))
 		if err != nil {
 			return barrier{}, l.wrap(opLocal, err)
 		}
-		l.isProof, l.wrote = true, true
+		l.isProof = true
+		l.wrote = true
 	}
 
-	payload, err := hex.DecodeString(row[4])
-	return barrier{uint64(number(row[0])), row[1], row[2], row[3], payload}, l.wrap(opLocal, err)
+	row.payload, err = hex.DecodeString(columns[4])
+	return row, l.wrap(opLocal, err)
 }
 
+// set changes the state and the payload of the row.
 func (l *local) set(ctx context.Context, state string, payload []byte) error {
-	l.isProof, l.wrote = false, true
+	l.isProof = false
+	l.wrote = true
+
 	t := l.dialect.text()
 	_, err := l.conn.exec(ctx, fmt.Sprintf(
 		"update %s set state = '%s', payload = %s, created_at = %s where xid = '%s' and branch = '%s'",
@@ -199,8 +228,9 @@ func (l *local) set(ctx context.Context, state string, payload []byte) error {
 	return l.wrap(opLocal, err)
 }
 
-// Fence protects the work of the transaction in ctx from a lock that has passed on to another holder. Call it before
-// the first read. After an error, which matches [ErrLockLost] if the lock is lost, the transaction cannot commit.
+// Fence protects the work of the transaction in ctx from a lock that has passed on to another holder. Call it
+// before the first read. After an error, which matches [ErrLockLost] if the lock is lost, the transaction
+// cannot commit.
 func (r *Resource) Fence(ctx context.Context, lock *Lock) error {
 	return r.fence(ctx, lock.name, lock.token, lock.Err())
 }
@@ -210,37 +240,41 @@ func (r *Resource) FenceToken(ctx context.Context, name string, token uint64) er
 	return r.fence(ctx, name, token, nil)
 }
 
+// fence raises the fence unless err says that the lock is lost, and fails the transaction after any error.
 func (r *Resource) fence(ctx context.Context, name string, token uint64, err error) error {
 	if err == nil {
 		err = r.raiseFence(ctx, name, token)
 	}
-	if l := localOf(ctx); l != nil && err != nil {
-		_ = l.access.Do(func(Conn) error { l.failure = err; return nil }) // or the transaction has ended
+	if err == nil {
+		return nil
 	}
-	if t := transactionOf(ctx); t != nil && err != nil {
+
+	// The transaction must not commit even if the application ignores the error.
+	if l := localOf(ctx); l != nil {
+		_ = l.access.Do(func(Conn) error { // or the transaction has ended
+			l.failure = err
+			return nil
+		})
+	}
+	if t := transactionOf(ctx); t != nil {
 		t.fail(err)
 	}
 	return err
 }
 
+// raiseFence records the token in the transaction in ctx, and fails if the database has seen a later one.
 func (r *Resource) raiseFence(ctx context.Context, name string, token uint64) error {
 	table, err := r.ensureTable(ctx, "vow_fence")
 	if err != nil {
 		return err
 	}
-	t := r.dialect.text()
+
 	var count int64
-	err = r.use(ctx, func(a *Access) error {
-		result, err := a.conn.exec(ctx, fmt.Sprintf(t.fence[0], table, t.arg1, token), name)
-		if err == nil && len(t.fence) == 1 {
-			count, err = result.RowsAffected()
-		} else if err == nil {
-			var rows [][]string
-			rows, err = a.conn.query(ctx, fmt.Sprintf(t.fence[1], table, t.arg1, token), name)
-			count = int64(len(rows))
-		}
+	err = r.use(ctx, func(a *Access) (err error) {
+		count, err = r.writeFence(ctx, a.conn, table, name, token)
 		return err
 	})
+
 	switch {
 	case as[*Error](err) != nil:
 		return err
@@ -252,4 +286,21 @@ func (r *Resource) raiseFence(ctx context.Context, name string, token uint64) er
 		return errLockIsLost.with(name, fmt.Sprintf("%s has seen a later token than %d", r.name, token))
 	}
 	return nil
+}
+
+// writeFence returns the number of rows that now have the token, which is 0 if the fence has a later one.
+func (r *Resource) writeFence(ctx context.Context, conn *connection, table, name string, token uint64,
+) (int64, error) {
+	t := r.dialect.text()
+	result, err := conn.exec(ctx, fmt.Sprintf(t.fence[0], table, t.arg1, token), name)
+	if err != nil {
+		return 0, err
+	}
+	if len(t.fence) == 1 {
+		return result.RowsAffected()
+	}
+
+	// MySQL's statement changes the row in any case, so a query must compare the tokens.
+	rows, err := conn.query(ctx, fmt.Sprintf(t.fence[1], table, t.arg1, token), name)
+	return int64(len(rows)), err
 }

@@ -10,6 +10,11 @@ import (
 	"time"
 )
 
+const (
+	renewalsPerTTL = 5
+	maxLockPoll    = 5 * time.Second // for which the leader holds one request for a lock
+)
+
 // LockOptions configures a request for a named lock.
 type LockOptions struct {
 	Shared  bool
@@ -18,8 +23,8 @@ type LockOptions struct {
 	Holding []*Lock       // the caller's other locks, which lets the coordinator detect deadlocks
 }
 
-// Lock is a named lock, held until [Lock.Unlock] or until the process fails to renew its lease. A paused holder cannot
-// notice the loss in time, so protect its writes with [Resource.Fence].
+// Lock is a named lock, held until [Lock.Unlock] or until the process fails to renew its lease. A paused
+// holder cannot notice the loss in time, so protect its writes with [Resource.Fence].
 type Lock struct {
 	name          string
 	number, token uint64
@@ -44,11 +49,14 @@ type lease struct {
 
 var errLeaseExpired = errors.New("its lease was not renewed in time")
 
-// isValid reports whether the lease lives. An expiry is permanent. The wall clock reveals a suspend of the system.
+// isValid reports whether the lease lives. An expiry is permanent. The wall clock reveals a suspend of the
+// system.
 func (c *Client) isValid(l *lease) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if now := time.Now(); now.After(l.expires) || now.Round(0).After(l.expires) {
+
+	now := time.Now()
+	if now.After(l.expires) || now.Round(0).After(l.expires) {
 		l.cancel(errLeaseExpired)
 	}
 	return l.ctx.Err() == nil
@@ -62,23 +70,16 @@ func (c *Client) currentLease(ctx context.Context) (*lease, error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+
 	if c.lease != nil && c.isValid(c.lease) {
 		return c.lease, nil
 	}
-	var sent time.Time
-	var response struct {
-		Lease uint64
-		TTL   int64 `json:"ttl_ms"`
-	}
-	body := object{"process": c.config.Process, "ttl_ms": c.config.LeaseTTL.Milliseconds()}
-	r := request{path: "/v1/leases", body: body, before: func(*session) { sent = time.Now() }}
-	if _, err := c.call(ctx, r, &response); err != nil {
+	l, err := c.openLease(ctx)
+	if err != nil {
 		return nil, err
 	}
-	ttl := time.Duration(response.TTL) * time.Millisecond
-	l := &lease{path: fmt.Sprint("/v1/leases/", response.Lease), expires: sent.Add(ttl), locks: map[uint64]*Lock{}}
-	l.ctx, l.cancel = context.WithCancelCause(c.ctx)
-	c.spawn(func() { c.keepRenewing(l, ttl, sent) })
+
+	// Close reads the lease without the mutex, so it must not change after the cancellation.
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ctx.Err() != nil {
@@ -88,10 +89,39 @@ func (c *Client) currentLease(ctx context.Context) (*lease, error) {
 	return l, nil
 }
 
-// keepRenewing counts the TTL from the sending of a request, so that the lease ends here before it ends on the leader.
+// openLease requests a new lease, and starts to renew it.
+func (c *Client) openLease(ctx context.Context) (*lease, error) {
+	var sent time.Time
+	r := request{
+		path:   "/v1/leases",
+		body:   object{"process": c.config.Process, "ttl_ms": c.config.LeaseTTL.Milliseconds()},
+		before: func(*session) { sent = time.Now() },
+	}
+	var response struct {
+		Lease uint64
+		TTL   int64 `json:"ttl_ms"`
+	}
+	if _, err := c.call(ctx, r, &response); err != nil {
+		return nil, err
+	}
+
+	ttl := time.Duration(response.TTL) * time.Millisecond
+	l := &lease{
+		path:    fmt.Sprint("/v1/leases/", response.Lease),
+		expires: sent.Add(ttl),
+		locks:   map[uint64]*Lock{},
+	}
+	l.ctx, l.cancel = context.WithCancelCause(c.ctx)
+	c.spawn(func() { c.keepRenewing(l, ttl, sent) })
+	return l, nil
+}
+
+// keepRenewing counts the TTL from the sending of a request, so that the lease ends here before it ends on
+// the leader.
 func (c *Client) keepRenewing(l *lease, ttl time.Duration, sent time.Time) {
 	defer l.cancel(errLeaseExpired)
-	for sleep(l.ctx, time.Until(sent.Add(ttl/5))) {
+
+	for sleep(l.ctx, time.Until(sent.Add(ttl/renewalsPerTTL))) {
 		ctx, cancel := context.WithDeadline(l.ctx, sent.Add(ttl))
 		var response struct{ Revoked []uint64 }
 		r := request{path: l.path + "/renew", body: object{}, before: func(*session) { sent = time.Now() }}
@@ -100,6 +130,7 @@ func (c *Client) keepRenewing(l *lease, ttl time.Duration, sent time.Time) {
 		if err != nil || !c.isValid(l) {
 			return
 		}
+
 		c.mu.Lock()
 		l.expires = sent.Add(ttl)
 		for _, number := range response.Revoked {
@@ -111,8 +142,8 @@ func (c *Client) keepRenewing(l *lease, ttl time.Duration, sent time.Time) {
 	}
 }
 
-// Lock acquires a named lock. ctx limits only the wait. The lock is independent of a transaction in ctx, so acquire it
-// before [Client.Run], and release it afterwards.
+// Lock acquires a named lock. ctx limits only the wait. The lock is independent of a transaction in ctx, so
+// acquire it before [Client.Run], and release it afterwards.
 //
 // The error matches [ErrLockTimeout] if another owner still holds the lock at the end of the wait.
 func (c *Client) Lock(ctx context.Context, name string, options LockOptions) (lock *Lock, err error) {
@@ -124,64 +155,84 @@ func (c *Client) Lock(ctx context.Context, name string, options LockOptions) (lo
 		}
 		span.set("vow.resource", name).end("", err, "acquired", failure)
 	}()
+
 	end := time.Now().Add(cmp.Or(options.Wait, time.Minute))
 	ctx, cancel := context.WithDeadline(ctx, end.Add(callTimeout))
 	defer cancel()
+
+	// A request ends with its lease, and starts again under a new one.
 	for {
-		var l *lease
-		if l, err = c.currentLease(ctx); err == nil {
-			lock = &Lock{name: name, client: c, lease: l}
-			lock.ctx, lock.cancel = context.WithCancelCause(l.ctx)
-			c.mu.Lock()
-			l.requests++
-			lock.number, l.locks[l.requests] = l.requests, lock
-			c.mu.Unlock()
-			if err = lock.acquire(ctx, options, end); err == nil {
-				return lock, nil
-			}
-			lock.Unlock() // the request may be queued or granted
+		lock, err = c.requestLock(ctx, name, options, end)
+		if err == nil {
+			return lock, nil
 		}
-		switch {
-		case err == errLeaseExpired:
-			sleep(ctx, 20*time.Millisecond)
-		case as[*Error](err) != nil:
-			return nil, err
-		case isDenied(err):
-			return nil, errAccessDenied.with(name, err)
-		case hasCode(err, "wrong_cluster"):
-			return nil, errBadOptions.with(err, "set the endpoints to the nodes of the home cluster")
-		case isRejected(err):
-			return nil, errBadOptions.with(err, "correct the lock's name or options")
-		default:
-			return nil, errLockUnavailable.with(name, err)
+		if err != errLeaseExpired {
+			return nil, lockError(name, err)
 		}
+		sleep(ctx, retryPause)
 	}
+}
+
+// requestLock acquires the lock under the current lease.
+func (c *Client) requestLock(ctx context.Context, name string, options LockOptions, end time.Time,
+) (*Lock, error) {
+	l, err := c.currentLease(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	lock := &Lock{name: name, client: c, lease: l}
+	lock.ctx, lock.cancel = context.WithCancelCause(l.ctx)
+	c.mu.Lock()
+	l.requests++
+	lock.number = l.requests
+	l.locks[lock.number] = lock
+	c.mu.Unlock()
+
+	if err := lock.acquire(ctx, options, end); err != nil {
+		lock.Unlock() // the request may be queued or granted
+		return nil, err
+	}
+	return lock, nil
+}
+
+// lockError turns the failure of a request for a lock into an Error.
+func lockError(name string, err error) error {
+	switch {
+	case as[*Error](err) != nil:
+		return err
+	case isDenied(err):
+		return errAccessDenied.with(name, err)
+	case hasCode(err, "wrong_cluster"):
+		return errBadOptions.with(err, "set the endpoints to the nodes of the home cluster")
+	case isRejected(err):
+		return errBadOptions.with(err, "correct the lock's name or options")
+	}
+	return errLockUnavailable.with(name, err)
 }
 
 // acquire returns errLeaseExpired if the request must start again.
 func (l *Lock) acquire(ctx context.Context, options LockOptions, end time.Time) error {
-	var holding []uint64
-	for _, other := range options.Holding {
-		if other.lease == l.lease {
-			holding = append(holding, other.number)
-		}
-	}
-	body := object{"name": l.name}.set(options.Shared, "shared", true).set(options.Try, "queue", false).
-		set(holding != nil, "holding", holding)
+	body := l.requestBody(options)
+
+	// The response outlives an iteration, so a failed request leaves the last known state.
 	var response struct {
 		State  string
 		Token  uint64
 		Holder struct{ Process string }
 		Cycle  []string
 	}
+
 	// The first request does not wait, so that a timeout can always name the holder.
-	for wait := time.Duration(0); ; wait = max(min(time.Until(end), 5*time.Second), 0) {
+	var wait time.Duration
+	for {
 		body["wait_ms"] = wait.Milliseconds()
 		_, err := l.client.call(ctx, request{path: l.path(), body: body, wait: wait}, &response)
-		holder := cmp.Or(response.Holder.Process, "another owner")
 		if hasCode(err, "not_found") {
 			l.lease.cancel(errLeaseExpired)
 		}
+
+		holder := cmp.Or(response.Holder.Process, "another owner")
 		switch {
 		case err != nil && response.State == "waiting" && ctx.Err() != nil:
 			timeout := errLockHeld.with(l.name, holder)
@@ -199,7 +250,25 @@ func (l *Lock) acquire(ctx context.Context, options LockOptions, end time.Time) 
 		case response.State == "busy" || time.Until(end) < time.Millisecond:
 			return errLockHeld.with(l.name, holder)
 		}
+
+		wait = max(min(time.Until(end), maxLockPoll), 0)
 	}
+}
+
+func (l *Lock) requestBody(options LockOptions) object {
+	// The number of a lock has a meaning only within its lease.
+	var holding []uint64
+	for _, other := range options.Holding {
+		if other.lease == l.lease {
+			holding = append(holding, other.number)
+		}
+	}
+
+	body := object{"name": l.name}
+	body.set(options.Shared, "shared", true)
+	body.set(options.Try, "queue", false)
+	body.set(holding != nil, "holding", holding)
+	return body
 }
 
 func (l *Lock) path() string { return fmt.Sprint(l.lease.path, "/locks/", l.number) }
@@ -218,8 +287,8 @@ func (l *Lock) Err() error {
 	return errLockIsLost.with(l.name, cmp.Or(context.Cause(l.ctx), errLeaseExpired))
 }
 
-// Unlock releases the lock, even a lost one. If the coordinator does not respond within two seconds, the release
-// continues in the background. Further calls do nothing.
+// Unlock releases the lock, even a lost one. If the coordinator does not respond within two seconds, the
+// release continues in the background. Further calls do nothing.
 func (l *Lock) Unlock() {
 	l.release.Do(func() {
 		c := l.client
@@ -227,11 +296,14 @@ func (l *Lock) Unlock() {
 		c.mu.Lock()
 		delete(l.lease.locks, l.number)
 		c.mu.Unlock()
+
+		// The request runs in the background, so that it can outlast the caller's wait.
 		waiting, done := context.WithCancel(c.ctx)
 		defer done()
 		c.spawn(func() {
 			defer done()
-			_, _ = c.call(l.lease.ctx, request{method: "DELETE", path: l.path()}, nil) // or it ends with the lease
+			r := request{method: "DELETE", path: l.path()}
+			_, _ = c.call(l.lease.ctx, r, nil) // or it ends with the lease
 		})
 		sleep(waiting, callTimeout)
 	})

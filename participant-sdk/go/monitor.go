@@ -54,9 +54,10 @@ func (r *Resource) watchPrimary(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer conn.release(false)
+	defer conn.release(discard)
 
-	for start := time.Now(); time.Since(start) < maxGenerationAge && sleep(ctx, monitorInterval); {
+	start := time.Now()
+	for time.Since(start) < maxGenerationAge && sleep(ctx, monitorInterval) {
 		if err := r.server.checkPrimary(ctx, conn); err != nil {
 			return err
 		}
@@ -64,8 +65,8 @@ func (r *Resource) watchPrimary(ctx context.Context) error {
 	return nil
 }
 
-// awaitPrimary returns when the monitor's pool has a connection to a primary, or ctx ends. Its attempts overlap,
-// because one that reaches a frozen server takes the whole timeout.
+// awaitPrimary returns when the monitor's pool has a connection to a primary, or ctx ends. Its attempts
+// overlap, because one that reaches a frozen server takes the whole timeout.
 func (r *Resource) awaitPrimary(ctx context.Context) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -74,7 +75,7 @@ func (r *Resource) awaitPrimary(ctx context.Context) {
 	for ctx.Err() == nil {
 		attempts.Go(func() {
 			if conn, err := r.connectMonitor(ctx); err == nil {
-				conn.release(true)
+				conn.release(reuse)
 				stop()
 			}
 		})

@@ -17,11 +17,31 @@ var MySQL Dialect = mysql{}
 
 type mysql struct{}
 
+// The error numbers of MySQL that the SDK distinguishes.
+const (
+	mysqlNullValue        = 1048 // ER_BAD_NULL_ERROR
+	mysqlDuplicateKey     = 1062 // ER_DUP_ENTRY
+	mysqlNoSuchTable      = 1146 // ER_NO_SUCH_TABLE
+	mysqlLockWaitTimeout  = 1205 // ER_LOCK_WAIT_TIMEOUT
+	mysqlReadOnly         = 1290 // ER_OPTION_PREVENTS_STATEMENT
+	mysqlNoSuchSavepoint  = 1305 // ER_SP_DOES_NOT_EXIST
+	mysqlUnknownBranch    = 1397 // ER_XAER_NOTA
+	mysqlWrongBranchState = 1399 // ER_XAER_RMFAIL
+	mysqlBranchRolledBack = 1402 // ER_XA_RBROLLBACK
+	mysqlConnectionLost   = 2013 // CR_SERVER_LOST
+)
+
+// xaFormatID distinguishes Vow's branches from other XA transactions. It is "vow" in ASCII.
+const xaFormatID = "7761783"
+
 var mysqlText = statements{
-	now:      "(TIMESTAMPDIFF(MICROSECOND,'1970-01-01',UTC_TIMESTAMP(3)) DIV 1000)",
-	fromDual: "FROM DUAL", forUpdate: "FOR UPDATE",
+	now:        "(TIMESTAMPDIFF(MICROSECOND,'1970-01-01',UTC_TIMESTAMP(3)) DIV 1000)",
+	fromDual:   "FROM DUAL",
+	forUpdate:  "FOR UPDATE",
 	onConflict: "ON DUPLICATE KEY UPDATE state = IF(LAST_INSERT_ID(1), vow_branch.state, NULL)",
-	arg1:       "?", arg2: "?", hexPayload: "HEX(payload)",
+	arg1:       "?",
+	arg2:       "?",
+	hexPayload: "HEX(payload)",
 	findTable: "SELECT CONCAT('`', REPLACE(table_schema, '`', '``'), '`.', table_name), engine " +
 		"FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = '%s' LIMIT 1",
 	createTable: map[string][]string{
@@ -42,7 +62,8 @@ var mysqlText = statements{
 			"CREATE TABLE IF NOT EXISTS vow_expiry (scope BIGINT PRIMARY KEY, deadline BIGINT NOT NULL) ENGINE=InnoDB"},
 	},
 	commit: "COMMIT AND NO CHAIN NO RELEASE",
-	// A callback that turns autocommit on never passes the check. The next barrier row would commit without its work.
+	// A callback that turns autocommit on never passes the check. The next barrier row would commit without
+	// its work.
 	rollback: []string{"ROLLBACK AND NO CHAIN NO RELEASE", "SET autocommit = 0"},
 	fence: []string{`INSERT INTO %[1]s (name, token) VALUES (%[2]s, %[3]d)
 		ON DUPLICATE KEY UPDATE token = GREATEST(token, VALUES(token)), uses = uses + 1`,
@@ -65,11 +86,13 @@ func mysqlNumber(err error) int {
 	if parts := mysqlErrorPattern.FindStringSubmatch(err.Error()); parts != nil {
 		return int(number(parts[1]))
 	}
+
+	// The SDK's own errors get the numbers of their equivalents.
 	if errors.Is(err, errReadOnly) {
-		return 1290
+		return mysqlReadOnly
 	}
 	if isNetworkError(err) {
-		return 2013
+		return mysqlConnectionLost
 	}
 	return 0
 }
@@ -82,6 +105,7 @@ func mysqlState(err error) string {
 	return ""
 }
 
+// mysqlTemplate returns the catalog's entry for an error number. The last entry covers all other numbers.
 func mysqlTemplate(n int) template {
 	for _, entry := range mysqlErrors {
 		if slices.Contains(entry.numbers, n) {
@@ -98,7 +122,7 @@ func (mysql) wrap(op operation, subject string, err error) error {
 	switch {
 	case op == opWaitForPool:
 		return errMySQLPoolExhausted.with(subject, poolTimeout.Milliseconds())
-	case op == opCheck && mysqlNumber(err) == 1305:
+	case op == opCheck && mysqlNumber(err) == mysqlNoSuchSavepoint:
 		return errMySQLEndedByApplication.with(subject)
 	case op == opCommit:
 		return errMySQLLocalCommitInDoubt.with(subject, err)
@@ -110,11 +134,12 @@ func (mysql) wrap(op operation, subject string, err error) error {
 	return mysqlTemplate(mysqlNumber(err)).with(subject, err)
 }
 
-// connect ensures that a marker cannot commit without its work, even if the application leaves the branch: autocommit
-// is off, and a reset of the session clears @vow_session.
+// connect ensures that a marker cannot commit without its work, even if the application leaves the branch:
+// autocommit is off, and a reset of the session clears @vow_session.
 func (mysql) connect(ctx context.Context, conn *connection) error {
-	settings := fmt.Sprintf("SET SESSION autocommit = %t, innodb_lock_wait_timeout = %d, lock_wait_timeout = %[2]d, "+
-		"@vow_session = 1", conn.isControl, lockTimeout/time.Second)
+	settings := fmt.Sprintf("SET SESSION autocommit = %t, "+
+		"innodb_lock_wait_timeout = %d, lock_wait_timeout = %[2]d, @vow_session = 1",
+		conn.isControl, lockTimeout/time.Second)
 	if conn.resource.xaError == nil {
 		settings += ", xa_detach_on_prepare = 1" // a new primary may have another default
 	}
@@ -136,63 +161,92 @@ func (m mysql) checkSettings(ctx context.Context, r *Resource, conn *connection)
 	if err = cmp.Or(err, ownErr); err != nil {
 		return m.wrap(opConnect, r.name, err)
 	}
+
 	settings := map[string]string{}
 	for _, row := range append(global, own...) {
 		settings[row[0]] = row[1]
 	}
+
 	_, recoverErr := m.listPrepared(ctx, conn)
 	if err := checkMySQL(r.name, settings, recoverErr, r.options.IgnoredFindings); err != nil {
 		return err
 	}
+
+	// Phase two runs on another connection, so the prepare must detach the branch from its own.
 	if settings["xa_detach_on_prepare"] != "ON" {
-		r.xaError = errXAUnsupported.with(r.name, "a server without xa_detach_on_prepare ("+settings["version"]+")")
+		server := "a server without xa_detach_on_prepare (" + settings["version"] + ")"
+		r.xaError = errXAUnsupported.with(r.name, server)
 	}
 	return nil
 }
 
+// checkMySQL returns the first finding that applies to the settings and is not ignored.
 func checkMySQL(name string, settings map[string]string, recoverErr error, ignored []string) error {
-	version, oldest := make([]int, 3), []int{5, 7, 7}
-	_, _ = fmt.Sscanf(settings["version"], "%d.%d.%d", &version[0], &version[1], &version[2]) // or it counts as too old
-	if strings.Contains(settings["version"], "MariaDB") {
-		oldest = []int{10, 5, 0}
+	for _, finding := range mysqlFindings(settings, recoverErr) {
+		if !finding.applies || slices.Contains(ignored, fmt.Sprint("VOW-", finding.code)) {
+			continue
+		}
+
+		if finding.code != readOnlyFinding { // the pools reject a read-only server in any case
+			finding.remedy += "; or accept the risk by adding this code to DBOptions.IgnoredFindings"
+		}
+		const message = "the database %v is misconfigured: %v"
+		t := define(finding.code, ErrMisuse, permanent, RolledBack, message, "%v")
+		return t.with(name, finding.problem, finding.remedy)
 	}
+	return nil
+}
+
+// mysqlFinding is a setting that would make prepared transactions unsafe.
+type mysqlFinding struct {
+	code            int
+	applies         bool
+	problem, remedy string
+}
+
+const readOnlyFinding = 5133
+
+func mysqlFindings(settings map[string]string, recoverErr error) []mysqlFinding {
+	version := settings["version"]
+	isReadOnly := cmp.Or(settings["read_only"], "OFF") != "OFF" || settings["super_read_only"] == "ON"
 	flush := settings["innodb_flush_log_at_trx_commit"]
-	for _, finding := range []struct {
-		code            int
-		applies         bool
-		problem, remedy string
-	}{
-		{5130, slices.Compare(version, oldest) < 0,
-			"server version " + settings["version"] + " rolls back prepared transactions on disconnect",
+
+	return []mysqlFinding{
+		{5130, isOldMySQL(version),
+			"server version " + version + " rolls back prepared transactions on disconnect",
 			"upgrade to MariaDB 10.5 or MySQL 5.7.7, or later"},
 		{5131, settings["wsrep_on"] == "ON",
 			"the server is a node of a Galera cluster (wsrep_on), which does not replicate prepared transactions",
 			"use a server outside the cluster, with standard replication"},
-		{5133, cmp.Or(settings["read_only"], "OFF") != "OFF" || settings["super_read_only"] == "ON",
-			"the server is read_only and may be a replica", "connect to the primary, or SET GLOBAL read_only = 0"},
+		{readOnlyFinding, isReadOnly,
+			"the server is read_only and may be a replica",
+			"connect to the primary, or SET GLOBAL read_only = 0"},
 		{5132, flush != "1",
 			"innodb_flush_log_at_trx_commit is " + flush + ": a power failure can lose prepared transactions",
 			"SET GLOBAL innodb_flush_log_at_trx_commit = 1, and update the server's configuration file"},
 		{5138, recoverErr != nil,
 			fmt.Sprintf("this user is not allowed to list prepared transactions (XA RECOVER: %v)", recoverErr),
 			"on MySQL 8: GRANT XA_RECOVER_ADMIN ON *.* TO the user"},
-	} {
-		if finding.applies && !slices.Contains(ignored, fmt.Sprint("VOW-", finding.code)) {
-			if finding.code != 5133 { // The pools reject a read-only server in any case.
-				finding.remedy += "; or accept the risk by adding this code to DBOptions.IgnoredFindings"
-			}
-			return define(finding.code, ErrMisuse, permanent, RolledBack, "the database %v is misconfigured: %v", "%v").
-				with(name, finding.problem, finding.remedy)
-		}
 	}
-	return nil
+}
+
+// isOldMySQL reports whether a server of this version rolls back prepared transactions on disconnect.
+func isOldMySQL(text string) bool {
+	version := make([]int, 3)
+	_, _ = fmt.Sscanf(text, "%d.%d.%d", &version[0], &version[1], &version[2]) // or it counts as too old
+
+	oldest := []int{5, 7, 7}
+	if strings.Contains(text, "MariaDB") {
+		oldest = []int{10, 5, 0}
+	}
+	return slices.Compare(version, oldest) < 0
 }
 
 func (mysql) beginLocal(ctx context.Context, conn *connection) (string, error) {
 	return "RELEASE SAVEPOINT vow_work", conn.execAll(ctx, "SAVEPOINT vow_work")
 }
 
-func xaID(id branchID) string { return "'" + id.String() + "','',7761783" }
+func xaID(id branchID) string { return "'" + id.String() + "',''," + xaFormatID }
 
 func (m mysql) begin(ctx context.Context, conn *connection, b *branch, _ time.Time) error {
 	var statements []string
@@ -208,6 +262,7 @@ func (m mysql) begin(ctx context.Context, conn *connection, b *branch, _ time.Ti
 }
 
 func (m mysql) prepare(ctx context.Context, b *branch) error {
+	// If the session was reset, @vow_session is NULL, and the insert fails.
 	marker := fmt.Sprintf("INSERT INTO %s VALUES (%s, %d * @vow_session, 0)",
 		b.resource.tableName("vow_xa"), b.markerKey(), b.Nonce)
 	err := b.conn.execAll(ctx, marker, "XA END "+xaID(b.branchID))
@@ -221,11 +276,11 @@ func (m mysql) prepare(ctx context.Context, b *branch) error {
 	switch n := mysqlNumber(err); {
 	case err == nil:
 		return nil
-	case n == 1062:
+	case n == mysqlDuplicateKey:
 		return errDuplicateBranch.with(b.Branch)
 	case containsAny(err.Error(), "ROLLBACK ONLY"):
-		return mysqlTemplate(1402).with("XA PREPARE", err)
-	case n == 1048 || n == 1397 || n == 1399:
+		return mysqlTemplate(mysqlBranchRolledBack).with("XA PREPARE", err)
+	case n == mysqlNullValue || n == mysqlUnknownBranch || n == mysqlWrongBranchState:
 		return errMySQLSessionLeftBranch.with("XA PREPARE", b.branchID, n, err)
 	}
 	return m.wrap(opQuery, "XA PREPARE", err)
@@ -245,16 +300,18 @@ func xaVerb(commit bool) string {
 
 func (mysql) finish(ctx context.Context, conn *connection, id branchID, commit bool) (proven bool, err error) {
 	err = conn.execAll(ctx, xaVerb(commit)+" "+xaID(id))
-	if n := mysqlNumber(err); n == 1397 || n == 1402 {
+	if n := mysqlNumber(err); n == mysqlUnknownBranch || n == mysqlBranchRolledBack {
 		return false, nil
 	}
 	return true, err
 }
 
 func (mysql) probe(ctx context.Context, conn *connection, b *branch) (uint64, error) {
-	result, err := conn.exec(ctx, fmt.Sprintf(
-		"INSERT INTO %s VALUES (%s, 0, 0) ON DUPLICATE KEY UPDATE probes = probes + 1, nonce = LAST_INSERT_ID(nonce)",
-		b.resource.tableName("vow_xa"), b.markerKey()))
+	upsert := fmt.Sprintf("INSERT INTO %s VALUES (%s, 0, 0) "+
+		"ON DUPLICATE KEY UPDATE probes = probes + 1, nonce = LAST_INSERT_ID(nonce)",
+		b.resource.tableName("vow_xa"), b.markerKey())
+
+	result, err := conn.exec(ctx, upsert)
 	if err != nil {
 		return 0, err
 	}
@@ -271,8 +328,9 @@ func (mysql) wrapFinish(id branchID, commit bool, err error) error {
 func (mysql) listPrepared(ctx context.Context, conn *connection) (names [][]string, err error) {
 	rows, err := conn.query(ctx, "XA RECOVER")
 	for _, row := range rows {
-		if format, qualifierLength := row[0], row[2]; format == "7761783" && qualifierLength == "0" {
-			names = append(names, row[3:4])
+		format, qualifierLength, name := row[0], row[2], row[3]
+		if format == xaFormatID && qualifierLength == "0" {
+			names = append(names, []string{name})
 		}
 	}
 	return names, err

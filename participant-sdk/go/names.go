@@ -15,11 +15,16 @@ import (
 const (
 	digits   = "0123456789abcdefghijklmnopqrstuv"
 	maxNonce = 1<<40 - 1
+
+	xidBytes          = 25
+	xidDigits         = 40
+	maxSequence       = 1<<28 - 1
+	maxHeaderBranches = 1000
 )
 
 var (
 	xidEncoding = base32.NewEncoding(digits)
-	xidWidths   = [...]int{32, 28, 42, 18, 24, 28, 28}
+	xidWidths   = [...]int{32, 28, 42, 18, 24, 28, 28} // in bits, in the order of xidFields
 
 	contextPattern  = regexp.MustCompile(`^1\.([0-9a-v]{40})\.([0-9a-f]{16})(?:\..*)?$`)
 	branchPattern   = regexp.MustCompile(`^1\.([0-9a-z_-]{1,10})\.([0-9]{1,13})$`)
@@ -29,12 +34,16 @@ var (
 // xidFields are the parts of a transaction ID.
 type xidFields struct{ cluster, term, beginMs, timeoutS, epoch, session, sequence uint64 }
 
+// String packs the fields, most significant bit first, and encodes them in base 32.
 func (x xidFields) String() string {
-	var raw [25]byte
+	values := [...]uint64{x.cluster, x.term, x.beginMs, x.timeoutS, x.epoch, x.session, x.sequence}
+
+	var raw [xidBytes]byte
 	at := 0
-	for i, value := range [...]uint64{x.cluster, x.term, x.beginMs, x.timeoutS, x.epoch, x.session, x.sequence} {
-		for bit := xidWidths[i] - 1; bit >= 0; bit, at = bit-1, at+1 {
+	for i, value := range values {
+		for bit := xidWidths[i] - 1; bit >= 0; bit-- {
 			raw[at/8] |= byte(value>>bit&1) << (7 - at%8)
+			at++
 		}
 	}
 	return xidEncoding.EncodeToString(raw[:])
@@ -42,14 +51,17 @@ func (x xidFields) String() string {
 
 func parseXID(text string) (x xidFields, ok bool) {
 	raw, err := xidEncoding.DecodeString(text)
-	if err != nil || len(text) != 40 || len(raw) != 25 {
+	if err != nil || len(text) != xidDigits || len(raw) != xidBytes {
 		return x, false
 	}
+
 	at := 0
 	fields := [...]*uint64{&x.cluster, &x.term, &x.beginMs, &x.timeoutS, &x.epoch, &x.session, &x.sequence}
 	for i, field := range fields {
-		for end := at + xidWidths[i]; at < end; at++ {
-			*field = *field<<1 | uint64(raw[at/8]>>(7-at%8)&1)
+		for range xidWidths[i] {
+			bit := raw[at/8] >> (7 - at%8) & 1
+			*field = *field<<1 | uint64(bit)
+			at++
 		}
 	}
 	return x, true
@@ -79,7 +91,8 @@ func (id branchID) key() string { return id.XID + "." + id.Branch }
 
 // String returns the prepared name.
 func (id branchID) String() string {
-	return "vow." + id.key() + "." + xidEncoding.EncodeToString(binary.BigEndian.AppendUint64(nil, id.Nonce)[3:])
+	nonce := binary.BigEndian.AppendUint64(nil, id.Nonce)[3:] // the low 40 bits
+	return "vow." + id.key() + "." + xidEncoding.EncodeToString(nonce)
 }
 
 func parsePreparedName(name string) (id branchID, ok bool) {
@@ -106,6 +119,7 @@ func formatBranches(list []preparation) string {
 	if len(list) == 0 {
 		return "1"
 	}
+
 	var items []string
 	for _, p := range list {
 		items = append(items, fmt.Sprintf("1.%s.%d", p.Branch, p.Nonce))
@@ -117,9 +131,10 @@ func parseBranches(header string) (list []preparation, ok bool) {
 	if header == "1" {
 		return nil, true
 	}
+
 	for item := range strings.SplitSeq(header, ",") {
 		parts := branchPattern.FindStringSubmatch(item)
-		if parts == nil || number(parts[2]) > maxNonce || len(list) == 1000 {
+		if parts == nil || number(parts[2]) > maxNonce || len(list) == maxHeaderBranches {
 			return nil, false
 		}
 		list = append(list, preparation{parts[1], uint64(number(parts[2]))})
@@ -133,10 +148,14 @@ func number(text string) int64 {
 	return value
 }
 
+// callPath returns the path of the call with this index, made by the service at path.
 func callPath(path uint64, index uint32) uint64 {
-	return xxh3(binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint64(nil, path), index), 0)
+	data := binary.LittleEndian.AppendUint64(nil, path)
+	data = binary.LittleEndian.AppendUint32(data, index)
+	return xxh3(data, 0)
 }
 
+// branchName returns the name of the resource's xa branch in the service at path.
 func branchName(path uint64, resource string) string {
 	var name [10]byte
 	hash := xxh3([]byte(resource), path)
@@ -146,6 +165,7 @@ func branchName(path uint64, resource string) string {
 	return string(name[:])
 }
 
+// barrierName returns the name of the try with this index. The dash distinguishes it from an xa branch.
 func barrierName(path uint64, resource string, index uint32) string {
 	return "-" + branchName(callPath(path, index), resource)[:9]
 }
@@ -158,9 +178,13 @@ func fnv1a(text string) uint64 {
 
 // xxh3 computes XXH3_64bits_withSeed for 1 to 64 bytes.
 func xxh3(data []byte, seed uint64) uint64 {
-	key := [...]uint64{0xbe4ba423396cfeb8, 0x1cad21f72c81017c, 0xdb979083e96dd4de, 0x1f67b3b7a4a44072,
-		0x78e5c0cc4ee679cb, 0x2172ffcc7dd05a82, 0x8e2443f7744608b8, 0x4c263a81e69035e0}
+	// The start of the algorithm's default secret.
+	key := [...]uint64{
+		0xbe4ba423396cfeb8, 0x1cad21f72c81017c, 0xdb979083e96dd4de, 0x1f67b3b7a4a44072,
+		0x78e5c0cc4ee679cb, 0x2172ffcc7dd05a82, 0x8e2443f7744608b8, 0x4c263a81e69035e0,
+	}
 	n := uint64(len(data))
+
 	u32 := func(at uint64) uint64 { return uint64(binary.LittleEndian.Uint32(data[at:])) }
 	u64 := func(at uint64) uint64 { return binary.LittleEndian.Uint64(data[at:]) }
 	mix := func(h uint64, shift int, factor uint64) uint64 { return (h ^ h>>shift) * factor }
@@ -168,19 +192,25 @@ func xxh3(data []byte, seed uint64) uint64 {
 		high, low := bits.Mul64(a, b)
 		return high ^ low
 	}
+
+	// The algorithm has a separate formula for each range of lengths.
 	var h uint64
 	switch {
 	case n <= 3:
 		h = uint64(data[0])<<16 | uint64(data[n>>1])<<24 | uint64(data[n-1]) | n<<8
 		h ^= (key[0]&0xffffffff ^ key[0]>>32) + seed
-		return mix(mix(mix(h, 33, 0xc2b2ae3d27d4eb4f), 29, 0x165667b19e3779f9), 32, 1)
+		h = mix(h, 33, 0xc2b2ae3d27d4eb4f)
+		h = mix(h, 29, 0x165667b19e3779f9)
+		return h ^ h>>32
 	case n <= 8:
 		seed ^= uint64(bits.ReverseBytes32(uint32(seed))) << 32
 		h = (u32(0)<<32 | u32(n-4)) ^ ((key[1] ^ key[2]) - seed)
 		h = (h ^ bits.RotateLeft64(h, 49) ^ bits.RotateLeft64(h, 24)) * 0x9fb21c651e98df25
-		return mix((h^(h>>35+n))*0x9fb21c651e98df25, 28, 1)
+		h = (h ^ (h>>35 + n)) * 0x9fb21c651e98df25
+		return h ^ h>>28
 	case n <= 16:
-		low, high := u64(0)^((key[3]^key[4])+seed), u64(n-8)^((key[5]^key[6])-seed)
+		low := u64(0) ^ ((key[3] ^ key[4]) + seed)
+		high := u64(n-8) ^ ((key[5] ^ key[6]) - seed)
 		h = n + bits.ReverseBytes64(low) + high + fold(low, high)
 	default:
 		h = n * 0x9e3779b185ebca87
@@ -190,5 +220,7 @@ func xxh3(data []byte, seed uint64) uint64 {
 			}
 		}
 	}
-	return mix(mix(h, 37, 0x165667919e3779f9), 32, 1)
+
+	h = mix(h, 37, 0x165667919e3779f9)
+	return h ^ h>>32
 }

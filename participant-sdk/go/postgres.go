@@ -15,13 +15,37 @@ var Postgres Dialect = postgres{}
 
 type postgres struct{}
 
+// The SQLSTATEs of PostgreSQL that the SDK distinguishes. A shorter value is the prefix of a class.
+const (
+	pgConnectionException   = "08"
+	pgFeatureNotSupported   = "0A000"
+	pgInvalidText           = "22P02"
+	pgUniqueViolation       = "23505"
+	pgReadOnlyTransaction   = "25006"
+	pgInvalidSchemaName     = "3F000"
+	pgTransactionRollback   = "40"
+	pgCompletionUnknown     = "40003"
+	pgSyntaxOrAccessError   = "42"
+	pgInsufficientPrivilege = "42501"
+	pgUndefinedObject       = "42704"
+	pgUndefinedTable        = "42P01"
+	pgInsufficientResources = "53"
+	pgOutOfMemory           = "53200"
+	pgWrongObjectState      = "55000"
+	pgLockNotAvailable      = "55P03"
+	pgOperatorIntervention  = "57"
+	pgSessionTerminated     = "57P"
+	pgSystemError           = "58"
+)
+
 const upsertFence = `insert into %[1]s (name, token) values (%[2]s, %[3]d) on conflict (name)
 	do update set token = excluded.token where vow_fence.token <= excluded.token`
 
 const upsertBound = `insert into %s as e values (%d, %d)
 	on conflict (scope) do update set deadline = excluded.deadline where e.deadline < excluded.deadline`
 
-// lockCreation precedes the creation of a table in the same transaction, because concurrent creation can fail.
+// lockCreation precedes the creation of a table in the same transaction, because concurrent creation can
+// fail.
 const lockCreation = "set local lock_timeout = 0; select pg_advisory_xact_lock(8534170860177681253);"
 
 // limitLockWait precedes a write on a control connection, which has no settings of its own behind a pooler.
@@ -29,8 +53,11 @@ var limitLockWait = fmt.Sprintf("set local lock_timeout = %d;\n", lockTimeout.Mi
 
 var postgresText = statements{
 	now:        "(extract(epoch from clock_timestamp()) * 1000)::bigint",
-	onConflict: "on conflict do nothing", forUpdate: "for update",
-	arg1: "$1", arg2: "$2", hexPayload: "encode(payload, 'hex')",
+	onConflict: "on conflict do nothing",
+	forUpdate:  "for update",
+	arg1:       "$1",
+	arg2:       "$2",
+	hexPayload: "encode(payload, 'hex')",
 	findTable: `select relnamespace::regnamespace || '.' || relname
 		from pg_catalog.pg_class where oid = to_regclass('%s')`,
 	createTable: map[string][]string{
@@ -48,7 +75,8 @@ var postgresText = statements{
 		"vow_expiry": {lockCreation + `
 			create table if not exists vow_expiry (scope bigint primary key, deadline bigint not null)`},
 	},
-	commit: "commit", rollback: []string{"rollback"},
+	commit:     "commit",
+	rollback:   []string{"rollback"},
 	fence:      []string{upsertFence},
 	raiseBound: limitLockWait + upsertBound,
 	deleteMarkers: limitLockWait + `delete from %[1]s where ctid = any (array(
@@ -74,16 +102,19 @@ func hasState(err error, prefixes ...string) bool {
 }
 
 func (postgres) isLost(err error) bool {
-	return hasState(err, "08", "57P", "40003") || isNetworkError(err)
+	return hasState(err, pgConnectionException, pgSessionTerminated, pgCompletionUnknown) || isNetworkError(err)
 }
+
 func (p postgres) isTransient(err error) bool {
-	return p.isLost(err) || hasState(err, "40", "55P03", "25006")
+	return p.isLost(err) || hasState(err, pgTransactionRollback, pgLockNotAvailable, pgReadOnlyTransaction)
 }
+
 func (p postgres) isRetryable(err error) bool {
-	return p.isTransient(err) || hasState(err, "53", "57", "58")
+	return p.isTransient(err) || hasState(err, pgInsufficientResources, pgOperatorIntervention, pgSystemError)
 }
+
 func (p postgres) isInDoubt(err error) bool {
-	return p.isLost(err) || hasState(err, "57") || sqlState(err) == ""
+	return p.isLost(err) || hasState(err, pgOperatorIntervention) || sqlState(err) == ""
 }
 
 func (p postgres) wrap(op operation, subject string, err error) error {
@@ -92,7 +123,7 @@ func (p postgres) wrap(op operation, subject string, err error) error {
 		return errPgConnectFailed.with(err)
 	case op == opWaitForPool:
 		return errPgPoolExhausted.with(subject)
-	case op == opQuery && hasState(err, "42", "3F000"):
+	case op == opQuery && hasState(err, pgSyntaxOrAccessError, pgInvalidSchemaName):
 		return errPgQueryRejected.with(subject, err)
 	case op == opQuery:
 		return errPgQueryFailed.with(subject, err)
@@ -117,68 +148,92 @@ func (p postgres) checkSettings(ctx context.Context, r *Resource, conn *connecti
 
 // checkPostgres checks the result of the query in checkSettings.
 func checkPostgres(row []string, allowNonDurable bool) error {
+	version, maxPrepared, fsync, fullPageWrites := number(row[0]), row[1], row[2], row[3]
+	isStandby, isReadOnly, canListPrepared := isTrue(row[4]), isTrue(row[5]), isTrue(row[6])
+	maxConnections := row[7]
+
+	// One error lists all problems, so that a single restart can fix them.
 	var problems, remedies []string
 	check := func(failed bool, problem, remedy string) {
 		if failed {
-			problems, remedies = append(problems, problem), append(remedies, remedy)
+			problems = append(problems, problem)
+			remedies = append(remedies, remedy)
 		}
 	}
+
 	const turnOn = " = on; select pg_reload_conf(); or, for tests, allow it with DBOptions.AllowNonDurable"
-	check(row[1] == "0", "max_prepared_transactions is 0: prepared transactions are disabled",
-		"run: alter system set max_prepared_transactions = "+row[7]+"; and restart the server")
-	check(!isTrue(row[6]), "this role cannot read pg_prepared_xacts: branches cannot be recovered after a crash",
+	check(maxPrepared == "0",
+		"max_prepared_transactions is 0: prepared transactions are disabled",
+		"run: alter system set max_prepared_transactions = "+maxConnections+"; and restart the server")
+	check(!canListPrepared,
+		"this role cannot read pg_prepared_xacts: branches cannot be recovered after a crash",
 		"run: grant select on pg_catalog.pg_prepared_xacts to the connecting role")
-	check(row[2] == "off" && !allowNonDurable, "fsync is off: a power failure can lose prepared transactions",
+	check(fsync == "off" && !allowNonDurable,
+		"fsync is off: a power failure can lose prepared transactions",
 		"run: alter system set fsync"+turnOn)
-	check(row[3] == "off" && !allowNonDurable,
+	check(fullPageWrites == "off" && !allowNonDurable,
 		"full_page_writes is off: a power failure can cause torn pages and lose prepared transactions",
 		"run: alter system set full_page_writes"+turnOn)
-	check(number(row[0]) < 120000,
-		fmt.Sprintf("the server's version is %d, but 12 or later is required", number(row[0])/10000),
+	check(version < 120000,
+		fmt.Sprintf("the server's version is %d, but 12 or later is required", version/10000),
 		"upgrade the server")
-	check(isTrue(row[4]), "the server is a standby and does not accept writes",
+	check(isStandby,
+		"the server is a standby and does not accept writes",
 		"connect to the primary: add target_session_attrs=read-write to the connection string")
-	check(isTrue(row[5]), "default_transaction_read_only is on: branches cannot write",
+	check(isReadOnly,
+		"default_transaction_read_only is on: branches cannot write",
 		"set default_transaction_read_only = off for this role and database")
+
 	if problems == nil {
 		return nil
 	}
 	return errPgMisconfigured.with(strings.Join(problems, "; "), strings.Join(remedies, "; "))
 }
 
-// connect changes only a direct control connection, because the application or a pooler shares the other sessions.
+// connect changes only a direct control connection, because the application or a pooler shares the other
+// sessions.
 func (postgres) connect(ctx context.Context, conn *connection) error {
 	row, err := conn.queryRow(ctx, "select pg_backend_pid(), current_setting('synchronous_commit')")
 	if err != nil {
 		return err
 	}
+	serverPID, configuredLevel := number(row[0]), row[1]
 
+	// Commits wait at least until the standbys have flushed them.
 	level := "on"
-	if row[1] == "remote_apply" {
-		level = row[1]
+	if configuredLevel == "remote_apply" {
+		level = configuredLevel
 	}
-	conn.state.durable = "set local synchronous_commit = " + level + "; set local client_min_messages = warning"
-	conn.state.direct = number(row[0]) == int64(conn.state.PID)
+	conn.state.durable = "set local synchronous_commit = " + level +
+		"; set local client_min_messages = warning"
+
+	// A pooler announces a process ID of its own in the handshake.
+	conn.state.direct = serverPID == int64(conn.state.PID)
 	if !conn.isControl || !conn.state.direct {
 		return nil
 	}
 
 	// Only the login role can finish a branch.
-	return conn.execAll(ctx, fmt.Sprintf("set session authorization default; reset role; set synchronous_commit = %s; "+
-		"set client_min_messages = warning; set statement_timeout = 0; set lock_timeout = %d",
-		level, lockTimeout.Milliseconds()))
+	settings := fmt.Sprintf("set session authorization default; reset role; "+
+		"set synchronous_commit = %s; set client_min_messages = warning; "+
+		"set statement_timeout = 0; set lock_timeout = %d",
+		level, lockTimeout.Milliseconds())
+	return conn.execAll(ctx, settings)
 }
 
 // checkPrimary also checks that the driver suits the server, because a reload can add standbys.
 func (postgres) checkPrimary(ctx context.Context, conn *connection) error {
 	row, err := conn.queryRow(ctx, `select not pg_is_in_recovery()
 		and not current_setting('default_transaction_read_only')::bool, current_setting('synchronous_standby_names')`)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case !isTrue(row[0]):
+	}
+
+	acceptsWrites, hasStandbys := isTrue(row[0]), row[1] != ""
+	switch {
+	case !acceptsWrites:
 		return errReadOnly
-	case row[1] != "" && !conn.state.ReportsCancelledWaits:
+	case hasStandbys && !conn.state.ReportsCancelledWaits:
 		return errPgMisconfigured.with(
 			"the server has synchronous standbys, but the driver hides the warning that a commit has not reached them",
 			"open the database with vowpgx.Open or vowpgx.New")
@@ -187,8 +242,8 @@ func (postgres) checkPrimary(ctx context.Context, conn *connection) error {
 }
 
 const (
-	// endWork fails in a failed transaction, which a prepare or commit would roll back without an error. It runs the
-	// deferred triggers under the application's role, and then returns to the login role.
+	// endWork fails in a failed transaction, which a prepare or commit would roll back without an error. It
+	// runs the deferred triggers under the application's role, and then returns to the login role.
 	endWork = "set constraints all immediate; set local session authorization default; set local role to default"
 
 	// currentNonce fails if the application has ended the transaction that the SDK began.
@@ -196,7 +251,11 @@ const (
 )
 
 func isNonceMissing(err error) bool {
-	return hasState(err, "22P02") || hasState(err, "42704") && containsAny(err.Error(), "vow.nonce")
+	// After the end of its transaction, the setting is empty. In another session, it does not exist.
+	if hasState(err, pgInvalidText) {
+		return true
+	}
+	return hasState(err, pgUndefinedObject) && containsAny(err.Error(), "vow.nonce")
 }
 
 func postgresBegin(level sql.IsolationLevel, lockWait time.Duration, nonce uint64) string {
@@ -223,25 +282,29 @@ func (p postgres) begin(ctx context.Context, conn *connection, b *branch, deadli
 
 func (p postgres) prepare(ctx context.Context, b *branch) error {
 	name := b.branchID.String()
-	err := b.conn.execAll(ctx, fmt.Sprintf("%s; insert into %s values (%s, %s, 0); %s; prepare transaction '%s'",
-		endWork, b.resource.tableName("vow_xa"), b.markerKey(), currentNonce, b.conn.state.durable, name))
+	marker := fmt.Sprintf("insert into %s values (%s, %s, 0)",
+		b.resource.tableName("vow_xa"), b.markerKey(), currentNonce)
+	statements := fmt.Sprintf("%s; %s; %s; prepare transaction '%s'",
+		endWork, marker, b.conn.state.durable, name)
+	err := b.conn.execAll(ctx, statements)
 
 	switch {
 	case err == nil:
 		return nil
 	case isNonceMissing(err):
 		return errPgEndedByApplication.with(b.Branch)
-	case hasState(err, "23505") && containsAny(err.Error(), "vow_xa"):
+	case hasState(err, pgUniqueViolation) && containsAny(err.Error(), "vow_xa"):
 		return errDuplicateBranch.with(b.Branch)
 	case containsAny(err.Error(), "conn busy"):
-		return errBadOptions.with("cannot prepare "+name+": a result is still open", "close all rows and batches")
+		return errBadOptions.with("cannot prepare "+name+": a result is still open",
+			"close all rows and batches")
 	case p.isInDoubt(err):
 		return errPgPrepareInDoubt.with(name, err)
-	case hasState(err, "55000") && !containsAny(err.Error(), "session-level"):
+	case hasState(err, pgWrongObjectState) && !containsAny(err.Error(), "session-level"):
 		return errPgPrepareDisabled.with(name)
-	case hasState(err, "55000", "0A000"):
+	case hasState(err, pgWrongObjectState, pgFeatureNotSupported):
 		return errPgCannotBePrepared.with(name, err, unpreparableRemedy(err.Error()))
-	case hasState(err, "53200"):
+	case hasState(err, pgOutOfMemory):
 		return errPgTooManyPrepared.with(name, err)
 	}
 	return errPgPrepareFailed.retryableIf(p.isRetryable(err)).with(name, err)
@@ -273,11 +336,11 @@ func (postgres) finish(ctx context.Context, conn *connection, id branchID, commi
 	// The branch is busy while another session finishes it. A longer wait would only occupy the connection.
 	for range 10 {
 		err = conn.execAll(ctx, verb+" prepared '"+id.String()+"'")
-		if !hasState(err, "55000") || !sleep(ctx, 20*time.Millisecond) {
+		if !hasState(err, pgWrongObjectState) || !sleep(ctx, retryPause) {
 			break
 		}
 	}
-	if hasState(err, "42704") {
+	if hasState(err, pgUndefinedObject) {
 		return false, nil
 	}
 
@@ -286,12 +349,14 @@ func (postgres) finish(ctx context.Context, conn *connection, id branchID, commi
 }
 
 func (postgres) probe(ctx context.Context, conn *connection, b *branch) (uint64, error) {
-	row, err := conn.queryRow(ctx, conn.state.durable+"; "+limitLockWait+fmt.Sprintf(
-		`insert into %s as m values (%s, 0, 0)
+	upsert := fmt.Sprintf(`insert into %s as m values (%s, 0, 0)
 		on conflict (scope, deadline, xid, branch) do update set probes = m.probes + 1 returning nonce`,
-		b.resource.tableName("vow_xa"), b.markerKey()))
-	if hasState(err, "42501", "0A000") {
-		return 0, fmt.Errorf("the probe failed: %v", err) // hides the SQLSTATE, which means something else in phase two
+		b.resource.tableName("vow_xa"), b.markerKey())
+
+	row, err := conn.queryRow(ctx, conn.state.durable+"; "+limitLockWait+upsert)
+	if hasState(err, pgInsufficientPrivilege, pgFeatureNotSupported) {
+		// This hides the SQLSTATE, which means something else in phase two.
+		return 0, fmt.Errorf("the probe failed: %v", err)
 	}
 	if err != nil {
 		return 0, err
@@ -306,9 +371,9 @@ func (postgres) wrapFinish(id branchID, commit bool, err error) error {
 	}
 
 	switch {
-	case hasState(err, "42501"):
+	case hasState(err, pgInsufficientPrivilege):
 		return errPgNotPermitted.with(verb, id, err)
-	case hasState(err, "0A000"):
+	case hasState(err, pgFeatureNotSupported):
 		return errPgWrongDatabase.with(verb, id, err)
 	}
 	return errPgPhaseTwoFailed.with(verb, id, err)

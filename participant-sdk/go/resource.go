@@ -13,8 +13,12 @@ import (
 
 // DBOptions configures a database. The zero value of a field selects its default.
 type DBOptions struct {
-	MaxConns  int                // for the application's work; 16. Tries, phase two and the monitor have their own
-	Isolation sql.IsolationLevel // of xa branches; the database's default on PostgreSQL, read committed on MySQL
+	// MaxConns limits the connections for the application's work; 16 by default. Tries, phase two and the
+	// monitor have their own.
+	MaxConns int
+	// Isolation is the level of xa branches; by default the database's on PostgreSQL, and read committed on
+	// MySQL.
+	Isolation sql.IsolationLevel
 
 	AllowNonDurable bool     // accepts a PostgreSQL server without fsync or full_page_writes, for tests
 	IgnoredFindings []string // codes of MySQL settings to accept, such as "VOW-5132"
@@ -35,7 +39,8 @@ type Dialect interface {
 	isLost(err error) bool
 }
 
-// serverDialect is implemented by the dialects of servers, which have prepared transactions and can fail over.
+// serverDialect is implemented by the dialects of servers, which have prepared transactions and can fail
+// over.
 type serverDialect interface {
 	// checkPrimary fails with errReadOnly unless the server accepts writes.
 	checkPrimary(ctx context.Context, conn *connection) error
@@ -43,14 +48,16 @@ type serverDialect interface {
 	// prepare also inserts the marker.
 	prepare(ctx context.Context, b *branch) error
 	abort(ctx context.Context, b *branch) error
-	// finish sends phase two, and reports whether the response proves the outcome. It does not for a missing branch.
+	// finish sends phase two, and reports whether the response proves the outcome. It does not for a missing
+	// branch.
 	finish(ctx context.Context, conn *connection, id branchID, commit bool) (proven bool, err error)
-	// probe changes the marker, which waits for the standbys, and returns its nonce. If there is no marker, it inserts
-	// one with the nonce 0, so that the branch can never commit.
+	// probe changes the marker, which waits for the standbys, and returns its nonce. If there is no marker,
+	// it inserts one with the nonce 0, so that the branch can never commit.
 	probe(ctx context.Context, conn *connection, b *branch) (nonce uint64, err error)
 	// wrapFinish turns the driver's error in finish or probe into an Error.
 	wrapFinish(id branchID, commit bool, err error) error
-	// listPrepared returns rows with the name of a branch and, if the database knows it, its age in milliseconds.
+	// listPrepared returns rows with the name of a branch and, if the database knows it, its age in
+	// milliseconds.
 	listPrepared(ctx context.Context, conn *connection) ([][]string, error)
 }
 
@@ -117,8 +124,16 @@ func checkName(name string) error {
 
 // NewResource registers a database for a driver adapter. It takes over the pools, even if it fails.
 func NewResource(ctx context.Context, c *Client, name string, d Dialect, pools Pools, o DBOptions) (*Resource, error) {
-	r := &Resource{client: c, name: name, dialect: d, pools: pools, options: o,
-		rescan: make(chan struct{}, 1), reconnected: make(chan struct{}, 1), throttle: newThrottle(name)}
+	r := &Resource{
+		client:      c,
+		name:        name,
+		dialect:     d,
+		pools:       pools,
+		options:     o,
+		rescan:      make(chan struct{}, 1),
+		reconnected: make(chan struct{}, 1),
+		throttle:    newThrottle(name),
+	}
 	r.server, _ = d.(serverDialect)
 
 	err := checkName(name)
@@ -148,7 +163,8 @@ func (r *Resource) open(ctx context.Context) (err error) {
 	}
 	defer func() { conn.release(err == nil) }()
 
-	// The settings come first, because at startup a read-only server is a misconfiguration and not a failover.
+	// The settings come first, because at startup a read-only server is a misconfiguration and not a
+	// failover.
 	if err := r.dialect.checkSettings(ctx, r, conn); err != nil {
 		return err
 	}
@@ -160,10 +176,11 @@ func (r *Resource) open(ctx context.Context) (err error) {
 		name   string
 		create bool
 	}{
-		{"vow_branch", false},
-		{"vow_fence", r.dialect == SQLite}, // later, the only connection is in the transaction that needs the table
+		{"vow_branch", findOnly},
+		// Later, SQLite's only connection is in the transaction that needs the table.
+		{"vow_fence", r.dialect == SQLite},
 		{"vow_xa", r.xaError == nil},
-		{"vow_expiry", true},
+		{"vow_expiry", createIfMissing},
 	} {
 		if _, err := r.table(ctx, conn, table.name, table.create); err != nil {
 			return err
@@ -174,6 +191,12 @@ func (r *Resource) open(ctx context.Context) (err error) {
 
 func (r *Resource) close() { r.pools.each(Pool.Close) }
 
+// The last argument of Resource.table.
+const (
+	createIfMissing = true
+	findOnly        = false
+)
+
 // tableName returns the qualified name of a table that has been found or created, or "".
 func (r *Resource) tableName(name string) string {
 	if qualified, ok := r.tables.Load(name); ok {
@@ -182,28 +205,36 @@ func (r *Resource) tableName(name string) string {
 	return ""
 }
 
-// table returns the qualified name of one of Vow's tables. Unless it creates the table, a missing one yields "".
+// table returns the qualified name of one of Vow's tables. Unless it creates the table, a missing one yields
+// "".
 func (r *Resource) table(ctx context.Context, conn *connection, name string, create bool) (string, error) {
 	if qualified := r.tableName(name); qualified != "" {
 		return qualified, nil
 	}
+
 	text := r.dialect.text()
 	rows, err := conn.query(ctx, fmt.Sprintf(text.findTable, name))
 	if err == nil && len(rows) == 0 && create {
-		if err = conn.execAll(ctx, text.createTable[name]...); err == nil {
-			return r.table(ctx, conn, name, false)
+		err = conn.execAll(ctx, text.createTable[name]...)
+		if err == nil {
+			return r.table(ctx, conn, name, findOnly)
 		}
 	}
-	switch {
-	case err != nil:
+	if err != nil {
 		return "", r.dialect.wrap(opQuery, "opening the table "+name, err)
-	case len(rows) == 0:
-		return "", nil
-	case r.dialect == MySQL && rows[0][1] != "InnoDB":
-		return "", errMySQLWrongEngine.with(rows[0][0], rows[0][1], rows[0][0])
 	}
-	r.tables.Store(name, rows[0][0])
-	return rows[0][0], nil
+	if len(rows) == 0 {
+		return "", nil
+	}
+
+	qualified := rows[0][0]
+	if r.dialect == MySQL {
+		if engine := rows[0][1]; engine != "InnoDB" {
+			return "", errMySQLWrongEngine.with(qualified, engine, qualified)
+		}
+	}
+	r.tables.Store(name, qualified)
+	return qualified, nil
 }
 
 // ensureTable is like table, on a connection outside any transaction.
@@ -212,7 +243,7 @@ func (r *Resource) ensureTable(ctx context.Context, name string) (qualified stri
 		return qualified, nil
 	}
 	err = r.withControl(ctx, func(conn *connection) (err error) {
-		qualified, err = r.table(ctx, conn, name, true)
+		qualified, err = r.table(ctx, conn, name, createIfMissing)
 		return err
 	})
 	return qualified, err
@@ -252,8 +283,9 @@ func (r *Resource) ensureTableID(ctx context.Context) error {
 }
 
 func (r *Resource) readTableID(ctx context.Context, conn *connection) (int64, error) {
-	rows, err := conn.query(ctx, fmt.Sprintf("select nonce from %s where xid = '%s' and branch = 'id' limit 1",
-		r.tableName("vow_branch"), tableIDXID))
+	query := fmt.Sprintf("select nonce from %s where xid = '%s' and branch = 'id' limit 1",
+		r.tableName("vow_branch"), tableIDXID)
+	rows, err := conn.query(ctx, query)
 	switch {
 	case err != nil && !isMissingTable(err):
 		return 0, r.dialect.wrap(opQuery, "reading the ID of vow_branch", err)

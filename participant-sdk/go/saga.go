@@ -11,17 +11,28 @@ import (
 	"time"
 )
 
+const (
+	maxSagaPartBytes       = 512 << 10
+	maxSagasPerTransaction = 16
+	maxSagaPoll            = 10 * time.Second // for which the leader holds one request of WaitSaga
+)
+
 // SagaOptions configures the start of a saga.
 type SagaOptions struct {
-	Key     string            // makes the start idempotent: a second start with this key returns the first saga
-	Labels  map[string]string // up to 15 search terms, such as {"order": "4711"}
-	Timeout time.Duration     // after which the saga aborts; by default that of its definition, or 24 hours for code
+	// Key makes the start idempotent: a second start with this key returns the first saga.
+	Key string
+	// Labels are up to 15 search terms, such as {"order": "4711"}.
+	Labels map[string]string
+	// Timeout is the time after which the saga aborts; by default that of its definition, or 24 hours for
+	// code.
+	Timeout time.Duration
 }
 
 // SagaStatus is the state of a saga.
 type SagaStatus struct {
-	ID          string          `json:"saga"`
-	State       string          `json:"state"`  // "running", "compensating", "completed", "compensated" or "forced"
+	ID string `json:"saga"`
+	// State is "running", "compensating", "completed", "compensated" or "forced".
+	State       string          `json:"state"`
 	Reason      string          `json:"reason"` // of an abort
 	Result      json.RawMessage `json:"result"`
 	ResultError string          `json:"result_error"` // the reason why a completed saga has no result
@@ -34,9 +45,10 @@ func (s SagaStatus) Finished() bool { return s.State != "running" && s.State != 
 func sagaJSON(part string, value any) (json.RawMessage, error) {
 	raw, err := marshal(value)
 	if err != nil {
-		return nil, errBadOptions.with(fmt.Errorf("cannot encode the saga's %s: %w", part, err), "pass a JSON value")
+		err = fmt.Errorf("cannot encode the saga's %s: %w", part, err)
+		return nil, errBadOptions.with(err, "pass a JSON value")
 	}
-	if len(raw) > 512<<10 {
+	if len(raw) > maxSagaPartBytes {
 		return nil, errSagaRequestTooLarge.with(part, len(raw))
 	}
 	return raw, nil
@@ -48,26 +60,26 @@ func sagaJSON(part string, value any) (json.RawMessage, error) {
 // If ctx has a transaction, the saga starts if and only if that commits. It then has no key. In a local
 // transaction, such as that of a step or a try, StartSaga fails, because a rollback would not undo the start.
 func (c *Client) StartSaga(ctx context.Context, saga, input any, options SagaOptions) (status SagaStatus, err error) {
-	definition, err := sagaJSON("definition", saga)
-	rawInput, inputErr := sagaJSON("input", input)
-	labels, labelsErr := formatLabels(options.Labels)
-	body := object{"saga": definition, "input": rawInput}.set(len(labels) > 0, "labels", labels).
-		set(options.Timeout > 0, "timeout_ms", max(options.Timeout.Milliseconds(), 1))
-	err = cmp.Or(err, inputErr, labelsErr)
+	// An invalid request also prevents the commit of the transaction.
+	body, err := startBody(saga, input, options)
 	if t := transactionOf(ctx); t != nil {
 		return t.startSaga(body, options.Key, err)
 	}
+
 	if localOf(ctx) != nil {
 		err = errNested.with("a saga")
 	}
 	if err != nil {
 		return status, err
 	}
-	var random [16]byte
-	_, _ = rand.Read(random[:]) // never fails
-	key, traceparent := cmp.Or(options.Key, hex.EncodeToString(random[:])), c.traceparent(ctx)
+
+	// Every start has a key, so that a retry of the request cannot start a second saga.
+	key := cmp.Or(options.Key, randomKey())
+	traceparent := c.traceparent(ctx)
 	body["key"] = key
-	body.set(options.Key == "", "generated_key", true).set(traceparent != "", "traceparent", traceparent)
+	body.set(options.Key == "", "generated_key", true)
+	body.set(traceparent != "", "traceparent", traceparent)
+
 	inDoubt, err := c.callSaga(ctx, request{path: "/v1/sagas", body: body}, &status)
 	if inDoubt && err != nil {
 		return status, errSagaStartInDoubt.with(key, err)
@@ -75,16 +87,38 @@ func (c *Client) StartSaga(ctx context.Context, saga, input any, options SagaOpt
 	return status, err
 }
 
-func (t *transaction) startSaga(body object, key string, err error) (status SagaStatus, _ error) {
-	if err := t.enter("a saga", func() {
-		if t.origin == nil || key != "" || len(t.sagas) == 16 {
-			err = errBadOptions.with("cannot start this saga in '"+t.name+"'",
+// startBody returns the fields of a start that are the same inside and outside a transaction.
+func startBody(saga, input any, options SagaOptions) (object, error) {
+	definition, definitionErr := sagaJSON("definition", saga)
+	rawInput, inputErr := sagaJSON("input", input)
+	labels, labelsErr := formatLabels(options.Labels)
+
+	body := object{"saga": definition, "input": rawInput}
+	body.set(len(labels) > 0, "labels", labels)
+	body.set(options.Timeout > 0, "timeout_ms", max(options.Timeout.Milliseconds(), 1))
+	return body, cmp.Or(definitionErr, inputErr, labelsErr)
+}
+
+func randomKey() string {
+	var random [16]byte
+	_, _ = rand.Read(random[:]) // never fails
+	return hex.EncodeToString(random[:])
+}
+
+// startSaga adds a saga to the commit request, unless failure says that the body is invalid.
+func (t *transaction) startSaga(body object, key string, failure error) (status SagaStatus, err error) {
+	err = t.enter("a saga", func() {
+		if t.origin == nil || key != "" || len(t.sagas) == maxSagasPerTransaction {
+			failure = errBadOptions.with("cannot start this saga in '"+t.name+"'",
 				"start at most 16 sagas, without keys, and only in the service that began the transaction")
 		}
-	}); err != nil {
+	})
+	if err != nil {
 		return status, err
 	}
-	err = t.leave("a saga", err, func() {
+
+	// The first saga has the xid as its ID, and the others add their index.
+	err = t.leave("a saga", failure, func() {
 		status = SagaStatus{ID: t.xid, State: "running"}
 		if t.sagas != nil {
 			status.ID += fmt.Sprint(".", len(t.sagas))
@@ -94,10 +128,12 @@ func (t *transaction) startSaga(body object, key string, err error) (status Saga
 	return status, err
 }
 
-// callSaga sends a start or a signal. If it may have taken effect despite an error, that error is only the cause.
+// callSaga sends a start or a signal. If it may have taken effect despite an error, that error is only the
+// cause.
 func (c *Client) callSaga(ctx context.Context, r request, response any) (inDoubt bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute) // a key may expire after ten
 	defer cancel()
+
 	inDoubt, err = c.call(ctx, r, response)
 	switch {
 	case err == nil:
@@ -112,14 +148,17 @@ func (c *Client) callSaga(ctx context.Context, r request, response any) (inDoubt
 	return false, errSagaUnavailable.with(err)
 }
 
-// WaitSaga waits until a saga has finished. If ctx ends first, it returns the latest status and the context's error, or
-// [ErrOutcomeUnknown] if the coordinator has not responded.
+// WaitSaga waits until a saga has finished. If ctx ends first, it returns the latest status and the context's
+// error, or [ErrOutcomeUnknown] if the coordinator has not responded.
 func (c *Client) WaitSaga(ctx context.Context, id string) (SagaStatus, error) {
 	var last SagaStatus
-	for wait := time.Duration(0); ; wait = 10 * time.Second {
+	var wait time.Duration // the first request does not wait, so that there is a status when ctx ends
+
+	for {
 		var status SagaStatus
 		path := fmt.Sprintf("/v1/sagas/%s/end?wait_ms=%d", url.PathEscape(id), wait.Milliseconds())
-		switch _, err := c.call(ctx, request{method: "GET", path: path, wait: wait}, &status); {
+		_, err := c.call(ctx, request{method: "GET", path: path, wait: wait}, &status)
+		switch {
 		case err != nil && ctx.Err() != nil && last.State != "":
 			return last, ctx.Err()
 		case isDenied(err):
@@ -129,10 +168,12 @@ func (c *Client) WaitSaga(ctx context.Context, id string) (SagaStatus, error) {
 		case err != nil:
 			return last, errSagaInDoubt.with(err)
 		}
-		last = status
-		if last.Finished() {
-			return last, nil
+
+		if status.Finished() {
+			return status, nil
 		}
+		last = status
+		wait = maxSagaPoll
 	}
 }
 
@@ -158,11 +199,15 @@ func (c *Client) SignalByKey(ctx context.Context, name, key, signal string, body
 }
 
 func (c *Client) signal(ctx context.Context, path string, fields object, body any) (_ SignalResult, err error) {
-	if fields["body"], err = sagaJSON("signal", body); err != nil {
+	fields["body"], err = sagaJSON("signal", body)
+	if err != nil {
 		return "", err
 	}
+
 	var response struct{ Result SignalResult }
 	inDoubt, err := c.callSaga(ctx, request{path: path, body: fields}, &response)
+
+	// An earlier attempt whose response was lost may have delivered the signal.
 	if inDoubt && (err != nil || response.Result == SignalSagaFinished) {
 		return "", errSagaInDoubt.with(cmp.Or[any](err, "it has finished, perhaps after this signal"))
 	}

@@ -11,15 +11,16 @@ import (
 	"time"
 )
 
-// ErrRunEnded is returned by the methods of a [Saga] when this run of its function is over: a step takes long, the saga
-// has aborted, or the connection was lost. The function must return. Its result is ignored, and the coordinator runs it
-// again if there is more to do.
+// ErrRunEnded is returned by the methods of a [Saga] when this run of its function is over: a step takes
+// long, the saga has aborted, or the connection was lost. The function must return. Its result is ignored,
+// and the coordinator runs it again if there is more to do.
 var ErrRunEnded = errors.New("vow: this run of the saga has ended")
 
-// Saga is one run of a saga as code. It is valid only within the function, and is not safe for concurrent use.
+// Saga is one run of a saga as code. It is valid only within the function, and is not safe for concurrent
+// use.
 //
-// The methods that take an output decode JSON into it, unless it is nil. The names of steps and signals have 1 to 64
-// letters, digits, '-' and '_'.
+// The methods that take an output decode JSON into it, unless it is nil. The names of steps and signals have
+// 1 to 64 letters, digits, '-' and '_'.
 type Saga struct {
 	ID string
 
@@ -40,13 +41,15 @@ type sagaHandler func(*Saga, json.RawMessage) (any, error)
 
 var sagaNamePattern = regexp.MustCompile(`^[\w-]{1,64}$`)
 
-// RegisterSaga serves a saga as code. The coordinator records each step, and after an interruption runs fn again from
-// the start, in any process, with the recorded outputs. fn must therefore be deterministic, and have effects only
-// through the Saga. An error or a panic aborts the saga, which compensates its steps.
+// RegisterSaga serves a saga as code. The coordinator records each step, and after an interruption runs fn
+// again from the start, in any process, with the recorded outputs. fn must therefore be deterministic, and
+// have effects only through the Saga. An error or a panic aborts the saga, which compensates its steps.
 func RegisterSaga[In, Out any](c *Client, name string, fn func(*Saga, In) (Out, error)) error {
 	if !sagaNamePattern.MatchString(name) {
-		return errBadOptions.with("the saga name '"+name+"' is invalid", "use 1 to 64 letters, digits, '-' and '_'")
+		return errBadOptions.with("the saga name '"+name+"' is invalid",
+			"use 1 to 64 letters, digits, '-' and '_'")
 	}
+
 	return announce(c, c.sagas, name, func(s *Saga, raw json.RawMessage) (any, error) {
 		var input In
 		if err := unmarshal(raw, &input); err != nil {
@@ -61,20 +64,24 @@ func (c *Client) runSaga(cmd *command) {
 	if fn == nil {
 		return
 	}
+
 	s := &Saga{ID: cmd.Run.Saga, client: c, session: cmd.session, recorded: cmd.Run.Steps}
 	err := protect(func() error {
 		result, err := fn(s, cmd.Run.Input)
 		if err != nil {
 			return err
 		}
+
 		raw, err := sagaJSON("result", result)
 		if err != nil {
 			return err
 		}
 		return s.send("end", object{"steps": s.position, "result": raw}, nil)
 	})
+
+	// If this request is lost, the leader resends the command.
 	if err != nil {
-		_ = s.send("end", object{"steps": s.position, "error": brief(err)}, nil) // or the leader resends the command
+		_ = s.send("end", object{"steps": s.position, "error": brief(err)}, nil)
 	}
 }
 
@@ -83,6 +90,7 @@ func (s *Saga) send(operation string, body object, response any) error {
 	if s.ended {
 		return ErrRunEnded
 	}
+
 	r := request{path: "/v1/sagas/" + url.PathEscape(s.ID) + "/" + operation, body: body, wait: time.Second}
 	err := s.client.callOn(s.session.ctx, s.session, r, response)
 	if hasCode(err, "invalid", "forbidden") {
@@ -95,43 +103,53 @@ func (s *Saga) send(operation string, body object, response any) error {
 	return nil
 }
 
+// take submits the step at the current position, and decodes its output. The run ends unless the step
+// completes within a second.
 func (s *Saga) take(step stepJSON, output any) error {
 	raw, err := sagaJSON("step", step)
 	if err != nil {
 		return err
 	}
+
 	var response struct {
 		Outcome, Message string
 		Output           json.RawMessage
 	}
-	if err := s.send("steps", object{"index": s.position, "wait_ms": 1000, "step": raw}, &response); err != nil {
+	body := object{"index": s.position, "wait_ms": 1000, "step": raw}
+	if err := s.send("steps", body, &response); err != nil {
 		return err
 	}
+
 	if response.Outcome != "completed" {
 		s.ended = true
 		if response.Outcome == "mismatch" {
-			s.client.log.Error("a saga's function is not deterministic", "saga", s.ID, "message", response.Message)
+			s.client.log.Error("a saga's function is not deterministic",
+				"saga", s.ID, "message", response.Message)
 		}
 		return ErrRunEnded
 	}
+
 	s.position++
 	if response.Output == nil && output != nil {
-		return errSagaRequestRejected.with("the output of '" + step.Name + "' is unusable: " + response.Message)
+		message := "the output of '" + step.Name + "' is unusable: " + response.Message
+		return errSagaRequestRejected.with(message)
 	}
 	return unmarshal(response.Output, output)
 }
 
 // StepOptions describes a step of a saga as code. The fields mean the same as in a saga definition.
 type StepOptions struct {
-	Call       string    `json:"call,omitempty"` // a registered step, "<resource>/<action>", or "POST http://..."
-	HTTP       *HTTPCall `json:"http,omitempty"` // instead of Call
-	Input      any       `json:"input,omitempty"`
-	Compensate any       `json:"compensate,omitempty"` // "none", or for an HTTP step, a request like Call or HTTP
-	Pivot      bool      `json:"pivot,omitempty"`      // the point of no return
-	InDoubt    string    `json:"in_doubt,omitempty"`   // "repeat", or empty to compensate
-	RejectWhen any       `json:"reject_when,omitempty"`
-	Output     []string  `json:"output,omitempty"` // the paths of the response to keep
-	Retry      *Retry    `json:"retry,omitempty"`
+	// Call is a registered step, "<resource>/<action>", or "POST http://...".
+	Call  string    `json:"call,omitempty"`
+	HTTP  *HTTPCall `json:"http,omitempty"` // instead of Call
+	Input any       `json:"input,omitempty"`
+	// Compensate is "none", or for an HTTP step, a request like Call or HTTP.
+	Compensate any      `json:"compensate,omitempty"`
+	Pivot      bool     `json:"pivot,omitempty"`    // the point of no return
+	InDoubt    string   `json:"in_doubt,omitempty"` // "repeat", or empty to compensate
+	RejectWhen any      `json:"reject_when,omitempty"`
+	Output     []string `json:"output,omitempty"` // the paths of the response to keep
+	Retry      *Retry   `json:"retry,omitempty"`
 }
 
 // HTTPCall is a request that the coordinator sends to a service in its configuration.
@@ -188,18 +206,22 @@ func (s *Saga) Step(name string, options StepOptions, output any) error {
 	return s.take(stepJSON{Name: name, StepOptions: options}, output)
 }
 
-// Record stores the value that compute returns, such as the time or a random number, and yields that value in every
-// run. If compute fails, the run ends, and the coordinator retries it.
+// Record stores the value that compute returns, such as the time or a random number, and yields that value in
+// every run. If compute fails, the run ends, and the coordinator retries it.
 func (s *Saga) Record(name string, compute func(context.Context) (any, error), output any) error {
 	step := stepJSON{Name: name, Value: json.RawMessage("null")}
+
+	// The coordinator ignores the value of a step that it already has.
 	if !s.ended && s.position >= s.recorded {
-		if err := protect(func() error {
+		err := protect(func() error {
 			value, err := compute(s.session.ctx)
-			if err == nil {
-				step.Value, err = marshal(value)
+			if err != nil {
+				return err
 			}
+			step.Value, err = marshal(value)
 			return err
-		}); err != nil {
+		})
+		if err != nil {
 			// The leader also resends the command if this request is lost.
 			_ = s.send("end", object{"steps": s.position, "error": brief(err), "retryable": true}, nil)
 			s.ended = true
@@ -219,7 +241,8 @@ func (s *Saga) SleepUntil(name string, t time.Time) error {
 }
 
 func until(t time.Time) object {
-	return object{"until": t.Add(time.Millisecond - 1).UTC().Format("2006-01-02T15:04:05.000Z")}
+	roundedUp := t.Add(time.Millisecond - 1) // Format truncates
+	return object{"until": roundedUp.UTC().Format("2006-01-02T15:04:05.000Z")}
 }
 
 // WaitOptions limits the wait for a signal.

@@ -15,7 +15,15 @@ import (
 	"time"
 )
 
-const callTimeout = 2 * time.Second
+const (
+	callTimeout = 2 * time.Second
+	pollWait    = 2 * time.Second // for which the leader holds a poll without commands
+	retryPause  = 20 * time.Millisecond
+
+	// While there is no session, the client logs warnings.
+	firstWarningDelay = time.Second
+	warningInterval   = 10 * time.Second
+)
 
 // session is a verified connection to the leader, through one endpoint.
 type session struct {
@@ -46,11 +54,10 @@ func (s *session) localTime(ms int64) time.Time {
 type object map[string]any
 
 // set adds an optional field.
-func (o object) set(present bool, name string, value any) object {
+func (o object) set(present bool, name string, value any) {
 	if present {
 		o[name] = value
 	}
-	return o
 }
 
 // marshal encodes JSON without Go's HTML escapes, so that other SDKs produce the same text.
@@ -82,24 +89,30 @@ func hasCode(err error, codes ...string) bool {
 }
 
 func isDenied(err error) bool { return hasCode(err, "unauthenticated", "forbidden") }
+
 func isRejected(err error) bool {
 	return isDenied(err) || hasCode(err, "invalid", "not_found", "conflict", "wrong_cluster")
 }
 
-// send makes one attempt at a request. Any error other than an apiError means that there was no usable response.
+// send makes one attempt at a request. Any error other than an apiError means that there was no usable
+// response.
 func (c *Client) send(ctx context.Context, endpoint string, r request, response any) (err error) {
 	var body []byte
 	if r.body != nil {
-		if body, err = marshal(r.body); err != nil {
+		body, err = marshal(r.body)
+		if err != nil {
 			return &apiError{"invalid", err.Error()}
 		}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, callTimeout+r.wait)
 	defer cancel()
-	out, err := http.NewRequestWithContext(ctx, cmp.Or(r.method, "POST"), endpoint+r.path, bytes.NewReader(body))
+	method := cmp.Or(r.method, "POST")
+	out, err := http.NewRequestWithContext(ctx, method, endpoint+r.path, bytes.NewReader(body))
 	if err != nil {
 		return &apiError{"invalid", err.Error()}
 	}
+
 	out.Header.Set("Content-Type", "application/json")
 	if c.config.Token != "" {
 		out.Header.Set("Authorization", "Bearer "+c.config.Token)
@@ -107,22 +120,42 @@ func (c *Client) send(ctx context.Context, endpoint string, r request, response 
 	if r.leaderOnly {
 		out.Header.Set("Vow-Member", "self")
 	}
+
 	in, err := c.transport.RoundTrip(out)
-	if op := as[*net.OpError](err); err != nil && r.path == "/v1/sessions" && (op == nil || op.Op != "dial") {
-		return fmt.Errorf("%s: %w; is this the Thrift port instead of the HTTP port (7480)?", endpoint, err)
-	} else if err != nil {
-		return fmt.Errorf("%s: %w", endpoint, err)
+	if err != nil {
+		return transportError(endpoint, r, err)
 	}
 	defer in.Body.Close()
-	if body, err = io.ReadAll(in.Body); err != nil {
+	return readResponse(endpoint, in, response)
+}
+
+// transportError describes a request without a response.
+func transportError(endpoint string, r request, err error) error {
+	// A port that accepts the connection but fails the very first request may speak another protocol.
+	op := as[*net.OpError](err)
+	cannotConnect := op != nil && op.Op == "dial"
+	if r.path == "/v1/sessions" && !cannotConnect {
+		return fmt.Errorf("%s: %w; is this the Thrift port instead of the HTTP port (7480)?", endpoint, err)
+	}
+	return fmt.Errorf("%s: %w", endpoint, err)
+}
+
+// readResponse decodes the body into response, unless that is nil, or returns the error in the body.
+func readResponse(endpoint string, in *http.Response, response any) error {
+	body, err := io.ReadAll(in.Body)
+	if err != nil {
 		return fmt.Errorf("%s: %w", endpoint, err)
 	}
+
 	if in.StatusCode != http.StatusOK {
-		if failure := new(apiError); json.Unmarshal(body, failure) == nil && failure.Code != "" {
+		failure := new(apiError)
+		err := json.Unmarshal(body, failure)
+		if err == nil && failure.Code != "" {
 			return failure
 		}
 		return fmt.Errorf("%s responded with %s", endpoint, in.Status)
 	}
+
 	if response == nil {
 		return nil
 	}
@@ -135,14 +168,17 @@ func (c *Client) callOn(ctx context.Context, s *session, r request, response any
 		r.before(s)
 	}
 	err := c.send(ctx, s.endpoint, r, response)
-	if hasCode(err, "not_leader", "no_session") || err != nil && as[*apiError](err) == nil && ctx.Err() == nil {
+
+	// A request that the caller has abandoned says nothing about the endpoint.
+	isUnreachable := err != nil && as[*apiError](err) == nil && ctx.Err() == nil
+	if isUnreachable || hasCode(err, "not_leader", "no_session") {
 		s.end()
 	}
 	return err
 }
 
-// call repeats a request until it succeeds, is rejected, or ctx ends. It also reports whether a failed attempt may have
-// taken effect. With a verdict as the response, an overloaded leader counts as a rejection.
+// call repeats a request until it succeeds, is rejected, or ctx ends. It also reports whether a failed
+// attempt may have taken effect. With a verdict as the response, an overloaded leader counts as a rejection.
 func (c *Client) call(ctx context.Context, r request, response any) (inDoubt bool, err error) {
 	_, wantsVerdict := response.(*verdict)
 	for failures := 0; ; failures++ {
@@ -150,13 +186,20 @@ func (c *Client) call(ctx context.Context, r request, response any) (inDoubt boo
 		if cause != nil {
 			return inDoubt, cause
 		}
+
 		err = c.callOn(ctx, s, r, response)
-		if err == nil || isRejected(err) || wantsVerdict && hasCode(err, "overloaded") {
+		isOverloaded := hasCode(err, "overloaded")
+		if err == nil || isRejected(err) || (wantsVerdict && isOverloaded) {
 			return inDoubt, err
 		}
-		inDoubt = inDoubt || !hasCode(err, "not_leader", "not_ready", "overloaded", "no_session")
-		pause := 20 * time.Millisecond
-		if hasCode(err, "overloaded") {
+
+		// Only these codes prove that the attempt had no effect.
+		if !hasCode(err, "not_leader", "not_ready", "overloaded", "no_session") {
+			inDoubt = true
+		}
+
+		pause := retryPause
+		if isOverloaded {
 			pause = backoff(failures, 50*time.Millisecond, 2*time.Second)
 		}
 		if !sleep(ctx, pause) {
@@ -171,6 +214,7 @@ func (c *Client) session(ctx context.Context) (*session, error) {
 		c.mu.Lock()
 		s, opened, cause := c.current, c.opened, c.sessionErr
 		c.mu.Unlock()
+
 		switch {
 		case c.ctx.Err() != nil:
 			return nil, errClosed
@@ -181,6 +225,7 @@ func (c *Client) session(ctx context.Context) (*session, error) {
 		case s != nil && s.ctx.Err() == nil:
 			return s, nil
 		}
+
 		select {
 		case <-opened:
 		case <-ctx.Done():
@@ -193,23 +238,30 @@ func (c *Client) session(ctx context.Context) (*session, error) {
 func (c *Client) keepSession() {
 	order := slices.Clone(c.endpoints)
 	superseded := map[uint64]bool{}
-	for failures, warnAt := 0, time.Now().Add(time.Second); c.ctx.Err() == nil; {
+	failures := 0
+	warnAt := time.Now().Add(firstWarningDelay)
+
+	for c.ctx.Err() == nil {
 		s, err := c.openAny(order, superseded)
 		if err != nil {
 			if time.Now().After(warnAt) && c.ctx.Err() == nil {
-				warnAt = time.Now().Add(10 * time.Second)
+				warnAt = time.Now().Add(warningInterval)
 				c.log.Warn("cannot reach the cluster's leader", "error", err)
 			}
 			sleep(c.ctx, backoff(failures, 50*time.Millisecond, 100*time.Millisecond))
 			failures++
 			continue
 		}
+
 		c.poll(s)
-		failures, warnAt = 0, time.Now().Add(time.Second)
+		failures = 0
+		warnAt = time.Now().Add(firstWarningDelay)
 		s.end()
 		c.spawn(func() { c.closeSession(s) })
+
 		// The endpoint may be frozen, so it goes last.
-		order = append(slices.DeleteFunc(order, func(e string) bool { return e == s.endpoint }), s.endpoint)
+		order = slices.DeleteFunc(order, func(e string) bool { return e == s.endpoint })
+		order = append(order, s.endpoint)
 	}
 }
 
@@ -223,45 +275,41 @@ func (c *Client) openAny(order []string, superseded map[uint64]bool) (*session, 
 		if err == nil {
 			return s, nil
 		}
+
 		if leaderOnly && as[*apiError](err) != nil {
 			candidates = append(candidates, candidates[i])
 		}
+		// A denial is the most useful error for the application, so later ones do not replace it.
 		if !isDenied(last) {
 			last = err
 		}
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.sessionErr = last
 	return nil, last
 }
 
+// open opens a session through the endpoint, and makes it the current one. superseded collects the
+// incarnations that a restore has replaced.
 func (c *Client) open(endpoint string, leaderOnly bool, superseded map[uint64]bool) (*session, error) {
-	c.mu.Lock()
-	version, cluster := c.version, uint64(c.config.ClusterID)
-	resources := []object{}
-	for name := range c.resources {
-		resources = append(resources, object{"resource": name})
-	}
-	body := object{"process": c.config.Process, "resources": resources}.
-		set(len(c.steps) > 0, "steps", slices.Sorted(maps.Keys(c.steps))).
-		set(len(c.sagas) > 0, "sagas", slices.Sorted(maps.Keys(c.sagas)))
-	if old := c.current; old != nil {
-		cluster = old.ClusterID
-		body["known_epoch"] = object{"incarnation": old.Incarnation, "term": old.Term, "epoch": old.Epoch}
-	}
-	c.mu.Unlock()
+	body, version, cluster := c.describeProcess()
 
-	s, sent := &session{endpoint: endpoint}, time.Now()
 	// Close does not interrupt the request, because the leader would send commands to the orphaned session.
 	if c.ctx.Err() != nil {
 		return nil, errClosed
 	}
-	err := c.send(context.Background(), endpoint, request{path: "/v1/sessions", body: body, leaderOnly: leaderOnly}, s)
+	s := &session{endpoint: endpoint}
+	r := request{path: "/v1/sessions", body: body, leaderOnly: leaderOnly}
+	sent := time.Now()
+	err := c.send(context.Background(), endpoint, r, s)
 	s.received = time.Now()
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
+	}
+
+	switch {
 	case cluster != 0 && s.ClusterID != cluster:
 		err = fmt.Errorf("%s belongs to cluster %d, not to %d", endpoint, s.ClusterID, cluster)
 	case superseded[s.Incarnation]:
@@ -273,22 +321,56 @@ func (c *Client) open(endpoint string, leaderOnly bool, superseded map[uint64]bo
 		c.closeSession(s)
 		return nil, err
 	}
+
 	for _, incarnation := range s.Superseded {
 		superseded[incarnation] = true
 	}
 	s.ctx, s.end = context.WithCancel(c.ctx)
+	c.publish(s, version)
+	return s, nil
+}
 
+// describeProcess returns the body that opens a session, the version of the registrations in it, and the
+// cluster that must respond, or 0 for any.
+func (c *Client) describeProcess() (body object, version int, cluster uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
+	resources := []object{}
+	for name := range c.resources {
+		resources = append(resources, object{"resource": name})
+	}
+	body = object{"process": c.config.Process, "resources": resources}
+	body.set(len(c.steps) > 0, "steps", slices.Sorted(maps.Keys(c.steps)))
+	body.set(len(c.sagas) > 0, "sagas", slices.Sorted(maps.Keys(c.sagas)))
+
+	// After its first session, the client stays with that cluster and its history.
+	cluster = uint64(c.config.ClusterID)
+	if old := c.current; old != nil {
+		cluster = old.ClusterID
+		body["known_epoch"] = object{"incarnation": old.Incarnation, "term": old.Term, "epoch": old.Epoch}
+	}
+	return body, c.version, cluster
+}
+
+// publish makes s the current session, and wakes the callers that wait for one.
+func (c *Client) publish(s *session, version int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	// A registration during the request is unknown to the leader, and needs another session.
 	if c.version != version {
 		s.end()
 	}
+
+	c.current = s
+	c.sessionErr = nil
 	close(c.opened)
-	c.current, c.opened, c.sessionErr = s, make(chan struct{}), nil
+	c.opened = make(chan struct{})
+
 	for _, r := range c.resources {
 		notify(r.rescan)
 	}
-	return s, nil
 }
 
 func (c *Client) closeSession(s *session) {
@@ -299,7 +381,12 @@ func (c *Client) closeSession(s *session) {
 
 // poll dispatches the commands of a session until a request fails.
 func (c *Client) poll(s *session) {
-	r := request{path: "/v1/sessions/" + s.ID + "/poll", body: object{"wait_ms": 2000}, wait: 2 * time.Second}
+	r := request{
+		path: "/v1/sessions/" + s.ID + "/poll",
+		body: object{"wait_ms": pollWait.Milliseconds()},
+		wait: pollWait,
+	}
+
 	for {
 		var response struct {
 			ClockMs  int64 `json:"clock_ms"`
@@ -310,16 +397,22 @@ func (c *Client) poll(s *session) {
 			c.log.Debug("replacing the session", "error", err)
 			return
 		}
+
+		// The estimate of the leader's clock never goes back.
 		c.mu.Lock()
 		s.Epoch = response.Epoch
 		if response.ClockMs > s.nowMs() {
-			s.ClockMs, s.received = response.ClockMs, time.Now()
+			s.ClockMs = response.ClockMs
+			s.received = time.Now()
 		}
 		c.mu.Unlock()
+
 		started := false
 		for _, command := range response.Commands {
 			command.session = s
-			started = c.dispatch(command) || started
+			if c.dispatch(command) {
+				started = true
+			}
 		}
 		if !started && len(response.Commands) > 0 {
 			sleep(s.ctx, reportPause) // lets the reports remove the next commands

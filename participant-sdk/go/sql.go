@@ -10,8 +10,8 @@ import (
 	"sync"
 )
 
-// DB is a database that is accessed through database/sql. Its methods run statements in the transaction of their
-// context, and fail without one. It satisfies the DBTX interface that sqlc generates.
+// DB is a database that is accessed through database/sql. Its methods run statements in the transaction of
+// their context, and fail without one. It satisfies the DBTX interface that sqlc generates.
 type DB struct{ *Resource }
 
 // Source describes a database for [Open].
@@ -21,14 +21,15 @@ type Source struct {
 	DBOptions
 }
 
-// Open connects to a database, checks its settings, and serves it until the client is closed. All processes that serve
-// a database must use the same name, and no other database may have that name.
+// Open connects to a database, checks its settings, and serves it until the client is closed. All processes
+// that serve a database must use the same name, and no other database may have that name.
 //
 // The DB has its own connections, because it changes the settings of their sessions.
 func Open(ctx context.Context, c *Client, name string, source Source) (*DB, error) {
 	if source.Dialect == nil {
 		return nil, errBadOptions.with("the source of "+name+" has no dialect", "set Source.Dialect")
 	}
+
 	db, err := sql.Open(source.Driver, source.DSN)
 	if err != nil {
 		return nil, errBadOptions.with(err, "import the driver, and check the DSN")
@@ -79,6 +80,7 @@ func (db *DB) QueryRowContext(ctx context.Context, query string, args ...any) (r
 		row = a.sqlConn().QueryRowContext(ctx, query, args...)
 		return row.Err()
 	})
+
 	if row == nil {
 		// Only database/sql can put an error into a Row.
 		failing := sql.OpenDB(failingConnector{err})
@@ -93,7 +95,9 @@ func (db *DB) PrepareContext(ctx context.Context, query string) (statement *sql.
 	err = db.use(ctx, func(a *Access) error {
 		ctx, cancel := a.conn.bind(ctx)
 		defer cancel()
-		if statement, err = a.sqlConn().PrepareContext(ctx, query); err == nil {
+
+		statement, err = a.sqlConn().PrepareContext(ctx, query)
+		if err == nil {
 			a.closers.Store(statement, nil)
 		}
 		return err
@@ -119,7 +123,8 @@ type sqlPool struct {
 }
 
 func newSQLPool(db *sql.DB, size int) *sqlPool {
-	p := &sqlPool{db: db, idle: make(chan *sqlConn, max(size, 1)), vacant: make(chan struct{}, max(size, 1))}
+	size = max(size, 1)
+	p := &sqlPool{db: db, idle: make(chan *sqlConn, size), vacant: make(chan struct{}, size)}
 	for range cap(p.vacant) {
 		p.vacant <- struct{}{}
 	}
@@ -127,6 +132,7 @@ func newSQLPool(db *sql.DB, size int) *sqlPool {
 }
 
 func (p *sqlPool) Acquire(ctx context.Context) (Conn, error) {
+	// An idle connection takes precedence over opening a new one.
 	select {
 	case conn := <-p.idle:
 		return conn, nil
@@ -158,11 +164,12 @@ func (p *sqlPool) Acquire(ctx context.Context) (Conn, error) {
 func (p *sqlPool) Reset() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	p.resets++
 	for {
 		select {
 		case conn := <-p.idle:
-			conn.Release(false)
+			conn.Release(discard)
 		default:
 			return
 		}
@@ -189,6 +196,7 @@ func (p *sqlPool) Close() {
 		case <-p.vacant:
 		}
 	}
+
 	p.db.Close()
 	for range cap(p.vacant) {
 		p.vacant <- struct{}{} // makes Acquire fail immediately
@@ -212,8 +220,8 @@ func (c *sqlConn) Release(reusable bool) {
 	c.pool.vacant <- struct{}{}
 }
 
-// CloseSocket ends the session through the driver, because sql.Conn.Close waits for rows that the application forgot.
-// It waits for a running statement, which only its context can interrupt.
+// CloseSocket ends the session through the driver, because sql.Conn.Close waits for rows that the application
+// forgot. It waits for a running statement, which only its context can interrupt.
 func (c *sqlConn) CloseSocket() {
 	_ = protect(func() error { // Raw can panic if database/sql closes the connection concurrently
 		return c.conn.Raw(func(conn any) error {
@@ -237,6 +245,7 @@ func (c *sqlConn) Exec(ctx context.Context, query string, args ...any) (result s
 		}
 		return nil
 	})
+
 	if err == driver.ErrSkip {
 		return c.conn.ExecContext(ctx, query, args...)
 	}
@@ -266,17 +275,27 @@ func (c *sqlConn) readRows(ctx context.Context, query string, args []any) (table
 		return nil, err
 	}
 	defer rows.Close()
+
 	columns, err := rows.Columns()
 	for err == nil && rows.Next() {
-		values, row := make([]any, len(columns)), make([]string, len(columns))
-		for i := range values {
-			values[i] = new(sql.NullString)
-		}
-		err = rows.Scan(values...)
-		for i, value := range values {
-			row[i] = value.(*sql.NullString).String
-		}
+		var row []string
+		row, err = scanText(rows, len(columns))
 		table = append(table, row)
 	}
 	return table, cmp.Or(err, rows.Err())
+}
+
+// scanText returns the current row as text, with "" for NULL.
+func scanText(rows *sql.Rows, columns int) ([]string, error) {
+	values := make([]any, columns)
+	for i := range values {
+		values[i] = new(sql.NullString)
+	}
+	err := rows.Scan(values...)
+
+	row := make([]string, columns)
+	for i, value := range values {
+		row[i] = value.(*sql.NullString).String
+	}
+	return row, err
 }

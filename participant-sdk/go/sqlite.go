@@ -14,8 +14,10 @@ type sqlite struct{}
 var sqliteText = statements{
 	now:        "CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)",
 	onConflict: "ON CONFLICT DO NOTHING",
-	arg1:       "?", arg2: "?", hexPayload: "hex(payload)",
-	findTable: "SELECT 'main.' || name FROM main.sqlite_master WHERE type = 'table' AND name = '%s'",
+	arg1:       "?",
+	arg2:       "?",
+	hexPayload: "hex(payload)",
+	findTable:  "SELECT 'main.' || name FROM main.sqlite_master WHERE type = 'table' AND name = '%s'",
 	createTable: map[string][]string{
 		"vow_branch": {"BEGIN IMMEDIATE",
 			`CREATE TABLE IF NOT EXISTS main.vow_branch(xid TEXT NOT NULL, branch TEXT NOT NULL, nonce INTEGER NOT NULL,
@@ -29,7 +31,8 @@ var sqliteText = statements{
 		"vow_expiry": {
 			"CREATE TABLE IF NOT EXISTS main.vow_expiry(scope INTEGER PRIMARY KEY, deadline INTEGER NOT NULL)"},
 	},
-	commit: "COMMIT", rollback: []string{"ROLLBACK"},
+	commit:     "COMMIT",
+	rollback:   []string{"ROLLBACK"},
 	fence:      []string{upsertFence},
 	raiseBound: upsertBound,
 	retention:  24 * time.Hour,

@@ -11,24 +11,28 @@ import (
 // noDeadline keeps the row of a step until the coordinator releases it.
 const noDeadline = 253402300800000
 
-// Step is the callbacks of a saga step. Inputs and outputs travel as JSON. The coordinator retries a callback until it
-// succeeds, or until Execute returns [Refuse].
+const maxOutputBytes = 64 << 10
+
+// Step is the callbacks of a saga step. Inputs and outputs travel as JSON. The coordinator retries a callback
+// until it succeeds, or until Execute returns [Refuse].
 type Step[In, Out any] struct {
-	Execute    func(ctx context.Context, input In) (Out, error)
-	Compensate func(ctx context.Context, input In, output Out) error // may be nil for the pivot and later steps
+	Execute func(ctx context.Context, input In) (Out, error)
+	// Compensate may be nil for the pivot and later steps.
+	Compensate func(ctx context.Context, input In, output Out) error
 }
 
 // StepWithoutOutput returns the [Step] for callbacks that have no output. compensate may be nil.
 func StepWithoutOutput[In any](execute, compensate func(ctx context.Context, input In) error) Step[In, any] {
-	step := Step[In, any]{Execute: func(ctx context.Context, input In) (any, error) { return nil, execute(ctx, input) }}
+	var step Step[In, any]
+	step.Execute = func(ctx context.Context, input In) (any, error) { return nil, execute(ctx, input) }
 	if compensate != nil {
 		step.Compensate = func(ctx context.Context, input In, _ any) error { return compensate(ctx, input) }
 	}
 	return step
 }
 
-// Refuse returns the error with which a step declines for a business reason. The step is rolled back, and the saga
-// compensates its earlier steps. After the saga's pivot, a refusal is retried like any other error.
+// Refuse returns the error with which a step declines for a business reason. The step is rolled back, and the
+// saga compensates its earlier steps. After the saga's pivot, a refusal is retried like any other error.
 // [WriteError] responds to it with the status 422.
 func Refuse(reason string) error { return &refusal{cmp.Or(reason, "refused")} }
 
@@ -36,8 +40,8 @@ type refusal struct{ reason string }
 
 func (r *refusal) Error() string { return r.reason }
 
-// RegisterStep serves the step "<name of db>/<action>". Each callback runs in a local transaction, which travels in
-// its context, and takes effect exactly once.
+// RegisterStep serves the step "<name of db>/<action>". Each callback runs in a local transaction, which
+// travels in its context, and takes effect exactly once.
 func RegisterStep[In, Out any](ctx context.Context, db Database, action string, step Step[In, Out]) error {
 	r := db.resource()
 	if err := r.ensureTableID(ctx); err != nil {
@@ -46,8 +50,8 @@ func RegisterStep[In, Out any](ctx context.Context, db Database, action string, 
 	return step.register(r.client, r, r.name+"/"+action)
 }
 
-// RegisterPlainStep serves the step "<service>/<action>" without a database. Its callbacks must be idempotent, and
-// Compensate must also handle a step that never ran; see [IdempotencyKey].
+// RegisterPlainStep serves the step "<service>/<action>" without a database. Its callbacks must be
+// idempotent, and Compensate must also handle a step that never ran; see [IdempotencyKey].
 func RegisterPlainStep[In, Out any](c *Client, name string, step Step[In, Out]) error {
 	return step.register(c, nil, name)
 }
@@ -65,35 +69,46 @@ func (s Step[In, Out]) register(c *Client, r *Resource, name string) error {
 		return errBadOptions.with("the step name '"+name+"' is invalid",
 			"use two parts of 1 to 64 bytes, joined by one '/'")
 	}
-	h := stepHandler{resource: r, execute: func(ctx context.Context, rawInput []byte) ([]byte, error) {
-		var input In
-		if err := unmarshal(rawInput, &input); err != nil {
-			return nil, err
-		}
-		output, err := s.Execute(ctx, input)
-		if err != nil {
-			return nil, err
-		}
-		raw, err := marshal(output)
-		if len(raw) > 65536 {
-			return nil, errOutputTooLong.with(name, len(raw))
-		}
-		return raw, err
-	}}
+
+	h := stepHandler{resource: r}
+	h.execute = func(ctx context.Context, rawInput []byte) ([]byte, error) {
+		return s.executeJSON(ctx, name, rawInput)
+	}
 	if s.Compensate != nil {
-		h.compensate = func(ctx context.Context, rawInput, rawOutput []byte) error {
-			var input In
-			var output Out
-			if string(rawOutput) == `""` {
-				rawOutput = nil // the step had no output
-			}
-			if err := errors.Join(unmarshal(rawInput, &input), unmarshal(rawOutput, &output)); err != nil {
-				return err
-			}
-			return s.Compensate(ctx, input, output)
-		}
+		h.compensate = s.compensateJSON
 	}
 	return announce(c, c.steps, name, h)
+}
+
+func (s Step[In, Out]) executeJSON(ctx context.Context, name string, rawInput []byte) ([]byte, error) {
+	var input In
+	if err := unmarshal(rawInput, &input); err != nil {
+		return nil, err
+	}
+
+	output, err := s.Execute(ctx, input)
+	if err != nil {
+		return nil, err
+	}
+
+	raw, err := marshal(output)
+	if len(raw) > maxOutputBytes {
+		return nil, errOutputTooLong.with(name, len(raw))
+	}
+	return raw, err
+}
+
+func (s Step[In, Out]) compensateJSON(ctx context.Context, rawInput, rawOutput []byte) error {
+	if string(rawOutput) == `""` {
+		rawOutput = nil // the step had no output
+	}
+
+	var input In
+	var output Out
+	if err := errors.Join(unmarshal(rawInput, &input), unmarshal(rawOutput, &output)); err != nil {
+		return err
+	}
+	return s.Compensate(ctx, input, output)
 }
 
 type stepTask struct {
@@ -105,9 +120,11 @@ type stepTask struct {
 
 var errOtherAttempt = errors.New("another attempt at the step is running")
 
+// runStep executes or compensates a step, and reports the result.
 func (c *Client) runStep(cmd *command) {
 	h := lookUp(c, c.steps, cmd.Resource)
 	ctx, span := c.startSpan(c.ctx, "vow.saga_step", cmd.Traceparent)
+
 	var output []byte
 	outcome := Outcome("completed")
 	err := protect(func() (err error) {
@@ -121,30 +138,44 @@ func (c *Client) runStep(cmd *command) {
 		output, err = h.runExecution(ctx, cmd)
 		return err
 	})
-	result, failure := cmd.result(err), Outcome("failed")
+
+	result := cmd.result(err)
+	failure := Outcome("failed")
 	switch {
 	case err == errOtherAttempt:
-		outcome, err = "duplicate", nil
+		outcome = "duplicate"
+		err = nil
 	case err == nil && outcome == "completed":
-		result.Output = json.RawMessage(cmp.Or(string(output), "null"))
-		if !json.Valid(result.Output) {
-			result.Output, _ = marshal(string(output)) // another SDK has stored plain text
-		}
+		result.Output = outputJSON(output)
 	case as[*refusal](err) != nil && cmd.Action == "execute_step" && cmd.Step.MayRefuse:
-		result.Refused, failure = true, "refused"
+		result.Refused = true
+		failure = "refused"
 	case err != nil && c.ctx.Err() == nil:
-		c.log.WarnContext(ctx, "a saga step failed", "saga", cmd.Step.Saga, "step", cmd.Resource, "error", err)
+		c.log.WarnContext(ctx, "a saga step failed",
+			"saga", cmd.Step.Saga, "step", cmd.Resource, "error", err)
 	}
-	span.set("vow.saga", cmd.Step.Saga).set("vow.name", cmd.Step.Name).set("vow.resource", cmd.Resource).
-		end(cmd.XID, err, outcome, failure)
+
+	span.set("vow.saga", cmd.Step.Saga).set("vow.name", cmd.Step.Name).set("vow.resource", cmd.Resource)
+	span.end(cmd.XID, err, outcome, failure)
+
+	// A duplicate leaves the report to the attempt that holds the row.
 	if outcome != "duplicate" {
-		c.report(result, 0)
+		c.report(result, noDelay)
 	}
+}
+
+// outputJSON returns the stored output of a step as valid JSON.
+func outputJSON(output []byte) json.RawMessage {
+	raw := json.RawMessage(cmp.Or(string(output), "null"))
+	if !json.Valid(raw) {
+		raw, _ = marshal(string(output)) // another SDK has stored plain text
+	}
+	return raw
 }
 
 func stepRow(cmd *command, state string, payload []byte) barrier {
 	_, action, _ := strings.Cut(cmd.Resource, "/")
-	return barrier{1, "step", action, state, payload}
+	return barrier{nonce: 1, kind: "step", action: action, state: state, payload: payload}
 }
 
 // runExecution returns a refusal only if no attempt has taken effect, or can take effect later.
@@ -156,33 +187,17 @@ func (h stepHandler) runExecution(ctx context.Context, cmd *command) (output []b
 		output, err = h.execute(ctx, cmd.Step.Input)
 		return err
 	}
+
 	r := h.resource
 	if r == nil {
 		err = execute(withKey(ctx, cmd.branchID))
 		return output, err
 	}
-	// claim adds the row. If there is one, it takes the result from that row.
-	claim := func(l *local, state string, payload []byte) (added bool, err error) {
-		added, err = l.add(ctx, stepRow(cmd, state, payload), noDeadline)
-		if isLockTimeout(err) {
-			return false, errOtherAttempt
-		}
-		if added || err != nil {
-			return added, err
-		}
-		switch row, err := l.find(ctx); {
-		case err != nil:
-			return false, err
-		case row.state == "committed":
-			output = row.payload
-			return false, nil
-		case row.state == "cancelled":
-			return false, Refuse(cmp.Or(string(row.payload), "the step is already compensated"))
-		}
-		return false, errStepInDoubt.with()
-	}
+
+	// The row commits with the work, so the step takes effect at most once.
 	err = r.transact(ctx, r.pools.work, cmd.branchID, func(l *local) error {
-		if added, err := claim(l, "attempting", nil); !added {
+		added, err := l.claimStep(ctx, stepRow(cmd, "attempting", nil), &output)
+		if !added {
 			return err
 		}
 		if err := l.call(ctx, execute); err != nil {
@@ -190,19 +205,47 @@ func (h stepHandler) runExecution(ctx context.Context, cmd *command) (output []b
 		}
 		return l.set(ctx, "committed", output)
 	})
-	if refused := err; as[*refusal](refused) != nil && cmd.Step.MayRefuse {
-		err = r.transact(ctx, r.pools.work, cmd.branchID, func(l *local) error {
-			added, err := claim(l, "cancelled", []byte(brief(refused)))
-			if !added {
-				refused = nil // the row of an earlier attempt decides
-			}
-			return err
-		})
-		err = cmp.Or(err, refused)
+	if as[*refusal](err) == nil || !cmd.Step.MayRefuse {
+		return output, err
 	}
-	return output, err
+
+	// The refusal has rolled back the row. It is final only once a new row blocks all other attempts.
+	refused := err
+	err = r.transact(ctx, r.pools.work, cmd.branchID, func(l *local) error {
+		added, err := l.claimStep(ctx, stepRow(cmd, "cancelled", []byte(brief(refused))), &output)
+		if !added {
+			refused = nil // the row of an earlier attempt decides
+		}
+		return err
+	})
+	return output, cmp.Or(err, refused)
 }
 
+// claimStep adds the row of a step. If there is one, it yields the result of that earlier attempt instead: it
+// sets output, or returns the refusal.
+func (l *local) claimStep(ctx context.Context, row barrier, output *[]byte) (added bool, err error) {
+	added, err = l.add(ctx, row, noDeadline)
+	if isLockTimeout(err) {
+		return false, errOtherAttempt
+	}
+	if added || err != nil {
+		return added, err
+	}
+
+	earlier, err := l.find(ctx)
+	switch {
+	case err != nil:
+		return false, err
+	case earlier.state == "committed":
+		*output = earlier.payload
+		return false, nil
+	case earlier.state == "cancelled":
+		return false, Refuse(cmp.Or(string(earlier.payload), "the step is already compensated"))
+	}
+	return false, errStepInDoubt.with()
+}
+
+// runCompensation undoes the step if it took effect, and otherwise ensures that it never does.
 func (h stepHandler) runCompensation(ctx context.Context, cmd *command) error {
 	task, r := cmd.Step, h.resource
 	compensate := func(ctx context.Context, output []byte) error {
@@ -211,35 +254,50 @@ func (h stepHandler) runCompensation(ctx context.Context, cmd *command) error {
 		}
 		return h.compensate(ctx, task.Input, output)
 	}
+
 	if r == nil {
 		if h.compensate == nil && task.Output == nil {
 			return nil // it refuses to run
 		}
 		return compensate(withKey(ctx, cmd.branchID), task.Output)
 	}
+
 	return r.transact(ctx, r.pools.work, cmd.branchID, func(l *local) error {
-		row := stepRow(cmd, "cancelled", nil) // blocks a late step
-		if task.Manual {
-			row = stepRow(cmd, "committed", task.Output)
-		}
-		added, err := l.add(ctx, row, noDeadline)
-		if err == nil && !added {
-			row, err = l.find(ctx)
-		}
-		switch {
-		case added && !task.Manual && task.Output != nil:
-			// An output proves that the step had a row. Failing rolls back the new one, so that retries fail too.
-			return errStepRowLost.with(cmd.Resource)
-		case err != nil || row.state == "cancelled":
+		output, tookEffect, err := l.findEffect(ctx, cmd)
+		if err != nil || !tookEffect {
 			return err
-		case row.state == "attempting" && task.Manual:
-			row.payload = task.Output
-		case row.state != "committed":
-			return errStepInDoubt.with()
 		}
+
 		if err := l.set(ctx, "cancelled", nil); err != nil {
 			return err
 		}
-		return l.call(ctx, func(ctx context.Context) error { return compensate(ctx, row.payload) })
+		return l.call(ctx, func(ctx context.Context) error { return compensate(ctx, output) })
 	})
+}
+
+// findEffect reports whether a step has an effect that must be compensated, and returns its output. It adds
+// the step's row if there is none.
+func (l *local) findEffect(ctx context.Context, cmd *command) (output []byte, tookEffect bool, err error) {
+	task := cmd.Step
+	row := stepRow(cmd, "cancelled", nil) // blocks a late step
+	if task.Manual {
+		row = stepRow(cmd, "committed", task.Output)
+	}
+	added, err := l.add(ctx, row, noDeadline)
+	if err == nil && !added {
+		row, err = l.find(ctx)
+	}
+
+	switch {
+	case added && !task.Manual && task.Output != nil:
+		// An output proves that the step had a row. Failing rolls back the new one, so that retries fail too.
+		return nil, false, errStepRowLost.with(cmd.Resource)
+	case err != nil || row.state == "cancelled":
+		return nil, false, err
+	case row.state == "attempting" && task.Manual:
+		return task.Output, true, nil
+	case row.state != "committed":
+		return nil, false, errStepInDoubt.with()
+	}
+	return row.payload, true, nil
 }

@@ -7,13 +7,15 @@ import (
 	"time"
 )
 
-// TCC is the callbacks of an action in the mode try, confirm, cancel. It holds no database locks between the phases,
-// and works on every supported database.
+// TCC is the callbacks of an action in the mode try, confirm, cancel. It holds no database locks between the
+// phases, and works on every supported database.
 //
-// Each callback runs in its own local transaction, which travels in its context, and takes effect at most once. Confirm
-// and Cancel may be nil. They run in any process that registered the action, and are retried until they succeed.
+// Each callback runs in its own local transaction, which travels in its context, and takes effect at most
+// once. Confirm and Cancel may be nil. They run in any process that registered the action, and are retried
+// until they succeed.
 type TCC[P any] struct {
-	Try     func(ctx context.Context, payload *P) error // may change the payload, which is then stored as JSON
+	// Try may change the payload, which is then stored as JSON.
+	Try     func(ctx context.Context, payload *P) error
 	Confirm func(ctx context.Context, payload P) error
 	Cancel  func(ctx context.Context, payload P) error
 }
@@ -28,7 +30,8 @@ type Action[P any] struct {
 // finisher confirms or cancels a try.
 type finisher func(ctx context.Context, confirm bool, payload []byte) error
 
-// RegisterTCC registers an action. Call it at startup, so that the process can finish the tries of its predecessor.
+// RegisterTCC registers an action. Call it at startup, so that the process can finish the tries of its
+// predecessor.
 func RegisterTCC[P any](ctx context.Context, db Database, name string, tcc TCC[P]) (*Action[P], error) {
 	r := db.resource()
 	if err := checkName(name); err != nil {
@@ -37,21 +40,29 @@ func RegisterTCC[P any](ctx context.Context, db Database, name string, tcc TCC[P
 	if err := r.ensureTableID(ctx); err != nil {
 		return nil, err
 	}
-	_, exists := r.actions.LoadOrStore(name, finisher(func(ctx context.Context, confirm bool, stored []byte) error {
-		callback := tcc.Cancel
-		if confirm {
-			callback = tcc.Confirm
-		}
-		var payload P
-		if err := unmarshal(stored, &payload); err != nil || callback == nil {
-			return err
-		}
-		return callback(ctx, payload)
-	}))
+
+	_, exists := r.actions.LoadOrStore(name, finisher(tcc.finish))
 	if exists {
 		return nil, errBadOptions.with("'"+name+"' is already registered", "register each name once")
 	}
-	return &Action[P]{r, name, tcc.Try}, nil
+	return &Action[P]{resource: r, name: name, try: tcc.Try}, nil
+}
+
+// finish decodes the stored payload, and calls Confirm or Cancel.
+func (tcc TCC[P]) finish(ctx context.Context, confirm bool, stored []byte) error {
+	callback := tcc.Cancel
+	if confirm {
+		callback = tcc.Confirm
+	}
+
+	var payload P
+	if err := unmarshal(stored, &payload); err != nil {
+		return err
+	}
+	if callback == nil {
+		return nil
+	}
+	return callback(ctx, payload)
 }
 
 // unmarshal leaves the target unchanged if there is no data or no target.
@@ -62,12 +73,14 @@ func unmarshal(data []byte, target any) error {
 	return json.Unmarshal(data, target)
 }
 
-// Try runs the action's try as a branch of the transaction in ctx. After an error, the transaction cannot commit.
+// Try runs the action's try as a branch of the transaction in ctx. After an error, the transaction cannot
+// commit.
 func (a *Action[P]) Try(ctx context.Context, payload *P) (err error) {
 	t, r := transactionOf(ctx), a.resource
 	if t == nil {
 		return noTransaction(ctx, a.name)
 	}
+
 	b := &branch{branchID: branchID{t.xid, preparation{Nonce: newNonce()}}, resource: r}
 	pool := r.pools.work
 	err = t.enter(r.name, func() {
@@ -81,22 +94,27 @@ func (a *Action[P]) Try(ctx context.Context, payload *P) (err error) {
 		return err
 	}
 	if time.Now().After(t.deadline) {
-		return t.leave(r.name, errDeadlinePassed.with(r.name, "begin"), nil)
+		return t.leave(r.name, errDeadlinePassed.with(r.name, "begin"), noUpdate)
 	}
+
+	// The branch is in use before its row exists, so that recovery leaves it alone.
 	r.client.branches.claim(b.branchID.String(), nil) // the random nonce makes it free
 	err = errPanicked
 	defer func() {
 		if err != nil {
-			b.release("")
+			b.release(unfinished)
 		}
 		err = t.adopt(ctx, b, err)
 	}()
+
 	commits := false
 	failure := r.transact(ctx, pool, b.branchID, func(l *local) error {
 		err := a.run(ctx, l, payload)
 		commits = err == nil || l.isProof
 		return err
 	})
+
+	// After a commit without a response, the row may exist, and must be cancelled.
 	if commits && outcomeOf(failure) == Unknown {
 		_ = b.finish(context.WithoutCancel(ctx), "rollback", "") // or recovery does
 		return errTryInDoubt.with(b.Branch, failure)
@@ -104,33 +122,28 @@ func (a *Action[P]) Try(ctx context.Context, payload *P) (err error) {
 	return failure
 }
 
+// run adds the barrier row, and calls the try.
 func (a *Action[P]) run(ctx context.Context, l *local, payload *P) error {
 	before, err := marshal(payload)
 	if err != nil {
 		return err
 	}
+
 	x, _ := parseXID(l.id.XID)
-	added, err := l.add(ctx, barrier{l.id.Nonce, "tcc", a.name, "prepared", before}, x.deadlineMs())
+	row := barrier{nonce: l.id.Nonce, kind: "tcc", action: a.name, state: "prepared", payload: before}
+	added, err := l.add(ctx, row, x.deadlineMs())
 	if err != nil {
 		return err
 	}
 	if !added {
-		switch row, err := l.find(ctx); {
-		case err != nil:
-			return err
-		case row.state == "":
-			return errDatabaseDeadlinePassed.with(l.id, "begin")
-		case row.state == "cancelled":
-			return errAlreadyCancelled.with(l.id.Branch)
-		case row.state == "committed":
-			return errAlreadyCommitted.with(l.id.Branch)
-		default:
-			return errAlreadyTried.with(l.id.Branch, branchID{l.id.XID, preparation{l.id.Branch, row.nonce}})
-		}
+		return l.explainRejectedTry(ctx)
 	}
+
 	if err := l.call(ctx, func(ctx context.Context) error { return a.try(ctx, payload) }); err != nil {
 		return err
 	}
+
+	// The confirm or cancel must see the try's changes to the payload.
 	after, err := marshal(payload)
 	if err != nil || string(after) == string(before) {
 		return err
@@ -138,53 +151,86 @@ func (a *Action[P]) run(ctx context.Context, l *local, payload *P) error {
 	return l.set(ctx, "prepared", after)
 }
 
+// explainRejectedTry returns the reason why the row of a try was not added.
+func (l *local) explainRejectedTry(ctx context.Context) error {
+	row, err := l.find(ctx)
+	if err != nil {
+		return err
+	}
+
+	switch row.state {
+	case "":
+		return errDatabaseDeadlinePassed.with(l.id, "begin")
+	case "cancelled":
+		return errAlreadyCancelled.with(l.id.Branch)
+	case "committed":
+		return errAlreadyCommitted.with(l.id.Branch)
+	}
+	earlier := branchID{l.id.XID, preparation{Branch: l.id.Branch, Nonce: row.nonce}}
+	return errAlreadyTried.with(l.id.Branch, earlier)
+}
+
 // finishBarrier confirms or cancels a try.
 func (r *Resource) finishBarrier(ctx context.Context, id branchID, confirm bool) error {
 	if _, err := r.ensureTable(ctx, "vow_branch"); err != nil {
 		return err
 	}
-	return r.transact(ctx, r.pools.barriers, id, func(l *local) error {
-		target := "committed"
-		if !confirm {
-			// The tombstone blocks a late try.
-			target = "cancelled"
-			x, _ := parseXID(id.XID)
-			added, err := l.add(ctx, barrier{nonce: id.Nonce, kind: "tcc", state: target}, x.deadlineMs())
-			if added || err != nil {
-				return err
-			}
-		}
-
-		row, err := l.find(ctx)
-		if err == nil && row.state == "" && confirm {
-			if expired, err := r.hasExpired(ctx, l.conn, id.XID); expired || err != nil {
-				return l.wrap(opLocal, err)
-			}
-		}
-		switch {
-		case err != nil:
-			return err
-		case row.nonce != id.Nonce && confirm:
-			return errCannotCommit.with(id, "it has no row in vow_branch")
-		case row.nonce != id.Nonce || row.state == target:
-			return nil
-		case row.state == "cancelled":
-			return errCannotCommit.with(id, "it is cancelled")
-		case row.state == "committed":
-			return errCannotRollBack.with(id)
-		}
-		finish := r.finisherOf(row.kind, row.action)
-		if finish == nil {
-			return reassign{errActionUnknown.with(id, " '"+row.action+"' of the kind "+row.kind)}
-		}
-		// The row changes first, so that it shares the fate of the work even if the callback commits.
-		if err := l.set(ctx, target, nil); err != nil {
-			return err
-		}
-		return l.call(ctx, func(ctx context.Context) error { return finish(ctx, confirm, row.payload) })
-	})
+	return r.transact(ctx, r.pools.barriers, id, func(l *local) error { return l.finishTry(ctx, confirm) })
 }
 
+// finishTry moves the row to its final state and runs the callback, unless an earlier attempt has.
+func (l *local) finishTry(ctx context.Context, confirm bool) error {
+	id := l.id
+	target := "committed"
+	if !confirm {
+		target = "cancelled"
+
+		// The tombstone blocks a late try.
+		x, _ := parseXID(id.XID)
+		added, err := l.add(ctx, barrier{nonce: id.Nonce, kind: "tcc", state: target}, x.deadlineMs())
+		if added || err != nil {
+			return err
+		}
+	}
+
+	row, err := l.find(ctx)
+	if err != nil {
+		return err
+	}
+
+	// A row that has expired was confirmed before its deletion.
+	if row.state == "" && confirm {
+		expired, err := l.hasExpired(ctx, l.conn, id.XID)
+		if expired || err != nil {
+			return l.wrap(opLocal, err)
+		}
+	}
+
+	// A row with another nonce belongs to another preparation of the branch.
+	switch {
+	case row.nonce != id.Nonce && confirm:
+		return errCannotCommit.with(id, "it has no row in vow_branch")
+	case row.nonce != id.Nonce || row.state == target:
+		return nil
+	case row.state == "cancelled":
+		return errCannotCommit.with(id, "it is cancelled")
+	case row.state == "committed":
+		return errCannotRollBack.with(id)
+	}
+
+	finish := l.finisherOf(row.kind, row.action)
+	if finish == nil {
+		return reassign{errActionUnknown.with(id, " '"+row.action+"' of the kind "+row.kind)}
+	}
+
+	// The row changes first, so that it shares the fate of the work even if the callback commits.
+	if err := l.set(ctx, target, nil); err != nil {
+		return err
+	}
+	return l.call(ctx, func(ctx context.Context) error { return finish(ctx, confirm, row.payload) })
+}
+
+// finisherOf returns nil unless this process can finish the rows of this kind and action.
 func (r *Resource) finisherOf(kind, action string) finisher {
 	if finish, ok := r.actions.Load(action); ok && kind == "tcc" {
 		return finish.(finisher)

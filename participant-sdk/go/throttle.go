@@ -18,8 +18,9 @@ const (
 
 var errStalled = errors.New("an earlier write has timed out, and the database may be waiting for a standby")
 
-// throttle tracks the prepares and local commits of a resource. After a timeout, it runs one at a time until one
-// succeeds, because a session that waits for a standby outlives its socket, and such sessions would fill the server.
+// throttle tracks the prepares and local commits of a resource. After a timeout, it runs one at a time until
+// one succeeds, because a session that waits for a standby outlives its socket, and such sessions would fill
+// the server.
 type throttle struct {
 	resource string
 	turn     chan struct{} // held by the only write while the database is stalled
@@ -91,14 +92,16 @@ func (t *throttle) leave(err error) {
 	}
 }
 
-// recordRequest keeps the failures current. Work that waits for the locks of a hanging commit never attempts its own.
+// recordRequest keeps the failures current. Work that waits for the locks of a hanging commit never attempts
+// its own.
 func (t *throttle) recordRequest() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.lastActive = time.Now()
 }
 
-// recordConnectFailure counts a failure to open a connection. It leaves no waiting session, so it limits nothing.
+// recordConnectFailure counts a failure to open a connection. It leaves no waiting session, so it limits
+// nothing.
 func (t *throttle) recordConnectFailure(err error, began time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -127,6 +130,9 @@ func isApplicationError(err error) bool {
 	if len(state) < 2 {
 		return containsAny(err.Error(), "constraint failed") // SQLite has no SQLSTATE
 	}
+
+	// The classes: unsupported feature, invalid data, constraint violation, invalid transaction state,
+	// rollback, PL/pgSQL, and XA.
 	return slices.Contains([]string{"0A", "22", "23", "25", "40", "P0", "XA"}, state[:2])
 }
 

@@ -5,11 +5,11 @@ import (
 	"strconv"
 )
 
-// Tracer connects the SDK to a tracing library. The README has an implementation for OpenTelemetry. The SDK ignores
-// panics of a tracer, so that they cannot change an outcome.
+// Tracer connects the SDK to a tracing library. The README has an implementation for OpenTelemetry. The SDK
+// ignores panics of a tracer, so that they cannot change an outcome.
 type Tracer interface {
-	// Start begins a span, and returns a context that contains it. The parent is the W3C traceparent value, or the span
-	// in ctx if that is empty or malformed. The SDK calls end once.
+	// Start begins a span, and returns a context that contains it. The parent is the W3C traceparent value,
+	// or the span in ctx if that is empty or malformed. The SDK calls end once.
 	Start(ctx context.Context, name, traceparent string) (_ context.Context, end EndSpan)
 	// Traceparent returns the W3C value for the span in ctx, or "" if there is none.
 	Traceparent(ctx context.Context) string
@@ -28,10 +28,13 @@ func (c *Client) startSpan(ctx context.Context, name, traceparent string) (conte
 	if c.config.Tracer == nil {
 		return ctx, nil
 	}
+
 	var s *span
 	_ = protect(func() error {
-		if child, end := c.config.Tracer.Start(ctx, name, traceparent); child != nil {
-			ctx, s = child, &span{map[string]string{}, end}
+		child, end := c.config.Tracer.Start(ctx, name, traceparent)
+		if child != nil {
+			ctx = child
+			s = &span{attributes: map[string]string{}, finish: end}
 		}
 		return nil
 	})
@@ -61,6 +64,7 @@ func (s *span) end(xid string, err error, success, failure Outcome) {
 	if s == nil {
 		return
 	}
+
 	if x, ok := parseXID(xid); ok {
 		s.set("vow.xid", xid).set("vow.cluster", strconv.FormatUint(x.cluster, 10))
 	}
@@ -71,6 +75,7 @@ func (s *span) end(xid string, err error, success, failure Outcome) {
 	if e := as[*Error](err); e != nil {
 		s.set("error.type", e.Code)
 	}
+
 	_ = protect(func() error {
 		s.finish(s.attributes, err != nil)
 		return nil

@@ -13,6 +13,12 @@ import (
 	"time"
 )
 
+const (
+	defaultMaxAttempts = 12
+	maxLabels          = 15
+	maxLabelBytes      = 128
+)
+
 // RunOptions configures a transaction. The zero value of a field selects its default.
 type RunOptions struct {
 	Timeout        time.Duration     // of each attempt, and of its wait for a coordinator; 60 s
@@ -21,15 +27,16 @@ type RunOptions struct {
 	Labels         map[string]string // up to 15 search terms, such as {"order": "4711"}
 }
 
-// Run calls fn in a new transaction, and commits it if fn returns nil. It returns nil after the commit, once the
-// changes are visible in every database, or after 5 s if a participant does not confirm them.
+// Run calls fn in a new transaction, and commits it if fn returns nil. It returns nil after the commit, once
+// the changes are visible in every database, or after 5 s if a participant does not confirm them.
 //
-// After a deadlock, a failover or another transient failure, Run rolls back and calls fn again, so fn must have no
-// effects outside the transaction. Other errors and panics of fn roll back the transaction and reach the caller. An
-// error that matches [ErrOutcomeUnknown] means that the transaction may have committed; after any other, it has not.
+// After a deadlock, a failover or another transient failure, Run rolls back and calls fn again, so fn must
+// have no effects outside the transaction. Other errors and panics of fn roll back the transaction and reach
+// the caller. An error that matches [ErrOutcomeUnknown] means that the transaction may have committed; after
+// any other, it has not.
 //
-// Cancelling ctx rolls back the transaction until the commit request is sent. From then on, Run waits for the true
-// outcome for two more seconds.
+// Cancelling ctx rolls back the transaction until the commit request is sent. From then on, Run waits for the
+// true outcome for two more seconds.
 func (c *Client) Run(ctx context.Context, name string, fn func(context.Context) error) error {
 	return c.RunWith(ctx, name, RunOptions{}, fn)
 }
@@ -46,23 +53,32 @@ func (c *Client) RunWith(ctx context.Context, name string, options RunOptions, f
 	if transactionOf(ctx) != nil || localOf(ctx) != nil {
 		return errNested.with(name)
 	}
+
 	ctx, span := c.startSpan(ctx, "vow.transaction", "")
-	xid, err := "", errPanicked
+	var xid string // of the latest attempt
+	err = errPanicked
 	defer func() { span.set("vow.name", name).end(xid, err, Committed, outcomeOf(err)) }()
+
 	for attempt := 1; ; attempt++ {
 		t, beginErr := c.begin(ctx, name, options)
 		if beginErr != nil {
 			err = beginErr // not retried, because begin has waited for the whole timeout
 			return err
 		}
-		xid, t.labels = t.xid, labels
+
+		// All later attempts refer to the first.
+		xid = t.xid
+		t.labels = labels
 		if attempt == 1 {
 			labels = append(labels, "retry_of="+xid)
 		}
+
 		err = t.run(ctx, "vow.attempt", "", fn, t.commit)
-		if !canRetry(err) || t.hung.Load() || attempt >= cmp.Or(options.MaxAttempts, 12) {
+		isLast := attempt >= cmp.Or(options.MaxAttempts, defaultMaxAttempts)
+		if !canRetry(err) || t.hung.Load() || isLast {
 			return err
 		}
+
 		c.log.DebugContext(ctx, "retrying the transaction", "name", name, "error", err)
 		if !sleep(ctx, backoff(attempt-1, 10*time.Millisecond, 2*time.Second)) {
 			return err
@@ -83,7 +99,8 @@ func formatLabels(labels map[string]string) (formatted []string, err error) {
 	for _, name := range slices.Sorted(maps.Keys(labels)) {
 		label := name + "=" + labels[name]
 		match := labelPattern.FindStringSubmatch(label)
-		if match == nil || match[1] != name || len(label) > 128 || len(formatted) == 15 {
+		isValid := match != nil && match[1] == name && len(label) <= maxLabelBytes
+		if !isValid || len(formatted) == maxLabels {
 			return nil, errBadOptions.with(fmt.Sprintf("invalid label %q", label),
 				"use at most 15 labels of up to 128 bytes, with names of letters, digits, '_', '.' and '-'")
 		}
@@ -117,8 +134,8 @@ func XID(ctx context.Context) string {
 	return ""
 }
 
-// WithoutTransaction returns a context for work outside the transaction in ctx, such as a request to a service that
-// does not take part.
+// WithoutTransaction returns a context for work outside the transaction in ctx, such as a request to a
+// service that does not take part.
 func WithoutTransaction(ctx context.Context) context.Context {
 	return context.WithValue(ctx, scopeKey{}, nil)
 }
@@ -133,7 +150,7 @@ type transaction struct {
 	labels    []string
 	origin    *session    // generated the xid; nil in a called service
 	enlisting sync.Mutex  // held while an xa branch begins
-	hung      atomic.Bool // a service did not respond until the deadline, so a retry would probably take as long
+	hung      atomic.Bool // a service was silent until the deadline, so a retry would probably take as long
 	voted     bool        // a vote may have been sent, so only the coordinator can decide
 
 	mu           sync.Mutex // guards the fields below until closed is set; then only the owner uses them
@@ -146,6 +163,7 @@ type transaction struct {
 	sagas        []object
 }
 
+// begin generates an xid from the current session. It sends no request.
 func (c *Client) begin(ctx context.Context, name string, options RunOptions) (*transaction, error) {
 	timeout := cmp.Or(options.Timeout, time.Minute)
 	for {
@@ -153,23 +171,47 @@ func (c *Client) begin(ctx context.Context, name string, options RunOptions) (*t
 		if err != nil {
 			return nil, err
 		}
+
 		c.mu.Lock()
-		s.sequence++
-		seconds := min(uint64(max((timeout+time.Second-1)/time.Second, 1)), s.MaxTimeoutS)
-		x := xidFields{s.ClusterID, s.Term, uint64(s.nowMs()), seconds, s.Epoch, uint64(number(s.ID)), s.sequence}
+		x := s.nextXID(timeout)
 		deadline := s.localTime(x.deadlineMs())
 		c.mu.Unlock()
-		if x.sequence < 1<<28 {
-			t := &transaction{client: c, name: name, xid: x.String(), deadline: deadline, options: options, origin: s}
-			return t, nil
+
+		if x.sequence > maxSequence {
+			s.end() // a new session starts a new sequence
+			continue
 		}
-		s.end()
+		return &transaction{
+			client:   c,
+			name:     name,
+			xid:      x.String(),
+			deadline: deadline,
+			options:  options,
+			origin:   s,
+		}, nil
 	}
 }
 
+// nextXID requires Client.mu. It rounds the timeout up to seconds, within the cluster's limit.
+func (s *session) nextXID(timeout time.Duration) xidFields {
+	s.sequence++
+	seconds := max((timeout+time.Second-1)/time.Second, 1)
+	return xidFields{
+		cluster:  s.ClusterID,
+		term:     s.Term,
+		beginMs:  uint64(s.nowMs()),
+		timeoutS: min(uint64(seconds), s.MaxTimeoutS),
+		epoch:    s.Epoch,
+		session:  uint64(number(s.ID)),
+		sequence: s.sequence,
+	}
+}
+
+// awaitSession is like session, with a timeout and with an Error for the transaction of this name.
 func (c *Client) awaitSession(ctx context.Context, name string, timeout time.Duration) (*session, error) {
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	s, err := c.session(limited)
 	switch {
 	case err == nil:
@@ -184,25 +226,19 @@ func (c *Client) awaitSession(ctx context.Context, name string, timeout time.Dur
 	return nil, errNoCoordinator.retryableIf(err != errClosed).with(name, err)
 }
 
-// run calls fn, prepares the branches, and calls decide. Even after a panic, it rolls back or releases every branch.
+// run calls fn, prepares the branches, and calls decide. Even after a panic, it rolls back or releases every
+// branch.
 func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn, decide func(context.Context) error,
 ) (err error) {
 	ctx, span := t.client.startSpan(ctx, spanName, traceparent)
 	work, cancel := context.WithDeadline(context.WithValue(ctx, scopeKey{}, t), t.deadline)
+
 	err = errPanicked
 	defer func() {
 		t.close(cancel)
-		if !t.voted && err != nil {
-			t.rollBack(context.WithoutCancel(ctx), err)
-		}
-		for _, b := range t.branches {
-			b.release("")
-		}
-		if e, ok := err.(*Error); ok && e.XID == "" {
-			stamped := *e
-			stamped.XID = t.xid
-			err = &stamped
-		}
+		t.releaseBranches(ctx, err)
+		err = withXID(err, t.xid)
+
 		success := Committed
 		if t.origin == nil {
 			success = "prepared"
@@ -210,21 +246,48 @@ func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn,
 		span.set("vow.name", t.name).end(t.xid, err, success, outcomeOf(err))
 	}()
 
+	// An operation that failed prevents the commit even if fn has ignored its error.
 	failure := t.classify(work, fn(work))
 	t.close(cancel)
 	failure = cmp.Or(failure, t.failure)
+
 	if failure == nil && ctx.Err() == nil {
 		failure = t.prepare(ctx)
-	}
-	if failure == nil && ctx.Err() != nil {
-		cancelled := verdict{"rolled_back", "requested", ctx.Err().Error()}.asError(t.name, RolledBack)
-		cancelled.cause = ctx.Err()
-		return cancelled
 	}
 	if failure != nil {
 		return failure
 	}
+
+	// No vote has been sent yet, so a cancellation can still roll back.
+	if ctx.Err() != nil {
+		v := verdict{Verdict: "rolled_back", Reason: "requested", Message: ctx.Err().Error()}
+		cancelled := v.asError(t.name, RolledBack)
+		cancelled.cause = ctx.Err()
+		return cancelled
+	}
 	return decide(ctx)
+}
+
+// releaseBranches ends the use of all branches. After a failure before the vote, it rolls them back first.
+func (t *transaction) releaseBranches(ctx context.Context, failure error) {
+	if !t.voted && failure != nil {
+		t.rollBack(context.WithoutCancel(ctx), failure)
+	}
+	for _, b := range t.branches {
+		b.release(unfinished)
+	}
+}
+
+// withXID adds the xid to an Error that has none. It changes a copy, because an Error can be shared.
+func withXID(err error, xid string) error {
+	e, ok := err.(*Error)
+	if !ok || e.XID != "" {
+		return err
+	}
+
+	stamped := *e
+	stamped.XID = xid
+	return &stamped
 }
 
 // close rejects further work, and takes the connections back from the application.
@@ -235,6 +298,7 @@ func (t *transaction) close(interrupt context.CancelFunc) {
 	}
 	t.closed = true
 	t.mu.Unlock()
+
 	interrupt()
 	for _, b := range t.branches {
 		if b.access != nil {
@@ -248,28 +312,35 @@ func (t *transaction) classify(ctx context.Context, err error) error {
 	if err == nil || as[*Error](err) != nil {
 		return err
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for _, b := range t.branches {
 		isTransient := b.access != nil && b.access.isTransient(err)
-		if (isTransient || errors.Is(err, context.DeadlineExceeded)) && time.Now().After(t.deadline) {
+		mayBeTimeout := isTransient || errors.Is(err, context.DeadlineExceeded)
+		if mayBeTimeout && time.Now().After(t.deadline) {
 			return errDeadlinePassed.with(b.resource.name, fmt.Errorf("continue (%w)", err))
 		}
 		if ctx.Err() == nil && isTransient {
 			return errTransient.with(t.name, err)
 		}
 	}
+
 	if as[*Error](t.failure) != nil {
-		// The application has described a failed call in its own words; the SDK's error decides about a retry.
+		// The application has described a failed call in its own words; the SDK's error decides about a
+		// retry.
 		return fmt.Errorf("%w (%w)", err, t.failure)
 	}
 	return err
 }
 
-// enter starts an operation that must succeed before the transaction can commit. It calls update under the mutex.
+// enter starts an operation that must succeed before the transaction can commit. It calls update under the
+// mutex.
 func (t *transaction) enter(what string, update func()) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.closed {
 		return errTransactionFinished.with(what)
 	}
@@ -277,6 +348,9 @@ func (t *transaction) enter(what string, update func()) error {
 	update()
 	return nil
 }
+
+// noUpdate is the update for enter or leave that changes nothing.
+func noUpdate() {}
 
 // fail prevents the commit.
 func (t *transaction) fail(err error) {
@@ -287,13 +361,16 @@ func (t *transaction) fail(err error) {
 	}
 }
 
-// leave ends the operation with its result, and calls update after a success. It fails if the transaction has ended.
+// leave ends the operation with its result, and calls update after a success. It fails if the transaction has
+// ended.
 func (t *transaction) leave(what string, err error, update func()) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.closed {
 		return cmp.Or[error](err, errTransactionFinished.with(what))
 	}
+
 	t.pending--
 	if err == nil {
 		update()
@@ -303,7 +380,8 @@ func (t *transaction) leave(what string, err error, update func()) error {
 	return err
 }
 
-// adopt ends an operation that produced the branch, or failed. If the transaction has ended, it rolls the branch back.
+// adopt ends an operation that produced the branch, or failed. If the transaction has ended, it rolls the
+// branch back.
 func (t *transaction) adopt(ctx context.Context, b *branch, err error) error {
 	late := t.leave(b.resource.name, err, func() { t.branches = append(t.branches, b) })
 	if late != nil && err == nil {
@@ -317,7 +395,9 @@ func (t *transaction) eachBranch(fn func(*branch) error) error {
 	errs := make([]error, len(t.branches))
 	var group sync.WaitGroup
 	for i, b := range t.branches {
-		group.Go(func() { errs[i] = protect(func() error { return fn(b) }) })
+		group.Go(func() {
+			errs[i] = protect(func() error { return fn(b) })
+		})
 	}
 	group.Wait()
 	return cmp.Or(errs...)

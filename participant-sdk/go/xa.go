@@ -7,10 +7,12 @@ import (
 	"time"
 )
 
-// deadlineGrace lets a statement end through its context, with the clearer error, before its socket is closed.
+// deadlineGrace lets a statement end through its context, with the clearer error, before its socket is
+// closed.
 const deadlineGrace = 500 * time.Millisecond
 
-// errUnproven means that only the marker can show the outcome of phase two, usually because the branch is missing.
+// errUnproven means that only the marker can show the outcome of phase two, usually because the branch is
+// missing.
 var errUnproven = errors.New("the outcome of the branch needs a probe")
 
 // scope separates the markers and the expiry bounds of the clusters and resources that share a table.
@@ -18,8 +20,8 @@ func (r *Resource) scope(cluster uint64) int64 {
 	return int64(fnv1a(fmt.Sprintf("%d.%s", cluster, r.name)))
 }
 
-// markerKey returns the primary key of the branch's row in vow_xa, as SQL. The branch inserts that row as its last
-// statement, so the row commits if and only if the work does.
+// markerKey returns the primary key of the branch's row in vow_xa, as SQL. The branch inserts that row as its
+// last statement, so the row commits if and only if the work does.
 func (b *branch) markerKey() string {
 	x, _ := parseXID(b.XID)
 	return fmt.Sprintf("%d, %d, '%s', '%s'", b.resource.scope(x.cluster), x.deadlineMs(), b.XID, b.Branch)
@@ -34,14 +36,15 @@ func (b *branch) begin(ctx context.Context, deadline time.Time) error {
 
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
+
 	r.throttle.recordRequest()
 	conn, err := r.acquire(ctx, r.pools.work, func(conn *connection) error {
-		conn.timeout = 0
+		conn.timeout = 0 // the transaction's deadline applies instead
 		return r.server.begin(ctx, conn, b, deadline)
 	})
 	if time.Now().After(deadline) {
 		if err == nil {
-			conn.release(false)
+			conn.release(discard)
 		}
 		return errDeadlinePassed.with(r.name, "begin")
 	}
@@ -49,7 +52,8 @@ func (b *branch) begin(ctx context.Context, deadline time.Time) error {
 		return err
 	}
 
-	b.conn, b.access = conn, &Access{conn: conn}
+	b.conn = conn
+	b.access = &Access{conn: conn}
 	b.deadline = time.AfterFunc(time.Until(deadline)+deadlineGrace, func() { conn.sever(errTimedOut) })
 	r.client.branches.claim(b.branchID.String(), nil) // the random nonce makes it free
 	return nil
@@ -64,13 +68,14 @@ func (b *branch) disconnect(reusable bool) {
 	b.conn = nil
 }
 
-// prepare succeeds only if the server acknowledges it. Otherwise recovery rolls back the branch if it was prepared.
+// prepare succeeds only if the server acknowledges it. Otherwise recovery rolls back the branch if it was
+// prepared.
 func (b *branch) prepare(ctx context.Context) error {
 	r := b.resource
 	err := r.throttle.admit(func() error { return r.server.prepare(ctx, b) })
 	b.disconnect(err == nil)
 	if err != nil {
-		b.release("")
+		b.release(unfinished)
 	}
 	return err
 }
@@ -80,7 +85,7 @@ func (b *branch) abort(ctx context.Context) {
 	b.conn.timeout = requestTimeout
 	err := b.resource.server.abort(ctx, b)
 	b.disconnect(err == nil)
-	b.release("")
+	b.release(unfinished)
 }
 
 // finishPrepared runs phase two of an xa branch. Only a branch from a listing can fail with errUnproven.
@@ -89,13 +94,15 @@ func (b *branch) finishPrepared(ctx context.Context, commit bool) error {
 	var result error // leaves the connection reusable
 	err := r.withControl(ctx, func(conn *connection) error {
 		proven, err := r.server.finish(ctx, conn, b.branchID, commit)
-		switch {
-		case err != nil || proven:
-		case b.isFromListing:
-			result = errUnproven // its marker may belong to another resource or schema
-		default:
-			result, err = b.checkMarker(ctx, conn, commit)
+		if err != nil || proven {
+			return err
 		}
+
+		if b.isFromListing {
+			result = errUnproven // its marker may belong to another resource or schema
+			return nil
+		}
+		result, err = b.checkMarker(ctx, conn, commit)
 		return err
 	})
 
@@ -111,10 +118,12 @@ func (b *branch) finishPrepared(ctx context.Context, commit bool) error {
 // checkMarker returns a mismatch if a missing branch does not have the intended outcome.
 func (b *branch) checkMarker(ctx context.Context, conn *connection, commit bool) (mismatch, err error) {
 	r := b.resource
-	if expired, err := r.hasExpired(ctx, conn, b.XID); expired || err != nil {
+	expired, err := r.hasExpired(ctx, conn, b.XID)
+	if expired || err != nil {
 		return nil, err
 	}
 
+	// The marker has the branch's nonce if and only if the branch has committed.
 	nonce, err := r.server.probe(ctx, conn, b)
 	switch {
 	case err != nil:

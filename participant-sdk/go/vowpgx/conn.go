@@ -51,7 +51,8 @@ func (c *conn) Release(reusable bool) {
 		return
 	}
 
-	// The pool would keep the slot for 15 s while pgx tries to cancel an application's statement on a frozen server.
+	// The pool would keep the slot for 15 s while pgx tries to cancel an application's statement on a frozen
+	// server.
 	c.close()
 	c.pooled.Hijack()
 	if hook := c.pool.Config().BeforeClose; hook != nil {
@@ -73,6 +74,7 @@ func (c *conn) Query(ctx context.Context, query string, args ...any) ([][]string
 	if len(args) > 0 {
 		return nil, errors.ErrUnsupported // only the MySQL dialect binds arguments of queries
 	}
+
 	session := c.native.PgConn()
 	if session.IsBusy() || session.IsClosed() || ctx.Err() != nil {
 		return nil, session.Exec(ctx, query).Close() // fails with pgx's own error, and sends nothing
@@ -95,15 +97,17 @@ type response struct {
 	failure error
 }
 
-// exchange runs a simple query, and returns an error only if the connection fails. It reads the messages itself,
-// because an existing pool accepts no notice handler, and because pgx sends a cancel request after any failed read.
+// exchange runs a simple query, and returns an error only if the connection fails. It reads the messages
+// itself, because an existing pool accepts no notice handler, and because pgx sends a cancel request after
+// any failed read.
 func exchange(session *pgconn.PgConn, query string) (result response, err error) {
 	session.Frontend().SendQuery(&pgproto3.Query{String: query})
 	if err := session.Frontend().Flush(); err != nil {
 		return result, err
 	}
 
-	for running := countStatements(query); ; {
+	running := countStatements(query)
+	for {
 		var message pgproto3.BackendMessage
 		if running > 0 {
 			message, err = session.Frontend().Receive()
@@ -138,7 +142,8 @@ func exchange(session *pgconn.PgConn, query string) (result response, err error)
 	}
 }
 
-// countStatements counts the SDK's statements, in which only the quoted name of a schema can contain a semicolon.
+// countStatements counts the SDK's statements, in which only the quoted name of a schema can contain a
+// semicolon.
 func countStatements(query string) int {
 	count := 1
 	for i, part := range strings.Split(query, `"`) {

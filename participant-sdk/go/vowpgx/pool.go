@@ -38,18 +38,20 @@ func newPool(ctx context.Context, config *pgxpool.Config) (pool, error) {
 		socket, err := dial(ctx, network, address)
 		if tcp, ok := socket.(*net.TCPConn); ok && err == nil {
 			// Where the system rejects these options, the deadlines still apply.
-			_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: 2 * time.Second, Interval: time.Second})
+			keepAlive := net.KeepAliveConfig{Enable: true, Idle: 2 * time.Second, Interval: time.Second}
+			_ = tcp.SetKeepAliveConfig(keepAlive)
 			setUserTimeout(tcp)
 		}
 		return socket, err
 	}
 
 	native, err := pgxpool.NewWithConfig(context.WithoutCancel(ctx), config)
-	return pool{native, true}, err
+	return pool{pool: native, owned: true}, err
 }
 
 func (p pool) Acquire(ctx context.Context) (vow.Conn, error) {
 	c, err := p.pool.Acquire(context.WithValue(ctx, skipPing{}, true))
+	// The plain error would claim that all connections stayed in use.
 	if err == context.DeadlineExceeded && p.pool.Stat().AcquiredConns() < p.pool.Stat().MaxConns() {
 		return nil, fmt.Errorf("no connection became ready: %w", err)
 	}
@@ -63,7 +65,7 @@ func (p pool) Acquire(ctx context.Context) (vow.Conn, error) {
 		state = &vow.ConnState{PID: session.PID(), ReportsCancelledWaits: true}
 		session.CustomData()["vow"] = state
 	}
-	return &conn{p.pool, c, c.Conn(), state}, nil
+	return &conn{pool: p.pool, pooled: c, native: c.Conn(), state: state}, nil
 }
 
 func (p pool) Reset() { p.pool.Reset() }

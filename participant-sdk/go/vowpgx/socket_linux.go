@@ -10,9 +10,13 @@ const tcpUserTimeout = 18
 
 // setUserTimeout makes the socket fail if its data stays unacknowledged.
 func setUserTimeout(socket *net.TCPConn) {
-	if raw, err := socket.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) {
-			_ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpUserTimeout, int(socketTimeout.Milliseconds()))
-		})
+	raw, err := socket.SyscallConn()
+	if err != nil {
+		return
 	}
+
+	timeoutMs := int(socketTimeout.Milliseconds())
+	_ = raw.Control(func(fd uintptr) {
+		_ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpUserTimeout, timeoutMs)
+	})
 }

@@ -44,6 +44,7 @@ func main() {
 	flag.Parse()
 	ctx := context.Background()
 	pools := [2]*pgxpool.Pool{createAccounts(ctx, *east), createAccounts(ctx, *west)}
+
 	var transfer func(context.Context) error
 	switch *mode {
 	case "bare":
@@ -66,14 +67,19 @@ func main() {
 	start, cpuBefore := time.Now(), cpuTime()
 	count := repeat(ctx, time.Duration(*seconds*float64(time.Second)), transfer)
 	elapsed, cpu := time.Since(start), cpuTime()-cpuBefore
+
+	// Each transfer must have changed both databases exactly once.
 	for i, pool := range pools {
 		var sum int64
 		err := pool.QueryRow(ctx, "SELECT sum(balance) FROM bench_go").Scan(&sum)
-		if want := int64(amounts[i]) * (warmUp + count); err != nil || sum != want {
+		want := int64(amounts[i]) * (warmUp + count)
+		if err != nil || sum != want {
 			log.Fatalf("the sum in database %d is %d instead of %d (error: %v)", i, sum, want, err)
 		}
 	}
-	fmt.Printf(`{"per_second": %.1f, "cpu_us": %d}`+"\n", float64(count)/elapsed.Seconds(), cpu.Microseconds()/count)
+
+	perSecond := float64(count) / elapsed.Seconds()
+	fmt.Printf(`{"per_second": %.1f, "cpu_us": %d}`+"\n", perSecond, cpu.Microseconds()/count)
 }
 
 func createAccounts(ctx context.Context, url string) *pgxpool.Pool {
@@ -91,6 +97,7 @@ func repeat(ctx context.Context, duration time.Duration, transfer func(context.C
 	var count atomic.Int64
 	var group sync.WaitGroup
 	end := time.Now().Add(duration)
+
 	for range *threads {
 		group.Go(func() {
 			for time.Now().Before(end) {
@@ -133,6 +140,7 @@ func bareTransfer(ctx context.Context, pools [2]*pgxpool.Pool, decisions *os.Fil
 		}
 		defer conn.Release()
 		conns[i] = conn.Conn()
+
 		if _, err := conn.Exec(ctx, "BEGIN"); err != nil {
 			return err
 		}
@@ -140,12 +148,15 @@ func bareTransfer(ctx context.Context, pools [2]*pgxpool.Pool, decisions *os.Fil
 			return err
 		}
 	}
+
 	id := rand.Text()
 	onBoth := func(statement string) error {
 		_, first := conns[0].Exec(ctx, statement+" '"+id+".east'")
 		_, second := conns[1].Exec(ctx, statement+" '"+id+".west'")
 		return errors.Join(first, second)
 	}
+
+	// The decision becomes durable between the two phases.
 	if err := onBoth("PREPARE TRANSACTION"); err != nil {
 		return err
 	}

@@ -61,17 +61,22 @@ func openBank(ctx context.Context, client *vow.Client, name, address string) (b 
 	if err = b.connect(ctx, name, vow.Must(url.Parse(address))); err != nil {
 		return nil, err
 	}
+
 	b.transfer, err = vow.RegisterTCC(ctx, b.resource, "transfer", vow.TCC[transfer]{
 		Try:     func(ctx context.Context, t *transfer) error { return b.execAll(ctx, t.Try) },
 		Confirm: func(ctx context.Context, t transfer) error { return b.execAll(ctx, t.Confirm) },
 		Cancel:  func(ctx context.Context, t transfer) error { return b.execAll(ctx, t.Cancel) },
 	})
+
 	step := vow.Step[stepInput, []string]{
-		Execute:    b.apply,
-		Compensate: func(ctx context.Context, _ stepInput, output []string) error { return b.execAll(ctx, output) },
+		Execute: b.apply,
+		Compensate: func(ctx context.Context, _ stepInput, output []string) error {
+			return b.execAll(ctx, output)
+		},
 	}
-	return b, errors.Join(err, vow.RegisterStep(ctx, b.resource, "apply", step),
-		vow.RegisterSaga(client, name, runSaga))
+	stepErr := vow.RegisterStep(ctx, b.resource, "apply", step)
+	sagaErr := vow.RegisterSaga(client, name, runSaga)
+	return b, errors.Join(err, stepErr, sagaErr)
 }
 
 func (b *bank) connect(ctx context.Context, name string, address *url.URL) error {
@@ -88,6 +93,7 @@ func (b *bank) connect(ctx context.Context, name string, address *url.URL) error
 		b.resource, b.exec = db.Resource, withoutResult(db.Exec)
 		return nil
 	}
+
 	db, err := vow.Open(ctx, b.client, name, source)
 	if err != nil {
 		return err
@@ -129,7 +135,8 @@ func runSaga(saga *vow.Saga, elements []sagaElement) (_ []json.RawMessage, err e
 	for i, e := range elements {
 		switch {
 		case e.Record:
-			err = saga.Record(e.Name, func(context.Context) (any, error) { return randomHex(8), nil }, &outputs[i])
+			random := func(context.Context) (any, error) { return randomHex(8), nil }
+			err = saga.Record(e.Name, random, &outputs[i])
 		case e.Wait:
 			err = saga.WaitFor(e.Name, vow.WaitOptions{}, &outputs[i])
 		default:
@@ -146,14 +153,16 @@ func (b *bank) perform(ctx context.Context, w work) error {
 	if err := b.execAll(ctx, w.XA); err != nil {
 		return err
 	}
+
 	if w.TCC != nil {
 		if err := b.transfer.Try(ctx, w.TCC); err != nil {
 			return err
 		}
 	}
+
 	if w.Call != nil {
-		response, err := services.Do(vow.Must(http.NewRequestWithContext(ctx, "POST", w.Call.URL,
-			bytes.NewReader(w.Call.Work))))
+		request := vow.Must(http.NewRequestWithContext(ctx, "POST", w.Call.URL, bytes.NewReader(w.Call.Work)))
+		response, err := services.Do(request)
 		if err != nil {
 			return err
 		}
@@ -162,6 +171,7 @@ func (b *bank) perform(ctx context.Context, w work) error {
 			return err
 		}
 	}
+
 	if w.Fail {
 		return errors.New("the work failed as requested")
 	}
@@ -182,7 +192,9 @@ func (b *bank) serve(w http.ResponseWriter, r *http.Request) {
 func (b *bank) run(ctx context.Context, r request) (object, error) {
 	timeout := r.TimeoutMs * time.Millisecond
 	options := vow.RunOptions{Timeout: timeout, OutcomeTimeout: timeout, MaxAttempts: r.Attempts}
-	err := b.client.RunWith(ctx, "transfer", options, func(ctx context.Context) error { return b.perform(ctx, r.Work) })
+	err := b.client.RunWith(ctx, "transfer", options, func(ctx context.Context) error {
+		return b.perform(ctx, r.Work)
+	})
 	return object{"outcome": vow.Committed}, err
 }
 

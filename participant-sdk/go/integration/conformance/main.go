@@ -24,6 +24,7 @@ func main() {
 		LeaseTTL:         milliseconds("BANK_LEASE_MS"),
 		Tracer:           tracer{},
 	}))
+
 	b, err := openBank(context.Background(), client, os.Getenv("BANK_NAME"), os.Getenv("BANK_DATABASE"))
 	if err != nil {
 		handle("/run", func(context.Context, request) (object, error) { return nil, err })
@@ -37,11 +38,12 @@ func main() {
 		handle("/signal", b.signal)
 		handle("/wait", b.wait)
 	}
+
 	log.Fatal(http.ListenAndServe("127.0.0.1:"+os.Getenv("BANK_PORT"), nil))
 }
 
-// init makes a data race fatal. It restarts the program, because the race detector has already read its options. Unlike
-// main, it runs on the first thread, whose parent-death signal the restart keeps.
+// init makes a data race fatal. It restarts the program, because the race detector has already read its
+// options. Unlike main, it runs on the first thread, whose parent-death signal the restart keeps.
 func init() {
 	const option = "halt_on_error=1"
 	if os.Getenv("GORACE") != option {
@@ -76,10 +78,16 @@ func handle(path string, fn func(context.Context, request) (object, error)) {
 		if err == nil {
 			out, err = fn(context.WithValue(r.Context(), traceKey{}, r.Header.Get("traceparent")), in)
 		}
+
 		if err != nil {
 			known := &vow.Error{Outcome: vow.RolledBack}
 			errors.As(err, &known)
-			out = object{"outcome": known.Outcome, "code": known.Code, "remedy": known.Remedy, "message": err.Error()}
+			out = object{
+				"outcome": known.Outcome,
+				"code":    known.Code,
+				"remedy":  known.Remedy,
+				"message": err.Error(),
+			}
 		}
 		json.NewEncoder(w).Encode(out)
 	})
@@ -98,7 +106,9 @@ func (t tracer) Start(ctx context.Context, _, traceparent string) (context.Conte
 	if trace == "" {
 		trace = randomHex(16)
 	}
-	return context.WithValue(ctx, traceKey{}, "00-"+trace+"-"+randomHex(8)+"-01"), func(map[string]string, bool) {}
+
+	child := "00-" + trace + "-" + randomHex(8) + "-01"
+	return context.WithValue(ctx, traceKey{}, child), func(map[string]string, bool) {}
 }
 
 func (tracer) Traceparent(ctx context.Context) string {
