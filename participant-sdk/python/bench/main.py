@@ -49,6 +49,8 @@ def bare(options: argparse.Namespace) -> Iterator[list[Transfer]]:
                 for connection, amount in zip(sides.values(), (-1, 1), strict=True):
                     connection.execute("begin", prepare=False)
                     connection.execute(UPDATE, (amount, random.randrange(ACCOUNTS)))
+
+                # The decision becomes durable between the two phases.
                 for side, connection in sides.items():
                     connection.execute(f"prepare transaction '{name}-{side}'", prepare=False)
                 decisions.write(f"commit {name}\n".encode())
@@ -76,7 +78,7 @@ def repeat(transfers: list[Transfer], seconds: float) -> int:
         return sum(threads.map(loop, transfers))
 
 
-def main() -> None:
+def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--mode", choices=("bare", "vow"), required=True)
     parser.add_argument("--east", required=True, help="URL of the debited database")
@@ -84,22 +86,38 @@ def main() -> None:
     parser.add_argument("--threads", type=int, default=16)
     parser.add_argument("--seconds", type=float, default=8)
     parser.add_argument("--directory", required=True, help="directory for the decisions of the bare loop")
-    options = parser.parse_args()
-    for url in (options.east, options.west):
-        with psycopg.connect(url) as connection:
-            connection.execute("drop table if exists python_account")
-            connection.execute("create table python_account (id int primary key, balance bigint not null)")
-            connection.execute(f"insert into python_account select generate_series(0, {ACCOUNTS - 1}), {BALANCE}")
-    with (with_vow if options.mode == "vow" else bare)(options) as transfers:
+    return parser.parse_args()
+
+
+def create_accounts(url: str) -> None:
+    with psycopg.connect(url) as connection:
+        connection.execute("drop table if exists python_account")
+        connection.execute("create table python_account (id int primary key, balance bigint not null)")
+        connection.execute(f"insert into python_account select generate_series(0, {ACCOUNTS - 1}), {BALANCE}")
+
+
+def check_gain(url: str, expected: int) -> None:
+    with psycopg.connect(url) as connection:
+        [(gain,)] = connection.execute(f"select sum(balance - {BALANCE}) from python_account")
+    if gain != expected:
+        raise SystemExit(f"the balances in {url} have changed by {gain} instead of {expected}")
+
+
+def main() -> None:
+    options = parse_options()
+    create_accounts(options.east)
+    create_accounts(options.west)
+
+    mode = with_vow if options.mode == "vow" else bare
+    with mode(options) as transfers:
         warm_up = repeat(transfers, 1)
         started, cpu_started = time.monotonic(), time.process_time()
         count = repeat(transfers, options.seconds)
         elapsed, cpu = time.monotonic() - started, time.process_time() - cpu_started
-    for url, expected in ((options.east, -warm_up - count), (options.west, warm_up + count)):
-        with psycopg.connect(url) as connection:
-            [(gain,)] = connection.execute(f"select sum(balance - {BALANCE}) from python_account")
-        if gain != expected:
-            raise SystemExit(f"the balances in {url} have changed by {gain} instead of {expected}")
+
+    # Each transfer must have changed both databases exactly once.
+    check_gain(options.east, -(warm_up + count))
+    check_gain(options.west, warm_up + count)
     print(json.dumps({"per_second": round(count / elapsed, 1), "cpu_us": round(cpu / count * 1e6, 1)}))
 
 

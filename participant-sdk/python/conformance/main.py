@@ -41,6 +41,10 @@ def execute_step(connection: Any, input: Json) -> object:
     return input["compensate"]
 
 
+def compensate_step(connection: Any, input: Json, output: list[str]) -> None:
+    execute(connection, output)
+
+
 def run_saga(saga: vow.Saga, elements: list[Json]) -> list[object]:
     outputs = []
     for element in elements:
@@ -67,13 +71,15 @@ class Bank:
         self.database = open_database(client, name, url)
         self.http = httpx.Client(transport=Transport(httpx.HTTPTransport(verify=False)), timeout=None)
         self.locks: dict[str, vow.Lock] = {}
+
         self.transfer = self.database.tcc(
             "transfer",
             lambda connection, payload: execute(connection, payload["try"]),
             lambda connection, payload: execute(connection, payload["confirm"]),
             lambda connection, payload: execute(connection, payload["cancel"]),
         )
-        self.database.step("apply", compensate=lambda connection, _, output: execute(connection, output))(execute_step)
+        register_step = self.database.step("apply", compensate=compensate_step)
+        register_step(execute_step)
         client.saga(name)(run_saga)
 
     def perform(self, work: Json) -> None:
@@ -93,7 +99,8 @@ class Bank:
         return {"outcome": "committed"}
 
     def lock(self, request: Json) -> Json:
-        lock = self.locks[request["name"]] = self.client.lock(request["name"], timeout=request["wait_ms"] / 1000)
+        lock = self.client.lock(request["name"], timeout=request["wait_ms"] / 1000)
+        self.locks[request["name"]] = lock
         return {"token": str(lock.token)}
 
     def unlock(self, request: Json) -> Json:
@@ -130,6 +137,7 @@ def handle(bank: Bank | vow.Error, path: str, request: Json, traceparent: str) -
     if path == "/serve":
         bank.perform(request)
         return {}
+
     token = context.attach(propagate.extract({"traceparent": traceparent}))
     try:
         return dict(getattr(bank, path[1:])(request))
@@ -146,8 +154,11 @@ class Server(ThreadingMixIn, WSGIServer):
 def main() -> None:
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(name)s %(message)s")
     trace.set_tracer_provider(TracerProvider())
-    recovery, lease_ttl = (int(os.environ[name]) / 1000 for name in ("BANK_RECOVERY_MS", "BANK_LEASE_MS"))
+
+    recovery = int(os.environ["BANK_RECOVERY_MS"]) / 1000
+    lease_ttl = int(os.environ["BANK_LEASE_MS"]) / 1000
     client = vow.Client(recovery_interval=recovery, recovery_age=recovery, lease_ttl=lease_ttl)
+
     bank: Bank | vow.Error
     try:
         bank = Bank(client, os.environ["BANK_NAME"], os.environ["BANK_DATABASE"])
@@ -156,11 +167,15 @@ def main() -> None:
 
     def application(environ: Json, start_response: Callable[..., Any]) -> Iterable[bytes]:
         request = json.loads(environ["wsgi.input"].read(int(environ["CONTENT_LENGTH"])))
-        body = json.dumps(handle(bank, environ["PATH_INFO"], request, environ.get("HTTP_TRACEPARENT", ""))).encode()
+        response = handle(bank, environ["PATH_INFO"], request, environ.get("HTTP_TRACEPARENT", ""))
+
+        body = json.dumps(response).encode()
         start_response("200 OK", [("Content-Type", "application/json"), ("Content-Length", str(len(body)))])
         return [body]
 
-    make_server("127.0.0.1", int(os.environ["BANK_PORT"]), VowMiddleware(application, client), Server).serve_forever()
+    port = int(os.environ["BANK_PORT"])
+    server = make_server("127.0.0.1", port, VowMiddleware(application, client), Server)
+    server.serve_forever()
 
 
 if __name__ == "__main__":

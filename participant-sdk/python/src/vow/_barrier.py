@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
 
 from ._errors import Error, fail
-from ._names import Preparation, Xid, barrier_name, to_json
+from ._names import MAX_TERM, Preparation, Xid, barrier_name, to_json
 from ._steps import Result, Step, blocking, completed, refused
 from ._transaction import Branch, current
 
@@ -44,7 +44,7 @@ def _last_xid(cluster_id: int, term: int) -> str:
 
 def _xid_range(cluster_id: int) -> tuple[str, str]:
     """Returns the least and the greatest xid of the cluster."""
-    return str(Xid(cluster_id, 0, 0, 0, 0, 0, 0)), _last_xid(cluster_id, (1 << 28) - 1)
+    return str(Xid(cluster_id, 0, 0, 0, 0, 0, 0)), _last_xid(cluster_id, MAX_TERM)
 
 
 class Row(NamedTuple):
@@ -79,7 +79,8 @@ class Rows:
 
     def find(self, work: Work[Any], xid: str) -> Row | None:
         """Locks and returns the row. A finished row counts only once the local transaction has committed."""
-        key, lock = _key(xid, work.branch), "for update" if self._sql.IS_SERVER else ""
+        key = _key(xid, work.branch)
+        lock = "for update" if self._sql.IS_SERVER else ""
         rows = work.query(f"select nonce, kind, action, state, payload from {self._table} where {key} limit 1 {lock}")
         if not rows:
             return None
@@ -127,6 +128,7 @@ class Rows:
         return int(rows[0][0]) if rows else _MISSING_ID
 
     def list_open(self, cluster_id: int) -> list[tuple[str, int, bool]]:
+        """Returns the name and age of each open row, and whether this process can finish it."""
         if not self._database._find_table("vow_branch"):
             return []
 
@@ -139,18 +141,17 @@ class Rows:
             return {(row[0], row[1]): row for row in rows}
 
         rows = select("")
+
         # The rows of a lost cluster stay open and can fill the listing.
         if len(rows) == _MAX_LISTED:
             first, last = _xid_range(cluster_id)
             rows |= select(f"and xid between '{first}' and '{last}'")
-        return [
-            (
-                str(Preparation(xid, branch, nonce)),
-                max(0, int(age)),
-                kind == "tcc" and action in self._database._actions,
-            )
-            for xid, branch, nonce, kind, action, age in rows.values()
-        ]
+
+        listed = []
+        for xid, branch, nonce, kind, action, age in rows.values():
+            can_finish = kind == "tcc" and action in self._database._actions
+            listed.append((str(Preparation(xid, branch, nonce)), max(0, int(age)), can_finish))
+        return listed
 
     def find_expired(self, cluster_id: int, cutoff: int, after: str) -> tuple[list[str], list[str], str]:
         """Examines a batch of the cluster's rows after the xid `after`, or else its first rows.
@@ -159,19 +160,25 @@ class Rows:
         The rows of a cluster are adjacent in the primary key, so those of other clusters cost nothing.
         """
         first, last = _xid_range(cluster_id)
+
         # Any further condition could make the database use the state index, or read more rows than the limit.
         rows = self._query(
             f"select xid, branch, state, created_at, deadline from {self._table} "
             f"where xid > '{after or first}' and xid <= '{last}' order by xid limit {_EXPIRY_BATCH}"
         )
-        expired, sagas, after = set(), set(), ""
+
+        expired = set()
+        sagas = set()
+        after = ""
         for xid, branch, state, created_at, deadline in rows:
             try:
                 fields = Xid.parse(Preparation(xid, branch, 0).validated().xid)
             except ValueError:
                 continue
+
             # The rest of the term began even later, so none of it has expired.
             after = xid if fields.begin_ms < cutoff else _last_xid(fields.cluster_id, fields.term)
+
             # Some collations sort the xids of other clusters into the range.
             if fields.cluster_id != cluster_id or state not in _FINISHED or created_at >= cutoff:
                 continue
@@ -179,10 +186,14 @@ class Rows:
                 expired.add(xid)
             elif deadline == _NO_DEADLINE:
                 sagas.add(xid)
-        return sorted(expired), sorted(sagas), after if len(rows) == _EXPIRY_BATCH else ""
+
+        has_more = len(rows) == _EXPIRY_BATCH
+        return sorted(expired), sorted(sagas), after if has_more else ""
 
     def release_sagas(self, xids: list[str]) -> None:
-        listed, now = "', '".join(xids), self._sql.NOW
+        """Starts the retention of the steps of finished sagas."""
+        listed = "', '".join(xids)
+        now = self._sql.NOW
         self._query(
             f"update /*+ INDEX(vow_branch PRIMARY) */ {self._table} set deadline = {now}, created_at = {now} "
             f"where xid in ('{listed}') and kind = 'step' and deadline = {_NO_DEADLINE}"
@@ -215,11 +226,13 @@ class Action(Generic[T]):
         self.callbacks = {"commit": blocking(confirm), "rollback": blocking(cancel)}
 
     def __call__(self, payload: object = None) -> T:
-        transaction, database = current(), self._database
+        transaction = current()
+        database = self._database
         with transaction._mutex:
             transaction._check_active(database.name)
             name = barrier_name(transaction._path, database.name, next(transaction._tries))
-            branch = Branch(database, Preparation.random(transaction.xid, name), None)
+            branch = Branch(database, Preparation.random(transaction.xid, name), work=None)
+
             try:
                 transaction._add(branch)
                 database._check_enlistment(transaction)
@@ -228,6 +241,7 @@ class Action(Generic[T]):
                     branch.prepared = True  # the commit may take effect even if it fails, so a rollback must cancel
                 return result
             except BaseException as error:
+                # A failed try prevents the commit even if the application catches its error.
                 transaction._failure = transaction._failure or error
                 if branch.prepared and isinstance(error, Error) and error.outcome == "unknown":
                     transaction._failure = fail("try_in_doubt", error.message, branch=name)
@@ -235,28 +249,46 @@ class Action(Generic[T]):
                 raise
 
     def _run(self, work: Work[Any], preparation: Preparation, encoded: bytes, deadline_ms: int) -> T:
-        rows, xid = self._database._rows, preparation.xid
-        if not rows.add(work, xid, Row(preparation.nonce, "tcc", self._name, "prepared", encoded), deadline_ms):
-            if (row := rows.find(work, xid)) is None:
-                raise fail("database_deadline_passed", "be tried", name=preparation)
-            key = f"already_{row.state}" if row.state in _FINISHED else "already_tried"
-            raise fail(key, branch=work.branch, name=preparation._replace(nonce=row.nonce))
+        """Adds the row, and calls the try."""
+        rows = self._database._rows
+        row = Row(preparation.nonce, "tcc", self._name, "prepared", encoded)
+        if not rows.add(work, preparation.xid, row, deadline_ms):
+            raise self._rejection(work, preparation)
+
         payload = _decode(encoded)
         result = work.call(self._try, payload)
-        if (changed := to_json(payload)) != encoded:
-            rows.set(work, xid, "prepared", changed)
+
+        # The confirm or cancel must see the try's changes to the payload.
+        changed = to_json(payload)
+        if changed != encoded:
+            rows.set(work, preparation.xid, "prepared", changed)
         return result
+
+    def _rejection(self, work: Work[Any], preparation: Preparation) -> Error:
+        """Returns the reason why the row of a try was not added."""
+        row = self._database._rows.find(work, preparation.xid)
+        if row is None:
+            return fail("database_deadline_passed", "be tried", name=preparation)
+
+        key = f"already_{row.state}" if row.state in _FINISHED else "already_tried"
+        return fail(key, branch=work.branch, name=preparation._replace(nonce=row.nonce))
 
 
 def finish_action(database: Database[Any], preparation: Preparation, action: str) -> None:
     """Confirms or cancels a tcc branch. Idempotent."""
-    rows, xid, commits = database._rows, preparation.xid, action == "commit"
+    rows = database._rows
+    xid = preparation.xid
+    commits = action == "commit"
     final_state = "committed" if commits else "cancelled"
-    with database._local(preparation.branch, database._pools.confirmations) as work:
-        tombstone = Row(preparation.nonce, "tcc", "", "cancelled", b"")
-        if not commits and rows.add(work, xid, tombstone, Xid.parse(xid).deadline_ms):
-            return
 
+    with database._local(preparation.branch, database._pools.confirmations) as work:
+        if not commits:
+            # The tombstone blocks a late try.
+            tombstone = Row(preparation.nonce, "tcc", "", "cancelled", b"")
+            if rows.add(work, xid, tombstone, Xid.parse(xid).deadline_ms):
+                return
+
+        # A row that has expired was confirmed before its deletion.
         row = rows.find(work, xid)
         if row is None and commits and database._markers.has_expired(work, preparation):
             return
@@ -285,23 +317,30 @@ class DatabaseStep(Step):
         self._action = action
 
     def _add(self, work: Work[Any], xid: str, state: str, payload: bytes = b"") -> bool:
-        return self._rows.add(work, xid, Row(1, "step", self._action, state, payload), _NO_DEADLINE)
+        row = Row(nonce=1, kind="step", action=self._action, state=state, payload=payload)
+        return self._rows.add(work, xid, row, _NO_DEADLINE)
 
     def _recorded_result(self, work: Work[Any], xid: str) -> Result:
+        """Returns the result of the earlier attempt that added the row."""
         row = self._rows.find(work, xid)
         if row and row.state == "committed":
-            return "duplicate", completed(_decode(row.payload))[1]
+            _, report = completed(_decode(row.payload))
+            return "duplicate", report
         if row and row.state == "cancelled":
             return refused(row.payload.decode(errors="replace") or "the step was compensated")
         raise fail("step_in_doubt")
 
     def execute(self, preparation: Preparation, task: dict[str, Any]) -> Result:
-        xid, added = preparation.xid, False
+        xid = preparation.xid
+        added = False
         try:
             with self._database._local(preparation.branch, self._database._pools.work) as work:
-                if not (added := self._add(work, xid, "attempting")):
+                added = self._add(work, xid, "attempting")
+                if not added:
                     return self._recorded_result(work, xid)
-                output = self._encode(work.call(self._execute, task.get("input")))
+
+                result = work.call(self._execute, task.get("input"))
+                output = self._encode(result)
                 self._rows.set(work, xid, "committed", output)
                 return completed(_decode(output))
         except Error as error:
@@ -310,21 +349,26 @@ class DatabaseStep(Step):
             raise
 
     def refuse(self, preparation: Preparation, reason: str) -> Result:
+        # A refusal is final only once its row blocks all other attempts.
         with self._database._local(preparation.branch, self._database._pools.work) as work:
             if self._add(work, preparation.xid, "cancelled", reason.encode()):
                 return refused(reason)
             return self._recorded_result(work, preparation.xid)
 
     def compensate(self, preparation: Preparation, task: dict[str, Any]) -> None:
-        xid, manual = preparation.xid, task.get("manual")
+        xid = preparation.xid
+        manual = task.get("manual")
         with self._database._local(preparation.branch, self._database._pools.work) as work:
+            # A manually completed step may have no row. For any other, a new row blocks a late attempt.
             if manual:
                 self._add(work, xid, "committed", to_json(task.get("output")))
             elif self._add(work, xid, "cancelled"):
-                # An output proves that the step had a row. Raising rolls back the new one, so that retries fail too.
+                # An output proves that the step had a row. Raising rolls back the new one, so that retries
+                # fail too.
                 if "output" in task:
                     raise fail("step_row_lost", self.name)
                 return
+
             row = self._rows.find(work, xid)
             if row is None or (row.state == "attempting" and not manual):
                 raise fail("step_in_doubt")

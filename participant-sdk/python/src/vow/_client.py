@@ -31,7 +31,13 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any])
 SagaFunction = TypeVar("SagaFunction", bound=Callable[[Saga, Any], object])
+_TRY_LOCK_TIMEOUT = 10  # for reaching the coordinator
 _open_clients: set[Client] = set()
+
+
+def _setting(value: object, name: str) -> str:
+    """Returns the argument, or else its environment variable, or an empty string."""
+    return str(value or os.environ.get(f"VOW_{name}", "")).strip()
 
 
 class Client:
@@ -56,38 +62,45 @@ class Client:
         recovery_age: float = 3,
         lease_ttl: float = 10,
     ) -> None:
-        def setting(value: object, name: str) -> str:
-            return str(value or os.environ.get(f"VOW_{name}", "")).strip()
-
         text = endpoints if endpoints is None or isinstance(endpoints, str) else ",".join(endpoints)
-        text = setting(text, "ENDPOINTS") or "127.0.0.1"
-        if not (addresses := parse_endpoints(text)):
+        text = _setting(text, "ENDPOINTS") or "127.0.0.1"
+        addresses = parse_endpoints(text)
+        if not addresses:
             raise misuse(f"'{text}' names only Thrift ports", "list the nodes' HTTP addresses, on port 7480 by default")
-        if not re.fullmatch("[0-9]*", cluster := setting(cluster_id, "CLUSTER_ID")):
+
+        cluster = _setting(cluster_id, "CLUSTER_ID")
+        if not re.fullmatch("[0-9]*", cluster):
             raise misuse(f"invalid cluster ID {cluster!r}", "use the decimal ID from `vow cluster status`")
+
         # A token would take precedence over the certificate that the application has chosen.
-        token = "" if cert_file and not token else setting(token, "TOKEN")
+        token = "" if cert_file and not token else _setting(token, "TOKEN")
         if not re.fullmatch("[!-~]*", token):
             raise misuse("the token contains invalid characters", "use the secret from `vow token create` unchanged")
-        files = setting(ca_file, "CA_FILE"), setting(cert_file, "CERT_FILE"), setting(key_file, "KEY_FILE")
+
+        ca_file = _setting(ca_file, "CA_FILE")
+        cert_file = _setting(cert_file, "CERT_FILE")
+        key_file = _setting(key_file, "KEY_FILE")
         self._settings = Settings(
             endpoints=addresses,
-            use_tls="https://" in text or any(files) or bool(token),
-            ca_file=files[0] or None,
-            cert_file=files[1] or None,
-            key_file=files[2] or None,
+            use_tls="https://" in text or any((ca_file, cert_file, key_file, token)),
+            ca_file=ca_file or None,
+            cert_file=cert_file or None,
+            key_file=key_file or None,
             token=token,
             cluster_id=int(cluster or 0),
-            process=setting(process, "PROCESS"),
+            process=_setting(process, "PROCESS"),
             call_timeout=call_timeout,
             recovery_interval=recovery_interval,
             recovery_age=recovery_age,
             lease_ttl=lease_ttl,
         )
+
+        # Unusable files must fail now, and not in the background.
         try:
             self._settings.load_tls()
         except OSError as error:
             raise misuse(f"cannot load the TLS files: {error}", "check ca_file, cert_file and key_file") from error
+
         self._registry = Registry()
         self._mutex = threading.Lock()
         self._started: Runtime | None = None
@@ -113,6 +126,7 @@ class Client:
             if self not in _open_clients:
                 return
             _open_clients.remove(self)
+
         if self._started:
             self._started.close(timeout)
         for database in self._registry.databases.values():
@@ -124,7 +138,8 @@ class Client:
 
     def run(self, function: Callable[[Transaction], T], name: str | None = None, **options: Unpack[Options]) -> T:
         """Calls the function in a transaction, commits, and returns its result. Retries after transient failures."""
-        with Attempts(self._runtime, name or str(getattr(function, "__name__", "transaction")), options) as attempts:
+        title = name or str(getattr(function, "__name__", "transaction"))
+        with Attempts(self._runtime, title, options) as attempts:
             while True:
                 try:
                     with attempts.next() as transaction:
@@ -166,12 +181,17 @@ class Client:
         """Returns "committed" or "rolled_back", or raises OutcomeUnknown."""
         until = time.monotonic() + timeout
         while True:
-            reply = self._runtime.coordinator.request("GET", f"/v1/transactions/{Xid.parse(xid)}/outcome", None, 0.1)
+            path = f"/v1/transactions/{Xid.parse(xid)}/outcome"
+            reply = self._runtime.coordinator.request("GET", path, None, timeout=0.1)
             verdict = reply.body.get("verdict", reply.code)
-            if verdict in ("committed", "rolled_back", "nothing_to_commit"):
-                return "committed" if verdict == "committed" else "rolled_back"
+
+            if verdict == "committed":
+                return "committed"
+            if verdict in ("rolled_back", "nothing_to_commit"):
+                return "rolled_back"
             if verdict in ("forgotten", "wrong_cluster", "invalid", "denied"):
                 raise verdict_error(xid, {**reply.body, "verdict": verdict}, "unknown")
+
             if time.monotonic() >= until:
                 raise fail("in_doubt", xid, reply.body.get("message", verdict))
             time.sleep(0.05)
@@ -224,11 +244,11 @@ class Client:
         self, name: str, *, timeout: float = 60, shared: bool = False, on_lost: Callable[[], object] | None = None
     ) -> Lock:
         """Acquires a named lock. Raises LockTimeout, Deadlock or Unavailable."""
-        return cast(Lock, self._runtime.locks.acquire(name, timeout, shared, True, on_lost))
+        return cast(Lock, self._runtime.locks.acquire(name, timeout, shared, queue=True, on_lost=on_lost))
 
     def try_lock(self, name: str, *, shared: bool = False, on_lost: Callable[[], object] | None = None) -> Lock | None:
         """Acquires a named lock if it is free, and otherwise returns None."""
-        return self._runtime.locks.acquire(name, 10, shared, False, on_lost)
+        return self._runtime.locks.acquire(name, _TRY_LOCK_TIMEOUT, shared, queue=False, on_lost=on_lost)
 
     @property
     def _runtime(self) -> Runtime:
@@ -248,11 +268,16 @@ def _close_all() -> None:
 
 
 def _restart_in_child() -> None:
+    """Detaches a forked child from its parent's sessions, locks and connections."""
     CURRENT.set(None)
     for client in _open_clients:
         if client._started:
-            client._started.inherited = client._started.locks.inherited = True
-        client._mutex, client._started = threading.Lock(), None
+            client._started.inherited = True
+            client._started.locks.inherited = True
+
+        # A thread of the parent may have held the mutex.
+        client._mutex = threading.Lock()
+        client._started = None
         for database in client._registry.databases.values():
             database._restart_in_child()
 

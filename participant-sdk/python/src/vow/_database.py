@@ -15,7 +15,7 @@ from ._errors import Error, fail, misuse
 from ._link import REQUEST_TIMEOUT, C, Link
 from ._locks import Lock
 from ._markers import Markers
-from ._names import Preparation, branch_name, checked_name
+from ._names import MAX_LOCK_NAME_BYTES, Preparation, branch_name, checked_name
 from ._pools import Pool, Pools
 from ._transaction import LOCAL, Branch, Transaction, current
 from ._work import Work
@@ -79,11 +79,16 @@ class Database(Generic[C]):
         """
         work = self._work()
         name, token = (lock.name, lock.token) if isinstance(lock, Lock) else lock
+
+        # work.failure prevents the commit even if the application catches the error.
         try:
             if isinstance(lock, Lock) and not lock.held:
                 raise fail("lock_is_lost", name, "it was released or revoked, or its lease has expired")
+
             table = self._table("vow_fence")
-            if not work.guarded(work.link.raise_fence, table, checked_name("lock", name, 200), int(token)):
+            checked_name("lock", name, MAX_LOCK_NAME_BYTES)
+            is_latest = work.guarded(work.link.raise_fence, table, name, int(token))
+            if not is_latest:
                 raise fail("lock_is_lost", name, f"{self.name} has seen a later token than {token}")
             work.has_written = True
         except work.link.DRIVER_ERROR as error:
@@ -166,9 +171,10 @@ class Database(Generic[C]):
         return self._pools.control.run(operation, lambda link: link.query(sql))
 
     def _find_table(self, name: str) -> str | None:
-        control = self._pools.control
-        if name not in self._tables and (found := control.run(f"finding {name}", lambda link: link.find_table(name))):
-            self._tables[name] = found
+        if name not in self._tables:
+            found = self._pools.control.run(f"finding {name}", lambda link: link.find_table(name))
+            if found:
+                self._tables[name] = found
         return self._tables.get(name)
 
     def _table(self, name: str) -> str:
@@ -178,17 +184,23 @@ class Database(Generic[C]):
         return self._find_table(name) or name
 
     def _work(self) -> Work[C]:
+        """Returns the innermost local transaction of this database, or else the current transaction's xa branch."""
         if asyncio._get_running_loop():
             remedy = "use a `def` endpoint or asyncio.to_thread()"
-            warnings.warn(f"{self.name} blocks the event loop, which stalls under load; {remedy}", RuntimeWarning, 3)
+            message = f"{self.name} blocks the event loop, which stalls under load; {remedy}"
+            warnings.warn(message, RuntimeWarning, stacklevel=3)
+
         for work in reversed(LOCAL.get()):
             if work.database is self:
                 if work.closed:
                     raise fail("transaction_finished", self.name)
                 return cast("Work[C]", work)
+
         transaction = current()
         if self._without_xa:
             raise fail("xa_unsupported", self.name, self._without_xa)
+
+        # The mutex keeps two threads from each beginning a branch.
         with transaction._mutex:
             transaction._check_active(self.name)
             for branch in transaction._branches:
@@ -220,7 +232,9 @@ class Database(Generic[C]):
     @contextlib.contextmanager
     def _local(self, branch: str, pool: Pool[C]) -> Iterator[Work[C]]:
         link, _ = pool.acquire(lambda link: link.begin_local(branch))
-        work, previous = Work(self, pool, link, branch), LOCAL.get()
+        work = Work(self, pool, link, branch)
+        previous = LOCAL.get()
+
         try:
             LOCAL.set((*previous, work))
             yield work
@@ -237,6 +251,7 @@ class Database(Generic[C]):
         """Returns VOW-5023 for a transient error of the driver, which SQLAlchemy may have wrapped."""
         if not self._link_type.classify(getattr(error, "orig", None) or error):
             return None
+
         transient = fail("transient", name, error)
         transient.__cause__ = error
         return transient
@@ -247,8 +262,11 @@ class Database(Generic[C]):
             finish_action(self, preparation, action)
             return True
 
-        if self._pools.control.run(action, lambda link: link.finish(preparation, action)):
+        is_proven = self._pools.control.run(action, lambda link: link.finish(preparation, action))
+        if is_proven:
             return True
+
+        # Only the marker can show the outcome.
         if may_probe:
             self._pools.control.run(action, lambda link: self._markers.verify(link, preparation, action))
         return may_probe
@@ -256,7 +274,14 @@ class Database(Generic[C]):
     def _list_open(self, cluster_id: int) -> list[tuple[str, int, bool]]:
         """Returns the name and age of each prepared branch, and whether this process can finish it."""
         prepared = self._pools.control.run("listing the prepared branches", lambda link: link.list_prepared())
+
+        # If the database reports no age, it counts from the first scan that saw the branch.
         now = time.monotonic()
-        seen = self._first_seen = {name: self._first_seen.get(name, now) for name, _ in prepared}
-        ages = [(name, round((now - seen[name]) * 1000) if age is None else age) for name, age in prepared]
-        return [(name, age, not self._without_xa) for name, age in ages] + self._rows.list_open(cluster_id)
+        self._first_seen = {name: self._first_seen.get(name, now) for name, _ in prepared}
+        branches = []
+        for name, age_ms in prepared:
+            if age_ms is None:
+                age_ms = round((now - self._first_seen[name]) * 1000)
+            branches.append((name, age_ms, not self._without_xa))
+
+        return branches + self._rows.list_open(cluster_id)

@@ -92,8 +92,12 @@ VERDICT_CODES = {
 def fail(key: str, /, *details: object, retryable: bool | None = None, **names: object) -> Error:
     """Returns the error from the catalog. The details fill the placeholders of the message, then of the remedy."""
     entry = ERRORS[key]
-    message, _, remedy = f"{entry.message}\0{entry.remedy}".format(*details, **names).rpartition("\0")
-    retryable = entry.retryable if retryable is None else retryable
+    if retryable is None:
+        retryable = entry.retryable
+
+    # One call formats both texts, so that the remedy's placeholders continue where the message's end.
+    text = f"{entry.message}\0{entry.remedy}".format(*details, **names)
+    message, _, remedy = text.rpartition("\0")
     return _CLASSES[entry.kind](entry.code, message, remedy, retryable=retryable, outcome=entry.outcome)
 
 
@@ -103,15 +107,21 @@ def misuse(message: str, remedy: str) -> Error:
 
 def verdict_error(name: str, response: Mapping[str, Any], outcome: Outcome) -> Error:
     """Returns the error for a response of the coordinator that did not commit the transaction."""
-    verdict, reason = response["verdict"], response.get("reason", "none")
-    code, retryable = REASONS.get(reason, (VERDICT_CODES.get(verdict, "VOW-2101"), False))
+    verdict = response["verdict"]
+    reason = response.get("reason", "none")
     cause = verdict if reason == "none" else reason
     if response.get("message"):
         cause += f" ({response['message']})"
+
+    # The reason has a more specific code than the verdict.
+    verdict_code = VERDICT_CODES.get(verdict, "VOW-2101")
+    code, retryable = REASONS.get(reason, (verdict_code, False))
     if outcome == "rolled_back":
         message = f"'{name}' was not committed: {cause}"
         return RolledBack(code, message, f"see `vow explain {code}`", retryable=retryable or verdict == "overloaded")
-    code = code if verdict == "forgotten" else "VOW-2008"
+
+    if verdict != "forgotten":
+        code = "VOW-2008"
     message = f"the outcome of '{name}' is unknown: the last response was {cause}"
     remedy = f"do not retry; call Client.wait_for_outcome() to get the outcome; see `vow explain {code}`"
     return OutcomeUnknown(code, message, remedy, outcome="unknown")
@@ -119,5 +129,6 @@ def verdict_error(name: str, response: Mapping[str, Any], outcome: Outcome) -> E
 
 def describe(error: BaseException, limit: int = 500) -> str:
     """Returns the text of an error for the coordinator, as valid UTF-8 of at most `limit` bytes."""
-    text = str(error) if isinstance(error, Error | Refused) and str(error) else f"{type(error).__name__}: {error}"
+    has_own_text = isinstance(error, Error | Refused) and str(error)
+    text = str(error) if has_own_text else f"{type(error).__name__}: {error}"
     return text.encode(errors="replace")[:limit].decode(errors="ignore")

@@ -16,6 +16,10 @@ from ._names import to_json
 
 _ENDPOINT = re.compile(r"(?:(https?|vow)://)?(\[[0-9A-Fa-f:.]+\]|[\w.-]+)(?::([0-9]{1,5}))?(?(1)/?)", re.ASCII)
 _CONTENT_LENGTH = re.compile(rb"\r\ncontent-length: *([0-9]+)", re.IGNORECASE)
+_HTTP_PORT = 7480
+_THRIFT_PORT = 7400
+_RECEIVE_BYTES = 65536
+_MAX_HEAD_BYTES = 65536
 _MAX_IDLE_CONNECTIONS = 64
 _MAX_IDLE_SECONDS = 20
 REJECTIONS = {"invalid", "not_found", "conflict", "wrong_cluster"}  # a retry cannot succeed
@@ -27,13 +31,18 @@ def parse_endpoints(text: str) -> list[str]:
     if "=" in text or ";" in text:
         remedy = "list only the nodes of the home cluster, without a name"
         raise misuse(f"the endpoints {text!r} name clusters, but this SDK supports only one", remedy)
+
     endpoints = []
     for element in text.split(","):
         match = _ENDPOINT.fullmatch(element.strip())
-        if not match or not 0 < (port := int(match[3] or 7480)) < 65536:
+        port = int(match[3] or _HTTP_PORT) if match else 0
+        if not match or not 0 < port < 65536:
             raise misuse(f"invalid endpoint {element!r}", "write it as HOST, HOST:PORT or https://HOST:PORT")
-        if match[1] != "vow" and (match[1] or port != 7400):
-            endpoints.append(f"{match[2]}:{port}")
+
+        scheme, host = match[1], match[2]
+        is_thrift = scheme == "vow" or (not scheme and port == _THRIFT_PORT)
+        if not is_thrift:
+            endpoints.append(f"{host}:{port}")
     return endpoints
 
 
@@ -69,21 +78,27 @@ class Channel:
         self, method: str, path: str, body: object, timeout: float, *, header: str = "", is_poll: bool = False
     ) -> Reply:
         """Sends one request. `body` is None, JSON as bytes, or a value to serialize."""
-        content = b"" if body is None else body if isinstance(body, bytes) else to_json(body)
+        content = _encode(body)
         head = f"{method} {path} HTTP/1.1\r\n{self._headers}{header}Content-Length: {len(content)}\r\n\r\n"
+
         connection = None
         try:
             connection = self._connection(timeout)
+
+            # close() sets its flag before it reads the poll, so one of the two sees the other.
             if is_poll:
                 self._poll = connection
                 if self._closed:
                     raise ConnectionAbortedError("the session was replaced")
+
             connection.sendall(head.encode() + content)
             reply, keep_alive = _read_reply(connection)
             if is_poll:
                 self._poll = None
+
             if keep_alive and not self._closed and len(self._idle) < _MAX_IDLE_CONNECTIONS:
-                reusable, connection = connection, None
+                reusable = connection
+                connection = None  # keeps it open
                 self._idle.append((reusable, time.monotonic()))
             return reply
         except (OSError, ValueError) as error:
@@ -98,11 +113,13 @@ class Channel:
         if poll := self._poll:
             with contextlib.suppress(OSError):
                 socket.socket.shutdown(poll, socket.SHUT_RDWR)  # SSLSocket.shutdown is not thread-safe
+
         with contextlib.suppress(IndexError):
             while True:
                 self._idle.pop()[0].close()
 
     def _connection(self, timeout: float) -> socket.socket:
+        """Returns an idle connection, or opens one."""
         with contextlib.suppress(IndexError):
             while True:
                 connection, last_used = self._idle.pop()
@@ -111,6 +128,7 @@ class Channel:
                         connection.settimeout(timeout)
                     return connection
                 connection.close()
+
         host, _, port = self.endpoint.rpartition(":")
         host = host.strip("[]")
         connection = socket.create_connection((host, int(port)), timeout)
@@ -118,27 +136,49 @@ class Channel:
         return self._tls.wrap_socket(connection, server_hostname=host) if self._tls else connection
 
 
+def _encode(body: object) -> bytes:
+    if body is None:
+        return b""
+    return body if isinstance(body, bytes) else to_json(body)
+
+
 def _receive(connection: socket.socket) -> bytes:
-    if not (data := connection.recv(65536)):
+    if not (data := connection.recv(_RECEIVE_BYTES)):
         raise ConnectionResetError("the connection was closed")
     return data
 
 
 def _read_reply(connection: socket.socket) -> tuple[Reply, bool]:
     """Returns the reply, and whether the connection stays open."""
+    head, content = _read_message(connection)
+
+    body = json.loads(content.decode(errors="replace"))
+    succeeded = head[9:12] == b"200"  # the status follows "HTTP/1.1 "
+    if not isinstance(body, dict) or not (succeeded or isinstance(body.get("code"), str)):
+        raise ValueError(f"unexpected response {head[:40]!r}")
+
+    code = "ok" if succeeded else _error_code(body["code"])
+    keep_alive = b"\r\nconnection: close" not in head.lower()
+    return Reply(code, body), keep_alive
+
+
+def _read_message(connection: socket.socket) -> tuple[bytes, bytes]:
+    """Returns the head and the content of a response."""
     data = _receive(connection)
-    while b"\r\n\r\n" not in data and len(data) < 65536:
+    while b"\r\n\r\n" not in data and len(data) < _MAX_HEAD_BYTES:
         data += _receive(connection)
     head, _, content = data.partition(b"\r\n\r\n")
-    if not (length := _CONTENT_LENGTH.search(head)):
+
+    length = _CONTENT_LENGTH.search(head)
+    if not length:
         raise ValueError(f"unexpected response {head[:40]!r}")
     while len(content) < int(length[1]):
         content += _receive(connection)
-    body = json.loads(content.decode(errors="replace"))
-    succeeded = head[9:12] == b"200"
-    if not isinstance(body, dict) or not (succeeded or isinstance(body.get("code"), str)):
-        raise ValueError(f"unexpected response {head[:40]!r}")
-    code = "ok" if succeeded else body["code"]
-    if not succeeded and code not in _ERROR_CODES:
-        code = "denied" if code in ("unauthenticated", "forbidden") else "unknown"
-    return Reply(code, body), b"\r\nconnection: close" not in head.lower()
+    return head, content
+
+
+def _error_code(code: str) -> str:
+    """Returns the code of a Reply for an error code of the API."""
+    if code in _ERROR_CODES:
+        return code
+    return "denied" if code in ("unauthenticated", "forbidden") else "unknown"

@@ -11,11 +11,14 @@ from typing import Any
 
 from ._errors import fail, misuse
 from ._http import Reply
-from ._names import checked_name
+from ._names import MAX_LOCK_NAME_BYTES, checked_name
 from ._session import Coordinator
 from ._threads import log, spawn
 from ._tracing import Span
 
+_RENEWALS_PER_TTL = 5
+_MAX_POLL = 2  # the seconds for which the leader holds one request for a lock
+_MAX_HOLDING = 32
 _ENTERED: ContextVar[tuple[Lock, ...]] = ContextVar("vow.locks", default=())
 
 
@@ -58,12 +61,15 @@ class Lock:
         self.release()
 
     def _lose(self) -> None:
-        if not self._released and not self._revoked:
-            self._revoked = True
-            if self.token:
-                log.warning("the lock '%s' is lost", self.name)
-                if self._on_lost:
-                    spawn("lock-lost", self._on_lost)
+        if self._released or self._revoked:
+            return
+        self._revoked = True
+
+        # A lock without a token was never granted.
+        if self.token:
+            log.warning("the lock '%s' is lost", self.name)
+            if self._on_lost:
+                spawn("lock-lost", self._on_lost)
 
 
 class Lease:
@@ -90,32 +96,56 @@ class Lease:
 
     def release(self, number: int) -> bool:
         """Makes one attempt. The lease's thread repeats a failed one."""
-        if self.is_valid() and self._request("DELETE", f"/locks/{number}").code not in ("ok", "not_found"):
-            return False
+        if self.is_valid():
+            reply = self._request("DELETE", f"/locks/{number}")
+            if reply.code not in ("ok", "not_found"):
+                return False
         self.releasing.discard(number)
         return True
 
     def _request(self, method: str, path: str, body: object = None) -> Reply:
         session = self._owner.coordinator.wait(0.05)
-        return session.request(method, self.path + path, body, 0, self._expiry - _now()) if session else Reply("", {})
+        if not session:
+            return Reply("", {})
+        return session.request(method, self.path + path, body, limit=self._expiry - _now())
 
     def _renew(self) -> None:
-        due = _now() + self._ttl / 5
-        while not self._ended.wait(max(0.02, min(due - _now(), 0.25))) and self.is_valid():
-            if (sent := _now()) >= due:
-                reply = self._request("POST", "/renew", {})
-                if reply.code == "not_found":
-                    self.end()
-                elif reply.code == "ok" and self.is_valid():
-                    self._expiry, due = sent + self._ttl, sent + self._ttl / 5
-                    for number in reply.body["revoked"]:
-                        if lock := self.locks.get(number):
-                            lock._lose()
+        """Renews the lease and repeats failed releases until the lease ends, and then loses its locks."""
+        interval = self._ttl / _RENEWALS_PER_TTL
+        due = _now() + interval
+        while True:
+            pause = max(0.02, min(due - _now(), 0.25))
+            if self._ended.wait(pause) or not self.is_valid():
+                break
+
+            sent = _now()
+            if sent >= due:
+                renewed = self._request_renewal(sent)
+                if renewed:
+                    due = sent + interval
+
+            # The next renewal takes precedence over the releases.
             for number in self.releasing.copy():
                 if _now() >= due or not self.release(number):
                     break
+
         for lock in list(self.locks.values()):
             lock._lose()
+
+    def _request_renewal(self, sent: float) -> bool:
+        """Makes one attempt, and returns true if it has extended the lease."""
+        reply = self._request("POST", "/renew", {})
+        if reply.code == "not_found":
+            self.end()
+        if reply.code != "ok" or not self.is_valid():
+            return False
+
+        # The TTL counts from the sending, so that the lease ends here before it ends on the leader.
+        self._expiry = sent + self._ttl
+        for number in reply.body["revoked"]:
+            if lock := self.locks.get(number):
+                lock._lose()
+        return True
 
 
 class Locks:
@@ -126,19 +156,24 @@ class Locks:
         self._lease: Lease | None = None
 
     def close(self) -> None:
-        if (lease := self._lease) and lease.is_valid():
+        lease = self._lease
+        if lease and lease.is_valid():
             lease.end()
-            self.coordinator.request("DELETE", lease.path, None, 0)
+            self.coordinator.request("DELETE", lease.path, None, timeout=0)
 
     def acquire(
         self, name: str, timeout: float, shared: bool, queue: bool, on_lost: Callable[[], object] | None
     ) -> Lock | None:
-        request = {"name": checked_name("lock", name, 200), "shared": shared, "queue": queue}
+        request = {"name": checked_name("lock", name, MAX_LOCK_NAME_BYTES), "shared": shared, "queue": queue}
         until = time.monotonic() + timeout
-        span, outcome = Span.start("lock_wait", resource=name), "failed"
+        span = Span.start("lock_wait", resource=name)
+        outcome = "failed"
+
         try:
+            # A request ends with its lease, and starts again under a new one.
             while True:
-                lock = Lock(self._valid_lease(name, until), name, on_lost)
+                lease = self._valid_lease(name, until)
+                lock = Lock(lease, name, on_lost)
                 try:
                     state = self._request(lock, request, until)
                     if state == "held" and lock.held:
@@ -146,7 +181,8 @@ class Locks:
                         return lock
                 finally:
                     if outcome != "acquired":
-                        lock.release()
+                        lock.release()  # the request may be queued or granted
+
                 if state == "busy":
                     outcome = "busy"
                     return None
@@ -156,28 +192,36 @@ class Locks:
             span.end(outcome)
 
     def _valid_lease(self, name: str, until: float) -> Lease:
-        request = {"process": self.coordinator.process, "ttl_ms": round(self.coordinator.settings.lease_ttl * 1000)}
+        """Returns the current lease, and opens one if necessary."""
+        settings = self.coordinator.settings
+        request = {"process": self.coordinator.process, "ttl_ms": round(settings.lease_ttl * 1000)}
         while True:
-            self.coordinator.wait(max(until - time.monotonic(), self.coordinator.settings.call_timeout))
+            self.coordinator.wait(max(until - time.monotonic(), settings.call_timeout))
             self.coordinator.check_open()
+
             with self._mutex:
                 if self._lease and self._lease.is_valid():
                     return self._lease
+
                 sent = _now()
-                reply = self.coordinator.request("POST", "/v1/leases", request, 0)
+                reply = self.coordinator.request("POST", "/v1/leases", request, timeout=0)
                 if reply.code == "ok":
                     self._lease = Lease(self, reply.body, sent)
                     return self._lease
+
             _pause(name, reply, until)
 
     def _request(self, lock: Lock, request: dict[str, Any], until: float) -> str:
         """Returns the final state of the request: "held", "busy" or "ended"."""
         lease = lock._lease
-        holding = [other._number for other in _ENTERED.get() if other._lease is lease and other.held][:32]
+        holding = [other._number for other in _ENTERED.get() if other._lease is lease and other.held][:_MAX_HOLDING]
+        path = f"{lease.path}/locks/{lock._number}"
+
         while lease.is_valid():
-            wait_ms = round(max(0, min(until - time.monotonic(), 2)) * 1000)
+            wait_ms = round(max(0, min(until - time.monotonic(), _MAX_POLL)) * 1000)
             body = {**request, "wait_ms": wait_ms, "holding": holding}
-            reply = self.coordinator.request("POST", f"{lease.path}/locks/{lock._number}", body, 0.1, wait_ms)
+            reply = self.coordinator.request("POST", path, body, timeout=0.1, wait_ms=wait_ms)
+
             if reply.code == "not_found":
                 lease.end()
             elif reply.code != "ok":
@@ -189,7 +233,8 @@ class Locks:
                 lock.token = reply.body.get("token", 0)
                 return str(reply.body["state"])
             elif time.monotonic() >= until:
-                raise fail("lock_held", lock.name, reply.body.get("holder", {}).get("process") or "another process")
+                holder = reply.body.get("holder", {}).get("process")
+                raise fail("lock_held", lock.name, holder or "another process")
         return "ended"
 
 
@@ -201,6 +246,7 @@ def _pause(name: str, reply: Reply, until: float) -> None:
         raise misuse(reply.message, "set the endpoints to the nodes of the home cluster")
     if reply.code == "denied":
         raise fail("access_denied", name, reply.message)
+
     if time.monotonic() >= until:
         raise fail("lock_unavailable", name, reply.message)
     time.sleep(0.05)

@@ -22,6 +22,7 @@ _EXPIRY_BATCH = 1000
 
 @functools.lru_cache(1024)
 def scope(cluster_id: int, resource: str) -> int:
+    """Returns the signed 64-bit hash that separates the clusters and resources that share a table."""
     return (fnv1a(f"{cluster_id}.{resource}") + 2**63) % 2**64 - 2**63
 
 

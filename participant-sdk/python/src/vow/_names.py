@@ -11,6 +11,12 @@ from typing import NamedTuple
 
 from ._errors import misuse
 
+MAX_TERM = (1 << 28) - 1
+MAX_SEQUENCE = (1 << 28) - 1
+MAX_LOCK_NAME_BYTES = 200
+_MAX_LABELS = 15
+_MAX_LABEL_BYTES = 128
+_MAX_HEADER_BRANCHES = 1000
 _NONCE_LIMIT = 1 << 40
 _DIGITS = "0123456789abcdefghijklmnopqrstuv"
 _PAIRS = [first + second for first in _DIGITS for second in _DIGITS]
@@ -46,16 +52,18 @@ class Xid(NamedTuple):
     def parse(cls, text: str) -> Xid:
         if not re.fullmatch(_XID, text):
             raise ValueError(f"invalid xid {text!r}")
-        value, fields = int(text, 32), []
+
+        value = int(text, 32)
+        fields = []
         for width in reversed(_XID_WIDTHS):
-            fields.append(value & (1 << width) - 1)
+            fields.append(value & ((1 << width) - 1))
             value >>= width
         return cls(*reversed(fields))
 
     def __str__(self) -> str:
         value = 0
         for field, width in zip(self, _XID_WIDTHS, strict=True):
-            value = value << width | field & (1 << width) - 1
+            value = (value << width) | (field & ((1 << width) - 1))
         return _base32(value, 200)
 
     @property
@@ -90,7 +98,8 @@ class Preparation(NamedTuple):
 
     def validated(self) -> Preparation:
         """Raises ValueError unless the fields are safe to format into a statement."""
-        if not re.fullmatch(rf"{_XID}\.{_BRANCH}", f"{self.xid}.{self.branch}") or not 0 <= self.nonce < _NONCE_LIMIT:
+        is_well_formed = re.fullmatch(rf"{_XID}\.{_BRANCH}", f"{self.xid}.{self.branch}")
+        if not is_well_formed or not 0 <= self.nonce < _NONCE_LIMIT:
             raise ValueError(f"invalid branch {self!r}")
         return self
 
@@ -128,11 +137,15 @@ def format_branches(branches: Iterable[tuple[str, int]]) -> str:
 
 
 def parse_branches(header: str) -> list[tuple[str, int]]:
-    parts = [] if header == "1" else header.split(",")
-    matches = [re.fullmatch(rf"1\.({_BRANCH})\.([0-9]{{1,13}})", part) for part in parts]
-    branches = [(match[1], int(match[2])) for match in matches if match and int(match[2]) < _NONCE_LIMIT]
-    if len(branches) != len(parts) or len(parts) > 1000:
-        raise ValueError(f"invalid vow-branches {header[:100]!r}")
+    if header == "1":
+        return []
+
+    branches: list[tuple[str, int]] = []
+    for part in header.split(","):
+        match = re.fullmatch(rf"1\.({_BRANCH})\.([0-9]{{1,13}})", part)
+        if not match or int(match[2]) >= _NONCE_LIMIT or len(branches) == _MAX_HEADER_BRANCHES:
+            raise ValueError(f"invalid vow-branches {header[:100]!r}")
+        branches.append((match[1], int(match[2])))
     return branches
 
 
@@ -140,7 +153,8 @@ def format_labels(labels: Mapping[str, object] | None) -> list[str]:
     formatted: list[str] = []
     for name, value in (labels or {}).items():
         label = f"{name}={value}"
-        if not re.fullmatch("[A-Za-z0-9_.-]+", name) or not is_name(label, 128) or len(formatted) == 15:
+        is_valid = re.fullmatch("[A-Za-z0-9_.-]+", name) and is_name(label, _MAX_LABEL_BYTES)
+        if not is_valid or len(formatted) == _MAX_LABELS:
             remedy = "use at most 15 labels of up to 128 bytes, with names of letters, digits, '_', '.' and '-'"
             raise misuse(f"invalid label {label!r}", remedy)
         formatted.append(label)
@@ -179,23 +193,33 @@ def _xxh3(data: bytes, seed: int) -> int:
     def mix(value: int, shift: int, factor: int) -> int:
         return (value ^ value >> shift) * factor & _MASK
 
+    # The algorithm has a separate formula for each range of lengths.
     key, n = _XXH3_SECRET, len(data)
     if n <= 3:
         h = data[0] << 16 | data[n >> 1] << 24 | data[-1] | n << 8
         h ^= (read(key, 0, 4) ^ read(key, 4, 4)) + seed & _MASK
-        return mix(mix(mix(h, 33, 0xC2B2AE3D27D4EB4F), 29, 0x165667B19E3779F9), 32, 1)
+        h = mix(h, 33, 0xC2B2AE3D27D4EB4F)
+        h = mix(h, 29, 0x165667B19E3779F9)
+        return mix(h, 32, 1)
+
     if n <= 8:
         seed ^= swap(seed & 0xFFFFFFFF, 4) << 32
         h = (read(data, 0, 4) << 32 | read(data, n - 4, 4)) ^ ((read(key, 8) ^ read(key, 16)) - seed & _MASK)
         h = (h ^ (h << 49 | h >> 15) ^ (h << 24 | h >> 40)) * 0x9FB21C651E98DF25 & _MASK
-        return mix((h ^ (h >> 35) + n) * 0x9FB21C651E98DF25 & _MASK, 28, 1)
+        h = (h ^ (h >> 35) + n) * 0x9FB21C651E98DF25 & _MASK
+        return mix(h, 28, 1)
+
     if n <= 16:
         low = read(data, 0) ^ ((read(key, 24) ^ read(key, 32)) + seed & _MASK)
         high = read(data, n - 8) ^ ((read(key, 40) ^ read(key, 48)) - seed & _MASK)
         h = n + swap(low, 8) + high + fold(low, high)
     else:
         h = n * 0x9E3779B185EBCA87
-        for i, offset in enumerate([0, n - 16] if n <= 32 else [0, n - 16, 16, n - 32]):
+        offsets = [0, n - 16] if n <= 32 else [0, n - 16, 16, n - 32]
+        for i, offset in enumerate(offsets):
             low = read(data, offset) ^ (read(key, 16 * i) + seed & _MASK)
-            h += fold(low, read(data, offset + 8) ^ (read(key, 16 * i + 8) - seed & _MASK))
-    return mix(mix(h & _MASK, 37, 0x165667919E3779F9), 32, 1)
+            high = read(data, offset + 8) ^ (read(key, 16 * i + 8) - seed & _MASK)
+            h += fold(low, high)
+
+    h = mix(h & _MASK, 37, 0x165667919E3779F9)
+    return mix(h, 32, 1)

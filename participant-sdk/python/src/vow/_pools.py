@@ -51,6 +51,8 @@ class Pool(Generic[C]):
                     return link, begin(link)
                 except BaseException as error:
                     self.pools.discard(link)
+
+                    # After a timeout, each further idle connection would probably take as long.
                     if not idle or link.timed_out or link.classify(error.__cause__ or error) != "lost":
                         raise
         except BaseException:
@@ -91,9 +93,11 @@ class Pool(Generic[C]):
 
     def _take_idle(self) -> Link[C] | None:
         with contextlib.suppress(IndexError):
-            while not self.pools.can_reuse(link := self._idle.pop()):
+            while True:
+                link = self._idle.pop()
+                if self.pools.can_reuse(link):
+                    return link
                 self.pools.discard(link)
-            return link
         return None
 
 
@@ -114,13 +118,15 @@ class Pools(Generic[C]):
         # Several writing connections in a process can corrupt a WAL database before SQLite 3.51.3.
         self.work = self.confirmations = self.control = Pool(self, size)
         if database._link_type.IS_SERVER:
-            # Application work can wait for the locks that a confirmation releases, and both for a prepared branch.
+            # Application work can wait for the locks that a confirmation releases, and both for a prepared
+            # branch.
             self.confirmations = Pool(self, _MIN_PHASE_TWO_CONNECTIONS)
             self.control = Pool(self, max(_MIN_PHASE_TWO_CONNECTIONS, size // 2), is_control=True)
 
     def open(self, is_control: bool, require_writable: bool = True) -> Link[C]:
         """Returns a new connection, which the caller must pass to discard()."""
-        generation, deadline = self._generation, time.monotonic() + REQUEST_TIMEOUT
+        generation = self._generation
+        deadline = time.monotonic() + REQUEST_TIMEOUT
         link = self.database._connect()
         link.generation = generation
 
@@ -164,9 +170,13 @@ class Pools(Generic[C]):
     def _watch(self, link: Link[C]) -> None:
         with self._mutex:
             self._links.add(link)
-            if link.IS_SERVER:
-                self._watchdog = self._watchdog or spawn(f"deadlines-{self.database.name}", self._enforce_deadlines)
-                self._monitor = self._monitor or spawn(f"monitor-{self.database.name}", self._follow_primary)
+            if not link.IS_SERVER:
+                return
+
+            if not self._watchdog:
+                self._watchdog = spawn(f"deadlines-{self.database.name}", self._enforce_deadlines)
+            if not self._monitor:
+                self._monitor = spawn(f"monitor-{self.database.name}", self._follow_primary)
 
     def _enforce_deadlines(self) -> None:
         """Runs while there are connections, because a request can outlast close()."""
@@ -187,7 +197,8 @@ class Pools(Generic[C]):
             if state == "read_only":  # the server still lets running transactions prepare and commit
                 self._shut_down_old_generations()
 
-            if link := self._reconnect():
+            link = self._reconnect()
+            if link:
                 if state == "silent":
                     self._shut_down_old_generations()
                 self.database._scan_after_failover()

@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from ._runtime import Runtime
 
 _PAGE_SIZE = 1000
+_REPEAT_DELAY = 0.5  # before a scan that must follow soon
 _MAX_EXPIRY_BATCHES = 20
 
 
@@ -39,10 +40,13 @@ class Recovery:
     def _run(self) -> None:
         settings = self._runtime.coordinator.settings
         interval = settings.recovery_interval
-        repeat_soon, last_error = False, ""
-        scanned_failovers, follow_up = 0, math.inf
+        repeat_soon = False
+        last_error = ""
+        scanned_failovers = 0
+        follow_up = math.inf  # the time at which the branches on a new primary have the minimum age
+
         while True:
-            delay = min(interval, 0.5) if repeat_soon else interval * random.uniform(0.5, 1.5)
+            delay = min(interval, _REPEAT_DELAY) if repeat_soon else interval * random.uniform(0.5, 1.5)
             self._due.wait(min(delay, follow_up - time.monotonic()))
             self._due.clear()
             if self._runtime.closing:
@@ -52,14 +56,18 @@ class Recovery:
 
             failovers = self._failovers
             try:
-                repeat_soon, last_error = self._scan(), ""
+                repeat_soon = self._scan()
+                last_error = ""
+
                 # The coordinator leaves the branches on a new primary alone until they have the minimum age.
                 if failovers != scanned_failovers:
-                    scanned_failovers, follow_up = failovers, time.monotonic() + settings.recovery_age
+                    scanned_failovers = failovers
+                    follow_up = time.monotonic() + settings.recovery_age
             except Exception as error:
                 if describe(error) != last_error and not self._runtime.closing:
                     log.warning("the recovery scan of %s failed: %s", self._database.name, error)
-                repeat_soon, last_error = False, describe(error)
+                repeat_soon = False
+                last_error = describe(error)
                 self._reconcile(page=0, error=last_error)
 
     def _reconcile(self, **fields: object) -> dict[str, Any] | None:
@@ -74,7 +82,7 @@ class Recovery:
         if write_error := self._database._pools.throttle.write_error():
             body["write_error"] = write_error
 
-        reply = coordinator.request("POST", "/v1/reconcile", body, 0)
+        reply = coordinator.request("POST", "/v1/reconcile", body, timeout=0)
         if reply.code == "denied" or reply.code in REJECTIONS:
             log.warning("the leader rejected the recovery scan of %s: %s", self._database.name, reply.message)
         return reply.body if reply.code == "ok" else None
@@ -82,40 +90,60 @@ class Recovery:
     def _scan(self) -> bool:
         """Returns true after a repair or a new error, and while expired rows remain."""
         table_id = self._database._rows.table_id()
-        found = []
-        for name, age_ms, can_finish in self._database._list_open(self._runtime.coordinator.cluster_id):
-            try:
-                in_use = self._runtime.is_in_use(Preparation.parse(name))
-            except ValueError:
-                continue
-            state = "prepared" if can_finish and not in_use else "in_use"
-            found.append({"name": name, "state": state, "age_ms": age_ms, "error": self._errors.get(name, "")})
+        found = self._list_branches()
 
+        # Even an empty listing has one page.
         errors: dict[str, str] = {}
         bounds: list[int] = []
-        repaired = keep_rows = False
-        for start in range(0, len(found) or 1, _PAGE_SIZE):
-            page, has_more = found[start : start + _PAGE_SIZE], start + _PAGE_SIZE < len(found)
-            number = start // _PAGE_SIZE + 1
-            if (response := self._reconcile(branches=page, page=number, has_more=has_more, table_id=table_id)) is None:
+        repaired = False
+        keep_rows = False
+        for number, start in enumerate(range(0, len(found) or 1, _PAGE_SIZE), start=1):
+            end = start + _PAGE_SIZE
+            page = found[start:end]
+            response = self._reconcile(branches=page, page=number, has_more=end < len(found), table_id=table_id)
+            if response is None:
                 return False
+
             keep_rows |= response["keep_rows"]
             bounds.append(response["finished_before"])
-            for branch, resolution in zip(page, response["resolutions"], strict=True):
-                if resolution["action"] == "needs_operator":
-                    log.warning("%s needs an operator: %s", branch["name"], resolution.get("message"))
-                elif resolution["action"] in ("commit", "rollback") and branch["state"] == "prepared":
-                    repaired |= self._finish(str(branch["name"]), resolution["action"], errors)
+            repaired |= self._resolve(page, response["resolutions"], errors)
+
         has_new_error = not errors.keys() <= self._errors.keys()
         self._errors = errors
 
         has_backlog = self._expire(keep_rows, min(bounds))
         return repaired or has_new_error or has_backlog
 
+    def _list_branches(self) -> list[dict[str, Any]]:
+        """Returns the open branches with valid names, in the form of a reconcile request."""
+        found = []
+        for name, age_ms, can_finish in self._database._list_open(self._runtime.coordinator.cluster_id):
+            try:
+                in_use = self._runtime.is_in_use(Preparation.parse(name))
+            except ValueError:
+                continue
+
+            state = "prepared" if can_finish and not in_use else "in_use"
+            found.append({"name": name, "state": state, "age_ms": age_ms, "error": self._errors.get(name, "")})
+        return found
+
+    def _resolve(self, page: list[dict[str, Any]], resolutions: list[dict[str, Any]], errors: dict[str, str]) -> bool:
+        """Executes the leader's resolutions, and returns true if it has finished a branch."""
+        repaired = False
+        for branch, resolution in zip(page, resolutions, strict=True):
+            action = resolution["action"]
+            if action == "needs_operator":
+                log.warning("%s needs an operator: %s", branch["name"], resolution.get("message"))
+            elif action in ("commit", "rollback") and branch["state"] == "prepared":
+                repaired |= self._finish(branch["name"], action, errors)
+        return repaired
+
     def _finish(self, name: str, action: str, errors: dict[str, str]) -> bool:
+        """Returns true if it has finished the branch, and adds a failure to `errors`."""
         preparation = Preparation.parse(name)
         if self._runtime.closing or not self._runtime.use(preparation, exclusive=True):
             return False
+
         try:
             # A listed branch may belong to another resource, whose marker a probe would miss.
             if not self._database._finish(preparation, action, may_probe=False):
@@ -131,36 +159,54 @@ class Recovery:
 
     def _expire(self, keep_rows: bool, finished_before: int) -> bool:
         """Returns true while expired rows remain."""
-        database, sql = self._database, self._database._link_type
-        cutoff = int(database._query("reading the clock", f"select {sql.NOW} limit 1")[0][0]) - sql.RETENTION_MS
+        database = self._database
+        sql = database._link_type
+        rows = database._query("reading the clock", f"select {sql.NOW} limit 1")
+        cutoff = int(rows[0][0]) - sql.RETENTION_MS
+
         has_backlog = self._expire_rows(0, cutoff)  # One-phase commits belong to no cluster.
         if keep_rows:
             return has_backlog
 
         # The rows of an unfinished commit, or of any other cluster, may be the only evidence after a restore.
-        cluster_id, cutoff = self._runtime.coordinator.cluster_id, min(cutoff, finished_before)
+        cluster_id = self._runtime.coordinator.cluster_id
+        cutoff = min(cutoff, finished_before)
         has_backlog |= self._expire_rows(cluster_id, cutoff)
         if not database._without_xa:
-            has_backlog |= all(database._markers.expire(cluster_id, cutoff) for _ in range(_MAX_EXPIRY_BATCHES))
+            has_backlog |= self._expire_markers(cluster_id, cutoff)
         return has_backlog
+
+    def _expire_markers(self, cluster_id: int, cutoff: int) -> bool:
+        """Returns true if it reached its limit."""
+        for _ in range(_MAX_EXPIRY_BATCHES):
+            was_full = self._database._markers.expire(cluster_id, cutoff)
+            if not was_full:
+                return False
+        return True
 
     def _expire_rows(self, cluster_id: int, cutoff: int) -> bool:
         """Returns true if it reached its limit while it was changing barrier rows."""
         if "vow_branch" not in self._database._tables:
             return False
 
-        rows, has_changed_rows = self._database._rows, False
+        rows = self._database._rows
+        has_changed_rows = False
         for _ in range(_MAX_EXPIRY_BATCHES):
             expired, sagas, after = rows.find_expired(cluster_id, cutoff, self._positions.get(cluster_id, ""))
             self._positions[cluster_id] = after
+
+            # The rows of steps expire only after their sagas have finished.
             if sagas:
                 response = self._reconcile(page=0, branches=[{"name": xid, "state": "finished"} for xid in sagas])
                 if response is None or response["keep_rows"]:
                     return False
+
                 resolved = zip(sagas, response["resolutions"], strict=True)
-                if finished := [xid for xid, resolution in resolved if resolution["action"] == "delete_rows"]:
+                finished = [xid for xid, resolution in resolved if resolution["action"] == "delete_rows"]
+                if finished:
                     rows.release_sagas(finished)
                     has_changed_rows = True
+
             if expired:
                 rows.delete(cluster_id, cutoff, expired)
                 has_changed_rows = True

@@ -28,6 +28,10 @@ _MAX_QUEUED = 10_000  # commands of one pool, or reports; the coordinator resend
 _MAX_REPORT_BYTES = 400_000
 _MAX_FINISHED = 8192
 _PAUSE = 0.005
+_SAGA_THREADS = 64
+_STEP_THREADS = 8  # of each resource
+_PHASE_TWO_THREADS = 4  # of each resource, for xa and for tcc
+_REASSIGN_CODES = ("VOW-5010", "VOW-5030", "VOW-5031", "VOW-5061")  # another process may succeed
 
 
 @dataclass
@@ -50,15 +54,18 @@ class Runtime:
         self.inherited = False  # true in a forked child, which must not use this object
         self.coordinator = Coordinator(settings, registry.announcement, self._scan_all, self._on_commands)
         self.locks = Locks(self.coordinator)
+
         self._mutex = threading.RLock()
         self._in_use: dict[Hashable, int] = {}
         self._deferred: dict[Hashable, tuple[Session, Command]] = {}
         self._finished: OrderedDict[Preparation, str] = OrderedDict()
         self._workers: dict[str, Workers] = {}
         self._recoveries: dict[str, Recovery] = {}
+
         self._reports: deque[bytes] = deque(maxlen=_MAX_QUEUED)
         self._has_reports = threading.Event()
         self._stopped = False
+
         self._reporter = spawn("reports", self._send_reports)
         self.coordinator.start()
 
@@ -67,11 +74,14 @@ class Runtime:
         until = time.monotonic() + timeout
         while self._in_use and time.monotonic() < until:
             time.sleep(0.01)
+
+        # The last reports need the session.
         self._stopped = True
         self._has_reports.set()
         self._reporter.join(1)
         self.locks.close()
         self.coordinator.close(1)
+
         with self._mutex:
             for recovery in self._recoveries.values():
                 recovery.wake()
@@ -102,9 +112,14 @@ class Runtime:
 
     def release(self, key: Hashable) -> None:
         with self._mutex:
-            if (count := self._in_use.pop(key)) > 1:
+            count = self._in_use.pop(key)
+            if count > 1:
                 self._in_use[key] = count - 1
-            elif (deferred := self._deferred.pop(key, None)) and key not in self._finished:
+                return
+
+            # If the branch was finished meanwhile, its report makes a waiting command unnecessary.
+            deferred = self._deferred.pop(key, None)
+            if deferred and key not in self._finished:
                 self._dispatch(*deferred)
 
     def finished(self, preparation: Preparation, action: str) -> None:
@@ -125,7 +140,8 @@ class Runtime:
     def _report_failure(self, preparation: Preparation, action: str, error: Exception) -> None:
         known = isinstance(error, Error)
         log.warning("%s of %s failed: %s", action, preparation, error, exc_info=None if known else error)
-        reassign = isinstance(error, Error) and error.code in ("VOW-5010", "VOW-5030", "VOW-5031", "VOW-5061")
+
+        reassign = isinstance(error, Error) and error.code in _REASSIGN_CODES
         self._report(preparation, action, {"completed": False, "error": describe(error, 1000), "reassign": reassign})
 
     def _send_reports(self) -> None:
@@ -133,15 +149,24 @@ class Runtime:
             self._has_reports.clear()
             if not self._reports and not self._stopped:
                 self._has_reports.wait()
+
+            # Without a session, the batch is dropped, and the coordinator resends its commands.
             session = self.coordinator.wait(self.coordinator.settings.call_timeout) if self._reports else None
-            batch: list[bytes] = []
-            size = 0
-            while self._reports and size < _MAX_REPORT_BYTES and len(batch) < _MAX_QUEUED:
-                batch.append(self._reports.popleft())
-                size += len(batch[-1])
+            batch = self._take_reports()
             if session:
-                session.request("POST", f"/v1/sessions/{session.id}/reports", b'{"reports":[%s]}' % b",".join(batch))
+                body = b'{"reports":[%s]}' % b",".join(batch)
+                session.request("POST", f"/v1/sessions/{session.id}/reports", body)
                 time.sleep(_PAUSE)
+
+    def _take_reports(self) -> list[bytes]:
+        """Removes and returns the oldest reports, as many as fit into a request."""
+        batch: list[bytes] = []
+        size = 0
+        while self._reports and size < _MAX_REPORT_BYTES and len(batch) < _MAX_QUEUED:
+            report = self._reports.popleft()
+            batch.append(report)
+            size += len(report)
+        return batch
 
     def scan_after_failover(self, resource: str) -> None:
         if recovery := self._recoveries.get(resource):
@@ -163,30 +188,49 @@ class Runtime:
         """Returns true if the command was passed to a thread."""
         if self.closing:
             return False
+
         action, resource = command["action"], command["resource"]
         preparation = Preparation(command["xid"], command["preparation"]["branch"], command["preparation"]["nonce"])
+
         if action == "run_saga":
-            function = self.registry.sagas[command["run"]["name"]]
-            key = (session.id, command["run"]["saga"], preparation.nonce)
-            return self._submit("sagas", 64, key, lambda: run_saga(self, session, function, command["run"]))
+            run = command["run"]
+            function = self.registry.sagas[run["name"]]
+            key = (session.id, run["saga"], preparation.nonce)
+            return self._submit("sagas", _SAGA_THREADS, key, lambda: run_saga(self, session, function, run))
+
         if action in ("execute_step", "compensate_step"):
+            service, _, _ = resource.partition("/")
             task = functools.partial(self._run_step, preparation, command)
-            return self._submit(f"steps-{resource.partition('/')[0]}", 8, (*preparation[:2], action), task)
+            return self._submit(f"steps-{service}", _STEP_THREADS, (preparation.xid, preparation.branch, action), task)
+
         if action not in ("commit", "rollback") or resource not in self.registry.databases:
             self._report_failure(preparation, action, fail("action_unknown", f" for {resource}", name=preparation))
             return False
+        return self._dispatch_phase_two(session, preparation, command)
+
+    def _dispatch_phase_two(self, session: Session, preparation: Preparation, command: Command) -> bool:
+        """Returns true if the commit or rollback was passed to a thread."""
+        action, resource = command["action"], command["resource"]
         with self._mutex:
-            if preparation.nonce == 0 or self._finished.get(preparation) == action:
-                self._report(preparation, action, {"completed": action == "rollback" or preparation.nonce != 0})
+            # The nonce 0 denotes an unprepared shared branch of another process, which cannot commit.
+            if preparation.nonce == 0:
+                self._report(preparation, action, {"completed": action == "rollback"})
+                return False
+            if self._finished.get(preparation) == action:
+                self._report(preparation, action, {"completed": True})
                 return False
             if preparation in self._in_use:
                 self._deferred[preparation] = (session, command)
                 return False
+
             # Confirmations run application code, which may wait for the locks of a prepared xa branch.
-            pool = f"{'tcc' if preparation.is_barrier else 'xa'}-{resource}"
-            return self._submit(pool, 4, preparation, functools.partial(self._finish, preparation, command))
+            kind = "tcc" if preparation.is_barrier else "xa"
+            task = functools.partial(self._finish, preparation, command)
+            return self._submit(f"{kind}-{resource}", _PHASE_TWO_THREADS, preparation, task)
 
     def _submit(self, pool: str, max_threads: int, key: Hashable, task: Callable[[], None]) -> bool:
+        """Runs the task while its key is in use. Returns false if the key already is, or the pool is full."""
+
         def execute() -> None:
             try:
                 if not self._stopped:
@@ -197,6 +241,7 @@ class Runtime:
         workers = self.workers(pool, max_threads)
         if workers.pending >= _MAX_QUEUED or not self.use(key, exclusive=True):
             return False
+
         try:
             workers.submit(execute)
         except RuntimeError:  # no thread could be started
@@ -219,6 +264,7 @@ class Runtime:
     def _run_step(self, preparation: Preparation, command: Command) -> None:
         action, resource, task = command["action"], command["resource"], command["step"]
         attributes = {"xid": preparation.xid, "resource": resource, "name": task["name"], "saga": task["saga"]}
+
         with Span.start("saga_step", command.get("traceparent"), **attributes) as span:
             try:
                 if resource not in self.registry.steps:

@@ -23,6 +23,8 @@ if TYPE_CHECKING:
 
 _REQUEST_TIMEOUT = 30  # far below the ten minutes after which a key may expire
 _STEP_WAIT_MS = 1000
+_MAX_POLL = 2  # the seconds for which the leader holds one request of wait()
+_MAX_REQUEST_BYTES = 512 << 10
 _UNSET: Any = object()
 
 
@@ -56,21 +58,27 @@ def new_saga(saga: object, input: object, labels: Mapping[str, object] | None, t
 
 
 def check_size(request: object) -> None:
-    if (size := len(to_json(request))) > 512 << 10:
+    size = len(to_json(request))
+    if size > _MAX_REQUEST_BYTES:
         raise fail("saga_request_too_large", "request", size)
 
 
 def _send(coordinator: Coordinator, path: str, body: object, in_doubt: Callable[[str], Error]) -> tuple[Reply, bool]:
     """Repeats a request until it succeeds. Also returns whether an earlier attempt may have taken effect."""
     check_size(body)
-    until, delays, uncertain = time.monotonic() + _REQUEST_TIMEOUT, backoff(0.05, 2), False
+    until = time.monotonic() + _REQUEST_TIMEOUT
+    delays = backoff(0.05, 2)
+    uncertain = False
+
     while True:
         coordinator.check_open()
-        reply = coordinator.request("POST", path, body, 1)
+        reply = coordinator.request("POST", path, body, timeout=1)
         if reply.code == "ok":
             return reply, uncertain
         if reply.code in REJECTIONS or (reply.code == "denied" and not uncertain):
             raise fail("saga_request_rejected", reply.message)
+
+        # After such an attempt, no later failure proves that the request had no effect.
         uncertain |= reply.code in ("lost", "unknown")
         if reply.code == "denied" or time.monotonic() >= until:
             raise in_doubt(reply.message) if uncertain else fail("saga_unavailable", reply.message)
@@ -78,15 +86,19 @@ def _send(coordinator: Coordinator, path: str, body: object, in_doubt: Callable[
 
 
 def start(coordinator: Coordinator, request: dict[str, Any], key: str | None) -> str:
+    # Every start has a key, so that a retry of the request cannot start a second saga.
     request.update(current_traceparent(), key=key or secrets.token_hex(16), generated_key=not key)
     reply, _ = _send(coordinator, "/v1/sagas", request, lambda why: fail("saga_start_in_doubt", request["key"], why))
     return str(reply.body["saga"])
 
 
 def signal(coordinator: Coordinator, saga: str, name: str, body: object, key: str | None) -> str:
-    path, request = f"/v1/sagas/{quote(saga, '')}/signals/{quote(name, '')}", {"body": body}
+    path = f"/v1/sagas/{quote(saga, '')}/signals/{quote(name, '')}"
+    request = {"body": body}
     if key is not None:
-        path, request = "/v1/signals", {"saga_name": saga, "key": key, "signal": name, "body": body}
+        path = "/v1/signals"
+        request = {"saga_name": saga, "key": key, "signal": name, "body": body}
+
     reply, uncertain = _send(coordinator, path, request, lambda cause: fail("saga_in_doubt", cause))
     if uncertain and reply.body["result"] == "saga_finished":
         raise fail("saga_in_doubt", "the saga has finished, possibly after an earlier attempt delivered the signal")
@@ -97,11 +109,16 @@ def wait(coordinator: Coordinator, saga: str, timeout: float) -> SagaStatus:
     until = time.monotonic() + timeout
     while True:
         coordinator.check_open()
-        wait_ms = math.ceil(max(0, min(until - time.monotonic(), 2)) * 1000)
-        reply = coordinator.request("GET", f"/v1/sagas/{quote(saga, '')}/end?wait_ms={wait_ms}", None, 1, wait_ms)
-        expired, body = time.monotonic() >= until, reply.body
+        wait_ms = math.ceil(max(0, min(until - time.monotonic(), _MAX_POLL)) * 1000)
+        path = f"/v1/sagas/{quote(saga, '')}/end?wait_ms={wait_ms}"
+        reply = coordinator.request("GET", path, None, timeout=1, wait_ms=wait_ms)
+        expired = time.monotonic() >= until
+
+        body = reply.body
         if reply.code == "ok" and (expired or body["state"] not in ("running", "compensating")):
-            return SagaStatus(saga, body["state"], body.get("result"), body.get("result_error") or body["reason"])
+            reason = body.get("result_error") or body["reason"]
+            return SagaStatus(saga, body["state"], body.get("result"), reason)
+
         if reply.code in ("invalid", "not_found", "denied"):
             raise fail("saga_request_rejected", reply.message)
         if expired:
@@ -149,10 +166,12 @@ class Saga:
 
     def record(self, name: str, compute: Callable[[], object]) -> Any:
         """Returns the same value in every run. Use it for the time, a random number or any other changing input."""
+        # The coordinator ignores the value of a step that it already has.
         value = None
         if self._position >= self._recorded and not self._ended:
             try:
-                to_json(value := compute())
+                value = compute()
+                to_json(value)  # fails unless the value can be stored
             except Exception as error:
                 log.exception("saga %s cannot compute '%s'", self.id, name)
                 self._end({"error": describe(error), "retryable": True})
@@ -165,23 +184,32 @@ class Saga:
     def sleep_until(self, name: str, moment: datetime) -> None:
         if moment.tzinfo is None:
             raise misuse("sleep_until() needs a time zone", "pass an aware datetime")
-        text = (moment + timedelta(microseconds=999)).astimezone(timezone.utc).isoformat(timespec="milliseconds")
+
+        rounded_up = moment + timedelta(microseconds=999)  # isoformat() truncates
+        text = rounded_up.astimezone(timezone.utc).isoformat(timespec="milliseconds")
         self._take({"name": name, "sleep": {"until": text.replace("+00:00", "Z")}})
 
     def wait_for(self, signal: str, timeout: float | timedelta | None = None, default: object = _UNSET) -> Any:
         """Returns the body of a signal. After the timeout, returns `default`, or aborts the saga if there is none."""
-        wait = _present(signal=signal, timeout=None if timeout is None else f"{_milliseconds(timeout)}ms")
-        return self._take({"name": signal, "wait_for": wait if default is _UNSET else {**wait, "default": default}})
+        wait: dict[str, Any] = {"signal": signal}
+        if timeout is not None:
+            wait["timeout"] = f"{_milliseconds(timeout)}ms"
+        if default is not _UNSET:
+            wait["default"] = default
+        return self._take({"name": signal, "wait_for": wait})
 
     def _take(self, step: dict[str, Any]) -> Any:
+        """Submits the step at the current position. Returns its output, or ends the run if it has not completed."""
         if self._ended:
             self._stop()
+
         check_size(step)
         reply = self._send("steps", {"index": self._position, "wait_ms": _STEP_WAIT_MS, "step": step})
         if reply.code in ("invalid", "denied"):
             raise fail("saga_request_rejected", reply.message)
         if reply.code != "ok" or reply.body.get("outcome") != "completed":
             self._stop()
+
         self._position += 1
         return reply.body["output"] if "output" in reply.body else UnusableOutput(reply.message)
 
@@ -201,11 +229,13 @@ def run_saga(runtime: Runtime, session: Session, function: Callable[[Saga, Any],
     def send(operation: str, body: dict[str, Any]) -> Reply:
         if runtime.closing or not session.is_current:
             return Reply("unsent", {})
-        return session.request("POST", f"/v1/sagas/{quote(run['saga'], '')}/{operation}", body, body.get("wait_ms", 0))
+        path = f"/v1/sagas/{quote(run['saga'], '')}/{operation}"
+        return session.request("POST", path, body, body.get("wait_ms", 0))
 
     saga = Saga(run["saga"], run["steps"], send)
     try:
-        saga._end({"result": function(saga, run.get("input"))})
+        result = function(saga, run.get("input"))
+        saga._end({"result": result})
     except _RunEnded:
         pass
     except Exception as error:

@@ -19,6 +19,8 @@ from ._tracing import Span
 from ._transaction import CURRENT, Initiator, Participant, Transaction, reject_in_local
 
 T = TypeVar("T")
+_ASYNC_THREADS = 64  # for the begins of asyncio tasks, and as many for their commits
+_MAX_SESSION_WAIT = 10  # of a called service
 
 
 class Options(TypedDict, total=False):
@@ -47,7 +49,10 @@ class Scope:
     async def __aenter__(self) -> Transaction:
         if self._outer or self._runtime.coordinator.current:
             return self.__enter__()
-        return self._enter(await asyncio.wrap_future(self._in_thread("begin", self._begin)))
+
+        # Without a session, the begin would block the event loop.
+        transaction = await asyncio.wrap_future(self._in_thread("begin", self._begin))
+        return self._enter(transaction)
 
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
         if self._leave(error):
@@ -69,6 +74,7 @@ class Scope:
         if self._outer:
             self._outer._failure = self._outer._failure or error
             return False
+
         self.transaction._span.__exit__()
         CURRENT.set(self._previous)
         return not self._ended
@@ -76,6 +82,7 @@ class Scope:
     def end(self, error: BaseException | None) -> None:
         """Ends the transaction. Raises the resulting error, unless that is the application's own `error`."""
         self._ended = True
+
         # Flushing a session may run application code, which needs the transaction.
         previous = CURRENT.get()
         CURRENT.set(self.transaction)
@@ -83,6 +90,7 @@ class Scope:
             result = self.transaction._end(error)
         finally:
             CURRENT.set(previous)
+
         if result is not None and (result is not error or isinstance(result, Error)):
             raise result
 
@@ -90,6 +98,7 @@ class Scope:
         """Ends the transaction on a thread. A cancellation is raised only after the outcome is set."""
         self._ended = True
         done = asyncio.wrap_future(self._in_thread("commit", lambda: self.end(error)))
+
         cancellation = None
         while not done.done():
             try:
@@ -97,6 +106,7 @@ class Scope:
             except asyncio.CancelledError as raised:
                 cancellation = raised
                 self.transaction._cancel()
+
         if cancellation:
             raise cancellation from done.exception()
         done.result()
@@ -113,7 +123,7 @@ class Scope:
             except BaseException as error:
                 future.set_exception(error)
 
-        self._runtime.workers(pool, 64).submit(execute)
+        self._runtime.workers(pool, _ASYNC_THREADS).submit(execute)
         return future
 
 
@@ -123,6 +133,7 @@ def _enclosing(runtime: Runtime) -> Transaction | None:
     outer = CURRENT.get()
     if outer is None or outer._runtime is not runtime or outer.outcome == "committed":
         return None
+
     # A thread or a response body that outlives its transaction must not commit a part of the work separately.
     outer._check_active("a nested transaction")
     return outer
@@ -138,9 +149,8 @@ def single_attempt(runtime: Runtime, name: str, options: Options) -> Scope:
     labels = _labels(options)
 
     def begin() -> Transaction:
-        return Initiator(
-            runtime, name, Span.start("transaction", options.get("traceparent"), name=name), labels, options
-        )
+        span = Span.start("transaction", options.get("traceparent"), name=name)
+        return Initiator(runtime, name, span, labels, options)
 
     return Scope(runtime, begin, _enclosing(runtime))
 
@@ -164,28 +174,34 @@ class Attempts:
         return self
 
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        outcome = "rolled_back"
         if self._last:
             self._span.set(xid=self._last.xid)
-        self._span.end((self._last.outcome or "unknown") if self._last else "rolled_back", error)
+            outcome = self._last.outcome or "unknown"
+        self._span.end(outcome, error)
 
     def next(self) -> Scope:
         return Scope(self._runtime, self._begin, self._outer)
 
     def _begin(self) -> Transaction:
+        # All later attempts refer to the first.
         if self._last and not self._retry_of:
             self._retry_of = [f"retry_of={self._last.xid}"]
+
         span = self._span.child("attempt", name=self._name)
-        self._last = None
+        self._last = None  # remains if the attempt cannot begin
         self._last = Initiator(self._runtime, self._name, span, self._labels + self._retry_of, self._options)
         return self._last
 
     def delay(self, error: Error) -> float:
         """Returns the backoff before the next attempt, or raises the error if there must be none."""
         self._left -= 1
+
         # An attempt that could not begin has already waited for its whole timeout.
         rolled_back = self._last is not None and self._last.outcome == error.outcome == "rolled_back"
         if self._left <= 0 or not error.retryable or not rolled_back:
             raise error
+
         log.info("retrying '%s' after %s", self._name, error)
         return next(self._delays)
 
@@ -196,6 +212,7 @@ def serve(runtime: Runtime, name: str, headers: Mapping[str, str]) -> Scope:
     def join() -> Transaction:
         runtime.check_open()
         reject_in_local("a served call")
+
         if "tx_xid" in headers and "vow-context" not in headers:
             raise fail("registered_unsupported", name)
         try:
@@ -205,9 +222,12 @@ def serve(runtime: Runtime, name: str, headers: Mapping[str, str]) -> Scope:
         xid = Xid.parse(text)
         if xid.registered:
             raise fail("registered_unsupported", name)
-        session = runtime.coordinator.require(name, min(xid.timeout_s, 10))
+
+        # The session identifies the cluster, and converts the xid's deadline to the local clock.
+        session = runtime.coordinator.require(name, min(xid.timeout_s, _MAX_SESSION_WAIT))
         if xid.cluster_id != session.cluster_id:
             raise verdict_error(name, {"verdict": "wrong_cluster"}, "rolled_back")
+
         span = Span.start("serve", headers.get("traceparent"), name=name)
         return Participant(runtime, session, name, xid, path, span)
 
@@ -220,8 +240,12 @@ class ErrorResponse(Exception):
 
 def response_error(transaction: Transaction, status: int, relayed: list[str]) -> BaseException | None:
     """Returns the error with which a response ends the transaction. `relayed` has its vow-branches headers."""
+    # A framework turns an exception into the status 500, and that exception may be retryable.
+    if status == HTTPStatus.INTERNAL_SERVER_ERROR and transaction._failure:
+        return transaction._failure
     if not 200 <= status < 300:
-        return (status == 500 and transaction._failure) or ErrorResponse()
+        return ErrorResponse()
+
     try:
         for header in relayed:  # a proxy's own header replaces these, so it must include their branches
             transaction.call().complete({"vow-branches": header})
@@ -255,6 +279,7 @@ def problem_response(error: Error) -> tuple[HTTPStatus, list[tuple[str, str]], b
     else:
         status = HTTPStatus.INTERNAL_SERVER_ERROR
         log.error("a served call failed: %s", error)
+
     problem = {
         "status": status.value,
         "title": status.phrase,

@@ -16,10 +16,12 @@ from typing import Any
 
 from ._errors import fail, misuse
 from ._http import Channel, Reply
-from ._names import Xid
+from ._names import MAX_SEQUENCE, Xid
 from ._threads import backoff, log, spawn
 
 _POLL_MS = 2000
+_FIRST_WARNING_DELAY = 2  # without a session
+_WARNING_INTERVAL = 30
 
 
 @dataclass(frozen=True)
@@ -75,28 +77,42 @@ class Session:
         timeout = self._coordinator.settings.call_timeout + _POLL_MS / 1000
         path = f"/v1/sessions/{self.id}/poll"
         reply = self.channel.request("POST", path, {"wait_ms": _POLL_MS}, timeout, is_poll=True)
+
         if reply.code == "ok":
-            self._clock_offset_ms = max(self._clock_offset_ms, reply.body["clock_ms"] - time.monotonic() * 1000)
+            # The estimate of the leader's clock never goes back.
+            offset_ms = reply.body["clock_ms"] - time.monotonic() * 1000
+            self._clock_offset_ms = max(self._clock_offset_ms, offset_ms)
             self.known_epoch["epoch"] = reply.body["epoch"]
         return reply
 
     def new_xid(self, timeout: float) -> Xid | None:
         """Returns an unused xid, or None after replacing a session that has none left."""
         sequence = next(self._sequence)
-        if sequence >> 28:
+        if sequence > MAX_SEQUENCE:
             self._coordinator.replace(self)
             return None
-        now_ms = int(time.monotonic() * 1000 + self._clock_offset_ms)
-        timeout_s = max(1, math.ceil(min(timeout, self._opened["max_timeout_s"])))
-        epoch = self.known_epoch["epoch"]
-        return Xid(self.cluster_id, self._opened["term"], now_ms, timeout_s, epoch, int(self.id), sequence)
+
+        return Xid(
+            cluster_id=self.cluster_id,
+            term=self._opened["term"],
+            begin_ms=int(time.monotonic() * 1000 + self._clock_offset_ms),
+            timeout_s=max(1, math.ceil(min(timeout, self._opened["max_timeout_s"]))),
+            epoch=self.known_epoch["epoch"],
+            session=int(self.id),
+            sequence=sequence,
+        )
 
     def deadline(self, xid: Xid) -> float:
         """Returns the deadline of the transaction on the clock of time.monotonic()."""
         return (xid.deadline_ms - self._clock_offset_ms) / 1000
 
     def close(self) -> None:
-        self.channel.request("DELETE", f"/v1/sessions/{self.id}", None, 0.5)
+        self.channel.request("DELETE", f"/v1/sessions/{self.id}", None, timeout=0.5)
+
+
+def _usefulness(failure: Reply) -> tuple[bool, bool]:
+    """Ranks the failures to open a session. A denial or a rejection says more than an unreachable node."""
+    return failure.code == "denied", failure.code == "invalid"
 
 
 class Coordinator:
@@ -115,13 +131,16 @@ class Coordinator:
         self.current: Session | None = None
         self.closed = False
         self.last_failure = Reply("unsent", {"message": "no node has responded"})
+
         self._announce = announce
         self._on_session = on_session
         self._on_commands = on_commands
+
         self._endpoints = list(settings.endpoints)
         self.cluster_id = settings.cluster_id  # if 0, the first session pins it
         self._superseded: set[int] = set()
         self._known_epoch: dict[str, int] | None = None
+
         self._changed = threading.Condition()
         self._waiters = 0
         self._thread = threading.Thread(target=self._run, name="vow-session", daemon=True)
@@ -133,6 +152,7 @@ class Coordinator:
         """Returns the current session, or None if there is none within the timeout."""
         if session := self.current:
             return session
+
         with self._changed:
             self._waiters += 1
             try:
@@ -145,6 +165,7 @@ class Coordinator:
         """Returns the current session, or raises the reason for its absence."""
         if session := self.wait(timeout):
             return session
+
         self.check_open()
         key = "access_denied" if self.last_failure.code == "denied" else "no_coordinator"
         raise fail(key, name, self.last_failure.message)
@@ -160,13 +181,16 @@ class Coordinator:
             raise misuse("the client is closed", "call Client.close() only after all work has finished")
 
     def replace(self, session: Session | None, cause: Reply | None = None) -> None:
+        """Ends the session if it is still the current one. `cause` is the failure of its node, if any."""
         with self._changed:
             if session is None or self.current is not session:
                 return
             self.current = None
             if cause:
                 self.last_failure = cause
+                # The node may be frozen, so it goes last.
                 self._endpoints.sort(key=lambda endpoint: endpoint == session.channel.endpoint)
+
         if cause:
             log.info("replacing the session at %s: %s", session.channel.endpoint, cause.message)
         session.channel.close()
@@ -179,41 +203,59 @@ class Coordinator:
         self._thread.join(timeout)
 
     def _run(self) -> None:
-        delays, next_warning = backoff(0.05, 1), time.monotonic() + 2
+        """Opens a session, polls it until it ends, and starts again."""
+        delays = backoff(0.05, 1)
+        next_warning = time.monotonic() + _FIRST_WARNING_DELAY
+
         while not self.closed:
             try:
-                if (session := self._open()) and self._serve(session):
-                    delays, next_warning = backoff(0.05, 1), time.monotonic() + 2
-                    continue
+                session = self._open()
+                worked = session is not None and self._serve(session)
             except Exception as error:  # such as an unreadable certificate
                 self.last_failure = Reply("unsent", {"message": repr(error)})
+                worked = False
+
+            if worked:
+                delays = backoff(0.05, 1)
+                next_warning = time.monotonic() + _FIRST_WARNING_DELAY
+                continue
+
             if time.monotonic() >= next_warning:
-                next_warning = time.monotonic() + 30
+                next_warning = time.monotonic() + _WARNING_INTERVAL
                 log.warning("cannot open a session with the Vow cluster: %s", self.last_failure.message)
-            resume = time.monotonic() + next(delays)
-            while not self.closed and (left := resume - time.monotonic()) > 0:
-                time.sleep(min(left, 0.1))
-                if self._waiters:
-                    break
+            self._back_off(next(delays))
+
+    def _back_off(self, delay: float) -> None:
+        """Sleeps for the delay, but for at most 100 ms while a caller waits for a session."""
+        resume = time.monotonic() + delay
+        while not self.closed and (left := resume - time.monotonic()) > 0:
+            time.sleep(min(left, 0.1))
+            if self._waiters:
+                break
 
     def _open(self) -> Session | None:
+        """Tries each endpoint, and returns the new current session, or None after setting `last_failure`."""
         tls = self.settings.load_tls()
         announced = self._announce()
         body = {"process": self.process, **announced}
         if self._known_epoch:
             body["known_epoch"] = self._known_epoch
+
         # Only the leader accepts the header, so the first round avoids the hop through a follower.
         attempts = [(endpoint, "Vow-Member: self\r\n") for endpoint in list(self._endpoints)]
         failures: list[Reply] = []
         for endpoint, header in attempts:
             if self.closed:
                 break
+
             channel = Channel(endpoint, tls, self.settings.token)
             started = time.monotonic()
             reply = channel.request("POST", "/v1/sessions", body, self.settings.call_timeout, header=header)
+
             if reply.code == "ok":
                 session = Session(self, channel, reply.body)
-                if not (problem := self._install(session, reply.body, announced, time.monotonic() - started)):
+                problem = self._install(session, reply.body, announced, time.monotonic() - started)
+                if not problem:
                     return session
                 session.close()
                 reply = Reply("invalid", {"message": f"{endpoint}: {problem}"})
@@ -221,9 +263,10 @@ class Coordinator:
                 attempts.append((endpoint, ""))
             elif reply.code == "lost":
                 reply.body["message"] += "; check that this is an HTTP port (7480 by default), not a Thrift port"
+
             channel.close()
             failures.append(reply)
-            self.last_failure = max(failures, key=lambda failure: (failure.code == "denied", failure.code == "invalid"))
+            self.last_failure = max(failures, key=_usefulness)
         return None
 
     def _install(self, session: Session, opened: dict[str, Any], announced: object, elapsed: float) -> str | None:
@@ -234,9 +277,13 @@ class Coordinator:
             return "the node has the state from before a restore"
         if elapsed > self.settings.call_timeout:
             return "the response was late"
+
+        # From now on, the client stays with this cluster and its history.
         self.cluster_id = session.cluster_id
         self._superseded.update(opened.get("superseded_incarnations", ()))
         self._known_epoch = session.known_epoch
+
+        # A registration during the request is unknown to the leader, and needs another session.
         with self._changed:
             if self.closed or announced != self._announce():
                 return "the client has changed"
@@ -256,9 +303,11 @@ class Coordinator:
             while session.is_current:
                 reply = session.poll()
                 if reply.code != "ok":
+                    # A poll that another thread has interrupted is no reason for a backoff.
                     worked = worked or not session.is_current
                     self.replace(session, reply)
                     break
+
                 worked = True
                 self._on_commands(session, reply.body.get("commands", []))
         finally:

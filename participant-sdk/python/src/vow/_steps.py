@@ -13,6 +13,7 @@ from ._names import Preparation, is_name, to_json
 T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any] | None)
 Result = tuple[str, dict[str, Any] | None]  # the outcome for the span, and the fields of the report, if any
+_MAX_OUTPUT_BYTES = 64 << 10
 _KEY: ContextVar[str] = ContextVar("vow.idempotency_key")
 
 
@@ -64,6 +65,7 @@ class Step:
             if action == "compensate_step":
                 self.compensate(preparation, task)
                 return "compensated", {"completed": True}
+
             if task["compensable"] and not self._compensate:
                 raise Refused(f"'{self.name}' has no compensation; make it the pivot, or set compensate to 'none'")
             return self.execute(preparation, task)
@@ -76,7 +78,7 @@ class Step:
 
     def execute(self, preparation: Preparation, task: dict[str, Any]) -> Result:
         output = self._execute(task.get("input"))
-        self._encode(output)
+        self._encode(output)  # fails unless the output can be reported
         return completed(output)
 
     def refuse(self, preparation: Preparation, reason: str) -> Result:
@@ -91,6 +93,7 @@ class Step:
         return self._compensate
 
     def _encode(self, output: object) -> bytes:
-        if len(encoded := to_json(output)) > 65536:
+        encoded = to_json(output)
+        if len(encoded) > _MAX_OUTPUT_BYTES:
             raise fail("output_too_long", self.name, len(encoded))
         return encoded

@@ -43,7 +43,9 @@ class Throttle(Generic[C]):
     def admit(self, link: Link[C], has_written: bool = True) -> Iterator[None]:
         """Guards a prepare or commit. One without a write needs no standby, so it counts only if it times out."""
         self._enter(link, has_written)
-        failure, counts = None, has_written
+        failure = None
+        counts = has_written
+
         try:
             yield
         except BaseException as error:
@@ -81,6 +83,7 @@ class Throttle(Generic[C]):
             now = time.monotonic()
             keeps_failing = self._has_timed_out or self._failures >= _MIN_FAILURES
             is_recent = now - self._active_at < _MAX_IDLE_TIME
+
             if keeps_failing and is_recent and now - self._failing_since >= _REPORT_DELAY:
                 return self._last_failure
             if self._in_flight and now - self._busy_since >= _REPORT_DELAY:
@@ -90,7 +93,8 @@ class Throttle(Generic[C]):
     def _enter(self, link: Link[C], has_written: bool) -> None:
         """Waits for the attempt's turn."""
         with self._changed:
-            if not self._changed.wait_for(lambda: not (self._has_timed_out and self._admitted), _TURN_TIMEOUT):
+            has_turn = self._changed.wait_for(lambda: not (self._has_timed_out and self._admitted), _TURN_TIMEOUT)
+            if not has_turn:
                 raise fail("transient", self._resource, "earlier commits have timed out; check the database's standbys")
             if self._has_timed_out:
                 self._admitted = link

@@ -33,6 +33,8 @@ if TYPE_CHECKING:
 CURRENT: ContextVar[Transaction | None] = ContextVar("vow.transaction", default=None)
 LOCAL: ContextVar[tuple[Work[Any], ...]] = ContextVar("vow.local_transactions", default=())
 _VERDICTS = {"committed", "rolled_back", "nothing_to_commit", "accepted", "open", *VERDICT_CODES}
+_RETRYABLE_STATUSES = (409, 429, 502, 503, 504)  # unless a problem in the body says otherwise
+_MAX_FLUSHES = 100
 _MAX_WAIT = 3600  # the coordinator rejects a longer wait
 
 
@@ -56,8 +58,11 @@ def reject_in_local(what: str) -> None:
 
 def flush_all(flush: Callable[[], bool]) -> None:
     """Repeats `flush` until it finds no changes, because the hooks of one flush may make further changes."""
-    if all(flush() for _ in range(100)):
-        raise misuse("a session still has changes after 100 flushes", "check its flush hooks for a cycle")
+    for _ in range(_MAX_FLUSHES):
+        had_changes = flush()
+        if not had_changes:
+            return
+    raise misuse(f"a session still has changes after {_MAX_FLUSHES} flushes", "check its flush hooks for a cycle")
 
 
 class Branch:
@@ -82,6 +87,7 @@ class Call:
         header = next((value for name, value in headers.items() if name.lower() == "vow-branches"), None)
         if header is None:
             raise fail("bad_response", "the header vow-branches is missing")
+
         try:
             self._transaction._remote.extend(parse_branches(header))
         except ValueError as error:
@@ -93,13 +99,18 @@ class Call:
         problem: Any = None
         with contextlib.suppress(ValueError):
             problem = json.loads(body)
-        problem = problem if isinstance(problem, dict) else {}
-        retryable = problem.get("retryable", status in (409, 429, 502, 503, 504)) is True
+        if not isinstance(problem, dict):
+            problem = {}
+
+        retryable = problem.get("retryable", status in _RETRYABLE_STATUSES) is True
         remedy = "the transaction is rolled back" if retryable else "check the request and the service's log"
         detail = "".join(f": {problem[key]}" for key in ("code", "detail") if problem.get(key))
+
         error = fail("service_failed", target, f"status {status}", detail, problem.get("remedy") or remedy)
         error = cast(ServiceError, error)
-        error.status, error.body, error.retryable = status, body, retryable
+        error.status = status
+        error.body = body
+        error.retryable = retryable
         return error
 
 
@@ -114,12 +125,14 @@ class Transaction:
         self.xid = str(xid)
         self.outcome: Outcome | None = None
         self.response_headers: dict[str, str] = {}
+
         self._runtime = runtime
         self._session = session
         self._deadline = session.deadline(xid)
         self._deadline_ms = xid.deadline_ms
         self._path = path
         self._span = span
+
         self._mutex = threading.RLock()  # held while a branch is added
         self._branches: list[Branch] = []
         self._remote: list[tuple[str, int]] = []
@@ -127,11 +140,13 @@ class Transaction:
         self._incomplete: set[Call] = set()
         self._calls = itertools.count()
         self._tries = itertools.count()
+
         self._has_called = False
         self._active = True
         self._failure: BaseException | None = None  # prevents the commit even if the application catches it
         self._cancelled_until = math.inf
         self._voted = False
+
         span.set(xid=self.xid)
 
     @property
@@ -160,11 +175,15 @@ class Transaction:
             raise misuse(
                 "a called service cannot start a saga in its caller's transaction", "start it in the initiator"
             )
+
         request = json.loads(to_json(new_saga(saga, input, labels, timeout)))  # the caller may change its objects
+
         with self._mutex:
             self._check_active("start_saga()")
             check_size([*self._sagas, request])
             self._sagas.append(request)
+
+            # The first saga has the xid as its ID, and the others add their index.
             return self.xid if len(self._sagas) == 1 else f"{self.xid}.{len(self._sagas) - 1}"
 
     def _check_active(self, what: str) -> None:
@@ -186,6 +205,7 @@ class Transaction:
         """Commits or votes, or rolls back after `error`. Returns the error for the caller, if any."""
         if self._runtime.inherited:
             return error or fail("used_after_fork")
+
         try:
             if error is None:
                 try:
@@ -193,50 +213,70 @@ class Transaction:
                     self._vote()
                 except BaseException as raised:
                     error = raised
+
+            # After a vote, only a verdict finishes the branches. Without one, they stay prepared.
             if error is not None and not self._voted:
                 error = self._abort(error)
             elif self.outcome != "unknown":
                 self._finish("commit" if self.outcome == "committed" else "rollback")
         finally:
             self._release()
+
         if isinstance(error, Error) and not error.xid:
             error.xid = self.xid
         self._failure = error
+
         try:
             self._ended(error)
         finally:
-            self._span.end("prepared" if self.response_headers else self.outcome or "unknown", error)
+            outcome = "prepared" if self.response_headers else self.outcome
+            self._span.end(outcome or "unknown", error)
         return error
 
     def _flush(self) -> bool:
+        """Flushes all branches, and returns true if any had buffered changes."""
         if self._failure:
             raise self._failure
-        return sum(branch.work.flush() for branch in self._branches if branch.work) > 0
+
+        changed = False
+        for branch in self._branches:
+            if branch.work:
+                changed |= branch.work.flush()
+        return changed
 
     def _prepare(self) -> None:
+        """Rejects further work, and prepares the xa branches. Raises an error if the transaction must not vote."""
         with self._mutex:
             flush_all(self._flush)
             self._active = False
         if self._incomplete:
             raise fail("incomplete_call", self.name)
+
         for branch in self._branches:
             if branch.work:
-                branch.work.revoke()
-                if self.time_left <= 0:
-                    raise fail("deadline_passed", branch.database.name, "prepare")
-                span = self._span.child("prepare", xid=self.xid, resource=branch.database.name)
-                work, branch.work = branch.work, None
-                try:
-                    work.prepare(branch.preparation)
-                    branch.prepared = True
-                finally:
-                    span.end("prepared" if branch.prepared else "failed")
+                self._prepare_branch(branch, branch.work)
+
+        # No vote has been sent yet, so a cancellation can still roll back.
         if self._cancelled_until != math.inf:
             raise fail("stopped", self.name)
+
+    def _prepare_branch(self, branch: Branch, work: Work[Any]) -> None:
+        work.revoke()
+        if self.time_left <= 0:
+            raise fail("deadline_passed", branch.database.name, "prepare")
+
+        span = self._span.child("prepare", xid=self.xid, resource=branch.database.name)
+        branch.work = None  # the prepare gives up the connection, even if it fails
+        try:
+            work.prepare(branch.preparation)
+            branch.prepared = True
+        finally:
+            span.end("prepared" if branch.prepared else "failed")
 
     def _vote(self) -> None:
         self.outcome = "unknown"
         self._voted = True
+
         try:
             self._decide()
         except Error:
@@ -256,25 +296,33 @@ class Transaction:
         """Runs after all branches are finished or released."""
 
     def _abort(self, error: BaseException) -> BaseException:
+        """Rolls back all branches before the vote, and returns the error for the caller."""
         self.outcome = "rolled_back"
         with self._mutex:
             self._active = False
+
         for branch in self._branches:
             if branch.work:
-                work, branch.work = branch.work, None
+                work = branch.work
+                branch.work = None
                 work.roll_back(branch.preparation, error)
         self._finish("rollback")
+
+        # A transient error of a driver becomes one that allows a retry.
         for branch in self._branches:
             if transient := branch.database._as_transient(self.name, error):
                 return transient
         return error
 
     def _finish(self, action: str) -> None:
+        """Commits or rolls back the prepared branches. A failure leaves its branch to commands and recovery."""
         CURRENT.set(None)  # a tcc callback runs outside the transaction, as it does for a command
+
         # The xa branches come first, because a tcc callback may need their locks.
         for branch in sorted(self._branches, key=lambda branch: branch.preparation.is_barrier):
             if not branch.prepared:
                 continue
+
             with self._span.child("phase_two", xid=self.xid, resource=branch.database.name) as span:
                 try:
                     branch.database._finish(branch.preparation, action)
@@ -283,6 +331,7 @@ class Transaction:
                     log.warning("%s of %s failed, and will be retried: %s", action, branch.preparation, error)
                     continue
                 span.end("committed" if action == "commit" else "rolled_back")
+
             branch.prepared = False
             if self._voted:
                 self._runtime.finished(branch.preparation, action)
@@ -295,7 +344,9 @@ class Transaction:
             self._runtime.release(branch.preparation)
 
     def _preparations(self) -> list[tuple[str, int]]:
-        return list(dict.fromkeys([branch.preparation[1:] for branch in self._branches] + self._remote))
+        """Returns the name and nonce of the own and the remote branches, without duplicates."""
+        own = [(branch.preparation.branch, branch.preparation.nonce) for branch in self._branches]
+        return list(dict.fromkeys(own + self._remote))
 
     def _vote_of(self, branch: Branch, session: Session) -> dict[str, Any]:
         _, name, nonce = branch.preparation
@@ -306,11 +357,13 @@ class Transaction:
         """Repeats a request until it has a verdict. Raises VOW-2008 if there is none in time."""
         coordinator = self._runtime.coordinator
         cause = None
+
         while True:
             if session := coordinator.wait(0.1):
                 reply = session.request("POST", f"/v1/transactions/{self.xid}/{operation}", body(session))
                 if reply.code in ("invalid", "denied", "overloaded"):
                     return {"verdict": reply.code, "message": reply.message}
+
                 verdict = reply.body.get("verdict") if reply.code == "ok" else None
                 if verdict in _VERDICTS:
                     return reply.body
@@ -318,13 +371,15 @@ class Transaction:
                     coordinator.replace(session)
                 cause = verdict or reply.message
                 time.sleep(0.02)
+
             if time.monotonic() >= min(until, self._cancelled_until) or coordinator.closed:
                 raise fail("in_doubt", self.name, cause or coordinator.last_failure.message)
 
 
 class Initiator(Transaction):
     def __init__(self, runtime: Runtime, name: str, span: Span, labels: list[str], options: Options) -> None:
-        xid, timeout = None, options.get("timeout", 60)
+        xid = None
+        timeout = options.get("timeout", 60)
         try:
             runtime.check_open()
             while xid is None:
@@ -333,15 +388,22 @@ class Initiator(Transaction):
         except BaseException as error:
             span.end("rolled_back", error)
             raise
-        super().__init__(runtime, session, name, xid, 0, span)
+
+        super().__init__(runtime, session, name, xid, path=0, span=span)
         self._outcome_timeout = options.get("outcome_timeout", 30)
         self._completion_timeout = min(options.get("completion_timeout", 5), _MAX_WAIT)
+
         self._description: dict[str, Any] = {"name": name.encode(errors="replace")[:64].decode(errors="ignore")}
-        self._description.update(span.traceparent(), **({"labels": labels} if labels else {}))
+        self._description.update(span.traceparent())
+        if labels:
+            self._description["labels"] = labels
 
     def _commit_request(self) -> dict[str, Any]:
         preparations = [{"branch": branch, "nonce": nonce} for branch, nonce in self._preparations()]
-        return {"preparations": preparations, **self._description, **({"sagas": self._sagas} if self._sagas else {})}
+        request = {"preparations": preparations, **self._description}
+        if self._sagas:
+            request["sagas"] = self._sagas
+        return request
 
     def _decide(self) -> None:
         if not (self._branches or self._remote or self._sagas):
@@ -355,37 +417,55 @@ class Initiator(Transaction):
         span = self._span.child("decision", xid=self.xid)
         try:
             response = self._request("commit", body, self._deadline + self._outcome_timeout)
-            if response["verdict"] in ("committed", "nothing_to_commit"):
-                self.outcome = "committed"
-                return
-            # Another verdict rejects only this request. An earlier one, whose response was lost, may have committed.
-            verdict = response["verdict"]
-            if verdict != "rolled_back":
-                verdict = self._request_rollback(f"the commit was rejected as {verdict}")
-            if verdict in ("committed", "rolled_back"):
-                self.outcome = cast(Outcome, verdict)
-            if response.get("reason") in ("leader_changed", "unknown_session", "session_retired"):
-                self._runtime.coordinator.replace(self._session)
-            if self.outcome != "committed":
-                raise verdict_error(self.name, response, self.outcome or "unknown")
+            self._resolve_outcome(response)
         finally:
             span.end(self.outcome or "unknown")
+
+    def _resolve_outcome(self, response: dict[str, Any]) -> None:
+        """Sets `outcome` from the response to the commit request, and raises an error unless it is "committed"."""
+        verdict = response["verdict"]
+        if verdict in ("committed", "nothing_to_commit"):
+            self.outcome = "committed"
+            return
+
+        # Another verdict rejects only this request. An earlier one without a response may have committed.
+        if verdict != "rolled_back":
+            verdict = self._request_rollback(f"the commit was rejected as {verdict}")
+        if verdict in ("committed", "rolled_back"):
+            self.outcome = cast(Outcome, verdict)
+
+        # Further xids of this session would fail for the same reason.
+        if response.get("reason") in ("leader_changed", "unknown_session", "session_retired"):
+            self._runtime.coordinator.replace(self._session)
+        if self.outcome != "committed":
+            raise verdict_error(self.name, response, self.outcome or "unknown")
 
     def _request_rollback(self, reason: str) -> str:
         until = time.monotonic() + self._runtime.coordinator.settings.call_timeout
         try:
-            return str(self._request("rollback", lambda _: {**self._description, "reason": reason}, until)["verdict"])
+            response = self._request("rollback", lambda _: {**self._description, "reason": reason}, until)
+            return str(response["verdict"])
         except Error:
             return "unknown"
 
     def _ended(self, error: BaseException | None) -> None:
         if error is not None:
+            # The called services may have voted, and would otherwise hold their locks until the deadline.
             if self._has_called and not self._voted:
                 self._request_rollback(describe(error))
-        elif self._completion_timeout > 0 and (self._remote or any(branch.prepared for branch in self._branches)):
-            path, wait_ms = f"/v1/transactions/{self.xid}/commit", math.ceil(self._completion_timeout * 1000)
-            body = {**self._commit_request(), "wait_finished_ms": wait_ms}
-            self._runtime.coordinator.request("POST", path, body, min(self._completion_timeout, 2), wait_ms)
+            return
+
+        # The caller must be able to read its own writes.
+        has_unfinished = self._remote or any(branch.prepared for branch in self._branches)
+        if has_unfinished and self._completion_timeout > 0:
+            self._await_completion()
+
+    def _await_completion(self) -> None:
+        """Repeats the commit request, which the leader now holds until all branches are finished."""
+        wait_ms = math.ceil(self._completion_timeout * 1000)
+        path = f"/v1/transactions/{self.xid}/commit"
+        body = {**self._commit_request(), "wait_finished_ms": wait_ms}
+        self._runtime.coordinator.request("POST", path, body, min(self._completion_timeout, 2), wait_ms)
 
 
 class Participant(Transaction):
@@ -399,4 +479,5 @@ class Participant(Transaction):
                 self.outcome = "rolled_back"
             if response["verdict"] != "accepted":
                 raise verdict_error(self.name, response, self.outcome or "unknown")
+
         self.response_headers["vow-branches"] = format_branches(self._preparations())

@@ -49,7 +49,9 @@ class Work(Generic[C]):
         """Executes a statement of the application, unless its handle is revoked."""
         with self._mutex:
             if self.revoked:
-                raise self.failure if self.failure and not self.closed else fail("transaction_finished", "a connection")
+                if self.failure and not self.closed:
+                    raise self.failure
+                raise fail("transaction_finished", "a connection")
 
             self._check_deadline()
             try:
@@ -129,8 +131,10 @@ class Work(Generic[C]):
             self.close(reuse=prepared)
 
     def roll_back(self, preparation: Preparation | None, cause: BaseException) -> None:
+        """Gives up the connection. It is reused only after a successful rollback; otherwise closing it rolls back."""
         is_read_only = self.link.classify(cause.__cause__ or cause) == "read_only"
         clean = False
+
         try:
             self.revoke()
             if isinstance(cause, Exception) and not is_read_only and not self.pool.pools.inherited:
@@ -139,7 +143,7 @@ class Work(Generic[C]):
                     self.link.roll_back(preparation)
                     clean = True
         finally:
-            self.close(clean)
+            self.close(reuse=clean)
 
     def close(self, reuse: bool) -> None:
         """Returns the connection to the pool, or closes it, which rolls back unprepared work."""

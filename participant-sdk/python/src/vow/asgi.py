@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, MutableMapping
+from collections.abc import Awaitable, Callable, Iterable, MutableMapping
 from typing import Any
 
 from ._client import Client
@@ -18,10 +18,19 @@ Send = Callable[[Message], Awaitable[None]]
 _HEADERS = (b"vow-context", b"tx_xid", b"traceparent")
 
 
+def _vow_headers(scope: Message) -> dict[str, str]:
+    """Returns the headers of an HTTP request that concern its transaction."""
+    received = scope["headers"] if scope["type"] == "http" else ()
+    return {name.lower().decode(): value.decode("latin-1") for name, value in received if name.lower() in _HEADERS}
+
+
+def _encode(headers: Iterable[tuple[str, str]]) -> list[tuple[bytes, bytes]]:
+    return [(name.encode(), value.encode()) for name, value in headers]
+
+
 async def _send_problem(send: Send, error: Error) -> None:
     status, headers, body = problem_response(error)
-    encoded = [(name.encode(), value.encode()) for name, value in headers]
-    await send({"type": "http.response.start", "status": status.value, "headers": encoded})
+    await send({"type": "http.response.start", "status": status.value, "headers": _encode(headers)})
     await send({"type": "http.response.body", "body": body})
 
 
@@ -37,10 +46,7 @@ class VowMiddleware:
         observe_frameworks()
 
     async def __call__(self, scope: Message, receive: Receive, send: Send) -> None:
-        received = scope["headers"] if scope["type"] == "http" else ()
-        headers = {
-            name.lower().decode(): value.decode("latin-1") for name, value in received if name.lower() in _HEADERS
-        }
+        headers = _vow_headers(scope)
         if "vow-context" not in headers and "tx_xid" not in headers:
             # Uvicorn can start a request in the context of an earlier one on the same connection.
             token = CURRENT.set(None)
@@ -48,8 +54,10 @@ class VowMiddleware:
                 return await self.app(scope, receive, send)
             finally:
                 CURRENT.reset(token)
+
         call = self.client.serve(f"{scope['method']} {scope['path']}", headers)
-        started = replaced = False
+        started = False
+        replaced = False  # the application's response, by an error
 
         async def send_after_vote(message: Message) -> None:
             nonlocal started, replaced
@@ -62,9 +70,12 @@ class VowMiddleware:
                 except Error as raised:
                     replaced = True
                     await _send_problem(send, raised)
-                added = [(name.encode(), value.encode()) for name, value in call.transaction.response_headers.items()]
+
+                # This service's header includes the relayed branches.
+                added = _encode(call.transaction.response_headers.items())
                 kept = [header for header in given if header[0].lower() != b"vow-branches"]
                 message = {**message, "headers": kept + added}
+
             if not replaced:
                 await send(message)
 

@@ -25,14 +25,14 @@ def _calling(transaction: Transaction, request: httpx.Request) -> Iterator[tuple
     for name, value in call.headers.items():
         if name != "traceparent" or name not in headers:
             headers[name] = value
+
     left = max(transaction.time_left, 0.001)
     timeouts = {name: min(value or left, left) for name, value in request.extensions.get("timeout", {}).items()}
     extensions = {**request.extensions, "timeout": timeouts}
+    outgoing = httpx.Request(request.method, request.url, headers=headers, stream=request.stream, extensions=extensions)
+
     try:
-        yield (
-            call,
-            httpx.Request(request.method, request.url, headers=headers, stream=request.stream, extensions=extensions),
-        )
+        yield call, outgoing
     except httpx.TransportError as error:
         raise fail("service_unreachable", _target(request), 1, repr(error)) from error
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from urllib.parse import unquote, urlsplit
 
 import pymysql
-from pymysql.constants import CLIENT
+from pymysql.constants import CLIENT, CR, ER
 from pymysql.cursors import Cursor
 
 from ._catalog import ERRORS
@@ -27,9 +27,9 @@ if TYPE_CHECKING:
 else:
     Connection = pymysql.Connection
 
-_FORMAT_ID = 7761783
+_FORMAT_ID = 7761783  # distinguishes Vow's branches from other XA transactions
 _ERRORS = {number: key for key, entry in ERRORS.items() for number in entry.mysql_numbers}
-_FAULTS: dict[str, Fault] = {_ERRORS[2013]: "lost", _ERRORS[1290]: "read_only"}
+_FAULTS: dict[str, Fault] = {_ERRORS[CR.CR_SERVER_LOST]: "lost", _ERRORS[ER.OPTION_PREVENTS_STATEMENT]: "read_only"}
 # The errors of a prepare or commit in the SQLSTATE classes 23, 25, 40 and XA. PyMySQL 1.1 drops the SQLSTATE.
 _APPLICATION_ERRORS = {1048, 1062, 1792, 1213, 3101, *range(1397, 1403), 1440, 1613, 1614}
 _SETTINGS = ("version", "wsrep_on", "read_only", "super_read_only", "innodb_flush_log_at_trx_commit")
@@ -52,20 +52,23 @@ def _xa(preparation: Preparation) -> str:
 
 def _number(error: BaseException) -> int:
     if isinstance(error, pymysql.InterfaceError):  # the connection is closed
-        return 2006
+        return CR.CR_SERVER_GONE_ERROR
     return error.args[0] if error.args and isinstance(error.args[0], int) else -1
 
 
 def _translate(error: Exception, operation: str) -> Error:
     number = _number(error)
-    return fail(_ERRORS.get(number, "mysql.error.other"), operation, number, error.args[-1] if error.args else "")
+    message = error.args[-1] if error.args else ""
+    return fail(_ERRORS.get(number, "mysql.error.other"), operation, number, message)
 
 
 def _setting_errors(database: str, settings: Mapping[str, str]) -> Iterator[Error]:
     version = settings["version"]
     numbers = [int(number) for number in re.findall("[0-9]+", version)[:3]]
-    if numbers < ([10, 5] if "MariaDB" in version else [5, 7, 7]):
+    oldest = [10, 5] if "MariaDB" in version else [5, 7, 7]
+    if numbers < oldest:
         yield fail("mysql.too_old", database, version)
+
     if settings.get("wsrep_on") == "ON":
         yield fail("mysql.galera", database)
     if settings["read_only"] != "OFF" or settings.get("super_read_only") == "ON":
@@ -83,7 +86,7 @@ class _Handle(Handle, Connection):  # type: ignore[misc]
 
     def connect(self, sock: object = None) -> None:
         """Rejects the reconnection of ping(), because the new session would be outside the transaction."""
-        raise pymysql.OperationalError(2006, "cannot reconnect during a transaction")
+        raise pymysql.OperationalError(CR.CR_SERVER_GONE_ERROR, "cannot reconnect during a transaction")
 
 
 class _Link(Link[Connection]):
@@ -101,7 +104,8 @@ class _Link(Link[Connection]):
         self._database: str = options["database"]
         self._schema = "`" + self._database.replace("`", "``") + "`"
 
-        # PyMySQL's connect_timeout does not cover the handshake, for which a frozen server would keep it waiting.
+        # PyMySQL's connect_timeout does not cover the handshake, for which a frozen server would keep it
+        # waiting.
         timeout = options.get("connect_timeout", REQUEST_TIMEOUT)
         try:
             self.connection = Connection(**{**options, "connect_timeout": timeout, "read_timeout": timeout})
@@ -113,9 +117,11 @@ class _Link(Link[Connection]):
     def set_up(self, is_control: bool, require_writable: bool) -> None:
         self._is_control = is_control
         seconds = 2 if is_control else max(1, math.ceil(self.lock_timeout))
+
         try:
             if require_writable:
                 self.check_writable()
+
             variables = self._variables("SESSION", ("version", "xa_detach_on_prepare"))
             self.query(
                 f"SET SESSION autocommit = {int(is_control)}, innodb_lock_wait_timeout = {seconds}, "
@@ -130,7 +136,7 @@ class _Link(Link[Connection]):
 
     def check_writable(self) -> None:
         if not self.query("SELECT NOT @@global.read_only LIMIT 1")[0][0]:
-            raise pymysql.OperationalError(1290, "read_only is on")
+            raise pymysql.OperationalError(ER.OPTION_PREVENTS_STATEMENT, "read_only is on")
 
     def is_reusable(self) -> bool:
         # If the application has turned autocommit on, the next barrier row would commit without its work.
@@ -141,12 +147,18 @@ class _Link(Link[Connection]):
 
     def findings(self) -> Iterator[Error]:
         yield from _setting_errors(self._database, self._variables("GLOBAL", _SETTINGS))
-        if self.query("SELECT CONNECTION_ID() LIMIT 1")[0][0] % 2**32 != self.connection.thread_id():  # type: ignore[no-untyped-call]
+
+        # A proxy announces a connection ID of its own in the handshake.
+        server_id = self.query("SELECT CONNECTION_ID() LIMIT 1")[0][0]
+        if server_id % 2**32 != self.connection.thread_id():  # type: ignore[no-untyped-call]
             yield fail("mysql.proxy", self._database)
+
         try:
             self.list_prepared()
         except pymysql.MySQLError as error:
             yield fail("mysql.cannot_recover", self._database, error)
+
+        # The lookup rejects a table with the wrong engine.
         for table in _TABLES:
             self.find_table(table)
 
@@ -155,13 +167,15 @@ class _Link(Link[Connection]):
         key = _ERRORS.get(_number(error)) if isinstance(error, pymysql.MySQLError) else None
         if key is None or not ERRORS[key].retryable:
             return None
-        return "lock_timeout" if _number(error) == 1205 else _FAULTS.get(key, "conflict")
+        if _number(error) == ER.LOCK_WAIT_TIMEOUT:
+            return "lock_timeout"
+        return _FAULTS.get(key, "conflict")
 
     def is_application_error(self, error: BaseException) -> bool:
         return _number(error) in _APPLICATION_ERRORS
 
     def is_missing_table(self, error: Exception) -> bool:
-        return _number(error) == 1146
+        return _number(error) == ER.NO_SUCH_TABLE
 
     def translate(self, error: Exception, operation: str, branch: str | None = None) -> Error:
         return _translate(error, operation)
@@ -173,7 +187,8 @@ class _Link(Link[Connection]):
 
     def write(self, sql: str, *parameters: object) -> bool:
         cursor = Cursor(self.connection)
-        return cursor.execute(sql, parameters) > 0 and not cursor.lastrowid
+        count = cursor.execute(sql, parameters)
+        return count > 0 and not cursor.lastrowid  # ON_CONFLICT sets the ID if the row exists
 
     def _send(self, operation: str, statement: str) -> None:
         try:
@@ -204,7 +219,7 @@ class _Link(Link[Connection]):
         try:
             self.query("RELEASE SAVEPOINT vow_work")
         except pymysql.MySQLError as error:
-            if _number(error) == 1305:
+            if _number(error) == ER.SP_DOES_NOT_EXIST:
                 raise fail("mysql.ended_by_application", branch=branch) from error
             raise _translate(error, "checking the local transaction") from error
 
@@ -218,7 +233,8 @@ class _Link(Link[Connection]):
         if preparation is None:
             self._send("ROLLBACK", "ROLLBACK AND NO CHAIN NO RELEASE")
             return
-        with contextlib.suppress(pymysql.MySQLError):
+
+        with contextlib.suppress(pymysql.MySQLError):  # XA END fails after a deadlock
             self.query(f"XA END {_xa(preparation)}")
         self._send("XA ROLLBACK", f"XA ROLLBACK {_xa(preparation)}")
 
@@ -239,11 +255,13 @@ class _Link(Link[Connection]):
             number = _number(error)
             if sent and self.classify(error) == "lost":
                 raise fail("mysql.prepare_in_doubt", error, name=preparation) from error
-            if number == 1062:
+
+            # The marker exists already, the server has rolled the branch back, or the session has left it.
+            if number == ER.DUP_ENTRY:
                 raise fail("duplicate_branch", branch=preparation.branch) from error
             if "ROLLBACK ONLY" in str(error):
-                raise fail(_ERRORS[1402], "XA PREPARE", number, error) from error
-            if number in (1048, 1397, 1399):
+                raise fail(_ERRORS[ER.XA_RBROLLBACK], "XA PREPARE", number, error) from error
+            if number in (ER.BAD_NULL_ERROR, ER.XAER_NOTA, ER.XAER_RMFAIL):
                 raise fail("mysql.session_left_branch", "XA PREPARE", number, error, name=preparation) from error
             raise _translate(error, f"XA PREPARE of {preparation}") from error
 
@@ -254,7 +272,7 @@ class _Link(Link[Connection]):
         try:
             self.query(f"XA {action.upper()} {_xa(preparation)}")
         except pymysql.MySQLError as error:
-            if _number(error) in (1397, 1402):
+            if _number(error) in (ER.XAER_NOTA, ER.XA_RBROLLBACK):
                 return False
             raise self.phase_two_error(error, preparation, action) from error
         return True
@@ -310,8 +328,10 @@ class MySQL(Database[Connection]):
         if parts.query or not options.get("database"):
             remedy = "use mysql://USER:PASSWORD@HOST:PORT/DATABASE, and pass other options as keyword arguments"
             raise misuse(f"the URL of {name} has a query or no database", remedy)
+
         # SQLAlchemy needs the number of matched rows, not of changed ones.
         options.update(autocommit=True, client_flag=options.get("client_flag", 0) | CLIENT.FOUND_ROWS)
+
         self._ignored_findings = ignored_findings
         super().__init__(client, name, lambda: _Link(options, lock_timeout), max_connections, pool_timeout)
 

@@ -33,11 +33,25 @@ _CONTROL_SETTINGS = (
 )
 # Makes the transaction wait for synchronous standbys, and report a cancelled wait.
 _DURABLE = "set local synchronous_commit = {}; set local client_min_messages = warning"
-# PREPARE TRANSACTION and COMMIT roll back a failed transaction without an error. These statements fail instead.
+# PREPARE TRANSACTION and COMMIT roll back a failed transaction without an error. These statements fail
+# instead.
 _CHECK = "set constraints all immediate; set local session authorization default; set local role to default"
 # The setting is empty, and the cast fails, if the application has ended the transaction.
 _NONCE = "pg_catalog.current_setting('vow.nonce')::bigint"
+# Connection exceptions, terminated sessions, an unknown completion, and the timeout of an idle transaction.
 _LOST = ("08", "57P", "40003", "25P03")
+_FEATURE_NOT_SUPPORTED = "0A000"
+_INVALID_TEXT = "22P02"
+_UNIQUE_VIOLATION = "23505"
+_READ_ONLY_TRANSACTION = "25006"
+_TRANSACTION_ROLLBACK = "40"  # a class
+_INSUFFICIENT_PRIVILEGE = "42501"
+_UNDEFINED_OBJECT = "42704"
+_UNDEFINED_TABLE = "42P01"
+_OUT_OF_MEMORY = "53200"
+_WRONG_OBJECT_STATE = "55000"
+_LOCK_NOT_AVAILABLE = "55P03"
+_PHASE_TWO_ERRORS = {_INSUFFICIENT_PRIVILEGE: "not_permitted", _FEATURE_NOT_SUPPORTED: "wrong_database"}
 _TABLES = {
     "vow_branch": """create table if not exists vow_branch (xid text collate "C" not null, branch text not null,
       nonce bigint not null, kind text not null, action text not null, state text not null, payload bytea,
@@ -61,6 +75,8 @@ _UNPREPARABLE = {
 
 def _check_settings(row: Sequence[str], allow_non_durable: bool) -> None:
     version, max_prepared, max_connections, fsync, full_page_writes, is_standby, is_read_only, can_list = row
+
+    # One error lists all problems with their remedies, so that a single restart can fix them.
     problems = {}
     if max_prepared == "0":
         problems["max_prepared_transactions is 0: prepared transactions are disabled"] = (
@@ -70,12 +86,14 @@ def _check_settings(row: Sequence[str], allow_non_durable: bool) -> None:
         problems["this role cannot read pg_prepared_xacts: branches cannot be recovered after a crash"] = (
             "run: grant select on pg_catalog.pg_prepared_xacts to the connecting role"
         )
+
     for name, value, risk in (("fsync", fsync, ""), ("full_page_writes", full_page_writes, "cause torn pages and ")):
         if value != "on" and not allow_non_durable:
             problems[f"{name} is off: a power failure can {risk}lose prepared transactions"] = (
                 f"run: alter system set {name} = on; select pg_reload_conf(); "
                 "or, for tests, allow it with allow_non_durable=True"
             )
+
     if int(version) < 120000:
         problems[f"the server's version is {int(version) // 10000}, but 12 or later is required"] = "upgrade the server"
     if is_standby == "t":
@@ -86,6 +104,7 @@ def _check_settings(row: Sequence[str], allow_non_durable: bool) -> None:
         problems["default_transaction_read_only is on: branches cannot write"] = (
             "set default_transaction_read_only = off for this role and database"
         )
+
     if problems:
         raise fail("postgres.misconfigured", "; ".join(problems), "; ".join(problems.values()))
 
@@ -99,10 +118,12 @@ def _may_have_succeeded(error: Exception) -> bool:
 
 
 def _has_lost_nonce(error: Exception) -> bool:
-    return _state(error) == "22P02" or (_state(error) == "42704" and "vow.nonce" in str(error))
+    state = _state(error)
+    return state == _INVALID_TEXT or (state == _UNDEFINED_OBJECT and "vow.nonce" in str(error))
 
 
 def _is_retryable(error: Exception) -> bool:
+    # The classes: insufficient resources, operator intervention, and system error.
     return _Link.classify(error) is not None or _state(error).startswith(("53", "57", "58"))
 
 
@@ -120,11 +141,13 @@ class _Link(Link[Connection]):
     def __init__(self, conninfo: str, options: dict[str, Any], lock_timeout: float, isolation: str | None) -> None:
         self._begin = f"begin isolation level {isolation}" if isolation else "begin"
         self._notice_sources = sources = set[str | None]()
+
         try:
             defaults = {} if "connect_timeout" in conninfo_to_dict(conninfo) else {"connect_timeout": REQUEST_TIMEOUT}
             self.connection = psycopg.connect(conninfo, **{**defaults, **options, "autocommit": True})
         except psycopg.Error as error:
             raise fail("postgres.connect_failed", error) from error
+
         self.connection.add_notice_handler(lambda notice: sources.add(notice.source_function))
         super().__init__(lock_timeout)
 
@@ -165,7 +188,8 @@ class _Link(Link[Connection]):
                 raise error
             raise psycopg.OperationalError("the server did not respond in time" if self.timed_out else str(error))
 
-        # The server reports a cancelled wait as success with a warning, although a failover can lose the write.
+        # The server reports a cancelled wait as success with a warning, although a failover can lose the
+        # write.
         if "SyncRepWaitForLSN" in self._notice_sources:
             raise psycopg.errors.QueryCanceled("the wait for a synchronous standby was cancelled")
         return [(result.get_value(0, column) or b"").decode() for column in range(result.nfields)]
@@ -174,18 +198,23 @@ class _Link(Link[Connection]):
     def classify(error: BaseException) -> Fault | None:
         if not isinstance(error, psycopg.Error):
             return None
+
         state = _state(error)
         if state.startswith(_LOST) or (not state and isinstance(error, psycopg.OperationalError)):
             return "lost"
-        if state == "25006":
+        if state == _READ_ONLY_TRANSACTION:
             return "read_only"
-        return "lock_timeout" if state == "55P03" else "conflict" if state.startswith("40") else None
+        if state == _LOCK_NOT_AVAILABLE:
+            return "lock_timeout"
+        return "conflict" if state.startswith(_TRANSACTION_ROLLBACK) else None
 
     def is_application_error(self, error: BaseException) -> bool:
+        # The classes: unsupported feature, invalid data, constraint violation, invalid transaction state,
+        # rollback, and PL/pgSQL.
         return _state(error).startswith(("0A", "22", "23", "25", "40", "P0"))
 
     def is_missing_table(self, error: Exception) -> bool:
-        return _state(error) == "42P01"
+        return _state(error) == _UNDEFINED_TABLE
 
     def translate(self, error: Exception, operation: str, branch: str | None = None) -> Error:
         if branch is None:
@@ -196,7 +225,8 @@ class _Link(Link[Connection]):
         return fail("postgres.local_transaction_failed", error, branch=branch, retryable=_is_retryable(error))
 
     def query(self, sql: str, *parameters: object) -> Sequence[Sequence[Any]]:
-        cursor = psycopg.Cursor(self.connection, row_factory=tuple_row).execute(sql, parameters or None, prepare=False)
+        cursor = psycopg.Cursor(self.connection, row_factory=tuple_row)
+        cursor.execute(sql, parameters or None, prepare=False)
         return cursor.fetchall() if cursor.description else []
 
     def write(self, sql: str, *parameters: object) -> bool:
@@ -217,7 +247,7 @@ class _Link(Link[Connection]):
             raise fail("postgres.begin_failed", error, branch=branch, retryable=_is_retryable(error)) from error
 
     def begin_local(self, branch: str) -> None:
-        self._start(branch, self._begin, 1, self.lock_timeout)
+        self._start(branch, self._begin, nonce=1, lock_timeout=self.lock_timeout)
 
     def check_local(self, branch: str) -> None:
         try:
@@ -238,7 +268,8 @@ class _Link(Link[Connection]):
 
     def begin(self, preparation: Preparation, time_left: float) -> None:
         # The server also releases the locks of a frozen or disconnected process.
-        begin = f"{self._begin}; set local idle_in_transaction_session_timeout = {max(1, math.ceil(time_left * 1000))}"
+        timeout_ms = max(1, math.ceil(time_left * 1000))
+        begin = f"{self._begin}; set local idle_in_transaction_session_timeout = {timeout_ms}"
         self._start(preparation.branch, begin, preparation.nonce, min(self.lock_timeout, time_left))
 
     def prepare(self, preparation: Preparation, table: str, key: str) -> None:
@@ -250,18 +281,18 @@ class _Link(Link[Connection]):
 
     def _prepare_error(self, name: Preparation, error: Exception) -> Error:
         state, text = _state(error), str(error)
-        if state == "23505" and "vow_xa" in text:
+        if state == _UNIQUE_VIOLATION and "vow_xa" in text:
             return fail("duplicate_branch", branch=name.branch)
         if _has_lost_nonce(error):
             return fail("postgres.ended_by_application", branch=name.branch)
         if _may_have_succeeded(error):
             return fail("postgres.prepare_in_doubt", error, name=name)
-        if state == "55000" and "session-level" not in text:
+        if state == _WRONG_OBJECT_STATE and "session-level" not in text:
             return fail("postgres.prepare_disabled", name=name)
-        if state in ("55000", "0A000"):
+        if state in (_WRONG_OBJECT_STATE, _FEATURE_NOT_SUPPORTED):
             remedy = next(remedy for keyword, remedy in _UNPREPARABLE.items() if keyword in text)
             return fail("postgres.cannot_be_prepared", error, remedy, name=name)
-        if state == "53200":
+        if state == _OUT_OF_MEMORY:
             return fail("postgres.too_many_prepared", error, name=name)
         return fail("postgres.prepare_failed", error, name=name, retryable=_is_retryable(error))
 
@@ -272,7 +303,7 @@ class _Link(Link[Connection]):
         except psycopg.errors.UndefinedObject:
             return False
         except psycopg.Error as error:
-            key = {"42501": "not_permitted", "0A000": "wrong_database"}.get(_state(error), "phase_two_failed")
+            key = _PHASE_TWO_ERRORS.get(_state(error), "phase_two_failed")
             raise fail(f"postgres.{key}", operation, error, name=preparation) from error
 
         # A pooler's session may skip the wait for the standbys, or hide its cancellation.

@@ -70,6 +70,7 @@ class Sessions:
         engine_options = {"poolclass": NullPool, "pool_reset_on_return": None, **(engine_options or {})}
         if url.startswith("postgresql"):
             engine_options["use_native_hstore"] = False  # its lookup rejects the adapter
+
         self._database = database
         self._engine = create_engine(url, creator=lambda: _CONNECTING.get(), **engine_options)
         self._options = {"expire_on_commit": False, "close_resets_only": False, **options}
@@ -77,13 +78,18 @@ class Sessions:
     def __call__(self) -> Session:
         work = self._database._work()
         if self not in work.attachments:
-            adapter = _Adapter(work.handle)
-            token = _CONNECTING.set(adapter)
-            try:
-                session = _Session(self._engine.connect(), **self._options)
-            finally:
-                _CONNECTING.reset(token)
-            adapter.rolled_back = False  # the engine inspects its first connection, and then calls rollback()
-            session.adapter = adapter
-            work.attachments[self] = session
+            work.attachments[self] = self._open(work.handle)
         return cast(Session, work.attachments[self])
+
+    def _open(self, connection: object) -> _Session:
+        # The engine's creator takes no arguments, so the connection reaches it through the context.
+        adapter = _Adapter(connection)
+        token = _CONNECTING.set(adapter)
+        try:
+            session = _Session(self._engine.connect(), **self._options)
+        finally:
+            _CONNECTING.reset(token)
+
+        adapter.rolled_back = False  # the engine inspects its first connection, and then calls rollback()
+        session.adapter = adapter
+        return session

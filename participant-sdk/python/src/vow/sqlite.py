@@ -89,7 +89,9 @@ class _Link(Link[sqlite3.Connection]):
             self.query("PRAGMA synchronous = FULL")
             mode = self.query("PRAGMA journal_mode = WAL")[0][0]
         except sqlite3.Error as error:
-            raise fail("sqlite.busy" if self.classify(error) else "sqlite.cannot_use", self._path, error) from error
+            key = "sqlite.busy" if self.classify(error) else "sqlite.cannot_use"
+            raise fail(key, self._path, error) from error
+
         if mode != "wal":
             raise fail("sqlite.no_wal", self._path, mode)
 
@@ -186,10 +188,12 @@ class SQLite(Database[sqlite3.Connection]):
         return fail("sqlite.busy", self._path, "another thread uses the connection")
 
     def _before_fork(self) -> None:
-        # SQLite tracks its file locks in process memory, so a child would assume locks that only its parent holds.
+        # SQLite tracks its file locks in process memory, so a child would assume locks that only its parent
+        # holds.
         if not self._pools.closed.is_set():
             with contextlib.suppress(Error):
-                self._forking.append(self._pools.work.acquire(lambda link: link.close(), is_work=False)[0])
+                link, _ = self._pools.work.acquire(lambda link: link.close(), is_work=False)
+                self._forking.append(link)
 
     def _after_fork(self) -> None:
         while self._forking:

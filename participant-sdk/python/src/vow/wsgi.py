@@ -30,6 +30,7 @@ class VowMiddleware:
         headers = {name: environ[key] for key, name in _HEADERS.items() if key in environ}
         if "vow-context" not in headers and "tx_xid" not in headers:
             return self.app(environ, start_response)
+
         call = self.client.serve(f"{environ['REQUEST_METHOD']} {environ.get('PATH_INFO', '')}", headers)
         try:
             with call as transaction:
@@ -40,11 +41,14 @@ class VowMiddleware:
             code, response_headers, body = problem_response(error)
             start_response(f"{code.value} {code.phrase}", response_headers)
             return [body]
+
+        # This service's header includes the relayed branches.
         kept = [header for header in response_headers if header[0].lower() != "vow-branches"]
         start_response(status, [*kept, *transaction.response_headers.items()])
         return chunks
 
     def _buffer(self, environ: dict[str, Any]) -> tuple[str, list[tuple[str, str]], list[bytes]]:
+        """Runs the application, and returns the status, headers and body of its response."""
         started: list[tuple[str, list[tuple[str, str]]]] = []
         chunks: list[bytes] = []
 
@@ -59,4 +63,7 @@ class VowMiddleware:
         finally:
             if hasattr(body, "close"):
                 body.close()
-        return *started[-1], chunks
+
+        # A later start replaces the response with an error page.
+        status, headers = started[-1]
+        return status, headers, chunks
