@@ -40,6 +40,7 @@ class Steps:
             previous = db.execute("SELECT status, response FROM step WHERE id = ?", (step,)).fetchone()
             if previous:
                 return previous[0], json.loads(previous[1])
+
             status, response = work(db)
             db.execute("INSERT INTO step VALUES (?, ?, ?)", (step, status, json.dumps(response)))
             return status, response
@@ -50,6 +51,8 @@ class Steps:
             executed = db.execute("SELECT 1 FROM step WHERE id = ? AND status = 200", (step,)).fetchone()
             if executed or manual:  # a step that an operator completed manually has no row here
                 work(db)
+
+            # The stored refusal blocks a late or repeated execution.
             refusal = json.dumps({"reason": "the step was compensated"})
             db.execute("INSERT OR REPLACE INTO step VALUES (?, 422, ?)", (step, refusal))
             return 200, {}
@@ -87,13 +90,15 @@ class Couriers(BaseHTTPRequestHandler):
 
     def do_POST(self):
         body = json.loads(self.rfile.read(int(self.headers["content-length"])))
+
         if self.path == "/reservations":
-            self.respond(*self.steps.execute(self.headers["idempotency-key"], reserve(body)))
+            status, response = self.steps.execute(self.headers["idempotency-key"], reserve(body))
         elif self.path == "/mails":
-            self.respond(*self.steps.execute(self.headers["idempotency-key"], send(body)))
+            status, response = self.steps.execute(self.headers["idempotency-key"], send(body))
         else:  # rebuild the idempotency key of the step to compensate
             step = self.headers["vow-saga"] + "/" + self.headers["vow-step"]
-            self.respond(*self.steps.compensate(step, "vow-manual" in self.headers, cancel(body)))
+            status, response = self.steps.compensate(step, "vow-manual" in self.headers, cancel(body))
+        self.respond(status, response)
 
     def do_GET(self):
         with self.steps.database() as db:

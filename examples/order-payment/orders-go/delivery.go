@@ -9,7 +9,8 @@ import (
 	"vow.invalid/vow"
 )
 
-// deliverySaga is a saga definition, which the coordinator runs by itself. Its argument is the couriers service's URL.
+// deliverySaga is a saga definition, which the coordinator runs by itself. Its argument is the couriers
+// service's URL.
 const deliverySaga = `{"name": "delivery", "steps": [
 	{"name": "courier", "call": "POST %[1]s/reservations", "compensate": "POST %[1]s/cancellations",
 	 "input": "$.input"},
@@ -39,19 +40,28 @@ func (s *service) startDelivery(ctx context.Context, request orderRequest) error
 	if request.NeedsApproval {
 		saga = "approved-delivery"
 	}
+
 	input := delivery{Order: request.ID, To: request.DeliverTo, Customer: request.Customer}
-	_, err := s.client.StartSaga(ctx, saga, input, vow.SagaOptions{Labels: map[string]string{"order": request.ID}})
+	options := vow.SagaOptions{Labels: map[string]string{"order": request.ID}}
+	_, err := s.client.StartSaga(ctx, saga, input, options)
 	return err
 }
 
-// approvedDelivery is the same saga as code, with a wait for approval. Any instance of this service can resume it.
+// approvedDelivery is the same saga as code, with a wait for approval. Any instance of this service can
+// resume it.
 func (s *service) approvedDelivery(saga *vow.Saga, d delivery) (object, error) {
 	couriers := "POST " + s.couriers
+
 	var reservation struct{ Courier string }
-	reserve := vow.StepOptions{Call: couriers + "/reservations", Input: d, Compensate: couriers + "/cancellations"}
+	reserve := vow.StepOptions{
+		Call:       couriers + "/reservations",
+		Input:      d,
+		Compensate: couriers + "/cancellations",
+	}
 	if err := saga.Step("courier", reserve, &reservation); err != nil {
 		return nil, err
 	}
+
 	var approval struct{ Approved bool }
 	if err := saga.WaitFor("approval", vow.WaitOptions{}, &approval); err != nil {
 		return nil, err
@@ -59,19 +69,24 @@ func (s *service) approvedDelivery(saga *vow.Saga, d delivery) (object, error) {
 	if !approval.Approved {
 		return nil, errors.New("the delivery was declined")
 	}
+
 	d.Courier = reservation.Courier
 	assign := vow.StepOptions{Call: "orders-db/assign-courier", Input: d, Pivot: true}
 	if err := saga.Step("assign", assign, nil); err != nil {
 		return nil, err
 	}
+
 	d.To = d.Customer
-	return object{"courier": d.Courier}, saga.Step("mail", vow.StepOptions{Call: couriers + "/mails", Input: d}, nil)
+	mail := vow.StepOptions{Call: couriers + "/mails", Input: d}
+	err := saga.Step("mail", mail, nil)
+	return object{"courier": d.Courier}, err
 }
 
 func (s *service) assignCourier(ctx context.Context, d delivery) error {
 	if d.To == "nowhere" {
 		return vow.Refuse("invalid delivery address")
 	}
+
 	tag, err := s.db.Exec(ctx, "UPDATE purchase SET courier = $1 WHERE id = $2", d.Courier, d.Order)
 	if err == nil && tag.RowsAffected() == 0 {
 		err = fmt.Errorf("unknown order %s", d.Order)

@@ -34,11 +34,13 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("ORDER_TIMEOUT_S: %w", err)
 	}
+
 	client, err := vow.NewClient(vow.Config{})
 	if err != nil {
 		return err
 	}
 	defer client.Close()
+
 	db, err := vowpgx.Open(ctx, client, "orders-db", setting("DATABASE", "postgresql:///orders"))
 	if err != nil {
 		return err
@@ -46,6 +48,7 @@ func run(ctx context.Context) error {
 	if _, err := db.Pool.Exec(ctx, schema); err != nil {
 		return err
 	}
+
 	s := &service{
 		client:    client,
 		db:        db,
@@ -62,10 +65,16 @@ func run(ctx context.Context) error {
 	http.HandleFunc("POST /orders", s.postOrder)
 	http.HandleFunc("GET /orders/{id}", s.getOrder)
 	http.HandleFunc("GET /health", func(http.ResponseWriter, *http.Request) {})
+	return serve(ctx)
+}
+
+// serve handles requests until the server fails or ctx ends.
+func serve(ctx context.Context) error {
 	server := &http.Server{Addr: setting("LISTEN", "127.0.0.1:7500"), ReadHeaderTimeout: 10 * time.Second}
 	failed := make(chan error, 1)
 	go func() { failed <- server.ListenAndServe() }()
 	log.Print("orders listening on ", server.Addr)
+
 	select {
 	case err := <-failed:
 		return err

@@ -45,17 +45,22 @@ type object = map[string]any
 // place deducts the stock, charges the customer and records the order, all in the transaction of ctx.
 func (s *service) place(ctx context.Context, request orderRequest) (order, error) {
 	o := order{ID: request.ID, Customer: request.Customer, Item: request.Item, Quantity: request.Quantity}
-	var allocation, charge struct{ Amount int64 }
-	err := s.post(ctx, s.inventory+"/allocations", object{"item": o.Item, "quantity": o.Quantity}, &allocation)
-	if err != nil {
+
+	var allocation struct{ Amount int64 }
+	stock := object{"item": o.Item, "quantity": o.Quantity}
+	if err := s.post(ctx, s.inventory+"/allocations", stock, &allocation); err != nil {
 		return order{}, err
 	}
-	err = s.post(ctx, s.payments+"/charges", object{"owner": o.Customer, "amount": allocation.Amount}, &charge)
-	if err != nil {
+
+	var charge struct{ Amount int64 }
+	payment := object{"owner": o.Customer, "amount": allocation.Amount}
+	if err := s.post(ctx, s.payments+"/charges", payment, &charge); err != nil {
 		return order{}, err
 	}
+
 	o.Amount = charge.Amount
-	_, err = s.db.Exec(ctx, "INSERT INTO purchase(id, customer, item, quantity, amount) VALUES ($1, $2, $3, $4, $5)",
+	_, err := s.db.Exec(ctx,
+		"INSERT INTO purchase(id, customer, item, quantity, amount) VALUES ($1, $2, $3, $4, $5)",
 		o.ID, o.Customer, o.Item, o.Quantity, o.Amount)
 	if err != nil || request.DeliverTo == "" {
 		return o, err
@@ -81,11 +86,13 @@ func (s *service) post(ctx context.Context, url string, body, result any) error 
 		return err
 	}
 	request.Header.Set("Content-Type", "application/json")
+
 	response, err := s.http.Do(request)
 	if err != nil {
 		return err
 	}
 	defer response.Body.Close()
+
 	if err := vow.CheckResponse(response); err != nil {
 		return err
 	}
@@ -95,16 +102,20 @@ func (s *service) post(ctx context.Context, url string, body, result any) error 
 func (s *service) postOrder(w http.ResponseWriter, r *http.Request) {
 	var request orderRequest
 	err := json.NewDecoder(r.Body).Decode(&request)
-	if err != nil || request.ID == "" || request.Customer == "" || request.Item == "" || request.Quantity < 0 {
-		respond(w, http.StatusBadRequest, object{"detail": "expected an id, a customer, an item and a quantity"})
+	isComplete := request.ID != "" && request.Customer != "" && request.Item != "" && request.Quantity >= 0
+	if err != nil || !isComplete {
+		const detail = "expected an id, a customer, an item and a quantity"
+		respond(w, http.StatusBadRequest, object{"detail": detail})
 		return
 	}
+
 	var placed order
 	var status int
 	options := vow.RunOptions{Timeout: s.timeout, MaxAttempts: 3} // the customer is waiting
 	err = s.client.RunWith(r.Context(), "place-order", options, func(ctx context.Context) (err error) {
 		status = http.StatusOK // a repeated request returns the existing order
-		if placed, err = s.find(ctx, request.ID); errors.Is(err, pgx.ErrNoRows) {
+		placed, err = s.find(ctx, request.ID)
+		if errors.Is(err, pgx.ErrNoRows) {
 			status = http.StatusCreated
 			placed, err = s.place(ctx, request)
 		}
@@ -132,21 +143,31 @@ func (s *service) getOrder(w http.ResponseWriter, r *http.Request) {
 
 // respondError tells the customer whether the order was rejected, may have been placed, or can be retried.
 func respondError(w http.ResponseWriter, err error) {
-	status, body := http.StatusServiceUnavailable, object{"detail": err.Error()}
+	status := http.StatusServiceUnavailable
+	body := object{"detail": err.Error()}
+
 	var problem *vow.Problem
 	switch {
 	case errors.Is(err, vow.ErrOutcomeUnknown):
 		status = http.StatusAccepted
 	case errors.Is(err, pgx.ErrNoRows):
 		status = http.StatusNotFound
-	case errors.As(err, &problem) && !problem.Retryable &&
-		(problem.Status == http.StatusPaymentRequired || problem.Status == http.StatusConflict):
-		status, body["detail"] = problem.Status, problem.Detail
+	case errors.As(err, &problem) && isRejection(problem):
+		status = problem.Status
+		body["detail"] = problem.Detail
 	}
-	if failure := (*vow.Error)(nil); errors.As(err, &failure) {
-		body["code"], body["xid"] = failure.Code, failure.XID
+
+	var failure *vow.Error
+	if errors.As(err, &failure) {
+		body["code"] = failure.Code
+		body["xid"] = failure.XID
 	}
 	respond(w, status, body)
+}
+
+// isRejection reports whether a service has declined the order for a business reason.
+func isRejection(p *vow.Problem) bool {
+	return !p.Retryable && (p.Status == http.StatusPaymentRequired || p.Status == http.StatusConflict)
 }
 
 func respond(w http.ResponseWriter, status int, body any) {

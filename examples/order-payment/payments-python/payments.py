@@ -58,7 +58,8 @@ def charge_with_xa(charge: dict[str, Any]) -> None:
     withdraw(accounts.connection(), charge)
 
 
-# XA locks the account until the transaction finishes. A reservation lets other transactions charge it in the meantime.
+# XA locks the account until the transaction finishes. A reservation lets other transactions charge it in the
+# meantime.
 CHARGERS = {"xa": charge_with_xa, "reservations": accounts.tcc("charge", reserve, capture, release)}
 charge_account = CHARGERS[os.getenv("CHARGES", "xa")]
 
