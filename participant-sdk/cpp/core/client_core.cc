@@ -16,10 +16,12 @@ ClientCore::ClientCore(client_options config, RunSagaStep run_saga_step)
 }
 
 ClientCore::~ClientCore() {
+  // Stop the users of the sessions first: they may still send requests.
   sagas_.finish();
   tasks_.finish();
   deadlocks_.stop();
   leases_.finish();
+
   if (probe() != nullptr) probe()->end();
   set_stopping(lock());
   changed().notify_all();
@@ -30,7 +32,8 @@ ClientCore::~ClientCore() {
 
 bool ClientCore::accept(CoordinatorSession& session, std::vector<wire::Command> commands) {
   const bool has_new_runs = sagas_.accept(session, commands);
-  return dispatcher_.accept(std::move(commands)) || has_new_runs;
+  const bool has_new_commands = dispatcher_.accept(std::move(commands));
+  return has_new_commands || has_new_runs;
 }
 
 void ClientCore::add(const ResourceRef& resource) {
@@ -39,20 +42,27 @@ void ClientCore::add(const ResourceRef& resource) {
 
 void ClientCore::remove(const std::string& resource) {
   if (!is_owner_process()) return;
+
   std::vector<std::shared_ptr<HeldBranch>> prepared;
   const auto entry =
       resources_.remove(resource, [&](const Lock& lock) { prepared = phase_two_.take_all(lock, resource); });
   prepared.clear();
+
   // The work of shared branches is lost. The coordinator learns that when it requests their votes.
   for (const auto& item : shared_.take_all(resource)) item->work->notify_completion(false);
 }
 
 void ClientCore::run_parallel(std::vector<std::function<void()>> functions) {
-  // With this many concurrent callers the CPUs are busy, and a hand-off to other threads costs more than it saves.
+  // With this many concurrent callers the CPUs are busy, and a hand-off to other threads costs more than it
+  // saves.
   static const std::uint32_t saturation = std::max(2u, std::thread::hardware_concurrency());
   const std::uint32_t concurrent = parallel_calls_++;
   const ScopeExit leave([&] { --parallel_calls_; });
-  if (probe() == nullptr && concurrent < saturation) return sdk::run_parallel(helpers_, std::move(functions));
+
+  if (probe() == nullptr && concurrent < saturation) {
+    sdk::run_parallel(helpers_, std::move(functions));
+    return;
+  }
   for (const auto& item : functions) item();
 }
 
@@ -62,6 +72,7 @@ void ClientCore::die() {
   set_dead(lock);
   const auto prepared = phase_two_.take_all(lock, std::nullopt);
   lock.unlock();
+
   for (const std::string& resource : resources_.names()) (void)shared_.take_all(resource);
   changed().notify_all();
   clusters_.stop();

@@ -32,17 +32,22 @@ Result<LockRequest, std::string> LeaseKeeper::begin(CoordinatorSession& home, In
   if (session_ == nullptr) session_ = &home;
   if (!watcher_.joinable()) watcher_ = std::thread([this] { expiry_loop(); });
   if (!renewer_.joinable()) renewer_ = std::thread([this] { renew_loop(); });
+
+  // The renewer opens a lease only while a thread waits for one.
   if (!is_open() && !is_not_home_) {
-    if (waiters_++ == 0) changed_.notify_all();
+    ++waiters_;
+    if (waiters_ == 1) changed_.notify_all();
     const std::uint64_t earlier_denials = denials_;  // The grant may have changed since.
     const auto is_denied = [&] { return !is_open() && denials_ != earlier_denials; };
     clock_.wait(changed_, lock, stop, until, [&] { return is_open() || is_not_home_ || is_denied(); });
     --waiters_;
     if (is_denied()) throw access_denied("a lease for named locks", last_error_);
   }
+
   if (is_not_home_) throw home_not_configured(last_error_);
   if (lease_ == 0) return Failure{last_error_.empty() ? session_->last_error() : last_error_};
-  LockRequest request{lease_, ++last_number_};
+  ++last_number_;
+  LockRequest request{lease_, last_number_};
   requests_.emplace(request.number, request.lost);
   return request;
 }
@@ -76,15 +81,16 @@ bool LeaseKeeper::try_release(const LockRequest& request) {
   const auto call = [&](rpc::Client rpc_client, auto done) {
     rpc_client.release_lock(release, options_.call_timeout, std::move(done));
   };
-  return session_
-      ->request_idempotent<wire::Empty>(call, clock_.now() + options_.call_timeout, finishing_.get_token())
-      .ok();
+
+  const Instant until = clock_.now() + options_.call_timeout;
+  return session_->request_idempotent<wire::Empty>(call, until, finishing_.get_token()).ok();
 }
 
 void LeaseKeeper::release(const LockRequest& request) {
   detach(request);
   std::stop_source(request.lost).request_stop();
   if (session_->await_connection({}) && try_release(request)) return;
+
   // A lease that is lost is not renewed any more, so the lock ends with it.
   releases_.post([this, request] {
     std::unique_lock lock(mutex_);
@@ -102,12 +108,19 @@ void LeaseKeeper::renew_loop() {
   pthread_setname_np(pthread_self(), "vow-sdk-lease");
   const std::stop_token stop = finishing_.get_token();
   std::unique_lock lock(mutex_);
+
   while (changed_.wait(lock, stop, [&] { return lease_ != 0 || waiters_ > 0; }) && !stop.stop_requested()) {
     const std::int64_t lease = lease_;
     const Instant sent = clock_.now();
+
     lock.unlock();
-    lease == 0 ? open() : renew(lease);
+    if (lease == 0) {
+      open();
+    } else {
+      renew(lease);
+    }
     lock.lock();
+
     const std::int64_t current = lease_;
     const auto delay = current == 0 ? lease_retry_delay : options_.lease_ttl / renewals_per_lease;
     clock_.wait(changed_, lock, stop, sent + delay, [&] { return lease_ != current; });
@@ -118,23 +131,26 @@ void LeaseKeeper::open() {
   wire::OpenLeaseRequest request;
   request.process = options_.process;
   request.ttl_ms = static_cast<std::int32_t>(options_.lease_ttl.count());
+
   std::chrono::nanoseconds sent{0};
+
   const auto call = [&](rpc::Client rpc_client, auto done) {
     sent = clock_.since_boot();
     rpc_client.open_lease(request, options_.call_timeout, std::move(done));
   };
   const auto opened = session_->request_idempotent<wire::Lease>(call, clock_.now() + options_.call_timeout,
                                                                 finishing_.get_token());
+
   const std::string session_denial = session_->denial();
   const std::lock_guard lock(mutex_);
   if (is_not_home_) return;
   last_error_ = opened ? std::string() : opened.error().message();
+  const wire::Error* const cause = opened ? nullptr : opened.error().server_error();
   if (opened) {
     lease_ = opened->lease;
     expiry_ = sent + options_.lease_ttl;
     last_number_ = 0;
-  } else if (const wire::Error* const cause = opened.error().server_error();
-             cause != nullptr && cause->code == wire::ErrorCode::wrong_cluster) {
+  } else if (cause != nullptr && cause->code == wire::ErrorCode::wrong_cluster) {
     is_not_home_ = true;
     last_error_ = cause->message;
   } else if (is_denial(cause) || !session_denial.empty()) {
@@ -149,21 +165,25 @@ void LeaseKeeper::renew(std::int64_t lease) {
   if (lease != lease_ || !is_open()) return;  // Renewing a lost lease would only delay other waiters.
   const Instant until = clock_.now() + (expiry_ - clock_.since_boot());
   lock.unlock();
+
   std::chrono::nanoseconds sent{0};
   const auto call = [&](rpc::Client rpc_client, auto done) {
     sent = clock_.since_boot();
     rpc_client.renew_lease(lease_request(lease), options_.call_timeout, std::move(done));
   };
   const auto renewed = session_->request_idempotent<wire::Lease>(call, until, finishing_.get_token());
+
   lock.lock();
-  if (lease != lease_ || !is_open()) return;
+  if (lease != lease_ || !is_open()) return;  // A late response does not revive a lost lease.
+
+  const wire::Error* const cause = renewed ? nullptr : renewed.error().server_error();
   if (renewed) {
-    for (const std::int64_t item : renewed->revoked) {
-      if (const auto revoked = requests_.extract(item)) to_notify_.push_back(revoked.mapped());
+    for (const std::int64_t number : renewed->revoked) {
+      const auto revoked = requests_.extract(number);
+      if (revoked) to_notify_.push_back(revoked.mapped());
     }
     expiry_ = sent + options_.lease_ttl;
-  } else if (const wire::Error* const cause = renewed.error().server_error();
-             cause != nullptr && cause->code == wire::ErrorCode::not_found) {
+  } else if (cause != nullptr && cause->code == wire::ErrorCode::not_found) {
     expiry_ = {};
   }
   changed_.notify_all();
@@ -178,27 +198,32 @@ void LeaseKeeper::expiry_loop() {
     const auto time =
         std::min<std::chrono::nanoseconds>(expiry_ - clock_.since_boot(), expiry_check_interval);
     clock_.wait(changed_, lock, stop, clock_.now() + time, [&] { return !is_open() || !to_notify_.empty(); });
+
     const bool expired = !is_open();
     if (expired) {
       for (const auto& [number, lost] : std::exchange(requests_, {})) to_notify_.push_back(lost);
       lease_ = 0;
       changed_.notify_all();
     }
+
+    // Signal without the mutex, because the application's stop callbacks run on this thread.
     std::vector<std::stop_source> lost = std::exchange(to_notify_, {});
     lock.unlock();
     for (std::stop_source& item : lost) item.request_stop();
-    if (!lost.empty() && options_.log)
+    if (!lost.empty() && options_.log) {
       options_.log(log_level::warning,
                    fmt::format("lost {} locks or lock requests: {}", lost.size(),
                                expired ? "the lease was not renewed in time" : "revoked by an operator"));
+    }
     lock.lock();
   }
 }
 
 void LeaseKeeper::time_jumped() {
   {
+    // Ensures that no thread is between reading the clock and waiting.
     const std::lock_guard lock(mutex_);
-  }  // Ensures that no thread is between reading the clock and waiting.
+  }
   changed_.notify_all();
 }
 
@@ -207,9 +232,11 @@ void LeaseKeeper::finish() {
   releases_.finish();
   if (renewer_.joinable()) renewer_.join();
   if (watcher_.joinable()) watcher_.join();
+
   if (lease_ == 0) return;
-  if (const auto connection = session_->connection(clock_.now(), {}))
+  if (const auto connection = session_->connection(clock_.now(), {})) {
     (void)connection->client().close_lease(lease_request(lease_), close_timeout);
+  }
 }
 
 }  // namespace vow::sdk

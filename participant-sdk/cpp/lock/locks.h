@@ -19,7 +19,8 @@ struct HeldLock {
 
   // A forked child does not release its parent's locks.
   void release() {
-    if (!released.exchange(true) && runtime.is_owner_process()) leases.release(request);
+    if (released.exchange(true)) return;
+    if (runtime.is_owner_process()) leases.release(request);
   }
   // Detaches the request without notifying the coordinator.
   void detach() {
@@ -36,8 +37,9 @@ struct HeldLock {
   std::atomic<bool> released{false};
 };
 
-// Waits for the lock for `options.wait`, but not beyond `deadline`. `xid` is the transaction that will own the lock, or
-// empty. Returns null if the lock is taken and `queue` is false. A request whose lease is lost restarts under the next.
+// Waits for the lock for `options.wait`, but not beyond `deadline`. `xid` is the transaction that will own
+// the lock, or empty. Returns null if the lock is taken and `queue` is false. A request whose lease is lost
+// restarts under the next.
 [[nodiscard]] std::unique_ptr<HeldLock> acquire_lock(Runtime& runtime, Clusters& clusters,
                                                      LeaseKeeper& leases, std::string_view name,
                                                      const lock_options& options, bool queue,

@@ -27,13 +27,15 @@ void CoordinatorSession::report(wire::Report report) {
     }
     connection = connection_;
   }
+
   send_reports(*connection);
 }
 
 void CoordinatorSession::send_reports(Connection& connection) {
   {
     const std::lock_guard lock(mutex_);
-    if (reports_.empty() || std::exchange(reporting_, true)) return;
+    if (reports_.empty() || reporting_) return;
+    reporting_ = true;
   }
   send_all_reports(connection);
 }
@@ -44,16 +46,20 @@ void CoordinatorSession::send_all_reports(Connection& connection) {
   {
     const std::lock_guard lock(mutex_);
     std::size_t bytes = 0;
-    auto end = reports_.begin();
-    for (; end != reports_.end() && static_cast<std::size_t>(end - reports_.begin()) < max_reports &&
-           bytes < max_outputs_bytes;
-         ++end)
-      bytes += end->output.size();
+    std::size_t count = 0;
+    while (count < reports_.size() && count < max_reports && bytes < max_outputs_bytes) {
+      bytes += reports_[count].output.size();
+      ++count;
+    }
+
+    const auto end = reports_.begin() + static_cast<std::ptrdiff_t>(count);
     batch.reports.assign(std::make_move_iterator(reports_.begin()), std::make_move_iterator(end));
     reports_.erase(reports_.begin(), end);
     next_report_at_ = clock_.now() + batch_window;
   }
   if (batch.reports.empty()) return;
+
+  // The session thread sends the reports that arrive while this batch is in flight.
   connection.client().report(batch, options_.call_timeout, [this](const auto&) {
     {
       const std::lock_guard lock(mutex_);

@@ -18,15 +18,19 @@ namespace {
 constexpr std::chrono::milliseconds selection_interval{10};
 
 std::vector<CoordinatorSession::Options> parse_clusters(const std::vector<std::string>& endpoints) {
-  if (std::ranges::none_of(endpoints, [](const std::string& item) { return item.find('=') != item.npos; })) {
+  const auto names_cluster = [](const std::string& item) { return item.find('=') != item.npos; };
+  if (std::ranges::none_of(endpoints, names_cluster)) {
     for (const std::string& address : endpoints) {
-      if (!parse_endpoint(address))
+      if (!parse_endpoint(address)) {
         throw bad_options(fmt::format("invalid coordinator endpoint '{}'", address), "use host:port");
+      }
     }
     return {{.endpoints = endpoints}};
   }
+
   const auto groups = split_clusters(fmt::to_string(fmt::join(endpoints, ";")));
   if (!groups) throw bad_options(groups.error().message, groups.error().remedy);
+
   std::vector<CoordinatorSession::Options> clusters;
   for (const ClusterEndpoints& group : *groups) {
     const auto addresses = parse_client_addresses(group.addresses);
@@ -50,17 +54,21 @@ Target Target::of_key(std::string_view key) {
 
 Clusters::Clusters(Runtime& runtime, const OnCommands& on_commands) : runtime_(runtime) {
   std::vector<CoordinatorSession::Options> clusters = parse_clusters(runtime.options().endpoints);
-  // A home taken from the first response could differ between clients, and both homes would grant the same lock.
-  if (clusters.size() > 1 && home_id_ == 0)
+  // A home taken from the first response could differ between clients, and both homes would grant the same
+  // lock.
+  if (clusters.size() > 1 && home_id_ == 0) {
     throw bad_options(
         "the endpoints list several clusters, but the id of their home cluster is not set",
         "set VOW_CLUSTER_ID beside VOW_ENDPOINTS, or client_options::cluster_id, to the id that "
         "`vow cluster status` shows for the home");
+  }
+
   for (CoordinatorSession::Options& cluster : clusters) {
-    if (clusters.size() == 1)
+    if (clusters.size() == 1) {
       cluster.cluster_id = runtime.options().cluster_id;
-    else
+    } else {
       cluster.admit = std::bind_front(&Clusters::admit, this, cluster.name);
+    }
     sessions_.emplace_back(runtime, std::move(cluster), on_commands);
   }
 }
@@ -72,12 +80,15 @@ void Clusters::stop() {
 
 std::string Clusters::admit(const std::string& name, std::uint32_t cluster_id, std::uint32_t home_id) {
   const std::lock_guard lock(mutex_);
-  if (const auto other = names_.find(cluster_id); other != names_.end())
+  if (const auto other = names_.find(cluster_id); other != names_.end()) {
     return fmt::format("the clusters '{}' and '{}' have the same id {}; list each cluster once",
                        other->second, name, cluster_id);
-  if (home_id != home_id_)
+  }
+  if (home_id != home_id_) {
     return fmt::format("the cluster '{}' has the home {}, but this client uses the home {}", name, home_id,
                        home_id_);
+  }
+
   names_[cluster_id] = name;
   return {};
 }
@@ -85,13 +96,16 @@ std::string Clusters::admit(const std::string& name, std::uint32_t cluster_id, s
 CoordinatorSession* Clusters::select(const Target& target, std::uint64_t turn) {
   if (!has_several()) return &sessions_.front();
   if (!target.cluster_id && !target.home) return place(target.routing_key, turn);
-  // Read first: a cluster that is identified during the search must not be taken for a foreign one. The home may still
-  // appear behind a rejected entry, and the lease cannot move there from another cluster.
+
+  // Read first: a cluster that is identified during the search must not be taken for a foreign one. The home
+  // may still appear behind a rejected entry, and the lease cannot move there from another cluster.
   const bool is_complete = std::ranges::all_of(sessions_, [&](const CoordinatorSession& session) {
     return session.cluster_id() != 0 || (target.cluster_id && session.is_rejected());
   });
   if (CoordinatorSession* const owner = find(target.cluster_id.value_or(home_id_))) return owner;
   if (!is_complete && target.cluster_id != 0u) return nullptr;  // No cluster has the id 0.
+
+  // The target is not configured. Another cluster rejects or reports the request.
   if (CoordinatorSession* const home = find(home_id_)) return home;
   const auto identified = std::ranges::find_if(sessions_, &CoordinatorSession::cluster_id);
   return identified == sessions_.end() ? nullptr : &*identified;
@@ -107,17 +121,21 @@ CoordinatorSession* Clusters::place(std::string_view routing_key, std::uint64_t 
   CoordinatorSession* overloaded = nullptr;
   for (CoordinatorSession& session : sessions_) {
     if (!session.is_connected() || session.is_drained()) continue;
-    if (session.is_overloaded())
+    if (session.is_overloaded()) {
       overloaded = &session;
-    else
+    } else {
       eligible.push_back(&session);
+    }
   }
+
   if (eligible.empty()) {
     // Any other drained cluster may be unknown to some services, or about to be removed.
     CoordinatorSession* const fallback = home();
     return fallback != nullptr && fallback->is_connected() ? fallback : overloaded;
   }
+
   if (routing_key.empty()) return eligible[turn % eligible.size()];
+  // Rendezvous hashing: a key moves only if its own cluster becomes ineligible, or a new one outranks it.
   return std::ranges::max(eligible, {}, [&](const CoordinatorSession* session) {
     return checksum(routing_key, session->cluster_id());
   });
@@ -125,12 +143,12 @@ CoordinatorSession* Clusters::place(std::string_view routing_key, std::uint64_t 
 
 std::shared_ptr<Connection> Clusters::deadlock_connection() {
   CoordinatorSession* chosen = home();
-  if (chosen == nullptr || !chosen->is_connected()) {
-    chosen = nullptr;
-    for (CoordinatorSession& session : sessions_) {
-      if (session.is_connected() && (chosen == nullptr || session.cluster_id() < chosen->cluster_id()))
-        chosen = &session;
-    }
+  if (chosen != nullptr && chosen->is_connected()) return chosen->connection(clock_.now(), {});
+
+  chosen = nullptr;
+  for (CoordinatorSession& session : sessions_) {
+    if (!session.is_connected()) continue;
+    if (chosen == nullptr || session.cluster_id() < chosen->cluster_id()) chosen = &session;
   }
   return chosen == nullptr ? nullptr : chosen->connection(clock_.now(), {});
 }
@@ -141,9 +159,10 @@ CoordinatorSession* Clusters::await_selection(const Target& target, std::uint64_
   for (std::size_t next = 0; !stopping_; ++next) {
     if (CoordinatorSession* const session = select(target, turn)) return session;
     if (stop.stop_requested() || clock_.now() >= until) break;
+
     const Instant end = std::min<Instant>(until, clock_.now() + selection_interval);
-    if (sessions_[next % sessions_.size()].connection(end, stop))
-      runtime_.sleep_for(end - clock_.now(), stop);
+    const bool is_connected = sessions_[next % sessions_.size()].connection(end, stop) != nullptr;
+    if (is_connected) runtime_.sleep_for(end - clock_.now(), stop);
   }
   return nullptr;
 }
@@ -151,7 +170,8 @@ CoordinatorSession* Clusters::await_selection(const Target& target, std::uint64_
 CoordinatorSession* Clusters::resolve(const Target& target, Instant until, const std::stop_token& stop) {
   if (!has_several()) return &sessions_.front();
   const bool takes_turn = !target.cluster_id && !target.home && target.routing_key.empty();
-  return await_selection(target, takes_turn ? next_turn_++ : 0, until, stop);
+  const std::uint64_t turn = takes_turn ? next_turn_++ : 0;
+  return await_selection(target, turn, until, stop);
 }
 
 Clusters::Route Clusters::connect(const Target& target, Instant until, const std::stop_token& stop) {
@@ -175,10 +195,12 @@ bool Clusters::await_connection(const Target& target, const std::stop_token& sto
 
 std::string Clusters::last_error(const Target& target) {
   if (const CoordinatorSession* const session = select(target, 0)) return session->last_error();
+
   std::vector<std::string> errors;
-  if (target.cluster_id || target.home)
+  if (target.cluster_id || target.home) {
     errors.push_back(
         fmt::format("no cluster that has responded has the id {}", target.cluster_id.value_or(home_id_)));
+  }
   for (const CoordinatorSession& session : sessions_) {
     if (!session.is_connected()) errors.push_back(session.name() + ": " + session.last_error());
   }
@@ -186,7 +208,10 @@ std::string Clusters::last_error(const Target& target) {
 }
 
 void Clusters::throw_if_denied(const Target& target, const std::string& name) {
-  if (const CoordinatorSession* const session = select(target, 0)) return session->throw_if_denied(name);
+  if (const CoordinatorSession* const session = select(target, 0)) {
+    session->throw_if_denied(name);
+    return;
+  }
   for (const CoordinatorSession& session : sessions_) session.throw_if_denied(name);
 }
 

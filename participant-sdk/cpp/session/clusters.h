@@ -1,8 +1,8 @@
 // The sessions with all configured clusters, and the choice among them (docs/scaling-out.md).
 //
 // A cluster is *identified* once its first session has revealed its id. Until all clusters are identified or
-// rejected, an xid with an unknown id may belong to one of them, and is never treated as foreign. With one cluster,
-// every choice yields it.
+// rejected, an xid with an unknown id may belong to one of them, and is never treated as foreign. With one
+// cluster, every choice yields it.
 #pragma once
 
 #include <deque>
@@ -39,23 +39,24 @@ class Clusters {
   void stop();
   [[nodiscard]] bool is_stopping() const { return stopping_; }
 
-  // Returns the session of the xid's cluster, or null while that may be an unidentified one. An xid of no configured
-  // cluster yields the home, or else another identified cluster, which rejects or reports it.
+  // Returns the session of the xid's cluster, or null while that may be an unidentified one. An xid of no
+  // configured cluster yields the home, or else another identified cluster, which rejects or reports it.
   [[nodiscard]] CoordinatorSession* of(std::string_view xid) {
     return has_several() ? select(Target::of(xid), 0) : &sessions_.front();
   }
-  // Returns null until the home is identified. If the home is not configured, returns the first cluster, which rejects
-  // locks and keys with an error that names the home.
+  // Returns null until the home is identified. If the home is not configured, returns the first cluster,
+  // which rejects locks and keys with an error that names the home.
   [[nodiscard]] CoordinatorSession* home() { return select({.home = true}, 0); }
   // Queues the report for the cluster of its xid.
   void report(wire::Report report) {
     if (CoordinatorSession* const session = of(report.xid)) session->report(std::move(report));
   }
-  // Returns the connection for deadlock reports: that of the home, or else of the cluster with the lowest id, or null.
+  // Returns the connection for deadlock reports: that of the home, or else of the cluster with the lowest id,
+  // or null.
   [[nodiscard]] std::shared_ptr<Connection> deadlock_connection();
 
-  // Returns the target's session, which may have no connection. Waits until the target is identified or, if any cluster
-  // will do, until one is usable. Returns null on timeout, `stop` or shutdown.
+  // Returns the target's session, which may have no connection. Waits until the target is identified or, if
+  // any cluster will do, until one is usable. Returns null on timeout, `stop` or shutdown.
   [[nodiscard]] CoordinatorSession* resolve(const Target& target, Instant until, const std::stop_token& stop);
   struct Route {
     CoordinatorSession* session = nullptr;

@@ -44,19 +44,26 @@ XidGenerator::Session to_session(const wire::OpenSessionResponse& opened) {
           .max_timeout_s = static_cast<std::uint32_t>(opened.max_timeout_s)};
 }
 
-std::string describe_invalid(const wire::OpenSessionResponse& opened) {
+std::string describe_open_error(const rpc::CallResult<wire::OpenSessionResponse>& opened, bool is_superseded,
+                                bool is_late) {
+  if (!opened) return opened.error().message();
+  if (is_superseded) return std::string(superseded_message);
+  if (is_late) return "the response arrived too late to be used";
   return fmt::format(
       "invalid session parameters (session {} of term {}, clock {} ms since 1970, maximum timeout {} s): "
       "the server's clock may be years off, or it is not a Vow coordinator",
-      opened.session, opened.term, opened.clock_ms, opened.max_timeout_s);
+      opened->session, opened->term, opened->clock_ms, opened->max_timeout_s);
 }
 
 std::optional<CoordinatorSession::Retry> retry_after_verdict(
     const rpc::CallResult<wire::TransactionResponse>& result) {
   if (!result.ok()) return CoordinatorSession::Retry{.reconnect = true};
-  if (result->verdict == wire::Verdict::not_leader) return CoordinatorSession::Retry{true, result->leader};
-  if (result->verdict == wire::Verdict::pending || result->verdict == wire::Verdict::unknown)
+  if (result->verdict == wire::Verdict::not_leader) {
+    return CoordinatorSession::Retry{.reconnect = true, .leader = result->leader};
+  }
+  if (result->verdict == wire::Verdict::pending || result->verdict == wire::Verdict::unknown) {
     return CoordinatorSession::Retry{};
+  }
   return std::nullopt;
 }
 
@@ -100,8 +107,9 @@ void CoordinatorSession::stop() {
 
 void CoordinatorSession::time_jumped() {
   {
+    // Ensures that no thread is between reading the clock and waiting.
     const std::lock_guard lock(mutex_);
-  }  // Ensures that no thread is between reading the clock and waiting.
+  }
   changed_.notify_all();
 }
 
@@ -136,7 +144,8 @@ void CoordinatorSession::undefine_saga(const std::string& name) {
 
 std::shared_ptr<Connection> CoordinatorSession::connection(Instant until, const std::stop_token& stop) {
   std::unique_lock lock(mutex_);
-  if (waiters_++ == 0 && !connection_) changed_.notify_all();  // shortens back_off()
+  ++waiters_;
+  if (waiters_ == 1 && !connection_) changed_.notify_all();  // shortens back_off()
   clock_.wait(changed_, lock, stop, until, [&] { return stopping_ || connection_; });
   --waiters_;
   return stopping_ ? nullptr : connection_;
@@ -170,7 +179,9 @@ void CoordinatorSession::abandon(const std::shared_ptr<Connection>& connection, 
 
 std::string CoordinatorSession::last_error() const {
   const std::lock_guard lock(mutex_);
-  return !wrong_cluster_.empty() ? wrong_cluster_ : !denial_.empty() ? denial_ : last_error_;
+  if (!wrong_cluster_.empty()) return wrong_cluster_;
+  if (!denial_.empty()) return denial_;
+  return last_error_;
 }
 
 std::string CoordinatorSession::denial() const {
@@ -193,9 +204,11 @@ std::optional<wire::TransactionResponse> CoordinatorSession::request_unless_stop
     const Call& call, Instant until, const std::stop_token& stop) {
   const auto send = [&](Connection& connection, rpc::Done<wire::TransactionResponse> done) {
     const auto remaining = std::chrono::ceil<std::chrono::milliseconds>(until - clock_.now());
-    if (remaining > 0ms) call(connection, std::min(remaining, options_.call_timeout), std::move(done));
-    return remaining > 0ms;
+    if (remaining <= 0ms) return false;
+    call(connection, std::min(remaining, options_.call_timeout), std::move(done));
+    return true;
   };
+
   const auto result = call_leader<wire::TransactionResponse>(send, retry_after_verdict, until, stop);
   if (!result || retry_after_verdict(*result)) return std::nullopt;
   if ((*result)->verdict == wire::Verdict::overloaded) mark_overloaded();
@@ -204,9 +217,12 @@ std::optional<wire::TransactionResponse> CoordinatorSession::request_unless_stop
 
 std::optional<CoordinatorSession::Retry> CoordinatorSession::retry_after(const rpc::CallError& error) {
   if (const wire::Error* const failure = error.server_error()) {
-    if (failure->code == wire::ErrorCode::not_leader) return Retry{true, failure->leader};
-    if (failure->code == wire::ErrorCode::not_ready || failure->code == wire::ErrorCode::unknown)
+    if (failure->code == wire::ErrorCode::not_leader) {
+      return Retry{.reconnect = true, .leader = failure->leader};
+    }
+    if (failure->code == wire::ErrorCode::not_ready || failure->code == wire::ErrorCode::unknown) {
       return Retry{};
+    }
   } else if (error.failure()->kind != rpc::CallFailure::Kind::rejected) {
     return Retry{.reconnect = true};
   }
@@ -220,6 +236,7 @@ std::shared_ptr<CoordinatorSession::Send> CoordinatorSession::on_each_connection
     std::erase_if(sends_, [](const auto& item) { return item.expired(); });
     sends_.push_back(handle);
   }
+
   if (const auto current = connection(clock_.now(), {})) (*handle)(*current);
   return handle;
 }
@@ -229,7 +246,9 @@ void CoordinatorSession::run() {
     publish(connection);
     poll(connection);
     abandon(connection);
-    if (std::string successor = connection->monitor.successor(); !successor.empty()) {
+
+    std::string successor = connection->monitor.successor();
+    if (!successor.empty()) {
       runtime_.log(log_level::warning,
                    fmt::format("the leader at {} does not respond; the new leader is at {}",
                                connection->address, successor));
@@ -243,6 +262,7 @@ void CoordinatorSession::publish(const std::shared_ptr<Connection>& connection) 
   runtime_.log(log_level::info, fmt::format("session {} with the coordinator at {} (term {})",
                                             txn::session_index(connection->xids->session().number),
                                             connection->address, connection->xids->session().term.value()));
+
   std::vector<std::weak_ptr<Send>> sends;
   {
     const std::lock_guard lock(mutex_);
@@ -253,6 +273,7 @@ void CoordinatorSession::publish(const std::shared_ptr<Connection>& connection) 
     sends = sends_;
   }
   changed_.notify_all();
+
   for (const auto& item : sends) {
     if (const auto send = item.lock()) (*send)(*connection);
   }
@@ -269,23 +290,32 @@ std::shared_ptr<Connection> CoordinatorSession::find_leader() {
       if (denied_round_ + 1 < round) denial_.clear();
       if (!leader_hint_.empty()) candidates.push_back(std::exchange(leader_hint_, {}));
     }
+
     if (const auto& tls = runtime_.credentials().tls) {
-      if (const auto reloaded = tls->reload(); !reloaded)
+      const auto reloaded = tls->reload();
+      if (!reloaded) {
         runtime_.log(log_level::warning, "cannot reload the TLS certificates: " + reloaded.error());
+      }
     }
+
     // Try an unresponsive member last, because its timeout could cost the lease.
     std::remove_copy(cluster_.endpoints.begin(), cluster_.endpoints.end(), std::back_inserter(candidates),
                      unresponsive_);
     if (!unresponsive_.empty()) candidates.push_back(std::exchange(unresponsive_, {}));
+
     // Follow a redirect next, unless it is unconfirmed and that member was already tried in this round.
-    for (std::size_t i = 0; i < candidates.size() && i < cluster_.endpoints.size() * 2 + 2; ++i) {
+    const std::size_t max_attempts = cluster_.endpoints.size() * 2 + 2;
+    for (std::size_t i = 0; i < candidates.size() && i < max_attempts; ++i) {
       Redirect redirect;
       if (auto connection = open_session(candidates[i], round, redirect)) return connection;
+
       const auto untried = candidates.begin() + static_cast<std::ptrdiff_t>(i + 1);
       const bool is_new = std::find(candidates.begin(), untried, redirect.address) == untried;
-      if (redirect.is_confirmed || (!redirect.address.empty() && is_new))
+      if (redirect.is_confirmed || (!redirect.address.empty() && is_new)) {
         candidates.insert(untried, redirect.address);
+      }
     }
+
     back_off(round);
   }
 }
@@ -295,6 +325,7 @@ void CoordinatorSession::back_off(std::uint32_t round) {
   const Instant now = clock_.now();
   const Instant until = now + std::chrono::milliseconds(backoff_ms(discovery_backoff, round, random_));
   wait_until(std::min<Instant>(until, now + urgent_discovery_backoff));
+
   std::unique_lock lock(mutex_);
   clock_.wait(changed_, lock, {}, until,
               [&] { return stopping_ || (waiters_ > 0 && round <= max_urgent_rounds); });
@@ -310,6 +341,7 @@ std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& 
   auto connection = std::make_shared<Connection>(
       io_loop_, channel_to(address, 0),
       LeaderMonitor::Options{address, cluster_.endpoints, cluster_id_, channel_to}, runtime_.probe());
+
   wire::OpenSessionRequest request;
   request.process = options_.process;
   if (known_epoch_) request.__set_known_epoch(*known_epoch_);
@@ -321,9 +353,11 @@ std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& 
     request.sagas = sagas_;
     reopen_ = false;
   }
+
   const Instant sent_at = clock_.now();
   const auto opened = connection->client().open_session(request, options_.call_timeout);
   const Instant now = clock_.now();
+
   // If this process was paused during the call, the leader's clock reading is stale, and deadlines computed
   // from it would already have passed.
   const bool is_late = now - sent_at > options_.call_timeout;
@@ -331,75 +365,97 @@ std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& 
   const bool is_valid = opened && XidGenerator::is_valid(to_session(*opened), clock_ms);
   const bool is_superseded = opened && superseded_.contains(opened->incarnation);
   if (is_valid && !is_late && !is_superseded) {
-    superseded_.insert(opened->superseded_incarnations.begin(), opened->superseded_incarnations.end());
-    expires_after_ = std::chrono::milliseconds(opened->expires_after_ms);
-    known_epoch_.emplace();
-    known_epoch_->incarnation = opened->incarnation;
-    known_epoch_->term = opened->term;
-    known_epoch_->epoch = opened->epoch;
-    connection->xids.emplace(to_session(*opened), clock_ms, now);
-    connection->monitor.set_session(to_session(*opened).cluster_id, opened->term);
-    is_drained_ = opened->drained;
-    return check_cluster(*connection, static_cast<std::uint32_t>(opened->home_cluster_id)) ? connection
-                                                                                           : nullptr;
+    adopt_session(*connection, *opened, now);
+    if (!check_cluster(*connection, static_cast<std::uint32_t>(opened->home_cluster_id))) return nullptr;
+    return connection;
   }
+
+  // A successor that the monitor has reached takes precedence over the member's hint.
   if (opened) (void)close_session(*connection, opened->session);
-  if (!opened && opened.error().server_error() != nullptr)
-    redirect.address = opened.error().server_error()->leader;
-  if (std::string successor = connection->monitor.successor(); !successor.empty())
-    redirect = {std::move(successor), true};
-  const std::string message = fmt::format("{}: {}", address,
-                                          !opened         ? opened.error().message()
-                                          : is_superseded ? std::string(superseded_message)
-                                          : is_late ? std::string("the response arrived too late to be used")
-                                                    : describe_invalid(*opened));
+  const wire::Error* const rejection = opened ? nullptr : opened.error().server_error();
+  if (rejection != nullptr) redirect.address = rejection->leader;
+  std::string successor = connection->monitor.successor();
+  if (!successor.empty()) redirect = {.address = std::move(successor), .is_confirmed = true};
+
+  const std::string cause = describe_open_error(opened, is_superseded, is_late);
+  record_open_error(fmt::format("{}: {}", address, cause), is_denial(rejection), round);
+  return nullptr;
+}
+
+void CoordinatorSession::adopt_session(Connection& connection, const wire::OpenSessionResponse& opened,
+                                       Instant now) {
+  superseded_.insert(opened.superseded_incarnations.begin(), opened.superseded_incarnations.end());
+  expires_after_ = std::chrono::milliseconds(opened.expires_after_ms);
+
+  known_epoch_.emplace();
+  known_epoch_->incarnation = opened.incarnation;
+  known_epoch_->term = opened.term;
+  known_epoch_->epoch = opened.epoch;
+
+  const XidGenerator::Session session = to_session(opened);
+  connection.xids.emplace(session, static_cast<std::uint64_t>(opened.clock_ms), now);
+  connection.monitor.set_session(session.cluster_id, opened.term);
+  is_drained_ = opened.drained;
+}
+
+void CoordinatorSession::record_open_error(const std::string& message, bool is_denied, std::uint32_t round) {
   const std::lock_guard lock(mutex_);
   if (last_error_ != message) runtime_.log(log_level::debug, message);
-  if (!opened && is_denial(opened.error().server_error())) {
+  if (is_denied) {
     if (denial_.empty()) runtime_.log(log_level::error, message);
     denial_ = message;
     denied_round_ = round;
   }
   last_error_ = message;
-  return nullptr;
 }
 
 bool CoordinatorSession::check_cluster(Connection& connection, std::uint32_t home_id) {
   const std::uint32_t found = connection.xids->session().cluster_id;
-  std::string message = cluster_id_ == 0 && cluster_.admit ? cluster_.admit(found, home_id) : std::string();
-  if (cluster_id_ == 0 && message.empty()) cluster_id_ = found;
+  std::string message;
+  if (cluster_id_ == 0) {
+    if (cluster_.admit) message = cluster_.admit(found, home_id);
+    if (message.empty()) cluster_id_ = found;
+  }
   is_rejected_ = !message.empty();
   if (found == cluster_id_) return true;
+
   (void)close_session(connection, connection.session());
-  if (message.empty())
+  if (message.empty()) {
     message = fmt::format(
         "{} belongs to cluster {}, but this client uses cluster {}: the endpoints are wrong, or the cluster "
         "has lost its data and was initialized again (`vow explain VOW-1018`)",
         connection.address, found, cluster_id_.load());
+  }
+
   const std::lock_guard lock(mutex_);
-  if (std::exchange(wrong_cluster_, message).empty()) runtime_.log(log_level::error, message);
+  const bool is_first_error = wrong_cluster_.empty();
+  wrong_cluster_ = message;
+  if (is_first_error) runtime_.log(log_level::error, message);
   return false;
 }
 
 void CoordinatorSession::poll(const std::shared_ptr<Connection>& connection) {
   const auto polling = std::make_shared<PollResult>();
+  const auto on_response = [this, polling](rpc::CallResult<wire::PollResponse> response) {
+    {
+      const std::lock_guard lock(mutex_);
+      polling->emplace(std::move(response));
+    }
+    changed_.notify_all();
+  };
+
   wire::PollRequest request;
   request.session = connection->session();
   request.max_commands = max_commands_per_poll;
   request.wait_ms = static_cast<std::int32_t>(poll_wait.count());
+
   while (true) {
     send_reports(*connection);  // First, so that the coordinator does not resend these commands.
     request.__set_drained(is_drained_);
-    connection->client().poll(request, poll_wait + options_.call_timeout,
-                              [this, polling](rpc::CallResult<wire::PollResponse> response) {
-                                {
-                                  const std::lock_guard lock(mutex_);
-                                  polling->emplace(std::move(response));
-                                }
-                                changed_.notify_all();
-                              });
+    connection->client().poll(request, poll_wait + options_.call_timeout, on_response);
     auto response = wait_for(*polling, connection);
     if (!response) break;
+
     if (!*response) {
       const wire::Error* failure = response->error().server_error();
       const std::string message = fmt::format("{}: {}", connection->address, response->error().message());
@@ -409,23 +465,33 @@ void CoordinatorSession::poll(const std::shared_ptr<Connection>& connection) {
       leader_hint_ = failure != nullptr && !failure->leader.empty() ? failure->leader : connection->address;
       return;
     }
-    connection->xids->update_clock(static_cast<std::uint64_t>((*response)->clock_ms), clock_.now());
-    known_epoch_->epoch = (*response)->epoch;
-    is_drained_ = (*response)->drained;
-    connection->xids->update_epoch(static_cast<std::uint32_t>((*response)->epoch));
+
+    wire::PollResponse& polled = **response;
+    connection->xids->update_clock(static_cast<std::uint64_t>(polled.clock_ms), clock_.now());
+    known_epoch_->epoch = polled.epoch;
+    is_drained_ = polled.drained;
+    connection->xids->update_epoch(static_cast<std::uint32_t>(polled.epoch));
+    if (polled.commands.empty()) continue;
+
     // A process that finishes its own branches receives commands that it is about to report. Delaying the
     // next poll lets the reports arrive first.
-    if (!(*response)->commands.empty() && !on_commands_(*this, std::move((*response)->commands)))
-      wait_until(clock_.now() + batch_window);
+    const bool has_new_commands = on_commands_(*this, std::move(polled.commands));
+    if (!has_new_commands) wait_until(clock_.now() + batch_window);
   }
-  send_all_reports(*connection);  // the last chance on this session
-  const auto closed = close_session(*connection, connection->session());
+
+  end_session(*connection);
+}
+
+void CoordinatorSession::end_session(Connection& connection) {
+  send_all_reports(connection);  // the last chance on this session
+  const auto closed = close_session(connection, connection.session());
   if (!closed && closed.error().failure() != nullptr) {
-    unresponsive_ = connection->address;
+    unresponsive_ = connection.address;
     return;
   }
+
   const std::lock_guard lock(mutex_);
-  if (leader_hint_.empty()) leader_hint_ = connection->address;
+  if (leader_hint_.empty()) leader_hint_ = connection.address;
 }
 
 CoordinatorSession::PollResult CoordinatorSession::wait_for(PollResult& polling,
@@ -433,6 +499,7 @@ CoordinatorSession::PollResult CoordinatorSession::wait_for(PollResult& polling,
   std::unique_lock lock(mutex_);
   while (!polling) {
     if (stopping_ || reopen_ || connection_ != connection) return std::nullopt;
+
     if (reports_.empty() || reporting_) {
       changed_.wait(lock);
     } else if (clock_.now() < next_report_at_) {

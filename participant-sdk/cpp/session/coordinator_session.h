@@ -72,7 +72,8 @@ class CoordinatorSession {
     std::string name{};  // empty unless the endpoints name their clusters
     std::vector<std::string> endpoints{};
     std::uint32_t cluster_id = 0;  // 0 pins the cluster of the first session
-    // If set, called before a cluster is pinned. Returns the error that rejects the cluster, or an empty string.
+    // If set, called before a cluster is pinned. Returns the error that rejects the cluster, or an empty
+    // string.
     std::function<std::string(std::uint32_t cluster_id, std::uint32_t home_id)> admit{};
   };
 
@@ -92,7 +93,8 @@ class CoordinatorSession {
   [[nodiscard]] const std::vector<std::string>& endpoints() const { return cluster_.endpoints; }
   // Returns 0 until the cluster is pinned. The id never changes afterwards.
   [[nodiscard]] std::uint32_t cluster_id() const { return cluster_id_; }
-  // Returns whether Options::admit has rejected the cluster that responded last. Discovery continues nevertheless.
+  // Returns whether Options::admit has rejected the cluster that responded last. Discovery continues
+  // nevertheless.
   [[nodiscard]] bool is_rejected() const { return is_rejected_; }
   [[nodiscard]] bool is_connected() const { return is_connected_; }
   [[nodiscard]] bool is_drained() const { return is_drained_; }
@@ -136,8 +138,8 @@ class CoordinatorSession {
                                                                                 Instant until,
                                                                                 const std::stop_token& stop);
 
-  // Calls `call(client, done)` until a leader responds or rejects it, for idempotent requests. At `until` or `stop`,
-  // returns the last error.
+  // Calls `call(client, done)` until a leader responds or rejects it, for idempotent requests. At `until` or
+  // `stop`, returns the last error.
   template <class Response>
   [[nodiscard]] rpc::CallResult<Response> request_idempotent(const auto& call, Instant until,
                                                              const std::stop_token& stop) {
@@ -148,6 +150,7 @@ class CoordinatorSession {
     const auto retry = [](const auto& result) {
       return result.ok() ? std::nullopt : retry_after(result.error());
     };
+
     if (auto result = call_leader<Response>(send, retry, until, stop)) return *std::move(result);
     return Failure{rpc::CallError{rpc::CallFailure{rpc::CallFailure::Kind::no_response, last_error()}}};
   }
@@ -157,9 +160,10 @@ class CoordinatorSession {
     std::string leader{};    // The leader's address, if the response names it.
     std::chrono::milliseconds delay{20};
   };
-  // The retry loop for all requests to the leader. `send(connection, done)` starts an attempt, or returns false to
-  // give up. `retry(result)` returns a Retry, or nullopt if the result is final. Returns the last result, which is not
-  // final if `until` or `stop` came during the delay; nullopt if there was no connection or no result.
+  // The retry loop for all requests to the leader. `send(connection, done)` starts an attempt, or returns
+  // false to give up. `retry(result)` returns a Retry, or nullopt if the result is final. Returns the last
+  // result, which is not final if `until` or `stop` came during the delay; nullopt if there was no connection
+  // or no result.
   template <class Response>
   [[nodiscard]] std::optional<rpc::CallResult<Response>> call_leader(const auto& send, const auto& retry,
                                                                      Instant until,
@@ -167,10 +171,13 @@ class CoordinatorSession {
     while (const auto connection = this->connection(until, stop)) {
       auto result = call_once<Response>(send, *connection, stop);
       if (!result) break;
+
       const std::optional<Retry> next = retry(*result);
       if (!next) return result;
-      if (!result->ok())
+
+      if (!result->ok()) {
         runtime_.log(log_level::debug, connection->address + ": " + result->error().message());
+      }
       if (next->reconnect) abandon(connection, next->leader);
       wait_until(std::min(until, clock_.now() + next->delay), stop);
       if (stop.stop_requested() || clock_.now() >= until) return result;
@@ -208,12 +215,14 @@ class CoordinatorSession {
       std::condition_variable_any ready;
       std::optional<rpc::CallResult<Response>> result;
     };
+
     const auto state = std::make_shared<State>();  // The callback may run after this function has returned.
     const auto done = [state](rpc::CallResult<Response> result) {
       const std::lock_guard lock(state->mutex);
       state->result.emplace(std::move(result));
       state->ready.notify_all();
     };
+
     if (!send(connection, done)) return std::nullopt;
     std::unique_lock lock(state->mutex);
     state->ready.wait(lock, stop, [&] { return state->result.has_value(); });
@@ -223,11 +232,18 @@ class CoordinatorSession {
   [[nodiscard]] std::shared_ptr<Connection> find_leader();
   [[nodiscard]] std::shared_ptr<Connection> open_session(const std::string& address, std::uint32_t round,
                                                          Redirect& redirect);
+  // Initializes the connection and this object from a valid response, which arrived at `now`.
+  void adopt_session(Connection& connection, const wire::OpenSessionResponse& opened, Instant now);
+  // Logs and stores the reason why a member has not opened a session.
+  void record_open_error(const std::string& message, bool is_denied, std::uint32_t round);
   void back_off(std::uint32_t round);
-  // Pins the cluster of the first session. Closes a session with another or a rejected cluster, and returns false.
+  // Pins the cluster of the first session. Closes a session with another or a rejected cluster, and returns
+  // false.
   [[nodiscard]] bool check_cluster(Connection& connection, std::uint32_t home_id);
   // Polls until the connection is abandoned or the served resources change.
   void poll(const std::shared_ptr<Connection>& connection);
+  // Closes the session of a connection that is no longer polled, and notes where to look for the leader.
+  void end_session(Connection& connection);
   // Waits for the poll's response and sends reports meanwhile. Returns nullopt if the connection is abandoned
   // or the session is outdated.
   [[nodiscard]] PollResult wait_for(PollResult& polling, const std::shared_ptr<Connection>& connection);

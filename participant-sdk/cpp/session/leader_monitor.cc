@@ -63,10 +63,11 @@ std::string LeaderMonitor::successor() const {
 bool LeaderMonitor::has_new_calls() const { return channel_.stats().calls > calls_; }
 
 void LeaderMonitor::on_timer() {
-  if (awaits_heartbeat_ || state_ == State::searching)
+  if (awaits_heartbeat_ || state_ == State::searching) {
     search();
-  else
+  } else {
     timer_.enable_after(heartbeat_late_ms);
+  }
   if (!awaits_heartbeat_) send_heartbeat();
 }
 
@@ -74,16 +75,21 @@ void LeaderMonitor::send_heartbeat() {
   is_active_ = has_new_calls();
   calls_ = channel_.stats().calls + 1;
   awaits_heartbeat_ = true;
-  rpc::Client(channel_).ping(
-      {}, heartbeat_call_timeout, [this](const rpc::CallResult<wire::Empty>& response) {
-        awaits_heartbeat_ = false;
-        if (state_ == State::replaced) return;
-        state_ = response.ok() ? State::healthy : State::searching;
-        if (!response.ok()) return;
-        searches_ = 0;
-        members_.clear();
-        timer_.enable_after((is_active_ ? active_intervals : idle_intervals).heartbeat_ms);
-      });
+
+  const auto on_response = [this](const rpc::CallResult<wire::Empty>& response) {
+    awaits_heartbeat_ = false;
+    if (state_ == State::replaced) return;
+    if (!response.ok()) {
+      state_ = State::searching;
+      return;
+    }
+
+    state_ = State::healthy;
+    searches_ = 0;
+    members_.clear();
+    timer_.enable_after((is_active_ ? active_intervals : idle_intervals).heartbeat_ms);
+  };
+  rpc::Client(channel_).ping({}, heartbeat_call_timeout, on_response);
 }
 
 void LeaderMonitor::search() {
@@ -92,29 +98,37 @@ void LeaderMonitor::search() {
     for (const std::string& address : options_.endpoints) members_.push_back({.address = address});
   }
   for (Member& member : members_) query(member);
+
   const MonitorIntervals& intervals = is_active_ || has_new_calls() ? active_intervals : idle_intervals;
-  timer_.enable_after(++searches_ < max_fast_searches ? intervals.search_ms : slow_search_ms);
+  ++searches_;
+  timer_.enable_after(searches_ < max_fast_searches ? intervals.search_ms : slow_search_ms);
 }
 
 void LeaderMonitor::query(Member& member) {
-  if (std::exchange(member.is_querying, true)) return;
-  if (!member.has_responded) {  // A new channel tries the next address of a host name.
+  if (member.is_querying) return;
+  member.is_querying = true;
+
+  // A new channel tries the next address of a host name.
+  if (!member.has_responded) {
+    ++member.attempts;
     member.channel =
-        std::make_unique<rpc::Channel>(loop_, options_.channel_to(member.address, ++member.attempts));
+        std::make_unique<rpc::Channel>(loop_, options_.channel_to(member.address, member.attempts));
   }
-  rpc::Client(*member.channel)
-      .show_cluster({}, member_query_timeout,
-                    [this, &member](const rpc::CallResult<wire::ClusterInfo>& info) {
-                      member.is_querying = false;
-                      member.has_responded = info.ok();
-                      if (info.ok() && state_ == State::searching) on_cluster_info(member, *info);
-                    });
+
+  const auto on_response = [this, &member](const rpc::CallResult<wire::ClusterInfo>& info) {
+    member.is_querying = false;
+    member.has_responded = info.ok();
+    if (info.ok() && state_ == State::searching) on_cluster_info(member, *info);
+  };
+  rpc::Client(*member.channel).show_cluster({}, member_query_timeout, on_response);
 }
 
-// Only the new leader's own response counts, because it shows that the leader is ready and that this process reaches it.
+// Only the new leader's own response counts, because it shows that the leader is ready and that this process
+// reaches it.
 void LeaderMonitor::on_cluster_info(const Member& member, const wire::ClusterInfo& info) {
   if (info.term <= term_) return;
   if (cluster_id_ != 0 && static_cast<std::uint32_t>(info.cluster_id) != cluster_id_) return;
+
   const auto leader = std::ranges::find(info.members, info.leader, &wire::MemberInfo::node);
   const std::string advertised = leader == info.members.end() ? "" : leader->client;
   if (info.is_leader) {
@@ -124,15 +138,19 @@ void LeaderMonitor::on_cluster_info(const Member& member, const wire::ClusterInf
       const std::lock_guard lock(mutex_);
       successor_ = is_ambiguous ? advertised : member.address;
     }
-    return close_channel();
+    close_channel();
+    return;
   }
+
+  // A follower may name a leader that is not among the configured endpoints.
   if (advertised.empty() || advertised == options_.address) return;
   if (std::ranges::find(members_, advertised, &Member::address) != members_.end()) return;
   members_.push_back({.address = advertised});
   query(members_.back());
 }
 
-// Calls that may have left this process fail as `no_response`, so their outcome stays unknown until a leader reports it.
+// Calls that may have left this process fail as `no_response`, so their outcome stays unknown until a leader
+// reports it.
 void LeaderMonitor::close_channel() {
   state_ = State::replaced;
   timer_ = {};

@@ -10,8 +10,8 @@
 //    searching   also queries the other members, in parallel
 //    replaced    the channel is closed, which fails its calls, and successor() is set
 //
-// Silence alone never closes the channel. A higher term proves that the session has ended, however slow its leader is.
-// The monitor runs on the I/O loop, in real time.
+// Silence alone never closes the channel. A higher term proves that the session has ended, however slow its
+// leader is. The monitor runs on the I/O loop, in real time.
 #pragma once
 
 #include <atomic>
@@ -46,7 +46,8 @@ class LeaderMonitor {
   LeaderMonitor(const LeaderMonitor&) = delete;
   LeaderMonitor& operator=(const LeaderMonitor&) = delete;
 
-  // Sets the cluster and the term of the session on the channel. Until then, any leader replaces a silent node.
+  // Sets the cluster and the term of the session on the channel. Until then, any leader replaces a silent
+  // node.
   void set_session(std::uint32_t cluster_id, std::int64_t term);
   // Returns the address of the leader that has replaced the node, or an empty string.
   [[nodiscard]] std::string successor() const;
@@ -58,8 +59,8 @@ class LeaderMonitor {
     std::uint32_t attempts = 0;
     bool is_querying = false;
     bool has_responded = false;  // to the last query
-    std::unique_ptr<rpc::Channel>
-        channel{};  // Last, so that it cancels the query while the other members exist.
+    // Last, so that it cancels the query while the other members exist.
+    std::unique_ptr<rpc::Channel> channel{};
   };
 
   void on_timer();

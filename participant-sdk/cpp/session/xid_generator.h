@@ -25,10 +25,14 @@ class XidGenerator {
   };
   // Returns whether the session's parameters fit in an xid.
   [[nodiscard]] static bool is_valid(const Session& session, std::uint64_t clock_ms) {
-    return session.epoch <= txn::Xid::max_epoch && session.term.value() <= txn::Xid::max_term &&
-           txn::session_term(session.number) == session.term && txn::session_index(session.number) != 0 &&
-           session.max_timeout_s >= 1 && session.max_timeout_s <= txn::Xid::max_timeout_s &&
-           clock_ms <= txn::Xid::max_clock_ms;
+    const bool is_epoch_valid = session.epoch <= txn::Xid::max_epoch;
+    const bool is_term_valid = session.term.value() <= txn::Xid::max_term;
+    const bool is_number_valid =
+        txn::session_term(session.number) == session.term && txn::session_index(session.number) != 0;
+    const bool is_timeout_valid =
+        session.max_timeout_s >= 1 && session.max_timeout_s <= txn::Xid::max_timeout_s;
+    const bool is_clock_valid = clock_ms <= txn::Xid::max_clock_ms;
+    return is_epoch_valid && is_term_valid && is_number_valid && is_timeout_valid && is_clock_valid;
   }
   // `clock_ms` is the leader's clock shortly before `now`.
   XidGenerator(const Session& session, std::uint64_t clock_ms, Instant now)
@@ -56,6 +60,7 @@ class XidGenerator {
   [[nodiscard]] std::optional<txn::Xid> next(std::chrono::milliseconds timeout, Instant now) {
     const std::lock_guard lock(mutex_);
     if (sequence_ == txn::Xid::max_sequence) return std::nullopt;
+
     txn::Xid xid;
     xid.cluster_id = session_.cluster_id;
     xid.epoch = epoch_;

@@ -18,9 +18,11 @@ wire::Preparation to_wire(const preparation& id) {
 }
 
 std::string_view decision_attribute(const std::optional<wire::TransactionResponse>& response) {
-  if (response && response->verdict == wire::Verdict::committed) return "committed";
-  if (response && response->verdict == wire::Verdict::rolled_back) return "rolled_back";
-  return response && response->verdict == wire::Verdict::nothing_to_commit ? "read_only" : "unknown";
+  if (!response) return "unknown";
+  if (response->verdict == wire::Verdict::committed) return "committed";
+  if (response->verdict == wire::Verdict::rolled_back) return "rolled_back";
+  if (response->verdict == wire::Verdict::nothing_to_commit) return "read_only";
+  return "unknown";
 }
 
 void run_callbacks(const Runtime& runtime, const CompletionCallbacks& callbacks, bool is_committed) {
@@ -35,6 +37,7 @@ void run_callbacks(const Runtime& runtime, const CompletionCallbacks& callbacks,
       if (runtime.is_dead()) throw;  // injected crash
       message = "unknown exception (not a std::exception)";
     }
+
     runtime.log(log_level::warning, fmt::format("an after_{} callback failed: {}",
                                                 is_committed ? "commit" : "rollback", message));
   }
@@ -47,34 +50,50 @@ std::vector<preparation> Transaction::vote() {
   begin_commit();
   const std::vector<Enlisted*> prepared = prepare();
   defer_callbacks();
+
+  // The response lists the branches of called services, the shared branches and the prepared ones.
   std::vector<preparation> result = remote_branches();
   const std::vector<preparation> shared = hand_over_shared();
   result.insert(result.end(), shared.begin(), shared.end());
+
   for (Enlisted* enlisted : prepared) {
     result.push_back(enlisted->id);
-    const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
-      connection.client().vote(vote_request(*enlisted, connection), timeout, done);
-    };
-    // Vote even after the deadline. Only the response tells this process to roll back; otherwise the branch
-    // would keep its locks until the next recovery scan.
-    core_.before(step::vote, enlisted->resource);
-    const auto response = session_->request(call, deadline_ + core_.options().call_timeout, options_.stop);
-    core_.after(step::vote, enlisted->resource);
-    const bool is_rolled_back = response && response->verdict == wire::Verdict::rolled_back;
-    if (is_registered_ && !is_rolled_back) may_have_registered_ = true;
-    if (response && response->verdict == wire::Verdict::accepted) continue;
-    state_ = State::finished;
-    // A registered transaction may have committed between two votes, with the branches that had voted.
-    if (is_rolled_back && is_registered_)
-      leave_in_doubt({prepared.begin(), std::ranges::find(prepared, enlisted)});
-    is_rolled_back ? finish(false) : leave_in_doubt(prepared);
-    if (response) throw_verdict(*response, xid_, name_);
-    throw in_doubt(xid_, name_, session_->last_error());
+    vote_for(enlisted, prepared);
   }
+
   state_ = State::finished;
   leave_in_doubt(prepared);  // The coordinator will send the outcome.
   span_.finish("prepared");
   return result;
+}
+
+void Transaction::vote_for(const Enlisted* enlisted, const std::vector<Enlisted*>& prepared) {
+  const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
+    connection.client().vote(vote_request(*enlisted, connection), timeout, done);
+  };
+
+  // Vote even after the deadline. Only the response tells this process to roll back; otherwise the branch
+  // would keep its locks until the next recovery scan.
+  core_.before(step::vote, enlisted->resource);
+  const auto response = session_->request(call, deadline_ + core_.options().call_timeout, options_.stop);
+  core_.after(step::vote, enlisted->resource);
+
+  const bool is_rolled_back = response && response->verdict == wire::Verdict::rolled_back;
+  if (is_registered_ && !is_rolled_back) may_have_registered_ = true;
+  if (response && response->verdict == wire::Verdict::accepted) return;
+
+  // A branch that may have voted is rolled back only on the coordinator's decision.
+  state_ = State::finished;
+  if (is_rolled_back) {
+    // A registered transaction may have committed between two votes, with the branches that had voted.
+    if (is_registered_) leave_in_doubt({prepared.begin(), std::ranges::find(prepared, enlisted)});
+    finish(/*committed=*/false);
+  } else {
+    leave_in_doubt(prepared);
+  }
+
+  if (response) throw_verdict(*response, xid_, name_);
+  throw in_doubt(xid_, name_, session_->last_error());
 }
 
 // If the coordinator rejects the enlistment, the work of this and earlier calls is lost, and the transaction
@@ -83,6 +102,7 @@ std::vector<preparation> Transaction::hand_over_shared() {
   std::vector<preparation> result;
   for (Enlisted& enlisted : branches_) {
     if (!enlisted.shared) continue;
+
     const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
       wire::Enlistment enlistment;
       enlistment.xid = xid_;
@@ -92,11 +112,14 @@ std::vector<preparation> Transaction::hand_over_shared() {
       enlistment.enlistment = static_cast<std::int64_t>(enlisted.shared->enlistment);
       connection.client().enlist(enlistment, timeout, done);
     };
+
     const auto response = session_->request(call, deadline_, options_.stop);
     if (!response) throw in_doubt(xid_, name_, session_->last_error());
     if (response->verdict != wire::Verdict::accepted) throw_verdict(*response, xid_, name_);
-    result.push_back({xid_, enlisted.id.branch, 0});
+    result.push_back({.xid = xid_, .branch = enlisted.id.branch, .nonce = 0});
   }
+
+  // Release the branches to later calls only now, so that a failure above rolls back all of them.
   for (Enlisted& enlisted : branches_) {
     if (enlisted.shared) core_.shared().put(std::move(enlisted.shared));
   }
@@ -109,9 +132,11 @@ void Transaction::commit_one_phase() {
   Enlisted& only = branches_.front();
   txn::Xid xid = *txn::parse_xid(xid_);
   xid.cluster_id = 0;
-  only.id.xid = xid_ = txn::to_string(xid);
+  xid_ = txn::to_string(xid);
+  only.id.xid = xid_;
   span_.set_xid(xid_);
   if (retry_state_) retry_state_->span.set_xid(xid_);
+
   core_.before(step::finish, only.resource);
   state_ = State::finished;
   try {
@@ -127,45 +152,70 @@ void Transaction::commit_one_phase() {
 void Transaction::commit() {
   run_commit();
   span_.finish("committed");
-  run_completion_callbacks(true);
+  run_completion_callbacks(/*is_committed=*/true);
 }
 
 void Transaction::run_commit() {
   if (state_ != State::active) throw transaction_finished(xid_, name_);
   begin_commit();
-  const bool is_single_branch = branches_.size() == 1 && calls_.empty() && !branches_.front().shared;
-  const bool needs_decision = (xid_exposed_ && has_coordinator_) || involves_saga();
-  if (is_single_branch && !needs_decision && branches_.front().work->can_commit_one_phase())
-    return commit_one_phase();
+
+  if (can_commit_one_phase()) {
+    commit_one_phase();
+    return;
+  }
+
+  // Phase one. A prepared branch can be finished only by a decision, so it needs a coordinator.
   if (!branches_.empty() || involves_saga()) require_coordinator();
   const std::vector<Enlisted*> prepared = prepare();
   const std::vector<preparation> remote = remote_branches();
-  if (prepared.empty() && remote.empty() && !involves_saga() && !lock_requested_) {
+
+  const bool is_read_only = prepared.empty() && remote.empty();
+  if (is_read_only && !involves_saga() && !lock_requested_) {
     state_ = State::finished;
     return;
   }
+
+  // The decision. Once the request may have been sent, this process cannot roll back on its own.
   TraceSpan deciding = span_.child("vow.decision", xid_);
   const auto response = decide(prepared);
   deciding.finish(decision_attribute(response));
   core_.after(step::decide);
   state_ = State::finished;
+
   // All shared branches turned out to be read-only.
   if (response && response->verdict == wire::Verdict::nothing_to_commit && !involves_saga()) return;
-  const bool is_final = response && (response->verdict == wire::Verdict::committed ||
-                                     response->verdict == wire::Verdict::rolled_back);
-  // This request was rejected, but an earlier one whose response was lost may have been accepted. Only an
-  // explicit rollback makes the outcome certain.
-  const bool is_rolled_back = response && !is_final && request_rollback();
-  if (!is_final && !is_rolled_back) {
-    leave_in_doubt(prepared);
-    if (response) throw_verdict(*response, xid_, name_);
-    throw in_doubt(xid_, name_, session_->last_error());
-  }
-  const bool committed = is_final && response->verdict == wire::Verdict::committed;
+
+  // Phase two.
+  const bool committed = resolve_outcome(response, prepared);
   finish(committed);
-  if (!committed) throw_if_lease_ended(*response);
-  if (!committed) throw rollback_error(*response, xid_, name_);
+  if (!committed) {
+    throw_if_lease_ended(*response);
+    throw rollback_error(*response, xid_, name_);
+  }
+
   if (!remote.empty()) wait_for_remote_branches(commit_request(prepared));
+}
+
+bool Transaction::can_commit_one_phase() const {
+  const bool is_single_branch = branches_.size() == 1 && calls_.empty() && !branches_.front().shared;
+  const bool needs_decision = (xid_exposed_ && has_coordinator_) || involves_saga();
+  return is_single_branch && !needs_decision && branches_.front().work->can_commit_one_phase();
+}
+
+bool Transaction::resolve_outcome(const std::optional<wire::TransactionResponse>& response,
+                                  const std::vector<Enlisted*>& prepared) {
+  if (response) {
+    if (response->verdict == wire::Verdict::committed) return true;
+    if (response->verdict == wire::Verdict::rolled_back) return false;
+
+    // This request was rejected, but an earlier one whose response was lost may have been accepted. Only an
+    // explicit rollback makes the outcome certain.
+    if (request_rollback()) return false;
+  }
+
+  leave_in_doubt(prepared);
+  if (response) throw_verdict(*response, xid_, name_);
+  throw in_doubt(xid_, name_, session_->last_error());
 }
 
 // Runs `task` on the XA branches in parallel, then on the barrier branches sequentially. Those come last
@@ -177,6 +227,7 @@ void Transaction::for_each(const std::function<void(Enlisted&)>& task) {
     if (!enlisted.id.is_barrier()) tasks.emplace_back([&] { task(enlisted); });
   }
   core_.run_parallel(std::move(tasks));
+
   for (Enlisted& enlisted : branches_) {
     if (enlisted.id.is_barrier()) task(enlisted);
   }
@@ -188,17 +239,18 @@ std::vector<Transaction::Enlisted*> Transaction::prepare() {
     for_each([&](Enlisted& enlisted) {
       if (enlisted.shared) return;
       if (core_.clock().now() >= deadline_) throw deadline_passed(xid_, enlisted.resource, "be prepared");
+
       core_.before(step::prepare, enlisted.resource);
       TraceSpan preparing = span_.child("vow.prepare", xid_, enlisted.resource);
       enlisted.held = core_.phase_two().prepare(enlisted.resource, enlisted.id, enlisted.work);
       preparing.finish(enlisted.held ? "prepared" : "read_only");
-      if (!enlisted.held) return;
-      core_.after(step::prepare, enlisted.resource);
+      if (enlisted.held) core_.after(step::prepare, enlisted.resource);
     });
   } catch (...) {
     rollback();
     throw;
   }
+
   std::vector<Enlisted*> prepared;
   for (Enlisted& enlisted : branches_) {
     if (enlisted.held) prepared.push_back(&enlisted);
@@ -209,13 +261,15 @@ std::vector<Transaction::Enlisted*> Transaction::prepare() {
 wire::CommitRequest Transaction::commit_request(const std::vector<Enlisted*>& prepared) const {
   wire::CommitRequest commit;
   commit.xid = xid_;
+
   for (const Enlisted* enlisted : prepared) commit.preparations.push_back(to_wire(enlisted->id));
   for (const preparation& enlisted : remote_branches()) {
     const wire::Preparation entry = to_wire(enlisted);
     // A shared branch is listed by every call that used it.
-    if (std::find(commit.preparations.begin(), commit.preparations.end(), entry) == commit.preparations.end())
-      commit.preparations.push_back(entry);
+    const bool is_listed = std::ranges::find(commit.preparations, entry) != commit.preparations.end();
+    if (!is_listed) commit.preparations.push_back(entry);
   }
+
   commit.sagas = sagas_;
   if (step_) commit.__set_step(*step_);
   commit.__set_name(name_);
@@ -251,6 +305,7 @@ wire::Vote Transaction::vote_request(const Enlisted& enlisted, const Connection&
 std::optional<wire::TransactionResponse> Transaction::decide(const std::vector<Enlisted*>& prepared) {
   wire::CommitRequest commit = commit_request(prepared);
   const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
+    // Each attempt builds the votes again, because they name the session of its connection.
     commit.__set_votes({});
     for (const Enlisted* enlisted : prepared) {
       core_.before(step::vote, enlisted->resource);
@@ -263,6 +318,7 @@ std::optional<wire::TransactionResponse> Transaction::decide(const std::vector<E
     core_.after(step::commit);
     core_.before(step::decide);
   };
+
   return session_->request(call, deadline_ + options_.outcome_timeout, options_.stop);
 }
 
@@ -271,13 +327,15 @@ std::optional<wire::TransactionResponse> Transaction::decide(const std::vector<E
 void Transaction::wait_for_remote_branches(const wire::CommitRequest& decided) {
   const Instant until = core_.clock().now() + options_.completion_timeout;
   const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
+    constexpr std::int64_t max_wait_ms = 3'600'000;  // the coordinator's maximum wait
     const auto remaining = std::chrono::duration_cast<std::chrono::milliseconds>(until - core_.clock().now());
     wire::CommitRequest waiting = decided;
-    constexpr std::int64_t max_wait_ms = 3'600'000;  // the coordinator's maximum wait
     waiting.wait_finished_ms =
         static_cast<std::int32_t>(std::clamp<std::int64_t>(remaining.count(), 1, max_wait_ms));
+
     connection.client().commit(waiting, timeout + std::max(remaining, std::chrono::milliseconds(0)), done);
   };
+
   (void)session_->request_unless_stopped(call, until, options_.stop);
 }
 
@@ -286,30 +344,37 @@ bool Transaction::request_rollback() {
   const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
     connection.client().rollback(rollback, timeout, done);
   };
+
   const auto response =
       session_->request(call, core_.clock().now() + core_.options().call_timeout, options_.stop);
   return response && response->verdict == wire::Verdict::rolled_back;
 }
 
-// The initiator may ignore the failure of the request and commit. A process without resources votes for a fictitious
-// one, which its grant must allow.
+// The initiator may ignore the failure of the request and commit. A process without resources votes for a
+// fictitious one, which its grant must allow.
 void Transaction::refuse() {
   const std::vector<std::string> served = core_.resources().names();
   wire::Vote vote;
   vote.xid = xid_;
-  vote.resource = !branches_.empty() ? branches_.front().resource : served.empty() ? "relay" : served.front();
+  if (!branches_.empty()) {
+    vote.resource = branches_.front().resource;
+  } else {
+    vote.resource = served.empty() ? "relay" : served.front();
+  }
   vote.branch = branch_name(path_, {});
   vote.nonce = 1;
   vote.vote_kind = wire::VoteKind::refused;
+
   const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
     connection.client().vote(vote, timeout, done);
   };
   const auto response =
       session_->request(call, core_.clock().now() + core_.options().call_timeout, options_.stop);
+
   // A mismatch means that the transaction has committed, and excludes only this fictitious preparation.
-  if (response && response->verdict == wire::Verdict::rolled_back &&
-      response->reason != wire::Reason::preparation_mismatch)
-    return;
+  const bool is_rolled_back = response && response->verdict == wire::Verdict::rolled_back;
+  if (is_rolled_back && response->reason != wire::Reason::preparation_mismatch) return;
+
   core_.log(
       log_level::warning,
       fmt::format("cannot roll back {} after '{}' failed; a commit may include part of the request's work",
@@ -319,9 +384,14 @@ void Transaction::refuse() {
 void Transaction::finish_branch(Enlisted& enlisted, bool committed) {
   core_.before(step::finish, enlisted.resource);
   TraceSpan finishing = span_.child("vow.phase_two", xid_, enlisted.resource);
-  committed ? enlisted.held->work->commit() : enlisted.held->work->rollback();
+  if (committed) {
+    enlisted.held->work->commit();
+  } else {
+    enlisted.held->work->rollback();
+  }
   finishing.finish(committed ? "committed" : "rolled_back");
   core_.after(step::finish, enlisted.resource);
+
   const auto action = committed ? wire::Action::commit : wire::Action::rollback;
   core_.phase_two().mark_finished(*enlisted.held, action);
   core_.phase_two().acknowledge(enlisted.held->id, action, enlisted.held->resource);
@@ -331,6 +401,7 @@ void Transaction::finish_branch(Enlisted& enlisted, bool committed) {
 void Transaction::finish(bool committed) {
   for_each([&](Enlisted& enlisted) {
     if (!enlisted.held) return;
+
     try {
       finish_branch(enlisted, committed);
     } catch (const std::exception& failure) {
@@ -344,14 +415,22 @@ void Transaction::finish(bool committed) {
 
 void Transaction::leave_in_doubt(const std::vector<Enlisted*>& prepared) {
   callbacks_.reset();  // The outcome is unknown, and the callbacks' captures may not outlive the caller.
-  for (Enlisted* enlisted : prepared) core_.phase_two().release(*std::exchange(enlisted->held, nullptr));
+  for (Enlisted* enlisted : prepared) {
+    const auto held = std::exchange(enlisted->held, nullptr);
+    core_.phase_two().release(*held);
+  }
 }
 
 void Transaction::rollback() {
   const bool was_finished = std::exchange(state_, State::finished) == State::finished;
+
   // A crashed client only drops its branches, and a forked child must not use its parent's connections.
-  if (core_.is_dead() || !core_.is_owner_process()) return branches_.clear();
+  if (core_.is_dead() || !core_.is_owner_process()) {
+    branches_.clear();
+    return;
+  }
   if (tracker_) (void)tracker_->finish();
+
   // Other services may hold branches. Notify the coordinator before blocking on local databases, unless that
   // would release named locks that protect work not yet rolled back.
   const bool needs_remote_rollback =
@@ -364,25 +443,11 @@ void Transaction::rollback() {
                                        [](const rpc::CallResult<wire::TransactionResponse>&) {});
         });
   }
-  for_each([&](Enlisted& enlisted) {
-    try {
-      if (enlisted.held) {
-        finish_branch(enlisted, false);
-      } else if (enlisted.active_branch() != nullptr) {
-        enlisted.active_branch()->rollback();
-      }
-    } catch (const std::exception& failure) {
-      core_.log(log_level::warning, fmt::format("cannot roll back branch {} of {} yet: {}", enlisted.resource,
-                                                xid_, without_retry_advice(failure)));
-      if (enlisted.held) core_.phase_two().release(*enlisted.held);
-    }
-    if (!enlisted.held && enlisted.active_branch() != nullptr)
-      enlisted.active_branch()->notify_completion(false);
-    enlisted.held.reset();
-    enlisted.work.reset();
-    if (std::exchange(enlisted.shared, nullptr)) core_.shared().drop(xid_, enlisted.id.branch);
-  });
-  run_completion_callbacks(false);
+
+  for_each([&](Enlisted& enlisted) { roll_back_branch(enlisted); });
+  run_completion_callbacks(/*is_committed=*/false);
+
+  // The local work is rolled back. Replace the notification with a request that waits for its response.
   notification.reset();
   try {
     if (may_have_registered_.exchange(false)) refuse();
@@ -391,7 +456,34 @@ void Transaction::rollback() {
     core_.log(log_level::warning,
               fmt::format("{} will be rolled back at its deadline: {}", xid_, without_retry_advice(failure)));
   }
+
   if (!was_finished) span_.finish("rolled_back");
+}
+
+void Transaction::roll_back_branch(Enlisted& enlisted) {
+  try {
+    if (enlisted.held) {
+      finish_branch(enlisted, /*committed=*/false);
+    } else if (enlisted.active_branch() != nullptr) {
+      enlisted.active_branch()->rollback();
+    }
+  } catch (const std::exception& failure) {
+    core_.log(log_level::warning, fmt::format("cannot roll back branch {} of {} yet: {}", enlisted.resource,
+                                              xid_, without_retry_advice(failure)));
+    if (enlisted.held) core_.phase_two().release(*enlisted.held);
+  }
+
+  // PhaseTwo notifies a prepared branch when that branch is finished.
+  if (!enlisted.held && enlisted.active_branch() != nullptr) {
+    enlisted.active_branch()->notify_completion(false);
+  }
+
+  enlisted.held.reset();
+  enlisted.work.reset();
+  if (enlisted.shared) {
+    enlisted.shared.reset();
+    core_.shared().drop(xid_, enlisted.id.branch);
+  }
 }
 
 void Transaction::add_callback(bool if_committed, std::function<void()> callback) {
@@ -401,24 +493,28 @@ void Transaction::add_callback(bool if_committed, std::function<void()> callback
 }
 
 void Transaction::run_completion_callbacks(bool is_committed) {
-  if (const auto callbacks = std::exchange(callbacks_, nullptr))
+  if (const auto callbacks = std::exchange(callbacks_, nullptr)) {
     run_callbacks(core_, *callbacks, is_committed);
+  }
 }
 
 void Transaction::defer_callbacks() {
   const auto callbacks = std::exchange(callbacks_, nullptr);
   if (!callbacks) return;
-  std::vector<branch*> result;
+
+  std::vector<branch*> unfinished;
   for (const Enlisted& enlisted : branches_) {
-    if (enlisted.held) result.push_back(enlisted.held->work.get());
-    if (enlisted.shared) result.push_back(enlisted.shared->work.get());
+    if (enlisted.held) unfinished.push_back(enlisted.held->work.get());
+    if (enlisted.shared) unfinished.push_back(enlisted.shared->work.get());
   }
-  callbacks->expect_branches(result.size());
-  for (branch* enlisted : result) {
+
+  callbacks->expect_branches(unfinished.size());
+  for (branch* enlisted : unfinished) {
     // Run the callbacks on the pool, because the notifying thread has more branches to finish.
     enlisted->on_completion([callbacks, &core = core_](std::optional<bool> is_committed) {
-      if (const auto outcome = callbacks->on_branch_finished(is_committed))
+      if (const auto outcome = callbacks->on_branch_finished(is_committed)) {
         core.tasks().post([callbacks, outcome, &core] { run_callbacks(core, *callbacks, *outcome); });
+      }
     });
   }
 }

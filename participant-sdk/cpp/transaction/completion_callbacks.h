@@ -27,7 +27,8 @@ class CompletionCallbacks {
   // whether the transaction committed, if that is known.
   [[nodiscard]] std::optional<bool> on_branch_finished(std::optional<bool> is_committed) {
     if (is_committed) outcome_ = *is_committed ? Outcome::committed : Outcome::rolled_back;
-    if (--remaining_ > 0 || outcome_ == Outcome::unknown) return std::nullopt;
+    const std::size_t remaining = --remaining_;
+    if (remaining > 0 || outcome_ == Outcome::unknown) return std::nullopt;
     return outcome_ == Outcome::committed;
   }
 

@@ -14,9 +14,11 @@ std::shared_ptr<Transaction> begin_attempt(ClientCore& core, std::string_view na
                                            bool needs_coordinator) {
   core.throw_if_forked();
   if (options.stop.stop_requested()) throw stopped(name);
+
   const Target target{attempts.saga_cluster, options.home || attempts.needs_home, options.routing_key};
-  if (needs_coordinator || core.clusters().await_connection(target, options.stop))
+  if (needs_coordinator || core.clusters().await_connection(target, options.stop)) {
     return std::make_shared<Transaction>(core, std::string(name), options, target);
+  }
   return std::make_shared<Transaction>(core, std::string(name), options, Transaction::WithoutCoordinator());
 }
 
@@ -39,6 +41,7 @@ bool run_attempt(ClientCore& core, std::string_view name, const run_options& opt
                  bool needs_coordinator = false) {
   const auto current = begin_attempt(core, name, options, *attempts, needs_coordinator);
   current->set_retry_state(attempts);
+
   try {
     tx txn(current);
     try {
@@ -48,17 +51,21 @@ bool run_attempt(ClientCore& core, std::string_view name, const run_options& opt
     } catch (...) {
       if (!current->needed_coordinator()) throw;
     }
+
+    // The body may have caught NeedsCoordinator, or thrown another exception in its place.
     if (current->needed_coordinator()) throw NeedsCoordinator();
     return true;
   } catch (const NeedsCoordinator&) {
     current->rollback();
     if (!current->needed_coordinator()) throw;  // An enclosing run() has to repeat its transaction.
-    return run_attempt(core, name, options, body, attempts, true);
+    return run_attempt(core, name, options, body, attempts, /*needs_coordinator=*/true);
   } catch (...) {
     const std::exception_ptr thrown = current->rollback_after(std::current_exception());
+
     // Being a deadlock victim does not count as an attempt, unless retries are disabled.
+    const bool is_deadlock_victim = !attempts->deadlock_winner.empty();
     const bool can_retry =
-        !attempts->is_last_attempt || (!attempts->deadlock_winner.empty() && options.retry.max_attempts > 1);
+        !attempts->is_last_attempt || (is_deadlock_victim && options.retry.max_attempts > 1);
     if (!can_retry || !should_retry(core, thrown)) std::rethrow_exception(thrown);
   }
   return false;
@@ -71,14 +78,18 @@ void run_attempts(ClientCore& core, std::string_view name, const run_options& op
     const std::size_t conflicts_before = attempts->conflicts.size();
     attempts->is_last_attempt = attempt_number >= options.retry.max_attempts;
     if (run_attempt(core, name, options, body, attempts)) return;
-    if (attempts->conflicts.size() > conflicts_before)
-      continue;  // No backoff: the next attempt queues for the row lock.
+
+    // No backoff after a conflict: the next attempt queues for the row lock.
+    if (attempts->conflicts.size() > conflicts_before) continue;
+
     if (!attempts->deadlock_winner.empty()) {
       core.outcomes().wait_for_winner(std::exchange(attempts->deadlock_winner, {}), options.stop);
-      --attempt_number;
+      --attempt_number;  // Being a deadlock victim does not count as an attempt.
       continue;
     }
-    core.sleep_for(core.backoff(options.retry, ++failures), options.stop);
+
+    ++failures;
+    core.sleep_for(core.backoff(options.retry, failures), options.stop);
   }
 }
 
@@ -92,6 +103,7 @@ void run_until_committed(ClientCore& core, std::string_view name, const run_opti
     attempts->span.start(*source, "vow.transaction", choose_parent(source, options.traceparent), {});
     attempts->span.set("vow.name", name);
   }
+
   try {
     run_attempts(core, name, options, body, attempts);
     attempts->span.finish("committed");
@@ -108,9 +120,12 @@ void run_saga_step(ClientCore& core, const wire::Command& command, std::stop_tok
     step.xid = command.xid;
     step.branch = command.preparation.branch;
     step.compensation = command.action == wire::Action::compensate_step;
-    if (const std::string output = body(txn); !output.empty()) step.__set_output(output);
+
+    const std::string output = body(txn);
+    if (!output.empty()) step.__set_output(output);
     txn.impl().set_saga_step(std::move(step));
   };
+
   run_until_committed(core, command.resource, {.stop = std::move(stop), .traceparent = command.traceparent},
                       run_step, Target::of(command.xid).cluster_id);
 }

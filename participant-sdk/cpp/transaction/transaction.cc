@@ -15,15 +15,17 @@
 namespace vow::sdk {
 namespace {
 
-// Checks the labels, and disables sharing, which applies only to served calls: the initiator never receives a prepare
-// command.
+// Checks the labels, and disables sharing, which applies only to served calls: the initiator never receives a
+// prepare command.
 run_options for_initiator(run_options options) {
   // The coordinator would reject the commit and the rollback. One label is reserved for retries.
   const auto is_valid = [](const auto& label) { return is_valid_label(label.first + '=' + label.second); };
-  if (options.labels.size() >= max_labels || !std::ranges::all_of(options.labels, is_valid))
+  if (options.labels.size() >= max_labels || !std::ranges::all_of(options.labels, is_valid)) {
     throw bad_options(
         "run_options::labels is invalid",
         "pass at most 15 labels of at most 128 bytes, whose names have only letters, digits, _, - and .");
+  }
+
   options.share = false;
   return options;
 }
@@ -36,16 +38,19 @@ Transaction::Transaction(ClientCore& core, std::string name, const run_options& 
       options_(for_initiator(options)),
       deadline_(core.clock().now() + options.timeout) {
   core_.throw_if_forked();
+
   while (true) {
     const auto [session, connection] = core_.clusters().connect(target, deadline_, options_.stop);
     if (!connection) throw_unavailable(target);
     session_ = session;
+
     if (const auto xid = connection->xids->next(options_.timeout, core_.clock().now())) {
       xid_ = txn::to_string(*xid);
       issued_xid_ = *xid;
       start_time_ms_ = xid->begin_ms;
       return;
     }
+
     session_->abandon(connection, connection->address);  // sequence numbers exhausted
   }
 }
@@ -58,6 +63,7 @@ Transaction::Transaction(ClientCore& core, std::string name, const run_options& 
       deadline_(core.clock().now() + options.timeout),
       has_coordinator_(false) {
   core_.throw_if_forked();
+
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   txn::Xid xid;
   xid.begin_ms =
@@ -78,16 +84,18 @@ void Transaction::require_coordinator() {
 void Transaction::require_home(std::string_view feature) {
   if (!core_.clusters().has_several() || (has_coordinator_ && session_ == core_.clusters().home())) return;
   if (!retry_state_) throw needs_home(xid_, name_, feature, "run_options::home in begin()");
+
   if (retry_state_->saga_cluster) {
     require_coordinator();  // The saga's cluster may be the home.
     throw needs_home(xid_, name_, feature,
                      "saga_options::home, or run_options::home of the transaction that starts the saga");
   }
+
   retry_state_->needs_home = true;
   needed_coordinator_ = true;
   rollback_reason_ = fmt::format("{} needs the home cluster", feature);
-  failure_ =
-      std::make_exception_ptr(NeedsCoordinator());  // A before_prepare callback may catch the exception.
+  // A before_prepare callback may catch the exception.
+  failure_ = std::make_exception_ptr(NeedsCoordinator());
   throw NeedsCoordinator();
 }
 
@@ -100,31 +108,39 @@ Transaction::Transaction(ClientCore& core, std::string name, const run_options& 
       path_(context.path),
       remote_resources_(context.held_resources) {
   core_.throw_if_forked();
+
   const txn::Xid xid = *txn::parse_xid(xid_);
   is_registered_ = xid.is_registered();
-  if (is_registered_ && options.share)
+  if (is_registered_ && options.share) {
     throw bad_options(
         "run_options::share is not supported in a Seata transaction, which has no prepare phase",
         "serve the requests of Seata services without it");
+  }
+
   // The xid's deadline refers to the leader's clock.
   const auto connection = connect_to_cluster(xid.cluster_id);
   const auto now = core_.clock().now();
   start_time_ms_ = context.start_time_ms != 0 ? context.start_time_ms : xid.begin_ms;
   const auto deadline_ms = static_cast<std::int64_t>(xid.deadline_ms());
-  deadline_ = now + std::chrono::milliseconds(deadline_ms -
-                                              static_cast<std::int64_t>(connection->xids->clock_ms(now)));
+  const auto leader_now_ms = static_cast<std::int64_t>(connection->xids->clock_ms(now));
+  deadline_ = now + std::chrono::milliseconds(deadline_ms - leader_now_ms);
 }
 
 std::shared_ptr<Connection> Transaction::connect_to_cluster(std::uint32_t cluster_id) {
   const Target target{.cluster_id = cluster_id};
   const Instant now = core_.clock().now();
-  // An unknown id may belong to a cluster that has not responded yet, but the caller must not wait for its outage.
+
+  // An unknown id may belong to a cluster that has not responded yet, but the caller must not wait for its
+  // outage.
   session_ = core_.clusters().resolve(target, now + std::min(options_.timeout, core_.options().call_timeout),
                                       options_.stop);
   if (session_ == nullptr) throw_unavailable(target);
+
   const auto is_foreign = [&] { return session_->cluster_id() != 0 && session_->cluster_id() != cluster_id; };
   auto connection = is_foreign() ? nullptr : session_->connection(now + options_.timeout, options_.stop);
-  // No decision would finish the branches of an unconfigured cluster's transaction. A retry may use another cluster.
+
+  // No decision would finish the branches of an unconfigured cluster's transaction. A retry may use another
+  // cluster.
   if (is_foreign()) throw cluster_not_configured(xid_, name_, cluster_id);
   if (!connection) throw_unavailable(target);
   return connection;
@@ -133,8 +149,8 @@ std::shared_ptr<Connection> Transaction::connect_to_cluster(std::uint32_t cluste
 void Transaction::throw_unavailable(const Target& target) const {
   core_.throw_if_forked();  // A test may have crashed the client meanwhile.
   if (!options_.stop.stop_requested()) core_.clusters().throw_if_denied(target, name_);
-  throw options_.stop.stop_requested() ? stopped(name_)
-                                       : no_coordinator(name_, core_.clusters().last_error(target));
+  if (options_.stop.stop_requested()) throw stopped(name_);
+  throw no_coordinator(name_, core_.clusters().last_error(target));
 }
 
 void Transaction::start_span(std::string_view span_name, std::string_view parent) {
@@ -147,7 +163,11 @@ void Transaction::set_retry_state(std::shared_ptr<RetryState> retry_state) {
   retry_state_ = std::move(retry_state);
   retry_state_->span.set_xid(xid_);
   start_span("vow.attempt", retry_state_->span.traceparent());
+
   retry_state_->deadlock_winner.clear();
+
+  // A retry keeps the start time of the first attempt, so that it does not lose every deadlock as the
+  // youngest transaction.
   if (retry_state_->start_time_ms != 0) start_time_ms_ = retry_state_->start_time_ms;
   retry_state_->start_time_ms = start_time_ms_;
   if (has_coordinator_ && !retry_state_->first_xid) retry_state_->first_xid = issued_xid_;
@@ -156,17 +176,20 @@ void Transaction::set_retry_state(std::shared_ptr<RetryState> retry_state) {
 std::vector<std::string> Transaction::labels() const {
   std::vector<std::string> all;
   for (const auto& [label, value] : options_.labels) all.push_back(fmt::format("{}={}", label, value));
-  if (retry_state_ && retry_state_->first_xid.value_or(issued_xid_) != issued_xid_)
+  if (retry_state_ && retry_state_->first_xid.value_or(issued_xid_) != issued_xid_) {
     all.push_back(std::string(retry_label_prefix) + txn::to_string(*retry_state_->first_xid));
+  }
   return all;
 }
 
 std::string Transaction::start_saga(wire::NewSaga saga, bool on_home) {
   if (state_ != State::active) throw transaction_finished(xid_, name_);
-  if (path_ != root_path)
+  if (path_ != root_path) {
     throw bad_options("start_saga() is not allowed in a called service",
                       "call it in the process that begins the transaction");
+  }
   if (on_home) require_home("a saga with saga_options::home");
+
   sagas_.push_back(std::move(saga));
   return expose_xid() + (sagas_.size() == 1 ? "" : fmt::format(".{}", sagas_.size() - 1));
 }
@@ -191,6 +214,7 @@ branch& Transaction::enlist(resource& target, access_mode mode) {
   const auto existing = std::find_if(branches_.begin(), branches_.end(),
                                      [&](const Enlisted& b) { return b.id.branch == name; });
   if (state_ == State::active && existing != branches_.end()) return *existing->active_branch();
+
   if (!branches_.empty()) require_coordinator();
   check_may_enlist(target);
   {
@@ -220,12 +244,15 @@ branch& Transaction::enlist(resource& target, access_mode mode) {
 
 void Transaction::enlist_barrier(resource& target, const MakeBranch& make) {
   require_coordinator();
-  (void)enlist_as(target, barrier_branch_name(path_, target.name(), barrier_branches_++), make);
+  std::string name = barrier_branch_name(path_, target.name(), barrier_branches_);
+  ++barrier_branches_;
+  (void)enlist_as(target, std::move(name), make);
 }
 
 branch& Transaction::enlist_as(resource& target, std::string name, const MakeBranch& make) {
   check_may_enlist(target);
   preparation id{xid_, std::move(name), core_.random_nonce()};
+
   core_.before(step::enlist, target.name());
   auto work = make(id);
   work->keep_alive(target.branch_dependencies());
@@ -241,6 +268,7 @@ branch& Transaction::enlist_shared(resource& target, const std::string& name, co
   const Instant until = std::min(deadline_, clock.now() + core_.options().call_timeout);
   auto taken = core_.shared().take(xid_, name, clock.to_steady(until));
   if (taken.found == SharedBranches::Found::in_use) throw shared_in_use(xid_, target.name());
+
   if (taken.found == SharedBranches::Found::none) {
     try {
       preparation id{xid_, name, core_.random_nonce()};
@@ -253,6 +281,7 @@ branch& Transaction::enlist_shared(resource& target, const std::string& name, co
       throw;
     }
   }
+
   branches_.push_back({.resource = target.name(), .id = taken.branch->id, .shared = std::move(taken.branch)});
   return *branches_.back().active_branch();
 }
@@ -273,15 +302,22 @@ void Transaction::track_if_distributed() {
   if (!tracker_) return;
   const bool spans_calls = path_ != root_path || !calls_.empty();
   if (spans_calls) tracker_->set_spans_calls();
+
   const bool is_distributed = spans_calls || !tracker_->held_resources().empty();
-  if (is_distributed && !std::exchange(is_tracked_, true)) core_.watch(tracker_);
+  if (is_distributed && !is_tracked_) {
+    is_tracked_ = true;
+    core_.watch(tracker_);
+  }
 }
 
 void Transaction::stop_deadlock_tracking() {
-  const std::string winner = tracker_ && core_.is_owner_process() ? tracker_->finish() : std::string();
+  if (!tracker_ || !core_.is_owner_process()) return;
+  const std::string winner = tracker_->finish();
   if (winner.empty()) return;
-  if (const std::string blocked_in = tracker_->self_deadlock(); !blocked_in.empty())
-    throw self_deadlock(xid_, blocked_in);
+
+  const std::string blocked_in = tracker_->self_deadlock();
+  if (!blocked_in.empty()) throw self_deadlock(xid_, blocked_in);
+
   if (retry_state_) retry_state_->deadlock_winner = winner;
   throw deadlock_victim(xid_, name_, winner);
 }
@@ -299,6 +335,7 @@ std::exception_ptr Transaction::rollback_after(std::exception_ptr thrown) {
   } catch (...) {
     // An application-defined exception is passed on unchanged.
   }
+
   span_.set_error(thrown);
   rollback();
   span_.finish_after(thrown);  // if the commit or the vote has failed
@@ -308,10 +345,12 @@ std::exception_ptr Transaction::rollback_after(std::exception_ptr thrown) {
 std::pair<std::uint32_t, headers> Transaction::next_call() {
   if (state_ != State::active) throw transaction_finished(xid_, "another service");
   require_coordinator();
+
   const std::lock_guard lock(calls_mutex_);
   const auto index = static_cast<std::uint32_t>(calls_.size());
   calls_.push_back({.path = call_path(path_, index), .completed = false, .branches = {}});
   track_if_distributed();
+
   headers request;
   request.emplace(context_header, encode(Context{xid_, calls_.back().path, start_time_ms_,
                                                  tracker_ ? tracker_->held_resources() : remote_resources_}));
@@ -329,15 +368,18 @@ void Transaction::complete_call(std::uint32_t call_index, const headers& respons
     calls_[call_index].completed = true;
     return;
   }
+
   for (const auto& [name, value] : response_headers) {
     if (!is_header(name, branches_header)) continue;
     auto branches = parse_branches(value, xid_);
     if (!branches) throw bad_response(xid_, fmt::format("{} is '{}'", branches_header, value));
+
     const std::lock_guard lock(calls_mutex_);
     calls_[call_index].branches = *std::move(branches);
     calls_[call_index].completed = true;
     return;
   }
+
   throw bad_response(xid_, fmt::format("the header {} is missing", branches_header));
 }
 
@@ -363,8 +405,9 @@ bool Transaction::access_row(branch& local, const std::string& resource, const r
     const WaitTracker::RowAccess access(*tracker_, request);
     return local.access_row(request);
   } catch (const sql::failure& cause) {
-    if (!local.is_transient(cause))
+    if (!local.is_transient(cause)) {
       throw row_access_failed(xid_, describe_row(request), resource, without_retry_advice(cause));
+    }
     throw row_held(xid_, describe_row(request), resource, without_retry_advice(cause));
   }
 }
@@ -374,8 +417,11 @@ void Transaction::throw_conflict(const std::string& resource, const row_request&
   // outside the transaction.
   const auto lock = request.operation == row_request::kind::expect ? row_request::kind::lock_shared
                                                                    : row_request::kind::lock;
-  const bool is_retryable =
-      !retry_state_ || retry_state_->conflicts.insert({resource, request.table, request.key, lock}).second;
+  bool is_retryable = true;
+  if (retry_state_) {
+    is_retryable = retry_state_->conflicts.insert({resource, request.table, request.key, lock}).second;
+  }
+
   const conflict cause =
       row_changed.retryable_if(is_retryable)(xid_, describe_row(request), resource, request.version.text());
   failure_ = std::make_exception_ptr(cause);
@@ -385,8 +431,9 @@ void Transaction::throw_conflict(const std::string& resource, const row_request&
 void Transaction::lock_conflict_rows(branch& local, const std::string& resource) {
   if (!retry_state_) return;
   for (const ConflictRow& row : retry_state_->conflicts) {
-    if (row.resource == resource && !retry_state_->action_rows.contains({resource, row.table, row.key}))
-      (void)access_row(local, resource, {.operation = row.lock, .table = row.table, .key = row.key});
+    if (row.resource != resource) continue;
+    if (retry_state_->action_rows.contains({resource, row.table, row.key})) continue;
+    (void)access_row(local, resource, {.operation = row.lock, .table = row.table, .key = row.key});
   }
 }
 
@@ -399,6 +446,7 @@ void Transaction::before_prepare(std::function<void()> work) {
 void Transaction::begin_commit() {
   core_.throw_if_forked();
   if (failure_) std::rethrow_exception(failure_);
+
   // NOLINTNEXTLINE(modernize-loop-convert): a callback may add more callbacks
   for (std::size_t i = 0; i < before_prepare_.size(); ++i) {
     const auto next = std::move(before_prepare_[i]);
@@ -406,34 +454,43 @@ void Transaction::begin_commit() {
   }
   before_prepare_.clear();
   if (failure_) std::rethrow_exception(failure_);
+
   stop_deadlock_tracking();
   if (!std::ranges::all_of(calls_, &Call::completed)) {
     rollback();
     throw incomplete_call(xid_, name_);
   }
+
   state_ = State::committing;
 }
 
 std::uint64_t Transaction::take_lock(std::string_view name, lock_options options) {
   if (state_ != State::active) throw transaction_finished(xid_, name_);
-  if (path_ != root_path)
+  if (path_ != root_path) {
     throw bad_options("lock() is not allowed in a called service",
                       "call it in the process that begins the transaction");
+  }
+
   if (const auto existing = locks_.find(name); existing != locks_.end()) {
     if (options.shared || !existing->second.is_shared) return existing->second.token;
     throw bad_options(fmt::format("'{}' cannot upgrade the shared lock '{}' to exclusive", name_, name),
                       "acquire the lock exclusively from the start");
   }
+
   require_home("tx::lock()");
   require_coordinator();
+  // Set before the request, which may be granted even if its response is lost.
   lock_requested_ = true;
-  if (options.owner.empty()) options.owner = name_.substr(0, 128);
+
+  constexpr std::size_t max_owner_bytes = 128;
+  if (options.owner.empty()) options.owner = name_.substr(0, max_owner_bytes);
   if (!options.stop.stop_possible()) options.stop = options_.stop;
   TraceSpan waiting = span_.child("vow.lock_wait", xid_, name);
-  const auto held =
-      acquire_lock(core_, core_.clusters(), core_.leases(), name, options, true, expose_xid(), deadline_);
-  held->detach();
+  const auto held = acquire_lock(core_, core_.clusters(), core_.leases(), name, options, /*queue=*/true,
+                                 expose_xid(), deadline_);
+  held->detach();  // The coordinator releases the lock when the transaction ends.
   waiting.finish("acquired");
+
   locks_.emplace(name, OwnLock{held->token, options.shared, held->request.lease});
   return held->token;
 }
@@ -442,8 +499,9 @@ std::uint64_t Transaction::take_lock(std::string_view name, lock_options options
 void Transaction::throw_if_lease_ended(const wire::TransactionResponse& response) const {
   if (response.reason != wire::Reason::requested) return;
   for (const auto& [lock_name, own] : locks_) {
-    if (core_.leases().is_lost(own.lease))
+    if (core_.leases().is_lost(own.lease)) {
       throw lock_lease_ended(xid_, name_, lock_name, core_.options().lease_ttl.count());
+    }
   }
 }
 

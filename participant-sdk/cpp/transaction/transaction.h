@@ -9,8 +9,8 @@
 // - A branch that has voted is rolled back only on the coordinator's decision.
 // - PhaseTwo holds every prepared branch until it is finished.
 //
-// The commit of a registered transaction, which a Seata client began, lists no branches. It covers every branch whose
-// vote was accepted, even if the request then failed.
+// The commit of a registered transaction, which a Seata client began, lists no branches. It covers every
+// branch whose vote was accepted, even if the request then failed.
 #pragma once
 
 #include <atomic>
@@ -119,7 +119,8 @@ class Transaction {
   }
   // Marks the transaction as rollback-only.
   void set_rollback_only(std::exception_ptr cause) { failure_ = std::move(cause); }
-  // Starts the transaction's span, if the client has a tracer. The commit, the vote or the rollback finishes it.
+  // Starts the transaction's span, if the client has a tracer. The commit, the vote or the rollback finishes
+  // it.
   void start_span(std::string_view span_name, std::string_view parent);
   [[nodiscard]] TraceSpan& trace() { return span_; }
   // Attaches the state shared with earlier and later attempts, and starts the attempt's span.
@@ -183,14 +184,18 @@ class Transaction {
   // Disables deadlock interruption. Throws if the transaction was already chosen as a victim.
   void stop_deadlock_tracking();
   void check_may_enlist(const resource& target) const;
+  // Votes for one of the `prepared` branches. Unless the vote is accepted, ends the transaction and throws.
+  void vote_for(const Enlisted* enlisted, const std::vector<Enlisted*>& prepared);
   // Enlists the shared branches with the coordinator, which requests their votes at commit time.
   [[nodiscard]] std::vector<preparation> hand_over_shared();
   branch& enlist_as(resource& target, std::string name, const MakeBranch& make);
   [[noreturn]] void throw_unavailable(const Target& target) const;
-  // Sets a participant's session, and returns its connection. Throws if the cluster is unconfigured or unavailable.
+  // Sets a participant's session, and returns its connection. Throws if the cluster is unconfigured or
+  // unavailable.
   [[nodiscard]] std::shared_ptr<Connection> connect_to_cluster(std::uint32_t cluster_id);
   void require_coordinator();
-  // Throws unless the transaction runs on the home: NeedsCoordinator if run() can move it there, otherwise misuse.
+  // Throws unless the transaction runs on the home: NeedsCoordinator if run() can move it there, otherwise
+  // misuse.
   void require_home(std::string_view feature);
   [[nodiscard]] std::vector<preparation> remote_branches() const;
   void begin_commit();
@@ -203,10 +208,15 @@ class Transaction {
   void lock_conflict_rows(branch& local, const std::string& resource);
   // Returns whether a saga is involved, which requires a coordinator decision even without branches.
   [[nodiscard]] bool involves_saga() const { return !sagas_.empty() || step_; }
+  [[nodiscard]] bool can_commit_one_phase() const;
   void commit_one_phase();
   void for_each(const std::function<void(Enlisted&)>& task);
   [[nodiscard]] std::vector<Enlisted*> prepare();
   [[nodiscard]] std::optional<wire::TransactionResponse> decide(const std::vector<Enlisted*>& prepared);
+  // Returns whether the transaction committed, given the result of decide(). If the outcome is unknown,
+  // leaves the branches in doubt and throws.
+  [[nodiscard]] bool resolve_outcome(const std::optional<wire::TransactionResponse>& response,
+                                     const std::vector<Enlisted*>& prepared);
   void wait_for_remote_branches(const wire::CommitRequest& decided);
   // Returns the application's labels and, for a retry, the label that names the first attempt.
   [[nodiscard]] std::vector<std::string> labels() const;
@@ -215,9 +225,11 @@ class Transaction {
   [[nodiscard]] wire::Vote vote_request(const Enlisted& enlisted, const Connection& connection) const;
   // Requests a rollback. Returns whether the coordinator confirmed it.
   [[nodiscard]] bool request_rollback();
-  // Rolls back a registered transaction with a refused vote, because a failed request may have left branches in it.
+  // Rolls back a registered transaction with a refused vote, because a failed request may have left branches
+  // in it.
   void refuse();
   void finish_branch(Enlisted& enlisted, bool committed);
+  void roll_back_branch(Enlisted& enlisted);
   void finish(bool committed);
   void leave_in_doubt(const std::vector<Enlisted*>& prepared);
 
