@@ -21,9 +21,9 @@ bool preparation::parse(std::string_view name, preparation& out) {
 }
 
 std::string_view name(outcome value) {
-  return value == outcome::committed     ? "committed"
-         : value == outcome::rolled_back ? "rolled back"
-                                         : "unknown";
+  if (value == outcome::committed) return "committed";
+  if (value == outcome::rolled_back) return "rolled back";
+  return "unknown";
 }
 
 std::string_view name(step value) {

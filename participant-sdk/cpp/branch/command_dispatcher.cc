@@ -45,6 +45,12 @@ void check_supported(wire::Action::type action) {
                   static_cast<int>(action)));
 }
 
+ThreadPool& pool_for_branch(ResourceRegistry::Pools& pools, const preparation& id) {
+  if (id.is_saga_step()) return pools.saga;
+  if (id.is_barrier()) return pools.tcc;
+  return pools.xa;
+}
+
 }  // namespace
 
 // Most commands cross in flight with the report of their completion. They need no thread or database query.
@@ -56,6 +62,7 @@ bool CommandDispatcher::accept(std::vector<wire::Command> commands) {
     for (wire::Command& command : commands) {
       const std::string name = branch_id(command).name();
       const bool is_step = command.__isset.step;
+
       // A new leader may resend a long-running step with a different nonce.
       if (is_step) {
         const auto [running, is_new] = running_steps_.try_emplace(step_key(command));
@@ -64,6 +71,7 @@ bool CommandDispatcher::accept(std::vector<wire::Command> commands) {
           continue;
         }
       }
+
       if (phase_two_.finished(lock).contains(name, command.action)) {
         reports.push_back(make_report(command));
         reports.back().completed = true;
@@ -76,7 +84,10 @@ bool CommandDispatcher::accept(std::vector<wire::Command> commands) {
       }
     }
   }
-  for (wire::Report& report : reports) clusters_.report(std::move(report));  // The first report may be lost.
+
+  // Report finished branches again, because the first report may be lost.
+  for (wire::Report& report : reports) clusters_.report(std::move(report));
+
   const bool has_pending = !pending.empty();
   for (wire::Command& command : pending) dispatch(std::move(command));
   return has_pending;
@@ -87,30 +98,40 @@ void CommandDispatcher::dispatch(wire::Command command) {
   const preparation id = branch_id(command);
   const std::string resource = resource_name(command);
   const CoordinatorSession* const cluster = clusters_.of(command.xid);
+
   ++queued_;
   auto task = [this, command = std::move(command)] {
     --queued_;
     if (runtime_.is_dead()) return;
     try {
-      command.__isset.step ? execute_step(command) : execute(command);
+      if (command.__isset.step) {
+        execute_step(command);
+      } else {
+        execute(command);
+      }
     } catch (...) {
       if (!runtime_.is_dead()) throw;
     }
   };
+
   const auto pin = resources_.pin(resource);
-  if (!pin || cluster == nullptr) return fallback_.post(std::move(task));
-  ResourceRegistry::Pools& pools = pin->pools.at(cluster);
-  ThreadPool& pool = id.is_saga_step() ? pools.saga : id.is_barrier() ? pools.tcc : pools.xa;
-  pool.post(std::move(task));
+  if (!pin || cluster == nullptr) {
+    fallback_.post(std::move(task));
+    return;
+  }
+  pool_for_branch(pin->pools.at(cluster), id).post(std::move(task));
 }
 
 void CommandDispatcher::execute_step(const wire::Command& command) {
   wire::Report report = make_report(command);
   const std::string resource = resource_name(command);
-  bool is_running_elsewhere = false;
+  const bool is_execution = command.action == wire::Action::execute_step;
+
   TraceSpan running_step(runtime_.tracer(), "vow.saga_step", command.traceparent, command.xid, resource);
   running_step.set("vow.saga", command.step.saga);
   running_step.set("vow.name", command.step.name);
+
+  bool is_running_elsewhere = false;
   try {
     const auto scope = running_step.activate();
     const auto pin = resources_.pin(resource);
@@ -118,26 +139,10 @@ void CommandDispatcher::execute_step(const wire::Command& command) {
       report.reassign = true;
       throw std::runtime_error("this process no longer serves " + command.resource);
     }
-    const StepRequest request{
-        .id = {command.xid, command.preparation.branch, 1},
-        .name = command.resource.substr(resource.size() + 1),
-        .input = command.step.input,
-        .may_refuse = command.step.may_refuse,
-        .compensable = command.step.compensable,
-        .manual = command.step.manual,
-        .output = command.step.__isset.output ? std::optional(command.step.output) : std::nullopt,
-        .transact = [&](const SagaStepBody& body) {
-          run_saga_step_(command, pin->removal.get_token(), body);
-        }};
-    runtime_.before(step::finish, resource);
-    if (command.action == wire::Action::execute_step) {
-      report.__set_output(pin->actions.execute_step(request));
-    } else {
-      pin->actions.compensate_step(request);
-    }
-    runtime_.after(step::finish, resource);
+
+    invoke_step(command, *pin, report);
     report.completed = true;
-    running_step.finish(command.action == wire::Action::execute_step ? "completed" : "compensated");
+    running_step.finish(is_execution ? "completed" : "compensated");
   } catch (const refused& cause) {
     if (command.step.may_refuse) running_step.finish("refused");
     report.refused = command.step.may_refuse;
@@ -145,8 +150,7 @@ void CommandDispatcher::execute_step(const wire::Command& command) {
   } catch (const std::exception& failure) {
     report.__set_error(without_retry_advice(failure).substr(0, max_error_bytes));
     runtime_.log(log_level::warning,
-                 fmt::format("{} {} of saga {}: {}",
-                             command.action == wire::Action::execute_step ? "step" : "compensation of step",
+                 fmt::format("{} {} of saga {}: {}", is_execution ? "step" : "compensation of step",
                              command.step.name, command.step.saga, without_retry_advice(failure)));
   } catch (const StepAlreadyRunning&) {
     is_running_elsewhere = true;  // Not an error. If the other attempt fails, the command is resent.
@@ -155,22 +159,52 @@ void CommandDispatcher::execute_step(const wire::Command& command) {
     if (runtime_.is_dead()) throw;  // injected crash
     report.__set_error("unknown exception (not a std::exception)");
   }
-  running_step.fail();
-  std::optional<wire::Command> next;
-  {
-    const auto lock = runtime_.lock();
-    const auto running = running_steps_.find(step_key(command));
-    next = std::exchange(running->second, std::nullopt);
-    if (next && next->preparation == command.preparation) next.reset();
-    if (!next) running_steps_.erase(running);
-  }
+  running_step.fail();  // unless it was finished above
+
+  std::optional<wire::Command> next = end_step(command);
   if (!is_running_elsewhere) phase_two_.report(std::move(report), resource);
   if (next) dispatch(*std::move(next));
+}
+
+void CommandDispatcher::invoke_step(const wire::Command& command, ResourceRegistry::Entry& resource,
+                                    wire::Report& report) {
+  const auto transact = [&](const SagaStepBody& body) {
+    run_saga_step_(command, resource.removal.get_token(), body);
+  };
+  const StepRequest request{
+      .id = {.xid = command.xid, .branch = command.preparation.branch, .nonce = 1},
+      .name = command.resource.substr(resource.name.size() + 1),
+      .input = command.step.input,
+      .may_refuse = command.step.may_refuse,
+      .compensable = command.step.compensable,
+      .manual = command.step.manual,
+      .output = command.step.__isset.output ? std::optional(command.step.output) : std::nullopt,
+      .transact = transact};
+
+  runtime_.before(step::finish, resource.name);
+  if (command.action == wire::Action::execute_step) {
+    report.__set_output(resource.actions.execute_step(request));
+  } else {
+    resource.actions.compensate_step(request);
+  }
+  runtime_.after(step::finish, resource.name);
+}
+
+std::optional<wire::Command> CommandDispatcher::end_step(const wire::Command& command) {
+  const auto lock = runtime_.lock();
+  const auto running = running_steps_.find(step_key(command));
+  std::optional<wire::Command> next = std::exchange(running->second, std::nullopt);
+
+  // The report for `command` also responds to an identical later command.
+  if (next && next->preparation == command.preparation) next.reset();
+  if (!next) running_steps_.erase(running);
+  return next;
 }
 
 void CommandDispatcher::execute(const wire::Command& command) {
   wire::Report report = make_report(command);
   const preparation id = branch_id(command);
+
   try {
     check_supported(command.action);
     if (command.action == wire::Action::prepare) {
@@ -178,9 +212,14 @@ void CommandDispatcher::execute(const wire::Command& command) {
     } else {
       // If another thread has claimed the branch, that thread reports or redispatches the command.
       if (phase_two_.defer_if_busy(runtime_.lock(), id.name(), command)) return;
+
       TraceSpan finishing(runtime_.tracer(), "vow.phase_two", command.traceparent, command.xid,
                           command.resource);
-      if (!phase_two_.finish(command.resource, id, command.action)) return finishing.finish("duplicate");
+      const bool is_finished = phase_two_.finish(command.resource, id, command.action);
+      if (!is_finished) {
+        finishing.finish("duplicate");
+        return;
+      }
       finishing.finish(command.action == wire::Action::commit ? "committed" : "rolled_back");
     }
     report.completed = true;
@@ -189,6 +228,7 @@ void CommandDispatcher::execute(const wire::Command& command) {
     runtime_.log(log_level::warning,
                  fmt::format("{} on {}: {}", id.name(), command.resource, without_retry_advice(failure)));
   }
+
   phase_two_.report(std::move(report), command.resource);
 }
 
@@ -196,6 +236,7 @@ void CommandDispatcher::prepare_shared(const wire::Command& command) {
   CoordinatorSession* const session = clusters_.of(command.xid);
   if (session == nullptr) throw std::runtime_error("the command belongs to an unknown cluster");
   const auto pin = resources_.pin(command.resource);
+
   wire::Vote vote;
   vote.xid = command.xid;
   vote.resource = command.resource;
@@ -205,37 +246,13 @@ void CommandDispatcher::prepare_shared(const wire::Command& command) {
 
   // The coordinator repeats the command until it has the vote, which must be the same each time.
   auto held = phase_two_.claim_shared(command.xid, command.preparation.branch);
-  if (!held) {
-    auto taken = shared_.take_existing(command.xid, command.preparation.branch);
-    if (taken.found == SharedBranches::Found::in_use) throw shared_in_use(command.xid, command.resource);
-    if (taken.found == SharedBranches::Found::taken) {
-      vote.enlistment = static_cast<std::int64_t>(taken.branch->enlistment);
-      vote.nonce = static_cast<std::int64_t>(taken.branch->id.nonce);
-      try {
-        runtime_.before(step::prepare, command.resource);
-        TraceSpan preparing(runtime_.tracer(), "vow.prepare", command.traceparent, command.xid,
-                            command.resource);
-        held = phase_two_.prepare(command.resource, taken.branch->id, taken.branch->work,
-                                  taken.branch->enlistment);
-        preparing.finish(held ? "prepared" : "read_only");
-        if (held) {
-          runtime_.after(step::prepare, command.resource);
-        } else {
-          vote.vote_kind = wire::VoteKind::read_only;
-        }
-      } catch (const std::exception& cause) {
-        runtime_.log(log_level::warning, fmt::format("{} on {} cannot be prepared: {}", command.xid,
-                                                     command.resource, without_retry_advice(cause)));
-        taken.branch->work->notify_completion(false);
-      }
-      shared_.drop(command.xid, command.preparation.branch);
-    }
-  }
+  if (!held) held = prepare_idle_shared(command, vote);
   if (held) {
     vote.vote_kind = wire::VoteKind::prepared;
     vote.enlistment = static_cast<std::int64_t>(held->enlistment);
     vote.nonce = static_cast<std::int64_t>(held->id.nonce);
   }
+
   const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
     vote.session = connection.session();
     connection.client().vote(vote, timeout, done);
@@ -243,6 +260,9 @@ void CommandDispatcher::prepare_shared(const wire::Command& command) {
   runtime_.before(step::vote, command.resource);
   const auto response = session->request(call, runtime_.clock().now() + runtime_.options().call_timeout, {});
   runtime_.after(step::vote, command.resource);
+
+  // After any other verdict the vote may count, so the branch stays prepared until a command or recovery
+  // finishes it.
   const bool is_rolled_back = response && response->verdict == wire::Verdict::rolled_back;
   if (held && is_rolled_back) {
     phase_two_.finish_claimed(*held, wire::Action::rollback);
@@ -250,6 +270,37 @@ void CommandDispatcher::prepare_shared(const wire::Command& command) {
     phase_two_.release(*held);
   }
   if (!response) throw std::runtime_error("no response to the vote: " + session->last_error());
+}
+
+std::shared_ptr<HeldBranch> CommandDispatcher::prepare_idle_shared(const wire::Command& command,
+                                                                   wire::Vote& vote) {
+  auto taken = shared_.take_existing(command.xid, command.preparation.branch);
+  if (taken.found == SharedBranches::Found::in_use) throw shared_in_use(command.xid, command.resource);
+  if (taken.found == SharedBranches::Found::none) return nullptr;
+
+  SharedBranch& branch = *taken.branch;
+  vote.enlistment = static_cast<std::int64_t>(branch.enlistment);
+  vote.nonce = static_cast<std::int64_t>(branch.id.nonce);
+
+  std::shared_ptr<HeldBranch> held;
+  try {
+    runtime_.before(step::prepare, command.resource);
+    TraceSpan preparing(runtime_.tracer(), "vow.prepare", command.traceparent, command.xid, command.resource);
+    held = phase_two_.prepare(command.resource, branch.id, branch.work, branch.enlistment);
+    preparing.finish(held ? "prepared" : "read_only");
+    if (held) {
+      runtime_.after(step::prepare, command.resource);
+    } else {
+      vote.vote_kind = wire::VoteKind::read_only;
+    }
+  } catch (const std::exception& cause) {
+    runtime_.log(log_level::warning, fmt::format("{} on {} cannot be prepared: {}", command.xid,
+                                                 command.resource, without_retry_advice(cause)));
+    branch.work->notify_completion(false);
+  }
+
+  shared_.drop(command.xid, command.preparation.branch);
+  return held;
 }
 
 }  // namespace vow::sdk

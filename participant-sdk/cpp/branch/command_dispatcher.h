@@ -1,4 +1,5 @@
-// Executes the coordinator's commands (prepare, commit, rollback, saga steps) on the threads of their resources.
+// Executes the coordinator's commands (prepare, commit, rollback, saga steps) on the threads of their
+// resources.
 #pragma once
 
 #include "participant-sdk/cpp/branch/phase_two.h"
@@ -33,8 +34,16 @@ class CommandDispatcher {
  private:
   void execute(const wire::Command& command);
   void execute_step(const wire::Command& command);
+  // Calls the step's action or its compensation, and adds the output to `report`.
+  void invoke_step(const wire::Command& command, ResourceRegistry::Entry& resource, wire::Report& report);
+  // Records that the step no longer runs. Returns a later command for it that needs its own response.
+  [[nodiscard]] std::optional<wire::Command> end_step(const wire::Command& command);
   // Prepares a shared branch and votes for it.
   void prepare_shared(const wire::Command& command);
+  // Takes and prepares an idle shared branch, and enters its ids in `vote`. Returns null if the branch is
+  // missing, fails to prepare, or is read-only; only the last case changes the kind of the vote.
+  [[nodiscard]] std::shared_ptr<HeldBranch> prepare_idle_shared(const wire::Command& command,
+                                                                wire::Vote& vote);
 
   Runtime& runtime_;
   Clusters& clusters_;

@@ -12,16 +12,21 @@ std::shared_ptr<HeldBranch> PhaseTwo::prepare(const std::string& resource, const
   auto lock = runtime_.lock();
   const auto preparing = preparing_.insert(id.xid + id.branch);
   lock.unlock();
+
   auto vote = prepare_result::read_only;
   const std::exception_ptr failure = capture_exception([&] { vote = work->prepare(); });
   std::shared_ptr<HeldBranch> held;
-  if (!failure && vote == prepare_result::prepared)
+  if (!failure && vote == prepare_result::prepared) {
     held = std::make_shared<HeldBranch>(HeldBranch{resource, id, std::move(work), enlistment});
-  if (held) held->session = held->work->session_id();
+    held->session = held->work->session_id();
+  }
+
+  // Both changes share one critical section, so that the branch never appears unclaimed.
   lock.lock();
   preparing_.erase(preparing);
   if (held) held_[held->id.name()] = held;
   lock.unlock();
+
   if (failure) std::rethrow_exception(failure);
   // NOLINTNEXTLINE(bugprone-use-after-move): `work` was moved only if `held` is set
   if (!held) work->notify_completion(std::nullopt);
@@ -33,7 +38,9 @@ std::shared_ptr<HeldBranch> PhaseTwo::claim_shared(const std::string& xid, const
   const auto lock = runtime_.lock();
   for (const auto& [name, held] : held_) {
     const bool matches = held->id.xid == xid && held->id.branch == branch && held->enlistment != 0;
-    if (matches && !std::exchange(held->busy, true)) return held;
+    if (!matches || held->busy) continue;
+    held->busy = true;
+    return held;
   }
   return nullptr;
 }
@@ -49,17 +56,24 @@ void PhaseTwo::release(HeldBranch& branch) {
 bool PhaseTwo::finish(const std::string& resource, const preparation& id, Action action, Source source) {
   const auto pin = resources_.pin(resource);
   if (!pin) throw std::runtime_error("this process no longer serves " + resource);
-  if (id.nonce == 0) {  // A shared branch that is not prepared.
+
+  // A shared branch that is not prepared.
+  if (id.nonce == 0) {
     shared_.rollback(id.xid, id.branch);
     return true;
   }
+
+  // Claim the branch if this process holds it.
   std::shared_ptr<HeldBranch> held;
   {
     const auto lock = runtime_.lock();
     const std::string name = id.name();
     if (finished_.contains(name, action)) return true;
     if (const auto it = held_.find(name); it != held_.end()) held = it->second;
-    if (held && std::exchange(held->busy, true)) return false;
+    if (held) {
+      if (held->busy) return false;
+      held->busy = true;
+    }
   }
 
   runtime_.before(step::finish, resource);
@@ -76,30 +90,50 @@ bool PhaseTwo::finish(const std::string& resource, const preparation& id, Action
 }
 
 void PhaseTwo::finish_by_name(const ResourceRegistry::Entry& resource, const preparation& id, Action action) {
-  if (action != wire::Action::commit && action != wire::Action::rollback)
+  if (action != wire::Action::commit && action != wire::Action::rollback) {
     throw std::runtime_error("this process has no unprepared branch with this name");
+  }
   const bool commits = action == wire::Action::commit;
-  if (!id.is_barrier()) return commits ? resource.db.commit_prepared(id) : resource.db.rollback_prepared(id);
+
+  if (!id.is_barrier()) {
+    if (commits) {
+      resource.db.commit_prepared(id);
+    } else {
+      resource.db.rollback_prepared(id);
+    }
+    return;
+  }
+
   // An application adds its actions after it has created the resource, and commands may arrive in between.
   constexpr std::chrono::seconds grace_period{5};
+  constexpr std::chrono::milliseconds retry_delay{20};
   while (true) {
     try {
       if (!resource.has_actions) throw action_unknown(id, "");
-      return commits ? resource.actions.commit(id) : resource.actions.rollback(id);
+      if (commits) {
+        resource.actions.commit(id);
+      } else {
+        resource.actions.rollback(id);
+      }
+      return;
     } catch (const error& cause) {
-      if (cause.code() != "VOW-5010" || std::chrono::steady_clock::now() >= resource.added_at + grace_period)
-        throw;
+      if (cause.code() != action_unknown.code()) throw;
+      if (std::chrono::steady_clock::now() >= resource.added_at + grace_period) throw;
     }
+
     auto lock = runtime_.lock();
     const auto is_closing = [&] { return runtime_.is_stopping(lock) || resource.is_removing; };
-    if (runtime_.changed().wait_for(lock, std::chrono::milliseconds(20), is_closing))
-      throw action_unknown(id, "");
+    if (runtime_.changed().wait_for(lock, retry_delay, is_closing)) throw action_unknown(id, "");
   }
 }
 
 void PhaseTwo::finish_claimed(HeldBranch& branch, Action action) {
   try {
-    action == wire::Action::commit ? branch.work->commit() : branch.work->rollback();
+    if (action == wire::Action::commit) {
+      branch.work->commit();
+    } else {
+      branch.work->rollback();
+    }
   } catch (...) {
     release(branch);
     throw;
@@ -160,9 +194,12 @@ void PhaseTwo::detach_unclaimed(const std::string& resource, const CoordinatorSe
   auto lock = runtime_.lock();
   for (const auto& [name, branch] : held_) {
     if (branch->resource != resource || clusters_.of(branch->id.xid) != &cluster) continue;
-    if (!std::exchange(branch->busy, true)) claimed.push_back(branch);
+    if (branch->busy) continue;
+    branch->busy = true;
+    claimed.push_back(branch);
   }
   lock.unlock();
+
   for (const auto& branch : claimed) {
     branch->work->detach();
     release(*branch);
@@ -173,8 +210,9 @@ std::vector<std::int64_t> PhaseTwo::sessions(const std::string& xid, const std::
   const auto lock = runtime_.lock();
   std::vector<std::int64_t> result;
   for (const auto& [name, branch] : held_) {
-    if (branch->id.xid == xid && branch->resource == resource && branch->session != 0)
+    if (branch->id.xid == xid && branch->resource == resource && branch->session != 0) {
       result.push_back(branch->session);
+    }
   }
   return result;
 }

@@ -35,7 +35,8 @@ class PhaseTwo {
         shared_(shared),
         redispatch_(std::move(redispatch)) {}
 
-  // Prepares a branch and returns it claimed, or null if it is read-only. After an exception the caller still owns `work`.
+  // Prepares a branch and returns it claimed, or null if it is read-only. After an exception the caller still
+  // owns `work`.
   [[nodiscard]] std::shared_ptr<HeldBranch> prepare(const std::string& resource, const preparation& id,
                                                     std::unique_ptr<vow::branch>& work,
                                                     std::uint64_t enlistment = 0);
@@ -46,8 +47,8 @@ class PhaseTwo {
 
   // A command names the branch's resource, whereas a database may also list the branches of other resources.
   enum class Source : std::uint8_t { command, listing };
-  // Commits or rolls back any branch, held or not. Returns false if another thread has claimed it, or if the outcome of a
-  // listed branch is unproven. Throws on failure.
+  // Commits or rolls back any branch, held or not. Returns false if another thread has claimed it, or if the
+  // outcome of a listed branch is unproven. Throws on failure.
   [[nodiscard]] bool finish(const std::string& resource, const preparation& id, Action action,
                             Source source = Source::command);
   // Commits or rolls back a claimed branch. On failure, releases it and throws.

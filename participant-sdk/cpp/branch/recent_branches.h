@@ -21,7 +21,10 @@ class RecentBranches {
 
   // Records a branch whose commit or rollback is durable.
   void add(const std::string& name, wire::Action::type action) {
-    if (!actions_.insert_or_assign(name, Entry{action, added_++}).second) return;
+    const bool is_new = actions_.insert_or_assign(name, Entry{action, added_}).second;
+    ++added_;
+    if (!is_new) return;
+
     order_.push_back(name);
     if (order_.size() <= capacity) return;
     actions_.erase(order_.front());
@@ -35,8 +38,8 @@ class RecentBranches {
   [[nodiscard]] std::uint64_t added() const { return added_; }
   // Removes the branch if it was among the first `count` that were added.
   void remove_if_before(const std::string& name, std::uint64_t count) {
-    if (const auto it = actions_.find(name); it != actions_.end() && it->second.number < count)
-      actions_.erase(it);
+    const auto it = actions_.find(name);
+    if (it != actions_.end() && it->second.number < count) actions_.erase(it);
   }
 
  private:

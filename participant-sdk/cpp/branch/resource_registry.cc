@@ -37,9 +37,11 @@ ResourceRegistry::Entries::node_type ResourceRegistry::remove(
   entry.is_removing = true;
   entry.removal.request_stop();
   lock.unlock();
+
   runtime_.changed().notify_all();
   announce();  // First, or new commands could keep the resource pinned forever.
   entry.recovery.join();
+
   lock.lock();
   runtime_.changed().wait(lock, [&] { return entry.pins == 0; });
   on_removed(lock);
@@ -56,7 +58,8 @@ ResourceRegistry::Pin ResourceRegistry::pin(const std::string& name) {
 
 void ResourceRegistry::Unpin::operator()(Entry* entry) const {
   const auto lock = runtime.lock();
-  if (--entry->pins == 0 && entry->is_removing) runtime.changed().notify_all();
+  --entry->pins;
+  if (entry->pins == 0 && entry->is_removing) runtime.changed().notify_all();
 }
 
 std::vector<std::string> ResourceRegistry::names() const {
@@ -78,6 +81,7 @@ void ResourceRegistry::announce() {
       steps.insert(steps.end(), entry.steps.begin(), entry.steps.end());
     }
   }
+
   for (CoordinatorSession& session : clusters_.sessions()) session.serve(resources, steps);
 }
 

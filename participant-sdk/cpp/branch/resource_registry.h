@@ -31,7 +31,8 @@ class ResourceRegistry {
     ThreadPool tcc;   // Barrier branches may wait for XA branches.
     ThreadPool saga;  // Saga steps may take long.
   };
-  // Each resource has its own threads for each cluster, so that an unreachable database or cluster delays no other.
+  // Each resource has its own threads for each cluster, so that an unreachable database or cluster delays no
+  // other.
   struct Entry : ResourceRef {
     Entry(const ResourceRef& resource, Clusters& clusters, std::uint32_t workers) : ResourceRef(resource) {
       for (const CoordinatorSession& session : clusters.sessions()) pools.try_emplace(&session, workers, db);
@@ -57,8 +58,8 @@ class ResourceRegistry {
   // Registers a resource and runs `recover` on a new thread. Throws misuse if the name is taken.
   void add(const ResourceRef& resource, std::function<void(const Entry&)> recover);
   void add_step(const std::string& resource, const std::string& step);
-  // Joins the recovery thread, waits for all pins, then removes the entry and calls `on_removed` in one critical
-  // section. Destroying the result joins the worker threads.
+  // Joins the recovery thread, waits for all pins, then removes the entry and calls `on_removed` in one
+  // critical section. Destroying the result joins the worker threads.
   [[nodiscard]] Entries::node_type remove(const std::string& name,
                                           const std::function<void(const Runtime::Lock&)>& on_removed);
 

@@ -7,7 +7,8 @@
 namespace vow::sdk {
 
 SharedBranches::Taken SharedBranches::take_existing(const std::string& xid, const std::string& branch) {
-  return take(xid, branch, std::chrono::steady_clock::now() + runtime_.options().call_timeout, false);
+  const Instant until = std::chrono::steady_clock::now() + runtime_.options().call_timeout;
+  return take(xid, branch, until, /*reserve=*/false);
 }
 
 SharedBranches::Taken SharedBranches::take(const std::string& xid, const std::string& branch, Instant until,
@@ -19,6 +20,7 @@ SharedBranches::Taken SharedBranches::take(const std::string& xid, const std::st
     return it == branches_.end() || it->second != nullptr;
   });
   if (!is_free) return {Found::in_use};
+
   const auto it = branches_.find(key);
   if (it != branches_.end()) return {Found::taken, std::move(it->second)};
   if (reserve) branches_.try_emplace(key);
@@ -64,6 +66,7 @@ std::vector<std::unique_ptr<SharedBranch>> SharedBranches::take_all(const std::s
       }
     }
   }
+
   changed_.notify_all();
   return result;
 }
@@ -72,6 +75,7 @@ void SharedBranches::rollback(const std::string& xid, const std::string& branch)
   auto taken = take_existing(xid, branch);
   if (taken.found == Found::in_use) throw shared_in_use(xid, branch);
   if (taken.found == Found::none) return;
+
   try {
     taken.branch->work->rollback();
   } catch (const std::exception& failure) {
@@ -79,6 +83,7 @@ void SharedBranches::rollback(const std::string& xid, const std::string& branch)
     runtime_.log(log_level::debug,
                  fmt::format("{} in {}: {}", xid, taken.branch->resource, without_retry_advice(failure)));
   }
+
   taken.branch->work->notify_completion(false);
   taken.branch.reset();
   drop(xid, branch);
@@ -87,8 +92,8 @@ void SharedBranches::rollback(const std::string& xid, const std::string& branch)
 void SharedBranches::run_cleanup() {
   const Clock& clock = runtime_.clock();
   std::uint64_t connections = 0;
-  for (Instant next = clock.now(); runtime_.wait_for_reconnect(connections, next);
-       next = clock.now() + runtime_.options().recovery_interval) {
+  Instant next = clock.now();
+  while (runtime_.wait_for_reconnect(connections, next)) {
     try {
       // A branch that has not voted may be rolled back at any time, and cannot commit after its deadline.
       for (const auto& [key, deadline] : idle_branches()) {
@@ -98,23 +103,32 @@ void SharedBranches::run_cleanup() {
     } catch (...) {
       if (!runtime_.is_dead()) throw;
     }
+    next = clock.now() + runtime_.options().recovery_interval;
   }
 }
 
-// The coordinator forgets these branches when the leader changes or the session ends, and then sends no rollback.
+// The coordinator forgets these branches when the leader changes or the session ends, and then sends no
+// rollback.
 void SharedBranches::query_outcomes(CoordinatorSession& session) {
   auto branches = idle_branches();
   std::erase_if(branches, [&](const auto& branch) { return clusters_.of(branch.first.first) != &session; });
-  const auto connection = branches.empty() ? nullptr : session.connection(runtime_.clock().now(), {});
+  if (branches.empty()) return;
+  const auto connection = session.connection(runtime_.clock().now(), {});
   if (!connection) return;
+
   // `involved` stays unset, because it would roll back a transaction that is still open.
   std::vector<wire::OutcomeRequest> queries(std::min(branches.size(), max_outcome_queries));
   for (std::size_t i = 0; i < queries.size(); ++i) queries[i].xid = branches[i].first.first;
   const auto responses = connection->client().outcomes(queries, runtime_.options().call_timeout);
-  if (!responses) return session.abandon(connection);
+  if (!responses) {
+    session.abandon(connection);
+    return;
+  }
+
   for (std::size_t i = 0; i < std::min(queries.size(), responses->size()); ++i) {
-    if ((*responses)[i].verdict == wire::Verdict::rolled_back)
+    if ((*responses)[i].verdict == wire::Verdict::rolled_back) {
       discard(branches[i].first, "the transaction is rolled back");
+    }
   }
 }
 

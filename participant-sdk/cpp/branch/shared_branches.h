@@ -52,7 +52,8 @@ class SharedBranches {
   [[nodiscard]] std::vector<std::unique_ptr<SharedBranch>> take_all(const std::string& resource);
   // Rolls back the branch if it exists. Throws if it remains in use.
   void rollback(const std::string& xid, const std::string& branch);
-  // Periodically rolls back branches whose transactions have expired or were rolled back. Returns on shutdown.
+  // Periodically rolls back branches whose transactions have expired or were rolled back. Returns on
+  // shutdown.
   void run_cleanup();
 
  private:

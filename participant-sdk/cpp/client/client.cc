@@ -20,6 +20,7 @@ std::vector<std::string> parse_endpoints_variable(std::string_view value) {
   };
   const auto clusters = split_clusters(value);
   if (!clusters) throw invalid(clusters.error());
+
   std::vector<std::string> endpoints;
   for (const ClusterEndpoints& cluster : *clusters) {
     const auto addresses = parse_client_addresses(cluster.addresses);
@@ -36,15 +37,18 @@ const std::string& tx::xid() const { return transaction_->expose_xid(); }
 std::chrono::steady_clock::time_point tx::deadline() const { return transaction_->deadline(); }
 
 void tx::before_prepare(blocking_function<> callback) { transaction_->before_prepare(std::move(callback)); }
-void tx::after_commit(blocking_function<> callback) { transaction_->add_callback(true, std::move(callback)); }
+void tx::after_commit(blocking_function<> callback) {
+  transaction_->add_callback(/*if_committed=*/true, std::move(callback));
+}
 void tx::after_rollback(blocking_function<> callback) {
-  transaction_->add_callback(false, std::move(callback));
+  transaction_->add_callback(/*if_committed=*/false, std::move(callback));
 }
 
 std::string tx::start_saga(const std::string& saga, const std::string& input, const saga_options& options) {
-  if (!options.key.empty() || options.wait.count() != 0)
+  if (!options.key.empty() || options.wait.count() != 0) {
     throw sdk::bad_options("a saga that starts in a transaction has no key and no wait",
                            "use client::start_saga(), or client::wait_for_saga() after the commit");
+  }
   return transaction_->start_saga(sdk::make_start_request<wire::NewSaga>(saga, input, options), options.home);
 }
 
@@ -64,19 +68,24 @@ void call::complete(const vow::headers& response_headers) {
 client_options client_options::resolved() const {
   client_options options = *this;
   if (!endpoints.empty()) return options;
+
   const char* const addresses = std::getenv("VOW_ENDPOINTS");
   options.endpoints =
       parse_endpoints_variable(addresses != nullptr && *addresses != 0 ? addresses : "127.0.0.1:7400");
-  if (const char* const value = std::getenv("VOW_CLUSTER_ID");
-      cluster_id == 0 && value != nullptr && *value != 0) {
-    const auto id = parse_number(value);
-    if (!id || *id > UINT32_MAX)
+
+  const char* const id_text = std::getenv("VOW_CLUSTER_ID");
+  if (cluster_id == 0 && id_text != nullptr && *id_text != 0) {
+    const auto id = parse_number(id_text);
+    if (!id || *id > UINT32_MAX) {
       throw sdk::bad_options("VOW_CLUSTER_ID is not a cluster ID",
                              "Use the number that `vow cluster members` shows.");
+    }
     options.cluster_id = static_cast<std::uint32_t>(*id);
   }
+
   const auto fill = [](std::string& option, const char* variable) {
-    if (const char* const value = std::getenv(variable); value != nullptr && option.empty()) option = value;
+    const char* const value = std::getenv(variable);
+    if (value != nullptr && option.empty()) option = value;
   };
   fill(options.process, "VOW_PROCESS");
   fill(options.ca_file, "VOW_CA_FILE");
@@ -112,6 +121,7 @@ tx client::begin(std::string_view name, const run_options& options) {
     std::shared_ptr<sdk::Transaction> last(dropped);
     if (core->is_owner_process()) core->tasks().post([last = std::move(last)] {});
   };
+
   const sdk::Target target{.home = options.home, .routing_key = options.routing_key};
   tx txn(std::shared_ptr<sdk::Transaction>(new sdk::Transaction(*core_, std::string(name), options, target),
                                            destroy_in_background));
@@ -145,11 +155,11 @@ void as_initiator(const auto& work) {
 }  // namespace
 
 vow::lock client::lock(std::string_view name, const lock_options& options) {
-  return *acquire(core_, name, options, true);
+  return *acquire(core_, name, options, /*queue=*/true);
 }
 
 std::optional<vow::lock> client::try_lock(std::string_view name, const lock_options& options) {
-  return acquire(core_, name, options, false);
+  return acquire(core_, name, options, /*queue=*/false);
 }
 
 void client::commit(tx& txn) {
@@ -175,7 +185,11 @@ void client::run_async(std::string name, blocking_function<tx&> body,
                        blocking_function<std::exception_ptr> callback, run_options options) {
   core_->throw_if_forked();
   // A callback may start another run, so reject new runs during shutdown.
-  if (core_->runs().has_finished()) return callback(std::make_exception_ptr(sdk::stopped(name)));
+  if (core_->runs().has_finished()) {
+    callback(std::make_exception_ptr(sdk::stopped(name)));
+    return;
+  }
+
   options.traceparent = sdk::choose_parent(core_->tracer(), options.traceparent);
   core_->runs().post([this, name = std::move(name), body = std::move(body), callback = std::move(callback),
                       options = std::move(options)] {
@@ -187,10 +201,13 @@ reply client::serve_erased(std::string_view name, const headers& request,
                            const std::function<std::string(tx&)>& body, const run_options& options) {
   std::optional<sdk::Context> context = sdk::find_context(request);
   if (!context) throw sdk::bad_context(name);
+
   const auto run = [&]() -> sdk::DedupCache::Response {
     const auto participant = std::make_shared<sdk::Transaction>(*core_, std::string(name), options, *context);
-    if (tracer* const source = core_->tracer())
+    if (tracer* const source = core_->tracer()) {
       participant->start_span("vow.serve", sdk::choose_parent(source, sdk::find_traceparent(request)));
+    }
+
     try {
       tx txn(participant);
       const auto scope = participant->trace().activate();
@@ -203,17 +220,21 @@ reply client::serve_erased(std::string_view name, const headers& request,
       std::rethrow_exception(participant->rollback_after(std::current_exception()));
     }
   };
-  if (context->path == sdk::root_path) {  // From TX_XID: a duplicate is indistinguishable from a new request.
+
+  // A context from TX_XID has no path, so a duplicate is indistinguishable from a new request.
+  if (context->path == sdk::root_path) {
     context->path = core_->random_below(sdk::shared_path - 1) + 1;
     auto [branches, output] = run();
     return {.headers = {{std::string(branches_header), std::move(branches)}}, .body = std::move(output)};
   }
+
   // A request is useless after the transaction's timeout.
   const auto until =
       std::chrono::steady_clock::now() + std::chrono::seconds(txn::parse_xid(context->xid)->timeout_s);
   auto served = core_->served_calls().run_once(*context, until, run);
   if (!served) throw sdk::being_served(context->xid, name);
   if (!served->body) throw sdk::response_not_cached(context->xid, name);
+
   return {.headers = {{std::string(branches_header), std::move(served->branches)}},
           .body = *std::move(served->body),
           .replayed = served->replayed};

@@ -73,9 +73,10 @@ branch& resource::branch_for(tx& txn, access_mode mode) { return txn.impl().enli
 sdk::Actions& resource::actions() {
   std::call_once(first_action_, [&] {
     record::store* const store = database_->records();
-    if (store == nullptr)
+    if (store == nullptr) {
       throw sdk::bad_options("resource '" + name_ + "' does not support actions",
                              "register the action on a PostgreSQL, MariaDB, MySQL or SQLite resource");
+    }
     store->create_table();
     store->create_table_id(core_->random_nonce());
     has_actions_ = true;
@@ -121,12 +122,14 @@ void resource::add_step(sdk::StepMode step_mode, std::string name, raw_step exec
                            "remove '/' from the resource name and the step name");
   const std::string qualified_name = name_ + '/' + name;
   if (step_mode == sdk::StepMode::in_database) (void)actions();  // creates the table
+
   (void)actions_->add({.name = std::move(name),
                        .kind = record::kind::step,
                        .mode = step_mode,
                        .on_try = std::move(execute),
                        .on_confirm = {},
                        .on_cancel = std::move(compensate)});
+
   core_->resources().add_step(name_, qualified_name);
 }
 

@@ -26,15 +26,19 @@ row_scope::row_scope(tx& txn) : transaction_(&txn.impl()) {}
 
 bool resource::access_row(row_scope scope, const row_request& request) {
   if (scope.transaction_ != nullptr) return scope.transaction_->access_row(*this, request);
+
   const std::string& xid = scope.step_->xid;
   const sdk::CallbackContext* const step = scope.step_->step;
   if (step == nullptr) throw sdk::no_rows(request.table);
+
   try {
     if (request.key.empty()) throw sdk::row_without_key(xid, request.table);
-    if (step->resource != name_)
+    if (step->resource != name_) {
       throw sdk::row_access_failed(xid, sdk::describe_row(request), name_,
                                    "an action can only access its own resource, " + step->resource);
+    }
     if (step->txn != nullptr) step->txn->note_action_row(name_, request);
+
     try {
       return step->rows.access_row(request);
     } catch (const sql::failure& failure) {
@@ -50,11 +54,13 @@ bool resource::access_row(row_scope scope, const row_request& request) {
 void resource::require_version(row_scope scope, const row_request& request) {
   if (access_row(scope, request)) return;
   if (scope.transaction_ != nullptr) scope.transaction_->throw_conflict(name_, request);
+
   // The version may have been read before the callback. A retry of the transaction reads it again.
   const conflict failure =
       sdk::row_changed(scope.step_->xid, sdk::describe_row(request), name_, request.version.text());
-  if (scope.step_->step->txn != nullptr)
+  if (scope.step_->step->txn != nullptr) {
     scope.step_->step->txn->set_rollback_only(std::make_exception_ptr(failure));
+  }
   throw failure;
 }
 
@@ -72,7 +78,10 @@ std::size_t resource::lock_all(row_scope scope, const std::string& table, std::v
 void resource::expect_version(row_scope scope, const std::string& table, const row_key& key,
                               const column_value& version) {
   const row_request request{Kind::expect, table, key, version};
-  if (scope.transaction_ == nullptr) return require_version(scope, request);
+  if (scope.transaction_ == nullptr) {
+    require_version(scope, request);
+    return;
+  }
   scope.transaction_->before_prepare([this, scope, request] { require_version(scope, request); });
 }
 
@@ -84,7 +93,11 @@ void resource::advance_version(row_scope scope, const std::string& table, const 
 std::string database::create_fence_table() { return "vow_fence"; }
 
 void resource::fence(tx& txn, const vow::lock& held) {
-  if (held.is_held()) return fence(txn, held.name(), held.token());
+  if (held.is_held()) {
+    fence(txn, held.name(), held.token());
+    return;
+  }
+
   const lock_lost failure =
       sdk::lock_is_lost(txn.impl().xid(), held.name(), "its lease expired, or it was released or revoked");
   txn.impl().set_rollback_only(std::make_exception_ptr(failure));
@@ -100,9 +113,11 @@ void resource::fence(tx& txn, const std::string& lock_name, std::uint64_t token)
       if (fence_table_.empty()) fence_table_ = database_->create_fence_table();
       request.table = fence_table_;
     }
-    if (!access_row(txn, request))
+
+    if (!access_row(txn, request)) {
       throw sdk::lock_is_lost(txn.impl().xid(), lock_name,
                               fmt::format("{} has seen a later token than {}", name_, token));
+    }
   } catch (...) {
     txn.impl().set_rollback_only(std::current_exception());
     throw;

@@ -17,7 +17,7 @@
 namespace vow {
 namespace {
 
-constexpr BackoffOptions saga_backoff{50, 2'000};
+constexpr BackoffOptions saga_backoff{.first_ms = 50, .cap_ms = 2'000};
 // The long-poll duration of one request.
 constexpr std::chrono::milliseconds saga_long_poll{10'000};
 // Half of the time for which the coordinator keeps every idempotency key.
@@ -43,15 +43,18 @@ struct SagaRequest {
 
 bool may_have_taken_effect(const rpc::CallError& cause) {
   using Kind = rpc::CallFailure::Kind;
-  if (const wire::Error* const failure = cause.server_error())
+  if (const wire::Error* const failure = cause.server_error()) {
     return failure->code == wire::ErrorCode::unknown;
+  }
   return cause.failure()->kind != Kind::unsent && cause.failure()->kind != Kind::rejected;
 }
 
 bool is_transient_saga_error(const SagaRequest& request, const wire::Error* failure) {
   using Code = wire::ErrorCode;
-  return failure == nullptr || failure->code == Code::not_leader || failure->code == Code::not_ready ||
-         failure->code == Code::overloaded || (failure->code == Code::unknown && !request.is_query);
+  if (failure == nullptr) return true;
+  if (failure->code == Code::unknown) return !request.is_query;
+  return failure->code == Code::not_leader || failure->code == Code::not_ready ||
+         failure->code == Code::overloaded;
 }
 
 outcome_unknown unknown_saga_outcome(const SagaRequest& request, const std::string& cause) {
@@ -79,17 +82,22 @@ void attempt_saga_request(sdk::ClientCore& core, const SagaRequest& request, con
     method(connection, core.options().call_timeout, done);
     return true;
   };
+
   const auto next_attempt = [&](const rpc::CallResult<Response>& attempt) -> std::optional<Retry> {
     if (attempt.ok() || !may_have_taken_effect(attempt.error())) ++attempts.settled;
     attempts.is_final = attempt.ok() || !is_transient_saga_error(request, attempt.error().server_error());
     if (attempts.is_final) return std::nullopt;
-    const wire::Error* const rejection = attempt.error().server_error();
+
     const std::uint64_t half_ms = max_backoff_ms(saga_backoff, attempts.sent) / 2;
     const std::chrono::milliseconds delay(static_cast<std::int64_t>(half_ms + core.random_below(half_ms)));
-    if (rejection == nullptr) return Retry{true, {}, delay};
+    const wire::Error* const rejection = attempt.error().server_error();
+    if (rejection == nullptr) return Retry{.reconnect = true, .delay = delay};
     if (rejection->code == wire::ErrorCode::overloaded) attempts.session->mark_overloaded();
-    return Retry{rejection->code == wire::ErrorCode::not_leader, rejection->leader, delay};
+    return Retry{.reconnect = rejection->code == wire::ErrorCode::not_leader,
+                 .leader = rejection->leader,
+                 .delay = delay};
   };
+
   attempts.result = attempts.session->template call_leader<Response>(send, next_attempt, until, request.stop);
 }
 
@@ -100,60 +108,82 @@ SagaAttempts<Response> route_saga_request(sdk::ClientCore& core, const SagaReque
   sdk::Clusters& clusters = core.clusters();
   const sdk::Target& target = request.target;
   if (!clusters.await_connection(target, request.stop)) clusters.throw_if_denied(target, "the saga request");
+
   const bool is_fixed = !clusters.has_several() || target.cluster_id || target.home;
   SagaAttempts<Response> attempts;
-  while ((attempts.session = clusters.resolve(target, request.until, request.stop)) != nullptr) {
+  while (true) {
+    attempts.session = clusters.resolve(target, request.until, request.stop);
+    if (attempts.session == nullptr) break;
+
+    // Choose a cluster again after a short time, for as long as no attempt can have taken effect.
     if (!is_fixed) {
       attempt_saga_request(core, request, method, core.clock().now() + saga_placement_interval, attempts);
       if (attempts.is_final || request.stop.stop_requested() || core.clock().now() >= request.until) break;
       if (attempts.settled == attempts.sent) continue;
     }
+
     attempt_saga_request(core, request, method, request.until, attempts);
     break;
   }
   return attempts;
 }
 
-// Calls `method(connection, timeout, done)` until the leader responds. Throws misuse if it rejects the request,
-// unavailable if no attempt of a start or a signal can have taken effect, and otherwise outcome_unknown.
+// Returns the reason why the attempts ended without a final result.
+template <class Response>
+std::string describe_saga_failure(sdk::ClientCore& core, const SagaRequest& request,
+                                  const SagaAttempts<Response>& attempts) {
+  if (request.stop.stop_requested()) return "a stop was requested";
+  if (attempts.result) return attempts.result->error().message();
+  if (attempts.session != nullptr) return attempts.session->last_error();
+  return core.clusters().last_error(request.target);
+}
+
+// Calls `method(connection, timeout, done)` until the leader responds. Throws misuse if it rejects the
+// request, unavailable if no attempt of a start or a signal can have taken effect, and otherwise
+// outcome_unknown.
 template <class Response>
 Response call_saga(sdk::ClientCore& core, const SagaRequest& request, const auto& method) {
   core.throw_if_forked();
   const auto attempts = route_saga_request<Response>(core, request, method);
   const auto& result = attempts.result;
   const bool is_ambiguous = attempts.settled < attempts.sent;
+
   if (result && result->ok()) {
     if constexpr (std::is_same_v<Response, wire::SignalResponse>) {
-      if (is_ambiguous && (**result).result == wire::SignalResult::saga_finished)
+      if (is_ambiguous && (**result).result == wire::SignalResult::saga_finished) {
         throw sdk::saga_in_doubt((**result).saga,
                                  "it has finished, possibly through this signal, whose response was lost");
+      }
     }
     return **result;
   }
+
   if (!result || is_transient_saga_error(request, result->error().server_error())) {
-    const std::string cause = request.stop.stop_requested() ? "a stop was requested"
-                              : result                      ? result->error().message()
-                              : attempts.session            ? attempts.session->last_error()
-                                                            : core.clusters().last_error(request.target);
+    const std::string cause = describe_saga_failure(core, request, attempts);
     if (is_ambiguous || request.is_query) throw unknown_saga_outcome(request, cause);
     throw sdk::saga_unavailable(request.id, cause);
   }
+
   const wire::Error& failure = *result->error().server_error();
   // A denial does not cover an earlier attempt, which may have been accepted.
-  if (failure.code == wire::ErrorCode::unknown || (is_ambiguous && sdk::is_denial(&failure)))
+  if (failure.code == wire::ErrorCode::unknown || (is_ambiguous && sdk::is_denial(&failure))) {
     throw unknown_saga_outcome(request, failure.message);
+  }
   if (failure.code == wire::ErrorCode::wrong_cluster) throw sdk::home_not_configured(failure.message);
   throw sdk::saga_request_rejected(request.id, failure.message);
 }
 
+saga_state to_saga_state(const std::string& state) {
+  if (state == "completed") return saga_state::completed;
+  if (state == "compensated") return saga_state::compensated;
+  if (state == "compensating") return saga_state::compensating;
+  if (state == "forced") return saga_state::forced;
+  return saga_state::running;
+}
+
 saga_status to_saga_status(const std::string& id, const wire::SagaStatus& from) {
-  const saga_state state = from.state == "completed"      ? saga_state::completed
-                           : from.state == "compensated"  ? saga_state::compensated
-                           : from.state == "compensating" ? saga_state::compensating
-                           : from.state == "forced"       ? saga_state::forced
-                                                          : saga_state::running;
   return {.id = id,
-          .state = state,
+          .state = to_saga_state(from.state),
           .result = from.result,
           .reason = from.__isset.result_error ? from.result_error : from.reason};
 }
@@ -172,10 +202,10 @@ Request signal_request(const std::string& signal, const std::string& body) {
 }
 
 signal_result to_signal_result(const wire::SignalResponse& response) {
-  return response.result == wire::SignalResult::accepted    ? signal_result::accepted
-         : response.result == wire::SignalResult::duplicate ? signal_result::duplicate
-         : response.result == wire::SignalResult::timed_out ? signal_result::timed_out
-                                                            : signal_result::saga_finished;
+  if (response.result == wire::SignalResult::accepted) return signal_result::accepted;
+  if (response.result == wire::SignalResult::duplicate) return signal_result::duplicate;
+  if (response.result == wire::SignalResult::timed_out) return signal_result::timed_out;
+  return signal_result::saga_finished;
 }
 
 }  // namespace
@@ -183,7 +213,8 @@ signal_result to_signal_result(const wire::SignalResponse& response) {
 saga_registration client::define_saga(const std::string& name, saga_function function) {
   core_->sagas().define(name, std::move(function));
   const auto undefine = [weak = std::weak_ptr<sdk::ClientCore>(core_), name](void*) {
-    if (const auto core = weak.lock(); core && core->is_owner_process()) core->sagas().undefine(name);
+    const auto core = weak.lock();
+    if (core && core->is_owner_process()) core->sagas().undefine(name);
   };
   return saga_registration(std::shared_ptr<void>(nullptr, undefine));
 }
@@ -198,24 +229,29 @@ saga_status client::start_saga(const std::string& saga, const std::string& input
   const sdk::Target target = request.generated_key
                                  ? sdk::Target{.home = options.home, .routing_key = options.routing_key}
                                  : sdk::Target::of_key(options.key);
-  const std::uint64_t high_bits = core_->random_below(UINT64_MAX), low_bits = core_->random_below(UINT64_MAX);
+
+  const std::uint64_t high_bits = core_->random_below(UINT64_MAX);
+  const std::uint64_t low_bits = core_->random_below(UINT64_MAX);
   const bool has_named_clusters = !core_->clusters().sessions().front().name().empty();
-  const sdk::Instant start_time = core_->clock().now(), wait_until = start_time + options.wait;
-  const auto response = call_saga<wire::SagaStatus>(
-      *core_,
-      {.id = {},
-       .until = start_time + saga_retry_limit,
-       .stop = options.stop,
-       .key = &request.key,
-       .target = target},
-      [&](sdk::Connection& leader, rpc::CallTimeout timeout, const auto& done) {
-        // The key changes only with the cluster, and thus only if no earlier attempt has taken effect.
-        const std::uint32_t cluster_id = has_named_clusters ? leader.xids->session().cluster_id : 0;
-        if (request.generated_key) request.key = format_generated_key(cluster_id, high_bits, low_bits);
-        request.wait_ms = long_poll_ms(*core_, wait_until);
-        leader.client().start_saga(request, timeout + std::chrono::milliseconds(request.wait_ms), done);
-      });
+  const sdk::Instant start_time = core_->clock().now();
+  const sdk::Instant wait_until = start_time + options.wait;
+  const auto method = [&](sdk::Connection& leader, rpc::CallTimeout timeout, const auto& done) {
+    // The key changes only with the cluster, and thus only if no earlier attempt has taken effect.
+    const std::uint32_t cluster_id = has_named_clusters ? leader.xids->session().cluster_id : 0;
+    if (request.generated_key) request.key = format_generated_key(cluster_id, high_bits, low_bits);
+    request.wait_ms = long_poll_ms(*core_, wait_until);
+    leader.client().start_saga(request, timeout + std::chrono::milliseconds(request.wait_ms), done);
+  };
+
+  const SagaRequest limits{.id = {},
+                           .until = start_time + saga_retry_limit,
+                           .stop = options.stop,
+                           .key = &request.key,
+                           .target = target};
+  const auto response = call_saga<wire::SagaStatus>(*core_, limits, method);
   saga_status status = to_saga_status(response.saga, response);
+
+  // The requested wait may be longer than one long poll.
   const auto remaining = std::chrono::floor<std::chrono::milliseconds>(wait_until - core_->clock().now());
   if (has_finished(status) || remaining.count() <= 0) return status;
   try {
@@ -234,11 +270,11 @@ saga_status client::wait_for_saga(const std::string& id, std::chrono::millisecon
     request.wait_ms = long_poll_ms(*core_, until);
     leader.client().await_saga(request, call_timeout + std::chrono::milliseconds(request.wait_ms), done);
   };
+
   while (true) {
     const sdk::Instant limit = std::max(until, core_->clock().now()) + core_->options().call_timeout;
-    const saga_status status =
-        to_saga_status(id, call_saga<wire::SagaStatus>(
-                               *core_, {.id = id, .until = limit, .stop = stop, .is_query = true}, method));
+    const SagaRequest limits{.id = id, .until = limit, .stop = stop, .is_query = true};
+    const saga_status status = to_saga_status(id, call_saga<wire::SagaStatus>(*core_, limits, method));
     if (has_finished(status) || core_->clock().now() >= until) return status;
   }
 }
@@ -247,11 +283,12 @@ signal_result client::signal_saga(const std::string& id, const std::string& sign
                                   const std::stop_token& stop) {
   auto request = signal_request<wire::SignalSagaRequest>(signal, body);
   request.saga = id;
-  return to_signal_result(call_saga<wire::SignalResponse>(
-      *core_, {.id = id, .until = core_->clock().now() + saga_retry_limit, .stop = stop},
-      [&](sdk::Connection& leader, rpc::CallTimeout timeout, const auto& done) {
-        leader.client().signal_saga(request, timeout, done);
-      }));
+  const auto method = [&](sdk::Connection& leader, rpc::CallTimeout timeout, const auto& done) {
+    leader.client().signal_saga(request, timeout, done);
+  };
+
+  const SagaRequest limits{.id = id, .until = core_->clock().now() + saga_retry_limit, .stop = stop};
+  return to_signal_result(call_saga<wire::SignalResponse>(*core_, limits, method));
 }
 
 signal_result client::signal_saga(const saga_key& saga, const std::string& signal, const std::string& body,
@@ -260,15 +297,15 @@ signal_result client::signal_saga(const saga_key& saga, const std::string& signa
   request.saga_name = saga.name;
   request.key = saga.key;
   if (!saga.principal.empty()) request.__set_principal(saga.principal);
-  return to_signal_result(call_saga<wire::SignalResponse>(
-      *core_,
-      {.id = {},
-       .until = core_->clock().now() + saga_retry_limit,
-       .stop = stop,
-       .target = sdk::Target::of_key(saga.key)},
-      [&](sdk::Connection& leader, rpc::CallTimeout timeout, const auto& done) {
-        leader.client().signal_saga_by_key(request, timeout, done);
-      }));
+  const auto method = [&](sdk::Connection& leader, rpc::CallTimeout timeout, const auto& done) {
+    leader.client().signal_saga_by_key(request, timeout, done);
+  };
+
+  const SagaRequest limits{.id = {},
+                           .until = core_->clock().now() + saga_retry_limit,
+                           .stop = stop,
+                           .target = sdk::Target::of_key(saga.key)};
+  return to_signal_result(call_saga<wire::SignalResponse>(*core_, limits, method));
 }
 
 }  // namespace vow

@@ -15,10 +15,13 @@ std::chrono::milliseconds request_retrier::time_left() const {
 }
 
 void request_retrier::wait_before_retry(const std::string& cause) {
-  if (++failures_ >= policy_.max_attempts || txn_.impl().is_registered()) give_up(cause);
+  ++failures_;
+  if (failures_ >= policy_.max_attempts || txn_.impl().is_registered()) give_up(cause);
+
   const auto remaining = txn_.deadline() - std::chrono::steady_clock::now();
   const std::chrono::milliseconds delay(max_backoff_ms(sdk::backoff_options(policy_), failures_));
-  if (remaining <= delay || !txn_.impl().sleep_for(delay)) give_up(cause);
+  if (remaining <= delay) give_up(cause);
+  if (!txn_.impl().sleep_for(delay)) give_up(cause);
 }
 
 void request_retrier::give_up(const std::string& cause) const {
@@ -38,9 +41,8 @@ error::details call_failure(const tx& txn, const std::string& target, const erro
   const std::string default_remedy =
       response.retryable ? "the transaction is rolled back" : "check the request and the service's log";
   const auto failed = sdk::service_failed.retryable_if(response.retryable);
-  return failed(txn.xid(), target, code, response.message,
-                response.remedy.empty() ? default_remedy : response.remedy)
-      .info();
+  const std::string& remedy = response.remedy.empty() ? default_remedy : response.remedy;
+  return failed(txn.xid(), target, code, response.message, remedy).info();
 }
 
 }  // namespace vow::service

@@ -43,6 +43,7 @@ void DeadlockReporter::add(const std::shared_ptr<WaitTracker>& tracker) {
     const std::lock_guard lock(mutex_);
     if (stopping_) return;
     trackers_.push_back(tracker);
+
     if (!thread_.joinable()) {
       try {
         thread_ = std::thread([this] { run(); });
@@ -51,6 +52,7 @@ void DeadlockReporter::add(const std::shared_ptr<WaitTracker>& tracker) {
         return;  // The next call retries.
       }
     }
+
     if (trackers_.size() > 1) return;  // The thread is already awake.
   }
   changed_.notify_all();
@@ -74,12 +76,7 @@ void DeadlockReporter::run() {
     bool succeeded = false;
     try {
       waits = collect_waits(*trackers);
-      for (const auto& [key, wait] : waits) {
-        if (wait.tracker->begin_self_check(self_check_interval))
-          tasks_.post([this, tracker = wait.tracker, resource = key.second] {
-            check_self_deadlock(*tracker, resource);
-          });
-      }
+      start_self_checks(waits);
       // A final, empty report clears the previous waits.
       succeeded = (waits.empty() && previous.empty()) || report(waits);
     } catch (const std::system_error& cause) {
@@ -88,18 +85,25 @@ void DeadlockReporter::run() {
       const std::lock_guard lock(mutex_);
       results_.clear();
     }
-    const bool is_new = std::any_of(waits.begin(), waits.end(),
-                                    [&](const auto& item) { return !previous.contains(item.first); });
-    // On hot rows, waits begin and end all the time. Poll quickly only while they accumulate, or while
-    // deadlocks keep occurring.
-    const bool is_stalled =
-        std::ranges::all_of(previous, [&](const auto& item) { return waits.contains(item.first); });
-    const bool is_urgent = is_new && (is_stalled || std::chrono::steady_clock::now() < poll_quickly_until_);
-    delay = !succeeded  ? std::chrono::milliseconds(report_failure_backoff)
-            : is_urgent ? std::chrono::milliseconds(min_wait)
-                        : std::min<std::chrono::milliseconds>(delay * 2, max_poll_interval);
+
+    delay = succeeded ? next_delay(delay, previous, waits) : report_failure_backoff;
     previous = std::move(waits);
   }
+}
+
+std::chrono::milliseconds DeadlockReporter::next_delay(std::chrono::milliseconds delay, const Waits& previous,
+                                                       const Waits& waits) const {
+  const bool has_new_wait =
+      std::ranges::any_of(waits, [&](const auto& item) { return !previous.contains(item.first); });
+  const bool is_stalled =
+      std::ranges::all_of(previous, [&](const auto& item) { return waits.contains(item.first); });
+
+  // On hot rows, waits begin and end all the time. Poll quickly only while they accumulate, or while
+  // deadlocks keep occurring.
+  const bool is_urgent =
+      has_new_wait && (is_stalled || std::chrono::steady_clock::now() < poll_quickly_until_);
+  if (is_urgent) return min_wait;
+  return std::min<std::chrono::milliseconds>(delay * 2, max_poll_interval);
 }
 
 std::optional<DeadlockReporter::Trackers> DeadlockReporter::next(std::chrono::milliseconds delay,
@@ -107,6 +111,7 @@ std::optional<DeadlockReporter::Trackers> DeadlockReporter::next(std::chrono::mi
   std::unique_lock lock(mutex_);
   changed_.wait_for(lock, delay, [&] { return stopping_; });
   while (!stopping_) {
+    // Drop the finished transactions, and divide the others by age.
     const auto min_age = std::chrono::steady_clock::now() < poll_quickly_until_ ? min_wait : first_poll_delay;
     Trackers due;
     Instant next_due = Instant::max();
@@ -114,31 +119,38 @@ std::optional<DeadlockReporter::Trackers> DeadlockReporter::next(std::chrono::mi
       auto tracker = item.lock();
       if (tracker == nullptr || tracker->is_finished()) return true;
       const Instant due_at = tracker->since() + min_age;
-      if (due_at <= std::chrono::steady_clock::now())
+      if (due_at <= std::chrono::steady_clock::now()) {
         due.push_back(std::move(tracker));
-      else
+      } else {
         next_due = std::min(next_due, due_at);
+      }
       return false;
     });
     if (!due.empty() || !may_wait) return due;
-    if (trackers_.empty())
+
+    if (trackers_.empty()) {
       changed_.wait(lock, [&] { return stopping_ || !trackers_.empty(); });
-    else
+    } else {
       changed_.wait_until(lock, next_due, [&] { return stopping_; });
+    }
   }
   return std::nullopt;
 }
 
 DeadlockReporter::Waits DeadlockReporter::collect_waits(const Trackers& trackers) {
+  // A blocked enlistment is known locally. Any other wait is known only to the database.
   Waits waits;
   std::map<std::string, Sessions> queries;  // by resource
   for (const auto& tracker : trackers) {
     const std::vector<std::string> held_resources = tracker->held_resources();
-    if (const std::string entering = tracker->blocked_enlistment(min_wait); !entering.empty())
-      waits[{tracker->xid(), entering}] = {tracker, held_resources};
-    for (const auto& session : tracker->sessions())
+    const std::string entering = tracker->blocked_enlistment(min_wait);
+    if (!entering.empty()) waits[{tracker->xid(), entering}] = {tracker, held_resources};
+    for (const auto& session : tracker->sessions()) {
       queries[session.resource].insert({session.id, tracker->xid(), held_resources.size()});
+    }
   }
+
+  // Query the databases in parallel, except those that have a query in flight or have failed recently.
   std::unique_lock lock(mutex_);
   std::erase_if(queries, [&](const auto& item) {
     return std::chrono::steady_clock::now() < results_[item.first].next_query_at;
@@ -153,19 +165,22 @@ DeadlockReporter::Waits DeadlockReporter::collect_waits(const Trackers& trackers
       changed_.notify_all();
     });
   }
+
   lock.lock();
-  const auto succeeded = [&](const auto& item) {
+  const auto has_returned = [&](const auto& item) {
     return results_[item.first].next_query_at != Instant::max();
   };
-  changed_.wait_for(lock, query_timeout, [&] { return std::ranges::all_of(queries, succeeded); });
+  changed_.wait_for(lock, query_timeout, [&] { return std::ranges::all_of(queries, has_returned); });
+
+  // Read the trackers again, because a transaction may have moved on during the query.
   const Instant now = std::chrono::steady_clock::now();
   for (const auto& tracker : trackers) {
     const std::vector<std::string> held_resources = tracker->held_resources();
     for (const auto& session : tracker->sessions()) {
       const QueryResult& last = results_[session.resource];
-      if (now < last.valid_until &&
-          last.blocked.contains({session.id, tracker->xid(), held_resources.size()}))
-        waits[{tracker->xid(), session.resource}] = {tracker, held_resources};
+      if (now >= last.valid_until) continue;
+      const bool is_blocked = last.blocked.contains({session.id, tracker->xid(), held_resources.size()});
+      if (is_blocked) waits[{tracker->xid(), session.resource}] = {tracker, held_resources};
     }
   }
   return waits;
@@ -173,8 +188,10 @@ DeadlockReporter::Waits DeadlockReporter::collect_waits(const Trackers& trackers
 
 DeadlockReporter::QueryResult DeadlockReporter::query_blocked(const std::string& resource,
                                                               Sessions sessions) {
-  std::vector<std::int64_t> ids, found;
+  std::vector<std::int64_t> ids;
   for (const QueriedSession& item : sessions) ids.push_back(item.id);
+
+  std::vector<std::int64_t> found;
   Instant retry_at;
   try {
     if (const auto pin = resources_.pin(resource)) found = pin->db.blocked_sessions(ids, min_wait);
@@ -183,8 +200,19 @@ DeadlockReporter::QueryResult DeadlockReporter::query_blocked(const std::string&
     runtime_.log(log_level::info,
                  fmt::format("cannot query {} for lock waits: {}", resource, without_retry_advice(cause)));
   }
+
   std::erase_if(sessions, [&](const auto& item) { return std::ranges::find(found, item.id) == found.end(); });
-  return {std::move(sessions), std::chrono::steady_clock::now() + query_result_ttl, retry_at};
+  return {.blocked = std::move(sessions),
+          .valid_until = std::chrono::steady_clock::now() + query_result_ttl,
+          .next_query_at = retry_at};
+}
+
+void DeadlockReporter::start_self_checks(const Waits& waits) {
+  for (const auto& [key, wait] : waits) {
+    if (!wait.tracker->begin_self_check(self_check_interval)) continue;
+    tasks_.post(
+        [this, tracker = wait.tracker, resource = key.second] { check_self_deadlock(*tracker, resource); });
+  }
 }
 
 void DeadlockReporter::check_self_deadlock(WaitTracker& tracker, const std::string& resource) {
@@ -193,9 +221,10 @@ void DeadlockReporter::check_self_deadlock(WaitTracker& tracker, const std::stri
     const auto pin = resources_.pin(resource);
     for (const WaitTracker::Session& session : tracker.sessions()) {
       if (!pin || session.resource != resource) continue;
-      if (!pin->db.is_blocked_by(session.id, {tracker.xid(), session.branch},
-                                 phase_two_.sessions(tracker.xid(), resource)))
-        continue;
+      const bool is_self_blocked = pin->db.is_blocked_by(session.id, {tracker.xid(), session.branch},
+                                                         phase_two_.sessions(tracker.xid(), resource));
+      if (!is_self_blocked) continue;
+
       tracker.set_self_deadlock(resource);
       tracker.abort_as_victim(tracker.xid(), resource,
                               [&](const WaitTracker::Session& blocked) { pin->db.interrupt(blocked.id); });
@@ -205,12 +234,14 @@ void DeadlockReporter::check_self_deadlock(WaitTracker& tracker, const std::stri
     runtime_.log(log_level::info,
                  fmt::format("cannot query {} for lock holders: {}", resource, without_retry_advice(cause)));
   }
+
   tracker.end_self_check(delay);
 }
 
 bool DeadlockReporter::report(const Waits& waits) {
   const auto connection = clusters_.deadlock_connection();
   if (connection == nullptr) return true;  // A connection may be available soon.
+
   wire::FindDeadlocksRequest request;
   request.session = connection->session();
   for (const auto& [key, wait] : waits) {
@@ -225,29 +256,36 @@ bool DeadlockReporter::report(const Waits& waits) {
     entry.awaited_resource = key.second;
     entry.__set_row(tracker->row().substr(0, max_reported_row_size));
   }
+
   const auto found = connection->client().find_deadlocks(request, find_timeout);
   if (!found) {
     runtime_.log(log_level::info,
                  fmt::format("cannot report lock waits for deadlock detection: {}", found.error().message()));
     return false;
   }
+
   for (const wire::DeadlockVictim& victim : found->victims) {
     poll_quickly_until_ = std::chrono::steady_clock::now() + quick_poll_period;
     for (const auto& [key, wait] : waits) {
       if (key.first != victim.xid) continue;
       tasks_.post([this, tracker = wait.tracker, winner = victim.conflicts_with, resource = key.second] {
-        try {
-          tracker->abort_as_victim(winner, resource, [&](const WaitTracker::Session& session) {
-            if (const auto pin = resources_.pin(resource)) pin->db.interrupt(session.id);
-          });
-        } catch (const std::exception& cause) {
-          runtime_.log(log_level::info, fmt::format("cannot interrupt deadlock victim {} in {}: {}",
-                                                    tracker->xid(), resource, without_retry_advice(cause)));
-        }
+        interrupt_victim(*tracker, winner, resource);
       });
     }
   }
   return true;
+}
+
+void DeadlockReporter::interrupt_victim(WaitTracker& tracker, const std::string& winner,
+                                        const std::string& resource) {
+  try {
+    tracker.abort_as_victim(winner, resource, [&](const WaitTracker::Session& session) {
+      if (const auto pin = resources_.pin(resource)) pin->db.interrupt(session.id);
+    });
+  } catch (const std::exception& cause) {
+    runtime_.log(log_level::info, fmt::format("cannot interrupt deadlock victim {} in {}: {}", tracker.xid(),
+                                              resource, without_retry_advice(cause)));
+  }
 }
 
 }  // namespace vow::sdk

@@ -68,15 +68,22 @@ class DeadlockReporter {
   };
 
   void run();
+  // Returns the delay before the next poll, given the last delay and the waits of the last two polls.
+  [[nodiscard]] std::chrono::milliseconds next_delay(std::chrono::milliseconds delay, const Waits& previous,
+                                                     const Waits& waits) const;
   // Sleeps for `delay` and returns the transactions that are old enough to check. If `may_wait`, blocks until
   // there is one. Returns nullopt on shutdown.
   [[nodiscard]] std::optional<Trackers> next(std::chrono::milliseconds delay, bool may_wait);
   [[nodiscard]] Waits collect_waits(const Trackers& trackers);
   [[nodiscard]] QueryResult query_blocked(const std::string& resource, Sessions sessions);
+  // Starts a check for each waiting transaction whose check is due.
+  void start_self_checks(const Waits& waits);
   // Interrupts the transaction if it waits for one of its own prepared branches in the resource.
   void check_self_deadlock(WaitTracker& tracker, const std::string& resource);
   // Reports the waits and interrupts the victims. Returns false if the request fails.
   [[nodiscard]] bool report(const Waits& waits);
+  // Aborts the transaction in favor of `winner`, and interrupts its statements in the resource.
+  void interrupt_victim(WaitTracker& tracker, const std::string& winner, const std::string& resource);
 
   Runtime& runtime_;
   Clusters& clusters_;

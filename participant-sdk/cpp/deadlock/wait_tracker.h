@@ -115,8 +115,8 @@ class WaitTracker {
     const std::lock_guard lock(mutex_);
     return held_resources_;
   }
-  // Returns true if a check for a self-deadlock is due. The first is due `delay` after the first call. No other
-  // is due until end_self_check().
+  // Returns true if a check for a self-deadlock is due. The first is due `delay` after the first call. No
+  // other is due until end_self_check().
   [[nodiscard]] bool begin_self_check(std::chrono::milliseconds delay) {
     const std::lock_guard lock(mutex_);
     const Instant now = std::chrono::steady_clock::now();
@@ -144,9 +144,11 @@ class WaitTracker {
       if (finished_) return;
       conflicts_with_ = winner;
     }
+
     stop_.request_stop();
-    for (const Session& item : sessions())
+    for (const Session& item : sessions()) {
       if (item.resource == resource) interrupt(item);
+    }
   }
 
  private:

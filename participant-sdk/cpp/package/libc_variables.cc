@@ -1,5 +1,6 @@
-// Lets the shared library contain Debian's static Thrift library. That library is compiled for executables, so it addresses
-// two variables of the C library as if they were in its own module. The linker's --wrap option redirects it to these.
+// Lets the shared library contain Debian's static Thrift library. That library is compiled for executables,
+// so it addresses two variables of the C library as if they were in its own module. The linker's --wrap
+// option redirects it to these.
 #include <cstdio>
 
 // NOLINTBEGIN(bugprone-reserved-identifier,readability-identifier-naming): the linker prescribes the names.

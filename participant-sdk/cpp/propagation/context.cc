@@ -40,10 +40,11 @@ constexpr std::string_view unreserved = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklm
 std::string percent_encode(std::string_view name) {
   std::string text;
   for (const char c : name) {
-    if (unreserved.find(c) != std::string_view::npos)
+    if (unreserved.find(c) != std::string_view::npos) {
       text += c;
-    else
+    } else {
       text += fmt::format("%{:02x}", static_cast<unsigned char>(c));
+    }
   }
   return text;
 }
@@ -51,30 +52,33 @@ std::string percent_encode(std::string_view name) {
 std::optional<std::string> percent_decode(std::string_view text) {
   std::string name;
   for (std::size_t i = 0; i < text.size(); ++i) {
-    unsigned char byte = 0;
     if (text[i] != '%') {
       name += text[i];
-    } else if (read(text.substr(i + 1, 2), byte, 16) && i + 2 < text.size()) {
-      name += static_cast<char>(byte);
-      i += 2;
-    } else {
-      return std::nullopt;
+      continue;
     }
+
+    unsigned char byte = 0;
+    if (i + 2 >= text.size()) return std::nullopt;
+    if (!read(text.substr(i + 1, 2), byte, 16)) return std::nullopt;
+    name += static_cast<char>(byte);
+    i += 2;
   }
   return name;
 }
 
 bool parse_deadlock_fields(std::string_view text, Context& out) {
   const auto start = next_token(text, '.');
-  if (!start || !read(*start, out.start_time_ms, 10) || out.start_time_ms > txn::Xid::max_begin_ms)
-    return false;
+  if (!start || !read(*start, out.start_time_ms, 10)) return false;
+  if (out.start_time_ms > txn::Xid::max_begin_ms) return false;
+
+  // The list may be empty, but a comma must be followed by a name.
   while (!text.empty() || !out.held_resources.empty()) {
     const std::size_t comma = text.find(',');
     auto name = percent_decode(text.substr(0, comma));
-    if (!name || name->empty() || name->size() > max_resource_name_size ||
-        out.held_resources.size() == max_resources)
-      return false;
+    if (!name || name->empty() || name->size() > max_resource_name_size) return false;
+    if (out.held_resources.size() == max_resources) return false;
     out.held_resources.push_back(*std::move(name));
+
     if (comma == std::string_view::npos) break;
     text.remove_prefix(comma + 1);
   }
@@ -84,7 +88,10 @@ bool parse_deadlock_fields(std::string_view text, Context& out) {
 std::string to_base32(std::uint64_t hash, std::size_t size) {
   constexpr std::string_view digits = "0123456789abcdefghijklmnopqrstuv";
   std::string text;
-  for (std::size_t i = 0; i < size; ++i, hash >>= 5) text += digits[hash & 31];
+  for (std::size_t i = 0; i < size; ++i) {
+    text += digits[hash & 31];
+    hash >>= 5;
+  }
   return text;
 }
 
@@ -108,23 +115,30 @@ std::string barrier_branch_name(Path path, std::string_view resource, std::uint3
 std::string encode(const Context& context) {
   std::string text = fmt::format("{}.{}.{:016x}", version, context.xid, context.path);
   if (context.start_time_ms == 0) return text;
+
   text += fmt::format(".{}.", context.start_time_ms);
-  for (std::size_t i = 0; i < std::min(context.held_resources.size(), max_resources); ++i)
+  for (std::size_t i = 0; i < std::min(context.held_resources.size(), max_resources); ++i) {
     text += (i == 0 ? "" : ",") + percent_encode(context.held_resources[i]);
+  }
   return text;
 }
 
 std::optional<Context> parse_context(std::string_view text) {
   if (next_token(text, '.') != version) return std::nullopt;
-  const auto xid = next_token(text, '.');
+
   Context context;
-  if (!xid || !txn::parse_xid(*xid) || !read(text.substr(0, path_digits), context.path, 16) ||
-      text.size() < path_digits)
-    return std::nullopt;
+  const auto xid = next_token(text, '.');
+  if (!xid || !txn::parse_xid(*xid)) return std::nullopt;
   context.xid = *xid;
+
+  if (text.size() < path_digits) return std::nullopt;
+  if (!read(text.substr(0, path_digits), context.path, 16)) return std::nullopt;
   text.remove_prefix(path_digits);
-  if (!text.empty() && (next_token(text, '.') != "" || !parse_deadlock_fields(text, context)))
-    return std::nullopt;
+  if (text.empty()) return context;
+
+  // The optional fields follow directly after a dot.
+  if (next_token(text, '.') != "") return std::nullopt;
+  if (!parse_deadlock_fields(text, context)) return std::nullopt;
   return context;
 }
 
@@ -139,7 +153,8 @@ std::optional<Context> find_context(const headers& request) {
     if (is_header(name, context_header) && !value.empty()) return parse_context(value);
     if (!is_header(name, seata_header)) continue;
     // A native transaction commits only the branches that its calls have returned, so it would lose the work.
-    if (const auto xid = txn::parse_xid(value); xid && xid->is_registered()) seata = Context{value};
+    const auto xid = txn::parse_xid(value);
+    if (xid && xid->is_registered()) seata = Context{value};
   }
   return seata;
 }
@@ -154,26 +169,29 @@ std::string_view find_traceparent(const headers& request) {
 std::string encode(const std::vector<preparation>& branches) {
   if (branches.empty()) return std::string(version);
   std::string text;
-  for (const preparation& entry : branches)
+  for (const preparation& entry : branches) {
     text += fmt::format("{}{}.{}.{}", text.empty() ? "" : ",", version, entry.branch, entry.nonce);
+  }
   return text;
 }
 
 std::optional<std::vector<preparation>> parse_branches(std::string_view text, const std::string& xid) {
   std::vector<preparation> branches;
   if (text == version) return branches;
+
   while (branches.size() < max_branches) {
     const std::size_t comma = text.find(',');
     std::string_view entry = text.substr(0, comma);
     if (next_token(entry, '.') != version) return std::nullopt;
     const auto branch = next_token(entry, '.');
     preparation id;
-    const bool is_valid =
-        branch && txn::BranchName::parse(*branch) && read(entry, id.nonce, 10) && id.nonce <= txn::max_nonce;
-    if (!is_valid) return std::nullopt;
+    if (!branch || !txn::BranchName::parse(*branch)) return std::nullopt;
+    if (!read(entry, id.nonce, 10) || id.nonce > txn::max_nonce) return std::nullopt;
+
     id.xid = xid;
     id.branch = *branch;
     branches.push_back(std::move(id));
+
     if (comma == std::string_view::npos) return branches;
     text.remove_prefix(comma + 1);
   }

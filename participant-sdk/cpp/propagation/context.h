@@ -54,8 +54,8 @@ struct Context {
 
 [[nodiscard]] std::string encode(const Context& context);
 [[nodiscard]] std::optional<Context> parse_context(std::string_view text);
-// Parses `vow-context`, or TX_XID if that header is missing or empty. A context from TX_XID has the root path. Returns
-// nullopt if both are missing, or if the header is malformed.
+// Parses `vow-context`, or TX_XID if that header is missing or empty. A context from TX_XID has the root
+// path. Returns nullopt if both are missing, or if the header is malformed.
 [[nodiscard]] std::optional<Context> find_context(const headers& request);
 // Returns the unvalidated `traceparent` header, or an empty string.
 [[nodiscard]] std::string_view find_traceparent(const headers& request);

@@ -19,14 +19,19 @@ std::optional<DedupCache::Served> DedupCache::run_once(const Context& call, Inst
       return it == calls_.end() || !it->second.running;
     });
     if (!is_ready) return std::nullopt;
+
     const auto it = calls_.find(key);
-    if (it != calls_.end()) return Served{it->second.branches, it->second.body, true};
-    calls_.try_emplace(key);
+    if (it != calls_.end()) {
+      return Served{.branches = it->second.branches, .body = it->second.body, .replayed = true};
+    }
+    calls_.try_emplace(key);  // Duplicates wait from now on.
   }
+
   try {
     Response response = run();
     store(key, response);
-    return Served{std::move(response.branches), std::move(response.body), false};
+    return Served{
+        .branches = std::move(response.branches), .body = std::move(response.body), .replayed = false};
   } catch (...) {
     const std::lock_guard lock(mutex_);
     calls_.erase(key);
@@ -43,6 +48,7 @@ void DedupCache::store(const Key& key, const Response& response) {
     call.body = response.body;
     body_bytes_ += response.body.size();
   }
+
   const Instant now = std::chrono::steady_clock::now();
   done_.emplace_back(now, key);
   evict(now);
@@ -50,8 +56,11 @@ void DedupCache::store(const Key& key, const Response& response) {
 }
 
 void DedupCache::evict(Instant now) {
-  while (!done_.empty() && (now - done_.front().first > dedup_ttl || done_.size() > max_dedup_entries ||
-                            body_bytes_ > max_body_bytes)) {
+  while (!done_.empty()) {
+    const bool is_expired = now - done_.front().first > dedup_ttl;
+    const bool is_full = done_.size() > max_dedup_entries || body_bytes_ > max_body_bytes;
+    if (!is_expired && !is_full) break;
+
     const auto it = calls_.find(done_.front().second);
     body_bytes_ -= it->second.body.value_or(std::string()).size();
     calls_.erase(it);

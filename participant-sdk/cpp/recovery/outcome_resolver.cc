@@ -16,6 +16,7 @@ outcome OutcomeResolver::resolve(const InDoubt& entry) {
   record::store* const store = pin ? pin->db.records() : nullptr;
   if (store == nullptr) return outcome::unknown;
   const outcome result = record::resolve_one_phase(*store, entry.id);
+
   const auto lock = runtime_.lock();
   in_doubt_.erase(entry.id.xid);
   return result;
@@ -30,6 +31,8 @@ std::optional<outcome> OutcomeResolver::local_outcome(const std::string& xid) {
       if (it != in_doubt_.end()) one_phase = it->second;
     }
     if (one_phase) return resolve(*one_phase);
+
+    // Another process may have committed the transaction in one phase in a database that this one serves.
     for (const std::string& name : resources_.names()) {
       const auto pin = resources_.pin(name);
       record::store* const store = pin ? pin->db.records() : nullptr;
@@ -46,12 +49,14 @@ std::optional<outcome> OutcomeResolver::local_outcome(const std::string& xid) {
 void OutcomeResolver::wait_for_winner(const std::string& xid, const std::stop_token& stop) {
   constexpr std::chrono::milliseconds max_wait{50};
   constexpr std::chrono::milliseconds poll_interval{3};
+
   wire::OutcomeRequest query;
   query.xid = xid;
   const Instant until = runtime_.clock().now() + max_wait;
   while (runtime_.clock().now() < until && !stop.stop_requested()) {
     const auto connection = clusters_.connect(Target::of(xid), runtime_.clock().now(), stop).connection;
     if (connection == nullptr) return;
+
     const auto response = connection->client().outcome(query, max_wait);
     const bool is_open = response && (response->verdict == wire::Verdict::open ||
                                       response->verdict == wire::Verdict::pending ||
@@ -68,14 +73,17 @@ outcome OutcomeResolver::wait(const std::string& xid, Instant until, const std::
   const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
     connection.client().outcome(query, timeout, done);
   };
+
   while (true) {
     const std::optional<outcome> local = local_outcome(xid);
     if (local && *local != outcome::unknown) return *local;
+
     CoordinatorSession* const session = clusters_.resolve(Target::of(xid), until, stop);
     const auto response =
         session != nullptr ? session->request_unless_stopped(call, until, stop) : std::nullopt;
     runtime_.throw_if_forked();
     if (!response) return outcome::unknown;
+
     if (response->verdict == wire::Verdict::committed) return outcome::committed;
     const bool is_rolled_back = response->verdict == wire::Verdict::rolled_back ||
                                 response->verdict == wire::Verdict::nothing_to_commit;
@@ -83,9 +91,12 @@ outcome OutcomeResolver::wait(const std::string& xid, Instant until, const std::
     // have committed this one in one phase.
     if (is_rolled_back && !local) return outcome::rolled_back;
     if (!is_rolled_back && response->verdict != wire::Verdict::open) return outcome::unknown;
-    const auto delay =
-        std::min<Instant::duration>(until - runtime_.clock().now(), std::chrono::milliseconds(50));
-    if (!runtime_.sleep_for(delay, stop) || runtime_.clock().now() >= until) return outcome::unknown;
+
+    // The transaction is open, or a database has yet to be queried.
+    constexpr std::chrono::milliseconds poll_interval{50};
+    const auto delay = std::min<Instant::duration>(until - runtime_.clock().now(), poll_interval);
+    if (!runtime_.sleep_for(delay, stop)) return outcome::unknown;
+    if (runtime_.clock().now() >= until) return outcome::unknown;
   }
 }
 

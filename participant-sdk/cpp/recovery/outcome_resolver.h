@@ -1,4 +1,5 @@
-// Finds the outcome of a transaction: at the coordinator, or in the one database that committed it in one phase.
+// Finds the outcome of a transaction: at the coordinator, or in the one database that committed it in one
+// phase.
 #pragma once
 
 #include "participant-sdk/cpp/branch/resource_registry.h"
@@ -15,7 +16,8 @@ class OutcomeResolver {
   void add_in_doubt(const preparation& id, const std::string& resource);
   // Implements client::wait().
   [[nodiscard]] outcome wait(const std::string& xid, Instant until, const std::stop_token& stop);
-  // Waits briefly for the winner of a deadlock to finish. A victim that restarted immediately would block it again.
+  // Waits briefly for the winner of a deadlock to finish. A victim that restarted immediately would block it
+  // again.
   void wait_for_winner(const std::string& xid, const std::stop_token& stop);
 
  private:

@@ -13,7 +13,8 @@ constexpr std::size_t max_reported_error_bytes = 500;
 constexpr std::size_t max_listed_rows = 10'000;
 // The delay of the next scan if the last one has changed the state that it reported.
 constexpr std::chrono::milliseconds follow_up_delay{1'000};
-// The delay of the next scan while expired rows remain. Each scan renews the clusters' consent to their removal.
+// The delay of the next scan while expired rows remain. Each scan renews the clusters' consent to their
+// removal.
 constexpr std::chrono::milliseconds expiry_backlog_delay{100};
 
 wire::FoundBranch found_branch(std::string name, wire::FoundState::type state = wire::FoundState::prepared) {
@@ -26,57 +27,86 @@ wire::FoundBranch found_branch(std::string name, wire::FoundState::type state = 
 // Returns the text that begins with the xid. The name of a saga's rows is the xid alone.
 std::string_view xid_part(std::string_view name) { return name.substr(name.find('.') + 1); }
 
-// The rows of a lost cluster stay open and can fill the listing, which must not hide those of a connected cluster.
+// The rows of a lost cluster stay open and can fill the listing, which must not hide those of a connected
+// cluster.
 std::vector<record::store::row_summary> list_open_rows(record::store& store, Clusters& clusters) {
   auto rows = store.list(max_listed_rows, std::nullopt);
   if (rows.size() < max_listed_rows) return rows;
+
   std::set<std::string> names;
   for (const auto& row : rows) names.insert(row.id.name());
   for (const CoordinatorSession& session : clusters.sessions()) {
     if (!session.is_connected()) continue;
     for (auto& row : store.list(max_listed_rows, session.cluster_id())) {
-      if (names.insert(row.id.name()).second) rows.push_back(std::move(row));
+      const bool is_new = names.insert(row.id.name()).second;
+      if (is_new) rows.push_back(std::move(row));
     }
   }
   return rows;
 }
 
+// Logs the rejections that need an operator. `failure` may be null.
+void log_reconcile_rejection(const Runtime& runtime, const std::string& resource,
+                             const wire::Error* failure) {
+  if (is_denial(failure)) {
+    runtime.log(log_level::error,
+                fmt::format("cannot recover {}: {}; see `vow explain VOW-2013`", resource, failure->message));
+  } else if (failure != nullptr && failure->code == wire::ErrorCode::invalid) {
+    runtime.log(log_level::error, fmt::format("cannot recover {}: {}", resource, failure->message));
+  }
+}
+
 }  // namespace
 
-// A new leader knows neither the votes nor the scans that its predecessor received, so every reconnect starts a round.
+// A new leader knows neither the votes nor the scans that its predecessor received, so every reconnect starts
+// a round.
 void Recovery::run(const Resource& resource) {
   State state;
   Instant next_scan = runtime_.clock().now();
   std::uint64_t scanned_connections = 0;
-  for (std::uint64_t connections = 0;
-       runtime_.wait_for_reconnect(connections, next_scan, resource.is_removing);) {
+  std::uint64_t connections = 0;
+
+  while (runtime_.wait_for_reconnect(connections, next_scan, resource.is_removing)) {
     try {
       // A failover orphans young branches, as the restart of a process does.
       const bool had_backlog = std::exchange(state.has_expiry_backlog, false);
-      if (std::exchange(scanned_connections, connections) != connections) {
+      if (connections != scanned_connections) {
+        scanned_connections = connections;
         state.startup_scans = std::max(state.startup_scans, 1);
       } else if (state.startup_scans > 0 && !had_backlog) {
         --state.startup_scans;
       }
 
-      const auto interval = static_cast<std::uint64_t>(runtime_.options().recovery_interval.count());
-      state.delay = std::chrono::milliseconds(interval / 2 + runtime_.random_below(interval + 1));
-      for (const CoordinatorSession& session : clusters_.sessions()) {
-        if (session.has_expired()) phase_two_.detach_unclaimed(resource.name, session);
-      }
-      Found held;
-      for (const preparation& id : phase_two_.unclaimed(resource.name))
-        held.push_back(found_branch(id.name()));
-      if (!held.empty()) reconcile(resource, state, held, false);
-      try_scan(resource, state);
-      // A finding would otherwise outlive a process that exits now.
-      if (std::exchange(state.has_repaired, false)) try_scan(resource, state);
-      if (state.has_expiry_backlog) state.delay = std::min(state.delay, expiry_backlog_delay);
+      run_round(resource, state);
       next_scan = runtime_.clock().now() + state.delay;
     } catch (...) {
       if (!runtime_.is_dead()) throw;
     }
   }
+}
+
+void Recovery::run_round(const Resource& resource, State& state) {
+  // The delay varies from half the interval to one and a half. The steps below can only shorten it.
+  const auto interval = static_cast<std::uint64_t>(runtime_.options().recovery_interval.count());
+  state.delay = std::chrono::milliseconds(interval / 2 + runtime_.random_below(interval + 1));
+
+  for (const CoordinatorSession& session : clusters_.sessions()) {
+    if (session.has_expired()) phase_two_.detach_unclaimed(resource.name, session);
+  }
+
+  // These branches need no scan, which may fail or be running in another process.
+  Found held;
+  for (const preparation& id : phase_two_.unclaimed(resource.name)) held.push_back(found_branch(id.name()));
+  if (!held.empty()) reconcile(resource, state, held, /*is_scan=*/false);
+
+  try_scan(resource, state);
+  if (state.has_repaired) {
+    // Scan again, because a finding would otherwise outlive a process that exits now.
+    state.has_repaired = false;
+    try_scan(resource, state);
+  }
+
+  if (state.has_expiry_backlog) state.delay = std::min(state.delay, expiry_backlog_delay);
 }
 
 std::size_t Recovery::scan_all() {
@@ -92,17 +122,23 @@ std::size_t Recovery::scan_all() {
 void Recovery::try_scan(const Resource& resource, State& state) {
   try {
     const bool has_scanned = resource.db.try_run_exclusive([&] { scan(resource, state); });
-    if (!std::exchange(state.scan_error, {}).empty()) state.delay = std::min(state.delay, follow_up_delay);
+    if (!state.scan_error.empty()) {
+      state.scan_error.clear();
+      state.delay = std::min(state.delay, follow_up_delay);
+    }
     if (has_scanned) return;
   } catch (const std::exception& failure) {
     state.scan_error = without_retry_advice(failure);
     runtime_.log(log_level::warning, fmt::format("cannot scan {}: {}", resource.name, state.scan_error));
   }
+
+  // Report the error, or that the leader should expect a scan.
   ++state.found;
-  reconcile(resource, state, {}, false);  // Reports the error, or that the leader should expect a scan.
+  reconcile(resource, state, /*found=*/{}, /*is_scan=*/false);
 }
 
 void Recovery::scan(const Resource& resource, State& state) {
+  // List the prepared transactions, followed by the open barrier rows.
   const std::uint64_t finished_earlier = phase_two_.finished(runtime_.lock()).added();
   std::vector<database::prepared_branch> listed = resource.db.list_prepared();
   record::store* const store = resource.db.records();
@@ -118,18 +154,23 @@ void Recovery::scan(const Resource& resource, State& state) {
   for (const auto& [id, listed_age] : listed) {
     // A failover of the database can bring back a branch that this process has finished.
     phase_two_.finished(runtime_.lock()).remove_if_before(id.name(), finished_earlier);
-    const auto age = runtime_.clock().adjust_age(listed_age);
+
     // A process without actions can only report a row.
     const bool is_foreign_row = found.size() >= first_row && !resource.has_actions;
     const auto usage =
         is_foreign_row || phase_two_.is_busy(id) ? wire::FoundState::in_use : wire::FoundState::prepared;
-    found.emplace_back(found_branch(id.name(), usage)).age_ms = age.count();
-    state.branch_errors.insert(errors.extract(id.name()));
+    const auto age = runtime_.clock().adjust_age(listed_age);
+    found.push_back(found_branch(id.name(), usage));
+    found.back().age_ms = age.count();
+    state.branch_errors.insert(errors.extract(id.name()));  // keeps only the errors of listed branches
+
     // A young branch may be left by a process that has just died, perhaps this one before it was restarted.
-    if (state.startup_scans > 0 && age < runtime_.options().recovery_age)
+    if (state.startup_scans > 0 && age < runtime_.options().recovery_age) {
       state.delay = std::min(state.delay, runtime_.options().recovery_age - age);
+    }
   }
-  const Consents consents = reconcile(resource, state, found, true);
+
+  const Consents consents = reconcile(resource, state, found, /*is_scan=*/true);
   if (store == nullptr) return;
 
   // The rows of any other cluster may be the only evidence of its commits, should it have to be restored.
@@ -145,9 +186,10 @@ bool Recovery::remove_expired(CoordinatorSession& session, const record::store::
                               const Resource& resource, const State& state) {
   const record::store::saga_filter finished_sagas = [&](const std::vector<std::string>& xids) {
     Share share;
-    for (const std::string& xid : xids)
+    for (const std::string& xid : xids) {
       share.branches.push_back(found_branch(xid, wire::FoundState::finished));
-    reconcile_share(session, resource, state, share, false);
+    }
+    reconcile_share(session, resource, state, share, /*is_scan=*/false);
     return share.may_delete_rows ? std::optional(std::move(share.expired)) : std::nullopt;
   };
   return resource.db.records()->remove_expired(scope, resource.has_actions ? finished_sagas : nullptr);
@@ -157,28 +199,32 @@ Recovery::Consents Recovery::reconcile(const Resource& resource, State& state, c
                                        bool is_scan) {
   std::map<CoordinatorSession*, Share> shares;
   // The branches of an unidentified cluster wait for a later scan, in the share of the null session.
-  for (const wire::FoundBranch& branch : found)
+  for (const wire::FoundBranch& branch : found) {
     shares[clusters_.of(xid_part(branch.name))].branches.push_back(branch);
+  }
+
   std::vector<std::function<void()>> tasks;
   for (CoordinatorSession& session : clusters_.sessions()) {
     Share* const share = &shares[&session];
     if (!is_scan && !found.empty() && share->branches.empty()) continue;
     // Waiting would delay the next scan for the other clusters, and the reconnect starts a round anyway.
-    if (clusters_.has_several() && !session.is_connected())
+    if (clusters_.has_several() && !session.is_connected()) {
       ++share->found;
-    else
-      tasks.emplace_back(
-          [&, share, target = &session] { reconcile_share(*target, resource, state, *share, is_scan); });
+      continue;
+    }
+    tasks.emplace_back(
+        [&, share, target = &session] { reconcile_share(*target, resource, state, *share, is_scan); });
   }
   run_parallel(helpers_, std::move(tasks));
+
   Consents consents;
   for (const auto& [session, share] : shares) {
     if (share.may_delete_rows) consents[session] = {session->cluster_id(), share.finished_before};
     state.found += share.found;
     state.has_repaired |= share.has_finished_any && is_scan;
     for (const auto& [name, message] : share.errors) {
-      if (state.branch_errors.insert_or_assign(name, message).second)
-        state.delay = std::min(state.delay, follow_up_delay);
+      const bool is_new_error = state.branch_errors.insert_or_assign(name, message).second;
+      if (is_new_error) state.delay = std::min(state.delay, follow_up_delay);
     }
   }
   return consents;
@@ -196,45 +242,50 @@ void Recovery::reconcile_share(CoordinatorSession& session, const Resource& reso
   request.table_id = is_scan ? state.table_id : 0;
   request.min_age_ms = is_scan ? options.recovery_age.count() : 0;
   request.interval_ms = options.recovery_interval.count();
+  const auto call = [&](rpc::Client client, auto done) {
+    client.reconcile(request, options.call_timeout, std::move(done));
+  };
+
+  // The first page is sent even if it is empty.
   for (std::size_t first = 0; first == 0 || first < found.size(); first += max_outcome_queries) {
     request.page = is_scan ? static_cast<std::int32_t>(first / max_outcome_queries + 1) : 0;
     request.has_more = first + max_outcome_queries < found.size();
     const auto begin = found.begin() + static_cast<std::ptrdiff_t>(first);
     request.branches.assign(begin, request.has_more ? begin + max_outcome_queries : found.end());
     for (wire::FoundBranch& branch : request.branches) {
-      if (const auto it = state.branch_errors.find(branch.name); it != state.branch_errors.end())
-        branch.error = it->second.substr(0, max_reported_error_bytes);
+      const auto it = state.branch_errors.find(branch.name);
+      if (it != state.branch_errors.end()) branch.error = it->second.substr(0, max_reported_error_bytes);
     }
+
     const auto response = session.request_idempotent<wire::ReconcileResponse>(
-        [&](rpc::Client client, auto done) {
-          client.reconcile(request, options.call_timeout, std::move(done));
-        },
-        runtime_.clock().now() + options.call_timeout, resource.removal.get_token());
+        call, runtime_.clock().now() + options.call_timeout, resource.removal.get_token());
     share.may_delete_rows = response && !response->keep_rows;
     if (response) share.finished_before = response->finished_before;
     if (!response || response->resolutions.size() != request.branches.size()) {
-      const wire::Error* const failure = response ? nullptr : response.error().server_error();
-      if (failure != nullptr &&
-          (failure->code == wire::ErrorCode::unauthenticated || failure->code == wire::ErrorCode::forbidden))
-        runtime_.log(log_level::error, fmt::format("cannot recover {}: {}; see `vow explain VOW-2013`",
-                                                   resource.name, failure->message));
-      if (failure != nullptr && failure->code == wire::ErrorCode::invalid)
-        runtime_.log(log_level::error, fmt::format("cannot recover {}: {}", resource.name, failure->message));
+      if (!response) log_reconcile_rejection(runtime_, resource.name, response.error().server_error());
       ++share.found;
       break;
     }
+
     for (std::size_t i = 0; i < request.branches.size(); ++i) {
       const wire::BranchResolution& resolution = response->resolutions[i];
-      const std::string& name = request.branches[i].name;
       if (is_scan && resolution.verdict != wire::Verdict::wrong_cluster) ++share.found;
-      if (resolution.action == wire::RecoveryAction::delete_rows) share.expired.push_back(name);
-      if (resolution.action == wire::RecoveryAction::needs_operator)
-        runtime_.log(log_level::error,
-                     fmt::format("{} stays prepared in {}: {}", name, resource.name, resolution.message));
-      if (resolution.action == wire::RecoveryAction::commit ||
-          resolution.action == wire::RecoveryAction::rollback)
-        finish(resource, share, name, resolution.action == wire::RecoveryAction::commit);
+      apply_resolution(resource, share, request.branches[i].name, resolution);
     }
+  }
+}
+
+void Recovery::apply_resolution(const Resource& resource, Share& share, const std::string& name,
+                                const wire::BranchResolution& resolution) {
+  if (resolution.action == wire::RecoveryAction::commit) {
+    finish(resource, share, name, /*commits=*/true);
+  } else if (resolution.action == wire::RecoveryAction::rollback) {
+    finish(resource, share, name, /*commits=*/false);
+  } else if (resolution.action == wire::RecoveryAction::delete_rows) {
+    share.expired.push_back(name);
+  } else if (resolution.action == wire::RecoveryAction::needs_operator) {
+    runtime_.log(log_level::error,
+                 fmt::format("{} stays prepared in {}: {}", name, resource.name, resolution.message));
   }
 }
 
@@ -242,15 +293,17 @@ void Recovery::finish(const Resource& resource, Share& share, const std::string&
   const auto action = commits ? wire::Action::commit : wire::Action::rollback;
   try {
     preparation id;
-    if (!preparation::parse(name, id) ||
-        !phase_two_.finish(resource.name, id, action, PhaseTwo::Source::listing))
-      return;
+    if (!preparation::parse(name, id)) return;
+    const bool is_finished = phase_two_.finish(resource.name, id, action, PhaseTwo::Source::listing);
+    if (!is_finished) return;
+
     phase_two_.acknowledge(id, action, resource.name);  // Stops the coordinator's retries.
     runtime_.log(log_level::info, fmt::format("{} was left prepared in {}: {}", name, resource.name,
                                               commits ? "committed" : "rolled back"));
     share.has_finished_any = true;
   } catch (const std::exception& failure) {
-    const std::string& message = share.errors[name] = without_retry_advice(failure);
+    const std::string message = without_retry_advice(failure);
+    share.errors[name] = message;
     runtime_.log(log_level::warning, fmt::format("cannot finish {} in {}: {}", name, resource.name, message));
   }
 }

@@ -1,5 +1,5 @@
-// Reports the branches that are prepared in the databases to the coordinator, and executes its instructions. While a
-// coordinator is reachable, recovery alone finishes every branch; the other paths are only faster.
+// Reports the branches that are prepared in the databases to the coordinator, and executes its instructions.
+// While a coordinator is reachable, recovery alone finishes every branch; the other paths are only faster.
 #pragma once
 
 #include "participant-sdk/cpp/branch/phase_two.h"
@@ -16,8 +16,8 @@ class Recovery {
 
   // Scans the resource periodically. Returns on shutdown or when the resource is being removed.
   void run(const Resource& resource);
-  // Scans every resource once. Returns the number of the configured clusters' prepared branches, plus 1 for each
-  // incomplete scan.
+  // Scans every resource once. Returns the number of the configured clusters' prepared branches, plus 1 for
+  // each incomplete scan.
   std::size_t scan_all();
 
  private:
@@ -46,14 +46,19 @@ class Recovery {
   // The rows that may expire, for each cluster that has responded without keep_rows.
   using Consents = std::map<CoordinatorSession*, record::store::expiry_scope>;
 
+  // Reconciles the unclaimed branches of this process, scans the resource, and sets `state.delay`.
+  void run_round(const Resource& resource, State& state);
   void try_scan(const Resource& resource, State& state);
   void scan(const Resource& resource, State& state);
-  // Sends each branch to its own cluster, to all clusters in parallel. `is_scan` means that they are all prepared
-  // branches of the resource.
+  // Sends each branch to its own cluster, to all clusters in parallel. `is_scan` means that they are all
+  // prepared branches of the resource.
   Consents reconcile(const Resource& resource, State& state, const Found& found, bool is_scan);
   // Sends the share in pages and executes the instructions.
   void reconcile_share(CoordinatorSession& session, const Resource& resource, const State& state,
                        Share& share, bool is_scan);
+  // Executes the coordinator's instruction for one branch.
+  void apply_resolution(const Resource& resource, Share& share, const std::string& name,
+                        const wire::BranchResolution& resolution);
   // Removes expired rows of the session's cluster; see record::store::remove_expired().
   [[nodiscard]] bool remove_expired(CoordinatorSession& session, const record::store::expiry_scope& scope,
                                     const Resource& resource, const State& state);

@@ -13,8 +13,10 @@
 namespace vow::sdk {
 namespace {
 
-// The time that a function keeps its thread while a step is unfinished: normally, and while other runs wait for a thread.
-constexpr std::chrono::milliseconds step_wait{1'000}, step_wait_with_backlog{100};
+// The time that a function keeps its thread while a step is unfinished: normally, and while other runs wait
+// for a thread.
+constexpr std::chrono::milliseconds step_wait{1'000};
+constexpr std::chrono::milliseconds step_wait_with_backlog{100};
 // Slows a function that catches the end of its run in a loop.
 constexpr std::chrono::milliseconds ended_run_delay{100};
 constexpr std::size_t max_function_error_bytes = 500;
@@ -32,8 +34,10 @@ std::string describe_function_error(const std::exception_ptr& failure) {
   } catch (...) {
     message = "unknown exception (not a std::exception)";
   }
+
+  const auto is_continuation_byte = [](char byte) { return (byte & 0xc0) == 0x80; };
   std::size_t size = std::min(message.size(), max_function_error_bytes);
-  while (size > 0 && size < message.size() && (message[size] & 0xc0) == 0x80) --size;
+  while (size > 0 && size < message.size() && is_continuation_byte(message[size])) --size;
   message.resize(size);
   return message;
 }
@@ -56,14 +60,15 @@ class SagaRun {
   void execute(const saga_function& function);
   // Returns the output of the step at the next position. Throws misuse if the coordinator rejects the step.
   std::string step(std::string encoded);
-  // Returns the value for the next step, or an empty string if that is recorded already or cannot be added. If `compute`
-  // throws, ends the run and has it retried.
+  // Returns the value for the next step, or an empty string if that is recorded already or cannot be added.
+  // If `compute` throws, ends the run and has it retried.
   std::string compute_value(const std::function<std::string()>& compute);
 
   [[nodiscard]] const std::string& id() const { return task_.saga; }
 
  private:
-  // Sends one request with `method(client, timeout, done)`. Ends the run unless the coordinator responds or rejects it.
+  // Sends one request with `method(client, timeout, done)`. Ends the run unless the coordinator responds or
+  // rejects it.
   template <class Response>
   Response call(const auto& method);
   void report(const wire::EndSagaRequest& request);
@@ -88,11 +93,13 @@ template <class Response>
 Response SagaRun::call(const auto& method) {
   if (has_ended_ || stop_.stop_requested()) end_run();
   runtime_.before(vow::step::saga_step);
+
   const auto send = [&](Connection& connection, const rpc::Done<Response>& done) {
     if (connection.session() != session_id_) return false;
     method(connection.client(), runtime_.options().call_timeout + step_wait, done);
     return true;
   };
+
   // Abandoning the connection closes the session, so the coordinator reassigns the run immediately.
   const auto reconnect =
       [](const rpc::CallResult<Response>& result) -> std::optional<CoordinatorSession::Retry> {
@@ -100,30 +107,37 @@ Response SagaRun::call(const auto& method) {
     const wire::Error* const failure = result.error().server_error();
     if (failure == nullptr) return CoordinatorSession::Retry{.reconnect = true};
     if (failure->code != wire::ErrorCode::not_leader) return std::nullopt;
-    return CoordinatorSession::Retry{true, failure->leader};
+    return CoordinatorSession::Retry{.reconnect = true, .leader = failure->leader};
   };
+
   const auto result = session_.call_leader<Response>(send, reconnect, runtime_.clock().now(), stop_);
   runtime_.after(vow::step::saga_step);
   if (!result) end_run();
   if (result->ok()) return **result;
+
+  // Repeating the run would not change these rejections, so the function receives them.
   const wire::Error* const failure = result->error().server_error();
   if (failure != nullptr &&
-      (failure->code == wire::ErrorCode::invalid || failure->code == wire::ErrorCode::forbidden))
+      (failure->code == wire::ErrorCode::invalid || failure->code == wire::ErrorCode::forbidden)) {
     throw saga_request_rejected(id(), failure->message);
+  }
   end_run();
 }
 
 std::string SagaRun::step(std::string encoded) {
-  if (has_ended_ && std::exchange(has_warned_, true)) {
+  if (has_ended_ && has_warned_) {
     std::this_thread::sleep_for(ended_run_delay);
   } else if (has_ended_) {
+    has_warned_ = true;
     runtime_.log(log_level::error,
                  fmt::format("saga {} ({}): the function continues after its run has ended; a catch (...) "
                              "must rethrow",
                              id(), task_.name));
   }
+
   // An oversized frame would fail the connection, and with it every later run of this saga.
   if (encoded.size() > max_saga_request_bytes) throw saga_request_too_large(id(), "step", encoded.size());
+
   wire::AddStepRequest request;
   request.saga = id();
   request.index = position_;
@@ -133,8 +147,10 @@ std::string SagaRun::step(std::string encoded) {
       call<wire::AddStepResponse>([&](rpc::Client client, rpc::CallTimeout timeout, const auto& done) {
         client.add_step(request, timeout, done);
       });
-  if (!response.message.empty())
+
+  if (!response.message.empty()) {
     runtime_.log(log_level::warning, fmt::format("saga {} ({}): {}", id(), task_.name, response.message));
+  }
   if (response.outcome != wire::StepOutcome::completed) end_run();
   ++position_;
   return response.__isset.output ? std::move(response.output) : unusable_output_marker(response.message);
@@ -143,8 +159,10 @@ std::string SagaRun::step(std::string encoded) {
 std::string SagaRun::compute_value(const std::function<std::string()>& compute) {
   std::string value;
   if (has_ended_ || position_ < task_.steps) return value;
-  if (const std::exception_ptr failure = capture_exception([&] { value = compute(); })) {
-    report_failure(failure, true);
+
+  const std::exception_ptr failure = capture_exception([&] { value = compute(); });
+  if (failure) {
+    report_failure(failure, /*is_retryable=*/true);
     end_run();
   }
   return value;
@@ -170,35 +188,43 @@ void SagaRun::execute(const saga_function& function) {
     saga handle(*this);
     wire::EndSagaRequest returned;
     returned.result = function(handle, task_.input);
-    if (returned.result.size() > max_saga_request_bytes)
+    if (returned.result.size() > max_saga_request_bytes) {
       throw saga_request_too_large(id(), "result", returned.result.size());
+    }
     throw_if_unusable("result", returned.result);
+
     returned.__isset.result = !returned.result.empty();
     returned.saga = id();
     returned.steps = position_;
     report(returned);
   });
-  if (failure) report_failure(failure, false);
+  if (failure) report_failure(failure, /*is_retryable=*/false);
 }
 
 void SagaRunner::define(const std::string& name, saga_function function) {
   runtime_.throw_if_forked();
+
   const auto is_allowed = [](char c) {
     return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '-' || c == '_';
   };
-  if (name.empty() || name.size() > 64 || !std::ranges::all_of(name, is_allowed))
+  if (name.empty() || name.size() > 64 || !std::ranges::all_of(name, is_allowed)) {
     throw bad_options(fmt::format("invalid saga name '{}'", name),
                       "choose 1 to 64 letters, digits, '-' and '_'");
-  if (runtime_.options().saga_workers == 0)
+  }
+  if (runtime_.options().saga_workers == 0) {
     throw bad_options("cannot define a saga: client_options::saga_workers is 0", "allow at least one thread");
+  }
+
   const auto defined = std::make_shared<Defined>();
   defined->function = std::move(function);
   {
     const std::lock_guard lock(mutex_);
-    if (!functions_.try_emplace(name, defined).second)
+    if (!functions_.try_emplace(name, defined).second) {
       throw bad_options(fmt::format("saga '{}' is already defined in this client", name),
                         "define each saga once");
+    }
   }
+
   for (CoordinatorSession& session : clusters_.sessions()) session.define_saga(name);
 }
 
@@ -207,9 +233,11 @@ void SagaRunner::undefine(const std::string& name) {
   const auto entry = functions_.extract(name);
   if (entry.empty()) return;
   lock.unlock();
+
   Defined& defined = *entry.mapped();
   defined.stop.request_stop();
   for (CoordinatorSession& session : clusters_.sessions()) session.undefine_saga(name);
+
   lock.lock();
   returned_.wait(lock, [&] { return defined.running == 0; });
   lock.unlock();
@@ -219,22 +247,27 @@ void SagaRunner::undefine(const std::string& name) {
 bool SagaRunner::accept(CoordinatorSession& session, std::vector<wire::Command>& commands) {
   const auto is_run = [](const wire::Command& command) { return command.action == wire::Action::run_saga; };
   if (std::ranges::none_of(commands, is_run)) return false;
+
   const auto connection = session.connection(runtime_.clock().now(), {});
   bool has_new = false;
   for (wire::Command& command : commands) {
     if (!connection || !is_run(command)) continue;
+
     RunKey key{connection->session(), command.run.saga, command.preparation.nonce};
     std::unique_lock lock(mutex_);
     const auto found = functions_.find(command.run.name);
-    if (found == functions_.end() || found->second->stop.stop_requested() || !active_.insert(key).second)
-      continue;
+    if (found == functions_.end() || found->second->stop.stop_requested()) continue;
+    const bool is_new = active_.insert(key).second;
+    if (!is_new) continue;
     const std::shared_ptr<Defined> defined = found->second;
     lock.unlock();
+
     has_new = true;
     pool_.post([this, &session, defined, key = std::move(key), task = std::move(command.run)] {
       execute(session, *defined, key, task);
     });
   }
+
   std::erase_if(commands, is_run);
   return has_new;
 }
@@ -245,12 +278,15 @@ void SagaRunner::execute(CoordinatorSession& session, Defined& defined, const Ru
   if (!defined.stop.stop_requested()) {
     ++defined.running;
     lock.unlock();
+
     SagaRun run(runtime_, session, std::get<0>(key), task, defined.stop.get_token(),
                 [this] { return has_backlog(); });
     // The result was not reported, so the coordinator will resend the command if the saga needs it.
     (void)capture_exception([&] { run.execute(defined.function); });
+
     lock.lock();
-    if (--defined.running == 0) returned_.notify_all();
+    --defined.running;
+    if (defined.running == 0) returned_.notify_all();
   }
   active_.erase(key);
 }
@@ -278,11 +314,14 @@ std::string path_segment(std::string_view text) {
   if (text.empty()) throw sdk::bad_options("a path segment is empty", "validate the text before the step");
   constexpr std::string_view unreserved =
       "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._~";
+
   std::string segment;
   for (const char c : text) {
-    segment += unreserved.find(c) != std::string_view::npos
-                   ? std::string(1, c)
-                   : fmt::format("%{:02X}", static_cast<unsigned char>(c));
+    if (unreserved.find(c) != std::string_view::npos) {
+      segment += c;
+    } else {
+      segment += fmt::format("%{:02X}", static_cast<unsigned char>(c));
+    }
   }
   return segment;
 }

@@ -1,7 +1,7 @@
 // Runs the functions of the sagas that this process defines, when the coordinator sends run_saga commands.
 //
-// A run belongs to the session that received its command, and ends with that session. It never retries a request,
-// because the coordinator resends the command for as long as the saga needs a run.
+// A run belongs to the session that received its command, and ends with that session. It never retries a
+// request, because the coordinator resends the command for as long as the saga needs a run.
 #pragma once
 
 #include <condition_variable>
@@ -26,10 +26,11 @@ class SagaRunner {
 
   // Registers and announces the function. Throws misuse if the name is invalid or already defined.
   void define(const std::string& name, saga_function function);
-  // Withdraws the name, ends each of its runs at the current or next step, and waits for the function to return.
+  // Withdraws the name, ends each of its runs at the current or next step, and waits for the function to
+  // return.
   void undefine(const std::string& name);
-  // Removes the run_saga commands from `commands`, and queues those that are not running yet. Returns whether there
-  // was such a command. Must be called on the thread of `session`.
+  // Removes the run_saga commands from `commands`, and queues those that are not running yet. Returns whether
+  // there was such a command. Must be called on the thread of `session`.
   bool accept(CoordinatorSession& session, std::vector<wire::Command>& commands);
   // Ends each run at its current or next step, and waits for the functions to return.
   void finish();

@@ -12,12 +12,15 @@
 
 namespace vow::sdk {
 
-// Returns a wire::NewSaga or wire::StartSagaRequest. `saga` is a JSON definition, or the name of a saga as code.
+// Returns a wire::NewSaga or wire::StartSagaRequest. `saga` is a JSON definition, or the name of a saga as
+// code.
 template <class Request>
 [[nodiscard]] Request make_start_request(const std::string& saga, const std::string& input,
                                          const saga_options& options) {
-  if (saga.size() + input.size() > max_saga_request_bytes)
+  if (saga.size() + input.size() > max_saga_request_bytes) {
     throw saga_request_too_large("definition with its input", saga.size() + input.size());
+  }
+
   Request request;
   const bool is_name = saga.find('{') == std::string::npos;
   request.saga = is_name ? json::quote(saga) : saga;

@@ -23,9 +23,11 @@ std::string named_object(const std::string& name) {
 void add_checked_json(std::string& object, const char* member, const std::string& value) {
   if (value.empty()) return;
   throw_if_unusable(member, value);
-  if (const auto parsed = json::Text::parse(value); !parsed)
+  const auto parsed = json::Text::parse(value);
+  if (!parsed) {
     throw bad_options(fmt::format("the {} of a saga step is not valid JSON: {}", member, parsed.error()),
                       "pass a single JSON value; a string needs its quotes");
+  }
   json::add_member(object, member, value);
 }
 
@@ -42,8 +44,10 @@ std::string encode_duration(std::chrono::milliseconds duration) {
 
 // Returns an empty string if there is no call.
 std::string encode_saga_call(const saga_call& call) {
-  if (const auto* const text = std::get_if<std::string>(&call))
+  if (const auto* const text = std::get_if<std::string>(&call)) {
     return text->empty() ? "" : json::quote(*text);
+  }
+
   const auto& http = std::get<http_call>(call);
   std::string object;
   json::add_member(object, "service", json::quote(http.service));
@@ -52,11 +56,14 @@ std::string encode_saga_call(const saga_call& call) {
   add_string_map(object, "query", http.query);
   add_string_map(object, "headers", http.headers);
   add_checked_json(object, "body", http.body);
+
   if (http.timeout.count() != 0) json::add_member(object, "timeout", encode_duration(http.timeout));
-  if (http.reject_on)
+  if (http.reject_on) {
     json::add_member(object, "reject_on", fmt::format("[{}]", fmt::join(*http.reject_on, ",")));
-  if (!http.accept_on.empty())
+  }
+  if (!http.accept_on.empty()) {
     json::add_member(object, "accept_on", fmt::format("[{}]", fmt::join(http.accept_on, ",")));
+  }
   return object;
 }
 
@@ -77,19 +84,23 @@ void throw_if_unusable(const char* member, const std::string& value) {
 
 std::string encode_call_step(const std::string& name, const step_options& options) {
   std::string object = named_object(name);
-  if (const std::string call = encode_saga_call(options.call); !call.empty())
-    json::add_member(object, std::holds_alternative<http_call>(options.call) ? "http" : "call", call);
+  const std::string call = encode_saga_call(options.call);
+  const char* const call_member = std::holds_alternative<http_call>(options.call) ? "http" : "call";
+  if (!call.empty()) json::add_member(object, call_member, call);
   add_checked_json(object, "input", options.input);
-  if (const std::string call = encode_saga_call(options.compensate); !call.empty())
-    json::add_member(object, "compensate", call);
+
+  const std::string compensation = encode_saga_call(options.compensate);
+  if (!compensation.empty()) json::add_member(object, "compensate", compensation);
   if (options.pivot) json::add_member(object, "pivot", "true");
   if (options.in_doubt == in_doubt_policy::repeat) json::add_member(object, "in_doubt", R"("repeat")");
   add_checked_json(object, "reject_when", options.reject_when);
+
   if (!options.output.empty()) {
     std::vector<std::string> paths;
     for (const std::string& path : options.output) paths.push_back(json::quote(path));
     json::add_member(object, "output", fmt::format("[{}]", fmt::join(paths, ",")));
   }
+
   if (options.retry) {
     json::add_member(object, "retry",
                      fmt::format(R"({{"max_attempts":{},"initial_backoff":{},"max_backoff":{}}})",
@@ -115,6 +126,7 @@ std::string encode_sleep_step(const std::string& name, std::chrono::system_clock
   const std::int64_t unix_ms = std::max<std::int64_t>(
       std::chrono::ceil<std::chrono::milliseconds>(until.time_since_epoch()).count(), 0);
   const std::time_t seconds = unix_ms / 1'000;
+
   std::string object = named_object(name);
   json::add_member(
       object, "sleep",
@@ -128,6 +140,7 @@ std::string encode_wait_step(const std::string& signal, std::chrono::millisecond
   json::add_member(wait, "signal", json::quote(signal));
   if (timeout.count() != 0) json::add_member(wait, "timeout", encode_duration(timeout));
   add_checked_json(wait, "default", fallback);
+
   std::string object = named_object(signal);
   json::add_member(object, "wait_for", wait);
   return object;

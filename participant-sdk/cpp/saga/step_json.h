@@ -1,4 +1,5 @@
-// Encodes the steps of a saga as code in the JSON syntax of definitions. The coordinator validates their meaning.
+// Encodes the steps of a saga as code in the JSON syntax of definitions. The coordinator validates their
+// meaning.
 #pragma once
 
 #include <chrono>
@@ -13,7 +14,8 @@ namespace vow::sdk {
 // Throws misuse with the cause if `value` contains such a text.
 void throw_if_unusable(const char* member, const std::string& value);
 
-// Each function throws misuse if a value that must be JSON is not, so that no value can add members to the step.
+// Each function throws misuse if a value that must be JSON is not, so that no value can add members to the
+// step.
 [[nodiscard]] std::string encode_call_step(const std::string& name, const step_options& options);
 [[nodiscard]] std::string encode_value_step(const std::string& name, const std::string& value);
 [[nodiscard]] std::string encode_sleep_step(const std::string& name, std::chrono::milliseconds duration);

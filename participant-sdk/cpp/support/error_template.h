@@ -24,10 +24,10 @@ struct Consequence {
   bool retryable = false;
   vow::outcome outcome = outcome::rolled_back;
 };
-inline constexpr Consequence may_retry{true};
-inline constexpr Consequence unknown_outcome{false, outcome::unknown};
-inline constexpr Consequence retryable_unknown_outcome{true, outcome::unknown};
-inline constexpr Consequence committed_outcome{false, outcome::committed};
+inline constexpr Consequence may_retry{.retryable = true};
+inline constexpr Consequence unknown_outcome{.retryable = false, .outcome = outcome::unknown};
+inline constexpr Consequence retryable_unknown_outcome{.retryable = true, .outcome = outcome::unknown};
+inline constexpr Consequence committed_outcome{.retryable = false, .outcome = outcome::committed};
 
 [[nodiscard]] error::details format_details(error::details fields, const preparation& id,
                                             std::initializer_list<std::string> args);
@@ -38,8 +38,9 @@ class ErrorTemplate {
   consteval ErrorTemplate(const char* code, const char* message, const char* remedy,
                           Consequence consequence = {})
       : code_(code), message_(message), remedy_(remedy), consequence_(consequence) {
-    if (count_placeholders(message) + count_placeholders(remedy) != count)
+    if (count_placeholders(message) + count_placeholders(remedy) != count) {
       throw "wrong number of {} placeholders";
+    }
   }
 
   [[nodiscard]] constexpr std::string_view code() const { return code_; }

@@ -10,20 +10,22 @@ namespace vow {
 namespace {
 
 std::string format_message(const error::details& fields, bool advises_retry) {
-  return fmt::format(
-      "{}: {}{}{}{}", fields.code, fields.message, fields.xid.empty() ? "" : " [" + fields.xid + "]",
-      advises_retry ? "; run the transaction again" : "", fields.remedy.empty() ? "" : "; " + fields.remedy);
+  const std::string xid = fields.xid.empty() ? "" : " [" + fields.xid + "]";
+  const std::string_view advice = advises_retry ? "; run the transaction again" : "";
+  const std::string remedy = fields.remedy.empty() ? "" : "; " + fields.remedy;
+  return fmt::format("{}: {}{}{}{}", fields.code, fields.message, xid, advice, remedy);
 }
 
 }  // namespace
 
 error::error(details fields)
-    : std::runtime_error(format_message(fields, false)),
+    : std::runtime_error(format_message(fields, /*advises_retry=*/false)),
       details_(std::make_shared<const details>(std::move(fields))) {}
 
 void error::add_retry_advice() {
-  if (retryable() && outcome() == vow::outcome::rolled_back && !xid().empty())
-    std::runtime_error::operator=(std::runtime_error(format_message(info(), true)));
+  if (retryable() && outcome() == vow::outcome::rolled_back && !xid().empty()) {
+    std::runtime_error::operator=(std::runtime_error(format_message(info(), /*advises_retry=*/true)));
+  }
 }
 
 namespace sdk {
@@ -66,20 +68,27 @@ error::details verdict_details(const wire::TransactionResponse& response, const 
   const auto verdict = static_cast<txn::Verdict>(response.verdict);
   const bool is_known = result == outcome::rolled_back;
   const std::string code = is_known || verdict == txn::Verdict::forgotten ? error_code(response) : "VOW-2008";
+
   std::string cause(reason == Reason::none ? txn::name(verdict) : txn::name(reason));
-  if (const auto limit = txn::limit_setting(reason); !limit.empty())
-    cause += fmt::format(" (the coordinator's {})", limit);
+  const auto limit = txn::limit_setting(reason);
+  if (!limit.empty()) cause += fmt::format(" (the coordinator's {})", limit);
   if (response.__isset.message) cause += " (" + response.message + ")";
-  return {
-      .code = code,
-      .message = is_known
-                     ? fmt::format("'{}' was not committed: {}", name, cause)
-                     : fmt::format("the outcome of '{}' is unknown: the last response was {}", name, cause),
-      .remedy = fmt::format("{}see `vow explain {}`",
-                            is_known ? "" : "do not retry; call client::wait() to get the outcome; ", code),
-      .xid = xid,
-      .retryable = is_known && (verdict == txn::Verdict::overloaded || is_retryable_reason(reason)),
-      .outcome = result};
+
+  if (is_known) {
+    return {.code = code,
+            .message = fmt::format("'{}' was not committed: {}", name, cause),
+            .remedy = fmt::format("see `vow explain {}`", code),
+            .xid = xid,
+            .retryable = verdict == txn::Verdict::overloaded || is_retryable_reason(reason),
+            .outcome = result};
+  }
+  return {.code = code,
+          .message = fmt::format("the outcome of '{}' is unknown: the last response was {}", name, cause),
+          .remedy =
+              fmt::format("do not retry; call client::wait() to get the outcome; see `vow explain {}`", code),
+          .xid = xid,
+          .retryable = false,
+          .outcome = result};
 }
 
 }  // namespace
@@ -88,14 +97,22 @@ error::details format_details(error::details fields, const preparation& id,
                               std::initializer_list<std::string> args) {
   const std::string* next = args.begin();
   for (std::string* text : {&fields.message, &fields.remedy}) {
-    for (std::size_t position = text->find('{'); position != std::string::npos;
-         position = text->find('{', position)) {
+    std::size_t position = text->find('{');
+    while (position != std::string::npos) {
       const std::string placeholder = text->substr(position, text->find('}', position) + 1 - position);
-      const std::string replacement = placeholder == "{}"       ? *next++
-                                      : placeholder == "{name}" ? id.name()
-                                                                : id.branch;
+      std::string replacement;
+      if (placeholder == "{}") {
+        replacement = *next;
+        ++next;
+      } else if (placeholder == "{name}") {
+        replacement = id.name();
+      } else {
+        replacement = id.branch;
+      }
+
+      // The search resumes after the replacement, which may contain braces.
       text->replace(position, placeholder.size(), replacement);
-      position += replacement.size();
+      position = text->find('{', position + replacement.size());
     }
   }
   return fields;
@@ -103,13 +120,14 @@ error::details format_details(error::details fields, const preparation& id,
 
 std::string without_retry_advice(const std::exception& cause) {
   const auto* const known = dynamic_cast<const error*>(&cause);
-  return known == nullptr ? cause.what() : format_message(known->info(), false);
+  return known == nullptr ? cause.what() : format_message(known->info(), /*advises_retry=*/false);
 }
 
 std::string describe_row(const row_request& request) {
   std::string key;
-  for (const auto& [column, value] : request.key)
+  for (const auto& [column, value] : request.key) {
     key += fmt::format("{}{} = {}", key.empty() ? "" : ", ", column, value.text());
+  }
   return fmt::format("the row of {} with {}", request.table, key);
 }
 

@@ -1,8 +1,8 @@
 // Helpers for the SDK's errors. error_catalog.h has the database-independent errors themselves.
 //
 // A remedy addresses the cause and never advises rerunning the transaction: the same failure may occur in
-// phase two or in a participant, where the transaction may have committed. The client adds that advice to what()
-// only when it throws a retryable error of a rolled-back transaction to the initiator.
+// phase two or in a participant, where the transaction may have committed. The client adds that advice to
+// what() only when it throws a retryable error of a rolled-back transaction to the initiator.
 #pragma once
 
 #include <string>

@@ -18,12 +18,15 @@ std::uint64_t random_seed() {
 }
 
 client_options validate_options(client_options options) {
-  if (options.workers == 0 || options.workers > 1'000)
+  if (options.workers == 0 || options.workers > 1'000) {
     throw bad_options(fmt::format("invalid number of workers: {}", options.workers),
                       "choose 1 to 1000; the default is 4");
-  if (options.lease_ttl < std::chrono::milliseconds(100) || options.lease_ttl > std::chrono::minutes(10))
+  }
+  if (options.lease_ttl < std::chrono::milliseconds(100) || options.lease_ttl > std::chrono::minutes(10)) {
     throw bad_options(fmt::format("a lease of {} ms is not allowed", options.lease_ttl.count()),
                       "choose 100 ms to 10 minutes; the default is 10 s");
+  }
+
   if (options.process.empty()) {
     char host[256] = {};
     ::gethostname(host, sizeof(host) - 1);
@@ -34,8 +37,9 @@ client_options validate_options(client_options options) {
 
 rpc::Credentials load_credentials(const client_options& options) {
   auto loaded = rpc::Credentials::load({options.ca_file, options.cert_file, options.key_file}, options.token);
-  if (!loaded)
+  if (!loaded) {
     throw bad_options(loaded.error(), "check ca_file, cert_file, key_file and token in client_options");
+  }
   return *std::move(loaded);
 }
 

@@ -1,4 +1,5 @@
-// The state that all components of one client share: options, clock, log, random source, shutdown flag and mutex.
+// The state that all components of one client share: options, clock, log, random source, shutdown flag and
+// mutex.
 #pragma once
 
 #include <atomic>
@@ -31,8 +32,8 @@ class Runtime {
   bool sleep_for(Instant::duration time, const std::stop_token& stop);
   // Counts a new connection, which may lead to another leader, or to another primary of a database.
   void on_connected();
-  // Waits until `until`, or until the number of connections made so far differs from `seen`, and updates `seen`.
-  // Returns false on shutdown or if `cancelled`, which the client mutex guards, is set.
+  // Waits until `until`, or until the number of connections made so far differs from `seen`, and updates
+  // `seen`. Returns false on shutdown or if `cancelled`, which the client mutex guards, is set.
   [[nodiscard]] bool wait_for_reconnect(std::uint64_t& seen, Instant until, const bool& cancelled = false);
 
   [[nodiscard]] const client_options& options() const { return options_; }
@@ -52,7 +53,8 @@ class Runtime {
   [[nodiscard]] std::uint64_t random_nonce();
   [[nodiscard]] std::chrono::milliseconds backoff(const retry& policy, std::uint32_t failures);
 
-  // Fault injection points (test_hooks.h). An exception from them kills the client and must reach the application.
+  // Fault injection points (test_hooks.h). An exception from them kills the client and must reach the
+  // application.
   void before(step at, const std::string& resource = {}) {
     if (probe_) reached(at, Edge::before, resource);
   }
@@ -68,7 +70,10 @@ class Runtime {
   ~Runtime() = default;
 
   void set_stopping(const Lock&) { stopping_ = true; }
-  void set_dead(const Lock&) { dead_ = stopping_ = true; }
+  void set_dead(const Lock&) {
+    stopping_ = true;
+    dead_ = true;
+  }
   // Simulates the death of the process.
   virtual void die() = 0;
 

@@ -1,5 +1,5 @@
-// The interfaces through which the test kit (participant-sdk/cpp/testing) controls a client. In production the
-// probe is null, and each hook costs one pointer check.
+// The interfaces through which the test kit (participant-sdk/cpp/testing) controls a client. In production
+// the probe is null, and each hook costs one pointer check.
 #pragma once
 
 #include <chrono>

@@ -24,20 +24,24 @@ void ThreadPool::post(std::function<void()> task) {
   std::unique_lock lock(mutex_);
   if (finished_) {
     lock.unlock();
-    return task();
+    task();
+    return;
   }
+
   tasks_.push_back(std::move(task));
   if (idle_ < tasks_.size() && threads_.size() < max_threads_) {
     try {
       threads_.emplace_back([this] { run(); });
       pthread_setname_np(threads_.back().native_handle(), "vow-sdk-task");
     } catch (const std::system_error&) {
+      // The task can stay queued only if an existing thread will run it.
       if (threads_.empty()) {
         tasks_.pop_back();
         throw;
       }
     }
   }
+
   lock.unlock();
   changed_.notify_one();
 }
@@ -71,12 +75,14 @@ class ParallelBatch {
     for (std::size_t index = next_++; index < functions_.size(); index = next_++) {
       errors_[index] = capture_exception(functions_[index]);
       const std::lock_guard lock(mutex_);
-      if (++completed_ == functions_.size()) changed_.notify_one();
+      ++completed_;
+      if (completed_ == functions_.size()) changed_.notify_one();
     }
   }
   void wait() {
     std::unique_lock lock(mutex_);
     changed_.wait(lock, [&] { return completed_ == functions_.size(); });
+
     // Move the exceptions out, because the last helper may destroy this object while the caller is handling
     // one.
     const std::vector<std::exception_ptr> errors = std::move(errors_);
@@ -97,7 +103,11 @@ class ParallelBatch {
 }  // namespace
 
 void run_parallel(ThreadPool& pool, std::vector<std::function<void()>> functions) {
-  if (functions.size() == 1) return functions.front()();
+  if (functions.size() == 1) {
+    functions.front()();
+    return;
+  }
+
   const std::size_t helpers = functions.empty() ? 0 : functions.size() - 1;
   const auto batch = std::make_shared<ParallelBatch>(std::move(functions));
   for (std::size_t i = 0; i < helpers; ++i) pool.post([batch] { batch->drain(); });

@@ -27,6 +27,12 @@ void if_vow_error(const std::exception_ptr& thrown, const auto& visit) noexcept 
   }
 }
 
+std::string_view outcome_attribute(outcome result) {
+  if (result == outcome::committed) return "committed";
+  if (result == outcome::unknown) return "unknown";
+  return "rolled_back";
+}
+
 }  // namespace
 
 std::string choose_parent(tracer* source, std::string_view given) noexcept {
@@ -60,8 +66,9 @@ void TraceSpan::set_attribute(std::string_view key, std::string_view value) noex
 
 void TraceSpan::set_xid_attributes(std::string_view xid) noexcept {
   set_attribute("vow.xid", xid);
-  if (const auto parsed = txn::parse_xid(xid))
+  if (const auto parsed = txn::parse_xid(xid)) {
     set_attribute("vow.cluster", std::to_string(parsed->cluster_id));
+  }
 }
 
 void TraceSpan::set_error(const std::exception_ptr& thrown) noexcept {
@@ -71,7 +78,8 @@ void TraceSpan::set_error(const std::exception_ptr& thrown) noexcept {
 }
 
 std::shared_ptr<void> TraceSpan::make_current() noexcept {
-  // The tracer's object may refer to the span, which can finish first. Members are destroyed in reverse order.
+  // The tracer's object may refer to the span, which can finish first. Members are destroyed in reverse
+  // order.
   struct Scope {
     std::shared_ptr<trace_span> span;
     std::shared_ptr<void> activation;
@@ -86,10 +94,7 @@ void TraceSpan::finish_after(const std::exception_ptr& thrown) noexcept {
   outcome result = outcome::rolled_back;
   if_vow_error(thrown, [&](const error& cause) { result = cause.outcome(); });
   set_error(thrown);
-  end(result == outcome::committed ? "committed"
-      : result == outcome::unknown ? "unknown"
-                                   : "rolled_back",
-      true);
+  end(outcome_attribute(result), /*failed=*/true);
 }
 
 void TraceSpan::end(std::string_view result, bool failed) noexcept {

@@ -1,5 +1,5 @@
-// Calls the application's tracer. Its exceptions and malformed contexts go no further, and without a tracer every
-// function is a null check.
+// Calls the application's tracer. Its exceptions and malformed contexts go no further, and without a tracer
+// every function is a null check.
 #pragma once
 
 #include <exception>
@@ -11,8 +11,8 @@
 
 namespace vow::sdk {
 
-// Returns the parent for new work: the thread's current span, unless `given` is valid and belongs to another trace.
-// Returns an empty string if there is neither, or if `source` is null.
+// Returns the parent for new work: the thread's current span, unless `given` is valid and belongs to another
+// trace. Returns an empty string if there is neither, or if `source` is null.
 [[nodiscard]] std::string choose_parent(tracer* source, std::string_view given = {}) noexcept;
 
 // An optional span. Its const functions are thread-safe.
@@ -55,7 +55,7 @@ class TraceSpan {
     if (span_) end(result, has_error_);
   }
   void fail() {
-    if (span_) end("failed", true);
+    if (span_) end("failed", /*failed=*/true);
   }
   // Finishes a transaction's span with the outcome that the exception reports to the application.
   void finish_after(const std::exception_ptr& thrown) noexcept;

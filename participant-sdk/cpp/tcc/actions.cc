@@ -57,18 +57,23 @@ class ActionBranch final : public branch {
 }  // namespace
 
 std::shared_ptr<const ActionDefinition> Actions::add(ActionDefinition definition) {
-  if (definition.name.empty() || definition.name.size() > 64)
+  if (definition.name.empty() || definition.name.size() > 64) {
     throw bad_options("an action name must have 1 to 64 characters",
                       "choose a short name, such as \"reserve\"");
+  }
   const bool is_step = definition.kind == record::kind::step;
-  if (!definition.on_try || (!is_step && (!definition.on_confirm || !definition.on_cancel)))
+  const bool can_finish = definition.on_confirm && definition.on_cancel;
+  if (!definition.on_try || (!is_step && !can_finish)) {
     throw bad_options("missing callback in action " + definition.name,
                       "provide all three callbacks; use a no-op where there is nothing to do");
+  }
+
   auto shared = std::make_shared<const ActionDefinition>(std::move(definition));
   const std::lock_guard lock(mutex_);
-  if (!definitions_.try_emplace(shared->name, shared).second)
+  if (!definitions_.try_emplace(shared->name, shared).second) {
     throw bad_options("action '" + shared->name + "' is already registered on this resource",
                       "register each action once, with a unique name");
+  }
   return shared;
 }
 
@@ -81,11 +86,12 @@ std::shared_ptr<const ActionDefinition> Actions::find(const std::string& name) c
 void Actions::run(Completion completion, void* handle, const row& found, record::rows* table) const {
   const auto action = find(found.action);
   if (action == nullptr) throw action_unknown(found.id, " '" + found.action + "'");
+
   std::string payload = found.payload;
-  const std::optional<CallbackContext> step =
-      table == nullptr ? std::nullopt : std::optional<CallbackContext>({*table, nullptr, resource_});
-  (completion == Completion::confirm ? action->on_confirm : action->on_cancel)(
-      handle, make_branch_info(found.id, found.action, step ? &*step : nullptr), payload);
+  std::optional<CallbackContext> step;
+  if (table != nullptr) step.emplace(CallbackContext{.rows = *table, .txn = nullptr, .resource = resource_});
+  const auto& callback = completion == Completion::confirm ? action->on_confirm : action->on_cancel;
+  callback(handle, make_branch_info(found.id, found.action, step ? &*step : nullptr), payload);
 }
 
 std::unique_ptr<branch> Actions::begin(const std::shared_ptr<const ActionDefinition>& definition,
@@ -101,6 +107,7 @@ void Actions::run_try(const ActionDefinition& definition, const preparation& id,
     store_->transact(id, [&](void* handle, record::rows& table) {
       const row inserted{id, definition.kind, definition.name, state::prepared, payload};
       if (!table.add(inserted)) throw_rejected(id, table.find(id));
+
       const CallbackContext step{table, txn, resource_};
       definition.on_try(handle, make_branch_info(id, definition.name, &step), payload);
       if (payload != inserted.payload) table.update(id, state::prepared, payload);
@@ -123,17 +130,25 @@ void Actions::try_rollback(const preparation& id) noexcept {
 }
 
 void Actions::prepare(const ActionDefinition& definition, const preparation& id, std::string payload) {
+  // The row is committed before the hook runs, so that recovery finds the branch if this process dies.
   store_->transact(id, [&](void*, record::rows& table) {
-    if (!table.add({id, definition.kind, definition.name, state::attempting, payload}))
-      throw_rejected(id, table.find(id));
+    const bool is_added = table.add({id, definition.kind, definition.name, state::attempting, payload});
+    if (!is_added) throw_rejected(id, table.find(id));
   });
+
   definition.on_try(nullptr, make_branch_info(id, definition.name), payload);
+
   bool was_cancelled = false;
   store_->transact(id, [&](void*, record::rows& table) {
     const auto found = table.find(id);
     was_cancelled = !found || found->id != id || found->state != state::attempting;
+
     // Without a row, the tombstone has expired.
-    if (!found) return definition.on_cancel(nullptr, make_branch_info(id, definition.name), payload);
+    if (!found) {
+      definition.on_cancel(nullptr, make_branch_info(id, definition.name), payload);
+      return;
+    }
+
     // A rollback that ran concurrently with the hook may have missed its effects. The state change makes that
     // rollback run again.
     if (found->id == id) table.update(id, state::prepared, payload);
@@ -143,6 +158,7 @@ void Actions::prepare(const ActionDefinition& definition, const preparation& id,
 
 bool Actions::finish_hook(Completion completion, const row& found) {
   run(completion, nullptr, found);
+
   bool is_recorded = false;
   store_->transact(found.id, [&](void*, record::rows& table) {
     const auto current = table.find(found.id);
@@ -165,21 +181,25 @@ void Actions::commit(const preparation& id) {
 
     const bool matches = found->id == id;
     if (matches && found->state == state::committed) return;
-    if (!matches || found->state != state::prepared)
+    if (!matches || found->state != state::prepared) {
       throw cannot_commit(
           id, fmt::format("the database has {} in state {}", found->id.name(), name(found->state)));
+    }
+
     if (found->kind == record::kind::hooks) {
       hook = found;
       return;
     }
-    // The row changes first, so that it shares the fate of the work even if the callback commits or rolls back.
+    // The row changes first, so that it shares the fate of the work even if the callback commits or rolls
+    // back.
     table.update(id, state::committed, {});
     run(Completion::confirm, handle, *found, &table);
   });
 
   // A coordinator that was restored from a backup repeats commits whose rows have expired.
-  if (is_missing && !store_->is_below_expiry_bound(id))
+  if (is_missing && !store_->is_below_expiry_bound(id)) {
     throw cannot_commit(id, "it has no record in this database");
+  }
   if (hook) (void)finish_hook(Completion::confirm, *hook);
 }
 
@@ -188,12 +208,15 @@ void Actions::rollback(const preparation& id) {
   do {
     hook.reset();
     store_->transact(id, [&](void* handle, record::rows& table) {
-      if (table.add({id, record::kind::tcc, {}, state::cancelled, {}})) return;
+      const bool has_added_tombstone = table.add({id, record::kind::tcc, {}, state::cancelled, {}});
+      if (has_added_tombstone) return;
+
       const auto found = table.find(id);
       // add() fails only if a row exists or the deadline has passed, so without a row no try can start. A row
       // with another nonce means that this branch never existed.
       if (!found || found->id != id || found->state == state::cancelled) return;
       if (found->state == state::committed) throw cannot_roll_back(id);
+
       if (found->kind == record::kind::hooks) {
         hook = found;
         return;

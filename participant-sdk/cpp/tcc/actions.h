@@ -118,6 +118,8 @@ class Actions {
 
  private:
   [[nodiscard]] std::string execute_in_database(const ActionDefinition& action, const StepRequest& request);
+  void compensate_in_database(const ActionDefinition& action, const StepRequest& request,
+                              const std::string& step_output);
   void run_try(const ActionDefinition& definition, const preparation& id, std::string payload,
                Transaction* txn);
   void try_rollback(const preparation& id) noexcept;

@@ -39,7 +39,9 @@ outcome resolve_one_phase(store& records, const preparation& id) {
   records.transact(id, [&](void*, rows& table) {
     row tombstone{id, kind::one_phase, {}, state::cancelled, {}};
     tombstone.ignore_deadline = true;  // conflicts with a commit that is still in flight
-    const auto found = table.add(tombstone) ? std::nullopt : table.find(id);
+    const bool has_added_tombstone = table.add(tombstone);
+
+    const auto found = has_added_tombstone ? std::nullopt : table.find(id);
     const bool is_committed = found && found->id == id && found->state == state::committed;
     result = is_committed ? outcome::committed : outcome::rolled_back;
   });

@@ -26,8 +26,9 @@ branch_info make_branch_info(const StepRequest& request, const CallbackContext* 
 }
 
 void check_compensable(const ActionDefinition& action, const StepRequest& request) {
-  if (request.compensable && !action.on_cancel)
+  if (request.compensable && !action.on_cancel) {
     throw refused("the saga may have to compensate " + request.name + ", which has no compensation");
+  }
 }
 
 std::string run_step(const ActionDefinition& action, const StepRequest& request, void* handle,
@@ -56,10 +57,15 @@ std::shared_ptr<const ActionDefinition> Actions::find_step(const StepRequest& re
 std::string Actions::execute_step(const StepRequest& request) {
   const auto action = find_step(request);
   if (action->mode == StepMode::in_database) return execute_in_database(*action, request);
+
   check_compensable(*action, request);
   if (action->mode == StepMode::external) return run_step(*action, request, nullptr);
+
   std::string output;
-  request.transact([&](tx& txn) { return output = run_step(*action, request, &txn); });
+  request.transact([&](tx& txn) {
+    output = run_step(*action, request, &txn);
+    return output;
+  });
   return output;
 }
 
@@ -71,12 +77,15 @@ std::string Actions::execute_in_database(const ActionDefinition& action, const S
     check_compensable(action, request);
     store_->transact(request.id, [&](void* handle, record::rows& table) {
       insert_attempted = true;
+
       // The row stays `attempting` during the callback, which exposes a callback that wrongly commits the
       // local transaction.
-      if (!table.add({request.id, record::kind::step, request.name, state::attempting, {}})) {
+      const bool is_added = table.add({request.id, record::kind::step, request.name, state::attempting, {}});
+      if (!is_added) {
         output = stored_output(table.find(request.id), request.id);
         return;
       }
+
       callback_started = true;
       const CallbackContext step{table, nullptr, resource_};
       output = run_step(action, request, handle, &step);
@@ -94,8 +103,9 @@ std::string Actions::execute_in_database(const ActionDefinition& action, const S
     // refusal is thrown only after this commit, which proves that the standbys have it.
     std::optional<record::row> earlier;
     store_->transact(request.id, [&](void*, record::rows& table) {
-      if (!table.add({request.id, record::kind::step, request.name, state::cancelled, cause.what()}))
-        earlier = table.find(request.id);
+      const bool is_added =
+          table.add({request.id, record::kind::step, request.name, state::cancelled, cause.what()});
+      if (!is_added) earlier = table.find(request.id);
     });
     if (!earlier) throw;
     return stored_output(earlier, request.id);
@@ -105,22 +115,29 @@ std::string Actions::execute_in_database(const ActionDefinition& action, const S
 void Actions::compensate_step(const StepRequest& request) {
   const auto action = find_step(request);
   std::string step_output = request.output.value_or("");
+
   if (action->mode == StepMode::as_transaction) {
     // Without an output, no transaction has executed the step, and the coordinator will not commit one.
     if (!request.output) return;
     if (!action->on_cancel) throw missing_compensation(request.id, request.name);
-    return request.transact([&](tx& txn) {
+    request.transact([&](tx& txn) {
       std::string output = step_output;
       action->on_cancel(&txn, make_branch_info(request), output);
       return std::string();
     });
-  }
-  if (action->mode == StepMode::external) {
+  } else if (action->mode == StepMode::external) {
     if (!action->on_cancel && !request.output) return;  // execute_step() refused the step
     if (!action->on_cancel) throw missing_compensation(request.id, request.name);
-    return action->on_cancel(nullptr, make_branch_info(request), step_output);
+    action->on_cancel(nullptr, make_branch_info(request), step_output);
+  } else {
+    compensate_in_database(*action, request, step_output);
   }
+}
+
+void Actions::compensate_in_database(const ActionDefinition& action, const StepRequest& request,
+                                     const std::string& step_output) {
   store_->transact(request.id, [&](void* handle, record::rows& table) {
+    // A step without a row has not run, and the new row blocks it. A manually completed step counts as run.
     const bool is_new = table.add({request.id, record::kind::step, request.name,
                                    request.manual ? state::committed : state::cancelled,
                                    request.manual ? step_output : std::string()});
@@ -131,15 +148,17 @@ void Actions::compensate_step(const StepRequest& request) {
     }
 
     const auto found = table.find(request.id);
-    // An operator has resolved the in-doubt step.
-    const bool is_resolved = found && found->state == state::attempting && request.manual;
-    if (found && found->state == state::attempting && !is_resolved) throw step_in_doubt(request.id);
-    if (!is_resolved && (!found || found->state != state::committed)) return;
-    if (!action->on_cancel) throw missing_compensation(request.id, request.name);
+    const bool is_attempting = found && found->state == state::attempting;
+    const bool is_committed = found && found->state == state::committed;
+    // A step in doubt is compensated only after an operator has completed it manually.
+    if (is_attempting && !request.manual) throw step_in_doubt(request.id);
+    if (!is_attempting && !is_committed) return;
+    if (!action.on_cancel) throw missing_compensation(request.id, request.name);
+
     const CallbackContext step{table, nullptr, resource_};
-    std::string output = is_resolved ? step_output : found->payload;
+    std::string output = is_attempting ? step_output : found->payload;
     table.update(request.id, state::cancelled, {});  // first, as in Actions::commit()
-    action->on_cancel(handle, make_branch_info(request, &step), output);
+    action.on_cancel(handle, make_branch_info(request, &step), output);
   });
 }
 

@@ -24,7 +24,8 @@ constexpr std::size_t max_listed = 10'000;
 constexpr auto settle_grace = 20ms;
 constexpr auto settle_step = 4s;
 constexpr auto settle_poll_interval = 2ms;
-// A timer that ends this soon counts as due, because the leader's clock may be slightly ahead of the wall clock.
+// A timer that ends this soon counts as due, because the leader's clock may be slightly ahead of the wall
+// clock.
 constexpr std::uint64_t timer_margin_ms = 100;
 // A client's maximum reconnect backoff.
 constexpr auto reconnect_time = 1s;
@@ -39,8 +40,9 @@ vow::outcome outcome_for_state(const std::string& state) {
 transaction_status to_status(const services::TransactionInfo& info) {
   transaction_status status{
       .xid = info.xid, .state = info.state, .outcome = outcome_for_state(info.state), .branches = {}};
-  for (const services::BranchInfo& branch : info.branches)
+  for (const services::BranchInfo& branch : info.branches) {
     status.branches.push_back({branch.resource, branch.state});
+  }
   return status;
 }
 
@@ -54,10 +56,12 @@ std::vector<std::string> pending_in_coordinator(const services::NodeCoordinator&
       pending.push_back(fmt::format("transaction {} is {}{}", item.xid, item.state, suffix));
     }
   }
+
   // A new leader resumes the replicated decisions gradually.
   const std::size_t replicated = coordinator.machine().decisions().unfinished();
-  if (pending.empty() && replicated > 0)
+  if (pending.empty() && replicated > 0) {
     pending.push_back(fmt::format("{} decisions are unfinished", replicated));
+  }
   return pending;
 }
 
@@ -74,20 +78,21 @@ void add_pending_in_clients(ClusterState& clients, std::vector<std::string>& pen
   });
 }
 
-// Returns the name of a step that waits for a signal or a future timer, an empty string if the saga has finished, and
-// nullopt while it has other work. Must run on the coordinator's loop.
+// Returns the name of a step that waits for a signal or a future timer, an empty string if the saga has
+// finished, and nullopt while it has other work. Must run on the coordinator's loop.
 std::optional<std::string> idle_step(const services::NodeCoordinator& coordinator, const sagas::SagaId& id,
                                      std::uint64_t now_ms) {
   const sagas::Saga* const saga = coordinator.machine().sagas().find(id);
   if (saga == nullptr) return std::string();
   if (saga->state() != sagas::State::running) return std::nullopt;
+
   std::optional<std::string> waiting;
   for (std::size_t index = 0; index < saga->steps().size(); ++index) {
     if (saga->step_state(index) != sagas::StepState::waiting || !saga->steps()[index].ready) continue;
     const sagas::Step& ready = saga->definition().steps[index];
-    if (ready.kind == sagas::StepKind::call ||
-        saga->timer_ms(index).value_or(UINT64_MAX) <= now_ms + timer_margin_ms)
-      return std::nullopt;
+    if (ready.kind == sagas::StepKind::call) return std::nullopt;
+    const bool is_due = saga->timer_ms(index).value_or(UINT64_MAX) <= now_ms + timer_margin_ms;
+    if (is_due) return std::nullopt;
     if (!waiting) waiting = ready.name;
   }
   return waiting;
@@ -120,14 +125,16 @@ class cluster::impl {
   void advance(std::chrono::milliseconds time) {
     state_->advance(time);
     const std::lock_guard lock(mutex_);
-    if (coordinator_.is_running())
+    if (coordinator_.is_running()) {
       coordinator_.on_loop([](services::NodeCoordinator& coordinator) { coordinator.tick(); });
+    }
   }
   template <class Task>
   auto query(Task task) {
     const std::lock_guard lock(mutex_);
-    if (!coordinator_.is_running())
+    if (!coordinator_.is_running()) {
       throw std::logic_error("cannot query the coordinator: the cluster is stopped");
+    }
     std::invoke_result_t<Task, services::NodeCoordinator&> response;
     coordinator_.on_loop([&](services::NodeCoordinator& coordinator) { response = task(coordinator); });
     return response;
@@ -157,12 +164,14 @@ void cluster::advance(std::chrono::milliseconds time) { impl_->advance(time); }
 std::string cluster::wait_until_idle(const std::string& saga_id, std::chrono::milliseconds timeout) {
   const auto id = sagas::parse_saga_id(saga_id);
   if (!id) throw std::invalid_argument("invalid saga id '" + saga_id + "'");
+
   const auto deadline = SteadyClock::now() + timeout;
   while (true) {
     const auto waiting = impl_->query([&](const services::NodeCoordinator& coordinator) {
       return idle_step(coordinator, *id, impl_->state()->clock().moment().wall_ms);
     });
     if (waiting) return *waiting;
+
     if (SteadyClock::now() >= deadline) {
       const std::string blocked_on = impl_->query([&](const services::NodeCoordinator& coordinator) {
         const sagas::Saga* const saga = coordinator.machine().sagas().find(*id);
@@ -212,10 +221,12 @@ void cluster::settle(std::chrono::milliseconds timeout) {
     std::vector<std::string> pending = impl_->query(pending_in_coordinator);
     add_pending_in_clients(*impl_->state(), pending);
     if (pending.empty()) return;
+
     const auto waited = SteadyClock::now() - start_time;
-    if (waited >= timeout)
+    if (waited >= timeout) {
       throw settle_timeout(fmt::format("the cluster did not settle within {} ms: {}", timeout.count(),
                                        fmt::join(pending, "; ")));
+    }
     if (waited >= settle_grace) advance(settle_step);
     std::this_thread::sleep_for(settle_poll_interval);
   }
@@ -236,6 +247,7 @@ vow::outcome cluster::outcome(const std::string& xid) const {
   const txn::Response response = impl_->query([&](services::NodeCoordinator& coordinator) {
     return coordinator.transactions().outcome(*parsed, std::nullopt, txn::CallerRole::watcher);
   });
+
   if (response.verdict == txn::Verdict::committed) return vow::outcome::committed;
   const bool is_rolled_back =
       response.verdict == txn::Verdict::rolled_back || response.verdict == txn::Verdict::nothing_to_commit;

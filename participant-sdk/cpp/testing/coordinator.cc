@@ -105,9 +105,11 @@ struct Coordinator::Running {
   void run() {
     const auto elected = std::make_shared<std::promise<void>>();
     loop.on_iteration_end([this, elected, notified = false]() mutable {
-      if (!notified && coordinator.is_leader()) elected->set_value();
-      notified = notified || coordinator.is_leader();
+      if (notified || !coordinator.is_leader()) return;
+      notified = true;
+      elected->set_value();
     });
+
     loop.start(std::make_unique<node::Node>(node_options(), std::move(restored),
                                             node::Node::Dependencies{transport, disk, replica},
                                             Random(random_u64())));

@@ -26,10 +26,11 @@ struct DelayedCalls::Shared {
   void forward(const std::shared_ptr<PendingCall>& call) {
     const std::lock_guard lock(mutex);
     if (pending.erase(call) == 0) return;
-    const bool is_awaited = call->done != nullptr;
-    target->call(
-        call->frame, call->timeout,
-        is_awaited ? std::exchange(call->done, nullptr) : [](const rpc::CallOutcome&) {});
+
+    // The caller may have timed out already, but the call is still delivered.
+    rpc::CallCallback done = std::exchange(call->done, nullptr);
+    if (done == nullptr) done = [](const rpc::CallOutcome&) {};
+    target->call(call->frame, call->timeout, std::move(done));
   }
   void fail_call(const std::shared_ptr<PendingCall>& call, rpc::CallFailure::Kind kind, const char* reason) {
     rpc::CallCallback done;
@@ -66,7 +67,11 @@ void DelayedCalls::add(const rpc::CallFrame& frame, rpc::CallTimeout timeout, st
     is_closed = shared_->target == nullptr;
     if (!is_closed) shared_->pending.insert(call);
   }
-  if (is_closed) return shared_->fail_call(call, rpc::CallFailure::Kind::unsent, closed_message);
+  if (is_closed) {
+    shared_->fail_call(call, rpc::CallFailure::Kind::unsent, closed_message);
+    return;
+  }
+
   timers_.schedule(delay, [shared = shared_, call] { shared->forward(call); });
   if (timeout >= delay) return;
   timers_.schedule(timeout, [shared = shared_, call] {

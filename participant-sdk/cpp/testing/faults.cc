@@ -20,15 +20,16 @@ std::optional<Faults::PendingFault> Faults::take(const std::string& process, con
   const std::lock_guard lock(mutex_);
   auto due = pending_.end();
   for (auto it = pending_.begin(); it != pending_.end(); ++it) {
-    const bool matches_filter = (it->filter.process.empty() || it->filter.process == process) &&
-                                (it->filter.resource.empty() || it->filter.resource == resource);
-    if (!matches_filter || !matches(it->fault)) continue;
+    const bool matches_process = it->filter.process.empty() || it->filter.process == process;
+    const bool matches_resource = it->filter.resource.empty() || it->filter.resource == resource;
+    if (!matches_process || !matches_resource || !matches(it->fault)) continue;
     if (it->filter.nth > 1) {
       --it->filter.nth;
     } else if (due == pending_.end()) {
       due = it;
     }
   }
+
   if (due == pending_.end()) return std::nullopt;
   PendingFault triggered = std::move(*due);
   pending_.erase(due);

@@ -42,13 +42,15 @@ void FaultyChannel::call(rpc::CallFrame& frame, rpc::CallTimeout timeout, rpc::C
 void FaultyChannel::call_and_wait(rpc::CallFrame& frame, rpc::CallTimeout timeout,
                                   const rpc::CallCallback& done) {
   const auto finished = std::make_shared<std::promise<void>>();
-  intercept(
-      frame, timeout,
-      [&done, finished](const rpc::CallOutcome& outcome) {
-        done(outcome);
-        finished->set_value();
-      },
-      [&](const rpc::CallCallback& callback) { target_.call_and_wait(frame, timeout, callback); });
+  const auto on_done = [&done, finished](const rpc::CallOutcome& outcome) {
+    done(outcome);
+    finished->set_value();
+  };
+  const auto send = [&](const rpc::CallCallback& callback) {
+    target_.call_and_wait(frame, timeout, callback);
+  };
+
+  intercept(frame, timeout, on_done, send);
   finished->get_future().get();
 }
 
@@ -60,25 +62,35 @@ void FaultyChannel::intercept(rpc::CallFrame& frame, rpc::CallTimeout timeout, r
   // A crash does not wait for long polls, which may block indefinitely.
   const bool is_awaited = type != request::poll && type != request::acquire_lock;
   const bool can_send = is_awaited ? process_->begin_call() : !process_->is_dead();
-  if (!can_send)
-    return fail(done, rpc::CallFailure::Kind::unsent, "the process was killed by an injected crash");
+  if (!can_send) {
+    fail(done, rpc::CallFailure::Kind::unsent, "the process was killed by an injected crash");
+    return;
+  }
   if (is_awaited) {
     done = [process = process_, done = std::move(done)](const rpc::CallOutcome& outcome) {
       done(outcome);
       process->end_call();
     };
   }
+
   const auto effect = type ? process_->state().faults().trigger(process_->name(), *type) : std::nullopt;
-  if (!effect) return send(std::move(done));
+  if (!effect) {
+    send(std::move(done));
+    return;
+  }
+
   switch (effect->kind) {
     case NetworkEffect::Kind::drop_request:
-      return fail(done, rpc::CallFailure::Kind::no_response, "the request was dropped by an injected fault");
+      fail(done, rpc::CallFailure::Kind::no_response, "the request was dropped by an injected fault");
+      break;
     case NetworkEffect::Kind::drop_response:
-      return send([done = std::move(done)](const rpc::CallOutcome&) {
+      send([done = std::move(done)](const rpc::CallOutcome&) {
         fail(done, rpc::CallFailure::Kind::no_response, "the response was dropped by an injected fault");
       });
+      break;
     case NetworkEffect::Kind::delayed:
-      return delayed_.add(frame, timeout, effect->delay, std::move(done));
+      delayed_.add(frame, timeout, effect->delay, std::move(done));
+      break;
   }
 }
 

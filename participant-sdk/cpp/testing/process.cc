@@ -25,6 +25,7 @@ void Process::check_alive() {
 void Process::reached(step at, sdk::Edge edge, const std::string& resource) {
   check_alive();
   if (!state_->faults().trigger(name_, at, edge, resource)) return;
+
   std::unique_lock lock(mutex_);
   if (liveness_ == Liveness::alive) {
     liveness_ = Liveness::dying;

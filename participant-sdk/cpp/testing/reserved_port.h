@@ -20,6 +20,7 @@ class ReservedPort {
     sockaddr_in address{};
     address.sin_family = AF_INET;
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+
     socklen_t size = sizeof address;
     auto* const any = reinterpret_cast<sockaddr*>(&address);
     const bool is_bound = ::setsockopt(socket_, SOL_SOCKET, SO_REUSEADDR, &enable, sizeof enable) == 0 &&

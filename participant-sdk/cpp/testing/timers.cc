@@ -22,8 +22,8 @@ void Timers::schedule(std::chrono::milliseconds time, Task task) {
 }
 
 void Timers::time_jumped() {
-  const std::lock_guard lock(
-      mutex_);  // Ensures that the thread is not between reading the clock and waiting.
+  // Ensures that the thread is not between reading the clock and waiting.
+  const std::lock_guard lock(mutex_);
   changed_.notify_all();
 }
 
