@@ -24,6 +24,7 @@ std::string to_string(std::vector<finding> findings) {
   if (findings.empty()) return "no problems found\n";
   std::stable_sort(findings.begin(), findings.end(),
                    [](const finding& a, const finding& b) { return a.level < b.level; });
+
   std::string text;
   for (const finding& item : findings) {
     text += std::string(name(item.level)) + " " + item.code + ": " + item.message + "\n";
@@ -52,26 +53,34 @@ std::vector<finding> check_table(const TableInfo& table, const std::string& bran
   const std::string code = schema.code.empty() ? branch_code : std::string(schema.code);
   const severity unusable = is_fence ? severity::warning : severity::error;
   const std::string fix = table.statement.empty() ? "run `vow doctor --fix`" : "run: " + table.statement;
-  if (!table.exists && table.can_create)
+
+  if (!table.exists && table.can_create) {
     return {{severity::info, code,
              fmt::format("there is no table {} yet; it is created on first use", schema.name),
              "no action is needed; to create it now, " + fix}};
-  if (!table.exists)
+  }
+  if (!table.exists) {
     return {{severity::warning, code,
              fmt::format("there is no table {}, and this user cannot create it: {} fail", schema.name,
                          schema.needed_by),
              "as the owner of the database, " + fix}};
-  if (const std::string missing = missing_columns(table); !missing.empty())
+  }
+
+  const std::string missing = missing_columns(table);
+  if (!missing.empty()) {
     return {{unusable, code,
              fmt::format("the table {} has no {}: it belongs to another version or application", schema.name,
                          missing),
              "rename it if it is not Vow's. If it is, check that all its branches are finished and drop it; "
              "then " +
                  fix}};
-  if (!table.can_access)
+  }
+
+  if (!table.can_access) {
     return {{unusable, code, fmt::format("this user cannot read and write the table {}", schema.name),
              fmt::format("as its owner, run: grant {} on {} to the connecting user", schema.privileges,
                          schema.name)}};
+  }
   return {};
 }
 
@@ -82,6 +91,7 @@ void check_versions(const sql::query_result& tables, const std::string& column,
     if (!sql::is_true(row.at(1))) without.push_back(sql::text(row.at(0)));
   }
   if (without.empty() || without.size() == tables.rows.size()) return;
+
   std::ranges::sort(without);
   findings.push_back(
       {severity::info, "VOW-5166",

@@ -21,8 +21,8 @@ struct TableInfo {
   const sql::TableSchema* schema = &sql::branch_schema;
 };
 
-// Returns at most one finding. `branch_code` is the database's code for findings about vow_branch. Findings about
-// vow_fence are never errors, because only fence() needs it.
+// Returns at most one finding. `branch_code` is the database's code for findings about vow_branch. Findings
+// about vow_fence are never errors, because only fence() needs it.
 [[nodiscard]] std::vector<finding> check_table(const TableInfo& table, const std::string& branch_code);
 // Returns true if the finding says that the table does not exist.
 [[nodiscard]] inline bool reports_missing(const finding& item, const sql::TableSchema& schema) {

@@ -26,10 +26,9 @@ sql::RunFunction make_runner(const preparation& id, Session& conn) {
 
 // Returns the table's storage engine, or an empty string if the table is missing or invisible to this user.
 std::string engine(Session& conn, const std::string& table) {
-  const auto found = conn.run(
-      "SELECT engine FROM information_schema.tables WHERE table_schema=DATABASE() AND "
-      "table_name='" +
-      table + "'");
+  const auto found =
+      conn.run("SELECT engine FROM information_schema.tables WHERE table_schema=DATABASE() AND table_name='" +
+               table + "'");
   return found.rows.empty() ? std::string() : sql::text(found.rows[0].at(0));
 }
 
@@ -37,8 +36,9 @@ Server::Lease begin_local(Server& owner, const preparation& id) {
   Server::Lease conn = owner.connections().acquire_for_action();
   try {
     owner.connections().first_use(conn, [&](Session& session) {
-      if (owner.config().isolation != isolation::read_committed)
+      if (owner.config().isolation != isolation::read_committed) {
         session.run("SET TRANSACTION ISOLATION LEVEL READ COMMITTED");
+      }
       session.run("SAVEPOINT vow_work");
     });
   } catch (const sql::failure& cause) {
@@ -61,7 +61,8 @@ void commit(Session& conn, const preparation& id, bool has_written) {
   }
 }
 
-// Returns true if the session can be reused. Without the savepoint, the application may have enabled autocommit.
+// Returns true if the session can be reused. Without the savepoint, the application may have enabled
+// autocommit.
 bool rollback(Session& conn) {
   const bool is_intact = !conn.try_run("RELEASE SAVEPOINT vow_work");
   const bool is_rolled_back = !conn.try_run("ROLLBACK AND NO CHAIN NO RELEASE");
@@ -71,8 +72,8 @@ bool rollback(Session& conn) {
 // Checks for the table first, because a user with access to it may lack the CREATE privilege.
 void create_if_missing(Session& conn, const std::string& name, std::string_view statement) {
   if (engine(conn, name).empty()) conn.run(std::string(statement));
-  if (const std::string actual = engine(conn, name); actual != "InnoDB")
-    throw failures::wrong_engine(name, actual, name);
+  const std::string actual = engine(conn, name);
+  if (actual != "InnoDB") throw failures::wrong_engine(name, actual, name);
 }
 
 }  // namespace
@@ -110,15 +111,17 @@ void RecordStore::transact(const preparation& id, const transaction& work) {
   Server::Lease conn = begin_local(server_, id);
   bool is_committed = false;
   const sdk::ScopeExit end([&] {
-    if (is_committed || rollback(*conn)) server_.recycle(std::move(conn));
+    const bool is_clean = is_committed || rollback(*conn);
+    if (is_clean) server_.recycle(std::move(conn));
   });
 
   const auto access_row = [&](const row_request& request) {
     try {
       return execute_row_request(*conn, server_.config().version_column, request);
     } catch (const sql::failure& cause) {
-      if (is_retryable(cause.info()))
+      if (is_retryable(cause.info())) {
         throw to_error(cause.info(), "accessing a row of " + request.table, id.xid);
+      }
       throw;
     }
   };

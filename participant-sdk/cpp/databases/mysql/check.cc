@@ -16,28 +16,27 @@ namespace {
 
 // Older servers roll a prepared branch back when its connection closes.
 bool keeps_prepared(const ServerVersion& version) {
-  return version.number >= (version.is_mariadb ? 100500 : 50707);
+  return version.number >= (version.is_mariadb ? 10'05'00 : 5'07'07);
 }
 
 bool is_on(const Settings& variables, const std::string& name) {
-  const auto findings = variables.find(name);
-  return findings != variables.end() && (findings->second == "ON" || findings->second == "1");
+  const auto found = variables.find(name);
+  return found != variables.end() && (found->second == "ON" || found->second == "1");
 }
+
 std::string value_of(const Settings& variables, const std::string& name) {
-  const auto findings = variables.find(name);
-  return findings == variables.end() ? std::string() : findings->second;
+  const auto found = variables.find(name);
+  return found == variables.end() ? std::string() : found->second;
 }
 
 Settings read_settings(Session& conn) {
+  const auto listed = conn.run(
+      "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('innodb_flush_log_at_trx_commit', 'log_bin', "
+      "'sync_binlog', 'default_storage_engine', 'read_only', 'super_read_only', 'wsrep_on', "
+      "'group_replication_group_name', 'innodb_doublewrite', 'innodb_flush_method', "
+      "'max_connections') OR Variable_name LIKE 'rpl_semi_sync%'");
   Settings variables;
-  for (const auto& row :
-       conn.run("SHOW GLOBAL VARIABLES WHERE Variable_name IN ('innodb_flush_log_at_trx_commit', 'log_bin', "
-                "'sync_binlog', 'default_storage_engine', 'read_only', 'super_read_only', 'wsrep_on', "
-                "'group_replication_group_name', 'innodb_doublewrite', 'innodb_flush_method', "
-                "'max_connections') OR Variable_name LIKE 'rpl_semi_sync%'")
-           .rows) {
-    variables[sql::text(row.at(0))] = sql::text(row.at(1));
-  }
+  for (const auto& row : listed.rows) variables[sql::text(row.at(0))] = sql::text(row.at(1));
 
   // Only a user with the PROCESS privilege sees the replicas.
   const auto replicas =
@@ -53,6 +52,7 @@ void check_server(const Settings& variables, const std::string& version, std::ve
                         "server version " + version + " rolls back prepared transactions on disconnect",
                         "upgrade to MariaDB 10.5 or MySQL 5.7.7, or later"});
   }
+
   if (is_on(variables, "wsrep_on")) {
     findings.push_back(
         {severity::error, "VOW-5131",
@@ -60,6 +60,7 @@ void check_server(const Settings& variables, const std::string& version, std::ve
          "transactions",
          "use a server outside the cluster, with standard replication"});
   }
+
   if (!value_of(variables, "group_replication_group_name").empty()) {
     findings.push_back(
         {severity::warning, "VOW-5142",
@@ -68,6 +69,7 @@ void check_server(const Settings& variables, const std::string& version, std::ve
          "use a server outside the group, or use single-primary mode and finish all prepared transactions "
          "before changing the primary"});
   }
+
   if (is_on(variables, "read_only") || is_on(variables, "super_read_only")) {
     findings.push_back({severity::error, "VOW-5133", "the server is read_only and may be a replica",
                         "connect to the primary, or SET GLOBAL read_only = 0"});
@@ -83,9 +85,10 @@ void check_durability(const Settings& variables, std::vector<finding>& findings)
          "innodb_flush_log_at_trx_commit is " + flush + ": a power failure can lose prepared transactions",
          "SET GLOBAL innodb_flush_log_at_trx_commit = 1, and update the server's configuration file"});
   }
+
   const std::string method = value_of(variables, "innodb_flush_method");
-  if (value_of(variables, "innodb_doublewrite") == "OFF" || method == "nosync" ||
-      method == "O_DIRECT_NO_FSYNC") {
+  const bool skips_fsync = method == "nosync" || method == "O_DIRECT_NO_FSYNC";
+  if (value_of(variables, "innodb_doublewrite") == "OFF" || skips_fsync) {
     findings.push_back({severity::warning, "VOW-5143",
                         "innodb_doublewrite is " + value_of(variables, "innodb_doublewrite") +
                             " and innodb_flush_method " + method +
@@ -93,6 +96,7 @@ void check_durability(const Settings& variables, std::vector<finding>& findings)
                         "set innodb_doublewrite = ON and innodb_flush_method = O_DIRECT in the server's "
                         "configuration, and restart it"});
   }
+
   if (is_on(variables, "log_bin") && value_of(variables, "sync_binlog") != "1") {
     findings.push_back({severity::warning, "VOW-5134",
                         "sync_binlog is " + value_of(variables, "sync_binlog") +
@@ -121,17 +125,19 @@ void check_replication(const Settings& variables, const ServerVersion& version,
              ": the server can acknowledge a write that no replica has",
          "SET GLOBAL " + name + " = " + required + ", and update the server's configuration file"});
   };
+
   constexpr std::int64_t week_ms = 604'800'000;
   const std::string waits_alone = prefix + (has_new_names ? "wait_no_replica" : "wait_no_slave");
   if (sql::number(value_of(variables, prefix + "timeout")) < week_ms) warn(prefix + "timeout", "4294967295");
   if (value_of(variables, prefix + "wait_point") != "AFTER_SYNC") warn(prefix + "wait_point", "AFTER_SYNC");
   if (!is_on(variables, waits_alone)) warn(waits_alone, "ON");
 
-  if (version.is_mariadb)
+  if (version.is_mariadb) {
     findings.push_back(
         {severity::info, "VOW-5146",
          "a failover of MariaDB can lose prepared transactions, even with semi-synchronous replication",
          "prefer a restart to a failover; see docs/runbooks/database-failover.md"});
+  }
 }
 
 // A branch may hold its connection until phase two.
@@ -148,15 +154,15 @@ void check_connection_limit(const Settings& variables, std::uint32_t pool_size,
 }
 
 void check_tables(Session& conn, std::vector<finding>& findings) {
-  const auto others =
-      conn.run(
-              "SELECT table_name, engine FROM information_schema.tables WHERE table_schema = DATABASE() "
-              "AND table_type = 'BASE TABLE' AND engine <> 'InnoDB' ORDER BY table_name LIMIT 6")
-          .rows;
-  if (others.empty()) return;
+  const auto others = conn.run(
+      "SELECT table_name, engine FROM information_schema.tables WHERE table_schema = DATABASE() "
+      "AND table_type = 'BASE TABLE' AND engine <> 'InnoDB' ORDER BY table_name LIMIT 6");
+  if (others.rows.empty()) return;
+
   std::string names;
-  for (const auto& row : others)
+  for (const auto& row : others.rows) {
     names += (names.empty() ? "" : ", ") + sql::text(row.at(0)) + " (" + sql::text(row.at(1)) + ")";
+  }
   findings.push_back({severity::warning, "VOW-5136",
                       "changes to these tables cannot be prepared or rolled back: " + names,
                       "ALTER TABLE ... ENGINE = InnoDB, or keep them out of transactions"});
@@ -169,6 +175,7 @@ void check_proxy(Session& conn, std::vector<finding>& findings) {
       sql::number(conn.run("SELECT CONNECTION_ID() & 0xffffffff").rows.at(0).at(0));
   const std::int64_t handshake_id = conn.driver().session_id() & 0xffffffff;
   if (server_id == handshake_id) return;
+
   findings.push_back(
       {severity::error, "VOW-5137",
        "a proxy (such as MaxScale or ProxySQL) is in front of the server and may route the statements of one "
@@ -184,6 +191,7 @@ void check_privileges(Session& conn, std::vector<finding>& findings) {
                             problem->message + ")",
                         "on MySQL 8: GRANT XA_RECOVER_ADMIN ON *.* TO the user"});
   }
+
   if (conn.is_mariadb()) return;
   if (const auto problem = conn.try_run("SELECT COUNT(*) FROM performance_schema.data_lock_waits")) {
     findings.push_back(
@@ -199,12 +207,15 @@ std::vector<finding> check_own_table(Session& conn, const sql::TableSchema& sche
   sdk::TableInfo table;
   table.schema = &schema;
   table.statement = schema.mysql;
+
   const char* const columns =
-      "SELECT column_name FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name = "
-      "'{}'";
-  for (const auto& row : conn.run(sql::substitute(columns, schema.name)).rows)
+      "SELECT column_name FROM information_schema.columns "
+      "WHERE table_schema = DATABASE() AND table_name = '{}'";
+  for (const auto& row : conn.run(sql::substitute(columns, schema.name)).rows) {
     table.columns.push_back(sql::text(row.at(0)));
+  }
   table.exists = !table.columns.empty();
+
   const auto may_run = [&](const std::string& pattern) {
     return !conn.try_run(sql::substitute(pattern, schema.name));
   };
@@ -230,7 +241,9 @@ std::vector<finding> check_settings(const Settings& variables, const std::string
   check_durability(variables, findings);
   check_replication(variables, ServerVersion::parse(version), findings);
   check_connection_limit(variables, opts.max_connections, findings);
-  if (const std::string engine = value_of(variables, "default_storage_engine"); engine != "InnoDB") {
+
+  const std::string engine = value_of(variables, "default_storage_engine");
+  if (engine != "InnoDB") {
     findings.push_back(
         {severity::warning, "VOW-5135",
          "default_storage_engine is " + engine + ", which does not support transactions",
@@ -253,11 +266,12 @@ std::vector<finding> diagnose(Session& conn, const options& opts) {
   for (const sql::TableSchema* schema : sql::table_schemas) {
     for (finding& item : check_own_table(conn, *schema)) findings.push_back(std::move(item));
   }
+
   const std::string tables =
-      "SELECT table_name, MAX(column_name = {}) FROM information_schema.columns WHERE table_schema = "
-      "DATABASE() AND "
-      "table_name IN (SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND "
-      "table_type = 'BASE TABLE') AND LEFT(table_name, 4) <> 'vow_' GROUP BY table_name";
+      "SELECT table_name, MAX(column_name = {}) FROM information_schema.columns "
+      "WHERE table_schema = DATABASE() AND table_name IN (SELECT table_name FROM information_schema.tables "
+      "WHERE table_schema = DATABASE() AND table_type = 'BASE TABLE') "
+      "AND LEFT(table_name, 4) <> 'vow_' GROUP BY table_name";
   sdk::check_versions(conn.run(sql::substitute(tables, dialect.literal(opts.version_column))),
                       opts.version_column, findings);
   return findings;

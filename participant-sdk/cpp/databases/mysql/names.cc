@@ -21,7 +21,8 @@ bool acquire_lock(Session& conn, const std::string& name, std::chrono::milliseco
 }
 
 void release_lock(Session& conn, const std::string& name) {
-  if (conn.try_run("DO RELEASE_LOCK('" + name + "')")) conn.shut_down();  // the lock ends with the session
+  const auto problem = conn.try_run("DO RELEASE_LOCK('" + name + "')");
+  if (problem) conn.shut_down();  // the lock ends with the session
 }
 
 std::string lock_holder(Session& conn, const std::string& name) {
@@ -31,10 +32,12 @@ std::string lock_holder(Session& conn, const std::string& name) {
 std::vector<preparation> list_prepared_branches(Session& conn) {
   std::vector<preparation> found;
   for (const auto& row : conn.run("XA RECOVER").rows) {
+    const bool has_vow_format = row.at(0) == std::to_string(format_id);
+    const bool has_empty_qualifier = row.at(2) == "0";
+    if (!has_vow_format || !has_empty_qualifier) continue;
+
     preparation id;
-    const bool is_vow_branch = row.at(0) == std::to_string(format_id) && row.at(2) == "0" &&
-                               preparation::parse(sql::text(row.at(3)), id);
-    if (is_vow_branch) found.push_back(id);
+    if (preparation::parse(sql::text(row.at(3)), id)) found.push_back(id);
   }
   return found;
 }

@@ -1,6 +1,6 @@
-// Server-side names of a branch: its XA transaction ID and, on MariaDB, the named lock that its session holds from the
-// prepare on. A session that acquires the lock knows that the previous holder has finished the branch or terminated;
-// see phase_two.cc.
+// Server-side names of a branch: its XA transaction ID and, on MariaDB, the named lock that its session holds
+// from the prepare on. A session that acquires the lock knows that the previous holder has finished the
+// branch or terminated; see phase_two.cc.
 #pragma once
 
 #include <chrono>

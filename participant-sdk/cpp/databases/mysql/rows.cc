@@ -62,7 +62,8 @@ bool execute_row_request(Session& conn, const std::string& version_column, const
                              {row_request::kind::expect, request.table, request.key, request.version});
 }
 
-// InnoDB recovers and replicates only the locks of changed rows, so this changes an integer version and changes it back.
+// InnoDB recovers and replicates only the locks of changed rows, so this changes an integer version and
+// changes it back.
 bool pin_version(Session& conn, const std::string& version_column, const row_request& request) {
   const std::string& version = request.version.text();
   const std::int64_t number = sql::number(version);
@@ -76,28 +77,35 @@ bool pin_version(Session& conn, const std::string& version_column, const row_req
       count_locked_rows(conn, sql::update_statement(request, dialect, flipped) + " and " + original);
   if (count == 0) return false;
 
-  if (count_locked_rows(conn, sql::update_statement(request, dialect, original)) != count)
+  const std::uint64_t restored = count_locked_rows(conn, sql::update_statement(request, dialect, original));
+  if (restored != count) {
     throw sql::failure(
         {.sqlstate = "21000", .message = "the key must identify one row without the version column"});
+  }
   return true;
 }
 
-// MariaDB identifies a lock's holder only by its session, which a prepared branch keeps. MySQL detaches the branch.
-// InnoDB's tables are cached while other sessions poll them, so the result counts only if it shows this query.
+// MariaDB identifies a lock's holder only by its session, which a prepared branch keeps. MySQL detaches the
+// branch. InnoDB's tables are cached while other sessions poll them, so the result counts only if it shows
+// this query.
 bool Server::is_blocked_by(std::int64_t session, const preparation& waiter,
                            const std::vector<std::int64_t>& prepared_sessions) {
   if (prepared_sessions.empty()) return false;
+
   static std::atomic<std::uint64_t> query_count{0};
+  const std::uint64_t query_number = ++query_count;
+  const std::string query_tag = sql::to_hex(waiter.xid) + std::to_string(query_number);
+
   Lease conn = connections_.acquire_control();
   conn->run("START TRANSACTION WITH CONSISTENT SNAPSHOT");
-  const sql::query_result found = conn->run(fmt::format(
-      "SELECT 1 FROM information_schema.innodb_lock_waits "
-      "JOIN information_schema.innodb_trx w ON w.trx_id = requesting_trx_id "
-      "JOIN information_schema.innodb_trx h ON h.trx_id = blocking_trx_id "
-      "WHERE w.trx_mysql_thread_id = {} AND h.trx_mysql_thread_id IN ({}) AND EXISTS ("
-      "SELECT 1 FROM information_schema.innodb_trx "
-      "WHERE trx_mysql_thread_id = CONNECTION_ID() AND trx_query LIKE '%{}%')",
-      session, fmt::join(prepared_sessions, ","), sql::to_hex(waiter.xid) + std::to_string(++query_count)));
+  const sql::query_result found =
+      conn->run(fmt::format("SELECT 1 FROM information_schema.innodb_lock_waits "
+                            "JOIN information_schema.innodb_trx w ON w.trx_id = requesting_trx_id "
+                            "JOIN information_schema.innodb_trx h ON h.trx_id = blocking_trx_id "
+                            "WHERE w.trx_mysql_thread_id = {} AND h.trx_mysql_thread_id IN ({}) AND EXISTS ("
+                            "SELECT 1 FROM information_schema.innodb_trx "
+                            "WHERE trx_mysql_thread_id = CONNECTION_ID() AND trx_query LIKE '%{}%')",
+                            session, fmt::join(prepared_sessions, ","), query_tag));
   conn->run("ROLLBACK");
   conn.release();
   return !found.rows.empty();

@@ -17,7 +17,7 @@ namespace {
 
 // Calls `use` with a session like those of the application's work, even if the server is read-only.
 void with_trial_session(Server& owner, const std::function<void(Session& conn)>& use) {
-  const auto conn = owner.connections().open(sql::Role::work, false);
+  const auto conn = owner.connections().open(sql::Role::work, /*must_be_writable=*/false);
   try {
     // The checks read whole result sets, and may be slow on a server with many tables.
     conn->set_deadline(std::chrono::steady_clock::now() + std::chrono::minutes(1));
@@ -37,6 +37,7 @@ std::unique_ptr<database> open(sql::connect_function connect, options opts) {
   with_trial_session(*created, [&](Session& conn) {
     throw_if_unusable(check(conn, created->config()), created->config(), conn.initial_database());
   });
+
   created->connections().require_one_database();
   created->records()->require_marker_tables();
   created->records()->detect_table();
@@ -49,10 +50,12 @@ Server::Server(sql::connect_function connect, options opts)
 std::unique_ptr<branch> Server::begin(const begin_request& request) {
   const std::string start = "XA START " + xa_name(request.id);
   Lease conn = connections_.acquire_for_branch(request.cancellation);
+
   try {
     connections_.first_use(conn, [&](Session& session) {
-      if (!session.is_mariadb() && !session.detaches_at_prepare())
+      if (!session.is_mariadb() && !session.detaches_at_prepare()) {
         throw failures::does_not_detach(request.id);
+      }
       session.set_deadline(request.deadline);
       if (request.mode == access_mode::read_only) session.run("SET TRANSACTION READ ONLY");
       session.run(start);
@@ -60,11 +63,13 @@ std::unique_ptr<branch> Server::begin(const begin_request& request) {
   } catch (const sql::failure& cause) {
     throw to_error(cause.info(), "XA START of " + request.id.name(), request.id.xid);
   }
+
   return std::make_unique<XaBranch>(*this, std::move(conn), request);
 }
 
 void Server::recycle(Lease conn) const {
-  if (!options_.reset_session || conn->reset()) conn.release();
+  const bool is_clean = !options_.reset_session || conn->reset();
+  if (is_clean) conn.release();
 }
 
 void Server::with_session(const std::string& operation, const std::function<void(Session& conn)>& use) {

@@ -33,8 +33,8 @@ class Server final : public database {
   [[nodiscard]] std::uint32_t phase_two_concurrency() const override { return connections_.max_control(); }
   [[nodiscard]] std::string write_error() override { return connections_.write_error(); }
   [[nodiscard]] std::unique_ptr<branch> begin(const begin_request& request) override;
-  void commit_prepared(const preparation& id) override { finish(id, true); }
-  void rollback_prepared(const preparation& id) override { finish(id, false); }
+  void commit_prepared(const preparation& id) override { finish(id, /*is_commit=*/true); }
+  void rollback_prepared(const preparation& id) override { finish(id, /*is_commit=*/false); }
   bool finish_listed(const preparation& id, bool is_commit) override;
   // Lists the branches of the whole server, because XA RECOVER does not report the database.
   [[nodiscard]] std::vector<prepared_branch> list_prepared() override;
@@ -53,8 +53,8 @@ class Server final : public database {
 
   [[nodiscard]] const options& config() const { return options_; }
   [[nodiscard]] sql::Connections<Session>& connections() { return connections_; }
-  // Commits or rolls back a prepared branch of this resource. If it is missing, throws unless its marker shows the
-  // requested outcome.
+  // Commits or rolls back a prepared branch of this resource. If it is missing, throws unless its marker
+  // shows the requested outcome.
   void finish(const preparation& id, bool is_commit);
   // Calls `use`, possibly twice, with a control session, and converts a sql::failure to vow::error.
   void with_session(const std::string& operation, const std::function<void(Session& conn)>& use);
@@ -75,7 +75,8 @@ class Server final : public database {
 [[nodiscard]] bool execute_row_request(Session& conn, const std::string& version_column,
                                        const row_request& request);
 
-// Checks a row's version, and locks the row so that a prepared branch keeps the lock through a restart or failover.
+// Checks a row's version, and locks the row so that a prepared branch keeps the lock through a restart or
+// failover.
 [[nodiscard]] bool pin_version(Session& conn, const std::string& version_column, const row_request& request);
 
 }  // namespace vow::mysql

@@ -46,22 +46,25 @@ Session::Session(std::unique_ptr<sql::connection> conn, sql::Watchdog& watchdog,
   was_writable_ = sql::is_true(row.at(3));
   detaches_at_prepare_ = sql::is_true(row.at(4));
 
-  if (role == sql::Role::work && (opts.reset_session || !opts.keep_connections))
+  if (role == sql::Role::work && (opts.reset_session || !opts.keep_connections)) {
     capture_settings(opts.reset_session);
+  }
   setup_sql_ = setup_sql(role, opts);
   run(setup_sql_);
 }
 
 const char* Session::isolation_variable() const {
-  return version_.number < (is_mariadb() ? 110100 : 50720) ? "tx_isolation" : "transaction_isolation";
+  const int renamed_in = is_mariadb() ? 11'01'00 : 5'07'20;
+  return version_.number < renamed_in ? "tx_isolation" : "transaction_isolation";
 }
 
 std::string Session::setup_sql(sql::Role role, const options& opts) const {
   constexpr const char* common =
       "SET SESSION innodb_lock_wait_timeout={0},lock_wait_timeout={0},wait_timeout={1},";
-  if (role == sql::Role::control)
+  if (role == sql::Role::control) {
     return fmt::format(common, 2, opts.idle_timeout.count()) + isolation_variable() +
            "='READ-COMMITTED',autocommit=1,sql_safe_updates=0,sql_select_limit=18446744073709551615";
+  }
 
   // A reset by the application clears the user variable, which the marker's insert reads.
   const auto seconds =
@@ -69,12 +72,14 @@ std::string Session::setup_sql(sql::Role role, const options& opts) const {
   std::string sql = fmt::format(common, seconds, opts.idle_timeout.count()) + "autocommit=0,@vow_session=1";
 
   static constexpr const char* levels[] = {"", "READ-COMMITTED", "REPEATABLE-READ", "SERIALIZABLE"};
-  if (opts.isolation != isolation::server_default)
+  if (opts.isolation != isolation::server_default) {
     sql += fmt::format(",{}='{}'", isolation_variable(), levels[static_cast<int>(opts.isolation)]);
+  }
   return sql;
 }
 
-// Stores a statement that restores the settings that Vow changes. A reset also loses those of the connect function.
+// Stores a statement that restores the settings that Vow changes. A reset also loses those of the connect
+// function.
 void Session::capture_settings(bool for_reset) {
   std::vector numbers{"autocommit", "innodb_lock_wait_timeout", "lock_wait_timeout", "wait_timeout"};
   std::vector strings{isolation_variable()};
@@ -93,8 +98,12 @@ void Session::capture_settings(bool for_reset) {
 
 bool Session::reset() {
   set_deadline(std::chrono::steady_clock::now() + sql::request_timeout);
-  return driver().reset() && !try_run(release_sql_) && !try_run(setup_sql_) &&
-         !try_run("USE " + sql::sql_quote(initial_database_, '`'));
+  if (!driver().reset()) return false;
+
+  // Restore the connect function's settings, then Vow's, then the default database.
+  if (try_run(release_sql_).has_value()) return false;
+  if (try_run(setup_sql_).has_value()) return false;
+  return !try_run("USE " + sql::sql_quote(initial_database_, '`')).has_value();
 }
 
 std::optional<sql::error_info> Session::try_run(const std::string& sql) {

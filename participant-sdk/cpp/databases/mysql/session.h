@@ -1,7 +1,8 @@
 // A connection to MariaDB or MySQL, configured once for its role.
 //
-// Autocommit is off in a session for work, so that Vow's rows cannot commit alone if the application leaves a transaction.
-// A session is reused only if its transaction has ended normally, which proves that it is still off.
+// Autocommit is off in a session for work, so that Vow's rows cannot commit alone if the application leaves a
+// transaction. A session is reused only if its transaction has ended normally, which proves that it is still
+// off.
 #pragma once
 
 #include <cstdint>
@@ -36,13 +37,15 @@ class Session final : public sql::Session {
   void run_pipelined(const std::vector<std::string>& statements);
 
   [[nodiscard]] bool is_mariadb() const { return version_.is_mariadb; }
-  // Returns true if any connection can finish a branch as soon as it is prepared, as on MySQL 8.0.29 and later.
+  // Returns true if any connection can finish a branch as soon as it is prepared, as on MySQL 8.0.29 and
+  // later.
   [[nodiscard]] bool detaches_at_prepare() const { return detaches_at_prepare_; }
   // Returns CONNECTION_ID(), which may differ from the ID in a proxy's handshake.
   [[nodiscard]] std::int64_t id() const { return id_; }
   // Returns the session's initial default database, or an empty string if it had none.
   [[nodiscard]] const std::string& initial_database() const { return initial_database_; }
-  // Returns the name of one of Vow's tables, qualified because the application may change the default database.
+  // Returns the name of one of Vow's tables, qualified because the application may change the default
+  // database.
   [[nodiscard]] std::string qualify(std::string_view table) const;
   // Implements options::reset_session. Returns false if the session must be closed.
   [[nodiscard]] bool reset();

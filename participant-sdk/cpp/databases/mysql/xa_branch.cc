@@ -46,14 +46,15 @@ prepare_result XaBranch::prepare() {
     send_prepare();
   } catch (const sql::failure& cause) {
     const error problem = abort_with(cause.info(), "XA PREPARE");
-    if (is_connection_lost(cause.info()))
+    if (is_connection_lost(cause.info())) {
       throw failures::prepare_in_doubt(id_, sdk::without_retry_advice(problem));
+    }
     throw problem;
   }
 
   state_ = State::prepared;
   session().clear_deadline();
-  if (session().detaches_at_prepare()) leave_session(true);
+  if (session().detaches_at_prepare()) leave_session(/*is_clean=*/true);
   return prepare_result::prepared;
 }
 
@@ -61,32 +62,41 @@ void XaBranch::send_prepare() {
   // The insert fails if the application has reset the session, which would have enabled autocommit.
   const std::string insert =
       owner_.records()->insert_marker_sql(id_, fmt::format("{} * @vow_session", id_.nonce));
-  if (session().is_mariadb())
-    return session().run_write(
+
+  if (session().is_mariadb()) {
+    session().run_write(
         fmt::format("BEGIN NOT ATOMIC {0}; IF GET_LOCK('{1}', 0) IS NOT TRUE THEN SIGNAL SQLSTATE '40001' "
                     "SET MYSQL_ERRNO = {3}; END IF; XA END {2}; XA PREPARE {2}; END",
                     insert, lock_name(id_), name_, code::lock_wait_timeout));
+    return;
+  }
 
-  // If the insert fails, the branch may be prepared without its marker. It is then rolled back, and never votes.
+  // If the insert fails, the branch may be prepared without its marker. It is then rolled back, and never
+  // votes.
   session().run_pipelined({insert, "XA END " + name_, "XA PREPARE " + name_});
 }
 
 void XaBranch::finish_read_only() {
   if (const auto problem = session().try_run("XA END " + name_)) throw abort_with(*problem, "XA END");
   state_ = State::rolled_back;
-  leave_session(!session().try_run("XA ROLLBACK " + name_));
+  const bool is_clean = !session().try_run("XA ROLLBACK " + name_);
+  leave_session(is_clean);
 }
 
 void XaBranch::commit_one_phase(const preparation& record_id) {
   require_state(State::active, "cannot commit");
-  if (mode_ == access_mode::read_only) return finish_read_only();
+  if (mode_ == access_mode::read_only) {
+    finish_read_only();
+    return;
+  }
 
   try {
     // If the application has reset the session, autocommit would commit the row without the work.
     session().run("SET SESSION autocommit=0");
     const auto run = [&](const std::string& sql) { return session().run(sql); };
     sql::RecordRows table(run, dialect, session().qualify("vow_branch"));
-    if (!table.add({record_id, record::kind::one_phase, {}, record::state::committed, {}})) {
+    const bool is_added = table.add({record_id, record::kind::one_phase, {}, record::state::committed, {}});
+    if (!is_added) {
       rollback();
       throw failures::deadline_passed(id_, "be committed");
     }
@@ -97,7 +107,7 @@ void XaBranch::commit_one_phase(const preparation& record_id) {
 
   try {
     session().run_write("XA COMMIT " + name_ + " ONE PHASE");
-    leave_session(true);
+    leave_session(/*is_clean=*/true);
   } catch (const sql::failure& cause) {
     resolve_one_phase(record_id, cause.info());
   }
@@ -109,22 +119,28 @@ void XaBranch::resolve_one_phase(const preparation& record_id, const sql::error_
   const error problem = abort_with(cause, "XA COMMIT");
   const auto until = std::chrono::steady_clock::now() + owner_.config().release_timeout;
   const outcome result = record::resolve_one_phase(*owner_.records(), record_id, until);
-  if (result == outcome::unknown)
+  if (result == outcome::unknown) {
     throw failures::one_phase_in_doubt(record_id, sdk::without_retry_advice(problem));
+  }
   if (result == outcome::rolled_back) throw problem;
 }
 
 void XaBranch::commit() {
   if (state_ == State::committed) return;
   require_state(State::prepared, "cannot commit");
-  finish(true);
+  finish(/*is_commit=*/true);
 }
 
 void XaBranch::rollback() {
   if (state_ == State::rolled_back) return;
-  if (state_ == State::active) return leave_session(send_rollback());
+  if (state_ == State::active) {
+    const bool is_clean = send_rollback();
+    leave_session(is_clean);
+    return;
+  }
+
   require_state(State::prepared, "cannot roll back");
-  finish(false);
+  finish(/*is_commit=*/false);
 }
 
 void XaBranch::detach() {
@@ -158,13 +174,15 @@ void XaBranch::leave_session(bool is_clean) {
 error XaBranch::abort_with(sql::error_info cause, const std::string& operation) {
   // The explicit rollback frees the rows before a retry needs them.
   (void)send_rollback();
-  leave_session(false);
+  leave_session(/*is_clean=*/false);
 
   // The server has already rolled back the work, usually after a deadlock.
   if (cause.message.find("ROLLBACK ONLY") != std::string::npos) cause.code = code::xa_rolled_back;
   if (cause.code == code::duplicate_key) return sdk::duplicate_branch(id_);
-  if (cause.code == code::xa_wrong_state || cause.code == code::xa_unknown || cause.code == code::null_value)
+  if (cause.code == code::xa_wrong_state || cause.code == code::xa_unknown ||
+      cause.code == code::null_value) {
     return failures::session_left_branch(id_, operation, cause.code, cause.message);
+  }
   return to_error(cause, operation + " of " + id_.name(), id_.xid);
 }
 

@@ -6,14 +6,15 @@
 //       └──────────────────────────────────────────────────────────────────────────────┘
 //
 //    active     The application uses the connection.
-//    prepared   The work and its marker are durable. MySQL has detached the branch. On MariaDB, the connection stays
-//               pinned and holds the branch's lock (names.h), until detach() or a failure closes it.
+//    prepared   The work and its marker are durable. MySQL has detached the branch. On MariaDB, the
+//               connection stays pinned and holds the branch's lock (names.h), until detach() or a failure
+//               closes it.
 //
-// An XA PREPARE that fails may still take effect. The branch never votes then, because the replicas may lack it even if
-// XA RECOVER lists it. Recovery rolls it back.
+// An XA PREPARE that fails may still take effect. The branch never votes then, because the replicas may lack
+// it even if XA RECOVER lists it. Recovery rolls it back.
 //
-// Locks on unchanged rows do not survive a restart or a failover of the server. Writes to tables of engines other than
-// InnoDB are never rolled back; check.h reports such tables.
+// Locks on unchanged rows do not survive a restart or a failover of the server. Writes to tables of engines
+// other than InnoDB are never rolled back; check.h reports such tables.
 #pragma once
 
 #include <cstdint>

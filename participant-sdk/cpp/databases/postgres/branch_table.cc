@@ -19,7 +19,8 @@ error local_transaction_error(const preparation& id, const sql::error_info& caus
   return failures::local_transaction_failed.retryable_if(is_retryable(cause))(id, cause.message);
 }
 
-// Throws unless the transaction is intact. Deferred triggers are the application's work, so they have no timeout.
+// Throws unless the transaction is intact. Deferred triggers are the application's work, so they have no
+// timeout.
 void check_transaction(Session& conn, const preparation& id) {
   conn.set_deadline(sql::Instant::max());
   const auto found =
@@ -51,7 +52,8 @@ std::string create_if_missing(Session& conn, std::string_view name, std::string_
         name));
     return found.rows.empty() ? std::string() : sql::text(found.rows[0].at(0));
   };
-  if (std::string schema = find_schema(); !schema.empty()) return schema;
+  std::string schema = find_schema();
+  if (!schema.empty()) return schema;
 
   try {
     conn.run(fmt::format("select pg_advisory_xact_lock({}); {}", create_table_lock, statement));
@@ -99,7 +101,9 @@ void RecordStore::transact(const preparation& id, const transaction& work) {
   // Earlier work may have made the session read-only. It is then closed, or it would fail every retry.
   bool must_close = false;
   const sdk::ScopeExit end([&] {
-    if (is_committed || (!must_close && conn->try_rollback())) conn.release();
+    if (must_close) return;
+    const bool is_clean = is_committed || conn->try_rollback();
+    if (is_clean) conn.release();
   });
 
   // The application may have changed the role.
@@ -137,11 +141,12 @@ void RecordStore::with_table(const std::string& operation, const TableUse& use) 
   const std::string name = branch_table();
   const std::string path =
       name.empty() ? "" : "set local search_path = " + name.substr(0, name.rfind('.')) + ", pg_temp; ";
+
   server_.with_session(operation, [&](Session& conn) {
     try {
       use([&](const std::string& sql) { return conn.run(path + sql); });
     } catch (const sql::failure& cause) {
-      if (cause.info().sqlstate != "42P01") throw;
+      if (cause.info().sqlstate != "42P01") throw;  // undefined_table
     }
   });
 }

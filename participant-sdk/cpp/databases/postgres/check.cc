@@ -21,10 +21,13 @@ struct ServerSettings {
   std::int64_t max_prepared = 0;
   std::int64_t max_connections = 0;
   std::int64_t reserved = 0;
-  std::string fsync, full_page_writes, synchronous_commit;
+  std::string fsync;
+  std::string full_page_writes;
+  std::string synchronous_commit;
   bool has_no_sync_standby = false;
   std::int64_t replicas = 0;
-  bool is_standby = false, is_read_only = false;
+  bool is_standby = false;
+  bool is_read_only = false;
   std::int64_t backend = 0;
   bool can_list_prepared = false;
   std::string session_timeouts;
@@ -45,6 +48,7 @@ ServerSettings read_settings(sql::connection& conn) {
               from pg_catalog.pg_settings where setting <> '0' and name in
               ('idle_in_transaction_session_timeout', 'idle_session_timeout', 'transaction_timeout')))")
                        .rows.at(0);
+
   using sql::is_true, sql::number, sql::text;
   return {.version = number(row[0]),
           .max_prepared = number(row[1]),
@@ -79,10 +83,12 @@ void check_prepared_transactions(const ServerSettings& settings, std::vector<fin
                             "): transactions roll back when the limit is reached",
                         alter_system_remedy("max_prepared_transactions", connections)});
   }
-  if (!settings.can_list_prepared)
+
+  if (!settings.can_list_prepared) {
     findings.push_back({severity::error, "VOW-5115",
                         "this role cannot read pg_prepared_xacts: branches cannot be recovered after a crash",
                         "run: grant select on pg_catalog.pg_prepared_xacts to the connecting role"});
+  }
 }
 
 void check_durability(const ServerSettings& settings, const options& opts, std::vector<finding>& findings) {
@@ -92,49 +98,60 @@ void check_durability(const ServerSettings& settings, const options& opts, std::
         {level, "VOW-5116", "fsync is off: a power failure can lose prepared transactions",
          "run: alter system set fsync = on; select pg_reload_conf(); or, for tests, allow it with "
          "options::allow_non_durable"});
+
   if (settings.full_page_writes == "off")
     findings.push_back(
         {level, "VOW-5117",
          "full_page_writes is off: a power failure can cause torn pages and lose prepared transactions",
          "run: alter system set full_page_writes = on; select pg_reload_conf(); or, for tests, allow it "
          "with options::allow_non_durable"});
+
   if (settings.synchronous_commit != "on" && settings.synchronous_commit != "remote_apply")
     findings.push_back({severity::info, "VOW-5118",
                         "synchronous_commit is " + settings.synchronous_commit +
                             " for other sessions; branches set it on for themselves",
                         "no action is needed"});
-  if (settings.replicas > 0 && settings.has_no_sync_standby)
+
+  if (settings.replicas > 0 && settings.has_no_sync_standby) {
     findings.push_back({severity::info, "VOW-5126",
                         "replication is asynchronous: a failover can lose prepared transactions",
                         "list the failover candidates in synchronous_standby_names, or accept the risk"});
+  }
 }
 
 void check_server(const ServerSettings& settings, const options& opts, std::vector<finding>& findings) {
-  if (settings.version < min_version)
+  if (settings.version < min_version) {
     findings.push_back({severity::error, "VOW-5119",
                         "the server's version is " + std::to_string(settings.version / 10'000) +
                             ", but 12 or later is required",
                         "upgrade the server"});
-  if (settings.is_standby)
+  }
+
+  if (settings.is_standby) {
     findings.push_back(
         {severity::error, "VOW-5120", "the server is a standby and does not accept writes",
          "connect to the primary: add target_session_attrs=read-write to the connection string"});
-  else if (settings.is_read_only)
+  } else if (settings.is_read_only) {
     findings.push_back({severity::error, "VOW-5120",
                         "default_transaction_read_only is on: branches cannot write",
                         "set default_transaction_read_only = off for this role and database"});
+  }
+
   const std::int64_t available = settings.max_connections - settings.reserved;
   const auto pool_size = static_cast<std::int64_t>(opts.max_connections);
-  if (available < pool_size)
+  if (available < pool_size) {
     findings.push_back(
         {severity::warning, "VOW-5124",
          "the server allows " + std::to_string(available) + " connections, and one process may use " +
              std::to_string(pool_size),
          alter_system_remedy("max_connections", 2 * pool_size) + "; or lower options::max_connections"});
-  if (!settings.session_timeouts.empty())
+  }
+
+  if (!settings.session_timeouts.empty()) {
     findings.push_back({severity::info, "VOW-5123",
                         "the server terminates idle sessions: " + settings.session_timeouts,
                         "keep branches within these timeouts; prepared branches are not affected"});
+  }
 }
 
 // Only the role that prepared a transaction, or a superuser, may finish it.
@@ -142,12 +159,14 @@ void check_owners(sql::connection& conn, std::vector<finding>& findings) {
   const auto can_list_prepared =
       conn.run("select has_table_privilege('pg_catalog.pg_prepared_xacts', 'select')");
   if (!sql::is_true(can_list_prepared.rows.at(0)[0])) return;  // reported by check_prepared_transactions()
+
   const auto others = conn.run(R"(
       select count(*), min(owner) from pg_catalog.pg_prepared_xacts
        where database = current_database() and left(gid, 4) = 'vow.' and owner <> current_user
          and not (select rolsuper from pg_catalog.pg_roles where rolname = current_user))")
                           .rows.at(0);
   if (sql::number(others[0]) == 0) return;
+
   const std::string owner = sql::text(others[1]);
   findings.push_back(
       {severity::warning, "VOW-5112",
@@ -159,6 +178,7 @@ void check_own_table(sql::connection& conn, const sql::TableSchema& schema, std:
   sdk::TableInfo table;
   table.schema = &schema;
   table.statement = schema.postgres;
+
   const std::string oid = sql::substitute("to_regclass('{}')", schema.name);
   const auto privileges =
       conn.run("select " + oid +
@@ -169,10 +189,12 @@ void check_own_table(sql::connection& conn, const sql::TableSchema& schema, std:
   table.exists = sql::is_true(privileges[0]);
   table.can_create = sql::is_true(privileges[1]);
   table.can_access = sql::is_true(privileges[2]);
+
   const auto columns = conn.run(
       "select attname from pg_catalog.pg_attribute where attnum > 0 and not attisdropped and attrelid = " +
       oid);
   for (const auto& row : columns.rows) table.columns.push_back(sql::text(row[0]));
+
   for (finding& item : sdk::check_table(table, "VOW-5122")) findings.push_back(std::move(item));
 }
 
@@ -201,7 +223,8 @@ std::vector<finding> check(sql::connection& conn, const options& opts) {
 }
 
 void throw_if_unusable(const std::vector<finding>& found) {
-  std::string problems, remedies;
+  std::string problems;
+  std::string remedies;
   for (const finding& item : found) {
     if (item.level != severity::error) continue;
     problems += (problems.empty() ? "" : "; ") + item.message;
@@ -230,6 +253,7 @@ std::vector<finding> diagnose(const sql::connect_function& connect, const option
     conn->run("set session authorization default; reset role");
     check_owners(*conn, found);
     for (const sql::TableSchema* schema : sql::table_schemas) check_own_table(*conn, *schema, found);
+
     const std::string tables = R"(
         select relname, exists (select from pg_catalog.pg_attribute where attrelid = t.oid and attname = {})
           from pg_catalog.pg_class t where relkind in ('r', 'p') and not relispartition and pg_table_is_visible(t.oid)

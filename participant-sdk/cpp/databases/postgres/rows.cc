@@ -35,6 +35,7 @@ std::string holder_of(Server& owner, const row_request& request) {
                           extract(epoch from clock_timestamp() - xact_start)::int)
               from pg_catalog.pg_stat_activity, by where backend_xid::text = number)))",
       sql::from_clause(request, dialect));
+
   try {
     Server::Lease conn = owner.connections().acquire_spare();
     const sql::query_result found = conn->run(query);
@@ -71,17 +72,20 @@ bool Server::execute_row_request(Session& conn, const row_request& request) {
     return found.affected_rows > 0 || !found.rows.empty();
   } catch (const sql::failure& cause) {
     sql::error_info info = cause.info();
-    const bool is_timeout =
-        info.sqlstate == "55P03" || info.sqlstate == "57014";  // lock_timeout or statement_timeout
-    if (!is_timeout) throw;
+    const bool is_lock_timeout = info.sqlstate == "55P03";
+    const bool is_statement_timeout = info.sqlstate == "57014";
+    if (!is_lock_timeout && !is_statement_timeout) throw;
+
+    // Report both as a lock timeout.
     info.sqlstate = "55P03";
-    if (const std::string holder = holder_of(*this, request); !holder.empty())
-      info.message += ", held by " + holder;
+    const std::string holder = holder_of(*this, request);
+    if (!holder.empty()) info.message += ", held by " + holder;
     throw sql::failure(info);
   }
 }
 
-// Only the first waiter for a row waits for its holder's transaction. The others queue on that waiter's tuple lock.
+// Only the first waiter for a row waits for its holder's transaction. The others queue on that waiter's tuple
+// lock.
 bool Server::is_blocked_by(std::int64_t session, const preparation& waiter,
                            const std::vector<std::int64_t>& /*prepared_sessions*/) {
   const std::string query = fmt::format(R"(
@@ -101,6 +105,7 @@ std::string Server::create_fence_table() {
     // Fence checks run under the application's role.
     const std::string role =
         sql::text(conn.run(conn.work_role_sql() + "; select quote_ident(current_user)").rows.at(0)[0]);
+
     const std::string statement = fmt::format("{}; grant {} on vow_fence to {}", sql::fence_schema.postgres,
                                               sql::fence_schema.privileges, role);
     name = create_if_missing(conn, "vow_fence", statement) + ".vow_fence";

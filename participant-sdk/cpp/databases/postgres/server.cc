@@ -71,8 +71,10 @@ void Server::finish(const preparation& id, bool is_commit) {
     connections_.with_control([&](Session& conn) { result = conn.run_replicated(conn.durable_sql() + sql); });
     return result;
   };
+
   retry_phase_two(id, is_commit, [&] {
-    if (!send_decision(id, is_commit)) records_.confirm_missing(id, is_commit, probe);
+    const bool is_acknowledged = send_decision(id, is_commit);
+    if (!is_acknowledged) records_.confirm_missing(id, is_commit, probe);
   });
 }
 
@@ -92,7 +94,7 @@ bool Server::send_decision(const preparation& id, bool is_commit) {
       is_acknowledged = !is_commit || !conn.is_behind_pooler();
     });
   } catch (const sql::failure& cause) {
-    if (cause.info().sqlstate != "42704") throw;
+    if (cause.info().sqlstate != "42704") throw;  // undefined_object: the branch is missing
   }
   return is_acknowledged;
 }
@@ -103,7 +105,8 @@ void Server::retry_phase_two(const preparation& id, bool is_commit,
   for (;;) {
     std::string problem;
     try {
-      return attempt();
+      attempt();
+      return;
     } catch (const sql::failure& cause) {
       throw_if_permanent(cause.info(), id, is_commit);
       problem = cause.what();
@@ -112,8 +115,9 @@ void Server::retry_phase_two(const preparation& id, bool is_commit,
       problem = sdk::without_retry_advice(cause);
     }
 
-    if (std::chrono::steady_clock::now() >= until)
+    if (std::chrono::steady_clock::now() >= until) {
       throw failures::phase_two_failed(id, phase_two_statement(is_commit), problem);
+    }
     std::this_thread::sleep_for(phase_two_backoff);
   }
 }
@@ -141,10 +145,12 @@ std::vector<database::prepared_branch> Server::list_prepared() {
       select gid, greatest(0, extract(epoch from statement_timestamp() - prepared) * 1000)::bigint
         from pg_catalog.pg_prepared_xacts
        where database = current_database() and left(gid, 4) = 'vow.' order by prepared)");
+
   std::vector<prepared_branch> branches;
   for (const auto& row : listed.rows) {
-    if (preparation id; preparation::parse(sql::text(row[0]), id))
-      branches.push_back({id, std::chrono::milliseconds(sql::number(row[1]))});
+    preparation id;
+    if (!preparation::parse(sql::text(row[0]), id)) continue;
+    branches.push_back({id, std::chrono::milliseconds(sql::number(row[1]))});
   }
   return branches;
 }
@@ -174,11 +180,12 @@ bool Server::try_run_exclusive(const std::function<void()>& task) {
 // Calls the function behind pg_stat_activity, because planning the view's joins costs more than the rest.
 std::vector<std::int64_t> Server::blocked_sessions(const std::vector<std::int64_t>& sessions,
                                                    std::chrono::milliseconds min_wait) {
-  return sql::numbers(
-      connections_.run(fmt::format("select pid from pg_catalog.pg_stat_get_activity(null) where "
-                                   "wait_event_type = 'Lock' and pid in ({}) and "
-                                   "query_start < clock_timestamp() - interval '{} ms'",
-                                   fmt::join(sessions, ","), min_wait.count())));
+  const std::string query = fmt::format(
+      "select pid from pg_catalog.pg_stat_get_activity(null) "
+      "where wait_event_type = 'Lock' and pid in ({}) "
+      "and query_start < clock_timestamp() - interval '{} ms'",
+      fmt::join(sessions, ","), min_wait.count());
+  return sql::numbers(connections_.run(query));
 }
 
 void Server::interrupt(std::int64_t session) {

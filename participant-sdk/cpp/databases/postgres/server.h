@@ -33,8 +33,8 @@ class Server final : public database {
   [[nodiscard]] std::uint32_t phase_two_concurrency() const override { return connections_.max_control(); }
   [[nodiscard]] std::string write_error() override { return connections_.write_error(); }
   [[nodiscard]] std::unique_ptr<branch> begin(const begin_request& request) override;
-  void commit_prepared(const preparation& id) override { finish(id, true); }
-  void rollback_prepared(const preparation& id) override { finish(id, false); }
+  void commit_prepared(const preparation& id) override { finish(id, /*is_commit=*/true); }
+  void rollback_prepared(const preparation& id) override { finish(id, /*is_commit=*/false); }
   bool finish_listed(const preparation& id, bool is_commit) override;
   // Returns the oldest first. Skips transactions that are not Vow's, and those of other databases, which this
   // connection cannot finish.
@@ -54,14 +54,14 @@ class Server final : public database {
 
   [[nodiscard]] const options& config() const { return options_; }
   [[nodiscard]] sql::Connections<Session>& connections() { return connections_; }
-  // Commits or rolls back a prepared branch of this resource. If it is missing, throws unless its marker shows the
-  // requested outcome.
+  // Commits or rolls back a prepared branch of this resource. If it is missing, throws unless its marker
+  // shows the requested outcome.
   void finish(const preparation& id, bool is_commit);
   // Calls `use`, possibly twice, with a control session, and converts a sql::failure to vow::error.
   void with_session(const std::string& operation, const std::function<void(Session& conn)>& use);
   [[nodiscard]] sql::query_result read(const std::string& operation, const std::string& query);
-  // Begins a branch or a local transaction. The latter has the deadline Instant::max(), so that only Vow's own requests
-  // time out.
+  // Begins a branch or a local transaction. The latter has the deadline Instant::max(), so that only Vow's
+  // own requests time out.
   void begin_transaction(Lease& conn, const begin_request& request);
   // Executes a row request; defined in rows.cc. Throws sql::failure. After a lock timeout, the message names
   // the lock holder if this role can see it.

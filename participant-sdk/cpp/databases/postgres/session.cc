@@ -41,7 +41,8 @@ Session::Session(std::unique_ptr<sql::connection> conn, sql::Watchdog& watchdog,
   backend_pid_ = sql::number(row[5]);
   is_behind_pooler_ = driver().session_id() != backend_pid_;
 
-  if (sql::is_true(row[0])) {
+  const bool has_work_role = sql::is_true(row[0]);
+  if (has_work_role) {
     constexpr const char* switch_role = "set {0}session authorization {1}; set {0}role {2}; ";
     work_role_ = fmt::format(switch_role, "local ", sql::text(row[1]), sql::text(row[2]));
     release_sql_ = fmt::format(switch_role, "", sql::text(row[1]), sql::text(row[2]));
@@ -52,8 +53,9 @@ Session::Session(std::unique_ptr<sql::connection> conn, sql::Watchdog& watchdog,
   constexpr const char* durable = "set {0}synchronous_commit = {1}; set {0}client_min_messages = warning; ";
   const char* const level = row[4] == "remote_apply" ? "remote_apply" : "on";
   durable_sql_ = fmt::format(durable, "local ", level);
-  if (role == sql::Role::control && !is_behind_pooler_)
+  if (role == sql::Role::control && !is_behind_pooler_) {
     run(fmt::format(durable, "", level) + "set statement_timeout = 0; set lock_timeout = 2000");
+  }
 }
 
 // The reset keeps prepared statements, which libpqxx relies on.
@@ -89,6 +91,7 @@ void Session::begin(const preparation& id, std::chrono::milliseconds lock_timeou
   static constexpr const char* levels[] = {"", " isolation level read committed",
                                            " isolation level repeatable read",
                                            " isolation level serializable"};
+
   // A lock_timeout of 0 would disable the timeout.
   std::string sql = fmt::format(
       "begin{}{}; set local lock_timeout = {}; ", levels[static_cast<int>(options_.isolation)],
@@ -143,6 +146,7 @@ bool is_nonce_missing(const sql::error_info& cause) {
 }
 
 bool is_retryable(const sql::error_info& cause) {
+  // The classes are connection, rollback, insufficient resources, operator intervention and system errors.
   for (const char* kind : {"08", "40", "53", "57", "58"})
     if (cause.sqlstate.starts_with(kind)) return true;
   return cause.connection_lost || cause.sqlstate == "55P03" || is_read_only(cause);

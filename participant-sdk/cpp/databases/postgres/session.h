@@ -23,18 +23,19 @@ class Session final : public sql::Session {
   // Returns true if each transaction may run on another backend, with unknown settings.
   [[nodiscard]] bool is_behind_pooler() const { return is_behind_pooler_; }
 
-  // Also throws, with an unknown outcome, if the wait for synchronous standbys is cancelled, which the server reports as
-  // success with a warning.
+  // Also throws, with an unknown outcome, if the wait for synchronous standbys is cancelled, which the server
+  // reports as success with a warning.
   sql::query_result run_replicated(const std::string& sql) override;
   // Runs one of Vow's statements under the login role, then restores the application's role.
   sql::query_result run_as_login(const std::string& sql);
 
   void begin(const preparation& id, std::chrono::milliseconds lock_timeout, access_mode mode);
-  // An expression for the nonce that begin() has set. It fails once the application has ended that transaction.
+  // An expression for the nonce that begin() has set. It fails once the application has ended that
+  // transaction.
   static constexpr const char* nonce_sql = "pg_catalog.current_setting('vow.nonce')::bigint";
-  // The SQL that follows the application's work. It fails in a failed transaction, which PREPARE and COMMIT would roll
-  // back silently, and runs deferred triggers under the application's role. It then switches to the login role, which
-  // owns the prepared transaction in every process.
+  // The SQL that follows the application's work. It fails in a failed transaction, which PREPARE and COMMIT
+  // would roll back silently, and runs deferred triggers under the application's role. It then switches to
+  // the login role, which owns the prepared transaction in every process.
   static constexpr const char* after_work_sql =
       "set constraints all immediate; set session authorization default; reset role; ";
   // These return the SQL that ends the transaction durably, and implements options::reset_session.
@@ -43,7 +44,8 @@ class Session final : public sql::Session {
   // Returns false if the session must be closed, which rolls back too.
   [[nodiscard]] bool try_rollback() noexcept;
 
-  // Returns SQL that makes the current transaction wait for synchronous standbys, and report a cancelled wait.
+  // Returns SQL that makes the current transaction wait for synchronous standbys, and report a cancelled
+  // wait.
   [[nodiscard]] const std::string& durable_sql() const { return durable_sql_; }
   // Returns SQL that switches a transaction to the role set by the connect function, or an empty string if
   // that is the login role.

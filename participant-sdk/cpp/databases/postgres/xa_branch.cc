@@ -18,8 +18,10 @@ const char* remedy_for(const std::string& message) {
        "replace the temporary table with a regular or unlogged table, or a common table expression"},
       {"LISTEN", "run NOTIFY, LISTEN or UNLISTEN after the commit, or write to an outbox"},
       {"WITH HOLD", "close the cursor WITH HOLD before the commit, or read it in full"}};
-  for (const auto& [keyword, remedy] : remedies)
+
+  for (const auto& [keyword, remedy] : remedies) {
     if (message.find(keyword) != std::string::npos) return remedy;
+  }
   return "a branch must not use temporary tables, NOTIFY, LISTEN or cursors WITH HOLD, or export its "
          "snapshot";
 }
@@ -95,7 +97,10 @@ void XaBranch::finish_read_only() {
 }
 
 void XaBranch::commit_one_phase(const preparation& record_id) {
-  if (mode_ == access_mode::read_only) return finish_read_only();
+  if (mode_ == access_mode::read_only) {
+    finish_read_only();
+    return;
+  }
 
   bool is_committing = false;
   try {
@@ -104,8 +109,8 @@ void XaBranch::commit_one_phase(const preparation& record_id) {
       return conn->run(fmt::format("{}select {}; {}", Session::after_work_sql, Session::nonce_sql, sql));
     };
     sql::RecordRows rows(run, dialect, server_.records()->branch_table());
-    if (!rows.add({record_id, record::kind::one_phase, {}, record::state::committed, {}}))
-      throw failures::deadline_passed(record_id, "be committed");
+    const bool is_added = rows.add({record_id, record::kind::one_phase, {}, record::state::committed, {}});
+    if (!is_added) throw failures::deadline_passed(record_id, "be committed");
 
     is_committing = true;
     conn->run_write(conn->commit_sql());
@@ -143,7 +148,7 @@ void XaBranch::throw_rolled_back(const sql::error_info& cause) const {
 void XaBranch::commit() {
   if (state_ == State::finished) return;
   if (state_ != State::prepared) throw failures::phase_two_failed(id_, "committing", "it is not prepared");
-  server_.finish(id_, true);
+  server_.finish(id_, /*is_commit=*/true);
   state_ = State::finished;
 }
 
@@ -151,11 +156,12 @@ void XaBranch::rollback() {
   if (state_ == State::finished) return;
   if (state_ == State::active) {
     Server::Lease conn = take_session();
-    if (conn->try_rollback() && !is_session_read_only_) conn.release();
+    const bool is_rolled_back = conn->try_rollback();
+    if (is_rolled_back && !is_session_read_only_) conn.release();
     return;
   }
 
-  server_.finish(id_, false);
+  server_.finish(id_, /*is_commit=*/false);
   state_ = State::finished;
 }
 

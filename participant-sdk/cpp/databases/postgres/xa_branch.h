@@ -6,11 +6,12 @@
 //       └─────────────────────────────────────────────────────────────────┘
 //
 //    active     A pooled session is inside the transaction. Losing the session loses the work.
-//    prepared   The transaction, with its marker, is durable and listed in pg_prepared_xacts. No session is held.
+//    prepared   The transaction, with its marker, is durable and listed in pg_prepared_xacts. No session is
+//               held.
 //    finished   This object has nothing left to do.
 //
-// A PREPARE that fails may still take effect. The branch never votes then, because the standbys may lack it even if the
-// primary lists it. Recovery rolls it back.
+// A PREPARE that fails may still take effect. The branch never votes then, because the standbys may lack it
+// even if the primary lists it. Recovery rolls it back.
 #pragma once
 
 #include <cstdint>

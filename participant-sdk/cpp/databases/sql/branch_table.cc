@@ -14,10 +14,16 @@ namespace vow::sql {
 namespace {
 
 std::string from_hex(const std::string& text) {
-  const auto digit = [](char c) { return c <= '9' ? c - '0' : (c | ' ') - 'a' + 10; };
+  const auto digit = [](char c) {
+    if (c <= '9') return c - '0';
+    const int lowercase = c | ' ';
+    return lowercase - 'a' + 10;
+  };
+
   std::string bytes;
-  for (std::size_t i = 0; i + 1 < text.size(); i += 2)
+  for (std::size_t i = 0; i + 1 < text.size(); i += 2) {
     bytes += static_cast<char>(digit(text[i]) << 4 | digit(text[i + 1]));
+  }
   return bytes;
 }
 
@@ -57,6 +63,8 @@ void validate_name(const preparation& id) {
 bool RecordRows::add(const record::row& entry) {
   validate_name(entry.id);
   const std::int64_t deadline_ms = record::row_deadline_ms(entry.id);
+
+  // The database compares its own clock with the deadline. With `ignore_deadline`, the condition is 0 < 1.
   const query_result added = run_(
       fmt::format("insert into {} (xid, branch, nonce, kind, action, state, payload, created_at, deadline) "
                   "select '{}', '{}', {}, '{}', {}, '{}', {}, {}, {}{} where {} < {} {}",
@@ -106,8 +114,9 @@ std::string xid_condition(const record::store::finished_query& query) {
   std::string condition = cluster_condition(query.cluster_id);
   if (query.xids.empty()) return condition;
   condition += " and xid in (''";
-  for (const std::string& xid : query.xids)
+  for (const std::string& xid : query.xids) {
     if (txn::parse_xid(xid)) condition += fmt::format(", '{}'", xid);  // one that parses needs no quoting
+  }
   return condition + ')';
 }
 
@@ -118,6 +127,7 @@ std::vector<record::store::row_summary> list_records(const RunFunction& run, con
       "select xid, branch, nonce, kind, state, {} - created_at from vow_branch "
       "where state in {} and {} order by created_at {} limit {}",
       syntax.now, finished ? final_states : open_states, condition, finished ? "desc" : "", limit));
+
   std::vector<record::store::row_summary> result;
   for (const auto& row : found.rows) {
     result.push_back({{text(row[0]), text(row[1]), static_cast<std::uint64_t>(number(row[2]))},
@@ -132,8 +142,9 @@ std::vector<record::store::row_summary> Store::list(std::size_t limit,
                                                     std::optional<std::uint32_t> cluster_id) {
   const std::string condition = fmt::format("{} and {}", is_action_row, cluster_condition(cluster_id));
   std::vector<row_summary> result;
-  with_table("listing the rows of vow_branch",
-             [&](const RunFunction& run) { result = list_records(run, dialect_, condition, false, limit); });
+  with_table("listing the rows of vow_branch", [&](const RunFunction& run) {
+    result = list_records(run, dialect_, condition, /*finished=*/false, limit);
+  });
   return result;
 }
 
@@ -141,7 +152,7 @@ std::vector<record::store::row_summary> Store::list_finished(const RunFunction& 
                                                              const finished_query& query) const {
   const std::string condition =
       fmt::format("{} and {}", query.saga_steps ? "kind = 'step'" : is_action_row, xid_condition(query));
-  return list_records(run, dialect_, condition, true, query.limit);
+  return list_records(run, dialect_, condition, /*finished=*/true, query.limit);
 }
 
 void Store::create_table_id(std::uint64_t id) {
@@ -165,11 +176,13 @@ std::int64_t Store::table_id() {
 }
 
 bool Store::has_committed_branch(const std::string& xid) {
-  bool exists = false;
   if (!txn::parse_xid(xid)) return false;  // one that parses needs no quoting
+
+  bool exists = false;
   with_table("looking up " + xid, [&](const RunFunction& run) {
-    exists = !run("select 1 from vow_branch where state = 'committed' and xid = '" + xid + "' limit 1")
-                  .rows.empty();
+    const query_result found =
+        run("select 1 from vow_branch where state = 'committed' and xid = '" + xid + "' limit 1");
+    exists = !found.rows.empty();
   });
   return exists;
 }
@@ -178,6 +191,7 @@ Store::ExpiryBatch Store::find_expired(const RunFunction& run, const expiry_scop
                                        const std::string& after) const {
   const std::uint32_t cluster_id = scope.cluster_id;
   const std::int64_t cutoff = this->cutoff(run, scope);
+
   // Any further condition could make the database use the state index, or read more rows than the limit.
   const query_result found = run(fmt::format(
       "select xid, branch, state, created_at, deadline from vow_branch where xid > '{}' and xid <= '{}' "
@@ -193,15 +207,21 @@ Store::ExpiryBatch Store::find_expired(const RunFunction& run, const expiry_scop
     const txn::Xid xid = txn::parse_xid(id.xid).value();
     // The rest of the term began even later, so none of it has expired.
     batch.next = std::cmp_less(xid.begin_ms, cutoff) ? id.xid : last_xid(xid.cluster_id, xid.term);
+
     const bool is_finished = text(row[2]) == "committed" || text(row[2]) == "cancelled";
+    const std::int64_t created_at = number(row[3]);
+    const std::int64_t deadline = number(row[4]);
     // Some collations sort the xids of other clusters into the range.
-    if (xid.cluster_id != cluster_id || !is_finished || number(row[3]) >= cutoff) continue;
-    if (number(row[4]) < cutoff)
+    if (xid.cluster_id != cluster_id || !is_finished || created_at >= cutoff) continue;
+
+    if (deadline < cutoff) {
       batch.xids.push_back(id.xid);
-    else if (number(row[4]) == record::running_saga_deadline &&
-             (batch.sagas.empty() || batch.sagas.back() != id.xid))
-      batch.sagas.push_back(id.xid);
+    } else if (deadline == record::running_saga_deadline) {
+      const bool is_listed = !batch.sagas.empty() && batch.sagas.back() == id.xid;
+      if (!is_listed) batch.sagas.push_back(id.xid);
+    }
   }
+
   if (found.rows.size() < expiry_batch_rows) batch.next.clear();
   return batch;
 }
@@ -211,6 +231,7 @@ bool Store::remove_expired(const expiry_scope& scope, const saga_filter& finishe
   const std::string operation = "removing expired rows from vow_branch";
   const std::lock_guard lock(expiry_mutex_);
   std::string& position = expiry_positions_[scope.cluster_id];
+
   bool has_changed_rows = false;
   for (int i = 0; i < max_expiry_batches; ++i) {
     ExpiryBatch batch;
@@ -231,11 +252,12 @@ bool Store::remove_expired(const expiry_scope& scope, const saga_filter& finishe
     }
 
     // coalesce() prevents a delete along the state index, which could deadlock with updates of a row's state.
-    if (!batch.xids.empty())
+    if (!batch.xids.empty()) {
       delete_below(scope.cluster_id, batch.cutoff,
                    fmt::format("delete /*+ INDEX(vow_branch PRIMARY) */ from vow_branch where xid in ('{0}') "
                                "and coalesce(state, '') in {1} and created_at < {2} and deadline < {2}",
                                fmt::join(batch.xids, "', '"), final_states, batch.cutoff));
+    }
 
     has_changed_rows |= !finished->empty() || !batch.xids.empty();
     if (position.empty()) return false;

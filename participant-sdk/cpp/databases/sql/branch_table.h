@@ -1,4 +1,5 @@
-// Database-independent access to Vow's tables: the barrier rows of vow/record.h, and the markers of prepared branches.
+// Database-independent access to Vow's tables: the barrier rows of vow/record.h, and the markers of prepared
+// branches.
 #pragma once
 
 #include <chrono>
@@ -46,7 +47,8 @@ class RecordRows final : public record::rows {
   bool has_written_ = false;
 };
 
-// Returns a condition that matches the query's cluster and xids in any collation. A malformed xid matches no row.
+// Returns a condition that matches the query's cluster and xids in any collation. A malformed xid matches no
+// row.
 [[nodiscard]] std::string xid_condition(const record::store::finished_query& query);
 
 // Implements Store::list() and list_finished() for the rows that match `condition`.
@@ -73,15 +75,16 @@ class Store : public record::store {
   void create_table_id(std::uint64_t id) final;
   [[nodiscard]] std::int64_t table_id() final;
   [[nodiscard]] bool has_committed_branch(const std::string& xid) final;
-  // Examines up to 10,000 rows in the order of the primary key, in which the rows of a cluster are adjacent. The
-  // rows of other clusters, which may never expire, therefore cost nothing.
+  // Examines up to 10,000 rows in the order of the primary key, in which the rows of a cluster are adjacent.
+  // The rows of other clusters, which may never expire, therefore cost nothing.
   bool remove_expired(const expiry_scope& scope, const saga_filter& finished_sagas) final;
   bool remove_expired_markers(const expiry_scope& scope) final;
   [[nodiscard]] bool is_below_expiry_bound(const preparation& id) final;
 
   // Sets the name under which markers and bounds are stored. Must precede all concurrent use.
   void set_resource(std::string name) { resource_ = std::move(name); }
-  // Creates a table if it is missing. Returns its qualified name, since the application may change the default schema.
+  // Creates a table if it is missing. Returns its qualified name, since the application may change the
+  // default schema.
   virtual std::string create(const TableSchema& schema) = 0;
   // Same as create(), but only the first call accesses the database.
   std::string table(const TableSchema& schema);
@@ -111,7 +114,8 @@ class Store : public record::store {
                                          const std::string& after) const;
   // Returns the time before which rows have expired.
   [[nodiscard]] std::int64_t cutoff(const RunFunction& run, const expiry_scope& scope) const;
-  // Stores the expiry bound, and then runs the statement. A repeated commit thus finds either its row or the bound.
+  // Stores the expiry bound, and then runs the statement. A repeated commit thus finds either its row or the
+  // bound.
   void delete_below(std::uint32_t cluster_id, std::int64_t cutoff, const std::string& statement);
 
   const Dialect& dialect_;

@@ -1,5 +1,5 @@
-// The connections of one resource to a database server: a pool for the application's work, a pool for phase two and
-// recovery, and a monitor that moves both to the new primary after a failover.
+// The connections of one resource to a database server: a pool for the application's work, a pool for phase
+// two and recovery, and a monitor that moves both to the new primary after a failover.
 //
 // The pools are separate because phase two releases the locks that the work may be waiting for.
 #pragma once
@@ -34,9 +34,10 @@ class Connections {
         connect_(std::move(connect)),
         work_(make_pool(Role::work, options.max_connections)),
         control_(make_pool(Role::control, max_control())) {
-    if (!options.keep_connections && !options.phase_two_connect)
+    if (!options.keep_connections && !options.phase_two_connect) {
       throw sdk::bad_options("a resource that borrows its connections needs its own for phase two",
                              "set options::phase_two_connect to a function that opens a new connection");
+    }
   }
 
   // Branches leave spare connections for the action callbacks that they may wait for.
@@ -58,10 +59,14 @@ class Connections {
   void first_use(Lease& conn, const std::function<void(Session&)>& use) {
     for (;;) {
       try {
-        return use(*conn);
+        use(*conn);
+        return;
       } catch (const failure& cause) {
-        if (!conn.is_reused() || conn->has_timed_out() || !Session::is_lost(cause.info())) throw;
+        const bool has_died_while_idle =
+            conn.is_reused() && !conn->has_timed_out() && Session::is_lost(cause.info());
+        if (!has_died_while_idle) throw;
       }
+
       drop_idle();
       conn.replace();
     }
@@ -90,6 +95,7 @@ class Connections {
   [[nodiscard]] std::unique_ptr<Session> open(Role role, bool must_be_writable) {
     const bool is_separate = role == Role::control && options_.phase_two_connect;
     const connect_function& connect = is_separate ? options_.phase_two_connect : connect_;
+
     try {
       // The application's pool has its own timeout, and may depend on the calling thread.
       auto conn = is_borrowed(role) ? connect() : watchdog_.connect(connect);
@@ -97,8 +103,9 @@ class Connections {
       if (must_be_writable && !session->was_writable()) throw std::runtime_error("the server is read-only");
       return session;
     } catch (const std::exception& cause) {
-      if (role == Role::work)
+      if (role == Role::work) {
         watchdog_.writes().note_connect_failure(std::chrono::steady_clock::now(), trimmed(cause.what()));
+      }
       if (dynamic_cast<const error*>(&cause) != nullptr) throw;
       throw Session::connect_error(trimmed(cause.what()));
     }
@@ -112,17 +119,21 @@ class Connections {
     work.release();
 
     const std::string found = text(run(Session::name_query).rows.at(0).at(0));
-    if (found != expected)
+    if (found != expected) {
       throw sdk::bad_options("options::phase_two_connect leads to " + found + " instead of " + expected,
                              "connect both functions to the same database");
+    }
   }
 
-  // Starts the monitor, and accepts only a writable server from now on. An operator's read-only tools do not call it.
+  // Starts the monitor, and accepts only a writable server from now on. An operator's read-only tools do not
+  // call it.
   void follow_primary(std::function<void()> on_failover) {
     is_following_ = true;
     monitor_.emplace(std::chrono::seconds(1), [this, on_failover = std::move(on_failover)] {
       if (sentinel_) check_primary();
-      if (!sentinel_ && reconnect()) on_failover();
+      if (sentinel_) return;
+      const bool has_ended_outage = reconnect();
+      if (has_ended_outage) on_failover();
     });
   }
   void stop_following() { monitor_.reset(); }
@@ -156,7 +167,8 @@ class Connections {
   // Starts a new generation of connections unless the sentinel's server responds and is writable.
   void check_primary() {
     try {
-      if (is_true(sentinel_->run(Session::writable_query).rows.at(0).at(0))) return;
+      const query_result writable = sentinel_->run(Session::writable_query);
+      if (is_true(writable.rows.at(0).at(0))) return;
       outage_ = Outage::read_only;
     } catch (const std::exception&) {
       outage_ = sentinel_->has_timed_out() ? Outage::frozen : Outage::closed;
@@ -164,7 +176,8 @@ class Connections {
 
     sentinel_.reset();
     watchdog_.start_generation();
-    // A read-only server lets running transactions prepare and commit, although its successor may not receive them.
+    // A read-only server lets running transactions prepare and commit, although its successor may not receive
+    // them.
     if (outage_ == Outage::read_only) watchdog_.shut_down_outdated();
     drop_idle();
   }
@@ -172,14 +185,16 @@ class Connections {
   // Opens the sentinel. Returns true if that ends an outage.
   [[nodiscard]] bool reconnect() {
     try {
-      sentinel_ = open(Role::control, true);
+      sentinel_ = open(Role::control, /*must_be_writable=*/true);
     } catch (const std::exception&) {
       return false;
     }
 
     // Running work is ended only now, when its retry has a server to go to.
     if (outage_ == Outage::frozen) watchdog_.shut_down_outdated();
-    return std::exchange(outage_, Outage::none) != Outage::none;
+    const bool was_in_outage = outage_ != Outage::none;
+    outage_ = Outage::none;
+    return was_in_outage;
   }
 
   const Options& options_;

@@ -16,9 +16,10 @@ std::string quote_table(std::string_view name, char quote) {
 
 std::string key_predicate(const row_key& key, const Dialect& syntax) {
   std::string predicate;
-  for (const auto& [column, value] : key)
+  for (const auto& [column, value] : key) {
     predicate += fmt::format("{}{} = {}", predicate.empty() ? "" : " and ", sql_quote(column, syntax.quote),
                              syntax.literal(value));
+  }
   return predicate;
 }
 
@@ -40,19 +41,24 @@ std::string update_statement(const row_request& request, const Dialect& syntax,
 
 std::string statement_for(const row_request& request, const Dialect& syntax,
                           const std::string& version_column) {
-  if (request.operation == row_request::kind::fence)
+  if (request.operation == row_request::kind::fence) {
     return fmt::format("insert into {} (name, token) values ({}, {}) {}",
                        quote_table(request.table, syntax.quote), syntax.literal(request.key.at("name")),
                        request.version.text(), syntax.fence_upsert);
-  if (!request.has_version())
+  }
+
+  if (!request.has_version()) {
     return fmt::format(
         "select 1 from {}{}", from_clause(request, syntax),
         request.operation == row_request::kind::lock ? syntax.exclusive_lock : syntax.shared_lock);
+  }
+
   const std::string version = sql_quote(version_column, syntax.quote);
   const std::string version_matches = fmt::format("{} = {}", version, syntax.literal(request.version));
-  if (request.operation == row_request::kind::expect)
+  if (request.operation == row_request::kind::expect) {
     return fmt::format("select 1 from {} and {}{}", from_clause(request, syntax), version_matches,
                        syntax.shared_lock);
+  }
   return update_statement(request, syntax, fmt::format("{0} = {0} + 1", version)) + " and " + version_matches;
 }
 

@@ -36,8 +36,8 @@ struct Dialect {
       "e.deadline < {2}";
   // The next two are empty if the database has no markers.
   std::string_view probe{};  // yields the nonce in the table {0} under the key {1}
-  std::string_view
-      delete_markers{};  // deletes the first {2} rows of the table {0} that meet the condition {1}
+  // Deletes the first {2} rows of the table {0} that meet the condition {1}.
+  std::string_view delete_markers{};
 };
 
 // Returns `pattern` with `{}` replaced by `argument`.

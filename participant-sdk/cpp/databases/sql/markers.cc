@@ -57,8 +57,8 @@ std::string Store::insert_marker_sql(const preparation& id, std::string_view non
 void Store::confirm_missing(const preparation& id, bool is_commit, const RunFunction& run_replicated) {
   if (is_below_expiry_bound(id)) return;
 
-  // The probe changes the marker, which proves that the standbys have it. It waits for a marker that is still prepared,
-  // and otherwise inserts a row that keeps the branch from ever committing.
+  // The probe changes the marker, which proves that the standbys have it. It waits for a marker that is still
+  // prepared, and otherwise inserts a row that keeps the branch from ever committing.
   const query_result probed = run_replicated(
       fmt::format(fmt::runtime(dialect_.probe), table(marker_schema), marker_key(resource_, id)));
   const std::uint64_t nonce =
@@ -86,10 +86,12 @@ std::int64_t Store::cutoff(const RunFunction& run, const expiry_scope& scope) co
 
 void Store::delete_below(std::uint32_t cluster_id, std::int64_t cutoff, const std::string& statement) {
   // One-phase commits, which have the cluster ID 0, get no commands.
-  const std::string raise_bound = cluster_id == 0
-                                      ? ""
-                                      : fmt::format(fmt::runtime(dialect_.raise_bound), table(expiry_schema),
-                                                    scope_of(cluster_id, resource_), cutoff);
+  std::string raise_bound;
+  if (cluster_id != 0) {
+    raise_bound = fmt::format(fmt::runtime(dialect_.raise_bound), table(expiry_schema),
+                              scope_of(cluster_id, resource_), cutoff);
+  }
+
   with_table("removing expired rows", [&](const RunFunction& run) {
     if (!raise_bound.empty()) run(raise_bound);
     run(statement);

@@ -69,6 +69,7 @@ class Pool {
       do {
         session_ = pool_->take_idle();
       } while (session_ != nullptr && !session_->is_reusable());
+
       is_reused_ = session_ != nullptr;
       if (!is_reused_) session_ = pool_->open_();
     }
@@ -97,6 +98,8 @@ class Pool {
       if (!has_slot() && !slot_freed_.wait_until(lock, stop, until, has_slot)) throw exhausted_error_();
       ++leased_;
     }
+
+    // The lease owns the slot from here on, and frees it if no session can be opened.
     Lease slot(*this);
     slot.replace();
     return slot;
@@ -128,10 +131,18 @@ class Pool {
     return last;
   }
   void recycle(std::unique_ptr<Session> session) {
-    if (owner_ != ::getpid() || !session->is_reusable()) return close(std::move(session));
+    if (owner_ != ::getpid() || !session->is_reusable()) {
+      close(std::move(session));
+      return;
+    }
+
     session->end_work();
     session->clear_deadline();
-    if (!keeps_idle_) return session->release_to_pool();
+    if (!keeps_idle_) {
+      session->release_to_pool();
+      return;
+    }
+
     const std::lock_guard lock(mutex_);
     idle_.push_back(std::move(session));
   }

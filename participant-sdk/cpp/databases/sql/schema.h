@@ -25,11 +25,10 @@ inline constexpr TableSchema branch_schema{
     .privileges = "select, insert, update, delete",
     .needed_by = "actions (tcc, hooks)",
     .postgres =
-        "create table if not exists vow_branch (xid text collate \"C\" not null, branch text not null, "
-        "nonce bigint not null, kind text not null, action text not null, state text not null, "
-        "payload bytea, created_at bigint not null, deadline bigint not null, "
-        "primary key (xid, branch)); "
-        "create index if not exists vow_branch_state on vow_branch (state, created_at)",
+        "create table if not exists vow_branch (xid text collate \"C\" not null, branch text not null, nonce "
+        "bigint not null, kind text not null, action text not null, state text not null, payload bytea, "
+        "created_at bigint not null, deadline bigint not null, primary key (xid, branch)); create index if "
+        "not exists vow_branch_state on vow_branch (state, created_at)",
     .mysql =
         "CREATE TABLE IF NOT EXISTS vow_branch ("
         "xid CHAR(40) CHARACTER SET ascii COLLATE ascii_bin NOT NULL, "
@@ -41,12 +40,10 @@ inline constexpr TableSchema branch_schema{
         "payload LONGBLOB, created_at BIGINT NOT NULL, deadline BIGINT NOT NULL, "
         "PRIMARY KEY (xid, branch), KEY vow_branch_state (state, created_at)) ENGINE=InnoDB",
     .sqlite =
-        "CREATE TABLE IF NOT EXISTS main.vow_branch(xid TEXT NOT NULL, branch TEXT NOT NULL, "
-        "nonce INTEGER NOT NULL, kind TEXT NOT NULL, action TEXT NOT NULL, state TEXT NOT NULL, "
-        "payload BLOB, created_at INTEGER NOT NULL, deadline INTEGER NOT NULL, "
-        "PRIMARY KEY(xid, branch)); "
-        "CREATE UNIQUE INDEX IF NOT EXISTS main.vow_branch_one_prepared ON vow_branch(state) "
-        "WHERE state = 'prepared' AND kind = 'xa'; "
+        "CREATE TABLE IF NOT EXISTS main.vow_branch(xid TEXT NOT NULL, branch TEXT NOT NULL, nonce INTEGER "
+        "NOT NULL, kind TEXT NOT NULL, action TEXT NOT NULL, state TEXT NOT NULL, payload BLOB, created_at "
+        "INTEGER NOT NULL, deadline INTEGER NOT NULL, PRIMARY KEY(xid, branch)); CREATE UNIQUE INDEX IF NOT "
+        "EXISTS main.vow_branch_one_prepared ON vow_branch(state) WHERE state = 'prepared' AND kind = 'xa'; "
         "CREATE INDEX IF NOT EXISTS main.vow_branch_state ON vow_branch(state, created_at)"};
 
 inline constexpr TableSchema fence_schema{

@@ -38,8 +38,11 @@ void Session::run_write(const std::string& sql) {
 }
 
 void Session::commit(const std::string& sql, bool has_written) {
-  if (has_written) return run_write(sql);
-  run_replicated(sql);
+  if (has_written) {
+    run_write(sql);
+  } else {
+    run_replicated(sql);
+  }
 }
 
 void Session::write(const std::function<void()>& request) {
@@ -50,7 +53,8 @@ void Session::write(const std::function<void()>& request) {
   try {
     request();
   } catch (const std::exception& cause) {
-    gate.fail(std::chrono::steady_clock::now(), describe_error(cause), was_open && has_timed_out());
+    const bool has_just_timed_out = was_open && has_timed_out();
+    gate.fail(std::chrono::steady_clock::now(), describe_error(cause), has_just_timed_out);
     throw;
   }
   gate.succeed(std::chrono::steady_clock::now());

@@ -1,4 +1,5 @@
-// A connection to a database server on which every request has a deadline. Each adapter derives its own session.
+// A connection to a database server on which every request has a deadline. Each adapter derives its own
+// session.
 #pragma once
 
 #include <chrono>
@@ -15,7 +16,8 @@
 
 namespace vow::sql {
 
-// A control session runs phase two and recovery. It never runs the application's work, so Vow owns its settings.
+// A control session runs phase two and recovery. It never runs the application's work, so Vow owns its
+// settings.
 enum class Role : std::uint8_t { work, control };
 
 // Not thread-safe. Statements throw `failure`.
@@ -26,11 +28,13 @@ class Session {
   virtual ~Session() = default;
 
   query_result run(const std::string& sql, std::string* notices = nullptr);
-  // Runs SQL that ends with a prepare or a commit, and returns only if the server has acknowledged it as replicated.
+  // Runs SQL that ends with a prepare or a commit, and returns only if the server has acknowledged it as
+  // replicated.
   virtual query_result run_replicated(const std::string& sql) { return run(sql); }
   // Same as run_replicated(), for new work, which must pass the WriteGate.
   void run_write(const std::string& sql);
-  // Commits a local transaction. Without a write, it does not wait for the standby, so its success must not open the gate.
+  // Commits a local transaction. Without a write, it does not wait for the standby, so its success must not
+  // open the gate.
   void commit(const std::string& sql, bool has_written);
 
   // Replaces the timeout of each request with one deadline, which also covers the application's statements.

@@ -20,9 +20,9 @@ void enable_keepalive(int descriptor) {
     (void)::setsockopt(descriptor, level, option, &value, sizeof(value));
   };
   set(SOL_SOCKET, SO_KEEPALIVE, 1);
-  set(IPPROTO_TCP, TCP_KEEPIDLE, 2);
-  set(IPPROTO_TCP, TCP_KEEPINTVL, 1);
-  set(IPPROTO_TCP, TCP_USER_TIMEOUT, 5'000);
+  set(IPPROTO_TCP, TCP_KEEPIDLE, 2);          // seconds
+  set(IPPROTO_TCP, TCP_KEEPINTVL, 1);         // seconds
+  set(IPPROTO_TCP, TCP_USER_TIMEOUT, 5'000);  // milliseconds
 }
 
 }  // namespace
@@ -71,9 +71,13 @@ void Watchdog::shut_down_outdated() {
 }
 
 std::unique_ptr<connection> Watchdog::connect(const connect_function& connect) {
-  if (const std::lock_guard lock(mutex_); abandoned_.size() >= max_abandoned_attempts)
-    throw std::runtime_error(
-        "too many earlier attempts have not returned; set a timeout in the connect function");
+  {
+    const std::lock_guard lock(mutex_);
+    if (abandoned_.size() >= max_abandoned_attempts) {
+      throw std::runtime_error(
+          "too many earlier attempts have not returned; set a timeout in the connect function");
+    }
+  }
 
   Attempt attempt = std::async(std::launch::async, std::cref(connect));
   if (attempt.wait_for(request_timeout) == std::future_status::ready) return attempt.get();

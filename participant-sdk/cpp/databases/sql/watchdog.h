@@ -1,7 +1,7 @@
 // Bounds every wait for a database server, which may be frozen, unreachable, or waiting for its standby.
 //
-// Drivers block without a timeout, so the watchdog shuts their sockets down. It never cancels a statement, because the
-// server would then stop waiting for its standby.
+// Drivers block without a timeout, so the watchdog shuts their sockets down. It never cancels a statement,
+// because the server would then stop waiting for its standby.
 #pragma once
 
 #include <atomic>
@@ -30,7 +30,8 @@ class Watchdog {
   // The registration of one connection's socket.
   class Socket {
    public:
-    // Enables TCP keepalive, so that a silent host fails even a request without a deadline. Ignores a negative `descriptor`.
+    // Enables TCP keepalive, so that a silent host fails even a request without a deadline. Ignores a
+    // negative `descriptor`.
     Socket(Watchdog& watchdog, int descriptor);
     Socket(const Socket&) = delete;
     ~Socket();
@@ -50,8 +51,8 @@ class Watchdog {
     std::atomic<bool> is_shut_down_{false};
   };
 
-  // Calls `connect` on another thread, and throws if it has not returned within request_timeout. The destructor waits for
-  // such calls, because the function may refer to the application's objects.
+  // Calls `connect` on another thread, and throws if it has not returned within request_timeout. The
+  // destructor waits for such calls, because the function may refer to the application's objects.
   [[nodiscard]] std::unique_ptr<connection> connect(const connect_function& connect);
 
   [[nodiscard]] WriteGate& writes() { return writes_; }

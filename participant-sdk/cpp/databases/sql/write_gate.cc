@@ -22,11 +22,12 @@ void WriteGate::enter(Instant now) {
   std::unique_lock lock(mutex_);
   const auto is_open = [&] { return !outage_ || !outage_->has_timed_out || in_flight_ == 0; };
   // The codes are those of "too many connections", which the gate prevents.
-  if (!changed_.wait_until(lock, now + admission_timeout, is_open))
+  if (!changed_.wait_until(lock, now + admission_timeout, is_open)) {
     throw failure(
         {.sqlstate = "53300",
          .code = 1040,
          .message = "earlier commits have timed out; check the server and its synchronous standby"});
+  }
 
   if (in_flight_ == 0) busy_since_ = now;
   ++in_flight_;
@@ -66,12 +67,16 @@ void WriteGate::add_failure(Instant began_at, Instant now, std::string message) 
 
 std::string WriteGate::error(Instant now) const {
   const std::lock_guard lock(mutex_);
-  if (in_flight_ > 0 && now >= busy_since_ + report_after)
+  if (in_flight_ > 0 && now >= busy_since_ + report_after) {
     return "commits have not returned for 5 s; check the server and its synchronous standby";
+  }
 
-  if (!outage_ || now < outage_->began_at + report_after || now >= active_at_.load() + forget_after)
-    return {};
-  return outage_->has_timed_out || outage_->failures >= min_reported_failures ? outage_->message : "";
+  if (!outage_) return {};
+  const bool has_lasted = now >= outage_->began_at + report_after;
+  const bool is_stale = now >= active_at_.load() + forget_after;
+  const bool is_serious = outage_->has_timed_out || outage_->failures >= min_reported_failures;
+  if (!has_lasted || is_stale || !is_serious) return {};
+  return outage_->message;
 }
 
 }  // namespace vow::sql

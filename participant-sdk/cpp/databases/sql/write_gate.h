@@ -1,7 +1,8 @@
-// Tracks the prepares and local commits of a resource, which are the only sign of a server that reads but cannot commit.
+// Tracks the prepares and local commits of a resource, which are the only sign of a server that reads but
+// cannot commit.
 //
-// A write that has timed out leaves a session on the server that waits for the standby. The gate then admits one write at a
-// time until one succeeds, so that such sessions do not pile up.
+// A write that has timed out leaves a session on the server that waits for the standby. The gate then admits
+// one write at a time until one succeeds, so that such sessions do not pile up.
 #pragma once
 
 #include <atomic>
@@ -21,13 +22,14 @@ using Instant = std::chrono::steady_clock::time_point;
 // Thread-safe.
 class WriteGate {
  public:
-  // Admits a write, whose result must be passed to one of the next two functions. Throws a retryable `failure` if
-  // another write keeps the gate for 2 s.
+  // Admits a write, whose result must be passed to one of the next two functions. Throws a retryable
+  // `failure` if another write keeps the gate for 2 s.
   void enter(Instant now);
   void succeed(Instant now);
   void fail(Instant now, const error_info& cause, bool has_timed_out);
 
-  // Records that work requests a connection. It may never reach its write, if a stuck commit holds a lock that it needs.
+  // Records that work requests a connection. It may never reach its write, if a stuck commit holds a lock
+  // that it needs.
   void note_work(Instant now) { active_at_ = now; }
   void note_connect_failure(Instant now, std::string message);
 

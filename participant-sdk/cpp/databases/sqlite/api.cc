@@ -12,8 +12,13 @@ const functions* api = nullptr;
 void bind_library(const functions& library) {
   // A copy, because the application may unload the library that owns the table.
   static const functions first = library;
-  static const bool is_set = (api = &first, true);
-  if (!is_set || first.open_v2 != library.open_v2) throw failures::two_copies();
+  // The initialization of a static sets `api` exactly once, even if threads race.
+  [[maybe_unused]] static const bool is_set = [] {
+    api = &first;
+    return true;
+  }();
+
+  if (first.open_v2 != library.open_v2) throw failures::two_copies();
 }
 
 EngineError::EngineError(sqlite3* database, int result)
@@ -53,6 +58,8 @@ sqlite3_stmt* Engine::acquire(std::string_view sql) {
 void Engine::release(sqlite3_stmt* stmt) noexcept {
   api->reset(stmt);
   api->clear_bindings(stmt);
+
+  // Put the statement into a free slot of the cache. That leaves `stmt` null, which finalize() ignores.
   try {
     const bool has_capacity = cache_.size() < max_cached;
     const auto it = has_capacity ? cache_.try_emplace(api->sql(stmt)).first : cache_.find(api->sql(stmt));
@@ -108,7 +115,11 @@ Statement& Statement::bind_blob(int index, std::string_view bytes) {
 }
 
 Statement& Statement::bind_all(const Row& values, int first_index) {
-  for (const Value& item : values) bind(first_index++, item);
+  int index = first_index;
+  for (const Value& item : values) {
+    bind(index, item);
+    ++index;
+  }
   return *this;
 }
 
@@ -135,8 +146,9 @@ std::string Statement::blob(int index) const { return bytes(api->column_blob(stm
 
 Row Statement::current_row() const {
   Row cells;
-  for (int i = 0; i < api->column_count(stmt_); ++i)
+  for (int i = 0; i < api->column_count(stmt_); ++i) {
     cells.push_back(Value::from_sqlite(api->column_value(stmt_, i)));
+  }
   return cells;
 }
 
@@ -152,10 +164,12 @@ std::string Statement::bytes(const void* data, int index) const {
 
 sql::query_result query_all(sqlite3* database, const std::string& sql) {
   sql::query_result result;
-  for (Statement stmt(database, sql); stmt.step();) {
+  Statement stmt(database, sql);
+  while (stmt.step()) {
     auto& cells = result.rows.emplace_back();
-    for (int i = 0; i < stmt.columns(); ++i)
+    for (int i = 0; i < stmt.columns(); ++i) {
       cells.push_back(stmt.is_null(i) ? std::nullopt : std::optional(stmt.text(i)));
+    }
   }
   return result;
 }

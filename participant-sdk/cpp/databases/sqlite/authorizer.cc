@@ -34,11 +34,12 @@ std::string write_rejection_reason(const Tables& schema, const std::string& name
   }
   if (is_vow_object(name)) return "it writes to " + name + ", which belongs to Vow";
   if (is_sqlite_object(name)) return "it writes to " + name + ", which belongs to SQLite";
+
   if (schema.is_view(name)) return {};
   const Table* target = schema.find(name);
   if (target == nullptr) return "it writes to " + name + ", whose changes cannot be tracked";
-  return target->rejection_reason.empty() ? std::string()
-                                          : "it writes to " + name + ": " + target->rejection_reason;
+  if (target->rejection_reason.empty()) return {};
+  return "it writes to " + name + ": " + target->rejection_reason;
 }
 
 }  // namespace
@@ -57,8 +58,10 @@ std::string rejection_reason(const Tables& schema, int action, const char* first
     case SQLITE_DELETE:
       return write_rejection_reason(schema, name, db_name);
     case SQLITE_SAVEPOINT:
-      return second != nullptr && is_vow_object(second) ? "savepoint names starting with vow_ are reserved"
-                                                        : std::string();
+      if (second != nullptr && is_vow_object(second)) {
+        return "savepoint names starting with vow_ are reserved";
+      }
+      return {};
     case SQLITE_TRANSACTION:
       return name + " is not allowed: Vow controls the transaction";
     case SQLITE_PRAGMA:

@@ -32,9 +32,9 @@ std::string select_where(std::string_view condition) {
 }  // namespace
 
 bool table_exists(Engine& database) {
-  return query_integer(
-             database,
-             "SELECT count(*) FROM main.sqlite_schema WHERE type = 'table' AND name = 'vow_branch'") > 0;
+  constexpr const char* query =
+      "SELECT count(*) FROM main.sqlite_schema WHERE type = 'table' AND name = 'vow_branch'";
+  return query_integer(database, query) > 0;
 }
 
 void create_table(Engine& database) {
@@ -65,7 +65,10 @@ bool add(Engine& database, const record::row& entry) {
   stmt.bind(1, entry.id.xid).bind(2, entry.id.branch).bind(3, static_cast<std::int64_t>(entry.id.nonce));
   stmt.bind(4, name(entry.kind)).bind(5, entry.action).bind(6, name(entry.state));
   if (!entry.payload.empty()) stmt.bind_blob(7, entry.payload);
-  stmt.bind(8, record::row_deadline_ms(entry.id)).bind(9, std::int64_t{entry.ignore_deadline}).run();
+
+  stmt.bind(8, record::row_deadline_ms(entry.id)).bind(9, std::int64_t{entry.ignore_deadline});
+
+  stmt.run();
   return api->changes(database) > 0;
 }
 

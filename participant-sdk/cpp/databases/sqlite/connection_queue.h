@@ -45,15 +45,20 @@ class ConnectionQueue {
     // Acquires the connection. Returns false on timeout or cancellation.
     [[nodiscard]] bool acquire(Clock::time_point until, const std::stop_token& stop = {}) {
       std::unique_lock lock(queue_.mutex_);
-      if (!is_first_.wait_until(lock, stop, until, [&] { return queue_.tickets_.front() == this; }))
-        return false;
+      const auto is_head = [&] { return queue_.tickets_.front() == this; };
+      if (!is_first_.wait_until(lock, stop, until, is_head)) return false;
+
       while (queue_.is_in_use() || queue_.is_presumed_held()) {
         if (Clock::now() >= until || stop.stop_requested()) return false;
-        const bool was_in_use = queue_.is_in_use();
-        queue_.is_free_.wait_until(lock, stop, was_in_use ? until : std::min(until, queue_.next_poll_), [&] {
-          return was_in_use ? !queue_.is_in_use() : !queue_.is_presumed_held();
-        });
+        if (queue_.is_in_use()) {
+          queue_.is_free_.wait_until(lock, stop, until, [&] { return !queue_.is_in_use(); });
+        } else {
+          // Another process may finish the branch without notice, so wait only until the next poll.
+          const Clock::time_point wake_at = std::min(until, queue_.next_poll_);
+          queue_.is_free_.wait_until(lock, stop, wake_at, [&] { return !queue_.is_presumed_held(); });
+        }
       }
+
       queue_.is_taken_ = true;
       return true;
     }

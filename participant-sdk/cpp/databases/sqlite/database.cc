@@ -57,40 +57,48 @@ Database::~Database() {
 void Database::close() noexcept {
   if (connection_ == nullptr) return;
   engine_.reset();
+
   if (options_.connection && !has_hooks_) {  // the hooks may belong to another resource
     connection_ = nullptr;
     const std::lock_guard lock(registry().mutex);
     if (claimed_) registry().files.erase(identity_);
     return;
   }
+
   api->set_authorizer(connection_, nullptr, nullptr);
   api->preupdate_hook(connection_, nullptr, nullptr);
   if (options_.connection) {
     api->commit_hook(connection_, nullptr, nullptr);
   } else {
-    api->commit_hook(connection_, [](void*) { return 1; }, nullptr);
+    api->commit_hook(connection_, [](void*) { return 1; }, nullptr);  // turns every commit into a rollback
     api->close_v2(connection_);
   }
+
   const std::lock_guard lock(registry().mutex);
-  registry().by_connection.erase(std::exchange(connection_, nullptr));
+  registry().by_connection.erase(connection_);
+  connection_ = nullptr;
   if (claimed_) registry().files.erase(identity_);
 }
 
 void Database::throw_if_unusable(const std::vector<finding>& found) const {
   for (const finding& item : found) {
-    if (item.level != severity::error || (item.code == "VOW-5153" && options_.allow_non_durable)) continue;
+    const bool is_accepted = item.code == "VOW-5153" && options_.allow_non_durable;
+    if (item.level != severity::error || is_accepted) continue;
     throw misuse({item.code, path_ + " is misconfigured: " + item.message, item.remedy, {}});
   }
 }
 
 void Database::open() {
   throw_if_unusable(check_library());
+
   connection_ = options_.connection.get();
-  const int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_FULLMUTEX;
-  const int result =
-      connection_ != nullptr ? SQLITE_OK : api->open_v2(path_.c_str(), &connection_, flags, options_.vfs);
-  if (connection_ == nullptr) throw std::bad_alloc();
-  if (result != SQLITE_OK) throw EngineError(connection_, result);
+  if (connection_ == nullptr) {
+    const int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_FULLMUTEX;
+    const int result = api->open_v2(path_.c_str(), &connection_, flags, options_.vfs);
+    if (connection_ == nullptr) throw std::bad_alloc();
+    if (result != SQLITE_OK) throw EngineError(connection_, result);
+  }
+
   api->busy_timeout(connection_, static_cast<int>(options_.lock_timeout.count()));
   engine_ = std::make_unique<Engine>(connection_);
 }
@@ -120,27 +128,29 @@ void Database::install_hooks() {
     registry().by_connection.emplace(connection_, this);
   }
   api->set_authorizer(connection_, &Database::authorize, this);
-  if (set_hooks() != Hooks{}) throw failures::hook_conflict(path_);
+  const Hooks previous = set_hooks();
+  if (previous != Hooks{}) throw failures::hook_conflict(path_);
 }
 
 void Database::check_hooks(const std::string& xid) {
-  if (set_hooks() != Hooks{this, this}) throw failures::hook_conflict(xid, path_);
+  const Hooks previous = set_hooks();
+  if (previous != Hooks{this, this}) throw failures::hook_conflict(xid, path_);
 }
 
 Database::Hooks Database::set_hooks() {
-  // The hook stays installed: a statement compiled without it could truncate a table unnoticed.
-  void* const previous_preupdate = api->preupdate_hook(
-      connection_,
-      [](void* self, sqlite3* conn, int operation, char const* db_name, char const* name,
-         sqlite3_int64 old_rowid, sqlite3_int64 new_rowid) {
-        auto& db = *static_cast<Database*>(self);
-        if (!db.is_adapter_thread() && db.writes_ != nullptr)
-          db.writes_->record_change(conn, operation, db_name, name, old_rowid, new_rowid);
-      },
-      this);
-  void* const previous_commit = api->commit_hook(
-      connection_, [](void* self) { return static_cast<Database*>(self)->is_adapter_thread() ? 0 : 1; },
-      this);
+  const auto on_preupdate = [](void* self, sqlite3* conn, int operation, char const* db_name,
+                               char const* name, sqlite3_int64 old_rowid, sqlite3_int64 new_rowid) {
+    auto& db = *static_cast<Database*>(self);
+    if (!db.is_adapter_thread() && db.writes_ != nullptr) {
+      db.writes_->record_change(conn, operation, db_name, name, old_rowid, new_rowid);
+    }
+  };
+  // A nonzero result turns the commit into a rollback.
+  const auto on_commit = [](void* self) { return static_cast<Database*>(self)->is_adapter_thread() ? 0 : 1; };
+
+  // The preupdate hook stays installed: a statement compiled without it could truncate a table unnoticed.
+  void* const previous_preupdate = api->preupdate_hook(connection_, on_preupdate, this);
+  void* const previous_commit = api->commit_hook(connection_, on_commit, this);
   return {previous_preupdate, previous_commit};
 }
 
@@ -148,10 +158,13 @@ int Database::authorize(void* self, int action, const char* first, const char* s
                         const char*) noexcept {
   auto& db = *static_cast<Database*>(self);
   if (db.is_adapter_thread()) return SQLITE_OK;
+
   try {
-    db.rejection_reason_ = !db.is_active_
-                               ? "no branch is active on this connection"
-                               : sqlite::rejection_reason(db.tables_, action, first, second, db_name);
+    if (db.is_active_) {
+      db.rejection_reason_ = sqlite::rejection_reason(db.tables_, action, first, second, db_name);
+    } else {
+      db.rejection_reason_ = "no branch is active on this connection";
+    }
     return db.rejection_reason_.empty() ? SQLITE_OK : SQLITE_DENY;
   } catch (...) {
     return SQLITE_DENY;
@@ -171,8 +184,9 @@ Database::Lease::Lease(Database& db, ConnectionQueue::Ticket& ticket, Clock::tim
 
 Database::Lease::Lease(Database& db, Clock::time_point until, const std::string& xid) : db_(db) {
   db.throw_if_forked();
-  if (!db.queue_.acquire_priority(std::min(until, Clock::now() + db.options_.lock_timeout)))
+  if (!db.queue_.acquire_priority(std::min(until, Clock::now() + db.options_.lock_timeout))) {
     throw failures::busy(xid, db.path_, db.queue_.wait_reason());
+  }
 }
 
 void Database::release() {
@@ -193,10 +207,12 @@ std::vector<finding> check_library() {
          std::string("SQLite ") + api->libversion() + " cannot report which rows a statement changes",
          "link SQLite 3.37 or later, compiled with SQLITE_ENABLE_PREUPDATE_HOOK"});
   }
+
   if (api->threadsafe() == 0) {
     findings.push_back({severity::error, "VOW-5150", "SQLite is compiled without SQLITE_THREADSAFE",
                         "link a thread-safe build: phase two runs on the client's threads"});
   }
+
   if (api->libversion_number() < 3'051'003) {
     findings.push_back(
         {severity::warning, "VOW-5160",
@@ -214,16 +230,20 @@ std::vector<finding> check_settings(Engine& conn) {
     findings.push_back({severity::info, "VOW-5152", "the journal is in mode " + mode,
                         "no action is needed: opening the resource switches it to WAL permanently"});
   }
-  if (query_integer(conn, "PRAGMA main.synchronous") < 2) {
+
+  constexpr std::int64_t synchronous_full = 2;
+  if (query_integer(conn, "PRAGMA main.synchronous") < synchronous_full) {
     findings.push_back({severity::error, "VOW-5153",
                         "PRAGMA synchronous is below FULL: a power failure could lose prepared branches",
                         "set it to FULL or EXTRA in on_open, or accept the risk with allow_non_durable"});
   }
+
   const std::string encoding = query_text(conn, "PRAGMA encoding");
   if (encoding != "UTF-8") {
     findings.push_back({severity::error, "VOW-5154", "the text encoding is " + encoding,
                         "copy the data into a database created with PRAGMA encoding = 'UTF-8'"});
   }
+
   if (query_integer(conn, "SELECT count(*) FROM temp.sqlite_schema") > 0) {
     findings.push_back(
         {severity::error, "VOW-5155", "the connection has temporary tables, views or triggers",
@@ -235,10 +255,10 @@ std::vector<finding> check_settings(Engine& conn) {
 bool Database::execute_row_request(const row_request& request) const {
   try {
     Statement stmt(connection_, sql::statement_for(request, dialect, options_.version_column));
-    const bool is_there = stmt.step();
-    const bool changes =
+    const bool has_row = stmt.step();
+    const bool is_write =
         request.operation == row_request::kind::advance || request.operation == row_request::kind::fence;
-    return changes ? api->changes(connection_) > 0 : is_there;
+    return is_write ? api->changes(connection_) > 0 : has_row;
   } catch (const EngineError& cause) {
     if (cause.code != SQLITE_ERROR && cause.code != SQLITE_AUTH) throw;  // not caused by the request
     const bool is_refused = cause.code == SQLITE_AUTH && !rejection_reason_.empty();

@@ -80,6 +80,7 @@ class Database {
     writes_ = writes;
     rejection_reason_.clear();
     xid_ = xid;
+
     const std::lock_guard lock(mutex_);
     if (writes != nullptr) active_xid_ = xid;
   }

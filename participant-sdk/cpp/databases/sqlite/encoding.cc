@@ -6,7 +6,7 @@
 namespace vow::sqlite {
 
 void Encoder::number(std::uint64_t input) {
-  for (int i = 0; i < 8; ++i) text_ += static_cast<char>(input >> 8 * i & 0xff);
+  for (int i = 0; i < 8; ++i) text_ += static_cast<char>((input >> (8 * i)) & 0xff);
 }
 
 void Encoder::string(std::string_view input) {
@@ -35,15 +35,18 @@ std::string encoded(const Row& input) {
 std::uint64_t Decoder::number() {
   const std::string_view bytes = raw(8);
   std::uint64_t result = 0;
-  for (std::size_t i = 0; i < 8; ++i)
-    result |= static_cast<std::uint64_t>(static_cast<unsigned char>(bytes[i])) << 8 * i;
+  for (std::size_t i = 0; i < 8; ++i) {
+    result |= static_cast<std::uint64_t>(static_cast<unsigned char>(bytes[i])) << (8 * i);
+  }
   return result;
 }
 
 Value Decoder::read_value() {
   Value result{.type = raw(1).front()};
-  if (result.type < SQLITE_INTEGER || result.type > SQLITE_NULL)
+  if (result.type < SQLITE_INTEGER || result.type > SQLITE_NULL) {
     throw std::runtime_error("unknown value type");
+  }
+
   if (result.type == SQLITE_INTEGER) result.integer = static_cast<std::int64_t>(number());
   if (result.type == SQLITE_FLOAT) result.real = std::bit_cast<double>(number());
   if (result.type == SQLITE_TEXT || result.type == SQLITE_BLOB) result.bytes = string();

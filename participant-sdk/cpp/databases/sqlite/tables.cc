@@ -9,6 +9,7 @@ namespace vow::sqlite {
 bool is_vow_object(std::string_view name) {
   return name.size() >= 4 && api->strnicmp(name.data(), "vow_", 4) == 0 && name != "vow_fence";
 }
+
 bool is_sqlite_object(std::string_view name) {
   return name.size() >= 7 && api->strnicmp(name.data(), "sqlite_", 7) == 0;
 }
@@ -59,8 +60,11 @@ std::vector<Column> columns_of(Engine& database, const std::string& name) {
   stmt.bind(1, name);
   while (stmt.step()) {
     const auto hidden = stmt.integer(3);  // 2: virtual generated column, 3: stored generated column
-    definitions.push_back(
-        {stmt.text(0), stmt.text(1), static_cast<int>(stmt.integer(2)), hidden == 2, hidden >= 2});
+    definitions.push_back({.name = stmt.text(0),
+                           .type = stmt.text(1),
+                           .key_position = static_cast<int>(stmt.integer(2)),
+                           .is_virtual = hidden == 2,
+                           .is_generated = hidden >= 2});
   }
   return definitions;
 }
@@ -86,23 +90,27 @@ void find_rowid(Table& info, const std::vector<Column>& definitions) {
 // SQLite's preupdate hook returns wrong values for some keys: it wrongly counts virtual columns, and takes a
 // column's affinity from its position in the key instead of in the table. Such tables are rejected.
 void find_primary_key(Table& info, const std::vector<Column>& definitions) {
-  std::map<int, int> by_position;
+  const auto column = [&](int index) -> const Column& {
+    return definitions[static_cast<std::size_t>(index)];
+  };
+
+  std::map<int, int> index_by_position;
   for (int i = 0; i < static_cast<int>(definitions.size()); ++i) {
-    if (definitions[static_cast<std::size_t>(i)].key_position > 0)
-      by_position[definitions[static_cast<std::size_t>(i)].key_position] = i;
+    if (column(i).key_position > 0) index_by_position[column(i).key_position] = i;
   }
-  bool virtual_before = false;
-  int last = -1;
-  for (const auto& [position, number] : by_position) {
-    info.key.push_back(definitions[static_cast<std::size_t>(number)].name);
-    info.key_columns.push_back(number);
-    last = std::max(last, number);
-    const bool is_misread =
-        position - 1 != number && has_real_affinity(definitions[static_cast<std::size_t>(position - 1)]);
+
+  int last_key_index = -1;
+  for (const auto& [position, index] : index_by_position) {
+    info.key.push_back(column(index).name);
+    info.key_columns.push_back(index);
+    last_key_index = std::max(last_key_index, index);
+    const bool is_misread = position - 1 != index && has_real_affinity(column(position - 1));
     if (is_misread) info.rejection_reason = "its primary key comes after a REAL column";
   }
-  for (int i = 0; i < last; ++i) virtual_before |= definitions[static_cast<std::size_t>(i)].is_virtual;
-  if (virtual_before) info.rejection_reason = "its primary key comes after a generated column";
+
+  bool follows_virtual_column = false;
+  for (int i = 0; i < last_key_index; ++i) follows_virtual_column |= column(i).is_virtual;
+  if (follows_virtual_column) info.rejection_reason = "its primary key comes after a generated column";
 }
 
 bool declares_foreign_keys(Engine& database, const std::string& name) {
@@ -128,12 +136,14 @@ Table describe(Engine& database, std::string name, std::string sql, bool without
              .rejection_reason = {}};
   info.has_foreign_keys = declares_foreign_keys(database, info.name);
   info.guards = count_guards(database, info.name);
+
   const std::vector<Column> definitions = columns_of(database, info.name);
   if (without_rowid) {
     find_primary_key(info, definitions);
   } else {
     find_rowid(info, definitions);
   }
+
   for (const Column& item : definitions) {
     const bool in_key = without_rowid && item.key_position > 0;
     if (!item.is_generated && !in_key) info.columns.push_back(item.name);
@@ -146,17 +156,22 @@ Table describe(Engine& database, std::string name, std::string sql, bool without
 void Tables::refresh(Engine& database) {
   const std::int64_t version = query_integer(database, "PRAGMA main.schema_version");
   if (version == schema_version_) return;
+
   by_name_.clear();
   views_.clear();
   has_rules_ =
       query_integer(database,
                     "SELECT count(*) FROM main.sqlite_schema WHERE type = 'trigger' AND name NOT LIKE "
                     "'vow\\_%' ESCAPE '\\' OR type = 'table' AND upper(sql) LIKE '%CHECK%'") > 0;
+
   Statement stmt(database,
                  "SELECT l.name, l.type, l.wr, coalesce(s.sql, '') FROM pragma_table_list l "
                  "LEFT JOIN main.sqlite_schema s ON s.name = l.name AND s.type IN ('table', 'view') "
                  "WHERE l.schema = 'main'");
-  while (stmt.step()) add(database, stmt.text(0), stmt.text(1), stmt.text(3), stmt.integer(2) != 0);
+  while (stmt.step()) {
+    const bool without_rowid = stmt.integer(2) != 0;
+    add(database, /*name=*/stmt.text(0), /*type=*/stmt.text(1), /*sql=*/stmt.text(3), without_rowid);
+  }
   schema_version_ = version;
 }
 

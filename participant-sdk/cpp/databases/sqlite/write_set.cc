@@ -13,6 +13,7 @@ using ReadFunction = int (*)(sqlite3*, int, sqlite3_value**);
 
 std::string key(sqlite3* database, const Table& target, sqlite3_int64 rowid, ReadFunction read) {
   if (target.has_rowid()) return encoded({Value{.type = SQLITE_INTEGER, .integer = rowid}});
+
   Row values;
   for (const int column : target.key_columns) {
     sqlite3_value* cell = nullptr;
@@ -31,6 +32,7 @@ void WriteSet::record_change(sqlite3* database, int operation, const char* db_na
     if (std::string_view(db_name) != "main" || is_vow_object(name) || is_sqlite_object(name)) return;
     const Table* target = tables_.find(name);
     if (target == nullptr) throw std::runtime_error("the table " + std::string(name) + " is unknown");
+
     std::set<std::string>& table_keys = keys_[name];
     if (operation != SQLITE_INSERT) {
       table_keys.insert(key(database, *target, old_rowid, api->preupdate_old));

@@ -20,6 +20,7 @@ WriteTransaction::WriteTransaction(Database& db, Clock::time_point until, const 
     : db_(db) {
   until = std::min(until, Clock::now() + db.config().lock_timeout);
   ConnectionQueue::Ticket place(db.queue());
+
   for (;;) {
     lease_ = std::make_unique<Database::Lease>(db, place, until, xid, stop);
     std::string holder;
@@ -35,10 +36,12 @@ WriteTransaction::WriteTransaction(Database& db, Clock::time_point until, const 
       rollback();
       throw;
     }
+
     db.queue().set_holder(holder);
     if (holder.empty()) break;
     rollback();  // phase two of that branch needs the connection
   }
+
   db.begin_work(xid, writes);
 }
 
@@ -53,11 +56,14 @@ std::string WriteTransaction::try_begin(Clock::time_point until, const HolderChe
   const int result = begin.try_run();
   api->busy_timeout(connection(), static_cast<int>(db_.config().lock_timeout.count()));
   if (result != SQLITE_DONE) throw EngineError(connection(), result);
+
+  // The table is committed by itself, because the work may be rolled back.
   if (db_.wants_fence_table) {
     execute(connection(), std::string(sql::fence_schema.sqlite) + "; COMMIT");
     db_.wants_fence_table = false;
     return try_begin(until, check_holder);
   }
+
   db_.schema().refresh(cached());  // before the callback can create vow_branch
   return check_holder(cached());
 }
@@ -67,6 +73,7 @@ void WriteTransaction::finish_work(const std::string& xid) const {
   reset_statements(connection());
   db_.check_hooks(xid);
   if (api->get_autocommit(connection()) != 0) throw failures::rolled_back_by_sqlite(xid, db_.path());
+
   int violations = 0;
   int highest = 0;
   api->db_status(connection(), SQLITE_DBSTATUS_DEFERRED_FKS, &violations, &highest, 0);
@@ -83,7 +90,11 @@ std::optional<std::string> WriteTransaction::commit() const {
 
 void WriteTransaction::rollback() noexcept {
   if (!lease_) return;
-  if (!db_.is_owner_process()) return (void)lease_.release();
+  if (!db_.is_owner_process()) {
+    (void)lease_.release();  // A forked child leaks the lease, and leaves its parent's transaction alone.
+    return;
+  }
+
   db_.as_adapter([&] {
     reset_statements(connection());
     if (api->get_autocommit(connection()) == 0) {

@@ -23,8 +23,9 @@ class RecordRows final : public record::rows {
   }
   std::optional<record::row> find(const preparation& id) override {
     auto found = db_.as_adapter([&] { return records::find(conn_, id); });
-    if (found && would_run_callback(*found))
+    if (found && would_run_callback(*found)) {
       throw failures::busy(id, db_.path(), "it is held by a branch of the same transaction");
+    }
     return found;
   }
   void update(const preparation& id, record::state new_state, std::string_view payload) override {
@@ -83,6 +84,7 @@ void RecordStore::transact(const preparation& id, const transaction& work) {
   // A saga step runs after its transaction has committed, so it can wait for that branch too.
   const bool is_step = id.is_saga_step();
   if (!is_step && db_.has_branch_of(id.xid)) throw failures::blocked_by_own_branch(id, db_.path());
+
   try {
     bool is_held = false;
     const auto find_holder = [&](Engine& conn) -> std::string {
@@ -91,9 +93,11 @@ void RecordStore::transact(const preparation& id, const transaction& work) {
       is_held = !is_step && holder && holder->id.xid == id.xid;
       return !holder || is_held ? std::string() : records::describe_holder(holder->id);
     };
+
     const WriteTransaction txn(db_, Database::Clock::time_point::max(), id.xid, find_holder, nullptr);
     RecordRows table(db_, txn.cached(), is_held);
     run(db_, work, txn.connection(), table, id);
+
     db_.as_adapter([&] {
       txn.finish_work(id.xid);
       if (const auto commit_error = txn.commit()) throw failures::local_commit_in_doubt(id, *commit_error);

@@ -18,17 +18,20 @@ void check_tables(Engine& conn, std::vector<finding>& findings) {
   Tables schema;
   schema.refresh(conn);
   const bool held = records::table_exists(conn) && records::holder(conn).has_value();
+
   for (const auto& [name, target] : schema.all()) {
     if (!target.rejection_reason.empty()) {
       findings.push_back({severity::warning, "VOW-5159",
                           "branches may not write to " + name + ": " + target.rejection_reason,
                           "write to it outside Vow transactions, or change the table"});
     }
+
     if (!target.has_rowid()) {
       findings.push_back({severity::info, "VOW-5159",
                           name + " is WITHOUT ROWID: its rows are tracked by primary key",
                           "no action is needed"});
     }
+
     if (held && target.can_have_triggers() && target.guards != guards::per_table) {
       findings.push_back(
           {severity::warning, "VOW-5162",
@@ -68,20 +71,24 @@ std::vector<finding> check(sqlite3* connection, const std::string& version_colum
   std::vector<finding> findings = check_library();
   check_file(conn, findings);
   for (finding& item : check_settings(conn)) findings.push_back(std::move(item));
+
+  // The check of the application's tables reads vow_branch.
   const std::size_t before = findings.size();
   check_own_table(conn, sql::branch_schema, findings);
   const bool has_wrong_schema = findings.size() > before && findings.back().level == severity::error;
   if (!has_wrong_schema) check_tables(conn, findings);
   check_own_table(conn, sql::fence_schema, findings);
   check_own_table(conn, sql::expiry_schema, findings);
+
   const std::string tables =
-      "SELECT t.name, EXISTS (SELECT 1 FROM pragma_table_xinfo(t.name, 'main') WHERE name = {} COLLATE "
-      "NOCASE) FROM pragma_table_list t "
+      "SELECT t.name, EXISTS (SELECT 1 FROM pragma_table_xinfo(t.name, 'main') "
+      "WHERE name = {} COLLATE NOCASE) FROM pragma_table_list t "
       "WHERE schema = 'main' AND type = 'table' AND t.name NOT GLOB 'vow_*' AND t.name NOT GLOB 'sqlite_*'";
   sdk::check_versions(query_all(conn, sql::substitute(tables, dialect.literal(version_column))),
                       version_column, findings);
   return findings;
 }
+
 std::vector<finding> check(Database& db) {
   const Database::Lease lease(db, Database::Clock::time_point::max(), {});
   return db.as_adapter([&] { return check(lease.connection(), db.config().version_column); });

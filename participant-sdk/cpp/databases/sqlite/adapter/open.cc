@@ -59,9 +59,10 @@ void throw_error(const sqlite3* conn, int result, const std::string& message,
   const sqlite::Database* const db = sqlite::Database::find(conn);
   const std::string& path = db == nullptr ? absolute_path : db->path();
   const std::string xid = db == nullptr ? std::string() : db->xid();
-  if (db != nullptr && result == SQLITE_AUTH)
+  if (db != nullptr && result == SQLITE_AUTH) {
     throw failures::not_permitted(xid, path,
                                   db->rejection_reason().empty() ? message : db->rejection_reason());
+  }
   throw failures::statement_failed(xid, path, message);
 }
 

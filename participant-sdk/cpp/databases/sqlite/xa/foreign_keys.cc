@@ -27,6 +27,7 @@ std::vector<Reference> references_of(Engine& database, const std::string& child)
     ref.parent = stmt.text(1);
     ref.columns.emplace_back(stmt.text(2), stmt.text(3));
   }
+
   std::vector<Reference> result;
   for (auto& [number, ref] : by_number) result.push_back(std::move(ref));
   return result;
@@ -41,9 +42,12 @@ std::string query(const Table& child, const Reference& ref) {
     matches +=
         (matches.empty() ? "p." : " AND p.") + sql_quote(parent_column) + " = c." + sql_quote(child_column);
   }
+
   std::string key;
-  for (const std::string& item : child.key)
+  for (const std::string& item : child.key) {
     key += (key.empty() ? "c." : " AND c.") + sql_quote(item) + " = ?";
+  }
+
   return "SELECT count(*) FROM main." + sql_quote(child.name) + " c WHERE " + key + not_null +
          " AND NOT EXISTS (SELECT 1 FROM main." + sql_quote(ref.parent) + " p WHERE " + matches + ")";
 }
@@ -52,15 +56,17 @@ std::string query(const Table& child, const Reference& ref) {
 
 std::uint64_t dangling_references(Engine& database, const Table& child, const std::vector<Row>& rows) {
   if (!child.has_foreign_keys) return 0;
+
   std::uint64_t count = 0;
   for (const Reference& item : references_of(database, child.name)) {
-    const bool has_parent = query_integer(database,
-                                          "SELECT count(*) FROM main.sqlite_schema WHERE type = 'table' "
-                                          "AND name = " +
-                                              sql_quote(item.parent, '\'') + " COLLATE NOCASE") > 0;
+    const std::string parent_query =
+        "SELECT count(*) FROM main.sqlite_schema WHERE type = 'table' AND name = " +
+        sql_quote(item.parent, '\'') + " COLLATE NOCASE";
+    const bool has_parent = query_integer(database, parent_query) > 0;
     const bool is_complete = std::all_of(item.columns.begin(), item.columns.end(),
                                          [](const auto& names) { return !names.second.empty(); });
     if (!has_parent || !is_complete) continue;
+
     Statement stmt(database, query(child, item));
     for (const Row& entry : rows) {
       stmt.bind_all({entry.begin(), entry.begin() + static_cast<std::ptrdiff_t>(child.key.size())});

@@ -19,6 +19,7 @@ constexpr std::string_view message =
 
 // Triggers are named by number rather than by table, because they follow a table that is renamed.
 void create_triggers(Engine& database, const Table& target) {
+  // Drop the remains of an incomplete set.
   Statement stmt(database,
                  "SELECT name FROM main.sqlite_schema WHERE type = 'trigger' AND tbl_name = ?1 AND name LIKE "
                  "'vow\\_guard\\_%' ESCAPE '\\'");
@@ -27,10 +28,12 @@ void create_triggers(Engine& database, const Table& target) {
   while (stmt.step()) old.push_back(stmt.text(0));
   stmt.reset();
   for (const std::string& name : old) execute(database, "DROP TRIGGER main." + sql_quote(name));
+
   const std::int64_t number =
       query_integer(database,
                     "SELECT coalesce(max(CAST(substr(name, 11) AS INTEGER)), 0) + 1 FROM main.sqlite_schema "
                     "WHERE type = 'trigger' AND name LIKE 'vow\\_guard\\_%' ESCAPE '\\'");
+
   for (const std::string_view event : events) {
     execute(database, "CREATE TRIGGER main.vow_guard_" + std::to_string(number) + "_" + std::string(event) +
                           " BEFORE " + std::string(event) + " ON " + sql_quote(target.name) + " WHEN " +

@@ -51,6 +51,7 @@ void apply_branch(Database& db, Engine& conn, const record::row& entry) {
   const RowImages images = RowImages::decode(entry.payload);
   const std::string changed = keeping::describe_changes(conn, db.schema(), images);
   if (!changed.empty()) throw failures::changed_after_prepare(entry.id, db.path(), changed);
+
   try {
     keeping::apply(conn, db.schema(), images);
   } catch (const EngineError& cause) {
@@ -58,12 +59,14 @@ void apply_branch(Database& db, Engine& conn, const record::row& entry) {
     throw failures::changed_after_prepare(entry.id, db.path(),
                                           fmt::format("rows or indexes ({})", cause.what()));
   }
+
   std::uint64_t dangling = 0;
   for (const RowImages::TableImages& item : images.tables) {
     dangling += dangling_references(conn, *db.schema().find(item.name), item.rows);
   }
-  if (dangling > images.dangling)
+  if (dangling > images.dangling) {
     throw failures::changed_after_prepare(entry.id, db.path(), "referenced parent rows");
+  }
 }
 
 void run_phase_two(Database& db, const preparation& id, const std::function<void(Engine& conn)>& work) {
@@ -77,11 +80,14 @@ bool try_commit(Database& db, Engine& conn, const preparation& id, bool rules_ar
   Transaction txn(conn);
   const auto found = records::table_exists(conn) ? records::find(conn, id) : std::nullopt;
   if (!found) throw failures::branch_missing(id, db.path());
-  if (found->id != id || found->state == record::state::cancelled)
+  if (found->id != id || found->state == record::state::cancelled) {
     throw failures::cannot_commit(id, db.path(), found->id.name(), record::name(found->state));
+  }
   if (found->state == record::state::committed) return true;
+
   db.schema().refresh(conn);
   if (db.schema().has_rules() && !rules_are_disabled) return false;
+
   records::update(conn, id, record::state::committed);
   apply_branch(db, conn, *found);
   txn.commit();
@@ -114,9 +120,10 @@ void between_branches(Database& db, const std::string& problem, const std::strin
 void commit_prepared(Database& db, const preparation& id) {
   run_phase_two(db, id, [&](Engine& conn) {
     const bool had_no_rules = !db.schema().has_rules();  // as of the last refresh
-    if (had_no_rules && try_commit(db, conn, id, false)) return;
-    const RulesDisabled quiet(conn, db.foreign_keys());
-    (void)try_commit(db, conn, id, true);
+    if (had_no_rules && try_commit(db, conn, id, /*rules_are_disabled=*/false)) return;
+
+    const RulesDisabled disabled(conn, db.foreign_keys());
+    (void)try_commit(db, conn, id, /*rules_are_disabled=*/true);
   });
 }
 
@@ -127,11 +134,12 @@ void rollback_prepared(Database& db, const preparation& id) {
     const auto found = records::find(conn, id);
     if (found && (found->id != id || found->state == record::state::cancelled)) return;
     if (found && found->state == record::state::committed) throw failures::cannot_roll_back(id);
+
     if (found) {
       records::update(conn, id, record::state::cancelled);
     } else {
-      (void)records::add(
-          conn, {id, record::kind::xa, {}, record::state::cancelled, {}});  // a no-op after the deadline
+      // The row blocks work that arrives late. After the deadline, none is needed or added.
+      (void)records::add(conn, {id, record::kind::xa, {}, record::state::cancelled, {}});
     }
     txn.commit();
   });
@@ -142,7 +150,7 @@ std::vector<vow::database::prepared_branch> list_prepared(Database& db) {
   between_branches(db, "cannot list prepared branches", {}, [&](Engine& conn) {
     if (!records::table_exists(conn)) return;
     const auto run = [&](const std::string& sql) { return query_all(conn, sql); };
-    for (const auto& item : sql::list_records(run, dialect, "kind = 'xa'", false, 1))
+    for (const auto& item : sql::list_records(run, dialect, "kind = 'xa'", /*finished=*/false, /*limit=*/1))
       branches.push_back({item.id, item.age});
   });
   return branches;
@@ -153,6 +161,7 @@ bool run_with_file_lock(const Database& db, const std::function<void()>& task) {
   const int file = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
   if (file == -1) throw failures::no_lock_file(path);
   const sdk::ScopeExit closing([&] { ::close(file); });
+
   if (::flock(file, LOCK_EX | LOCK_NB) != 0) return false;
   task();
   return true;

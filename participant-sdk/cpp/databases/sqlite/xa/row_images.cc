@@ -14,6 +14,7 @@ std::string RowImages::encode() const {
   out.number(version);
   out.number(before_digest);
   out.number(dangling);
+
   out.number(tables.size());
   for (const TableImages& item : tables) {
     out.string(item.name);
@@ -23,6 +24,7 @@ std::string RowImages::encode() const {
     out.number(item.rows.size());
     for (const Row& image : item.rows) out.add(image);
   }
+
   out.number(sequences.size());
   for (const Sequence& item : sequences) {
     out.number(static_cast<std::uint64_t>(item.rowid));
@@ -35,9 +37,11 @@ std::string RowImages::encode() const {
 RowImages RowImages::decode(std::string_view payload) {
   Decoder input(payload);
   if (input.number() != version) throw std::runtime_error("it was written by a newer version of Vow");
+
   RowImages images;
   images.before_digest = input.number();
   images.dangling = input.number();
+
   for (auto remaining = input.number(); remaining > 0; --remaining) {
     TableImages& item = images.tables.emplace_back();
     item.name = input.string();
@@ -45,12 +49,14 @@ RowImages RowImages::decode(std::string_view payload) {
     for (auto keys = input.number(); keys > 0; --keys) item.keys.push_back(input.string());
     for (auto rows = input.number(); rows > 0; --rows) item.rows.push_back(input.read_row());
   }
+
   for (auto remaining = input.number(); remaining > 0; --remaining) {
     Sequence& item = images.sequences.emplace_back();
     item.rowid = static_cast<std::int64_t>(input.number());
     item.name = input.string();
     item.last = input.read_value();
   }
+
   if (!input.at_end()) throw std::runtime_error("the payload has trailing bytes");
   return images;
 }
@@ -68,7 +74,8 @@ std::vector<Row> rows_of(Engine& database, const Table& target, const Keys& keys
     while (stmt.step()) {
       Row cells = stmt.current_row();
       const Row key_cells(cells.begin(), cells.begin() + static_cast<std::ptrdiff_t>(target.key.size()));
-      if (seen.insert(encoded(key_cells)).second) found.push_back(std::move(cells));
+      const bool is_new = seen.insert(encoded(key_cells)).second;
+      if (is_new) found.push_back(std::move(cells));
     }
     stmt.reset();
   }
@@ -83,8 +90,9 @@ std::uint64_t digest(Engine& database, const Tables& schema,
     hash = sql::fnv1a(item.name, hash);
     const Table* found = schema.find(item.name);
     if (found == nullptr) continue;
-    for (const Row& before_image : rows_of(database, *found, item.keys))
+    for (const Row& before_image : rows_of(database, *found, item.keys)) {
       hash = sql::fnv1a(encoded(before_image), hash);
+    }
   }
   return hash;
 }
@@ -95,6 +103,7 @@ Sequences sequences_of(Engine& database) {
   const bool has_any =
       query_integer(database, "SELECT count(*) FROM main.sqlite_schema WHERE name = 'sqlite_sequence'") > 0;
   if (!has_any) return result;
+
   Statement stmt(database, "SELECT rowid, name, seq FROM main.sqlite_sequence");
   while (stmt.step()) {
     const Row cells = stmt.current_row();
@@ -126,6 +135,7 @@ RowImages capture(Engine& database, const Tables& schema, const WriteSet::Keys& 
         {name, target->sql, {table_keys.begin(), table_keys.end()}, rows_of(database, *target, table_keys)});
     images.dangling += dangling_references(database, *target, images.tables.back().rows);
   }
+
   for (const auto& [name, entry] : sequences_of(database)) images.sequences.push_back(entry);
   return images;
 }
@@ -151,6 +161,8 @@ std::string describe_changes(Engine& database, const Tables& schema, const RowIm
 void apply(Engine& database, const Tables& schema, const RowImages& images) {
   Sequences last = sequences_of(database);
   for (const RowImages::Sequence& item : images.sequences) last[item.name] = item;
+
+  // Delete all old rows before any insert, which could otherwise violate a unique index.
   for (const RowImages::TableImages& item : images.tables) {
     Statement erase(database, schema.find(item.name)->erase());
     for (const std::string& key : item.keys) erase.bind_all(decoded_row(key)).run();
@@ -159,6 +171,7 @@ void apply(Engine& database, const Tables& schema, const RowImages& images) {
     Statement insert(database, schema.find(item.name)->insert());
     for (const Row& entry : item.rows) insert.bind_all(entry).run();
   }
+
   if (!(sequences_of(database) == last)) set_sequences(database, last);
 }
 

@@ -31,6 +31,7 @@ std::string XaBranch::try_start(Engine& conn) const {
     if (found->id.xid == id_.xid) throw sdk::self_deadlock(id_.xid, db_.path());
     return records::describe_holder(found->id);
   }
+
   Statement(conn, "SAVEPOINT vow_work").run();
   return {};
 }
@@ -38,8 +39,9 @@ std::string XaBranch::try_start(Engine& conn) const {
 // Ensures that the work runs only once, even if the request is duplicated.
 void XaBranch::check_record(Engine& conn) const {
   const auto found = records::find(conn, id_);
-  if (found && found->state == record::state::prepared)
+  if (found && found->state == record::state::prepared) {
     throw already_prepared(failures::duplicate_prepared(found->id, db_.path()).info(), found->id);
+  }
   if (found && found->state == record::state::cancelled) throw failures::cancelled_before(id_, db_.path());
   if (found) throw failures::committed_before(id_);
   if (records::is_past_deadline(conn, id_.xid)) throw failures::begun_too_late(id_, "begin");
@@ -72,25 +74,37 @@ void XaBranch::commit_one_phase(const preparation& record_id) {
 void XaBranch::commit_locally(Engine& conn, const preparation& record_id) {
   transaction_->finish_work(id_.xid);
   if (writes_.recorded_keys().empty()) return;
-  if (!records::add(conn, {record_id, record::kind::one_phase, {}, record::state::committed, {}}))
-    throw failures::committed_too_late(record_id, "be committed");
-  if (const auto commit_error = transaction_->commit())
-    throw failures::one_phase_in_doubt(record_id, *commit_error);
+
+  const bool is_added =
+      records::add(conn, {record_id, record::kind::one_phase, {}, record::state::committed, {}});
+  if (!is_added) throw failures::committed_too_late(record_id, "be committed");
+  const auto commit_error = transaction_->commit();
+  if (commit_error) throw failures::one_phase_in_doubt(record_id, *commit_error);
 }
 
 // A branch that modified nothing votes read-only, after which other transactions may overwrite the rows that
 // it read. If it requested a lock, it is prepared like any other branch and holds the database.
 prepare_result XaBranch::store_images(Engine& conn) {
   transaction_->finish_work(id_.xid);
+
+  // Capture the rows as the work has left them, then roll the work back.
   RowImages images = keeping::capture(conn, db_.schema(), writes_.recorded_keys());
   Statement(conn, "ROLLBACK TO vow_work").run();
   Statement(conn, "RELEASE vow_work").run();
   keeping::record_before_state(conn, db_.schema(), images);
   if (!holds_locks_ && images.tables.empty() && images.sequences.empty()) return prepare_result::read_only;
-  if (!records::add(conn, {id_, record::kind::xa, {}, record::state::prepared, images.encode(), true}))
-    throw std::runtime_error("cannot insert the branch into vow_branch");
+
+  // The commit of the row and the guard triggers makes the branch prepared.
+  const record::row prepared{.id = id_,
+                             .kind = record::kind::xa,
+                             .action = {},
+                             .state = record::state::prepared,
+                             .payload = images.encode(),
+                             .ignore_deadline = true};
+  if (!records::add(conn, prepared)) throw std::runtime_error("cannot insert the branch into vow_branch");
   guards::create_missing(conn, db_.schema());
   Statement(conn, "COMMIT").run();
+
   db_.queue().set_holder(records::describe_holder(id_));
   return prepare_result::prepared;
 }
