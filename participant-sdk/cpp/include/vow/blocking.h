@@ -1,6 +1,7 @@
 /// @file
-/// Compile-time checks that a body or callback is not a coroutine. Vow treats a function's return as the end of its work,
-/// so it would commit before a coroutine has run. From a coroutine, pass an ordinary function to client::run_async().
+/// Compile-time checks that a body or callback is not a coroutine. Vow treats a function's return as the end
+/// of its work, so it would commit before a coroutine has run. From a coroutine, pass an ordinary function to
+/// client::run_async().
 #pragma once
 
 #include <concepts>
@@ -22,7 +23,8 @@ template <class Result>
 concept awaitable_result = requires(Result result) { result.await_ready(); } ||
                            requires(Result result) { std::move(result).operator co_await(); };
 
-/// A callable that has finished its work when it returns: it is not a coroutine, and returns nothing to await.
+/// A callable that has finished its work when it returns: it is not a coroutine, and returns nothing to
+/// await.
 template <class Function, class... Args>
 concept blocking =
     std::invocable<Function&, Args...> &&

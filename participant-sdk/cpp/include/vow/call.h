@@ -6,7 +6,8 @@
 /// vow-branches  in the response: the branches that the service prepared
 /// @endverbatim
 ///
-/// A transaction that a Seata client began is propagated in Seata's request header `TX_XID` (docs/services.md).
+/// A transaction that a Seata client began is propagated in Seata's request header `TX_XID`
+/// (docs/services.md).
 #pragma once
 
 #include <cstdint>
@@ -44,7 +45,8 @@ class VOW_EXPORT call {
   /// Returns the headers to send with the request.
   [[nodiscard]] vow::headers headers() const { return headers_; }
   /// Completes the call with the headers of a successful response. Header names are case-insensitive. Throws
-  /// if the `vow-branches` header is missing or malformed, except in a Seata transaction, which needs no header.
+  /// if the `vow-branches` header is missing or malformed, except in a Seata transaction, which needs no
+  /// header.
   void complete(const vow::headers& response_headers);
 
  private:

@@ -48,22 +48,25 @@ class Probe;
 
 /// Options for connecting to the coordinator and for the client's background work.
 struct VOW_EXPORT client_options {
-  /// Addresses ("host:port") of cluster members. The client discovers the leader through any of them. For several
-  /// clusters (docs/scaling-out.md), each element names one: `{"a=a0:7400,a1:7400", "b=b0:7400,b1:7400"}`.
+  /// Addresses ("host:port") of cluster members. The client discovers the leader through any of them. For
+  /// several clusters (docs/scaling-out.md), each element names one:
+  /// `{"a=a0:7400,a1:7400", "b=b0:7400,b1:7400"}`.
   ///
   /// If this is empty, the environment configures the connection. The client then uses VOW_ENDPOINTS
-  /// ("a,b:7400,vow://c:7400", or "a=a0,a1;b=b0,b1" for several clusters; by default 127.0.0.1:7400), and takes the options
-  /// that are unset from VOW_CLUSTER_ID, VOW_PROCESS, VOW_CA_FILE, VOW_CERT_FILE, VOW_KEY_FILE and VOW_TOKEN.
+  /// ("a,b:7400,vow://c:7400", or "a=a0,a1;b=b0,b1" for several clusters; by default 127.0.0.1:7400), and
+  /// takes the options that are unset from VOW_CLUSTER_ID, VOW_PROCESS, VOW_CA_FILE, VOW_CERT_FILE,
+  /// VOW_KEY_FILE and VOW_TOKEN.
   std::vector<std::string> endpoints{};
-  /// The only cluster that the client uses, as shown by `vow cluster members`. With 0, the client pins the cluster of
-  /// its first session. With several clusters, this is required, and is the id of their home.
+  /// The only cluster that the client uses, as shown by `vow cluster members`. With 0, the client pins the
+  /// cluster of its first session. With several clusters, this is required, and is the id of their home.
   std::uint32_t cluster_id = 0;
   /// The process name shown by `vow participants`. Defaults to the program name, process id and host.
   std::string process{};
-  /// The number of threads per resource and cluster that execute the coordinator's commands. Phase two of prepared
-  /// branches uses more if the resource has more connections for it.
+  /// The number of threads per resource and cluster that execute the coordinator's commands. Phase two of
+  /// prepared branches uses more if the resource has more connections for it.
   std::uint32_t workers = 4;
-  /// The maximum number of saga functions (see client::define_saga()) that run concurrently, each on its own thread.
+  /// The maximum number of saga functions (see client::define_saga()) that run concurrently, each on its own
+  /// thread.
   std::uint32_t saga_workers = 256;
   /// The timeout for one request to the coordinator, after which it is retried, possibly on another member.
   std::chrono::milliseconds call_timeout{2'000};
@@ -74,8 +77,8 @@ struct VOW_EXPORT client_options {
   /// The TTL of the lease for named locks, from 100 ms to 10 minutes. The process loses its locks if it
   /// cannot reach the cluster for this long. If it dies, its locks are released after 1.1 times the TTL.
   std::chrono::milliseconds lease_ttl{10'000};
-  /// A PEM file with the authorities that issued the nodes' certificates; the default is those of the system. Any of the
-  /// next four options enables TLS. The client reads the files again whenever it connects.
+  /// A PEM file with the authorities that issued the nodes' certificates; the default is those of the system.
+  /// Any of the next four options enables TLS. The client reads the files again whenever it connects.
   std::string ca_file{};
   /// PEM files with this process's client certificate and its key.
   std::string cert_file{};
@@ -109,14 +112,16 @@ struct run_options {
   /// round trip, and all those calls must be routed to this process. If false, two calls that modify the same
   /// rows deadlock (VOW-5060).
   bool share = false;
-  /// Up to 15 labels such as `{{"order", "4711"}}`, by which operators find the transaction. They are sent with its commit
-  /// or rollback request, so a transaction that commits on a single database without the coordinator has none.
+  /// Up to 15 labels such as `{{"order", "4711"}}`, by which operators find the transaction. They are sent
+  /// with its commit or rollback request, so a transaction that commits on a single database without the
+  /// coordinator has none.
   std::map<std::string, std::string> labels{};
-  /// The W3C trace context to continue, for example from a message. The tracer's current span is the parent instead if
-  /// it belongs to the same trace, or if this is empty or malformed. serve() uses the request's header.
+  /// The W3C trace context to continue, for example from a message. The tracer's current span is the parent
+  /// instead if it belongs to the same trace, or if this is empty or malformed. serve() uses the request's
+  /// header.
   std::string traceparent{};
-  /// With several clusters, transactions with the same key prefer the same cluster; without a key, the clusters take
-  /// turns. The key never guarantees uniqueness or ordering.
+  /// With several clusters, transactions with the same key prefer the same cluster; without a key, the
+  /// clusters take turns. The key never guarantees uniqueness or ordering.
   std::string routing_key{};
   /// With several clusters, runs the transaction on the home cluster, as tx::lock() requires.
   bool home = false;
@@ -146,8 +151,8 @@ class result {
   std::variant<value_type, vow::error> storage_;
 };
 
-/// A connection to one or more clusters. Thread-safe. The client runs background threads, so a child process must create
-/// its own after fork().
+/// A connection to one or more clusters. Thread-safe. The client runs background threads, so a child process
+/// must create its own after fork().
 class VOW_EXPORT client {
  public:
   /// Starts the client's background threads.
@@ -215,22 +220,24 @@ class VOW_EXPORT client {
   void run_async(std::string name, blocking_function<tx&> body,
                  blocking_function<std::exception_ptr> callback, run_options options = run_options{});
 
-  /// Defines a saga as code (see saga.h), whose `function` this process then runs on client threads. `name` consists of 1
-  /// to 64 letters, digits, '-' and '_'. The function's return completes the saga. Its exception aborts the saga, or
-  /// after the pivot makes the coordinator retry the run. The saga stays defined until the returned object is destroyed, so
-  /// declare that after the resources and other objects that the function uses.
+  /// Defines a saga as code (see saga.h), whose `function` this process then runs on client threads. `name`
+  /// consists of 1 to 64 letters, digits, '-' and '_'. The function's return completes the saga. Its
+  /// exception aborts the saga, or after the pivot makes the coordinator retry the run. The saga stays
+  /// defined until the returned object is destroyed, so declare that after the resources and other objects
+  /// that the function uses.
   [[nodiscard]] saga_registration define_saga(const std::string& name, saga_function function);
-  /// Starts a saga with a JSON input. `saga` is a JSON definition, or the name of a saga as code, which any process may
-  /// define. Retries for up to five minutes. It then throws outcome_unknown, whose message has the key, or unavailable if
-  /// no attempt can have taken effect. Throws misuse if the saga is invalid or forbidden,
-  /// or if its key was used with other content.
+  /// Starts a saga with a JSON input. `saga` is a JSON definition, or the name of a saga as code, which any
+  /// process may define. Retries for up to five minutes. It then throws outcome_unknown, whose message has
+  /// the key, or unavailable if no attempt can have taken effect. Throws misuse if the saga is invalid or
+  /// forbidden, or if its key was used with other content.
   saga_status start_saga(const std::string& saga, const std::string& input = {},
                          const saga_options& options = saga_options{});
   /// Waits for a saga to finish and returns its outcome. After `timeout`, returns its current state.
   [[nodiscard]] saga_status wait_for_saga(const std::string& id, std::chrono::milliseconds timeout,
                                           const std::stop_token& stop = {});
-  /// Sends a signal with a JSON body to a saga, which keeps it until a step waits for it. Retries like start_saga().
-  /// Throws misuse if the saga is unknown, and outcome_unknown if a retry after a lost response finds it finished.
+  /// Sends a signal with a JSON body to a saga, which keeps it until a step waits for it. Retries like
+  /// start_saga(). Throws misuse if the saga is unknown, and outcome_unknown if a retry after a lost response
+  /// finds it finished.
   signal_result signal_saga(const std::string& id, const std::string& signal, const std::string& body = {},
                             const std::stop_token& stop = {});
   /// Same as signal_saga(), for the saga with an idempotency key.
@@ -256,8 +263,8 @@ class VOW_EXPORT client {
   /// If `body` throws, its work is rolled back and the exception propagates. A transient failure, such as a
   /// deadlock, is thrown as a retryable rolled_back.
   ///
-  /// A request with Seata's header `TX_XID` instead of `vow-context` joins a transaction that a Seata client began. Such
-  /// requests are not deduplicated, and `share` is rejected.
+  /// A request with Seata's header `TX_XID` instead of `vow-context` joins a transaction that a Seata client
+  /// began. Such requests are not deduplicated, and `share` is rejected.
   ///
   /// Only `stop`, `share` and `timeout` of `options` apply. `timeout` limits the wait for a coordinator; the
   /// work itself is bound by the transaction's deadline.

@@ -36,14 +36,15 @@ class VOW_EXPORT database {
   database& operator=(const database&) = delete;
   virtual ~database() = default;
 
-  /// Called once, before any other use, by the resource that owns the database. Until detach() returns, the adapter may
-  /// call `on_failover` from its own thread to request a recovery scan.
+  /// Called once, before any other use, by the resource that owns the database. Until detach() returns, the
+  /// adapter may call `on_failover` from its own thread to request a recovery scan.
   virtual void attach(const std::string& /*resource*/, const std::function<void()>& /*on_failover*/) {}
   /// Called when the resource is destroyed. Abandoned branches may still use the database.
   virtual void detach() {}
   /// Returns the number of prepared branches that can be finished in parallel.
   [[nodiscard]] virtual std::uint32_t phase_two_concurrency() const { return 1; }
-  /// Describes prepares and commits that keep failing or hang, for `vow status`. Returns an empty string otherwise.
+  /// Describes prepares and commits that keep failing or hang, for `vow status`. Returns an empty string
+  /// otherwise.
   [[nodiscard]] virtual std::string write_error() { return {}; }
 
   /// Begins a branch. Its changes are invisible to other transactions until it commits.
@@ -52,12 +53,17 @@ class VOW_EXPORT database {
   /// Commits a prepared branch for which this process has no branch object. Idempotent. Returns once the
   /// commit is durable. Throws if the commit fails or its outcome is unknown.
   virtual void commit_prepared(const preparation& id) = 0;
-  /// Rolls back a prepared branch; see commit_prepared(). Succeeds if the branch is missing and has not committed.
+  /// Rolls back a prepared branch; see commit_prepared(). Succeeds if the branch is missing and has not
+  /// committed.
   virtual void rollback_prepared(const preparation& id) = 0;
-  /// Finishes a branch that is known only from list_prepared(), and may thus belong to another resource. Returns false if
-  /// that does not prove its outcome, for example because it has vanished.
+  /// Finishes a branch that is known only from list_prepared(), and may thus belong to another resource.
+  /// Returns false if that does not prove its outcome, for example because it has vanished.
   virtual bool finish_listed(const preparation& id, bool is_commit) {
-    is_commit ? commit_prepared(id) : rollback_prepared(id);
+    if (is_commit) {
+      commit_prepared(id);
+    } else {
+      rollback_prepared(id);
+    }
     return true;
   }
 
@@ -86,7 +92,8 @@ class VOW_EXPORT database {
   }
   /// Returns true if the session certainly waits for a lock of a prepared branch of its own transaction.
   /// `waiter` is the session's branch, whose duplicates do not count.
-  /// `prepared_sessions` are the branch::session_id() of that transaction's prepared branches in this process.
+  /// `prepared_sessions` are the branch::session_id() of that transaction's prepared branches in this
+  /// process.
   [[nodiscard]] virtual bool is_blocked_by(std::int64_t /*session*/, const preparation& /*waiter*/,
                                            const std::vector<std::int64_t>& /*prepared_sessions*/) {
     return false;

@@ -8,7 +8,8 @@
 ///   const PayResponse response = vow::grpc::call(tx, *payments, &Payments::Stub::Pay, request);
 /// });
 ///
-/// grpc::Status Pay(grpc::ServerContext* context, const PayRequest* request, PayResponse* response) override {
+/// grpc::Status Pay(grpc::ServerContext* context, const PayRequest* request,
+///                  PayResponse* response) override {
 ///   return vow::grpc::serve(client_, "pay", *context, *response, [&](vow::tx& tx) {
 ///     accounts_.enlist(tx).exec("update account set balance = balance - 10");
 ///     response->set_receipt("1");

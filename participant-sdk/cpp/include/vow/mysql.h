@@ -77,11 +77,15 @@ class connection final : public sql::connection {
   sql::query_result run(const std::string& sql) override { return execute(handle_, sql); }
 #ifdef MARIADB_PACKAGE_VERSION  // MySQL's own library cannot pipeline.
   void run_pipelined(const std::vector<std::string>& statements) override {
-    if (handle_->net.compress != 0) return sql::connection::run_pipelined(statements);
+    if (handle_->net.compress != 0) {
+      sql::connection::run_pipelined(statements);
+      return;
+    }
 
     for (const std::string& sql : statements) {
-      if (::mysql_send_query(handle_, sql.data(), static_cast<unsigned long>(sql.size())) != 0)
+      if (::mysql_send_query(handle_, sql.data(), static_cast<unsigned long>(sql.size())) != 0) {
         throw sql::failure(last_error(handle_));
+      }
     }
 
     // Read every response, or the next statement would receive it.
@@ -116,12 +120,20 @@ class connection final : public sql::connection {
 
   /// Runs a statement on any connection. Throws sql::failure.
   [[nodiscard]] static sql::query_result execute(MYSQL* conn, const std::string& sql) {
-    if (::mysql_real_query(conn, sql.data(), static_cast<unsigned long>(sql.size())) != 0)
+    if (::mysql_real_query(conn, sql.data(), static_cast<unsigned long>(sql.size())) != 0) {
       throw sql::failure(last_error(conn));
+    }
+
     const std::unique_ptr<MYSQL_RES, void (*)(MYSQL_RES*)> result(::mysql_store_result(conn),
                                                                   ::mysql_free_result);
-    if (result == nullptr && ::mysql_field_count(conn) != 0) throw sql::failure(last_error(conn));
-    if (result == nullptr) return {{}, ::mysql_affected_rows(conn), ::mysql_insert_id(conn)};
+    if (result == nullptr) {
+      // A statement without result columns has no result set. For any other, a missing one is an error.
+      if (::mysql_field_count(conn) != 0) throw sql::failure(last_error(conn));
+      return {.rows = {},
+              .affected_rows = ::mysql_affected_rows(conn),
+              .last_insert_id = ::mysql_insert_id(conn)};
+    }
+
     sql::query_result output;
     while (const MYSQL_ROW row = ::mysql_fetch_row(result.get())) {
       const unsigned long* const lengths = ::mysql_fetch_lengths(result.get());
@@ -171,15 +183,17 @@ using connect_function = std::function<handle()>;
     set(MYSQL_OPT_CONNECT_TIMEOUT, params.connect_timeout);
     set(MYSQL_OPT_READ_TIMEOUT, params.statement_timeout);
     set(MYSQL_OPT_WRITE_TIMEOUT, params.statement_timeout);
+
     const bool by_socket = !params.socket.empty();
-    const MYSQL* const is_connected = ::mysql_real_connect(
-        handle.get(), by_socket ? nullptr : params.host.c_str(), params.user.c_str(), params.password.c_str(),
-        params.database.empty() ? nullptr : params.database.c_str(), params.port,
-        by_socket ? params.socket.c_str() : nullptr, 0);
-    if (is_connected == nullptr) {
-      throw_error(
-          connection::last_error(handle.get()),
-          "connecting to " + (by_socket ? params.socket : params.host + ":" + std::to_string(params.port)));
+    const char* const host = by_socket ? nullptr : params.host.c_str();
+    const char* const socket_path = by_socket ? params.socket.c_str() : nullptr;
+    const char* const schema = params.database.empty() ? nullptr : params.database.c_str();
+    const MYSQL* const connected =
+        ::mysql_real_connect(handle.get(), host, params.user.c_str(), params.password.c_str(), schema,
+                             params.port, socket_path, 0);
+    if (connected == nullptr) {
+      const std::string address = by_socket ? params.socket : params.host + ":" + std::to_string(params.port);
+      throw_error(connection::last_error(handle.get()), "connecting to " + address);
     }
     return handle.release();
   };

@@ -1,5 +1,6 @@
 /// @file
-/// A tracer for opentelemetry-cpp. It uses only that library's API; the application links and configures its SDK.
+/// A tracer for opentelemetry-cpp. It uses only that library's API; the application links and configures its
+/// SDK.
 ///
 /// @code
 /// options.tracer = std::make_shared<vow::otel::tracer>(provider->GetTracer("vow"));
@@ -69,7 +70,8 @@ class span final : public trace_span {
 
 }  // namespace detail
 
-/// An adapter for an OpenTelemetry tracer. Use a batch span processor, because a simple one exports during commits.
+/// An adapter for an OpenTelemetry tracer. Use a batch span processor, because a simple one exports during
+/// commits.
 class tracer final : public vow::tracer {
  public:
   /// Constructs the adapter. The tracer's provider must outlive the client.
@@ -82,6 +84,7 @@ class tracer final : public vow::tracer {
     from.text = parent;
     detail::context::Context empty;
     const auto extracted = detail::trace::propagation::HttpTraceContext().Extract(from, empty);
+
     detail::trace::StartSpanOptions options;
     options.parent = detail::trace::GetSpan(extracted)->GetContext();
     return std::make_unique<detail::span>(tracer_->StartSpan(detail::view(name), options));

@@ -12,10 +12,10 @@
 ///
 /// Set max_prepared_transactions on the server to at least max_connections.
 ///
-/// A branch must not end its database transaction, run RESET ALL, or use temporary tables, NOTIFY, LISTEN or cursors WITH
-/// HOLD. A branch that cannot be prepared is rolled back with an error that gives the cause. Session
-/// state outlives the branch unless options::reset_session is set. PgBouncer in transaction mode is supported;
-/// see options::phase_two_connect.
+/// A branch must not end its database transaction, run RESET ALL, or use temporary tables, NOTIFY, LISTEN or
+/// cursors WITH HOLD. A branch that cannot be prepared is rolled back with an error that gives the cause.
+/// Session state outlives the branch unless options::reset_session is set. PgBouncer in transaction mode is
+/// supported; see options::phase_two_connect.
 #pragma once
 
 #include <cstdint>
@@ -92,7 +92,8 @@ class connection final : public sql::connection {
 
   sql::query_result run(const std::string& sql) override {
     try {
-      return work_ ? convert(work_->exec(sql)) : convert(pqxx::nontransaction(*conn_).exec(sql));
+      if (work_) return convert(work_->exec(sql));
+      return convert(pqxx::nontransaction(*conn_).exec(sql));
     } catch (const std::exception& cause) {
       throw sql::failure(describe_error(cause));
     }
@@ -108,7 +109,10 @@ class connection final : public sql::connection {
   void end_work() override { work_.reset(); }
   [[nodiscard]] sql::error_info describe_error(const std::exception& thrown) const override {
     const bool is_lost = dynamic_cast<const pqxx::broken_connection*>(&thrown) != nullptr;
-    return {sqlstate_of(thrown), 0, thrown.what(), is_lost || !conn_->is_open()};
+    return {.sqlstate = sqlstate_of(thrown),
+            .code = 0,
+            .message = thrown.what(),
+            .connection_lost = is_lost || !conn_->is_open()};
   }
   [[nodiscard]] std::int64_t session_id() const override { return conn_->backendpid(); }
   [[nodiscard]] int socket() const override { return conn_->sock(); }
@@ -118,8 +122,8 @@ class connection final : public sql::connection {
   }
 
  private:
-  // A scoped receiver of notices. Only their verbose form names the source function. errorhandler is deprecated, but
-  // set_notice_handler() would replace the application's handler, which cannot be restored.
+  // A scoped receiver of notices. Only their verbose form names the source function. errorhandler is
+  // deprecated, but set_notice_handler() would replace the application's handler, which cannot be restored.
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wdeprecated-declarations"
   class notice_collector final : public pqxx::errorhandler {
@@ -160,8 +164,9 @@ class connection final : public sql::connection {
     output.affected_rows = static_cast<std::uint64_t>(source.affected_rows());
     for (const auto& row : source) {
       auto& cells = output.rows.emplace_back();
-      for (const auto& field : row)
+      for (const auto& field : row) {
         cells.push_back(field.is_null() ? std::nullopt : std::optional<std::string>(field.c_str()));
+      }
     }
     return output;
   }
@@ -172,6 +177,7 @@ class connection final : public sql::connection {
 #else
     const auto* sql_failure = dynamic_cast<const pqxx::sql_error*>(&thrown);
     if (sql_failure != nullptr && !sql_failure->sqlstate().empty()) return sql_failure->sqlstate();
+
     // libpqxx 6 omits the SQLSTATE for some exception types, and some do not derive from sql_error.
     if (dynamic_cast<const pqxx::deadlock_detected*>(&thrown) != nullptr) return "40P01";
     if (dynamic_cast<const pqxx::serialization_failure*>(&thrown) != nullptr) return "40001";

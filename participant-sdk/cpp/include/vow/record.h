@@ -87,8 +87,8 @@ class VOW_EXPORT rows {
   /// transaction's deadline has passed by the database's clock (see row::ignore_deadline). Waits up to the
   /// lock timeout for a concurrent insert of the same branch.
   [[nodiscard]] virtual bool add(const row& entry) = 0;
-  /// Locks and returns the row of a branch, or returns nullopt if there is none. A finished row is known to be replicated
-  /// only once this transaction has committed.
+  /// Locks and returns the row of a branch, or returns nullopt if there is none. A finished row is known to
+  /// be replicated only once this transaction has committed.
   [[nodiscard]] virtual std::optional<row> find(const preparation& id) = 0;
   /// Sets the state and payload of a row that this transaction has found or added.
   virtual void update(const preparation& id, state new_state, std::string_view payload) = 0;
@@ -107,14 +107,15 @@ class VOW_EXPORT store {
 
   /// Creates the table if it is missing.
   virtual void create_table() = 0;
-  /// Stores a random ID in a permanent row, unless there is one. The coordinator uses it to detect a replaced table.
+  /// Stores a random ID in a permanent row, unless there is one. The coordinator uses it to detect a replaced
+  /// table.
   virtual void create_table_id(std::uint64_t /*id*/) {}
   /// Returns that ID, -1 if its row is missing, or 0 if the store does not support it.
   [[nodiscard]] virtual std::int64_t table_id() { return 0; }
   /// Checks whether the table exists, and caches the result for table_exists(). One-phase commit needs it.
   virtual void detect_table() {}
-  /// Returns whether the table is known to exist, or is created on demand. If so, recovery removes expired rows
-  /// even if the resource has no actions.
+  /// Returns whether the table is known to exist, or is created on demand. If so, recovery removes expired
+  /// rows even if the resource has no actions.
   [[nodiscard]] virtual bool table_exists() const { return false; }
   /// Body of a local transaction. `handle` is the driver object for the application's callbacks.
   using transaction = std::function<void(void* handle, rows& table)>;
@@ -140,7 +141,8 @@ class VOW_EXPORT store {
   };
   /// Returns true if the table has a committed branch of the transaction.
   [[nodiscard]] virtual bool has_committed_branch(const std::string& /*xid*/) { return false; }
-  /// Function that returns those of `xids` whose sagas have finished, or nullopt if no row may be removed now.
+  /// Function that returns those of `xids` whose sagas have finished, or nullopt if no row may be removed
+  /// now.
   using saga_filter =
       std::function<std::optional<std::vector<std::string>>(const std::vector<std::string>& xids)>;
   /// Selection of the rows that may expire.
@@ -151,12 +153,13 @@ class VOW_EXPORT store {
   };
   /// Removes the finished rows of the scope whose retention period has expired. The work of a
   /// call is bounded; the next call continues it. Sagas may run for days, so the period of their steps starts
-  /// only once `finished_sagas`, which may be null, has returned their xid. Returns true if the call reached its
-  /// bound while removing rows, so that the next one should follow soon.
+  /// only once `finished_sagas`, which may be null, has returned their xid. Returns true if the call reached
+  /// its bound while removing rows, so that the next one should follow soon.
   virtual bool remove_expired(const expiry_scope& scope, const saga_filter& finished_sagas) = 0;
   /// Same as remove_expired(), for the markers that prepared transactions leave in vow_xa.
   virtual bool remove_expired_markers(const expiry_scope& /*scope*/) { return false; }
-  /// Returns true if the branch's row may have expired, which implies that a commit of it was confirmed earlier.
+  /// Returns true if the branch's row may have expired, which implies that a commit of it was confirmed
+  /// earlier.
   [[nodiscard]] virtual bool is_below_expiry_bound(const preparation& /*id*/) { return false; }
 };
 

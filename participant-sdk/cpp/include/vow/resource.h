@@ -77,7 +77,8 @@ class VOW_EXPORT resource {
   std::size_t lock_all(row_scope scope, const std::string& table, std::vector<row_key> keys);
   /// Makes the commit depend on a row that was read without a lock and is not written: the row must still
   /// have `version`. The row is checked and locked just before prepare, or immediately in an action's
-  /// callback. A branch on MariaDB or MySQL changes an integer version and changes it back, which fires triggers.
+  /// callback. A branch on MariaDB or MySQL changes an integer version and changes it back, which fires
+  /// triggers.
   void expect_version(row_scope scope, const std::string& table, const row_key& key,
                       const column_value& version);
   /// Increments the integer version of a row that the caller writes. Throws conflict if the row no longer has

@@ -61,14 +61,15 @@ class VOW_EXPORT connection {
   /// Runs a statement, or several separated by semicolons if the database allows that, and returns the last
   /// result. Throws `failure`.
   virtual query_result run(const std::string& sql) = 0;
-  /// Same as run(), but also appends the server's notices to `notices`, including the names of their source functions.
-  /// Required for PostgreSQL, where only a notice reveals that a commit has not reached the synchronous standbys.
+  /// Same as run(), but also appends the server's notices to `notices`, including the names of their source
+  /// functions. Required for PostgreSQL, where only a notice reveals that a commit has not reached the
+  /// synchronous standbys.
   virtual query_result run_with_notices([[maybe_unused]] const std::string& sql,
                                         [[maybe_unused]] std::string& notices) {
     throw failure({.sqlstate = "HYC00", .message = "the driver does not implement run_with_notices()"});
   }
-  /// Runs statements that return no rows, in one round trip if the driver can. Throws the first `failure`; the statements
-  /// after it may have run too.
+  /// Runs statements that return no rows, in one round trip if the driver can. Throws the first `failure`;
+  /// the statements after it may have run too.
   virtual void run_pipelined(const std::vector<std::string>& statements) {
     for (const std::string& sql : statements) run(sql);
   }
@@ -80,7 +81,8 @@ class VOW_EXPORT connection {
   [[nodiscard]] virtual error_info describe_error(const std::exception& thrown) const = 0;
   /// Returns the session ID that the server sent in its handshake.
   [[nodiscard]] virtual std::int64_t session_id() const = 0;
-  /// Returns the descriptor of the socket, which Vow shuts down at a deadline. With -1, a frozen server blocks forever.
+  /// Returns the descriptor of the socket, which Vow shuts down at a deadline. With -1, a frozen server
+  /// blocks forever.
   [[nodiscard]] virtual int socket() const = 0;
   /// Resets the session state. Returns false if the reset fails or the driver does not support it.
   virtual bool reset() { return false; }
@@ -90,7 +92,8 @@ class VOW_EXPORT connection {
 };
 
 /// Function that opens a connection or takes one from a pool. Must be thread-safe and must not return null.
-/// Vow waits 5 s for a new connection. The function should have a timeout too, because the resource's destructor waits for it.
+/// Vow waits 5 s for a new connection. The function should have a timeout too, because the resource's
+/// destructor waits for it.
 using connect_function = std::function<std::unique_ptr<connection>()>;
 
 }  // namespace vow::sql

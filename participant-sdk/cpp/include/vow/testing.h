@@ -95,14 +95,14 @@ class cluster {
   /// Returns the options for a client of this cluster. `process` identifies the client in faults and errors.
   [[nodiscard]] client_options options(const std::string& process = "test") const;
 
-  /// Advances the clock of the coordinator and all clients, which affects deadlines, sessions, the timers of sagas
-  /// and the SDK's waits. The clock also keeps running in real time. Databases and per-request timeouts use the system
-  /// clock.
+  /// Advances the clock of the coordinator and all clients, which affects deadlines, sessions, the timers of
+  /// sagas and the SDK's waits. The clock also keeps running in real time. Databases and per-request timeouts
+  /// use the system clock.
   void advance(std::chrono::milliseconds time);
 
-  /// Waits until the saga has finished or waits only for a timer or a signal, and returns the name of that step, or an
-  /// empty string. Call it before advance(), because a timer starts only when its step is reached. Throws
-  /// settle_timeout after `timeout` of real time.
+  /// Waits until the saga has finished or waits only for a timer or a signal, and returns the name of that
+  /// step, or an empty string. Call it before advance(), because a timer starts only when its step is
+  /// reached. Throws settle_timeout after `timeout` of real time.
   std::string wait_until_idle(const std::string& saga_id,
                               std::chrono::milliseconds timeout = std::chrono::seconds(10));
 

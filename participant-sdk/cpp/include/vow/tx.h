@@ -48,9 +48,9 @@ class VOW_EXPORT tx {
   void after_rollback(blocking_function<> callback);
 
   /// Starts a saga if and only if this transaction commits, and returns the saga's id for
-  /// client::wait_for_saga(). `saga` is a JSON definition (docs/guide/sagas.md), or the name of a saga as code. `input`
-  /// is JSON; if it is empty, the definition's input applies. Of `options`, only the labels, the timeout and
-  /// `home` apply.
+  /// client::wait_for_saga(). `saga` is a JSON definition (docs/guide/sagas.md), or the name of a saga as
+  /// code. `input` is JSON; if it is empty, the definition's input applies. Of `options`, only the labels,
+  /// the timeout and `home` apply.
   /// Only the initiator of the transaction may call this.
   std::string start_saga(const std::string& saga, const std::string& input = {},
                          const saga_options& options = saga_options{});
@@ -59,8 +59,8 @@ class VOW_EXPORT tx {
   /// commits only if it never lost it, and releases it after all branches have finished. Returns immediately
   /// if the transaction already holds the lock. Only the initiator of the transaction may call this.
   ///
-  /// With several clusters, the transaction must run on the home. Elsewhere, client::run() rolls it back and runs it
-  /// again there, and a transaction from client::begin() or of a saga step throws misuse.
+  /// With several clusters, the transaction must run on the home. Elsewhere, client::run() rolls it back and
+  /// runs it again there, and a transaction from client::begin() or of a saga step throws misuse.
   std::uint64_t lock(std::string_view name, const lock_options& options = lock_options{});
 
   /// Creates a call to another service. Use the same call for all retries of the request.

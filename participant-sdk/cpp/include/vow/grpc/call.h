@@ -54,10 +54,10 @@ inline bool is_lost(const ::grpc::Status& status, const headers& trailers) {
 
 // Extracts the error from a response. Falls back to the status code if the service does not use Vow.
 inline service::error_response parse_error_response(const ::grpc::Status& status, headers trailers) {
-  const bool is_retryable =
-      trailers.contains(retryable_key)
-          ? trailers[retryable_key] == "true"
-          : status.error_code() == ::grpc::ABORTED || status.error_code() == ::grpc::RESOURCE_EXHAUSTED;
+  bool is_retryable =
+      status.error_code() == ::grpc::ABORTED || status.error_code() == ::grpc::RESOURCE_EXHAUSTED;
+  if (trailers.contains(retryable_key)) is_retryable = trailers[retryable_key] == "true";
+
   return {.code = trailers[code_key],
           .message = "status " + std::to_string(status.error_code()) + ", " + status.error_message(),
           .remedy = trailers[remedy_key],
@@ -80,11 +80,13 @@ Response call(tx& txn, Stub& stub,
   vow::call outgoing = txn.call();
   const std::string target = "the gRPC service for " + std::string(request.GetTypeName());
   service::request_retrier retrier(txn, target, options.retry);
+
   while (true) {
     ::grpc::ClientContext context;  // A context serves only one attempt.
     if (options.configure) options.configure(context);
     context.set_deadline(std::chrono::system_clock::now() + std::min(retrier.time_left(), options.timeout));
     for (const auto& [name, value] : outgoing.headers()) context.AddMetadata(name, value);
+
     Response response;
     const ::grpc::Status status = (stub.*method)(&context, request, &response);
     const headers trailers = detail::to_headers(context.GetServerTrailingMetadata());
@@ -92,9 +94,11 @@ Response call(tx& txn, Stub& stub,
       outgoing.complete(trailers);
       return response;
     }
-    if (!detail::is_lost(status, trailers))
+
+    if (!detail::is_lost(status, trailers)) {
       throw bad_status(service::call_failure(txn, target, detail::parse_error_response(status, trailers)),
                        status);
+    }
     retrier.wait_before_retry(status.error_message());
   }
 }

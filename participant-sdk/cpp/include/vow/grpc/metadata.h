@@ -23,8 +23,9 @@ inline constexpr const char* remedy_key = "vow-remedy-bin";
 
 inline headers to_headers(const std::multimap<::grpc::string_ref, ::grpc::string_ref>& metadata) {
   headers result;
-  for (const auto& [name, value] : metadata)
+  for (const auto& [name, value] : metadata) {
     result.emplace(std::string(name.begin(), name.end()), std::string(value.begin(), value.end()));
+  }
   return result;
 }
 

@@ -36,7 +36,8 @@ class status_error : public std::runtime_error {
 ///
 /// @verbatim
 /// INVALID_ARGUMENT  the request has no valid vow-context or tx_xid metadata
-/// ABORTED           the transaction is rolled back or finished; vow-retryable says whether to retry in a new one
+/// ABORTED           the transaction is rolled back or finished; vow-retryable says whether to retry in a new
+///                   one
 /// INTERNAL          a bug or misconfiguration in the service
 /// UNAVAILABLE       no coordinator is reachable, or the result of the vote is unknown
 /// @endverbatim
@@ -67,8 +68,8 @@ inline ::grpc::Status fail(::grpc::ServerContextBase& context, ::grpc::StatusCod
 /// returns the status that the method must return. A duplicate request gets the same response without running
 /// `handler`. The call blocks, so use it in a synchronous service or on a thread of the application.
 ///
-/// A vow::error or a status_error from `handler` becomes the status. Other exceptions propagate; a synchronous
-/// gRPC server responds to them with UNKNOWN.
+/// A vow::error or a status_error from `handler` becomes the status. Other exceptions propagate; a
+/// synchronous gRPC server responds to them with UNKNOWN.
 template <class Response, blocking<tx&> Handler>
 [[nodiscard]] ::grpc::Status serve(client& owner, std::string_view name, ::grpc::ServerContextBase& context,
                                    Response& response, Handler&& handler,
@@ -79,11 +80,13 @@ template <class Response, blocking<tx&> Handler>
     handler(txn);
     return response.SerializeAsString();
   };
+
   try {
     const reply served =
         owner.serve(name, detail::to_headers(context.client_metadata()), run_and_serialize, options);
-    if (served.replayed && !response.ParseFromString(served.body))
+    if (served.replayed && !response.ParseFromString(served.body)) {
       throw status_error(::grpc::INTERNAL, "cannot parse the cached response for a duplicate request");
+    }
     for (const auto& [header, value] : served.headers) context.AddTrailingMetadata(header, value);
     return ::grpc::Status::OK;
   } catch (const status_error& failure) {

@@ -18,8 +18,9 @@ using sql::isolation;
 
 /// Options of a mysql::resource. All have defaults.
 struct options {
-  /// Size of the pool for branches and actions. Phase two and recovery open up to half as many more connections, or four if
-  /// that is greater, and one connection monitors the server. On MariaDB, a prepared branch holds its connection until phase two.
+  /// Size of the pool for branches and actions. Phase two and recovery open up to half as many more
+  /// connections, or four if that is greater, and one connection monitors the server. On MariaDB, a prepared
+  /// branch holds its connection until phase two.
   std::uint32_t max_connections = 32;
   /// Maximum wait for a free connection.
   std::chrono::milliseconds pool_timeout{5'000};
@@ -27,7 +28,8 @@ struct options {
   std::chrono::milliseconds lock_timeout{2'000};
   /// Maximum wait for the server to close the session of a lost connection. Phase two is retried later.
   std::chrono::milliseconds release_timeout{2'000};
-  /// Time for which rows of vow_branch and vow_xa are kept after the branch has finished and its deadline has passed.
+  /// Time for which rows of vow_branch and vow_xa are kept after the branch has finished and its deadline has
+  /// passed.
   std::chrono::milliseconds retention{3'600'000};
   /// Idle time after which the server closes a connection (wait_timeout). If this host loses power or
   /// network, other processes cannot finish its prepared branches on MariaDB until then, so rows can stay
@@ -42,13 +44,14 @@ struct options {
   /// pool. Each connection is then returned after its branch, at the cost of four more round trips.
   /// That requires phase_two_connect.
   bool keep_connections = true;
-  /// Whether to reset the session after each branch, at the cost of four round trips. Otherwise user variables,
-  /// temporary tables, prepared statements and settings remain for the next branch on the connection.
+  /// Whether to reset the session after each branch, at the cost of four round trips. Otherwise user
+  /// variables, temporary tables, prepared statements and settings remain for the next branch on the
+  /// connection.
   bool reset_session = false;
   /// Codes of `vow doctor` errors to ignore at startup, for example {"VOW-5132"}.
   std::vector<std::string> ignored_findings;
-  /// Opens separate connections, with the same database and user, for phase two, recovery and deadlock detection. It must
-  /// not borrow them from the application's pool. See adapt().
+  /// Opens separate connections, with the same database and user, for phase two, recovery and deadlock
+  /// detection. It must not borrow them from the application's pool. See adapt().
   sql::connect_function phase_two_connect{};
 };
 

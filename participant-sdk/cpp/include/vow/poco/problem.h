@@ -33,6 +33,7 @@ inline constexpr const char* problem_type = "application/problem+json";
   if (!failure.code.empty()) problem.set("code", failure.code);
   if (!failure.remedy.empty()) problem.set("remedy", failure.remedy);
   problem.set("retryable", failure.retryable);
+
   std::ostringstream text;
   problem.stringify(text);
   return text.str();
@@ -52,6 +53,7 @@ inline constexpr const char* problem_type = "application/problem+json";
   failure.message = std::to_string(static_cast<int>(head.getStatus())) + " " + head.getReason();
   failure.retryable = is_retryable(head.getStatus());
   if (!head.getContentType().starts_with(problem_type)) return failure;
+
   try {
     const auto problem = Poco::JSON::Parser().parse(body).extract<Poco::JSON::Object::Ptr>();
     const auto detail_text = problem->optValue<std::string>("detail", "");

@@ -88,6 +88,7 @@ inline http_response send_once(HTTPClientSession& session, HTTPRequest request, 
   request.setChunkedTransferEncoding(false);
   if (has_body) request.setContentLength64(static_cast<Poco::Int64>(body.size()));
   session.sendRequest(request) << body;
+
   http_response received;
   std::istream& stream = session.receiveResponse(received.head);
   Poco::StreamCopier::copyToString(stream, received.body);
@@ -102,6 +103,7 @@ inline http_response send_with_retries(service::request_retrier& request_retrier
     session.reset();
     request_retrier.wait_before_retry(cause.displayText());
   };
+
   while (true) {
     const bounded_timeout bounded(session, request_retrier.time_left());
     try {
@@ -121,7 +123,8 @@ inline http_response send_with_retries(service::request_retrier& request_retrier
 ///
 /// If the connection fails or the session times out before the response is complete, retries the call
 /// according to `policy` until the transaction's deadline. The body is a string so that it can be resent. Set
-/// a session timeout of a few seconds to leave time for retries. In a Seata transaction, the call is not retried.
+/// a session timeout of a few seconds to leave time for retries. In a Seata transaction, the call is not
+/// retried.
 ///
 /// Throws bad_status if the status is not 2xx, and rolled_back if there is no response; client::run() retries
 /// if the error is retryable. Redirects are not followed. Truncation of a response without Content-Length is
@@ -132,16 +135,19 @@ inline http_response send(tx& txn, HTTPClientSession& session, HTTPRequest reque
   for (const auto& [name, value] : call.headers()) {
     if (name != traceparent_header || !request.has(name)) request.set(name, value);
   }
+
   const std::string target = request.getMethod() + (session.secure() ? " https://" : " http://") +
                              session.getHost() + ":" + std::to_string(session.getPort()) + request.getURI();
   service::request_retrier retrier(txn, target, policy);
   http_response received = detail::send_with_retries(retrier, session, request, body);
+
   const int status = received.head.getStatus();
   if (status < 200 || status > 299) {
     error::details fields =
         service::call_failure(txn, target, parse_error_response(received.head, received.body));
     throw bad_status(std::move(fields), std::move(received));
   }
+
   const std::string branches(branches_header);
   call.complete(received.head.has(branches) ? headers{{branches, received.head.get(branches)}} : headers());
   return received;

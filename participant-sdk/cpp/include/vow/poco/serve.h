@@ -81,19 +81,24 @@ void serve(client& owner, std::string_view name, Poco::Net::HTTPServerRequest& r
            Poco::Net::HTTPServerResponse& response, Handler&& handler,
            const run_options& options = run_options{}) {
   headers propagated;
-  for (const std::string& header : {std::string(context_header), std::string(seata_header)})
+  for (const std::string& header : {std::string(context_header), std::string(seata_header)}) {
     propagated[header] = request.get(header, "");
-  if (const std::string trace(traceparent_header); request.has(trace)) propagated[trace] = request.get(trace);
+  }
+  const std::string trace(traceparent_header);
+  if (request.has(trace)) propagated[trace] = request.get(trace);
+
   reply served;
   try {
     served = owner.serve(name, propagated, handler, options);
   } catch (const http_error& failure) {
     detail::skip_body(request, response);
-    return detail::send_problem(response, failure.status(),
-                                {.code = {}, .message = failure.what(), .remedy = {}, .retryable = false});
+    detail::send_problem(response, failure.status(),
+                         {.code = {}, .message = failure.what(), .remedy = {}, .retryable = false});
+    return;
   } catch (const error& failure) {
     detail::skip_body(request, response);
-    return detail::send_problem(response, http_status(failure), service::to_error_response(failure));
+    detail::send_problem(response, http_status(failure), service::to_error_response(failure));
+    return;
   } catch (...) {
     // Without a response, POCO would close the connection and the caller would retry.
     response.setKeepAlive(false);
@@ -102,6 +107,7 @@ void serve(client& owner, std::string_view name, Poco::Net::HTTPServerRequest& r
         {.code = {}, .message = "the request handler failed", .remedy = {}, .retryable = false});
     throw;
   }
+
   detail::skip_body(request, response);
   for (const auto& [header, value] : served.headers) response.set(header, value);
   response.sendBuffer(served.body.data(), served.body.size());

@@ -16,8 +16,8 @@ using sql::isolation;
 
 /// Options of a postgres::resource. All have defaults.
 struct options {
-  /// Size of the pool for branches and actions. Phase two and recovery open up to half as many more connections, or four if
-  /// that is greater, and one connection monitors the server.
+  /// Size of the pool for branches and actions. Phase two and recovery open up to half as many more
+  /// connections, or four if that is greater, and one connection monitors the server.
   std::size_t max_connections = 32;
   /// Maximum wait for a free connection.
   std::chrono::milliseconds pool_timeout{5'000};
@@ -26,13 +26,14 @@ struct options {
   std::chrono::milliseconds lock_timeout{2'000};
   /// Maximum time spent determining the outcome of a commit or rollback whose response was lost.
   std::chrono::milliseconds in_doubt_timeout{5'000};
-  /// Time for which rows of vow_branch and vow_xa are kept after the branch has finished and its deadline has passed.
+  /// Time for which rows of vow_branch and vow_xa are kept after the branch has finished and its deadline has
+  /// passed.
   std::chrono::milliseconds retention{3'600'000};
   /// Isolation level of branches and of the local transactions of actions.
   vow::postgres::isolation isolation = vow::postgres::isolation::server_default;
   /// SQL that runs at the beginning of every branch, such as "set local app.tenant = '42'". Use it for all
-  /// settings behind a pooler in transaction mode, and for custom parameters if sessions are reset. It does not
-  /// apply to Vow's own tables, which are found through the search_path of a new connection.
+  /// settings behind a pooler in transaction mode, and for custom parameters if sessions are reset. It does
+  /// not apply to Vow's own tables, which are found through the search_path of a new connection.
   std::string session_sql{};
   /// Whether Vow pools idle connections. Set to false if the connect function borrows from the application's
   /// pool. Each connection is then returned after its branch, at the cost of one more round trip.
@@ -45,9 +46,10 @@ struct options {
   /// Whether to clear all session state after each branch: settings, temporary tables, cursors, listeners and
   /// session-level advisory locks. Otherwise later branches inherit it, except for the role.
   bool reset_session = false;
-  /// Opens separate connections, with the same database, role and settings, for phase two, recovery and deadlock
-  /// detection. Set it behind a pooler, so that work waiting for locks cannot take the connections that release
-  /// them. It must lead to another pool of at least three connections, or to the server. See adapt().
+  /// Opens separate connections, with the same database, role and settings, for phase two, recovery and
+  /// deadlock detection. Set it behind a pooler, so that work waiting for locks cannot take the connections
+  /// that release them. It must lead to another pool of at least three connections, or to the server. See
+  /// adapt().
   sql::connect_function phase_two_connect{};
 };
 

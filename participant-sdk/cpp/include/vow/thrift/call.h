@@ -36,10 +36,11 @@ struct call_options {
   Context context;
   const headers request = outgoing.headers();
   context.context = request.at(std::string(context_header));
-  if (const auto xid = request.find(std::string(seata_header)); xid != request.end())
-    context.__set_tx_xid(xid->second);
-  if (const auto trace = request.find(std::string(traceparent_header)); trace != request.end())
-    context.__set_traceparent(trace->second);
+
+  const auto xid = request.find(std::string(seata_header));
+  if (xid != request.end()) context.__set_tx_xid(xid->second);
+  const auto trace = request.find(std::string(traceparent_header));
+  if (trace != request.end()) context.__set_traceparent(trace->second);
   return context;
 }
 /// Completes a call with the branches from its response; see make_context().
@@ -55,10 +56,12 @@ using ::apache::thrift::transport::TTransport;
 // Returns the underlying socket, or null for other kinds of transport.
 inline ::apache::thrift::transport::TSocket* find_socket(TTransport& transport) {
   using namespace ::apache::thrift::transport;
-  if (auto* const buffered = dynamic_cast<TBufferedTransport*>(&transport))
+  if (auto* const buffered = dynamic_cast<TBufferedTransport*>(&transport)) {
     return find_socket(*buffered->getUnderlyingTransport());
-  if (auto* const framed = dynamic_cast<TFramedTransport*>(&transport))
+  }
+  if (auto* const framed = dynamic_cast<TFramedTransport*>(&transport)) {
     return find_socket(*framed->getUnderlyingTransport());
+  }
   return dynamic_cast<TSocket*>(&transport);
 }
 
@@ -72,7 +75,8 @@ inline std::string peer_name(TTransport& transport) {
 
 inline void open(TTransport& transport, std::chrono::milliseconds timeout) {
   if (auto* const socket = find_socket(transport)) {
-    const int ms = static_cast<int>(std::clamp<std::int64_t>(timeout.count(), 1, 86'400'000));
+    constexpr std::int64_t day_ms = 86'400'000;
+    const int ms = static_cast<int>(std::clamp<std::int64_t>(timeout.count(), 1, day_ms));
     socket->setConnTimeout(ms);
     socket->setSendTimeout(ms);
     socket->setRecvTimeout(ms);
@@ -126,6 +130,7 @@ Response call(tx& txn, Stub& stub, void (Owner::*method)(Response&, const Reques
   const auto transport = stub.getInputProtocol()->getTransport();
   const std::string target = "the service at " + detail::peer_name(*transport);
   service::request_retrier retrier(txn, target, options.retry);
+
   Response response;
   service::error_response failure;
   try {
@@ -140,6 +145,7 @@ Response call(tx& txn, Stub& stub, void (Owner::*method)(Response&, const Reques
   } catch (const ::apache::thrift::protocol::TProtocolException& cause) {
     failure.message = cause.what();
   }
+
   // A response that failed to parse may be only partly consumed.
   if (failure.code.empty()) detail::close(*transport);
   throw rolled_back(service::call_failure(txn, target, failure));

@@ -54,12 +54,14 @@ void serve(client& owner, std::string_view name, const Request& request, Respons
     handler(txn);
     return detail::serialize(response);
   };
+
   try {
     headers propagated{{std::string(context_header), request.vow.context},
                        {std::string(seata_header), request.vow.tx_xid}};
     if (!request.vow.traceparent.empty()) propagated.emplace(traceparent_header, request.vow.traceparent);
     const reply served = owner.serve(name, propagated, run_and_serialize, options);
     if (served.replayed) detail::deserialize(served.body, response);
+
     Branches branches;
     branches.branches = served.headers.at(std::string(branches_header));
     response.__set_vow(branches);
