@@ -18,12 +18,15 @@ int main(int argc, char** argv) {
     std::cerr << "usage: orders DATABASE PAYMENTS_ADDRESS PRICE_CENTS\n";
     return 2;
   }
+
   vow::client client;
   vow::sqlite::resource orders(client, "orders", argv[1]);
   const auto payments =
       shop::Payments::NewStub(grpc::CreateChannel(argv[2], grpc::InsecureChannelCredentials()));
+
   shop::PayRequest request;
   request.set_price_cents(std::stoll(argv[3]));
+
   try {
     const shop::PayResponse response = client.run("place-order", [&](vow::tx& tx) {
       shop::execute(orders.enlist(tx),

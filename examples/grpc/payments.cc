@@ -26,8 +26,9 @@ class PaymentService final : public shop::Payments::Service {
       shop::execute(
           db, "UPDATE account SET balance_cents = balance_cents - " + std::to_string(request->price_cents()));
       response->set_balance_cents(shop::execute(db, "SELECT balance_cents FROM account"));
-      if (response->balance_cents() < 0)
+      if (response->balance_cents() < 0) {
         throw vow::grpc::status_error(grpc::FAILED_PRECONDITION, "insufficient funds");
+      }
     });
   }
 
@@ -43,12 +44,15 @@ int main(int argc, char** argv) {
     std::cerr << "usage: payments DATABASE ADDRESS\n";
     return 2;
   }
+
   PaymentService service(argv[1]);
   int port = 0;
   grpc::ServerBuilder builder;
   builder.AddListeningPort(argv[2], grpc::InsecureServerCredentials(), &port).RegisterService(&service);
+
   const auto server = builder.BuildAndStart();
   if (!server) return 1;
+
   std::cout << "listening on port " << port << std::endl;
   server->Wait();
 }

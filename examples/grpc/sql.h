@@ -17,8 +17,9 @@ inline std::int64_t execute(sqlite3* db, const std::string& sql) {
     *static_cast<std::int64_t*>(out) = std::strtoll(values[0], nullptr, 10);
     return 0;
   };
-  if (sqlite3_exec(db, sql.c_str(), on_row, &result, nullptr) != SQLITE_OK)
+  if (sqlite3_exec(db, sql.c_str(), on_row, &result, nullptr) != SQLITE_OK) {
     throw std::runtime_error(sqlite3_errmsg(db));
+  }
   return result;
 }
 

@@ -12,6 +12,7 @@
 
 std::shared_ptr<vow::tracer> shop::make_tracer() {
   if (setting("OTEL_EXPORTER_OTLP_ENDPOINT", "").empty()) return nullptr;
+
   namespace trace = opentelemetry::sdk::trace;
   // A background thread exports the spans, and drops them if the collector is unreachable.
   trace::BatchSpanProcessorOptions batching;
@@ -19,6 +20,7 @@ std::shared_ptr<vow::tracer> shop::make_tracer() {
   const std::shared_ptr<trace::TracerProvider> provider =
       trace::TracerProviderFactory::Create(trace::BatchSpanProcessorFactory::Create(
           opentelemetry::exporter::otlp::OtlpHttpExporterFactory::Create(), batching));
+
   // The deleter keeps the provider alive. The provider's destructor exports the remaining spans.
   return {new vow::otel::tracer(provider->GetTracer("vow")),
           [provider](vow::tracer* tracer) { delete tracer; }};

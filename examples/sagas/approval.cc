@@ -1,4 +1,5 @@
-// Places an order that, above 1,000.00, waits up to two days for a person's approval. The wait occupies no thread.
+// Places an order that, above 1,000.00, waits up to two days for a person's approval. The wait occupies no
+// thread.
 #include <cstdint>
 #include <stdexcept>
 

@@ -1,4 +1,5 @@
-// A process that runs the example sagas. Start any number of instances; each can resume the sagas of the others.
+// A process that runs the example sagas. Start any number of instances; each can resume the sagas of the
+// others.
 #include <unistd.h>
 #include <vow/client.h>
 

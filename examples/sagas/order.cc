@@ -1,4 +1,5 @@
-// Places an order. The inventory responds `200 {"reserved": false}` if the item is sold out, which voids the payment.
+// Places an order. The inventory responds `200 {"reserved": false}` if the item is sold out, which voids the
+// payment.
 #include "sagas.h"
 
 std::string examples::order(vow::saga& s, const std::string& input) {

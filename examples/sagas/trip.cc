@@ -1,4 +1,5 @@
-// Books a hotel and a flight, and pays for both. If a booking times out or the payment is declined, both are cancelled.
+// Books a hotel and a flight, and pays for both. If a booking times out or the payment is declined, both are
+// cancelled.
 #include "sagas.h"
 
 std::string examples::trip(vow::saga& s, const std::string& input) {

@@ -26,7 +26,8 @@ class MysqlConnection final : public Connection {
     std::size_t next = 0;
     for (const char c : sql) {
       if (c == '?') {
-        text += quote(values.at(next++));
+        text += quote(values.at(next));
+        ++next;
       } else {
         text += c;
       }
@@ -77,6 +78,7 @@ vow::mysql::parameters parse_url(const std::string& url) {
   const Poco::URI uri(url);
   const std::string& login = uri.getUserInfo();
   const auto colon = login.find(':');
+
   vow::mysql::parameters parameters;
   parameters.host = uri.getHost();
   if (uri.getPort() != 0) parameters.port = uri.getPort();

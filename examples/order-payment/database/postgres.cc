@@ -29,7 +29,8 @@ class PostgresConnection final : public Connection {
     std::size_t next = 0;
     for (const char c : sql) {
       if (c == '?') {
-        text += std::visit([&](const auto& value) { return transaction_.quote(value); }, values.at(next++));
+        text += std::visit([&](const auto& value) { return transaction_.quote(value); }, values.at(next));
+        ++next;
       } else {
         text += c;
       }

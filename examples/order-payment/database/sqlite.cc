@@ -9,12 +9,13 @@ namespace {
 
 void create_tables(const std::string& path, const std::string& schema) {
   sqlite3* file = nullptr;
-  const bool ok = sqlite3_open(path.c_str(), &file) == SQLITE_OK &&
-                  sqlite3_busy_timeout(file, 10'000) == SQLITE_OK &&
-                  sqlite3_exec(file, schema.c_str(), nullptr, nullptr, nullptr) == SQLITE_OK;
+  int result = sqlite3_open(path.c_str(), &file);
+  if (result == SQLITE_OK) result = sqlite3_busy_timeout(file, 10'000);
+  if (result == SQLITE_OK) result = sqlite3_exec(file, schema.c_str(), nullptr, nullptr, nullptr);
+
   const std::string error = sqlite3_errmsg(file);
   sqlite3_close(file);
-  if (!ok) throw std::runtime_error(path + ": " + error);
+  if (result != SQLITE_OK) throw std::runtime_error(path + ": " + error);
 }
 
 class SqliteConnection final : public Connection {
@@ -30,9 +31,13 @@ class SqliteConnection final : public Connection {
     check(sqlite3_prepare_v2(connection_, sql.c_str(), -1, &compiled, nullptr));
     const std::unique_ptr<sqlite3_stmt, decltype(&sqlite3_finalize)> statement(compiled, sqlite3_finalize);
     for (std::size_t i = 0; i < values.size(); ++i) bind(compiled, static_cast<int>(i) + 1, values[i]);
+
     Rows rows;
     int result = sqlite3_step(compiled);
-    for (; result == SQLITE_ROW; result = sqlite3_step(compiled)) rows.push_back(read_row(compiled));
+    while (result == SQLITE_ROW) {
+      rows.push_back(read_row(compiled));
+      result = sqlite3_step(compiled);
+    }
     if (result != SQLITE_DONE) check(result);
     return rows;
   }
@@ -42,8 +47,10 @@ class SqliteConnection final : public Connection {
     if (result != SQLITE_OK) throw std::runtime_error(sqlite3_errmsg(connection_));
   }
   void bind(sqlite3_stmt* statement, int index, const Value& value) const {
-    if (const auto* number = std::get_if<std::int64_t>(&value))
-      return check(sqlite3_bind_int64(statement, index, *number));
+    if (const auto* number = std::get_if<std::int64_t>(&value)) {
+      check(sqlite3_bind_int64(statement, index, *number));
+      return;
+    }
     const auto& text = std::get<std::string>(value);
     check(sqlite3_bind_text(statement, index, text.data(), static_cast<int>(text.size()), SQLITE_TRANSIENT));
   }

@@ -22,18 +22,22 @@ Cluster::Cluster(const std::string& dir, const std::vector<std::string>& flags)
                  "--sagas.allowed_hosts", "127.0.0.1"},
         .environment = {},
         .log = fmt::format("{}/node-{}.log", dir, i + 1)};
-    for (const std::string& flag : flags)
+    for (const std::string& flag : flags) {
       command.args.push_back(flag == "{seata}" ? address(3 * size) : flag);
+    }
+
     nodes_[i] = std::make_unique<Process>(std::move(command));
     start(i);
   }
+
   (void)leader();
 }
 
 std::string Cluster::join_addresses(std::size_t offset, const char* separator) const {
   std::string list;
-  for (std::size_t i = 0; i < size; ++i)
+  for (std::size_t i = 0; i < size; ++i) {
     list += fmt::format("{}127.0.0.1:{}", i == 0 ? "" : separator, ports_[offset + i]);
+  }
   return list;
 }
 

@@ -16,7 +16,8 @@ class Cluster {
  public:
   static constexpr std::size_t size = 3;
 
-  // Starts the nodes, each with the further `flags`, and waits for a leader. "{seata}" stands for a node's Seata address.
+  // Starts the nodes, each with the further `flags`, and waits for a leader. "{seata}" stands for a node's
+  // Seata address.
   explicit Cluster(const std::string& dir, const std::vector<std::string>& flags = {});
 
   void start(std::size_t index) { nodes_[index]->start(); }

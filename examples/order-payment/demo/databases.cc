@@ -25,9 +25,11 @@ Rows query_sqlite(const std::string& path, const std::string& sql) {
     for (int i = 0; i < count; ++i) row.emplace_back(fields[i] == nullptr ? "" : fields[i]);
     return 0;
   };
+
   const int opened = sqlite3_open_v2(path.c_str(), &file, SQLITE_OPEN_READWRITE, nullptr);
   sqlite3_busy_timeout(file, 10'000);
   const int status = opened == SQLITE_OK ? sqlite3_exec(file, sql.c_str(), add, &rows, nullptr) : opened;
+
   const std::string error = sqlite3_errmsg(file);
   sqlite3_close(file);
   if (status != SQLITE_OK) throw std::runtime_error(path + ": " + error);
@@ -47,17 +49,22 @@ Rows query_postgres(const std::string& url, const std::string& sql) {
 Rows query_mysql(const std::string& url, const std::string& sql) {
   const Poco::URI uri(url);
   const std::unique_ptr<MYSQL, decltype(&mysql_close)> connection(mysql_init(nullptr), mysql_close);
-  if (mysql_real_connect(connection.get(), uri.getHost().c_str(), uri.getUserInfo().c_str(), "",
-                         uri.getPath().substr(1).c_str(), uri.getPort(), nullptr, 0) == nullptr ||
-      mysql_query(connection.get(), sql.c_str()) != 0)
-    throw std::runtime_error(url + ": " + mysql_error(connection.get()));
+  const MYSQL* const connected =
+      mysql_real_connect(connection.get(), uri.getHost().c_str(), uri.getUserInfo().c_str(), "",
+                         uri.getPath().substr(1).c_str(), uri.getPort(), nullptr, 0);
+  if (connected == nullptr) throw std::runtime_error(url + ": " + mysql_error(connection.get()));
+
+  const int status = mysql_query(connection.get(), sql.c_str());
+  if (status != 0) throw std::runtime_error(url + ": " + mysql_error(connection.get()));
+
   const std::unique_ptr<MYSQL_RES, decltype(&mysql_free_result)> result(mysql_store_result(connection.get()),
                                                                         mysql_free_result);
   Rows rows;
   while (const MYSQL_ROW row = mysql_fetch_row(result.get())) {
     auto& fields = rows.emplace_back();
-    for (unsigned i = 0; i < mysql_num_fields(result.get()); ++i)
+    for (unsigned i = 0; i < mysql_num_fields(result.get()); ++i) {
       fields.emplace_back(row[i] == nullptr ? "" : row[i]);
+    }
   }
   return rows;
 }
@@ -78,6 +85,7 @@ class LocalDatabases final : public Databases {
     if (kind != "mysql") mysqld_.clear();
     if (kind == "mysql" && mysqld_.empty())
       throw std::invalid_argument("set VOW_MYSQLD to the path of the MySQL server binary");
+
     const auto create = [&](const std::string& engine, const std::string& name) {
       if (engine == "postgres") return create_postgres();
       if (engine == "mysql" || engine == "mariadb") return create_mysql();
@@ -85,27 +93,30 @@ class LocalDatabases final : public Databases {
       throw std::invalid_argument("unknown database '" + engine +
                                   "': expected sqlite, postgres, mariadb, mysql or mixed");
     };
-    urls_ = {create(is_mixed ? "mariadb" : kind, "inventory"),
-             create(is_mixed ? "postgres" : kind, "payments"), create(is_mixed ? "sqlite" : kind, "orders")};
+    urls_.push_back(create(is_mixed ? "mariadb" : kind, "inventory"));
+    urls_.push_back(create(is_mixed ? "postgres" : kind, "payments"));
+    urls_.push_back(create(is_mixed ? "sqlite" : kind, "orders"));
   }
 
  private:
   std::string create_postgres() {
-    if (!postgres_)
+    if (!postgres_) {
       postgres_.emplace(
           testing::PostgresSettings{.max_prepared = 200,
                                     .fsync = true,
                                     .full_page_writes = true,
                                     .extra_settings = {{"max_connections", "200"}},
                                     .data = testing::TemporaryDirectory::Location::temporary_files});
+    }
     return postgres_->url(postgres_->new_database());
   }
   std::string create_mysql() {
-    if (!mysql_)
+    if (!mysql_) {
       mysql_.emplace(
           testing::MysqlServer::Options{.arguments = {},
                                         .data = testing::TemporaryDirectory::Location::temporary_files,
                                         .mysqld = mysqld_});
+    }
     return fmt::format("mysql://root@127.0.0.1:{}/{}", mysql_->port(), mysql_->new_database());
   }
 

@@ -30,6 +30,7 @@ Response send(const std::string& method, std::uint16_t port, const std::string& 
     if (!body.empty()) request.setContentType("application/json");
     request.setContentLength64(static_cast<Poco::Int64>(body.size()));
     session.sendRequest(request) << body;
+
     Poco::Net::HTTPResponse response;
     Response result;
     Poco::StreamCopier::copyToString(session.receiveResponse(response), result.body);

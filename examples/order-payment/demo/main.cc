@@ -31,11 +31,15 @@ struct Options {
 Options parse(int argc, char** argv) {
   Options options;
   options.config.seed = std::random_device()();
+
   for (int i = 1; i < argc; ++i) {
     const std::string arg = argv[i];
     const auto value = [&] {
-      return ++i < argc ? std::string(argv[i]) : (usage_error(arg + " requires a value"), "");
+      ++i;
+      if (i >= argc) usage_error(arg + " requires a value");
+      return std::string(argv[i]);
     };
+
     if (arg == "--without-vow") {
       options.compare = true;
     } else if (arg == "--keep") {
@@ -58,10 +62,12 @@ Options parse(int argc, char** argv) {
       usage_error(fmt::format("unknown option '{}'", arg));
     }
   }
+
   if (options.compare && options.config.database != "sqlite")
     usage_error("--without-vow requires --db sqlite");
-  if (options.watch && (options.compare || options.keep))
+  if (options.watch && (options.compare || options.keep)) {
     usage_error("--watch cannot be combined with --keep or --without-vow");
+  }
   return options;
 }
 
@@ -92,59 +98,80 @@ void print_comparison(const Outcome& baseline, const Outcome& outcome) {
   row("confirmed orders lost", baseline.lost_orders, outcome.lost_orders);
 }
 
+// Runs the scenario without Vow, for comparison.
+Outcome run_baseline(Config config) {
+  config.with_vow = false;
+  config.dir += "/without-vow";
+  Reporter reporter(::isatty(STDOUT_FILENO) != 0);
+  std::optional<Scenario> scenario;
+
+  std::puts("\nWithout Vow: each service commits its own part.");
+  Outcome baseline = set_up(scenario, config, reporter).run_all();
+  std::puts("\nWith Vow:");
+  return baseline;
+}
+
+// Returns the results as one line of JSON.
+std::string summary_json(const Options& options, const Databases& databases, const Outcome& outcome,
+                         const std::optional<Outcome>& baseline, double seconds) {
+  std::string json = fmt::format(
+      R"({{"orders":{},"committed":{},"rolled_back":{},"unknown":{},"conserved":{},)"
+      R"("leftovers":{},"audit":{},"db":"{}","seed":{},"seconds":{:.1f})",
+      outcome.orders, outcome.committed, outcome.rolled_back, outcome.unknown, outcome.is_conserved(),
+      outcome.leftovers, outcome.audit_passed, options.config.database, options.config.seed, seconds);
+  json += fmt::format(R"(,"totals":{{"initial_stock":{},"stock":{},"sold":{},)"
+                      R"("initial_balance":{},"balance":{},"revenue":{}}})",
+                      outcome.initial_stock, outcome.totals.stock, outcome.totals.sold,
+                      outcome.initial_balance, outcome.totals.balance, outcome.totals.revenue);
+
+  if (options.keep) {
+    json += fmt::format(R"(,"databases":{{"inventory":"{}","payments":"{}","orders":"{}"}})",
+                        databases.inventory(), databases.payments(), databases.orders());
+  }
+  if (baseline) {
+    json += fmt::format(
+        R"(,"without_vow":{{"committed":{},"missing_stock":{},"missing_cents":{},"lost_orders":{}}})",
+        baseline->committed, baseline->missing_stock, baseline->missing_cents, baseline->lost_orders);
+  }
+  return json + "}";
+}
+
 int run_demo(int argc, char** argv) {
   const Options options = parse(argc, argv);
+
+  // Block the signals before any thread starts, so that all threads inherit the mask.
   const sigset_t signals = shutdown_signals();
-  if (options.keep || options.watch)
-    pthread_sigmask(SIG_BLOCK, &signals, nullptr);  // before any thread starts
+  if (options.keep || options.watch) pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+
   const auto start_time = std::chrono::steady_clock::now();
   Config config = options.config;
-  Reporter reporter(::isatty(1) != 0);
+  Reporter reporter(::isatty(STDOUT_FILENO) != 0);
   fmt::print("Vow demo (seed {})\n", config.seed);
-  for (const auto& [service, program] : config.programs)
+  for (const auto& [service, program] : config.programs) {
     fmt::print("The {} service is {}\n", service, program);
-  std::optional<Outcome> baseline;
-  if (options.compare) {
-    std::puts("\nWithout Vow: each service commits its own part.");
-    Config baseline_config = config;
-    baseline_config.with_vow = false;
-    baseline_config.dir += "/without-vow";
-    Reporter baseline_reporter(::isatty(1) != 0);
-    std::optional<Scenario> scenario;
-    baseline = set_up(scenario, baseline_config, baseline_reporter).run_all();
-    std::puts("\nWith Vow:");
   }
+
+  std::optional<Outcome> baseline;
+  if (options.compare) baseline = run_baseline(config);
+
   config.dir += "/with-vow";
   std::optional<Scenario> scenario;
   set_up(scenario, config, reporter);
   const Outcome outcome = options.watch ? scenario->watch(signals) : scenario->run_all();
+
   if (options.keep) scenario->print_endpoints();
   if (baseline) print_comparison(*baseline, outcome);
   const auto seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - start_time).count();
-  const bool passed = outcome.is_conserved() && outcome.audit_passed && outcome.leftovers == 0 &&
-                      outcome.unknown == 0 && reporter.failures().empty();
+  const bool is_consistent = outcome.is_conserved() && outcome.audit_passed;
+  const bool is_settled = outcome.leftovers == 0 && outcome.unknown == 0;
+  const bool passed = is_consistent && is_settled && reporter.failures().empty();
   fmt::print("\n{} ({:.0f} s)\n", passed ? "All checks passed" : "Some checks FAILED", seconds);
-  std::string json = fmt::format(
-      R"({{"orders":{},"committed":{},"rolled_back":{},"unknown":{},"conserved":{},"leftovers":{},"audit":{},"db":"{}","seed":{},"seconds":{:.1f})",
-      outcome.orders, outcome.committed, outcome.rolled_back, outcome.unknown, outcome.is_conserved(),
-      outcome.leftovers, outcome.audit_passed, config.database, config.seed, seconds);
-  json += fmt::format(
-      R"(,"totals":{{"initial_stock":{},"stock":{},"sold":{},"initial_balance":{},"balance":{},"revenue":{}}})",
-      outcome.initial_stock, outcome.totals.stock, outcome.totals.sold, outcome.initial_balance,
-      outcome.totals.balance, outcome.totals.revenue);
-  if (options.keep) {
-    const auto& databases = scenario->databases();
-    json += fmt::format(R"(,"databases":{{"inventory":"{}","payments":"{}","orders":"{}"}})",
-                        databases.inventory(), databases.payments(), databases.orders());
-  }
-  if (baseline)
-    json += fmt::format(
-        R"(,"without_vow":{{"committed":{},"missing_stock":{},"missing_cents":{},"lost_orders":{}}})",
-        baseline->committed, baseline->missing_stock, baseline->missing_cents, baseline->lost_orders);
-  json += "}";
+
+  const std::string json = summary_json(options, scenario->databases(), outcome, baseline, seconds);
   std::puts(json.c_str());
   std::fflush(stdout);
   if (!options.json.empty()) std::ofstream(options.json) << json << "\n";
+
   int signal = 0;
   if (options.keep) sigwait(&signals, &signal);
   return passed ? 0 : 1;

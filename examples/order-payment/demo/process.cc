@@ -36,6 +36,7 @@ void redirect_output(int file) {
 
 void Process::start() {
   kill();
+
   const pid_t owner = ::getpid();
   const pid_t pid = ::fork();
   if (pid < 0) throw std::runtime_error("fork failed");
@@ -43,6 +44,8 @@ void Process::start() {
     pid_ = pid;
     return;
   }
+
+  // The child. If the parent exited before prctl(), no signal will arrive.
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (::getppid() != owner) ::_exit(1);
   ::setpgid(0, 0);  // Ctrl-C must reach only the demo, which then stops its children
@@ -69,8 +72,9 @@ void Process::signal(int number) const {
 
 bool Process::has_logged(const std::string& text) const {
   std::ifstream lines(command_.log);
-  for (std::string line; std::getline(lines, line);)
+  for (std::string line; std::getline(lines, line);) {
     if (line.find(text) != std::string::npos) return true;
+  }
   return false;
 }
 
@@ -88,18 +92,24 @@ bool Process::is_running() {
 CommandResult run(const std::vector<std::string>& args) {
   std::array<int, 2> fds{};
   if (::pipe2(fds.data(), O_CLOEXEC) != 0) throw std::runtime_error("cannot create a pipe");
+
   const pid_t pid = ::fork();
   if (pid < 0) throw std::runtime_error("fork failed");
   if (pid == 0) {
     redirect_output(fds[1]);
     exec_or_exit(args);
   }
+
   ::close(fds[1]);
   CommandResult result;
   std::array<char, 4096> buffer{};
-  for (ssize_t size = 0; (size = ::read(fds[0], buffer.data(), buffer.size())) > 0;)
+  while (true) {
+    const ssize_t size = ::read(fds[0], buffer.data(), buffer.size());
+    if (size <= 0) break;
     result.output.append(buffer.data(), static_cast<std::size_t>(size));
+  }
   ::close(fds[0]);
+
   int status = 0;
   ::waitpid(pid, &status, 0);
   result.exit_code = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);

@@ -14,7 +14,11 @@ void Reporter::write_line(const std::string& text) {
   std::fflush(stdout);
 }
 
-void Reporter::section(const std::string& title) { write_line(fmt::format("\n{}. {}", ++sections_, title)); }
+void Reporter::section(const std::string& title) {
+  ++sections_;
+  write_line(fmt::format("\n{}. {}", sections_, title));
+}
+
 void Reporter::print(const std::string& text) { write_line("   " + text); }
 void Reporter::suggest(const std::string& command) { write_line("   see: " + command); }
 
@@ -27,7 +31,11 @@ void Reporter::progress(const std::string& text) {
 }
 
 void Reporter::expect(bool passed, const std::string& description, const std::string& detail) {
-  if (passed) return write_line("   ok: " + description);
+  if (passed) {
+    write_line("   ok: " + description);
+    return;
+  }
+
   write_line(fmt::format("   FAILED: {}{}", description, detail.empty() ? "" : "; " + detail));
   const std::lock_guard lock(mutex_);
   failures_.push_back(description);

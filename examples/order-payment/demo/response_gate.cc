@@ -73,6 +73,7 @@ void ResponseGate::accept() {
     const std::lock_guard lock(mutex_);
     if (stopping_) return;
     if (!is_pending) continue;
+
     ++connections_;
     std::thread([this, from = listener_.acceptConnection()] {
       serve(from);
@@ -90,12 +91,16 @@ void ResponseGate::serve(StreamSocket from) {
     // A message may arrive in several chunks, and Nagle's algorithm would delay all but the first.
     from.setNoDelay(true);
     to.setNoDelay(true);
+
     while (true) {
-      if (from.poll(Poco::Timespan(0, 1'000), poll_mode) && !forward_chunk(from, to)) return;
+      if (from.poll(Poco::Timespan(0, 1'000), poll_mode)) {
+        if (!forward_chunk(from, to)) return;
+      }
       if (to.poll(Poco::Timespan(0, 1'000), poll_mode)) {
         if (to.available() > 0) wait_while_held();  // the end of an idle connection is no response
         if (!forward_chunk(to, from)) return;
       }
+
       const std::lock_guard lock(mutex_);
       if (stopping_) return;
     }

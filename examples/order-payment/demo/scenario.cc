@@ -16,6 +16,7 @@ using Service = Shop::Service;
 constexpr std::int64_t initial_stock = 1'000'000;
 
 bool is_placed(int status) { return status == 200 || status == 201; }
+bool is_rejected(int status) { return status == 402 || status == 409; }
 
 // Creates Vow's table on the database servers. In SQLite the first branch creates it.
 void prepare_databases(const Databases& databases) {
@@ -38,6 +39,7 @@ Scenario::Scenario(const Config& config, Reporter& reporter)
     prepare_databases(*databases_);
     cluster_.emplace(config_.dir);
   }
+
   shop_.emplace(config_.dir, *databases_,
                 Shop::Options{.with_vow = config_.with_vow,
                               .coordinators = cluster_ ? cluster_->endpoints() : "",
@@ -91,6 +93,7 @@ void Scenario::reject_invalid_orders() {
   reporter_.expect(no_funds_status == 402 && shop_->get_balance("fred") == 2,
                    "an order with insufficient funds is rejected, and the balance is unchanged",
                    fmt::format("got HTTP status {}", no_funds_status));
+
   open_account("gina", 10);
   const int no_stock_status = order_until_known("gina-1", "gina", 2 * initial_stock);
   reporter_.expect(no_stock_status == 409 && shop_->get_balance("gina") == 10,
@@ -103,6 +106,7 @@ void Scenario::kill_participant() {
                         ? "Kill the payments service after it votes, before it commits"
                         : "Kill the payments service after it charges, before its response arrives");
   open_account("ada", 10);
+
   shop_->payments_gate().hold();
   int status = 0;
   {
@@ -115,6 +119,7 @@ void Scenario::kill_participant() {
     std::this_thread::sleep_for(random_delay(100, 800));
     shop_->start(Service::payments);
   }
+
   if (cluster_) wait_until_finished();
   const std::int64_t balance = shop_->get_balance("ada");
   reporter_.expect(balance == (is_placed(status) ? 7 : 10),
@@ -129,6 +134,7 @@ void Scenario::kill_leader() {
     std::this_thread::sleep_for(random_delay(500, 1500));
     const std::size_t leader = cluster_->leader();
     cluster_->kill(leader);
+
     const auto start_time = Clock::now();
     const std::size_t next = cluster_->leader();
     const auto elapsed = std::chrono::duration_cast<std::chrono::milliseconds>(Clock::now() - start_time);
@@ -142,11 +148,13 @@ void Scenario::kill_leader() {
 void Scenario::delay_response() {
   reporter_.section("Delay a response until the transaction times out");
   open_account("bert", 10);
+
   shop_->payments_gate().hold();
   const auto response = shop_->order("bert-1", "bert", 1);  // times out
   shop_->payments_gate().release();
   reporter_.expect(!is_placed(response.status), "the order fails without the response from payments",
                    fmt::format("got HTTP status {}", response.status));
+
   const int status = order_until_known("bert-1", "bert", 1);
   if (cluster_) wait_until_finished();
   const std::int64_t balance = shop_->get_balance("bert");
@@ -157,6 +165,7 @@ void Scenario::delay_response() {
 void Scenario::kill_initiator() {
   reporter_.section("Kill the orders service in the middle of its transaction");
   open_account("cleo", 10);
+
   shop_->payments_gate().hold();
   int status = 0;
   {
@@ -169,6 +178,7 @@ void Scenario::kill_initiator() {
     std::this_thread::sleep_for(random_delay(100, 800));
     shop_->start(Service::orders);
   }
+
   if (cluster_) wait_until_finished();
   const std::int64_t balance = shop_->get_balance("cleo");
   reporter_.expect(balance == (is_placed(status) ? 7 : 10),
@@ -179,24 +189,26 @@ void Scenario::kill_initiator() {
 void Scenario::deliver_orders() {
   reporter_.section("Deliver orders with a saga that starts when the order commits");
   open_account("dora", 10);
+
   const int status =
       order_until_known("dora-1", [&] { return shop_->order_with_delivery("dora-1", "dora", "Oslo"); });
   shop_->kill(Service::couriers);
   reporter_.print("couriers, a plain HTTP service without the SDK, killed (SIGKILL) as the saga starts");
   std::this_thread::sleep_for(random_delay(100, 800));
   shop_->start(Service::couriers);
-  reporter_.expect(is_placed(status) &&
-                       eventually([&] { return shop_->sent_mail("dora-1") == "dora: Kari is on the way"; }) &&
-                       shop_->assigned_courier("dora-1") == "Kari",
+  const auto is_mail_sent = [&] { return shop_->sent_mail("dora-1") == "dora: Kari is on the way"; };
+  const bool is_delivered =
+      is_placed(status) && eventually(is_mail_sent) && shop_->assigned_courier("dora-1") == "Kari";
+  reporter_.expect(is_delivered,
                    "the saga still completes: a courier is assigned and dora receives an email");
 
   const int second =
       order_until_known("dora-2", [&] { return shop_->order_with_delivery("dora-2", "dora", "nowhere"); });
   reporter_.print("a second order has an invalid address, which is detected after a courier is reserved");
   const bool is_compensated = eventually([&] {
-    return run({VOW_BINARY, "saga", "list", "--state", "compensated", "--endpoints",
-                cluster_->http_addresses()})
-               .output.find("delivery") != std::string::npos;
+    const CommandResult listed = run(
+        {VOW_BINARY, "saga", "list", "--state", "compensated", "--endpoints", cluster_->http_addresses()});
+    return listed.output.find("delivery") != std::string::npos;
   });
   reporter_.expect(is_placed(second) && is_compensated && shop_->reserved_courier("dora-2").empty() &&
                        shop_->assigned_courier("dora-2").empty() && shop_->sent_mail("dora-2").empty(),
@@ -216,17 +228,19 @@ void Scenario::approve_order() {
   // Waits until a member of the order's saga has the value.
   const auto saga_has = [&](const char* member, const std::string& value) {
     return eventually([&] {
-      const auto found = http::get(cluster_->http_port(cluster_->leader()), "/v1/sagas?label=order%3Dfinn-1")
-                             .json()
-                             .getArray("sagas");
+      const auto response =
+          http::get(cluster_->http_port(cluster_->leader()), "/v1/sagas?label=order%3Dfinn-1");
+      const auto found = response.json().getArray("sagas");
       if (!found || found->size() != 1) return false;
       saga = found->getObject(0)->getValue<std::string>("saga");
       return found->getObject(0)->getValue<std::string>(member) == value;
     });
   };
+
   open_account("finn", 10);
-  const int status = order_until_known(
-      "finn-1", [&] { return shop_->order_with_delivery("finn-1", "finn", "Bergen", true); });
+  const int status = order_until_known("finn-1", [&] {
+    return shop_->order_with_delivery("finn-1", "finn", "Bergen", /*needs_approval=*/true);
+  });
   reporter_.expect(is_placed(status) && saga_has("activity", "awaiting_signal") &&
                        shop_->reserved_courier("finn-1") == "Olav",
                    "a function in the orders service reserves a courier and waits for approval");
@@ -259,11 +273,13 @@ void Scenario::pause_lock_holder() {
                                     {"VOW_PROCESS", name}},
                     .log = fmt::format("{}/{}.log", config_.dir, name)});
   };
+
   Process first = settlement("settlement-1");
   Process second = settlement("settlement-2");
   first.start();
   reporter_.expect(eventually([&] { return first.has_logged("settled "); }),
                    "the first instance acquires the lock and settles all orders so far");
+
   open_account("emil", 10);
   (void)order_until_known("emil-1", "emil", 1);
   wait_until_finished();
@@ -273,9 +289,11 @@ void Scenario::pause_lock_holder() {
   reporter_.print("emil orders; the second instance waits for the lock; the first is paused (SIGSTOP)");
   reporter_.expect(eventually([&] { return second.has_logged("settled "); }),
                    "the lease expires, and the second instance settles emil's order");
+
   first.signal(SIGCONT);
   reporter_.expect(eventually([&] { return first.has_logged("VOW-5043"); }),
                    "the first instance resumes (SIGCONT) and is fenced off");
+
   const std::int64_t excess = databases_->settled_amount() - databases_->totals().revenue;
   reporter_.expect(excess == 0, "every order is settled exactly once",
                    fmt::format("settlements exceed revenue by {} cents", excess));
@@ -289,6 +307,8 @@ void Scenario::kill_at_random() {
     int kills = 0;
     while (Clock::now() < deadline) {
       std::this_thread::sleep_for(random_delay(100, 900));
+
+      // The values 0 to 2 select a service, and 3 the leader.
       const auto victim = std::uniform_int_distribution<int>(0, cluster_ ? 3 : 2)(random_);
       ++kills;
       if (victim < 3) {
@@ -307,7 +327,9 @@ void Scenario::kill_at_random() {
 void Scenario::verify_databases() {
   reporter_.section("Verify the databases");
   if (cluster_) wait_until_finished();
-  const Totals& now = outcome_.totals = databases_->totals();
+
+  outcome_.totals = databases_->totals();
+  const Totals& now = outcome_.totals;
   outcome_.initial_stock = initial_stock;
   outcome_.initial_balance = initial_balance_;
   outcome_.missing_stock = initial_stock - now.stock - now.sold;
@@ -316,6 +338,7 @@ void Scenario::verify_databases() {
       placed_.begin(), placed_.end(), [&](const std::string& id) { return !now.orders.contains(id); }));
   outcome_.phantom_orders = static_cast<std::uint64_t>(std::count_if(
       rejected_.begin(), rejected_.end(), [&](const std::string& id) { return now.orders.contains(id); }));
+
   const auto missing = [](std::int64_t count) { return fmt::format("{} missing", count); };
   reporter_.expect(outcome_.missing_stock == 0,
                    "stock is conserved: every unit is in the inventory or in an order",
@@ -327,7 +350,11 @@ void Scenario::verify_databases() {
                    missing(static_cast<std::int64_t>(outcome_.lost_orders)));
   reporter_.expect(outcome_.phantom_orders == 0, "no rejected order is recorded");
   reporter_.suggest(shell_command(databases_->payments(), "SELECT SUM(balance) FROM account"));
-  if (!cluster_) return;
+
+  if (cluster_) audit_databases();
+}
+
+void Scenario::audit_databases() {
   std::vector<std::string> args{VOW_BINARY,       "audit", "--endpoints", cluster_->addresses(),
                                 "--grace-period", "30s",   "-o",          "json"};
   std::string command = fmt::format("{} audit --endpoints {}", VOW_BINARY, cluster_->addresses());
@@ -335,18 +362,20 @@ void Scenario::verify_databases() {
     args.insert(args.end(), {"--db", url});
     command += " --db " + url;
   }
+
   const CommandResult result = run(args);
   const auto audit = http::Response{.status = result.exit_code, .body = result.output}.json();
   const auto checked = audit.getObject("checked");
   const auto faults = audit.getArray("violations");
   outcome_.audit_passed = result.exit_code == 0;
-  outcome_.leftovers =
-      (checked ? checked->optValue<std::uint64_t>("prepared", 0) : 0) + (faults ? faults->size() : 0);
-  reporter_.expect(outcome_.audit_passed && outcome_.leftovers == 0,
-                   fmt::format("`vow audit` finds no inconsistent or unfinished branch "
-                               "({} transactions)",
-                               checked ? checked->optValue<std::uint64_t>("transactions", 0) : 0),
-                   result.output);
+  const std::uint64_t prepared = checked ? checked->optValue<std::uint64_t>("prepared", 0) : 0;
+  const std::uint64_t transactions = checked ? checked->optValue<std::uint64_t>("transactions", 0) : 0;
+  outcome_.leftovers = prepared + (faults ? faults->size() : 0);
+
+  reporter_.expect(
+      outcome_.audit_passed && outcome_.leftovers == 0,
+      fmt::format("`vow audit` finds no inconsistent or unfinished branch ({} transactions)", transactions),
+      result.output);
   reporter_.suggest(command);
 }
 
@@ -356,8 +385,11 @@ void Scenario::open_account(const std::string& owner, std::int64_t balance) {
 }
 
 bool Scenario::eventually(const std::function<bool()>& condition) {
-  for (const auto deadline = Clock::now() + 20s; Clock::now() < deadline; std::this_thread::sleep_for(50ms))
+  const auto deadline = Clock::now() + 20s;
+  while (Clock::now() < deadline) {
     if (condition()) return true;
+    std::this_thread::sleep_for(50ms);
+  }
   return false;
 }
 
@@ -370,14 +402,15 @@ int Scenario::order_until_known(const std::string& id, const std::function<http:
   int status = 0;
   do {
     status = order().status;
-    if (is_placed(status) || status == 402 || status == 409) break;
+    if (is_placed(status) || is_rejected(status)) break;
     std::this_thread::sleep_for(50ms);
   } while (Clock::now() < deadline);
+
   ++outcome_.orders;
   if (is_placed(status)) {
     ++outcome_.committed;
     placed_.insert(id);
-  } else if (status == 402 || status == 409) {
+  } else if (is_rejected(status)) {
     ++outcome_.rolled_back;
     rejected_.insert(id);
   } else {
@@ -392,8 +425,10 @@ std::jthread Scenario::order_async(const std::string& id, const std::string& cus
 
 void Scenario::run_traffic(const std::string& name, std::chrono::milliseconds duration,
                            const std::function<void(const Traffic&)>& action, const TrafficOptions& options) {
-  for (std::size_t i = 0; i < options.customers; ++i)
+  for (std::size_t i = 0; i < options.customers; ++i) {
     open_account(fmt::format("{}-{}", name, i + 1), 1'000'000);
+  }
+
   Traffic traffic(*shop_, name, options);
   const auto start_time = Clock::now();
   {
@@ -408,10 +443,12 @@ void Scenario::run_traffic(const std::string& name, std::chrono::milliseconds du
     std::this_thread::sleep_until(start_time + duration);
     traffic.stop();
   }
+
   const auto count = traffic.stats();
   reporter_.print(fmt::format("{} customers: {} orders placed, {} retries, {} unknown; longest stall {} ms",
                               options.customers, count.placed, count.retries, count.unknown,
                               traffic.longest_stall_ms()));
+
   outcome_.orders += count.orders;
   outcome_.committed += count.placed;
   outcome_.rolled_back += count.rejected;
@@ -428,8 +465,9 @@ void Scenario::wait_until_finished() {
     std::this_thread::sleep_for(100ms);
     remaining = cluster_->unfinished();
   }
-  if (remaining > 0)
+  if (remaining > 0) {
     reporter_.expect(false, "all transactions finish", fmt::format("{} unfinished", remaining));
+  }
 }
 
 std::chrono::milliseconds Scenario::random_delay(int min_ms, int max_ms) {

@@ -74,6 +74,8 @@ class Scenario {
   void kill_initiator();
   void kill_at_random();
   void verify_databases();
+  // Runs `vow audit` on the databases, and records its result.
+  void audit_databases();
 
   // Places one order on a new thread, retrying until its outcome is known.
   [[nodiscard]] std::jthread order_async(const std::string& id, const std::string& customer, int& status);

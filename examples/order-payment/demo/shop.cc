@@ -42,6 +42,7 @@ Shop::Shop(const std::string& dir, const Databases& databases, const Options& op
                          .log = fmt::format("{}/{}.log", dir, names[i])});
     start(static_cast<Service>(i));
   }
+
   if (options.with_vow) {
     processes_[3] = std::make_unique<Process>(
         Process::Command{.args = {VOW_SOURCE "/examples/order-payment/couriers/couriers.py"},
@@ -49,6 +50,7 @@ Shop::Shop(const std::string& dir, const Databases& databases, const Options& op
                          .log = dir + "/couriers.log"});
     start(Service::couriers);
   }
+
   const auto put = http::send("PUT", ports_[0], "/items/tea",
                               fmt::format(R"({{"quantity":{},"price_cents":{}}})", quantity, price_cents));
   if (put.status != 200) throw std::runtime_error("cannot stock the inventory: " + put.body);
@@ -60,16 +62,18 @@ void Shop::start(Service service) {
   child.start();
   while (http::get(ports_[static_cast<std::size_t>(service)], "/health").status != 200) {
     const bool is_alive = child.is_running();
-    if (!is_alive || std::chrono::steady_clock::now() > deadline)
+    if (!is_alive || std::chrono::steady_clock::now() > deadline) {
       throw std::runtime_error(fmt::format("{} {}; see {}", names[static_cast<std::size_t>(service)],
                                            is_alive ? "is not responding" : "exited", child.log()));
+    }
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }
 }
 
 void Shop::stop() {
-  for (auto& child : processes_)
+  for (auto& child : processes_) {
     if (child) child->stop();
+  }
 }
 
 http::Response Shop::order_with_delivery(const std::string& id, const std::string& customer,

@@ -10,8 +10,9 @@ using Clock = std::chrono::steady_clock;
 
 Traffic::Traffic(const Shop& shop, const std::string& name, const TrafficOptions& options)
     : shop_(shop), options_(options) {
-  for (std::size_t i = 0; i < options.customers; ++i)
+  for (std::size_t i = 0; i < options.customers; ++i) {
     threads_.emplace_back([this, customer = fmt::format("{}-{}", name, i + 1)] { run_customer(customer); });
+  }
 }
 
 void Traffic::stop() {
@@ -22,8 +23,8 @@ void Traffic::stop() {
 
 void Traffic::run_customer(const std::string& name) {
   for (int index = 1; !stopping_; ++index) {
-    order(fmt::format("{}-{}", name, index), name,
-          options_.delivery_every > 0 && index % options_.delivery_every == 0);
+    const bool is_delivered = options_.delivery_every > 0 && index % options_.delivery_every == 0;
+    order(fmt::format("{}-{}", name, index), name, is_delivered);
     std::this_thread::sleep_for(options_.interval);
   }
 }
@@ -32,12 +33,13 @@ void Traffic::order(const std::string& id, const std::string& customer, bool is_
   auto deadline = Clock::now() + options_.timeout;
   for (int attempt = 1;; ++attempt) {
     if (stopping_) deadline = std::min(deadline, Clock::now() + TrafficOptions().timeout);
-    const int status =
-        (is_delivered ? shop_.order_with_delivery(id, customer, "Oslo") : shop_.order(id, customer, 1))
-            .status;
+    const http::Response response =
+        is_delivered ? shop_.order_with_delivery(id, customer, "Oslo") : shop_.order(id, customer, 1);
+    const int status = response.status;
     const bool is_placed = status == 200 || status == 201;
     const bool is_rejected = status == 402 || status == 409;
     const bool is_final = is_placed || is_rejected || Clock::now() > deadline;
+
     {
       const std::lock_guard lock(mutex_);
       if (attempt > 1) ++stats_.retries;
@@ -55,6 +57,7 @@ void Traffic::order(const std::string& id, const std::string& customer, bool is_
         ++stats_.unknown;
       }
     }
+
     if (is_final) return;
     std::this_thread::sleep_for(std::chrono::milliseconds(50));
   }

@@ -32,16 +32,22 @@ class ControlPanel {
  private:
   void handle(testing::HTTPServerRequest& request, testing::HTTPServerResponse& response) {
     const std::string& path = request.getURI();
-    if (path == "/")
-      return response.sendFile(VOW_SOURCE "/examples/order-payment/demo/watch.html",
-                               "text/html; charset=utf-8");
-    if (path == "/style.css")
-      return response.sendFile(VOW_SOURCE "/coordinator/api/console/style.css", "text/css");
-    if (path == "/dom.js")
-      return response.sendFile(VOW_SOURCE "/coordinator/api/console/dom.js", "text/javascript");
+    if (path == "/") {
+      response.sendFile(VOW_SOURCE "/examples/order-payment/demo/watch.html", "text/html; charset=utf-8");
+    } else if (path == "/style.css") {
+      response.sendFile(VOW_SOURCE "/coordinator/api/console/style.css", "text/css");
+    } else if (path == "/dom.js") {
+      response.sendFile(VOW_SOURCE "/coordinator/api/console/dom.js", "text/javascript");
+    } else {
+      handle_action(request, response);
+    }
+  }
+
+  // Queues a POST from the page itself, and responds to every request with the state.
+  void handle_action(testing::HTTPServerRequest& request, testing::HTTPServerResponse& response) {
     const std::lock_guard lock(mutex_);
     if (request.getMethod() == "POST" && request.get("Origin", "") == "http://" + request.getHost())
-      pressed_.push_back(path);
+      pressed_.push_back(request.getURI());
     response.setContentType("application/json");
     response.sendBuffer(state_.data(), state_.size());
   }
@@ -57,49 +63,71 @@ Shop::Service to_service(std::size_t process) { return static_cast<Shop::Service
 std::string state_json(Cluster& cluster, Shop& shop, const Traffic::Stats& stats) {
   const auto leader = cluster.find_leader();
   std::vector<std::string> entries;
-  for (std::size_t i = 0; i < Cluster::size; ++i)
+  for (std::size_t i = 0; i < Cluster::size; ++i) {
     entries.push_back(fmt::format(R"({{"name":"node-{}","running":{},"is_leader":{},"console":"{}"}})", i + 1,
                                   cluster.is_running(i), leader == i, cluster.console(i)));
-  for (std::size_t i = Cluster::size; i < processes; ++i)
+  }
+  for (std::size_t i = Cluster::size; i < processes; ++i) {
     entries.push_back(fmt::format(R"({{"name":"{}","running":{}}})", services[i - Cluster::size],
                                   shop.is_running(to_service(i))));
+  }
+
   const http::Response status =
       leader ? http::get(cluster.http_port(*leader), "/v1/status") : http::Response();
   return fmt::format(R"({{"placed":{},"retries":{},"processes":[{}],"status":{}}})", stats.placed,
                      stats.retries, fmt::join(entries, ","), status.status == 200 ? status.body : "null");
 }
 
+void start_unless_running(Cluster& cluster, Shop& shop, std::size_t index) {
+  if (index < Cluster::size) {
+    if (!cluster.is_running(index)) cluster.start(index);
+  } else if (!shop.is_running(to_service(index))) {
+    shop.start(to_service(index));
+  }
+}
+
+void kill_process(Cluster& cluster, Shop& shop, std::size_t index) {
+  if (index < Cluster::size) {
+    cluster.kill(index);
+  } else {
+    shop.kill(to_service(index));
+  }
+}
+
+// Executes an action of the control panel. Ignores an unknown one.
+void execute_action(Cluster& cluster, Shop& shop, const std::string& action) {
+  for (std::size_t index = 0; index < processes; ++index) {
+    if (action == fmt::format("/start/{}", index)) start_unless_running(cluster, shop, index);
+    if (action == fmt::format("/kill/{}", index)) kill_process(cluster, shop, index);
+  }
+}
+
 }  // namespace
 
 Outcome Scenario::watch(const sigset_t& signals) {
-  const auto start = [&](std::size_t index) {
-    if (index < Cluster::size && !cluster_->is_running(index)) cluster_->start(index);
-    if (index >= Cluster::size && !shop_->is_running(to_service(index))) shop_->start(to_service(index));
-  };
   ControlPanel panel;
   reporter_.section("Taking orders until Ctrl-C, for at most an hour. Open both pages");
   reporter_.print("console: " + cluster_->console(0));
   reporter_.print("control panel: " + panel.address());
+
+  const auto serve_panel = [&](const Traffic& traffic) {
+    const timespec poll_interval{.tv_sec = 0, .tv_nsec = 200'000'000};
+    const auto deadline = std::chrono::steady_clock::now() + 1h;
+    while (std::chrono::steady_clock::now() < deadline) {
+      const bool is_signaled = sigtimedwait(&signals, nullptr, &poll_interval) >= 0;
+      if (is_signaled) break;
+
+      const auto actions = panel.exchange(state_json(*cluster_, *shop_, traffic.stats()));
+      for (const std::string& action : actions) execute_action(*cluster_, *shop_, action);
+    }
+
+    // The last orders and the verification need all processes.
+    pthread_sigmask(SIG_UNBLOCK, &signals, nullptr);  // a second Ctrl-C exits immediately
+    for (std::size_t index = 0; index < processes; ++index) start_unless_running(*cluster_, *shop_, index);
+  };
+
   const TrafficOptions options{.customers = 3, .interval = 150ms, .timeout = 2h, .delivery_every = 10};
-  run_traffic(
-      "guest", 0ms,
-      [&](const Traffic& traffic) {
-        const timespec poll_interval{.tv_sec = 0, .tv_nsec = 200'000'000};
-        const auto deadline = std::chrono::steady_clock::now() + 1h;
-        while (std::chrono::steady_clock::now() < deadline &&
-               sigtimedwait(&signals, nullptr, &poll_interval) < 0) {
-          for (const std::string& pressed : panel.exchange(state_json(*cluster_, *shop_, traffic.stats()))) {
-            for (std::size_t index = 0; index < processes; ++index) {
-              if (pressed == fmt::format("/start/{}", index)) start(index);
-              if (pressed == fmt::format("/kill/{}", index))
-                index < Cluster::size ? cluster_->kill(index) : shop_->kill(to_service(index));
-            }
-          }
-        }
-        pthread_sigmask(SIG_UNBLOCK, &signals, nullptr);  // a second Ctrl-C exits immediately
-        for (std::size_t index = 0; index < processes; ++index) start(index);
-      },
-      options);
+  run_traffic("guest", 0ms, serve_panel, options);
   verify_databases();
   return outcome_;
 }

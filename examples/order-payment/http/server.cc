@@ -67,10 +67,10 @@ sigset_t shutdown_signals() {
 }  // namespace
 
 Body::Body(Request& request) {
-  std::string get_string;
-  Poco::StreamCopier::copyToString(request.stream(), get_string);
+  std::string text;
+  Poco::StreamCopier::copyToString(request.stream(), text);
   try {
-    object_ = Poco::JSON::Parser().parse(get_string).extract<Poco::JSON::Object::Ptr>();
+    object_ = Poco::JSON::Parser().parse(text).extract<Poco::JSON::Object::Ptr>();
   } catch (const Poco::Exception&) {
     throw BadRequest("the request body must be a JSON object");
   }
@@ -107,8 +107,10 @@ void Routes::handle(Request& request, Response& response) const {
   for (const Route& route : routes_) {
     const bool matches = route.path.ends_with('/') ? path.starts_with(route.path) : path == route.path;
     if (!matches || request.getMethod() != route.method) continue;
-    return route.handler(request, response, path.substr(route.path.size()));
+    route.handler(request, response, path.substr(route.path.size()));
+    return;
   }
+
   const bool is_health_check = path == "/health";
   Poco::JSON::Object body;
   body.set("detail", is_health_check ? "ok" : "no route for " + path);
@@ -138,6 +140,7 @@ void serve_until_stopped(const std::string& name, const std::string& address, co
                                Poco::Net::ServerSocket(Poco::Net::SocketAddress(address)), params);
   server.start();
   std::fprintf(stderr, "%s listening on %s\n", name.c_str(), server.socket().address().toString().c_str());
+
   const sigset_t signals = shutdown_signals();
   int signal = 0;
   sigwait(&signals, &signal);

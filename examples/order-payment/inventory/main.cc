@@ -29,6 +29,7 @@ class Inventory {
     const shop::Body body(request);
     const std::int64_t quantity = body.get_unsigned("quantity");
     const std::int64_t price_cents = body.get_unsigned("price_cents");
+
     client_.run("put-item", [&](vow::tx& tx) {
       const auto db = items_.enlist(tx);
       db->execute("DELETE FROM item WHERE name = ?", {name});
@@ -42,7 +43,11 @@ class Inventory {
     const auto rows = client_.run("get-item", [&](vow::tx& tx) {
       return items_.enlist(tx)->query("SELECT quantity, price_cents FROM item WHERE name = ?", {name});
     });
-    if (rows.empty()) return shop::respond(response, HTTPResponse::HTTP_NOT_FOUND);
+    if (rows.empty()) {
+      shop::respond(response, HTTPResponse::HTTP_NOT_FOUND);
+      return;
+    }
+
     Poco::JSON::Object body;
     body.set("quantity", std::stoll(rows[0][0]));
     body.set("price_cents", std::stoll(rows[0][1]));
@@ -53,6 +58,7 @@ class Inventory {
     const shop::Body body(request);
     const std::string item = body.get_string("item");
     const std::int64_t quantity = body.get_unsigned("quantity");
+
     response.setContentType("application/json");
     vow::poco::serve(client_, "allocate-stock", request, response, [&](vow::tx& tx) {
       const auto db = items_.enlist(tx);
@@ -60,6 +66,7 @@ class Inventory {
           db->execute("UPDATE item SET quantity = quantity - ? WHERE name = ? AND quantity >= ?",
                       {quantity, item, quantity});
       if (updated == 0) throw vow::poco::http_error(HTTPResponse::HTTP_CONFLICT, item + " is out of stock");
+
       const auto rows = db->query("SELECT price_cents FROM item WHERE name = ?", {item});
       Poco::JSON::Object result;
       result.set("amount", quantity * std::stoll(rows.at(0).at(0)));
@@ -80,6 +87,7 @@ int main() {
     const auto items =
         shop::open_database(client, "inventory-db", shop::setting("DATABASE", "sqlite:inventory.db"), schema);
     Inventory inventory(client, *items);
+
     shop::Routes routes;
     routes.add("PUT", "/items/", std::bind_front(&Inventory::put, &inventory));
     routes.add("GET", "/items/", std::bind_front(&Inventory::get, &inventory));

@@ -10,8 +10,9 @@
 //
 // An order with `deliver_to` is also delivered. Delivery takes too long for a transaction, so it is a saga
 // that starts when the order commits: reserve a courier, record the courier in the order, and email the
-// customer. If the courier cannot be recorded, the reservation is cancelled. With `"needs_approval": true`, the
-// saga is a function that also waits for a person: `vow saga signal SAGA approval --body '{"approved": true}'`.
+// customer. If the courier cannot be recorded, the reservation is cancelled. With `"needs_approval": true`,
+// the saga is a function that also waits for a person:
+// `vow saga signal SAGA approval --body '{"approved": true}'`.
 //
 // Environment: LISTEN, DATABASE, INVENTORY, PAYMENTS, COURIERS, ORDER_TIMEOUT_S, VOW_ENDPOINTS, VOW_PROCESS.
 #include <optional>
@@ -54,11 +55,14 @@ vow::saga_function approved_delivery_saga(const std::string& couriers) {
     const auto parse = [](const std::string& json) {
       return Poco::JSON::Parser().parse(json).extract<Poco::JSON::Object::Ptr>();
     };
+
     std::string reservation = s.step("courier", {.call = "POST " + couriers + "/reservations",
                                                  .input = input,
                                                  .compensate = "POST " + couriers + "/cancellations"});
-    if (!parse(s.wait_for("approval"))->get("approved").extract<bool>())
-      throw std::runtime_error("the delivery was declined");
+
+    const auto approval = parse(s.wait_for("approval"));
+    if (!approval->get("approved").extract<bool>()) throw std::runtime_error("the delivery was declined");
+
     auto delivery = parse(input);
     delivery->set("courier", parse(reservation)->get("courier"));
     s.step("assign", {.call = "orders-db/assign-courier", .input = shop::to_json(*delivery), .pivot = true});
@@ -155,7 +159,10 @@ class Orders {
   void get(shop::Request&, shop::Response& response, const std::string& id) {
     const auto found =
         client_.run("get-order", [&](vow::tx& tx) { return find(*purchases_.enlist(tx), id); });
-    if (!found) return shop::respond(response, HTTPResponse::HTTP_NOT_FOUND);
+    if (!found) {
+      shop::respond(response, HTTPResponse::HTTP_NOT_FOUND);
+      return;
+    }
     shop::respond(response, HTTPResponse::HTTP_OK, found->json());
   }
 
@@ -163,17 +170,21 @@ class Orders {
   // Calls the other services before writing, so that a rejection leaves nothing to roll back here.
   Order place(vow::tx& tx, Order order) {
     if (const auto existing = find(*purchases_.enlist(tx), order.id)) return *existing;
+
     Poco::JSON::Object allocation;
     allocation.set("item", order.item);
     allocation.set("quantity", order.quantity);
     order.amount = inventory_.post(tx, "/allocations", allocation)->getValue<std::int64_t>("amount");
+
     Poco::JSON::Object charge;
     charge.set("owner", order.customer);
     charge.set("amount", order.amount);
     (void)payments_.post(tx, "/charges", charge);
+
     purchases_.enlist(tx)->execute(
         "INSERT INTO purchase(id, customer, item, quantity, amount) VALUES (?, ?, ?, ?, ?)",
         {order.id, order.customer, order.item, order.quantity, order.amount});
+
     if (!order.deliver_to.empty()) {
       Poco::JSON::Object delivery;
       delivery.set("order", order.id);
@@ -188,10 +199,11 @@ class Orders {
   static void assign_courier(shop::Connection& db, const vow::branch_info& step, std::string&) {
     const auto input = Poco::JSON::Parser().parse(step.input).extract<Poco::JSON::Object::Ptr>();
     if (input->getValue<std::string>("to") == "nowhere") throw vow::refused("invalid delivery address");
+
     const std::string id = input->getValue<std::string>("order");
-    if (db.execute("UPDATE purchase SET courier = ? WHERE id = ?",
-                   {input->getValue<std::string>("courier"), id}) == 0)
-      throw std::runtime_error("unknown order " + id);
+    const std::size_t updated = db.execute("UPDATE purchase SET courier = ? WHERE id = ?",
+                                           {input->getValue<std::string>("courier"), id});
+    if (updated == 0) throw std::runtime_error("unknown order " + id);
   }
   static void unassign_courier(shop::Connection& db, const vow::branch_info& step, std::string&) {
     const auto input = Poco::JSON::Parser().parse(step.input).extract<Poco::JSON::Object::Ptr>();
@@ -202,8 +214,15 @@ class Orders {
     const auto rows = db.query(
         "SELECT customer, item, quantity, amount, COALESCE(courier, '') FROM purchase WHERE id = ?", {id});
     if (rows.empty()) return std::nullopt;
-    return Order{id,    rows[0][0], rows[0][1], std::stoll(rows[0][2]), std::stoll(rows[0][3]),
-                 false, "",         rows[0][4]};
+
+    const auto& row = rows[0];
+    return Order{.id = id,
+                 .customer = row[0],
+                 .item = row[1],
+                 .quantity = std::stoll(row[2]),
+                 .amount = std::stoll(row[3]),
+                 .is_new = false,
+                 .courier = row[4]};
   }
 
   static void respond_error(shop::Response& response, shop::Status status, const vow::error& error,
@@ -230,12 +249,14 @@ int main() {
     vow::client client(shop::client_options());
     const auto purchases =
         shop::open_database(client, "orders-db", shop::setting("DATABASE", "sqlite:orders.db"), schema);
+
     const auto timeout = std::chrono::seconds(std::stoi(shop::setting("ORDER_TIMEOUT_S", "10")));
     const std::string couriers = shop::setting("COURIERS", "http://127.0.0.1:7503");
     const auto approved_delivery = client.define_saga("approved-delivery", approved_delivery_saga(couriers));
     Orders orders(client, *purchases, Service(shop::setting("INVENTORY", "http://127.0.0.1:7501")),
                   Service(shop::setting("PAYMENTS", "http://127.0.0.1:7502")), delivery_saga(couriers),
                   {.timeout = timeout});
+
     shop::Routes routes;
     routes.add("POST", "/orders", std::bind_front(&Orders::post, &orders));
     routes.add("GET", "/orders/", std::bind_front(&Orders::get, &orders));

@@ -32,9 +32,9 @@ struct Reservation {
   std::string owner;
 
   [[nodiscard]] std::string serialize() const { return std::to_string(amount) + ' ' + owner; }
-  [[nodiscard]] static Reservation parse(const std::string& serialize) {
-    const auto space = serialize.find(' ');
-    return {std::stoll(serialize.substr(0, space)), serialize.substr(space + 1)};
+  [[nodiscard]] static Reservation parse(const std::string& payload) {
+    const auto space = payload.find(' ');
+    return {std::stoll(payload.substr(0, space)), payload.substr(space + 1)};
   }
 };
 
@@ -45,10 +45,12 @@ void reserve(Connection& db, const vow::branch_info&, std::string& payload) {
       {amount, amount, owner, amount});
   if (reserved == 0) throw_insufficient_funds(owner, amount);
 }
+
 void capture(Connection& db, const vow::branch_info&, std::string& payload) {
   const auto [amount, owner] = Reservation::parse(payload);
   db.execute("UPDATE account SET reserved = reserved - ? WHERE owner = ?", {amount, owner});
 }
+
 void release(Connection& db, const vow::branch_info&, std::string& payload) {
   const auto [amount, owner] = Reservation::parse(payload);
   db.execute("UPDATE account SET balance = balance + ?, reserved = reserved - ? WHERE owner = ?",

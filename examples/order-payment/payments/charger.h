@@ -18,7 +18,7 @@ namespace shop {
 class Charger {
  public:
   virtual ~Charger() = default;
-  // Throws vow::poco::refusal if the balance is insufficient.
+  // Throws vow::poco::http_error if the balance is insufficient.
   virtual void charge(vow::tx& tx, const std::string& owner, std::int64_t amount) = 0;
 };
 

@@ -42,7 +42,11 @@ class Payments {
     const auto rows = client_.run("get-account", [&](vow::tx& tx) {
       return accounts_.enlist(tx)->query("SELECT balance, reserved FROM account WHERE owner = ?", {owner});
     });
-    if (rows.empty()) return shop::respond(response, HTTPResponse::HTTP_NOT_FOUND);
+    if (rows.empty()) {
+      shop::respond(response, HTTPResponse::HTTP_NOT_FOUND);
+      return;
+    }
+
     Poco::JSON::Object body;
     body.set("balance", std::stoll(rows[0][0]));
     body.set("reserved", std::stoll(rows[0][1]));
@@ -75,6 +79,7 @@ int main() {
         shop::open_database(client, "payments-db", shop::setting("DATABASE", "sqlite:payments.db"), schema);
     const auto charger = shop::make_charger(shop::setting("CHARGES", "xa"), *accounts);
     Payments payments(client, *accounts, *charger);
+
     shop::Routes routes;
     routes.add("PUT", "/accounts/", std::bind_front(&Payments::put, &payments));
     routes.add("GET", "/accounts/", std::bind_front(&Payments::get, &payments));

@@ -35,6 +35,7 @@ void settle_nightly(vow::client& client, shop::Database& orders, const vow::lock
     orders.fence(tx, lock);
     return sum_amounts(*orders.enlist(tx), "settlement");
   });
+
   while (true) {
     const std::int64_t due = client.run("settle", [&](vow::tx& tx) {
       orders.fence(tx, lock);
@@ -46,6 +47,8 @@ void settle_nightly(vow::client& client, shop::Database& orders, const vow::lock
     });
     settled += due;
     log_line("settled " + std::to_string(due) + " cents");
+
+    // Sleep until the next settlement, or until the lock is lost.
     std::mutex mutex;
     std::unique_lock guard(mutex);
     std::condition_variable_any().wait_for(guard, lock.lost(), interval, [] { return false; });
@@ -58,9 +61,11 @@ int main() try {
   vow::client_options options = shop::client_options();
   options.lease_ttl = milliseconds(std::stoll(shop::setting("LEASE_MS", "10000")));
   const milliseconds interval(std::stoll(shop::setting("INTERVAL_MS", "86400000")));
+
   vow::client client(options);
   const auto orders =
       shop::open_database(client, "orders-db", shop::setting("DATABASE", "sqlite:orders.db"), schema);
+
   while (true) {
     try {
       log_line("waiting for the lock");

@@ -58,8 +58,10 @@ class SqliteFile {
     sqlite3_stmt* compiled = nullptr;
     if (sqlite3_prepare_v2(connection_, sql.c_str(), -1, &compiled, nullptr) != SQLITE_OK) fail();
     const std::unique_ptr<sqlite3_stmt, decltype(&sqlite3_finalize)> statement(compiled, sqlite3_finalize);
-    for (std::size_t i = 0; i < params.size(); ++i)
+    for (std::size_t i = 0; i < params.size(); ++i) {
       sqlite3_bind_text(compiled, static_cast<int>(i) + 1, params[i].c_str(), -1, SQLITE_TRANSIENT);
+    }
+
     const int result = sqlite3_step(compiled);
     if (result == SQLITE_DONE) return {};
     if (result != SQLITE_ROW) fail();
@@ -80,6 +82,7 @@ void run_inventory(const std::string& database, const std::string& listen) {
   SqliteFile items(database,
                    "CREATE TABLE IF NOT EXISTS item(name TEXT PRIMARY KEY, quantity INTEGER NOT NULL, "
                    "price_cents INTEGER NOT NULL)");
+
   shop::Routes routes;
   routes.add("PUT", "/items/", [&](auto& request, auto& response, const std::string& name) {
     const shop::Body body(request);
@@ -88,24 +91,30 @@ void run_inventory(const std::string& database, const std::string& listen) {
                    std::to_string(body.get_unsigned("price_cents"))});
     shop::respond(response, HTTPResponse::HTTP_OK, body.json());
   });
+
   routes.add("POST", "/allocations", [&](auto& request, auto& response, const std::string&) {
     const shop::Body body(request);
     const std::string quantity = std::to_string(body.get_unsigned("quantity"));
-    const bool is_allocated =
-        items.execute(
-            "UPDATE item SET quantity = quantity - ?1 WHERE name = ?2 AND quantity >= CAST(?1 AS INTEGER)",
-            {quantity, body.get_string("item")}) > 0;
-    if (!is_allocated) return shop::respond(response, HTTPResponse::HTTP_CONFLICT);
+    const int updated = items.execute(
+        "UPDATE item SET quantity = quantity - ?1 WHERE name = ?2 AND quantity >= CAST(?1 AS INTEGER)",
+        {quantity, body.get_string("item")});
+    if (updated == 0) {
+      shop::respond(response, HTTPResponse::HTTP_CONFLICT);
+      return;
+    }
+
     const std::string amount =
         items.query("SELECT price_cents * ?1 FROM item WHERE name = ?2", {quantity, body.get_string("item")});
     shop::respond(response, HTTPResponse::HTTP_OK, json_object("amount", std::stoll(amount)));
   });
+
   routes.add("POST", "/returns", [&](auto& request, auto& response, const std::string&) {
     const shop::Body body(request);
     items.execute("UPDATE item SET quantity = quantity + ?1 WHERE name = ?2",
                   {std::to_string(body.get_unsigned("quantity")), body.get_string("item")});
     shop::respond(response, HTTPResponse::HTTP_OK, body.json());
   });
+
   shop::serve_until_stopped("inventory", listen, routes);
 }
 
@@ -114,6 +123,7 @@ void run_payments(const std::string& database, const std::string& listen) {
       database,
       "CREATE TABLE IF NOT EXISTS account(owner TEXT PRIMARY KEY, balance INTEGER NOT NULL, reserved INTEGER "
       "NOT NULL)");
+
   shop::Routes routes;
   routes.add("PUT", "/accounts/", [&](auto& request, auto& response, const std::string& owner) {
     const shop::Body body(request);
@@ -121,19 +131,21 @@ void run_payments(const std::string& database, const std::string& listen) {
                      {owner, std::to_string(body.get_unsigned("balance"))});
     shop::respond(response, HTTPResponse::HTTP_OK, body.json());
   });
+
   routes.add("GET", "/accounts/", [&](auto&, auto& response, const std::string& owner) {
     const std::string balance = accounts.query("SELECT balance FROM account WHERE owner = ?1", {owner});
     shop::respond(response, HTTPResponse::HTTP_OK, json_object("balance", std::stoll(balance)));
   });
+
   routes.add("POST", "/charges", [&](auto& request, auto& response, const std::string&) {
     const shop::Body body(request);
-    const bool is_charged =
-        accounts.execute(
-            "UPDATE account SET balance = balance - ?1 WHERE owner = ?2 AND balance >= CAST(?1 AS INTEGER)",
-            {std::to_string(body.get_unsigned("amount")), body.get_string("owner")}) > 0;
-    shop::respond(response, is_charged ? HTTPResponse::HTTP_OK : HTTPResponse::HTTP_PAYMENT_REQUIRED,
+    const int updated = accounts.execute(
+        "UPDATE account SET balance = balance - ?1 WHERE owner = ?2 AND balance >= CAST(?1 AS INTEGER)",
+        {std::to_string(body.get_unsigned("amount")), body.get_string("owner")});
+    shop::respond(response, updated > 0 ? HTTPResponse::HTTP_OK : HTTPResponse::HTTP_PAYMENT_REQUIRED,
                   body.json());
   });
+
   shop::serve_until_stopped("payments", listen, routes);
 }
 
@@ -150,6 +162,7 @@ Reply post(const std::string& url, const std::string& path, const Poco::JSON::Ob
   const std::string text = shop::to_json(body);
   request.setContentLength(static_cast<std::streamsize>(text.size()));
   session.sendRequest(request) << text;
+
   HTTPResponse response;
   Reply reply{};
   Poco::StreamCopier::copyToString(session.receiveResponse(response), reply.body);
@@ -164,26 +177,39 @@ void run_orders(const std::string& database, const std::string& listen) {
       database,
       "CREATE TABLE IF NOT EXISTS purchase(id TEXT PRIMARY KEY, customer TEXT NOT NULL, item TEXT NOT NULL, "
       "quantity INTEGER NOT NULL, amount INTEGER NOT NULL)");
+
   shop::Routes routes;
   routes.add("POST", "/orders", [&](auto& request, auto& response, const std::string&) {
     const shop::Body body(request);
     const std::string id = body.get_string("id");
-    if (!purchases.query("SELECT id FROM purchase WHERE id = ?1", {id}).empty())
-      return shop::respond(response, HTTPResponse::HTTP_OK, body.json());
+    const bool exists = !purchases.query("SELECT id FROM purchase WHERE id = ?1", {id}).empty();
+    if (exists) {
+      shop::respond(response, HTTPResponse::HTTP_OK, body.json());
+      return;
+    }
+
     const Reply allocated = post(inventory, "/allocations", body.json());
-    if (allocated.status != HTTPResponse::HTTP_OK) return shop::respond(response, allocated.status);
+    if (allocated.status != HTTPResponse::HTTP_OK) {
+      shop::respond(response, allocated.status);
+      return;
+    }
+
     auto charge = *Poco::JSON::Parser().parse(allocated.body).template extract<Poco::JSON::Object::Ptr>();
     charge.set("owner", body.get_string("customer"));
     const Reply charged = post(payments, "/charges", charge);
     if (charged.status != HTTPResponse::HTTP_OK) {
       (void)post(inventory, "/returns", body.json());
-      return shop::respond(response, charged.status);
+      shop::respond(response, charged.status);
+      return;
     }
+
+    // If this process dies here, the stock and the money are gone without an order.
     purchases.execute("INSERT INTO purchase VALUES (?1, ?2, ?3, CAST(?4 AS INTEGER), CAST(?5 AS INTEGER))",
                       {id, body.get_string("customer"), body.get_string("item"),
                        std::to_string(body.get_unsigned("quantity")), charge.get("amount").toString()});
     shop::respond(response, HTTPResponse::HTTP_CREATED, body.json());
   });
+
   shop::serve_until_stopped("orders", listen, routes);
 }
 
@@ -194,9 +220,15 @@ int main(int argc, char** argv) {
   return shop::run_service([&] {
     const std::string database = shop::setting("DATABASE", "sqlite:" + role + ".db");
     const std::string listen = shop::setting("LISTEN", "127.0.0.1:0");
-    if (role == "inventory") return run_inventory(database, listen);
-    if (role == "payments") return run_payments(database, listen);
-    if (role == "orders") return run_orders(database, listen);
-    throw std::invalid_argument("usage: shop-without-vow inventory|payments|orders");
+
+    if (role == "inventory") {
+      run_inventory(database, listen);
+    } else if (role == "payments") {
+      run_payments(database, listen);
+    } else if (role == "orders") {
+      run_orders(database, listen);
+    } else {
+      throw std::invalid_argument("usage: shop-without-vow inventory|payments|orders");
+    }
   });
 }
