@@ -1,8 +1,8 @@
 #include "coordinator/history/entries.h"
 
 #include "common/base/bytes.h"
+#include "coordinator/service/registered/registered_view.h"
 #include "coordinator/service/saga/saga_view.h"
-#include "coordinator/service/txn/registered_view.h"
 #include "coordinator/service/txn/txn_view.h"
 #include "coordinator/state/machine/record_fields.h"
 

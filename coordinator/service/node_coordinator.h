@@ -73,7 +73,7 @@ class NodeCoordinator final : public Coordinator {
   bool drain();
 
   TxnApi& transactions() override {
-    if (leader_) return leader_->transactions();
+    if (leader_) return leader_->router();
     return follower_transactions_;
   }
   StatusService& status() override { return status_; }

@@ -3,8 +3,8 @@
 
 #include <gmock/gmock.h>
 
+#include "coordinator/service/registered/registered_view.h"
 #include "coordinator/service/saga/saga_view.h"
-#include "coordinator/service/txn/registered_view.h"
 #include "coordinator/service/txn/txn_view.h"
 #include "tests/state/machine/generator.h"
 

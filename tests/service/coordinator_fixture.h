@@ -61,6 +61,15 @@ class NodeCoordinatorTest : public ::testing::Test {
     coordinator().transactions().rollback(
         {xid, wait_ms}, [this](const txn::Response& response) { responses.push_back(response); });
   }
+  void force_branch(const txn::Xid& xid, const std::string& branch, bool committed, Callback<void> done) {
+    wire::ForceBranchRequest request;
+    request.xid = to_string(xid);
+    request.branch = branch;
+    request.committed = committed;
+    request.operator_name = "ann";
+    request.reason = "database is gone";
+    coordinator().transactions().force_branch(request, std::move(done));
+  }
   PollResponse poll(txn::SessionNumber session) {
     std::optional<PollResponse> response;
     coordinator().sessions().poll({session, 100, 0}, [&](Result<PollResponse, Error> result) {

@@ -114,9 +114,9 @@ TEST_F(NodeCoordinatorTest, ForcedBranchIsReplicatedAndUnblocksCommit) {
   node.turn();
   std::vector<bool> forced;
   const auto done = [&](const Result<void, Error>& result) { forced.push_back(result.ok()); };
-  coordinator().admin().force(xid, *txn::BranchName::parse("zz"), true, {"ann", "typing error"}, done);
-  coordinator().admin().force(xid, *txn::BranchName::parse("a"), true, {"ann", "database is gone"}, done);
-  coordinator().admin().force(xid, *txn::BranchName::parse("b"), false, {"ann", "database is gone"}, done);
+  force_branch(xid, "zz", true, done);
+  force_branch(xid, "a", true, done);
+  force_branch(xid, "b", false, done);
   node.turn();
   EXPECT_EQ(forced, (std::vector{false, true, true}));
   node.advance(2'000);
@@ -132,8 +132,7 @@ TEST_F(NodeCoordinatorTest, ForcedBranchUnblocksRollback) {
   const txn::Xid xid = begin_with_votes();
   roll_back(xid, 10'000);
   const auto force = [&](const char* branch) {
-    coordinator().admin().force(xid, *txn::BranchName::parse(branch), false, {"ann", "database is gone"},
-                                [](const Result<void, Error>& result) { EXPECT_TRUE(result.ok()); });
+    force_branch(xid, branch, false, [](const Result<void, Error>& result) { EXPECT_TRUE(result.ok()); });
     node.turn();
   };
   force("a");

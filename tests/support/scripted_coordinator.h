@@ -132,7 +132,7 @@ class ScriptedCoordinator : public services::Coordinator,
     return on_begin(timeout_s);
   }
   txn::Response enlist(const txn::Enlistment& enlistment) override { return on_enlist(enlistment); }
-  txn::Response vote(const txn::Vote& vote) override { return on_vote(vote); }
+  txn::Response vote(const txn::Vote& vote, const services::DeferOutcome&) override { return on_vote(vote); }
   void commit(services::CommitRequest commit, services::OutcomeCallback done) override {
     on_commit(std::move(commit), std::move(done));
   }
@@ -167,7 +167,6 @@ class ScriptedCoordinator : public services::Coordinator,
   void undo_retention(const wire::Empty&, services::Callback<wire::UndoRetention> done) override {
     done(wire::UndoRetention());
   }
-  void register_vote(const txn::Vote& vote, services::OutcomeCallback done) override { done(on_vote(vote)); }
   void force_branch(const wire::ForceBranchRequest&, services::Callback<void> done) override { done({}); }
   services::MemberAddresses leader() const override { return leader_addresses; }
 
@@ -212,10 +211,6 @@ class ScriptedCoordinator : public services::Coordinator,
   void describe_cluster(wire::ClusterInfo&) const override {}
   std::vector<services::Check> checks() const override { return {}; }
   Result<void, Problem> retry(const txn::Xid&) override { return {}; }
-  void force(const txn::Xid&, txn::BranchName, bool, services::AuditInfo,
-             services::Callback<void> done) override {
-    done({});
-  }
   Result<void, Problem> retry(const sagas::SagaId&) override { return {}; }
   void manage_saga(const sagas::SagaId&, sagas::AdminAction, const std::string&,
                    services::Callback<void> done) override {

@@ -262,13 +262,7 @@ void admin_rollback(TxnApi& service, const wire::AdminRollbackRequest& request, 
   service.rollback({.xid = to_xid(request.xid), .reason = reason.substr(0, max_reason_bytes)},
                    std::move(done));
 }
-void force_branch(Coordinator& coordinator, const wire::ForceBranchRequest& request, Callback<void> done) {
-  const txn::Xid xid = to_xid(request.xid);
-  if (xid.is_registered()) return coordinator.registered().force_branch(request, std::move(done));
-  coordinator.admin().force(xid, *txn::BranchName::parse(request.branch), request.committed,
-                            {.operator_name = request.operator_name, .reason = request.reason},
-                            std::move(done));
-}
+constexpr auto force_branch = &TxnApi::force_branch;
 // The loop runs only once the node has a cluster. Before that, the HTTP server passes the call to discovery.
 wire::Empty init_cluster(Coordinator&, const wire::AdminRequest&) { return {}; }
 void set_members(AdminApi& service, const wire::SetMembersRequest& request, Callback<void> done) {

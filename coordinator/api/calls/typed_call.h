@@ -223,15 +223,19 @@ class TypedCall final : public Call {
       using Service = decltype(service);
       Request&& request = std::move(exchanges_[index].request);
       const services::RequestContext& origin = context;
-      // A handler with a callback would make every native vote allocate one.
-      if constexpr (std::is_same_v<Request, txn::Vote>) {
-        if (request.xid.is_registered() && coordinator.is_leader())
-          return coordinator.registered().register_vote(request, responder(coordinator, index));
-      }
       if constexpr (std::is_invocable_v<Handler, Service, Request>) {
         store_result(coordinator, index, std::invoke(handler, service, std::move(request)));
       } else if constexpr (std::is_invocable_v<Handler, Service, Request, decltype(origin)>) {
         store_result(coordinator, index, std::invoke(handler, service, std::move(request), origin));
+      } else if constexpr (std::is_invocable_v<Handler, Service, Request, services::DeferOutcome>) {
+        bool is_deferred = false;
+        const auto defer = [&]() -> services::OutcomeCallback {
+          is_deferred = true;
+          return responder(coordinator, index);
+        };
+        // A std::function stores a reference without allocating.
+        const txn::Response response = std::invoke(handler, service, request, std::cref(defer));
+        if (!is_deferred) store_result(coordinator, index, response);
       } else {
         auto done = responder(coordinator, index);
         if constexpr (std::is_invocable_v<Handler, Service, Request, decltype(done)>)

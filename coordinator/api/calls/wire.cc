@@ -207,9 +207,10 @@ Result<wire::QueryRowsRequest, std::string> from_wire(wire::QueryRowsRequest& fr
 }
 
 Result<wire::ForceBranchRequest, std::string> from_wire(wire::ForceBranchRequest& from) {
-  if (to_xid(from.xid).is_registered() || txn::BranchName::parse(from.branch)) return std::move(from);
-  return Failure{"branch: expected a branch name of 1 to 10 characters from a-z, 0-9, _ and -, got " +
-                 vow::quoted(from.branch)};
+  if (txn::BranchName::parse(from.branch) || parse_number(from.branch)) return std::move(from);
+  return Failure{
+      "branch: expected a branch name of 1 to 10 characters from a-z, 0-9, _ and -, or a branch ID, got " +
+      vow::quoted(from.branch)};
 }
 
 Result<OutcomeQuery, std::string> from_wire(wire::OutcomeRequest& from) {

@@ -1,7 +1,5 @@
 #include "coordinator/service/access/access_service.h"
 
-#include "coordinator/service/registered/phase_two.h"
-
 namespace vow::services {
 namespace {
 
@@ -63,12 +61,7 @@ std::optional<sagas::SagaId> AccessService::keyed_saga(const std::string& princi
 }
 
 const std::string* AccessService::branch_resource(const txn::Xid& xid, const txn::BranchName& branch) const {
-  if (xid.is_registered()) return command_resource(xid, txn::Preparation{branch, {}});
-  const txn::Transaction* const transaction = transactions_.open().find(xid);
-  if (transaction == nullptr) return nullptr;
-  for (const txn::OpenBranch& candidate : transaction->branches)
-    if (candidate.preparation.branch == branch) return &candidate.resource;
-  return nullptr;
+  return router_.branch_resource(xid, branch);
 }
 
 const std::string* AccessService::committed_resource(const txn::Xid& xid,
@@ -91,10 +84,7 @@ const std::string* AccessService::committed_resource(const txn::Xid& xid,
 }
 
 const std::string* AccessService::command_resource(const txn::Xid& xid, const WorkKey& key) const {
-  if (!xid.is_registered()) return leader_.delivery.find_resource(xid, key);
-  const registered::Transaction* const entry = leader_.machine.registered().find(xid);
-  const registered::Branch* const branch = entry != nullptr ? find_branch(*entry, key) : nullptr;
-  return branch != nullptr ? &branch->resource : nullptr;
+  return router_.command_resource(xid, key);
 }
 
 const std::string* AccessService::step_resource(const sagas::SagaId& saga, std::size_t step) const {

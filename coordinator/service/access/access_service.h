@@ -2,14 +2,18 @@
 // or rights have ended. The rules that use the owners are in api/calls/authorization.cc.
 #pragma once
 
-#include "coordinator/service/txn/txn_service.h"
+#include "coordinator/service/router/txn_router.h"
 
 namespace vow::services {
 
 class AccessService final : public AccessApi {
  public:
-  AccessService(std::size_t max_closed_sessions, LeaderContext& leader, TxnService& transactions)
-      : max_closed_sessions_(max_closed_sessions), leader_(leader), transactions_(transactions) {}
+  AccessService(std::size_t max_closed_sessions, LeaderContext& leader, TxnService& transactions,
+                const TxnRouter& router)
+      : max_closed_sessions_(max_closed_sessions),
+        leader_(leader),
+        transactions_(transactions),
+        router_(router) {}
 
   const access::AccessTable& table() const override { return *leader_.machine.access(); }
   Owner session_owner(txn::SessionNumber session) const override;
@@ -35,6 +39,7 @@ class AccessService final : public AccessApi {
   const std::size_t max_closed_sessions_;
   LeaderContext& leader_;
   TxnService& transactions_;
+  const TxnRouter& router_;
   std::uint64_t next_check_ms_ = 0;
 };
 

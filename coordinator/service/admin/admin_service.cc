@@ -5,37 +5,11 @@
 #include <fmt/format.h>
 
 #include "common/base/strings.h"
+#include "coordinator/service/context/command_callback.h"
 #include "coordinator/service/txn/txn_view.h"
 
 namespace vow::services {
 namespace {
-
-Error to_error(raft::RejectReason reason, NodeId node) {
-  using raft::RejectReason;
-  switch (reason) {
-    case RejectReason::not_leader:
-      return {Code::not_ready, "leadership was lost; retry the request", {}};
-    case RejectReason::transferring:
-      return {Code::not_ready, "leadership is being transferred to another node; retry the request", {}};
-    case RejectReason::overloaded:
-      return {Code::overloaded, "too many proposals are pending; retry later", {}};
-    case RejectReason::not_ready:
-      return {Code::not_ready, "the new leader is not ready yet; retry the request", {}};
-    case RejectReason::unchanged:
-      return {Code::invalid, "the cluster already has the requested configuration", {}};
-    case RejectReason::unknown_node:
-      return {Code::not_found, fmt::format("node {} is not a voter of this cluster", node.value()), {}};
-    case RejectReason::change_in_progress:
-      return {Code::not_ready, "a change of the configuration is in progress; retry the request", {}};
-    case RejectReason::version_too_old:
-      return {
-          Code::invalid, "not all members respond and run the same version; see `vow cluster versions`", {}};
-    case RejectReason::invalid:
-    case RejectReason::learner_behind:
-      break;
-  }
-  return {Code::invalid, "the request was rejected", {}};
-}
 
 // Explains why an admin action has no effect on a saga.
 std::string_view rejection_reason(sagas::AdminAction::Kind action) {
@@ -55,14 +29,6 @@ std::string_view rejection_reason(sagas::AdminAction::Kind action) {
       break;
   }
   return "it has already finished";
-}
-
-Error unknown_outcome_error() {
-  return {
-      Code::unknown,
-      "leadership was lost while the change was being replicated, so it may or may not have been applied; "
-      "check the current state before retrying",
-      {}};
 }
 
 // Explains why a change of a grant or token had no effect.
@@ -90,50 +56,10 @@ Failure<Error> saga_not_found(const sagas::SagaId& saga) {
 
 }  // namespace
 
-node::CommandCallback to_command_callback(Callback<void> done, NodeId node) {
-  return [done = std::move(done), node](const node::CommandResult& result) {
-    switch (result.outcome) {
-      case node::Outcome::applied:
-        return done({});
-      case node::Outcome::rejected:
-        return done(Failure{to_error(*result.reject_reason, node)});
-      case node::Outcome::unknown:
-        return done(Failure{unknown_outcome_error()});
-    }
-  };
-}
-
-node::CommandCallback to_command_callback(Callback<void> done, Failure<Error> if_ignored) {
-  return [done = std::move(done), if_ignored = std::move(if_ignored)](const node::CommandResult& result) {
-    if (result.outcome == node::Outcome::applied && result.response == no_effect) return done(if_ignored);
-    to_command_callback(done, NodeId())(result);
-  };
-}
-
 Result<void, Error> AdminService::retry(const txn::Xid& xid) {
   if (leader_.delivery.retry(xid, leader_.monotonic_ms())) return {};
   return reject(Code::not_found,
                 fmt::format("no branch of {} has an unfinished command", txn::to_string(xid)));
-}
-
-void AdminService::force(const txn::Xid& xid, txn::BranchName branch, bool committed, AuditInfo audit,
-                         Callback<void> done) {
-  const txn::Transaction* transaction = transactions_.open().find(xid);
-  const bool is_decided = transaction != nullptr && (transaction->state == txn::State::committing ||
-                                                     transaction->state == txn::State::rolling_back);
-  if (!is_decided)
-    return done(reject(Code::not_found, fmt::format("{} is undecided or already finished: only a "
-                                                    "branch that cannot finish can be forced",
-                                                    txn::to_string(xid))));
-  const auto is_target = [&](const txn::OpenBranch& candidate) {
-    return candidate.preparation.branch == branch && candidate.has_work();
-  };
-  if (std::none_of(transaction->branches.begin(), transaction->branches.end(), is_target))
-    return done(reject(Code::not_found,
-                       fmt::format("{} has no unfinished branch {}", txn::to_string(xid), branch.view())));
-  const txn::ForceBranch force{leader_.clock_ms(),     xid, branch, committed, std::move(audit.operator_name),
-                               std::move(audit.reason)};
-  leader_.node.submit(Payload(machine::encode(force)), to_command_callback(std::move(done), NodeId()));
 }
 
 Result<void, Error> AdminService::retry(const sagas::SagaId& saga) {

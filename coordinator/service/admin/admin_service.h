@@ -6,21 +6,13 @@
 
 namespace vow::services {
 
-// Adapts `done` to receive the result of a proposal. `node` is the member that the proposal concerns, if any.
-[[nodiscard]] node::CommandCallback to_command_callback(Callback<void> done, NodeId node);
-// The same, but reports `if_ignored` if the command was applied without effect.
-[[nodiscard]] node::CommandCallback to_command_callback(Callback<void> done, Failure<Error> if_ignored);
-
 class AdminService final : public AdminApi {
  public:
-  AdminService(LeaderContext& leader, const TxnService& transactions, SagaService& sagas,
-               MembershipService& membership)
-      : leader_(leader), transactions_(transactions), sagas_(sagas), membership_(membership) {}
+  AdminService(LeaderContext& leader, SagaService& sagas, MembershipService& membership)
+      : leader_(leader), sagas_(sagas), membership_(membership) {}
 
   Result<void, Error> retry(const txn::Xid& xid) override;
   Result<void, Error> retry(const sagas::SagaId& saga) override;
-  void force(const txn::Xid& xid, txn::BranchName branch, bool committed, AuditInfo audit,
-             Callback<void> done) override;
   void manage_saga(const sagas::SagaId& id, sagas::AdminAction action, const std::string& step,
                    Callback<void> done) override;
   void set_members(machine::DeclareMembers declared, Callback<void> done) override;
@@ -38,7 +30,6 @@ class AdminService final : public AdminApi {
   void change_key(const sagas::SagaId& id, sagas::AdminAction action, Callback<void> done);
 
   LeaderContext& leader_;
-  const TxnService& transactions_;
   SagaService& sagas_;
   MembershipService& membership_;
 };

@@ -10,10 +10,10 @@ Leader::Leader(const LeaderOptions& options, Term term, NodeContext& local, Rand
       sagas_(context_, transactions_, {options.http_step_client, options.max_concurrent_requests},
              random.fork()),
       locks_(options.locks, context_, transactions_),
-      sessions_(options.max_sessions, context_, transactions_, sagas_, registered_.phase_two()),
+      sessions_(options.max_sessions, context_, transactions_, sagas_, router_),
       membership_(options.replace_after_ms, context_),
-      admin_(context_, transactions_, sagas_, membership_),
-      access_(options.max_closed_sessions, context_, transactions_) {
+      admin_(context_, sagas_, membership_),
+      access_(options.max_closed_sessions, context_, transactions_, router_) {
   context_.http_steps = options.http_step_client;
 }
 

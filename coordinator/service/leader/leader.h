@@ -14,6 +14,7 @@
 #include "coordinator/service/lock/lock_service.h"
 #include "coordinator/service/registered/registered_service.h"
 #include "coordinator/service/restore/restore_service.h"
+#include "coordinator/service/router/txn_router.h"
 #include "coordinator/service/saga/saga_starter.h"
 #include "coordinator/service/session/session_service.h"
 
@@ -51,6 +52,7 @@ class Leader {
   [[nodiscard]] MembershipService& membership() { return membership_; }
   [[nodiscard]] const MembershipService& membership() const { return membership_; }
   [[nodiscard]] const AccessService& access() const { return access_; }
+  [[nodiscard]] TxnRouter& router() { return router_; }
   [[nodiscard]] TxnService& transactions() { return transactions_; }
   [[nodiscard]] const TxnService& transactions() const { return transactions_; }
   [[nodiscard]] RegisteredService& registered() { return registered_; }
@@ -88,6 +90,7 @@ class Leader {
   LeaderContext context_;
   TxnService transactions_;
   RegisteredService registered_;
+  TxnRouter router_{context_, transactions_, registered_};
   SagaService sagas_;
   SagaStarter saga_starts_{context_, transactions_, sagas_};
   LockService locks_;
@@ -95,7 +98,7 @@ class Leader {
   MembershipService membership_;
   AdminService admin_;
   AccessService access_;
-  RestoreService restore_{context_, transactions_};
+  RestoreService restore_{context_, router_};
 };
 
 }  // namespace vow::services

@@ -7,14 +7,14 @@
 
 #include "coordinator/service/recovery/expiry_bounds.h"
 #include "coordinator/service/recovery/scan_reports.h"
-#include "coordinator/service/txn/txn_service.h"
+#include "coordinator/service/router/txn_router.h"
 
 namespace vow::services {
 
 class RecoveryService final : private RecoveryState {
  public:
   // Both arguments must outlive this object.
-  RecoveryService(LeaderContext& leader, TxnService& transactions)
+  RecoveryService(LeaderContext& leader, TxnRouter& transactions)
       : leader_(leader), transactions_(transactions) {}
 
   [[nodiscard]] wire::ReconcileResponse reconcile(const ReconcileRequest& request);
@@ -30,7 +30,7 @@ class RecoveryService final : private RecoveryState {
   std::uint64_t clock_ms() const override { return leader_.clock_ms(); }
 
   LeaderContext& leader_;
-  TxnService& transactions_;
+  TxnRouter& transactions_;
   ExpiryBounds expiry_bounds_;
   ScanReports reports_;
   std::uint64_t next_sweep_ms_ = 0;

@@ -9,7 +9,7 @@
 #include "common/base/checksum.h"
 #include "common/base/strings.h"
 #include "coordinator/service/registered/registered_service.h"
-#include "coordinator/service/txn/registered_view.h"
+#include "coordinator/service/registered/registered_view.h"
 #include "coordinator/service/types/routes.h"
 
 namespace vow::services {
@@ -289,8 +289,8 @@ void RegisteredService::register_vote(const txn::Vote& vote, OutcomeCallback don
   const txn::Preparation& preparation = vote.preparation;
   if (preparation.branch.is_saga_step())
     return done({txn::Verdict::invalid, txn::Reason::reserved_branch_name});
-  if (vote.enlistment != 0) return done({txn::Verdict::invalid, txn::Reason::registered_transaction});
-  const txn::Response current = transactions_.outcome(vote.xid, preparation, txn::CallerRole::watcher);
+  if (vote.enlistment != 0) return done(not_for_registered);
+  const txn::Response current = replicated_outcome(vote.xid, preparation);
   if (current.verdict != txn::Verdict::open) return done(current);
   if (vote.vote_kind == txn::VoteKind::refused)
     return refuse(vote, txn::Reason::vote_refused, std::move(done));
@@ -315,7 +315,7 @@ void RegisteredService::on_vote_registered(const txn::Vote& vote, const BranchRe
   if (!result && result.error().code == Code::overloaded)
     return done({txn::Verdict::overloaded, txn::Reason::state_quota_full});
   if (!result && result.error().code != Code::invalid) return done({txn::Verdict::unknown});
-  const txn::Response current = transactions_.outcome(vote.xid, vote.preparation, txn::CallerRole::watcher);
+  const txn::Response current = replicated_outcome(vote.xid, vote.preparation);
   if (current.verdict != txn::Verdict::open) return done(current);
   if (!result) return refuse(vote, txn::Reason::too_many_branches, done);
   if (result->result == wire::BranchResult::ok) return done({txn::Verdict::accepted});
@@ -331,9 +331,8 @@ void RegisteredService::refuse(const txn::Vote& vote, txn::Reason reason, Outcom
        .message = fmt::format("branch {} of {}", vote.preparation.branch.view(), vote.resource)},
       0, with_context(context, [this, vote, done = std::move(done)](const txn::Response& response) {
         // A commit may have won, with or without this preparation.
-        done(response.verdict == txn::Verdict::committed
-                 ? transactions_.outcome(vote.xid, vote.preparation, txn::CallerRole::watcher)
-                 : response);
+        done(response.verdict == txn::Verdict::committed ? replicated_outcome(vote.xid, vote.preparation)
+                                                         : response);
       }));
 }
 

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "common/base/bug_injection.h"
-#include "coordinator/service/txn/registered_view.h"
+#include "coordinator/service/registered/registered_view.h"
 #include "coordinator/service/txn/txn_view.h"
 #include "coordinator/service/types/routes.h"
 

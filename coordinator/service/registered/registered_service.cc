@@ -8,7 +8,7 @@
 #include "common/base/bug_injection.h"
 #include "common/base/strings.h"
 #include "common/base/units.h"
-#include "coordinator/service/txn/registered_view.h"
+#include "coordinator/service/registered/registered_view.h"
 
 namespace vow::services {
 namespace {
@@ -34,11 +34,7 @@ RegisteredService::RegisteredService(const RegisteredOptions& options, LeaderCon
       transactions_(transactions),
       proposals_(leader, transactions),
       phase_two_(options, transactions.options().open.max_resources, leader,
-                 [this](const txn::Xid& xid) { notify(xid, true); }) {
-  transactions.on_conclude([this](registered::Conclude record, std::uint32_t wait_ms, OutcomeCallback done) {
-    request_conclusion(std::move(record), wait_ms, std::move(done));
-  });
-}
+                 [this](const txn::Xid& xid) { notify(xid, true); }) {}
 
 // Consecutive numbers keep the bitmap of the commits dense.
 txn::Xid RegisteredService::next_xid(std::uint32_t timeout_s) {
@@ -93,9 +89,20 @@ void RegisteredService::begin_registered(const wire::BeginRegisteredRequest& req
       });
 }
 
+txn::Response RegisteredService::replicated_outcome(const txn::Xid& xid,
+                                                    const std::optional<txn::Preparation>& preparation) {
+  const registered::Resolution found = leader_.resolve_registered(xid);
+  txn::Response response = registered::to_response(xid, found, preparation, leader_.machine.decisions());
+  if (found.transaction != nullptr && found.transaction->is_concluded())
+    response.unfinished = static_cast<std::uint32_t>(found.transaction->branches.size());
+
+  if (response.verdict == txn::Verdict::not_leader) response = transactions_.later_terms().respond(xid);
+  return leader_.local.recent_transactions.recall(xid, preparation, response);
+}
+
 txn::Response RegisteredService::outcome(const txn::Xid& xid) {
   if (!xid.is_registered()) return {txn::Verdict::invalid};
-  txn::Response response = transactions_.peek_outcome(xid);
+  txn::Response response = replicated_outcome(xid, std::nullopt);
   if (response.unfinished > 0) response.unfinished = phase_two_.unfinished(*table().find(xid));
   return response;
 }
@@ -132,6 +139,19 @@ void RegisteredService::conclude(const wire::ConcludeRequest& request,
       with_context(context, [this, xid, done = std::move(done)](const txn::Response& response) {
         done(to_status(xid, response));
       }));
+}
+
+void RegisteredService::commit(const CommitRequest& commit, OutcomeCallback done) {
+  // The log already lists the branches, and a Conclude record cannot start or advance a saga.
+  if (!commit.preparations.empty() || !commit.votes.empty() || !commit.sagas.empty() || commit.step)
+    return done(not_for_registered);
+  request_conclusion({.xid = commit.xid, .commit = true}, commit.wait_finished_ms, std::move(done));
+}
+
+void RegisteredService::rollback(RollbackRequest rollback, OutcomeCallback done) {
+  request_conclusion(
+      {.xid = rollback.xid, .reason = txn::Reason::requested, .message = std::move(rollback.reason)},
+      rollback.wait_finished_ms, std::move(done));
 }
 
 bool RegisteredService::is_settled(const registered::Transaction& entry) const {

@@ -17,6 +17,9 @@
 
 namespace vow::services {
 
+// The response to a native request that has no meaning for a registered transaction.
+inline constexpr txn::Response not_for_registered{txn::Verdict::invalid, txn::Reason::registered_transaction};
+
 class RegisteredService final : public RegisteredApi {
  public:
   RegisteredService(const RegisteredOptions& options, LeaderContext& leader, TxnService& transactions);
@@ -27,12 +30,19 @@ class RegisteredService final : public RegisteredApi {
   Result<wire::RegisteredStatus, Error> registered_status(
       const wire::RegisteredStatusRequest& request) override;
   void undo_retention(const wire::Empty& request, Callback<wire::UndoRetention> done) override;
-  void force_branch(const wire::ForceBranchRequest& request, Callback<void> done) override;
+
+  // The calls of TxnApi, which TxnRouter passes on for registered xids.
+  void register_vote(const txn::Vote& vote, OutcomeCallback done);
+  void commit(const CommitRequest& commit, OutcomeCallback done);
+  void rollback(RollbackRequest rollback, OutcomeCallback done);
+  // Returns the outcome from the replicated state alone, so a query never aborts the transaction.
+  [[nodiscard]] txn::Response replicated_outcome(const txn::Xid& xid,
+                                                 const std::optional<txn::Preparation>& preparation);
+  void force_branch(const wire::ForceBranchRequest& request, Callback<void> done);
 
   // Requests about branches and rows (branch_requests.cc).
   void register_branch(const wire::RegisterBranchRequest& request,
                        Callback<wire::BranchResponse> done) override;
-  void register_vote(const txn::Vote& vote, OutcomeCallback done) override;
   void update_branch(const wire::UpdateBranchRequest& request, Callback<wire::BranchResponse> done) override;
   void query_rows(const wire::QueryRowsRequest& request, Callback<wire::BranchResponse> done) override;
 
@@ -76,6 +86,7 @@ class RegisteredService final : public RegisteredApi {
 
   [[nodiscard]] const registered::Table& table() const { return leader_.machine.registered(); }
   [[nodiscard]] txn::Xid next_xid(std::uint32_t timeout_s);
+  // Returns the outcome with the progress of phase two. A native xid is invalid.
   [[nodiscard]] txn::Response outcome(const txn::Xid& xid);
   [[nodiscard]] Result<wire::RegisteredStatus, Error> to_status(const txn::Xid& xid,
                                                                 const txn::Response& response);

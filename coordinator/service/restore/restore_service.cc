@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "common/base/units.h"
-#include "coordinator/service/admin/admin_service.h"
+#include "coordinator/service/context/command_callback.h"
 
 namespace vow::services {
 

@@ -2,7 +2,7 @@
 // leaves recovery mode. It also begins the epochs that make such a loss detectable (state/txn/epochs.h).
 #pragma once
 
-#include "coordinator/service/txn/txn_service.h"
+#include "coordinator/service/router/txn_router.h"
 
 namespace vow::services {
 
@@ -11,7 +11,7 @@ class RestoreService final : public RestoreApi {
   // The longest TTL of a lease, plus the margin for clock drift.
   static constexpr std::uint64_t lease_wait_ms = 660'000;
 
-  RestoreService(LeaderContext& leader, TxnService& transactions)
+  RestoreService(LeaderContext& leader, TxnRouter& transactions)
       : leader_(leader), transactions_(transactions) {}
 
   wire::RecoveryInfo show_recovery(const wire::Empty& request) const override;
@@ -26,7 +26,7 @@ class RestoreService final : public RestoreApi {
   [[nodiscard]] std::uint64_t remaining_lease_ms() const;
 
   LeaderContext& leader_;
-  TxnService& transactions_;
+  TxnRouter& transactions_;
   const std::uint64_t started_ms_ = leader_.monotonic_ms();
   std::uint64_t epoch_started_ms_ = started_ms_;
 };

@@ -119,6 +119,9 @@ void SagaService::expire_waiters() {
 
 std::optional<Error> SagaService::check_has_finished(const sagas::SagaId& id) {
   using txn::Verdict;
+  if (id.xid.is_registered())
+    return Error{
+        Code::not_found, "the saga never started, because a registered transaction starts no sagas", {}};
   if (leader_.machine.keys().find(id) != nullptr) return std::nullopt;
   const Verdict verdict = transactions_.peek_outcome(id.xid).verdict;
   const std::string saga = to_string(id);

@@ -156,7 +156,7 @@ void SessionService::report(txn::SessionNumber session, const Report& report) {
                       txn::to_string(report.xid)));
   }
 
-  if (report.xid.is_registered()) phase_two_.on_report(leader_.local_session(session), report);
+  router_.on_report(leader_.local_session(session), report);
   leader_.delivery.report(leader_.local_session(session), report, leader_.monotonic_ms());
 }
 
@@ -203,9 +203,7 @@ void SessionService::deliver() {
     VOW_CHECK(!waiting.empty(), "poll {} was completed twice", result.token.value());
     waiting.mapped().done(make_response(std::move(result)));
   }
-  for (const Delivery::Confirmed& confirmed : output.confirmed)
-    confirmed.xid.is_registered() ? phase_two_.on_confirmed(confirmed)
-                                  : transactions_.on_confirmed(confirmed);
+  for (const Delivery::Confirmed& confirmed : output.confirmed) router_.on_confirmed(confirmed);
   for (const Report& report : output.steps) sagas_.on_report(report);
 }
 
@@ -216,8 +214,7 @@ Result<PollResponse, Error> SessionService::make_response(Delivery::PollResult p
     return reject(Code::no_session,
                   "the session has expired or was not opened in this term; open a new session");
   sagas_.session_executor().attach_inputs(poll.commands);
-  phase_two_.attach_tasks(poll.commands);
-  transactions_.attach_traces(poll.commands);
+  router_.attach_details(poll.commands);
   return PollResponse{leader_.clock_ms(), leader_.term, std::move(poll.commands),
                       leader_.machine.decisions().epochs().latest(), leader_.machine.placement().drained};
 }

@@ -5,7 +5,7 @@
 #include <map>
 
 #include "coordinator/service/recovery/recovery_service.h"
-#include "coordinator/service/registered/phase_two.h"
+#include "coordinator/service/router/txn_router.h"
 #include "coordinator/service/saga/saga_service.h"
 #include "coordinator/service/txn/deadlock_detector.h"
 
@@ -14,12 +14,12 @@ namespace vow::services {
 class SessionService final : public SessionApi {
  public:
   SessionService(std::size_t max_sessions, LeaderContext& leader, TxnService& transactions,
-                 SagaService& sagas, PhaseTwo& phase_two)
+                 SagaService& sagas, TxnRouter& router)
       : max_sessions_(max_sessions),
         leader_(leader),
         transactions_(transactions),
         sagas_(sagas),
-        phase_two_(phase_two) {}
+        router_(router) {}
 
   Result<OpenSessionResponse, Error> open_session(const OpenSessionRequest& request) override;
   void close_session(txn::SessionNumber session) override;
@@ -53,9 +53,9 @@ class SessionService final : public SessionApi {
   LeaderContext& leader_;
   TxnService& transactions_;
   SagaService& sagas_;
-  PhaseTwo& phase_two_;
+  TxnRouter& router_;
   DeadlockDetector deadlocks_;
-  RecoveryService recovery_{leader_, transactions_};
+  RecoveryService recovery_{leader_, router_};
   std::map<PollToken, Poll> polls_;
   PollToken last_poll_;
 };

@@ -1,8 +1,8 @@
 // The metrics that a node exports.
 #include <algorithm>
 
+#include "coordinator/service/registered/registered_view.h"
 #include "coordinator/service/status/diagnostics.h"
-#include "coordinator/service/txn/registered_view.h"
 
 namespace vow::services {
 namespace {

@@ -2,8 +2,8 @@
 #include <algorithm>
 #include <map>
 
+#include "coordinator/service/registered/registered_view.h"
 #include "coordinator/service/status/status_service.h"
-#include "coordinator/service/txn/registered_view.h"
 #include "coordinator/service/txn/txn_view.h"
 #include "coordinator/service/types/routes.h"
 
@@ -29,8 +29,8 @@ std::vector<txn::Xid> StatusService::find_oldest_registered(const TransactionFil
 std::optional<TransactionInfo> StatusService::show_registered(const txn::Xid& xid) const {
   if (const registered::Transaction* const entry = machine().registered().find(xid))
     return leader_ ? leader_->registered().show(xid) : std::optional(to_info(*entry));
-  if (const RecentTransactions::Entry* const ended = local_.recent_transactions.find(xid))
-    return to_info(*ended);
+  const RecentTransactions::Entry* const ended = local_.recent_transactions.find(xid);
+  if (ended != nullptr && ended->details) return to_info(*ended->details, ended->at_ms);
   const registered::Resolution found = machine().resolve_registered(xid, leader_ != nullptr);
   if (found.finished) return to_info(*found.finished);
   if (const txn::ForceOutcome* const forced = machine().decisions().forced_outcomes().find(xid))

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "coordinator/service/membership/membership_checks.h"
+#include "coordinator/service/registered/registered_view.h"
 #include "coordinator/service/saga/saga_view.h"
 #include "coordinator/service/txn/txn_view.h"
 
@@ -92,7 +93,7 @@ std::vector<TransactionInfo> StatusService::list_transactions(const TransactionF
                       : !matches(state, ended.branches, filter))
       continue;
     if (!has_wanted_label(ended.xid, ended.labels, filter)) continue;
-    found.push_back(to_info(ended));
+    found.push_back(ended.details ? to_info(*ended.details, ended.at_ms) : to_info(ended));
     cost += scan_cost * (ended.details ? registered_format_cost : format_cost);
   }
   return found;

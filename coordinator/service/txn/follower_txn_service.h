@@ -19,7 +19,7 @@ class FollowerTxnService final : public TxnApi {
     // Only the leader may know which enlistments were committed.
     return response.verdict == txn::Verdict::committed ? txn::Response{txn::Verdict::not_leader} : response;
   }
-  txn::Response vote(const txn::Vote& vote) override {
+  txn::Response vote(const txn::Vote& vote, const DeferOutcome&) override {
     return local_.replicated_outcome(vote.xid, vote.preparation);
   }
   void commit(CommitRequest commit, OutcomeCallback done) override {
@@ -35,12 +35,14 @@ class FollowerTxnService final : public TxnApi {
                         txn::CallerRole) override {
     return local_.replicated_outcome(xid, preparation);
   }
+  void force_branch(const wire::ForceBranchRequest&, Callback<void> done) override {
+    done(Failure{local_.not_leader_error()});
+  }
 
  private:
   // Leaves a registered transaction to the leader until it has finished.
   [[nodiscard]] txn::Response concluded_outcome(const txn::Xid& xid) const {
-    if (xid.is_registered() && local_.machine().registered().find(xid) != nullptr)
-      return {txn::Verdict::not_leader};
+    if (local_.machine().registered().find(xid) != nullptr) return {txn::Verdict::not_leader};
     return local_.replicated_outcome(xid);
   }
 

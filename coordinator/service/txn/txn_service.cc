@@ -1,15 +1,17 @@
 // Request handlers of TxnService.
 #include "coordinator/service/txn/txn_service.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
+
+#include "coordinator/service/context/command_callback.h"
 
 namespace vow::services {
 namespace {
 
 constexpr txn::Response backlog_full{txn::Verdict::overloaded, txn::Reason::backlog_full};
-constexpr txn::Response not_for_registered{txn::Verdict::invalid, txn::Reason::registered_transaction};
 
 // Wraps the response to the commit of a transaction that has locks. A read-only transaction writes no record, which
 // would prove that this node is still the leader. A newer leader may have granted the locks to another client while
@@ -146,7 +148,6 @@ txn::Response TxnService::finish_response(const txn::Xid& xid, const txn::Respon
 }
 
 txn::Response TxnService::enlist(const txn::Enlistment& enlistment) {
-  if (enlistment.xid.is_registered()) return not_for_registered;
   if (enlistment.branch.is_saga_step()) return {txn::Verdict::invalid, txn::Reason::reserved_branch_name};
   if (is_overloaded(enlistment.xid, enlistment.resource))
     return finish_response(enlistment.xid, backlog_full);
@@ -155,7 +156,6 @@ txn::Response TxnService::enlist(const txn::Enlistment& enlistment) {
 
 txn::Response TxnService::vote(const txn::Vote& vote) {
   ++counters_.votes;
-  if (vote.xid.is_registered()) return not_for_registered;  // see RegisteredApi::register_vote()
   if (vote.preparation.branch.is_saga_step())
     return {txn::Verdict::invalid, txn::Reason::reserved_branch_name};
   if (vote.vote_kind == txn::VoteKind::prepared && is_overloaded(vote.xid, vote.resource))
@@ -165,11 +165,6 @@ txn::Response TxnService::vote(const txn::Vote& vote) {
 
 void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
   const txn::Xid xid = commit.xid;
-  if (xid.is_registered()) {
-    if (!commit.preparations.empty() || !commit.votes.empty() || !commit.sagas.empty() || commit.step)
-      return done(not_for_registered);
-    return conclude_({.xid = xid, .commit = true}, commit.wait_finished_ms, std::move(done));
-  }
   for (const txn::Vote& own : commit.votes) {
     const txn::Response response = vote(own);
     // The transaction may have committed, but without this preparation.
@@ -224,9 +219,6 @@ void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
 
 void TxnService::rollback(RollbackRequest rollback, OutcomeCallback done) {
   const txn::Xid xid = rollback.xid;
-  if (xid.is_registered())
-    return conclude_({.xid = xid, .reason = txn::Reason::requested, .message = std::move(rollback.reason)},
-                     rollback.wait_finished_ms, std::move(done));
   resume(xid);
   default_to_call_trace(rollback.traceparent, done);
   const bool has_details = !(rollback.name.empty() && rollback.reason.empty() && rollback.labels.empty() &&
@@ -245,6 +237,33 @@ void TxnService::rollback(RollbackRequest rollback, OutcomeCallback done) {
   if (!must_wait) return done(response);
   waiters_.add(xid, OutcomeWaiters::Until::finished, leader_.monotonic_ms() + rollback.wait_finished_ms,
                std::move(done));
+}
+
+void TxnService::force_branch(const wire::ForceBranchRequest& request, Callback<void> done) {
+  const txn::Xid xid = *txn::parse_xid(request.xid);
+  const txn::Transaction* const transaction = table_.find(xid);
+  const bool is_decided = transaction != nullptr && (transaction->state == txn::State::committing ||
+                                                     transaction->state == txn::State::rolling_back);
+  if (!is_decided)
+    return done(reject(
+        Code::not_found,
+        fmt::format("{} is undecided or already finished: only a branch that cannot finish can be forced",
+                    request.xid)));
+
+  const auto branch = std::ranges::find_if(transaction->branches, [&](const txn::OpenBranch& candidate) {
+    return candidate.preparation.branch.view() == request.branch && candidate.has_work();
+  });
+  if (branch == transaction->branches.end())
+    return done(
+        reject(Code::not_found, fmt::format("{} has no unfinished branch {}", request.xid, request.branch)));
+
+  const txn::ForceBranch force{.timestamp_ms = leader_.clock_ms(),
+                               .xid = xid,
+                               .branch = branch->preparation.branch,
+                               .committed = request.committed,
+                               .operator_name = request.operator_name,
+                               .reason = request.reason};
+  leader_.node.submit(Payload(machine::encode(force)), to_command_callback(std::move(done), NodeId()));
 }
 
 // Saves the details only if the request changed the transaction's state; otherwise nothing would remove them.
@@ -279,32 +298,14 @@ const Labels& TxnService::labels(const txn::Xid& xid) const {
   return ended != nullptr ? ended->labels : none;
 }
 
-// The replicated state alone determines the outcome, so a query never aborts the transaction.
-txn::Response TxnService::registered_outcome(const txn::Xid& xid,
-                                             const std::optional<txn::Preparation>& preparation) {
-  const registered::Resolution found = leader_.resolve_registered(xid);
-  txn::Response response = registered::to_response(xid, found, preparation, leader_.machine.decisions());
-  if (found.transaction != nullptr && found.transaction->is_concluded())
-    response.unfinished = static_cast<std::uint32_t>(found.transaction->branches.size());
-  return finish_response(xid, response);
-}
-
 txn::Response TxnService::outcome(const txn::Xid& xid, const std::optional<txn::Preparation>& preparation,
                                   txn::CallerRole role) {
-  if (!xid.is_registered()) resume(xid);
-  const txn::Response response =
-      xid.is_registered() ? registered_outcome(xid, preparation)
-                          : finish_response(xid, table_.outcome(xid, preparation, role, leader_.clock_ms()));
-  if (response.verdict != txn::Verdict::forgotten || !preparation) return response;
-  // The decision has been compacted, but this node may still have it cached.
-  const auto cached = recent_.committed_with(xid, *preparation);
-  if (!cached) return response;
-  return *cached ? txn::Response{txn::Verdict::committed}
-                 : txn::Response{txn::Verdict::rolled_back, txn::Reason::preparation_mismatch};
+  resume(xid);
+  const txn::Response response = table_.outcome(xid, preparation, role, leader_.clock_ms());
+  return recent_.recall(xid, preparation, finish_response(xid, response));
 }
 
 txn::Response TxnService::peek_outcome(const txn::Xid& xid) {
-  if (xid.is_registered()) return registered_outcome(xid, std::nullopt);
   resume(xid);
   const txn::Response response =
       table_.outcome(xid, std::nullopt, txn::CallerRole::watcher, leader_.clock_ms());

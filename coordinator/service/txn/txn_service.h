@@ -36,18 +36,21 @@ struct TxnServiceOptions {
   std::size_t max_key_bytes = 1u << 30;
 };
 
-class TxnService final : public TxnApi {
+// The service for native transactions, behind TxnRouter. Only is_open() accepts a registered xid.
+class TxnService {
  public:
   // `leader` must outlive this object.
   TxnService(const TxnServiceOptions& options, LeaderContext& leader);
 
-  Result<BeginResponse, Error> begin(std::uint32_t timeout_s, const std::string& principal = {}) override;
-  txn::Response enlist(const txn::Enlistment& enlistment) override;
-  txn::Response vote(const txn::Vote& vote) override;
-  void commit(CommitRequest commit, OutcomeCallback done) override;
-  void rollback(RollbackRequest rollback, OutcomeCallback done) override;
-  txn::Response outcome(const txn::Xid& xid, const std::optional<txn::Preparation>& preparation,
-                        txn::CallerRole role) override;
+  [[nodiscard]] Result<BeginResponse, Error> begin(std::uint32_t timeout_s,
+                                                   const std::string& principal = {});
+  [[nodiscard]] txn::Response enlist(const txn::Enlistment& enlistment);
+  [[nodiscard]] txn::Response vote(const txn::Vote& vote);
+  void commit(CommitRequest commit, OutcomeCallback done);
+  void rollback(RollbackRequest rollback, OutcomeCallback done);
+  [[nodiscard]] txn::Response outcome(const txn::Xid& xid, const std::optional<txn::Preparation>& preparation,
+                                      txn::CallerRole role);
+  void force_branch(const wire::ForceBranchRequest& request, Callback<void> done);
 
   // Returns the outcome for an observer. Unlike a participant's query, this never causes a rollback.
   [[nodiscard]] txn::Response peek_outcome(const txn::Xid& xid);
@@ -67,10 +70,6 @@ class TxnService final : public TxnApi {
   // Sets the callback for when a transaction has committed or rolled back, and all of its known branches have
   // finished.
   void on_finished(std::function<void(const txn::Xid&)> callback) { on_finished_ = std::move(callback); }
-  // Sets the handler of commit() and rollback() for registered xids.
-  using ConcludeHandler =
-      std::function<void(registered::Conclude, std::uint32_t wait_finished_ms, OutcomeCallback)>;
-  void on_conclude(ConcludeHandler handler) { conclude_ = std::move(handler); }
   void update_time() { table_.set_event_time(leader_.clock_ms()); }
   void on_session_opened(txn::SessionNumber session);
   void retire_session(std::uint32_t session) { table_.retire_session(session); }
@@ -92,6 +91,7 @@ class TxnService final : public TxnApi {
 
   [[nodiscard]] const TxnServiceOptions& options() const { return options_; }
   [[nodiscard]] const txn::OpenTransactions& open() const { return table_; }
+  [[nodiscard]] LaterTerms& later_terms() { return later_terms_; }
   struct Counters {
     std::uint64_t committed = 0;
     std::uint64_t rolled_back = 0;
@@ -124,8 +124,6 @@ class TxnService final : public TxnApi {
   };
   [[nodiscard]] bool is_overloaded(const txn::Xid& xid, const std::string& resource) const;
   [[nodiscard]] bool is_open_or_new(const txn::Xid& xid) const;
-  [[nodiscard]] txn::Response registered_outcome(const txn::Xid& xid,
-                                                 const std::optional<txn::Preparation>& preparation);
   void save_details(const txn::Xid& xid, RequestDetails&& details);
   void propose(txn::Decide decide);
   // Counts an overload rejection, and resolves an xid of a later term. Returns the response for the caller.
@@ -145,7 +143,6 @@ class TxnService final : public TxnApi {
   OutcomeWaiters waiters_;
   LaterTerms later_terms_{leader_};
   std::function<void(const txn::Xid&)> on_finished_ = [](const txn::Xid&) {};
-  ConcludeHandler conclude_;
   sagas::Quota saga_quota_;
   CommitQuotas quotas_;
   // Kept until the rollback finishes or the decision is proposed; if is_retained(), until the commit finishes.

@@ -6,8 +6,6 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/service/txn/registered_view.h"
-
 namespace vow::services {
 namespace {
 
@@ -130,7 +128,6 @@ TransactionInfo to_info(const txn::Xid& xid, const txn::Transaction& transaction
 }
 
 TransactionInfo to_info(const RecentTransactions::Entry& ended) {
-  if (ended.details) return to_info(*ended.details, ended.at_ms);
   TransactionInfo info = make_info(ended.xid, name(ended.response.verdict), ended.response.reason);
   info.decided_ms = number(ended.decided.ms(ended.xid));
   info.end_time_ms = number(ended.at_ms);

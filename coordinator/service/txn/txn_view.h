@@ -10,7 +10,7 @@ namespace vow::services {
 // Formats a transaction in the leader's table.
 [[nodiscard]] TransactionInfo to_info(const txn::Xid& xid, const txn::Transaction& transaction,
                                       const LeaderContext& leader);
-// Formats a finished transaction from this node's cache.
+// Formats a finished native transaction from this node's cache.
 [[nodiscard]] TransactionInfo to_info(const RecentTransactions::Entry& ended);
 // Formats a transaction that is known only from the replicated state.
 [[nodiscard]] TransactionInfo to_info(const txn::Decision& decision, const txn::ResourceNames& resources);

@@ -36,7 +36,8 @@ class SessionApi {
   [[nodiscard]] virtual Result<wire::ReconcileResponse, Error> reconcile(const ReconcileRequest& request) = 0;
 };
 
-// Two-phase commit. A follower responds with the final outcomes of earlier terms, and otherwise with `not_leader`.
+// Native and registered transactions (router/txn_router.h). A follower responds with the final outcomes of
+// earlier terms, and otherwise with `not_leader`.
 class TxnApi {
  public:
   virtual ~TxnApi() = default;
@@ -44,17 +45,21 @@ class TxnApi {
   [[nodiscard]] virtual Result<BeginResponse, Error> begin(std::uint32_t timeout_s,
                                                            const std::string& principal = {}) = 0;
   [[nodiscard]] virtual txn::Response enlist(const txn::Enlistment& enlistment) = 0;
-  [[nodiscard]] virtual txn::Response vote(const txn::Vote& vote) = 0;
+  // A vote for a registered transaction counts only once it is replicated. It calls `defer` and returns a
+  // placeholder, or is invalid if `defer` is empty.
+  [[nodiscard]] virtual txn::Response vote(const txn::Vote& vote, const DeferOutcome& defer = {}) = 0;
   virtual void commit(CommitRequest commit, OutcomeCallback done) = 0;
   // Rolls back immediately. With `wait_finished_ms`, responds when every branch has confirmed.
   virtual void rollback(RollbackRequest rollback, OutcomeCallback done) = 0;
   [[nodiscard]] virtual txn::Response outcome(const txn::Xid& xid,
                                               const std::optional<txn::Preparation>& preparation,
                                               txn::CallerRole role) = 0;
+  // Ends one branch that cannot finish. Reports success once the change is replicated and applied.
+  virtual void force_branch(const wire::ForceBranchRequest& request, Callback<void> done) = 0;
 };
 
-// Registered transactions. Leader only. A call that proposes a record completes after the record is applied, or with
-// `unknown` when leadership is lost. TxnApi serves commit, rollback and outcome for these transactions too.
+// The calls that only registered transactions have. Leader only. A call that proposes a record completes
+// after the record is applied, or with `unknown` when leadership is lost.
 class RegisteredApi {
  public:
   virtual ~RegisteredApi() = default;
@@ -69,10 +74,6 @@ class RegisteredApi {
   [[nodiscard]] virtual Result<wire::RegisteredStatus, Error> registered_status(
       const wire::RegisteredStatusRequest& request) = 0;
   virtual void undo_retention(const wire::Empty& request, Callback<wire::UndoRetention> done) = 0;
-  // Replaces TxnApi::vote() for a registered xid, because the vote must be replicated before it is accepted.
-  virtual void register_vote(const txn::Vote& vote, OutcomeCallback done) = 0;
-  // Replaces AdminApi::force() for a registered xid.
-  virtual void force_branch(const wire::ForceBranchRequest& request, Callback<void> done) = 0;
 };
 
 // Running sagas. Leader only, because a follower may not have applied the start of a saga yet.
@@ -118,9 +119,6 @@ class AdminApi {
   // Ends the backoff of the transaction's failing branches, or of the saga's failing steps.
   [[nodiscard]] virtual Result<void, Error> retry(const txn::Xid& xid) = 0;
   [[nodiscard]] virtual Result<void, Error> retry(const sagas::SagaId& saga) = 0;
-  // Ends one branch that cannot finish.
-  virtual void force(const txn::Xid& xid, txn::BranchName branch, bool committed, AuditInfo audit,
-                     Callback<void> done) = 0;
   // Applies an admin action to a saga. `step` names the step if the action needs one.
   virtual void manage_saga(const sagas::SagaId& saga, sagas::AdminAction action, const std::string& step,
                            Callback<void> done) = 0;

@@ -71,4 +71,15 @@ std::optional<bool> RecentTransactions::committed_with(const txn::Xid& xid,
   });
 }
 
+txn::Response RecentTransactions::recall(const txn::Xid& xid,
+                                         const std::optional<txn::Preparation>& preparation,
+                                         const txn::Response& response) const {
+  if (response.verdict != txn::Verdict::forgotten || !preparation) return response;
+
+  const std::optional<bool> is_committed = committed_with(xid, *preparation);
+  if (!is_committed) return response;
+  return *is_committed ? txn::Response{txn::Verdict::committed}
+                       : txn::Response{txn::Verdict::rolled_back, txn::Reason::preparation_mismatch};
+}
+
 }  // namespace vow::services

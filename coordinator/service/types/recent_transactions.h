@@ -43,6 +43,9 @@ class RecentTransactions {
   // it.
   [[nodiscard]] std::optional<bool> committed_with(const txn::Xid& xid,
                                                    const txn::Preparation& preparation) const;
+  // Returns the cached outcome of the preparation if `response` is `forgotten`, and otherwise `response`.
+  [[nodiscard]] txn::Response recall(const txn::Xid& xid, const std::optional<txn::Preparation>& preparation,
+                                     const txn::Response& response) const;
   [[nodiscard]] std::size_t size() const { return entries_.size(); }
   // Returns the entry at `index`, where 0 is the newest.
   [[nodiscard]] const Entry& latest(std::size_t index) const { return entries_[entries_.size() - 1 - index]; }

@@ -172,6 +172,9 @@ struct RollbackRequest {
   std::string traceparent{};  // as in CommitRequest
 };
 using OutcomeCallback = Responder<const txn::Response&>;
+// Defers the response to a call, and returns the callback that completes the call. A call that usually
+// responds immediately takes this instead of the callback, whose creation allocates memory.
+using DeferOutcome = std::function<OutcomeCallback()>;
 
 struct StartSagaRequest {
   sagas::Definition definition{};  // with its principal and key
@@ -239,10 +242,5 @@ struct Check {
 };
 
 using MemberAddresses = machine::MemberAddresses;
-
-struct AuditInfo {
-  std::string operator_name;
-  std::string reason;
-};
 
 }  // namespace vow::services

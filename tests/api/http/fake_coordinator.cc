@@ -48,10 +48,9 @@ FakeCoordinator::ApiResult<void> FakeCoordinator::retry(const Xid& xid) {
   return admin_result;
 }
 
-void FakeCoordinator::force(const Xid& xid, txn::BranchName branch, bool is_committed,
-                            services::AuditInfo audit, services::Callback<void> done) {
-  admin_actions.push_back(fmt::format("force {} {} committed={} {}: {}", to_string(xid), branch.view(),
-                                      is_committed, audit.operator_name, audit.reason));
+void FakeCoordinator::force_branch(const wire::ForceBranchRequest& request, services::Callback<void> done) {
+  admin_actions.push_back(fmt::format("force {} {} committed={} {}: {}", request.xid, request.branch,
+                                      request.committed, request.operator_name, request.reason));
   done(admin_result);
 }
 

@@ -59,8 +59,7 @@ class FakeCoordinator final : public testing::ScriptedCoordinator {
   std::vector<services::Check> checks() const override { return check_list; }
 
   ApiResult<void> retry(const Xid& xid) override;
-  void force(const Xid& xid, txn::BranchName branch, bool is_committed, services::AuditInfo audit,
-             services::Callback<void> done) override;
+  void force_branch(const wire::ForceBranchRequest& request, services::Callback<void> done) override;
   void set_members(machine::DeclareMembers declared, services::Callback<void> done) override;
   void add_member(NodeId node, const std::string& address, services::Callback<void> done) override;
   ApiResult<void> transfer_leadership(NodeId to) override;

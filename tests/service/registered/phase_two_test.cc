@@ -128,13 +128,8 @@ TEST_F(RegisteredTest, PermanentFailureKeepsTheRowsAndIsRetriedSlowly) {
 TEST_F(RegisteredTest, ForcedBranchIsSkippedByEveryLeader) {
   const txn::Xid xid = open_with({{.rows = "a"}, {.rows = "a"}});
   const auto force = [&](const char* branch) {
-    wire::ForceBranchRequest request;
-    request.xid = to_string(xid);
-    request.branch = branch;
-    request.operator_name = "ann";
     bool is_forced = false;
-    coordinator().registered().force_branch(
-        request, [&](const Result<void, Error>& result) { is_forced = result.ok(); });
+    force_branch(xid, branch, false, [&](const Result<void, Error>& result) { is_forced = result.ok(); });
     node.turn();
     return is_forced;
   };
@@ -228,11 +223,7 @@ TEST_F(RegisteredTest, ForcedBranchIsStillShownAsWithdrawn) {
   const txn::Xid xid = open_with({{.protocol = xa}, {.protocol = xa}});
   EXPECT_EQ(update(xid, 1, wire::PhaseOne::failed)->result, ok);
   EXPECT_EQ(conclude(xid, true)->verdict, wire::Verdict::committed);
-  wire::ForceBranchRequest request;
-  request.xid = to_string(xid);
-  request.branch = "1";
-  request.operator_name = "ann";
-  coordinator().registered().force_branch(request, [](const Result<void, Error>&) {});
+  force_branch(xid, "1", false, [](const Result<void, Error>&) {});
   node.turn();
   const TransactionInfo shown = service().show(xid).value();
   EXPECT_EQ(shown.forced.size(), 1u);

@@ -295,9 +295,10 @@ class RegisteredVoteTest : public RegisteredTest {
  protected:
   txn::Response join(const txn::Xid& xid, std::uint64_t nonce, txn::VoteKind kind = txn::VoteKind::prepared) {
     responses.clear();
-    coordinator().registered().register_vote(
-        {xid, preparation("a", nonce), "payments", kind, {}, 0},
-        [this](const txn::Response& response) { responses.push_back(response); });
+    const auto defer = [this]() -> OutcomeCallback {
+      return [this](const txn::Response& response) { responses.push_back(response); };
+    };
+    (void)coordinator().transactions().vote({xid, preparation("a", nonce), "payments", kind, {}, 0}, defer);
     node.turn();
     return responses.empty() ? txn::Response{Verdict::pending} : responses.back();
   }

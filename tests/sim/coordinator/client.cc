@@ -113,9 +113,14 @@ void Client::vote(const txn::Vote& vote, ResponseHandler done) {
           checker_.check_response(to, vote.xid, vote.preparation, response);
           reply(response);
         };
-        if (vote.xid.is_registered() && coordinator.is_leader())
-          return coordinator.registered().register_vote(vote, respond);
-        respond(coordinator.transactions().vote(vote));
+
+        bool is_deferred = false;
+        const txn::Response response =
+            coordinator.transactions().vote(vote, [&]() -> services::OutcomeCallback {
+              is_deferred = true;
+              return respond;
+            });
+        if (!is_deferred) respond(response);
       },
       std::move(done));
 }

@@ -62,9 +62,7 @@ void TransactionOperator::force(Database& database, const BranchKey& key) {
                        committed](const Result<void, services::Error>& result) {
       if (result.ok()) on_forced(coordinator, database, key, committed);
     };
-    if (key.xid.is_registered()) return coordinator.registered().force_branch(request, done);
-    coordinator.admin().force(key.xid, key.preparation.branch, committed,
-                              {request.operator_name, request.reason}, done);
+    coordinator.transactions().force_branch(request, done);
   });
 }
 

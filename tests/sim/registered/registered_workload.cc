@@ -120,8 +120,8 @@ void RegisteredWorkload::unblock(services::NodeCoordinator& leader, BranchStore&
       continue;
     }
     store.finish_manually(ref, false);
-    leader.registered().force_branch(to_force_request(ref.xid, std::to_string(ref.id), false),
-                                     [](const Result<void, services::Error>&) {});
+    leader.transactions().force_branch(to_force_request(ref.xid, std::to_string(ref.id), false),
+                                       [](const Result<void, services::Error>&) {});
   }
 }
 

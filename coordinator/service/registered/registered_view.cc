@@ -1,4 +1,4 @@
-#include "coordinator/service/txn/registered_view.h"
+#include "coordinator/service/registered/registered_view.h"
 
 #include <map>
 #include <string>
