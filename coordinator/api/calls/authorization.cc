@@ -195,7 +195,7 @@ Denial Authorizer::authorize(wire::RegisterBranchRequest& request) const {
 // The handler proposes no change of a branch that is unknown now. The message omits the resource, which may be secret.
 Denial Authorizer::authorize(wire::UpdateBranchRequest& request) const {
   const std::string* const resource = state.command_resource(
-      to_xid(request.xid), services::branch_key(static_cast<std::uint64_t>(request.branch_id)));
+      to_xid(request.xid), services::RegisteredKey{static_cast<std::uint64_t>(request.branch_id)});
   if (resource == nullptr || grant.may_serve(*resource)) return {};
   return fmt::format("branch {} belongs to a resource that {} does not serve", request.branch_id,
                      grant.principal);

@@ -1,5 +1,8 @@
 #include "coordinator/api/calls/wire.h"
 
+#include <bit>
+#include <charconv>
+
 #include <fmt/ranges.h>
 
 #include "common/base/bytes.h"
@@ -25,31 +28,66 @@ txn::Preparation preparation(const std::string& branch, std::int64_t nonce) {
   return {*txn::BranchName::parse(branch), txn::Nonce(static_cast<std::uint64_t>(nonce))};
 }
 
-// The wire format identifies a step like a branch. The name holds the saga and the step, and the nonce holds the
-// attempt above two flag bits.
+// The wire format identifies all work by a branch name and a nonce. No vote can have the names that the other
+// kinds of work use (BranchName::is_saga_step()).
+//
+//    work                name                         nonce
+//    saga step           -SAGA_STEP                   the attempt, above two flag bits
+//    run of a saga       -SAGA_999                    the number of the run, above two zero bits
+//    registered branch   -r_HEX: the id's high bits   the id's low 40 bits
 constexpr std::uint64_t compensates_bit = 1, was_completed_bit = 2, attempt_shift = 2;
+constexpr std::uint16_t run_step = 999;
+constexpr std::string_view registered_prefix = "-r_";
+constexpr int nonce_bits = std::popcount(txn::max_nonce);
+static_assert(run_step > sagas::max_steps);
 
-txn::Preparation encode_key(const services::WorkKey& key) {
-  if (!key.is_step()) return key.preparation();
-  const services::StepKey& step = key.step();
-  return {
-      sagas::to_branch_name({step.saga, step.step}),
-      txn::Nonce(std::uint64_t{step.attempt} << attempt_shift | (step.was_completed ? was_completed_bit : 0) |
-                 (step.compensates ? compensates_bit : 0))};
+txn::Preparation encode_step(const services::StepKey& step) {
+  const std::uint64_t flags =
+      (step.was_completed ? was_completed_bit : 0) | (step.compensates ? compensates_bit : 0);
+  return {sagas::to_branch_name({step.saga, step.step}),
+          txn::Nonce(std::uint64_t{step.attempt} << attempt_shift | flags)};
 }
 
-// Returns a branch key unless `encoded` is exactly the encoding of a step, so a malformed key matches no step.
-services::WorkKey decode_key(const txn::Preparation& encoded) {
-  if (!encoded.branch.is_saga_step()) return encoded;
+txn::Preparation encode_key(const services::WorkKey& key) {
+  if (key.is_preparation()) return key.preparation();
+  if (key.is_step()) return encode_step(key.step());
+  if (key.is_run())
+    return encode_step({.saga = key.run().saga, .step = run_step, .attempt = key.run().number});
+
+  const std::string name = fmt::format("{}{:x}", registered_prefix, key.branch_id() >> nonce_bits);
+  return {*txn::BranchName::parse(name), txn::Nonce(key.branch_id() & txn::max_nonce)};
+}
+
+services::WorkKey decode_registered_key(const txn::Preparation& encoded) {
+  const std::string_view digits = encoded.branch.view().substr(registered_prefix.size());
+  std::uint64_t high_bits = 0;
+  std::from_chars(digits.data(), digits.data() + digits.size(), high_bits, 16);
+  return services::RegisteredKey{high_bits << nonce_bits | encoded.nonce.value()};
+}
+
+services::WorkKey decode_saga_key(const txn::Preparation& encoded) {
   const sagas::StepName name = sagas::parse_step_name(encoded.branch);
   const std::uint64_t nonce = encoded.nonce.value();
-  const services::StepKey step{.saga = static_cast<std::uint8_t>(name.saga_index),
-                               .step = static_cast<std::uint16_t>(name.step),
-                               .attempt = static_cast<std::uint32_t>(nonce >> attempt_shift),
-                               .compensates = (nonce & compensates_bit) != 0,
-                               .was_completed = (nonce & was_completed_bit) != 0};
-  if (encode_key(step) != encoded) return encoded;
-  return step;
+  const auto saga = static_cast<std::uint8_t>(name.saga_index);
+  const auto attempt = static_cast<std::uint32_t>(nonce >> attempt_shift);
+
+  if (name.step == run_step) return services::RunKey{.saga = saga, .number = attempt};
+  return services::StepKey{.saga = saga,
+                           .step = static_cast<std::uint16_t>(name.step),
+                           .attempt = attempt,
+                           .compensates = (nonce & compensates_bit) != 0,
+                           .was_completed = (nonce & was_completed_bit) != 0};
+}
+
+// A malformed key remains a preparation with a reserved name, which matches no command.
+services::WorkKey decode_key(const txn::Preparation& encoded) {
+  if (!encoded.branch.is_saga_step()) return encoded;
+
+  const services::WorkKey key = encoded.branch.view().starts_with(registered_prefix)
+                                    ? decode_registered_key(encoded)
+                                    : decode_saga_key(encoded);
+  if (encode_key(key) != encoded) return encoded;
+  return key;
 }
 
 // Reads a NewSaga or a StartSagaRequest, except for its labels.

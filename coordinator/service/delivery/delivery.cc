@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "common/base/bug_injection.h"
-#include "coordinator/service/types/routes.h"
 
 namespace vow::services {
 
@@ -17,36 +16,25 @@ Resources::Number Delivery::resource_number(const std::string& name) {
 }
 
 void Delivery::enqueue(const txn::Instruction& instruction, std::uint64_t now_ms) {
-  advance_time(now_ms);
-  bool is_known = false;
-  table_.for_each_in_transaction(instruction.xid, [&](Slot slot) {
-    const PendingCommand& record = table_[slot];
-    if (!record.key.is_branch(instruction.preparation.branch)) return;
-    if (record.action == txn::Action::prepare && instruction.action != txn::Action::prepare)
-      return drop(slot);
-    if (record.key != instruction.preparation) return;
-    VOW_CHECK(record.action == instruction.action, "conflicting commands for branch {} of {}: {}, then {}",
-              instruction.preparation.branch.view(), to_string(record.xid), name(record.action),
-              name(instruction.action));
-    is_known = true;
-  });
-  if (is_known) return;
-  add(instruction.xid, instruction.preparation, instruction.action, instruction.resource,
-      instruction.session);
+  if (instruction.action != txn::Action::prepare) {
+    // A branch has no nonce until it votes.
+    const Slot slot = table_.find(instruction.xid, txn::Preparation{instruction.preparation.branch, {}});
+    if (slot != no_slot && table_[slot].action == txn::Action::prepare) drop(slot);
+  }
+
+  enqueue(instruction.xid, instruction.preparation, instruction.action, instruction.resource, now_ms,
+          instruction.session);
 }
 
-void Delivery::enqueue(const txn::Xid& xid, const StepKey& step, const std::string& resource,
-                       std::uint64_t now_ms) {
+void Delivery::enqueue(const txn::Xid& xid, const WorkKey& key, txn::Action action,
+                       const std::string& resource, std::uint64_t now_ms, txn::SessionNumber voter) {
   advance_time(now_ms);
-  if (table_.find(xid, step) != no_slot) return;
-  const txn::Action action = step.step == StepKey::run ? txn::Action::run_saga
-                             : step.compensates        ? txn::Action::compensate_step
-                                                       : txn::Action::execute_step;
-  add(xid, step, action, resource, {});
-}
+  if (const Slot known = table_.find(xid, key); known != no_slot) {
+    VOW_CHECK(table_[known].action == action, "conflicting commands for {} in {}: {}, then {}", resource,
+              to_string(xid), name(table_[known].action), name(action));
+    return;
+  }
 
-void Delivery::add(const txn::Xid& xid, const WorkKey& key, txn::Action action, const std::string& resource,
-                   txn::SessionNumber voter) {
   const Slot slot = table_.add(xid, key);
   PendingCommand& record = table_[slot];
   record.action = action;
@@ -59,7 +47,7 @@ void Delivery::add(const txn::Xid& xid, const WorkKey& key, txn::Action action, 
 
 void Delivery::cancel(const txn::Xid& xid) {
   table_.for_each_in_transaction(xid, [&](Slot slot) {
-    if (!table_[slot].key.is_step()) drop(slot);
+    if (!table_[slot].key.is_saga_work()) drop(slot);
   });
 }
 
@@ -122,7 +110,7 @@ void Delivery::report(txn::SessionNumber number, const Report& report, std::uint
     session->last_heartbeat_ms = now_ms_;
     if (is_holder) session->load.record_latency(now_ms_ - record.state_time_ms);
   }
-  if (record.key.is_step()) {
+  if (record.key.is_saga_work()) {
     finish_step(slot, report);
   } else if (report.completed) {
     confirm(slot);
@@ -131,7 +119,7 @@ void Delivery::report(txn::SessionNumber number, const Report& report, std::uint
   }
 }
 
-void Delivery::fail_run(const txn::Xid& xid, const StepKey& run, std::string error, std::uint64_t now_ms) {
+void Delivery::fail_run(const txn::Xid& xid, const RunKey& run, std::string error, std::uint64_t now_ms) {
   advance_time(now_ms);
   const Slot slot = table_.find(xid, run);
   if (slot == no_slot || table_[slot].state == CommandState::backing_off) return;
@@ -167,7 +155,7 @@ void Delivery::fail_lost_step(Slot slot, const std::string& process) {
 
 void Delivery::confirm(Slot slot) {
   const PendingCommand& record = table_[slot];
-  output_.confirmed.push_back({record.xid, record.key.preparation(), record.action});
+  output_.confirmed.push_back({record.xid, record.key, record.action});
   resources_[record.resource].record_completion(now_ms_ - record.enqueued_ms);
   drop(slot);
 }
@@ -176,7 +164,7 @@ void Delivery::handle_failure(Slot slot, const Report& report) {
   PendingCommand& record = table_[slot];
   unlink(slot);
   count_failure(record, report.error);
-  if (report.reassign || record.failures >= options_.max_voter_failures || to_branch_id(record.key))
+  if (report.reassign || record.failures >= options_.max_voter_failures || record.key.is_registered_branch())
     record.voter = 0;
   // A failure that needs an operator skips the short backoffs.
   constexpr std::uint8_t permanent_failures = 6;
@@ -335,7 +323,7 @@ void Delivery::reassign_orphans() {
       for (; !list->empty(); consume_budget()) {
         if (!has_budget()) return;
         const Slot slot = list->front();
-        if (list == &orphans.in_flight && table_[slot].key.is_step() && orphans.lost_process) {
+        if (list == &orphans.in_flight && table_[slot].key.is_saga_work() && orphans.lost_process) {
           fail_lost_step(slot, *orphans.lost_process);
           continue;
         }

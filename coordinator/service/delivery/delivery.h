@@ -68,10 +68,11 @@ class Delivery : public DeliveryState {
   // Queues a command for a branch. A commit or rollback replaces a pending `prepare` for the same branch.
   // Idempotent.
   void enqueue(const txn::Instruction& instruction, std::uint64_t now_ms);
-  // Queues an attempt at a step of a saga that `xid` began. Idempotent.
-  void enqueue(const txn::Xid& xid, const StepKey& step, const std::string& resource, std::uint64_t now_ms);
+  // Queues a command for any kind of work. `voter` is the preferred session, if any. Idempotent.
+  void enqueue(const txn::Xid& xid, const WorkKey& key, txn::Action action, const std::string& resource,
+               std::uint64_t now_ms, txn::SessionNumber voter = {});
   // Passes a run of a saga to the next instance: immediately the first time, and later after a backoff.
-  void fail_run(const txn::Xid& xid, const StepKey& run, std::string error, std::uint64_t now_ms);
+  void fail_run(const txn::Xid& xid, const RunKey& run, std::string error, std::uint64_t now_ms);
   void cancel(const txn::Xid& xid);  // keeps the steps of the transaction's sagas
   void cancel(const txn::Xid& xid, const txn::BranchName& branch);
   void cancel(const txn::Xid& xid, const WorkKey& key);
@@ -99,7 +100,7 @@ class Delivery : public DeliveryState {
   };
   struct Confirmed {
     txn::Xid xid;
-    txn::Preparation preparation;
+    WorkKey key;
     txn::Action action = txn::Action::commit;
     bool operator==(const Confirmed&) const = default;
   };
@@ -120,8 +121,6 @@ class Delivery : public DeliveryState {
   [[nodiscard]] Resources::Number resource_number(const std::string& name);
 
   // State transitions of a record (delivery.cc).
-  void add(const txn::Xid& xid, const WorkKey& key, txn::Action action, const std::string& resource,
-           txn::SessionNumber voter);
   void assign(Slot slot);
   void assign_waiting(Resource& resource);
   [[nodiscard]] Session* choose(const PendingCommand& record);

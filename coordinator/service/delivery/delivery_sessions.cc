@@ -197,7 +197,7 @@ void Delivery::on_report_timeout(Session& session, Slot slot) {
   PendingCommand& record = table_[slot];
   session.load.record_latency(now_ms_ - record.state_time_ms);
   unlink(slot);
-  if (record.key.is_step()) {
+  if (record.key.is_saga_work()) {
     record.voter = record.holder;  // the step may still be running
   } else {
     count_failure(record, fmt::format("session {} ({}) did not report within {} ms", session.number.value(),

@@ -90,7 +90,7 @@ std::vector<ResourceInfo> DeliveryState::resources(std::uint64_t now_ms) const {
     const PendingCommand* const oldest =
         resource.backlog.empty() ? nullptr : &table_[resource.backlog.front()];
     const bool is_waiting =
-        oldest != nullptr && !(oldest->key.is_step() && oldest->state == CommandState::in_flight);
+        oldest != nullptr && !(oldest->key.is_saga_work() && oldest->state == CommandState::in_flight);
     const std::uint64_t since_ms = is_waiting ? oldest->enqueued_ms : now_ms;
     ResourceInfo& info = infos.emplace_back();
     info.resource = resource.name;
@@ -101,7 +101,7 @@ std::vector<ResourceInfo> DeliveryState::resources(std::uint64_t now_ms) const {
     info.completed = number(resource.completed);
     info.confirm_latency_ms = std::llround(resource.confirm_latency_ms);
     if (resource.failing > 0) info.last_error = resource.last_error;
-    if (oldest != nullptr && !oldest->key.is_step()) info.oldest_xid = to_string(oldest->xid);
+    if (oldest != nullptr && !oldest->key.is_saga_work()) info.oldest_xid = to_string(oldest->xid);
     if (!resource.instances.empty() || resource.lost_process.empty()) return;
     info.lost_process = resource.lost_process;
     info.lost_for_ms = number(now_ms - resource.lost_at_ms);

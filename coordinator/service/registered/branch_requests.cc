@@ -1,5 +1,6 @@
 // The requests of participants: registrations with their lock waits, votes, updates and lock queries.
 #include <algorithm>
+#include <bit>
 #include <span>
 
 #include <fmt/format.h>
@@ -296,10 +297,11 @@ void RegisteredService::register_vote(const txn::Vote& vote, OutcomeCallback don
     return refuse(vote, txn::Reason::vote_refused, std::move(done));
   if (vote.vote_kind == txn::VoteKind::read_only) return done({txn::Verdict::accepted});
   // A repeated vote has the same id, which exempts it from the limits.
-  const std::uint64_t name_bits = checksum(preparation.branch.view()) >> (branch_key_nonce_bits + 1);
+  constexpr int nonce_bits = std::popcount(txn::max_nonce);
+  const std::uint64_t name_bits = checksum(preparation.branch.view()) >> (nonce_bits + 1);
   const RequestContext* const context = done.context();
   admit({.xid = vote.xid,
-         .branch_id = name_bits << branch_key_nonce_bits | preparation.nonce.value(),
+         .branch_id = name_bits << nonce_bits | preparation.nonce.value(),
          .protocol = registered::Protocol::vow,
          .resource = vote.resource,
          .connection_id = vote.session.value(),

@@ -13,8 +13,9 @@
 namespace vow::services {
 namespace {
 
-txn::Preparation command_key(const registered::Branch& branch) {
-  return branch.preparation ? *branch.preparation : branch_key(branch.branch_id);
+WorkKey command_key(const registered::Branch& branch) {
+  if (branch.preparation) return *branch.preparation;
+  return RegisteredKey{branch.branch_id};
 }
 
 bool is_committed(const registered::Transaction& entry, const registered::Branch& branch) {
@@ -53,8 +54,8 @@ wire::BranchTask to_task(const registered::Branch& branch) {
 }  // namespace
 
 const registered::Branch* find_branch(const registered::Transaction& entry, const WorkKey& key) {
-  if (const auto branch_id = to_branch_id(key)) return entry.find(*branch_id);
-  return key.is_step() ? nullptr : entry.find(key.preparation().branch);
+  if (key.is_registered_branch()) return entry.find(key.branch_id());
+  return key.is_preparation() ? entry.find(key.preparation().branch) : nullptr;
 }
 
 std::optional<PhaseTwo::Target> PhaseTwo::find(const txn::Xid& xid, const WorkKey& key) {
@@ -121,8 +122,7 @@ void PhaseTwo::send(const registered::Transaction& entry, Progress& progress, st
                                            ? leader_.local_session(txn::SessionNumber(branch.connection_id))
                                            : delivery.find_participant(branch.connection_id);
   const txn::Action action = is_committed(entry, branch) ? txn::Action::commit : txn::Action::rollback;
-  delivery.enqueue({action, entry.xid, command_key(branch), std::move(route), preferred},
-                   leader_.monotonic_ms());
+  delivery.enqueue(entry.xid, command_key(branch), action, route, leader_.monotonic_ms(), preferred);
 }
 
 void PhaseTwo::on_report(txn::SessionNumber session, const Report& report) {
@@ -165,16 +165,16 @@ void PhaseTwo::on_unknown_branch(const Target& target, const std::string& error)
 
 void PhaseTwo::on_late_withdrawal(const registered::Transaction& entry, std::uint64_t branch_id) {
   start(entry);
-  if (const auto target = find(entry.xid, branch_key(branch_id)))
+  if (const auto target = find(entry.xid, RegisteredKey{branch_id}))
     target->progress.branches[target->index].has_ended = true;
 }
 
 void PhaseTwo::on_confirmed(const Delivery::Confirmed& confirmed) {
-  if (const auto target = find(confirmed.xid, confirmed.preparation)) complete(*target);
+  if (const auto target = find(confirmed.xid, confirmed.key)) complete(*target);
 }
 
 void PhaseTwo::on_forced(const registered::Force& force) {
-  const auto target = find(force.xid, branch_key(force.branch_id));
+  const auto target = find(force.xid, RegisteredKey{force.branch_id});
   if (!target) return;
   const registered::Branch& branch = target->entry.branches[target->index];
   if (is_unconfirmed(force))
@@ -191,7 +191,7 @@ void PhaseTwo::complete(const Target& target) {
   const BranchProgress::State previous = std::exchange(progress.state, BranchProgress::State::done);
   if (previous == BranchProgress::State::done) return;
   progress.failure = wire::BranchFailure::retryable;
-  leader_.delivery.cancel(branch.xid, WorkKey(command_key(branch)));
+  leader_.delivery.cancel(branch.xid, command_key(branch));
   if (previous == BranchProgress::State::sent) send(target.entry, target.progress, progress.next);
   const bool is_last_at = branch.protocol == registered::Protocol::at && --target.progress.remaining_at == 0;
   if (--target.progress.remaining == 0) return on_complete(target.entry);
@@ -276,7 +276,7 @@ void PhaseTwo::reroute(const registered::Transaction& entry, const Progress& pro
   for (std::size_t index = 0; index < entry.branches.size(); ++index) {
     if (progress.branches[index].state != BranchProgress::State::sent) continue;
     const registered::Branch& branch = entry.branches[index];
-    const WorkKey key(command_key(branch));
+    const WorkKey key = command_key(branch);
     const auto command = leader_.delivery.find_progress(entry.xid, key);
     if (!command) continue;
     // If the application's own sessions keep failing, every fourth attempt goes to any that serves the resource.

@@ -9,11 +9,8 @@
 namespace vow::services {
 namespace {
 
-StepKey run_key(const sagas::SagaId& id, std::uint64_t run_number) {
-  static_assert(StepKey::run > sagas::max_steps);
-  return {.saga = static_cast<std::uint8_t>(id.index),
-          .step = StepKey::run,
-          .attempt = static_cast<std::uint32_t>(run_number)};
+RunKey run_key(const sagas::SagaId& id, std::uint64_t run_number) {
+  return {.saga = static_cast<std::uint8_t>(id.index), .number = static_cast<std::uint32_t>(run_number)};
 }
 
 }  // namespace
@@ -52,7 +49,8 @@ void SagaRuns::dispatch(Queues::value_type& named) {
       max_dispatched * std::max<std::size_t>(leader_.delivery.instance_count(resource), 1);
   for (; next != queue.runs.end() && queue.dispatched < limit; ++next) {
     const auto& [run_number, id] = *next;
-    leader_.delivery.enqueue(id.xid, run_key(id, run_number), resource, leader_.monotonic_ms());
+    leader_.delivery.enqueue(id.xid, run_key(id, run_number), txn::Action::run_saga, resource,
+                             leader_.monotonic_ms());
     Run& run = runs_.at(id);
     run.idle_since_ms = leader_.monotonic_ms();
     run.is_counted = true;
@@ -92,7 +90,7 @@ void SagaRuns::fail(const sagas::SagaId& id, Problem::Kind kind, const std::stri
 }
 
 void SagaRuns::on_lost(const Report& report) {
-  const sagas::SagaId id{report.xid, report.key.step().saga};
+  const sagas::SagaId id{report.xid, report.key.run().saga};
   const auto run = runs_.find(id);
   if (run == runs_.end()) return;
   run->second.idle_since_ms = leader_.monotonic_ms();
@@ -126,7 +124,7 @@ bool SagaRuns::retry(const sagas::SagaId& id) {
 }
 
 std::size_t SagaRuns::attach_input(const sagas::SagaTable& table, Command& command) {
-  const sagas::SagaId id{command.xid, command.key.step().saga};
+  const sagas::SagaId id{command.xid, command.key.run().saga};
   const sagas::Saga* const saga = table.find(id);
   if (saga == nullptr) return 0;
   const sagas::Definition& definition = saga->definition();

@@ -32,7 +32,9 @@ StepKey step_key(const sagas::Attempt& attempt) {
 }
 
 void SessionStepExecutor::start(const sagas::Attempt& attempt, const sagas::Step& step) {
-  leader_.delivery.enqueue(attempt.saga.xid, step_key(attempt), step.call, leader_.monotonic_ms());
+  const txn::Action action =
+      attempt.task.compensation ? txn::Action::compensate_step : txn::Action::execute_step;
+  leader_.delivery.enqueue(attempt.saga.xid, step_key(attempt), action, step.call, leader_.monotonic_ms());
 }
 
 bool SessionStepExecutor::cancel(const sagas::Attempt& attempt) {
@@ -52,7 +54,7 @@ void SessionStepExecutor::on_report(const Report& report) {
 void SessionStepExecutor::attach_inputs(std::vector<Command>& commands) {
   std::size_t bytes = 0;
   for (Command& entry : commands) {
-    if (!entry.key.is_step()) continue;
+    if (!entry.key.is_saga_work()) continue;
     if (bytes > max_inputs_bytes) {
       leader_.delivery.requeue(entry);
     } else if (entry.action == txn::Action::run_saga) {
@@ -62,7 +64,7 @@ void SessionStepExecutor::attach_inputs(std::vector<Command>& commands) {
     }
   }
   std::erase_if(commands,
-                [](const Command& entry) { return entry.key.is_step() && !entry.step && !entry.run; });
+                [](const Command& entry) { return entry.key.is_saga_work() && !entry.step && !entry.run; });
 }
 
 std::size_t SessionStepExecutor::attach_input(Command& command) {

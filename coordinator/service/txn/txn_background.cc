@@ -48,7 +48,7 @@ void TxnService::propose(txn::Decide decide) {
 }
 
 void TxnService::on_confirmed(const Delivery::Confirmed& event) {
-  table_.confirm(event.xid, event.preparation, event.action);
+  table_.confirm(event.xid, event.key.preparation(), event.action);
 }
 
 void TxnService::on_outcome(txn::OutcomeEvent event) {

@@ -286,7 +286,7 @@ void TxnService::save_details(const txn::Xid& xid, RequestDetails&& details) {
 
 void TxnService::attach_traces(std::vector<Command>& commands) const {
   for (Command& command : commands) {
-    const auto it = command.key.is_step() ? details_.end() : details_.find(command.xid);
+    const auto it = command.key.is_saga_work() ? details_.end() : details_.find(command.xid);
     if (it != details_.end()) command.traceparent = it->second.traceparent;
   }
 }

@@ -3,15 +3,8 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
-#include <cstdint>
-#include <optional>
 #include <string>
 #include <string_view>
-
-#include <fmt/format.h>
-
-#include "coordinator/service/types/work_key.h"
 
 namespace vow::services {
 
@@ -54,28 +47,6 @@ inline constexpr std::string_view any_route = "*";
   std::string route = std::string("app:").append(application);
   std::ranges::replace(route, '/', '_');
   return route.append("/").append(display_resource(resource));
-}
-
-// No vote can have a branch name with this prefix, and no saga step has one.
-inline constexpr std::string_view branch_key_prefix = "-r_";
-inline constexpr int branch_key_nonce_bits = 40;
-
-// Returns the work key of a 63-bit branch id. The name holds the bits that do not fit the nonce.
-[[nodiscard]] inline txn::Preparation branch_key(std::uint64_t branch_id) {
-  return {
-      *txn::BranchName::parse(fmt::format("{}{:x}", branch_key_prefix, branch_id >> branch_key_nonce_bits)),
-      txn::Nonce(branch_id & txn::max_nonce)};
-}
-
-// Returns nothing unless the key has the form of branch_key().
-[[nodiscard]] inline std::optional<std::uint64_t> to_branch_id(const WorkKey& key) {
-  if (key.is_step()) return std::nullopt;
-  const txn::Preparation encoded = key.preparation();
-  const std::string_view text = encoded.branch.view();
-  if (!text.starts_with(branch_key_prefix)) return std::nullopt;
-  std::uint64_t high = 0;
-  std::from_chars(text.data() + branch_key_prefix.size(), text.data() + text.size(), high, 16);
-  return high << branch_key_nonce_bits | encoded.nonce.value();
 }
 
 }  // namespace vow::services

@@ -1,12 +1,19 @@
-// Identifies a unit of work for a participant within one transaction: a branch, or an attempt at a saga step.
+// Identifies a unit of work for a participant within one transaction. api/calls/wire.cc has the encodings.
 #pragma once
 
+#include <array>
+#include <bit>
 #include <cstdint>
 #include <variant>
 
 #include "common/types/branch.h"
 
 namespace vow::services {
+
+// An AT, TCC or XA branch of a registered transaction.
+struct RegisteredKey {
+  std::uint64_t branch_id = 0;  // 63 bits
+};
 
 // One attempt at a step. A report may refer to a command of an earlier leader, which numbered its attempts
 // independently, so the key contains everything that distinguishes two requests.
@@ -17,42 +24,62 @@ struct StepKey {
   bool compensates = false;
   bool was_completed = false;  // for a compensation: the completion of the step is replicated
 
-  // The value of `step` for a run of the function of a saga as code. `attempt` then identifies the run.
-  static constexpr std::uint16_t run = 999;
-
   bool operator==(const StepKey&) const = default;
 };
 
+// One run of the function of a saga as code.
+struct RunKey {
+  std::uint8_t saga = 0;  // as in StepKey
+  std::uint32_t number = 0;
+
+  bool operator==(const RunKey&) const = default;
+};
+
+// One of the keys above, or the preparation of a branch that has voted or enlisted.
 class WorkKey {
  public:
   WorkKey() = default;
   WorkKey(const txn::Preparation& preparation)
-      : key_(Branch{preparation.branch, static_cast<std::uint32_t>(preparation.nonce.value() >> 32),
-                    static_cast<std::uint32_t>(preparation.nonce.value())}) {}
+      : key_(Prepared{preparation.branch, std::bit_cast<Halves>(preparation.nonce.value())}) {}
+  WorkKey(const RegisteredKey& branch) : key_(Registered{std::bit_cast<Halves>(branch.branch_id)}) {}
   WorkKey(const StepKey& step) : key_(step) {}
+  WorkKey(const RunKey& run) : key_(run) {}
 
+  [[nodiscard]] bool is_preparation() const { return std::holds_alternative<Prepared>(key_); }
+  [[nodiscard]] bool is_registered_branch() const { return std::holds_alternative<Registered>(key_); }
   [[nodiscard]] bool is_step() const { return std::holds_alternative<StepKey>(key_); }
-  // Requires is_step().
-  [[nodiscard]] const StepKey& step() const { return std::get<StepKey>(key_); }
-  // Requires !is_step().
+  [[nodiscard]] bool is_run() const { return std::holds_alternative<RunKey>(key_); }
+  [[nodiscard]] bool is_saga_work() const { return is_step() || is_run(); }
+
+  // Each accessor requires its alternative.
   [[nodiscard]] txn::Preparation preparation() const {
-    const Branch& branch = std::get<Branch>(key_);
-    return {branch.name, txn::Nonce(std::uint64_t{branch.nonce_high} << 32 | branch.nonce_low)};
+    const Prepared& prepared = std::get<Prepared>(key_);
+    return {prepared.name, txn::Nonce(std::bit_cast<std::uint64_t>(prepared.nonce))};
   }
+  [[nodiscard]] std::uint64_t branch_id() const {
+    return std::bit_cast<std::uint64_t>(std::get<Registered>(key_).branch_id);
+  }
+  [[nodiscard]] const StepKey& step() const { return std::get<StepKey>(key_); }
+  [[nodiscard]] const RunKey& run() const { return std::get<RunKey>(key_); }
+
   [[nodiscard]] bool is_branch(const txn::BranchName& name) const {
-    return !is_step() && std::get<Branch>(key_).name == name;
+    return is_preparation() && std::get<Prepared>(key_).name == name;
   }
   bool operator==(const WorkKey&) const = default;
 
  private:
-  // A Preparation with 4-byte alignment, which leaves room for the variant's index.
-  struct Branch {
+  // A 64-bit number with 4-byte alignment, which leaves room for the variant's index.
+  using Halves = std::array<std::uint32_t, 2>;
+  struct Prepared {
     txn::BranchName name;
-    std::uint32_t nonce_high;
-    std::uint32_t nonce_low;
-    bool operator==(const Branch&) const = default;
+    Halves nonce;
+    bool operator==(const Prepared&) const = default;
   };
-  std::variant<Branch, StepKey> key_;
+  struct Registered {
+    Halves branch_id;
+    bool operator==(const Registered&) const = default;
+  };
+  std::variant<Prepared, Registered, StepKey, RunKey> key_;
 };
 static_assert(sizeof(WorkKey) == sizeof(txn::Preparation));
 

@@ -292,9 +292,27 @@ TEST(StepKeys, AreEncodedAsABranchAndANonce) {
   }
 }
 
-TEST(StepKeys, RejectMalformedEncodings) {
-  for (const char* branch : {"a", "-02_1", "-258_1", "-2_65537", "-2_1x"})
-    EXPECT_FALSE(reported_key(branch, 4).is_step()) << branch;
+TEST(WorkKeys, RunsAndRegisteredBranchesHaveReservedNames) {
+  const std::tuple<services::WorkKey, std::string, std::int64_t> cases[] = {
+      {services::RunKey{.saga = 2, .number = 5}, "-2_999", 20},
+      {services::RegisteredKey{1}, "-r_0", 1},
+      {services::RegisteredKey{std::uint64_t{1} << 40}, "-r_1", 0},
+      {services::RegisteredKey{~std::uint64_t{0} >> 1}, "-r_7fffff", (std::int64_t{1} << 40) - 1}};
+  for (const auto& [key, branch, nonce] : cases) {
+    services::PollResponse polled;
+    polled.commands.emplace_back().key = key;
+    const wire::Preparation sent = to_wire(polled).commands.at(0).preparation;
+    EXPECT_EQ(sent.branch, branch);
+    EXPECT_EQ(sent.nonce, nonce);
+    EXPECT_EQ(reported_key(sent.branch, sent.nonce), key);
+  }
+}
+
+TEST(WorkKeys, RejectMalformedEncodings) {
+  for (const char* branch :
+       {"a", "-02_1", "-258_1", "-2_65537", "-2_1x", "-r_", "-r_01", "-r_1x", "-r_fffffff"})
+    EXPECT_TRUE(reported_key(branch, 4).is_preparation()) << branch;
+  EXPECT_TRUE(reported_key("-2_999", 21).is_preparation()) << "a run has no flags";
   const std::int64_t large = (std::int64_t{1} << 34) + 4;
   EXPECT_EQ(reported_key("-2_1", large).preparation().nonce, txn::Nonce(large));
 }

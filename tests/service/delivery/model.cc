@@ -123,7 +123,7 @@ void DeliverySimulation::take() {
   Delivery::Output output = delivery_.take_output();
   for (const Delivery::PollResult& result : output.polls) take(result);
   for (const Delivery::Confirmed& confirmed : output.confirmed) {
-    const auto it = expected_.find(make_key(confirmed.xid, confirmed.preparation));
+    const auto it = expected_.find(make_key(confirmed.xid, confirmed.key.preparation()));
     VOW_CHECK(it != expected_.end(), "{} was confirmed but is not pending", to_string(confirmed.xid));
     VOW_CHECK(it->second.reported_done && it->second.instruction.action == confirmed.action,
               "{} was confirmed without a success report", to_string(confirmed.xid));

@@ -4,14 +4,6 @@
 namespace vow::services {
 namespace {
 
-TEST(BranchKey, PreservesEveryBranchIdAndCollidesWithNoVote) {
-  for (const std::uint64_t id : {std::uint64_t{1}, std::uint64_t{1} << 40, ~std::uint64_t{0} >> 1}) {
-    EXPECT_EQ(to_branch_id(branch_key(id)), id);
-    EXPECT_TRUE(branch_key(id).branch.is_saga_step());
-  }
-  EXPECT_EQ(to_branch_id(txn::Preparation{*txn::BranchName::parse("a"), txn::Nonce(1)}), std::nullopt);
-}
-
 TEST_F(RegisteredTest, CommitIsParallelAndCarriesTheLatestData) {
   const txn::SessionNumber session = connect();
   const txn::Xid xid = open_with({{.rows = "a"}, {.rows = "a"}, {.protocol = tcc, .data = "early"}});

@@ -22,7 +22,11 @@ NodeId node_at(const std::string& address) {
 }  // namespace
 
 BranchKey key_of(const services::Command& command) {
-  if (!command.key.is_step()) return {command.xid, command.key.preparation()};
+  if (command.key.is_preparation()) return {command.xid, command.key.preparation()};
+  // A run has no row, but the checkers need its saga.
+  if (command.key.is_run())
+    return {command.xid, {sagas::to_branch_name({command.key.run().saga, sagas::max_steps}), txn::Nonce(1)}};
+
   const services::StepKey& step = command.key.step();
   return {command.xid, {sagas::to_branch_name({step.saga, step.step}), txn::Nonce(1)}};
 }
