@@ -48,7 +48,8 @@ namespace vow::services {
 
 class Delivery : public DeliveryState {
  public:
-  Delivery(const DeliveryOptions& options, Random random) : DeliveryState(options), random_(random) {}
+  Delivery(const DeliveryOptions& options, Random random)
+      : DeliveryState(options, Random(random).next()), random_(random) {}
 
   // The caller assigns session numbers and limits the number of sessions.
   void open(txn::SessionNumber number, const OpenSessionRequest& request, std::uint64_t now_ms);

@@ -227,7 +227,7 @@ void Delivery::shutdown() {
   std::sort(polling.begin(), polling.end());
   for (const txn::SessionNumber number : polling)
     complete_poll(*sessions_.find(number), PollResult::Status::ended);
-  table_ = {};
+  table_ = PendingCommandTable();
   resources_ = {};
   served_count_ = 0;
   sessions_ = {};

@@ -90,8 +90,8 @@ class DeliveryState {
   void check_invariants() const;
 
  protected:
-  explicit DeliveryState(const DeliveryOptions& options)
-      : options_(options), wheel_(options.backoff.cap_ms) {}
+  DeliveryState(const DeliveryOptions& options, std::uint64_t hash_seed)
+      : options_(options), table_(hash_seed), wheel_(options.backoff.cap_ms) {}
   [[nodiscard]] bool has_capacity(const Load& load) const { return load.outstanding < options_.max_assigned; }
 
   const DeliveryOptions options_;

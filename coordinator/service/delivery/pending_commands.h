@@ -1,8 +1,12 @@
 // The table of pending commands: one record for each branch or saga step with an unconfirmed command.
 //
 // Records are stored in pages and never move, so a slot is valid until it is erased. The hash index has many
-// shards that grow independently, so no call rehashes millions of records. A record takes about 130 bytes in
+// shards that grow independently, so no call rehashes millions of records. A record takes about 140 bytes in
 // total. Memory is reused and never released.
+//
+// The records of a transaction form a list. The index has the first one under the hash of the xid, and the
+// others under the hash of the xid and the key. One index therefore finds both a transaction and a record in
+// constant time, however many records the transaction has.
 #pragma once
 
 #include <array>
@@ -50,12 +54,16 @@ struct PendingCommand {
   std::uint32_t attempts = 0;  // number of dispatches
   Links state_links;
   Links age_links;
+  Links transaction_links;
   Slot next_in_bucket = no_slot;
 };
-static_assert(sizeof(PendingCommand) <= 120, "an outage can leave millions of records pending");
+static_assert(sizeof(PendingCommand) <= 128, "an outage can leave millions of records pending");
 
 class PendingCommandTable {
  public:
+  // Clients choose the keys. A secret `seed` keeps them from choosing keys that share a bucket.
+  explicit PendingCommandTable(std::uint64_t seed = 0) : seed_(seed) {}
+
   [[nodiscard]] PendingCommand& operator[](Slot slot) {
     return pages_[slot / page_records][slot % page_records];
   }
@@ -65,15 +73,15 @@ class PendingCommandTable {
 
   // Returns no_slot if there is no such record.
   [[nodiscard]] Slot find(const txn::Xid& xid, const WorkKey& key) const;
+  // Requires that there is no such record.
   Slot add(const txn::Xid& xid, const WorkKey& key);
   void erase(Slot slot);
   // Visits the transaction's records. `visit` may erase only the record that it receives.
   template <class Visitor>
   void for_each_in_transaction(const txn::Xid& xid, Visitor visit) {
-    const std::size_t hash = std::hash<txn::Xid>{}(xid);
-    for (Slot current = bucket_head(hash); current != no_slot;) {
-      const Slot next = (*this)[current].next_in_bucket;
-      if ((*this)[current].xid == xid) visit(current);
+    for (Slot current = find_first(xid, std::hash<txn::Xid>{}(xid)); current != no_slot;) {
+      const Slot next = (*this)[current].transaction_links.next;
+      visit(current);
       current = next;
     }
   }
@@ -97,6 +105,12 @@ class PendingCommandTable {
     std::size_t size = 0;
   };
 
+  [[nodiscard]] Slot find_first(const txn::Xid& xid, std::size_t xid_hash) const;
+  [[nodiscard]] std::size_t key_hash(std::size_t xid_hash, const WorkKey& key) const;
+  // Returns the hash under which the index has the record.
+  [[nodiscard]] std::size_t record_hash(std::size_t xid_hash, const PendingCommand& record) const;
+  void add_to_index(Slot slot, std::size_t xid_hash);
+  void remove_from_index(Slot slot, std::size_t xid_hash);
   [[nodiscard]] Slot bucket_head(std::size_t hash) const;
   static Slot& bucket(Shard& shard, std::size_t hash) {
     return shard.buckets[hash & (shard.buckets.size() - 1)];
@@ -104,6 +118,7 @@ class PendingCommandTable {
   void grow(Shard& shard);
   Slot allocate();
 
+  std::uint64_t seed_;
   std::vector<std::unique_ptr<PendingCommand[]>> pages_;
   Slot free_ = no_slot;  // head of the free list, linked by next_in_bucket
   std::array<Shard, shard_count> shards_;

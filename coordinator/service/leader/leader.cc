@@ -49,6 +49,7 @@ bool Leader::pump() {
   registered_.resume_batch();
   registered_.resume_requests();
   registered_.expire_waits();
+  registered_.phase_two().send_ready();
   sagas_.resume_batch();
   // Enqueue commands before collecting confirmations. Confirmations may produce more output, hence the loop.
   do {

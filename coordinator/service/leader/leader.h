@@ -73,7 +73,7 @@ class Leader {
   // Returns true if work remains for another loop iteration.
   [[nodiscard]] bool has_more() const {
     return transactions_.is_resuming() || registered_.is_resuming() || sagas_.is_resuming() ||
-           delivery().has_more();
+           registered_.phase_two().has_ready() || delivery().has_more();
   }
   // Completes all waiting calls when leadership is lost.
   void shutdown();

@@ -34,6 +34,9 @@ std::vector<std::string> all_routes(const registered::Branch& branch) {
   return routes;
 }
 
+// Returns the cost of routing a branch, in units of `work_budget`. Deriving a route scans the resource.
+std::size_t routing_cost(const registered::Branch& branch) { return 1 + branch.resource.size() / 32; }
+
 // Returns the name of the group within which a rollback is ordered, if the branch has one.
 std::optional<std::string_view> rollback_group(const registered::Branch& branch) {
   if (branch.protocol == registered::Protocol::at) return branch.resource;
@@ -69,7 +72,7 @@ std::optional<PhaseTwo::Target> PhaseTwo::find(const txn::Xid& xid, const WorkKe
 
 // Includes the timers, and the commands with their errors.
 std::size_t PhaseTwo::progress_bytes(const Progress& progress) {
-  return 320 + 288 * progress.branches.size();
+  return 384 + 304 * progress.branches.size();
 }
 
 void PhaseTwo::start(const registered::Transaction& entry) {
@@ -79,6 +82,10 @@ void PhaseTwo::start(const registered::Transaction& entry) {
   const auto count = static_cast<std::uint32_t>(entry.branches.size());
   progress.branches.resize(count);
   leader_.registered_bytes += progress_bytes(progress);
+  for (const registered::Force& force : entry.conclusion.forced) {
+    if (const auto target = find(entry.xid, RegisteredKey{force.branch_id}))
+      progress.branches[target->index].state = BranchProgress::State::done;
+  }
   const bool is_commit = entry.state == registered::State::committing;
   std::map<std::string_view, std::uint32_t> last_of_group;
   std::vector<std::uint32_t> first;
@@ -88,10 +95,9 @@ void PhaseTwo::start(const registered::Transaction& entry) {
     if (branch.failed_after_commit)
       add_incident(
           {BranchProblem::Kind::failed_after_commit, entry.xid, branch.branch_id, branch.resource, {}, true});
-    if (branch.withdrawal == registered::Withdrawal::read_only || entry.is_forced(branch.branch_id)) {
+    if (branch.withdrawal == registered::Withdrawal::read_only)
       progress.branches[index].state = BranchProgress::State::done;
-      continue;
-    }
+    if (progress.branches[index].state == BranchProgress::State::done) continue;
     ++progress.remaining;
     if (branch.protocol == registered::Protocol::at) ++progress.remaining_at;
     const std::optional<std::string_view> group = is_commit ? std::nullopt : rollback_group(branch);
@@ -102,16 +108,36 @@ void PhaseTwo::start(const registered::Transaction& entry) {
     if (group) last_of_group[*group] = index;
   }
   if (progress.remaining == 0) return on_complete(entry);
-  for (const std::uint32_t index : first) send(entry, progress, index);
+  ready_.push_back({entry.xid, std::move(first)});
   reroute_timers_.push_back({leader_.monotonic_ms() + options_.reroute_interval_ms, entry.xid});
   if (progress.remaining_at == 0 && entry.locked_rows() > 0)
     release_timers_.push_back({leader_.monotonic_ms() + options_.release_rows_after_ms, entry.xid});
 }
 
-void PhaseTwo::send(const registered::Transaction& entry, Progress& progress, std::uint32_t index) {
+void PhaseTwo::send_ready() {
+  const std::size_t budget = leader_.delivery.options().work_budget;
+  constexpr std::size_t turns_per_batch = 64;
+
+  for (std::size_t cost = 0; cost < budget && !ready_.empty();) {
+    ReadyBranches ready = std::move(ready_.front());
+    ready_.pop_front();
+
+    // The Finish of an earlier leader may have been applied meanwhile.
+    const auto running = running_.find(ready.xid);
+    const registered::Transaction* const entry = leader_.machine.registered().find(ready.xid);
+    if (running == running_.end() || entry == nullptr) continue;
+
+    const std::size_t turn_end = cost + budget / turns_per_batch;
+    for (; cost <= turn_end && ready.sent < ready.indexes.size(); ++ready.sent)
+      cost += send(*entry, running->second, ready.indexes[ready.sent]);
+    if (ready.sent < ready.indexes.size()) ready_.push_back(std::move(ready));
+  }
+}
+
+std::size_t PhaseTwo::send(const registered::Transaction& entry, Progress& progress, std::uint32_t index) {
   while (index != no_branch && progress.branches[index].state == BranchProgress::State::done)
     index = progress.branches[index].next;
-  if (index == no_branch) return;
+  if (index == no_branch) return 1;
   progress.branches[index].state = BranchProgress::State::sent;
   const registered::Branch& branch = entry.branches[index];
   Delivery& delivery = leader_.delivery;
@@ -123,6 +149,7 @@ void PhaseTwo::send(const registered::Transaction& entry, Progress& progress, st
                                            : delivery.find_participant(branch.connection_id);
   const txn::Action action = is_committed(entry, branch) ? txn::Action::commit : txn::Action::rollback;
   delivery.enqueue(entry.xid, command_key(branch), action, route, leader_.monotonic_ms(), preferred);
+  return routing_cost(branch);
 }
 
 void PhaseTwo::on_report(txn::SessionNumber session, const Report& report) {
@@ -192,7 +219,8 @@ void PhaseTwo::complete(const Target& target) {
   if (previous == BranchProgress::State::done) return;
   progress.failure = wire::BranchFailure::retryable;
   leader_.delivery.cancel(branch.xid, command_key(branch));
-  if (previous == BranchProgress::State::sent) send(target.entry, target.progress, progress.next);
+  if (previous == BranchProgress::State::sent && progress.next != no_branch)
+    ready_.push_back({branch.xid, {progress.next}});
   const bool is_last_at = branch.protocol == registered::Protocol::at && --target.progress.remaining_at == 0;
   if (--target.progress.remaining == 0) return on_complete(target.entry);
   if (is_last_at && target.entry.locked_rows() > 0)
@@ -213,7 +241,14 @@ void PhaseTwo::on_complete(const registered::Transaction& entry) {
 void PhaseTwo::propose_finish() {
   constexpr std::size_t batch_size = 1'000;
   while (complete_.size() >= batch_size || (!complete_.empty() && leader_.monotonic_ms() >= finish_due_ms_)) {
-    const auto end = complete_.begin() + number(std::min(complete_.size(), batch_size));
+    // Every node applies the record in one step, at a cost that is proportional to its branches.
+    const auto limit = complete_.begin() + number(std::min(complete_.size(), batch_size));
+    auto end = complete_.begin();
+    for (std::size_t branches = 0; end != limit && branches < leader_.delivery.options().work_budget; ++end) {
+      if (const auto running = running_.find(*end); running != running_.end())
+        branches += running->second.branches.size();
+    }
+
     leader_.propose(machine::Command(txn::Finish{leader_.clock_ms(), {complete_.begin(), end}}));
     complete_.erase(complete_.begin(), end);
   }
@@ -249,44 +284,55 @@ void PhaseTwo::attach_tasks(std::vector<Command>& commands) {
 
 void PhaseTwo::tick() {
   const std::uint64_t now_ms = leader_.monotonic_ms();
-  const registered::Table& table = leader_.machine.registered();
   for (; !release_timers_.empty() && release_timers_.front().at_ms <= now_ms; release_timers_.pop_front()) {
     const txn::Xid xid = release_timers_.front().xid;
     if (running_.contains(xid))
       leader_.propose(machine::Command(registered::Record(registered::ReleaseRows{leader_.clock_ms(), xid})));
   }
-  // Delivery finds a command by scanning those of its transaction, so the cost is quadratic in the branches.
-  constexpr std::size_t max_cost = 5'000;
-  for (std::size_t cost = 0, due = reroute_timers_.size();
-       cost < max_cost && due > 0 && reroute_timers_.front().at_ms <= now_ms; --due) {
-    const txn::Xid xid = reroute_timers_.front().xid;
-    reroute_timers_.pop_front();
-    const auto it = running_.find(xid);
-    const registered::Transaction* const entry = it != running_.end() ? table.find(xid) : nullptr;
-    if (entry == nullptr || it->second.remaining == 0) continue;
-    cost += entry->branches.size() * (1 + entry->branches.size() / 64);
-    reroute(*entry, it->second);
-    reroute_timers_.push_back({now_ms + options_.reroute_interval_ms, xid});
-  }
+  reroute_due();
   constexpr std::uint64_t incident_ms = 3'600'000;
   while (!incidents_.empty() && incidents_.front().at_ms + incident_ms <= now_ms) incidents_.pop_front();
 }
 
-void PhaseTwo::reroute(const registered::Transaction& entry, const Progress& progress) {
-  for (std::size_t index = 0; index < entry.branches.size(); ++index) {
-    if (progress.branches[index].state != BranchProgress::State::sent) continue;
-    const registered::Branch& branch = entry.branches[index];
-    const WorkKey key = command_key(branch);
-    const auto command = leader_.delivery.find_progress(entry.xid, key);
-    if (!command) continue;
-    // If the application's own sessions keep failing, every fourth attempt goes to any that serves the resource.
-    if (command->state == CommandState::backing_off && command->attempts % 4 == 3 &&
-        branch.protocol == registered::Protocol::at)
-      leader_.delivery.redirect(entry.xid, key, route_name(any_route, branch.resource));
-    if (command->state != CommandState::waiting) continue;
-    for (const std::string& route : all_routes(branch))
-      if (leader_.delivery.redirect(entry.xid, key, route)) break;
+void PhaseTwo::reroute_due() {
+  constexpr std::size_t max_cost = 5'000;
+  const std::uint64_t now_ms = leader_.monotonic_ms();
+  std::size_t cost = 0;
+
+  for (std::size_t left = reroute_timers_.size(); left > 0 && reroute_timers_.front().at_ms <= now_ms;
+       --left) {
+    const txn::Xid xid = reroute_timers_.front().xid;
+    const auto running = running_.find(xid);
+    const bool is_pending = running != running_.end() && running->second.remaining > 0;
+    const registered::Transaction* const entry =
+        is_pending ? leader_.machine.registered().find(xid) : nullptr;
+
+    for (; entry != nullptr && rerouted_ < entry->branches.size(); ++rerouted_) {
+      if (cost >= max_cost) return;  // the next tick continues with this branch
+      const registered::Branch& branch = entry->branches[rerouted_];
+      cost += routing_cost(branch);
+      if (running->second.branches[rerouted_].state == BranchProgress::State::sent) reroute(branch);
+    }
+
+    rerouted_ = 0;
+    reroute_timers_.pop_front();
+    if (entry != nullptr) reroute_timers_.push_back({now_ms + options_.reroute_interval_ms, xid});
   }
+}
+
+void PhaseTwo::reroute(const registered::Branch& branch) {
+  const WorkKey key = command_key(branch);
+  const auto command = leader_.delivery.find_progress(branch.xid, key);
+  if (!command) return;
+
+  // If the application's own sessions keep failing, every fourth attempt goes to any that serves the resource.
+  if (command->state == CommandState::backing_off && command->attempts % 4 == 3 &&
+      branch.protocol == registered::Protocol::at)
+    leader_.delivery.redirect(branch.xid, key, route_name(any_route, branch.resource));
+
+  if (command->state != CommandState::waiting) return;
+  for (const std::string& route : all_routes(branch))
+    if (leader_.delivery.redirect(branch.xid, key, route)) break;
 }
 
 void PhaseTwo::add_incident(BranchProblem problem) {

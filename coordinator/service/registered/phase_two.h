@@ -3,6 +3,9 @@
 // Commits are sent in parallel. A rollback runs in reverse registration order among the AT branches of each resource, and
 // among the TCC branches. The progress is not replicated, so a new leader repeats the whole sequence.
 //
+// The commands that are ready wait in a queue, from which each loop iteration passes a bounded number to
+// Delivery. The transactions take turns, so that large ones do not delay a small one.
+//
 // The first attempt goes to the session that registered the branch. The command belongs to the first of these routes
 // (types/routes.h), and is redirected while that has no session:
 //
@@ -55,6 +58,9 @@ class PhaseTwo {
 
   // Starts phase two of a concluded transaction, unless it is running.
   void start(const registered::Transaction& entry);
+  // Passes a batch of the ready commands to Delivery.
+  void send_ready();
+  [[nodiscard]] bool has_ready() const { return !ready_.empty(); }
   // Classifies a failure. Must precede Delivery::report().
   void on_report(txn::SessionNumber session, const Report& report);
   void on_confirmed(const Delivery::Confirmed& confirmed);
@@ -105,6 +111,11 @@ class PhaseTwo {
     Progress& progress;
     std::uint32_t index = 0;
   };
+  struct ReadyBranches {
+    txn::Xid xid{};
+    std::vector<std::uint32_t> indexes{};
+    std::size_t sent = 0;  // number of indexes that are already passed to send()
+  };
   struct Timer {
     std::uint64_t at_ms = 0;
     txn::Xid xid{};
@@ -116,12 +127,13 @@ class PhaseTwo {
 
   [[nodiscard]] std::optional<Target> find(const txn::Xid& xid, const WorkKey& key);
   [[nodiscard]] static std::size_t progress_bytes(const Progress& progress);
-  // Sends the first branch from `index` on, in rollback order, that is not done.
-  void send(const registered::Transaction& entry, Progress& progress, std::uint32_t index);
+  // Sends the first branch from `index` on, in rollback order, that is not done. Returns the cost.
+  std::size_t send(const registered::Transaction& entry, Progress& progress, std::uint32_t index);
   void complete(const Target& target);
   void on_complete(const registered::Transaction& entry);
   void on_unknown_branch(const Target& target, const std::string& error);
-  void reroute(const registered::Transaction& entry, const Progress& progress);
+  void reroute_due();
+  void reroute(const registered::Branch& branch);
 
   const RegisteredOptions options_;
   const std::size_t max_routes_;
@@ -131,6 +143,8 @@ class PhaseTwo {
   std::set<txn::Xid> failing_;            // with a branch that has failed other than transiently
   std::deque<Timer> reroute_timers_;      // both in order of time
   std::deque<Timer> release_timers_;
+  std::size_t rerouted_ = 0;  // number of branches of the first reroute timer that are already handled
+  std::deque<ReadyBranches> ready_;
   std::deque<Incident> incidents_;
   std::vector<txn::Xid> complete_;  // await the proposal of Finish
   std::uint64_t finish_due_ms_ = 0;

@@ -61,6 +61,7 @@ class RegisteredService final : public RegisteredApi {
   void shutdown();
 
   [[nodiscard]] PhaseTwo& phase_two() { return phase_two_; }
+  [[nodiscard]] const PhaseTwo& phase_two() const { return phase_two_; }
   // Describes a transaction that has an entry or has finished recently, with the progress of phase two.
   [[nodiscard]] std::optional<TransactionInfo> show(const txn::Xid& xid) const;
   [[nodiscard]] std::vector<BranchProblem> problems() const { return phase_two_.problems(); }

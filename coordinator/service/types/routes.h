@@ -16,14 +16,16 @@ inline constexpr std::string_view any_route = "*";
   std::string text(resource);
   // Routes use the result, so the rest of the id must remain. The form of libpq separates its parameters with spaces.
   for (std::size_t at = text.find('='); at != text.npos; at = text.find('=', at + 1)) {
-    std::string key = text.substr(0, at).erase(0, at - std::min<std::size_t>(at, 8));
+    const std::size_t key_size = std::min(at, std::string_view("password").size());
+    std::string key = text.substr(at - key_size, key_size);
     for (char& c : key) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
     if (key != "password" && !key.ends_with("pwd")) continue;
     const char opening = text[at + 1];
     const std::size_t closing = opening == '{'    ? text.find('}', at)
                                 : opening == '\'' ? text.find('\'', at + 2)
                                                   : at;
-    const std::size_t delimiter = text.find_first_of(";&?");
+    // This runs for each parameter, and find_first_of() is many times slower.
+    const std::size_t delimiter = std::min({text.find(';'), text.find('&'), text.find('?')});
     const bool has_spaces = delimiter == text.npos || (delimiter > at && text.find(' ') < at);
     text.replace(at + 1, text.find_first_of(has_spaces ? " " : ";&", closing) - at - 1, "***");
   }

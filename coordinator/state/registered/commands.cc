@@ -88,8 +88,8 @@ Result Table::execute(const Register& command, Slot slot, const Context& context
 
 Result Table::execute(const UpdateBranch& command, Slot slot, const Context&) {
   Transaction& transaction = entries_.edit(slot);
-  const auto branch = std::ranges::find(transaction.branches, command.branch_id, &Branch::branch_id);
-  if (branch == transaction.branches.end()) return Result::no_branch;
+  Branch* const branch = transaction.find(command.branch_id);
+  if (branch == nullptr) return Result::no_branch;
   if (command.data) {
     charge(transaction.principal, transaction.application, command.data->size(), branch->data.size());
     std::string(*command.data).swap(branch->data);  // an assignment would keep the old capacity

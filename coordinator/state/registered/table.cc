@@ -93,7 +93,7 @@ void Table::add_branch(Slot slot, Branch branch) {
     for_each_account(account_of(transaction.principal, transaction.application),
                      [&](const std::string& account) { account_rows_[account] += count; });
   charge(transaction.principal, transaction.application, memory_bytes(branch), 0);
-  transaction.branches.push_back(std::move(branch));
+  transaction.add(std::move(branch));
 }
 
 void Table::release_rows(Slot slot) {

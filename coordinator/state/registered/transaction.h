@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "coordinator/state/registered/records.h"
@@ -35,16 +36,32 @@ struct Conclusion {
   bool operator==(const Conclusion&) const = default;
 };
 
+// The positions of a transaction's branches, sorted for binary search. Each replica derives it. It is empty
+// unless the transaction has many branches.
+struct BranchIndex {
+  std::vector<std::uint32_t> by_id{};
+  std::vector<std::uint32_t> by_name{};  // only the branches of protocol `vow`
+
+  bool operator==(const BranchIndex&) const = default;
+};
+
 // An unfinished transaction.
 struct Transaction : Open {
   State state = State::open;
   std::vector<Branch> branches{};  // in registration order
   Conclusion conclusion{};
+  BranchIndex branch_index{};
+
+  // Appends the branch, and updates the index.
+  void add(Branch branch);
 
   [[nodiscard]] bool is_concluded() const {
     return state == State::committing || state == State::rolling_back;
   }
   [[nodiscard]] const Branch* find(std::uint64_t branch_id) const;
+  [[nodiscard]] Branch* find(std::uint64_t branch_id) {
+    return const_cast<Branch*>(std::as_const(*this).find(branch_id));
+  }
   // Returns the branch of protocol `vow` with this name, or null.
   [[nodiscard]] const Branch* find(const txn::BranchName& branch_name) const;
   [[nodiscard]] bool is_forced(std::uint64_t branch_id) const;

@@ -1,4 +1,6 @@
 // Tests that the work in one loop iteration is bounded, regardless of the number of sessions and commands.
+#include <ctime>
+
 #include "tests/service/delivery/fixture.h"
 
 namespace vow::services {
@@ -104,6 +106,41 @@ TEST_F(DeliveryBounds, ReassignsOverdueCommandsIncrementally) {
   EXPECT_EQ(queued_at(1), steps);
   EXPECT_GE(run_until_idle([&] { return count - queued_at(1); }), 9);
   EXPECT_EQ(queued_at(1), count);
+}
+
+// Compares CPU times, which the load of the machine hardly affects. A scan of the transaction's commands
+// would make the ratio about a thousand.
+TEST_F(DeliveryBounds, CostOfACommandIsIndependentOfTheSizeOfItsTransaction) {
+  constexpr std::uint32_t count = 10'000;
+  const auto cpu_time = [&](std::uint32_t transactions) {
+    const auto command = [&](std::uint32_t n) {
+      return Command{txn::Action::rollback, make_xid(1 + n % transactions), RegisteredKey{n}, "stock"};
+    };
+    const std::clock_t start = std::clock();
+    for (std::uint32_t n = 0; n < count; ++n)
+      delivery->enqueue(command(n).xid, command(n).key, txn::Action::rollback, "stock", now);
+    EXPECT_EQ(delivery->undelivered(), count);
+    for (std::uint32_t n = 0; n < count; ++n) report(1, success_report(command(n)));
+    EXPECT_EQ(delivery->undelivered(), 0u);
+    return std::clock() - start;
+  };
+
+  const std::clock_t separate = cpu_time(count);
+  EXPECT_LT(cpu_time(1), 20 * separate);
+}
+
+TEST_F(DeliveryBounds, FindsTheOtherCommandsOfATransactionAfterAnyRemoval) {
+  constexpr std::uint64_t count = 5;
+  for (std::uint64_t removed = 0; removed < count; ++removed) {
+    for (std::uint64_t id = 0; id < count; ++id)
+      delivery->enqueue(make_xid(1), RegisteredKey{id}, txn::Action::commit, "stock", now);
+    delivery->cancel(make_xid(1), RegisteredKey{removed});
+    for (std::uint64_t id = 0; id < count; ++id)
+      EXPECT_EQ(delivery->find_progress(make_xid(1), RegisteredKey{id}).has_value(), id != removed);
+
+    delivery->cancel(make_xid(1));
+    EXPECT_EQ(delivery->undelivered(), 0u);
+  }
 }
 
 TEST_F(DeliveryBounds, LimitsListedResources) {

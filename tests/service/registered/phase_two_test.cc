@@ -169,6 +169,50 @@ TEST_F(RegisteredTest, LateFailureIsAProblemOnlyAfterACommit) {
   EXPECT_EQ(service().problems().at(0).xid, committed);
 }
 
+class LargeTransactionTest : public RegisteredTest {
+ protected:
+  static constexpr std::size_t work_budget = 4, branches = 40;
+  LargeTransactionTest() : RegisteredTest(small_budget()) {}
+  static CoordinatorOptions small_budget() {
+    CoordinatorOptions config = registered_options();
+    config.leader.delivery.work_budget = work_budget;
+    config.leader.registered.max_branches = branches;
+    return config;
+  }
+  const Delivery& delivery() { return coordinator().leader_state()->delivery(); }
+};
+
+TEST_F(LargeTransactionTest, IsSentInBatchesAndDoesNotDelayASmallOne) {
+  const std::vector<BranchSpec> specs(branches, {.protocol = xa});
+  const txn::Xid xids[] = {open_with(specs), open_with(specs), open_with({{.protocol = xa}})};
+  node.set_disk_available(false);
+  for (const txn::Xid& xid : xids) conclude(xid, false);
+  node.set_disk_available(true);
+
+  EXPECT_TRUE(delivery().find_progress(xids[2], RegisteredKey{1}));
+  EXPECT_LT(delivery().undelivered(), branches);
+  for (bool has_more = true; has_more;) {
+    const std::size_t before = delivery().undelivered();
+    has_more = coordinator().turn();
+    EXPECT_LE(delivery().undelivered() - before, 2 * work_budget) << "an iteration has two batches";
+  }
+  EXPECT_EQ(delivery().undelivered(), 2 * branches + 1);
+}
+
+TEST_F(LargeTransactionTest, IsFinishedByARecordOfItsOwn) {
+  const std::vector<BranchSpec> specs(work_budget, {.protocol = xa});
+  const txn::Xid xids[] = {open_with(specs), open_with(specs)};
+  for (const txn::Xid& xid : xids) conclude(xid, false);
+
+  for (const txn::Xid& xid : xids) {
+    for (std::uint64_t id = 1; id <= work_budget; ++id)
+      report_done({}, {txn::Action::rollback, xid, RegisteredKey{id}, "db"});
+  }
+  node.turn();
+  EXPECT_TRUE(is_finished(xids[0]) && is_finished(xids[1]));
+  EXPECT_EQ(coordinator().machine().registered().effect().finished.size(), 1u) << "by the last record";
+}
+
 class UnknownXaBranchTest : public RegisteredTest {
  protected:
   // Returns the time for which the branch is retried.

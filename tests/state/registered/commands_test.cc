@@ -207,5 +207,29 @@ TEST_F(Commands, FinishNeedsAConclusionAndKeepsTheOutcome) {
   EXPECT_EQ(table().finished().find(first), expected);
 }
 
+TEST(RegisteredTransaction, FindsItsBranchesWithAndWithoutTheIndex) {
+  const auto name_of = [](std::uint64_t id) { return *txn::BranchName::parse(std::to_string(id)); };
+  constexpr std::uint64_t count = 41;
+  Transaction transaction;
+  std::vector<bool> is_added(count);
+
+  for (std::uint64_t n = 0; n < count; ++n) {
+    // The ids arrive out of order, and every third branch has a name.
+    Branch branch;
+    branch.branch_id = n * 17 % count;
+    if (branch.branch_id % 3 == 0)
+      branch.preparation = txn::Preparation{name_of(branch.branch_id), txn::Nonce(1)};
+    is_added[branch.branch_id] = true;
+    transaction.add(branch);
+
+    for (std::uint64_t id = 0; id < count; ++id) {
+      const Branch* const found = transaction.find(id);
+      ASSERT_EQ(found != nullptr && found->branch_id == id, static_cast<bool>(is_added[id]));
+      ASSERT_EQ(transaction.find(name_of(id)), is_added[id] && id % 3 == 0 ? found : nullptr);
+    }
+  }
+  EXPECT_EQ(transaction.branch_index.by_id.size(), count);
+}
+
 }  // namespace
 }  // namespace vow::registered::test
