@@ -134,6 +134,21 @@ void PhaseTwo::send_ready() {
   }
 }
 
+// Clients state the connection id, both in the branch and in the session, so it proves no right. Delivery
+// sends a command to its preferred session whichever resources that session has declared.
+txn::SessionNumber PhaseTwo::preferred_session(const registered::Branch& branch) const {
+  const txn::SessionNumber session = branch.preparation
+                                         ? leader_.local_session(txn::SessionNumber(branch.connection_id))
+                                         : leader_.delivery.find_participant(branch.connection_id);
+  // Any client could open this session later.
+  if (!leader_.delivery.has_session(session)) return {};
+
+  const auto& authenticated = leader_.owners.open_sessions();
+  const auto found = authenticated.find(txn::session_index(session));
+  if (found == authenticated.end()) return session;
+  return found->second.caller->grant->may_serve(branch.resource) ? session : txn::SessionNumber();
+}
+
 std::size_t PhaseTwo::send(const registered::Transaction& entry, Progress& progress, std::uint32_t index) {
   while (index != no_branch && progress.branches[index].state == BranchProgress::State::done)
     index = progress.branches[index].next;
@@ -143,12 +158,10 @@ std::size_t PhaseTwo::send(const registered::Transaction& entry, Progress& progr
   Delivery& delivery = leader_.delivery;
   std::string route = first_route(branch);
   // Clients choose the names, so the routes without sessions share one queue beyond the limit.
-  if (delivery.resource_count() >= max_routes_ && delivery.instance_count(route) == 0) route = "app:/";
-  const txn::SessionNumber preferred = branch.preparation
-                                           ? leader_.local_session(txn::SessionNumber(branch.connection_id))
-                                           : delivery.find_participant(branch.connection_id);
+  if (delivery.resource_count() >= max_routes_ && delivery.instance_count(route) == 0) route = overflow_route;
   const txn::Action action = is_committed(entry, branch) ? txn::Action::commit : txn::Action::rollback;
-  delivery.enqueue(entry.xid, command_key(branch), action, route, leader_.monotonic_ms(), preferred);
+  delivery.enqueue(entry.xid, command_key(branch), action, route, leader_.monotonic_ms(),
+                   preferred_session(branch));
   return routing_cost(branch);
 }
 

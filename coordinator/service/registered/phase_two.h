@@ -6,8 +6,8 @@
 // The commands that are ready wait in a queue, from which each loop iteration passes a bounded number to
 // Delivery. The transactions take turns, so that large ones do not delay a small one.
 //
-// The first attempt goes to the session that registered the branch. The command belongs to the first of these routes
-// (types/routes.h), and is redirected while that has no session:
+// The first attempt goes to the session that registered the branch, if it may serve the resource. The command
+// belongs to the first of these routes (types/routes.h), and is redirected while that has no session:
 //
 //    app:APPLICATION/RESOURCE   the application's sessions that serve the resource
 //    app:*/RESOURCE             any session that serves the resource; for AT only
@@ -127,6 +127,8 @@ class PhaseTwo {
 
   [[nodiscard]] std::optional<Target> find(const txn::Xid& xid, const WorkKey& key);
   [[nodiscard]] static std::size_t progress_bytes(const Progress& progress);
+  // Returns the session for the first attempt, or 0 for any session of the route.
+  [[nodiscard]] txn::SessionNumber preferred_session(const registered::Branch& branch) const;
   // Sends the first branch from `index` on, in rollback order, that is not done. Returns the cost.
   std::size_t send(const registered::Transaction& entry, Progress& progress, std::uint32_t index);
   void complete(const Target& target);

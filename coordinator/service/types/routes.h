@@ -10,6 +10,9 @@ namespace vow::services {
 
 // Stands for any application or any resource in a route.
 inline constexpr std::string_view any_route = "*";
+// The queue that unserved routes share once there are too many. The name has no slash, so that the grant for
+// an application's routes (app:APPLICATION/*) never covers it.
+inline constexpr std::string_view overflow_route = "app:(unserved)";
 
 // Returns a resource id for views, metrics and logs. Some clients use a connection string with its password as the id.
 [[nodiscard]] inline std::string display_resource(std::string_view resource) {

@@ -73,6 +73,57 @@ TEST_F(RegisteredTest, RegisteringConnectionGetsOnlyTheFirstAttempt) {
   EXPECT_EQ(serve(other), (Ids{1, 2}));
 }
 
+class PreferredSessionTest : public RegisteredTest {
+ protected:
+  // Opens a session that declares no resources, for a principal that may serve `pattern`.
+  txn::SessionNumber connect_as(const std::string& pattern, std::uint64_t connection_id) {
+    const access::Grant grant{"cert:" + pattern, bit(access::Role::participant), {pattern}, {}};
+    coordinator().admin().change_access(grant, [](const auto& result) { EXPECT_TRUE(result.ok()); });
+    node.turn();
+
+    const Caller caller{.principal = grant.principal, .grant = std::make_shared<access::Grant>(grant)};
+    const OpenSessionRequest request{.process = "test",
+                                     .resources = {},
+                                     .caller = std::make_shared<Caller>(caller),
+                                     .participant_id = connection_id};
+    return coordinator().sessions().open_session(request)->session;
+  }
+};
+
+TEST_F(PreferredSessionTest, ConnectionIdGivesNoRightToTheResource) {
+  const txn::SessionNumber owner = connect("orders", {"db"}, 7);
+  const txn::SessionNumber impostor = connect_as("other", 7);
+  const txn::SessionNumber permitted = connect_as("db", 8);
+  conclude(open_with({{.protocol = tcc, .connection_id = 7}, {.protocol = tcc, .connection_id = 8}}), true);
+
+  EXPECT_EQ(serve(impostor), Ids{});
+  EXPECT_EQ(serve(owner), Ids{1});
+  EXPECT_EQ(serve(permitted), Ids{2});
+}
+
+// A vote may name a session of a later term, whose owner no leader can check yet.
+TEST_F(PreferredSessionTest, VoteCannotDirectItsCommandToASessionThatOpensLater) {
+  const txn::SessionNumber latest = open_session();
+  const txn::SessionNumber next(latest.value() + 1);
+  const txn::Xid xid = open();
+  const auto defer = []() -> OutcomeCallback { return [](const txn::Response&) {}; };
+  (void)coordinator().transactions().vote({xid, preparation("a"), "db", txn::VoteKind::prepared, next, 0},
+                                          defer);
+  node.turn();
+  conclude(xid, true);
+
+  ASSERT_EQ(connect_as("other", 0), next);
+  const txn::SessionNumber server = open_session({{"db"}});
+  node.turn();
+  EXPECT_TRUE(poll(next).commands.empty());
+  EXPECT_EQ(poll(server).commands.size(), 1u);
+}
+
+TEST(Routes, GrantOfAnApplicationDoesNotCoverTheOverflowQueue) {
+  const access::Grant grant{"cert:a", bit(access::Role::participant), {route_name("", any_route)}, {}};
+  EXPECT_FALSE(grant.may_serve(overflow_route));
+}
+
 TEST_F(RegisteredTest, OnlyAtBranchesGoToOtherApplications) {
   const txn::SessionNumber stranger = connect("stock", {"db"}), native = open_session({{"db"}});
   conclude(open_with({{.rows = "a"}, {.protocol = tcc}, {.protocol = xa}}), true);
