@@ -23,7 +23,7 @@ vow_library(service
     membership/membership_checks.cc membership/membership_service.cc membership/plan.cc
     recovery/expiry_bounds.cc recovery/recovery_service.cc recovery/rules.cc recovery/scan_reports.cc
     saga/saga_replay.cc saga/saga_runs.cc saga/saga_waiters.cc types/http_step_client.cc saga/http_response.cc saga/http_step_executor.cc saga/saga_service.cc saga/saga_view.cc saga/session_step_executor.cc
-    saga/saga_signals.cc saga/saga_starter.cc
+    saga/http_step_queue.cc saga/saga_signals.cc saga/saga_starter.cc
     registered/branch_requests.cc registered/phase_two.cc registered/proposals.cc registered/registered_service.cc registered/registered_view.cc registered/row_pacer.cc registered/row_waits.cc
     restore/restore_service.cc restore/snapshot_export.cc
     router/txn_router.cc

@@ -9,8 +9,10 @@
 namespace vow::services {
 namespace {
 
-std::string without_port(const std::string& host) {
-  return host.ends_with(']') ? host : host.substr(0, host.rfind(':'));
+// A named service is unrelated to a host of the same name.
+std::string destination_of(std::string_view call) {
+  const bool is_named = call.substr(call.find(' ') + 1).starts_with(sagas::service_scheme);
+  return std::string(sagas::service_name(call)) + (is_named ? "/" : "");
 }
 
 std::string to_header_value(std::string_view text) {
@@ -55,80 +57,56 @@ Result<StepRequest, std::string> build_step_request(const sagas::Saga& saga, con
 
 }  // namespace
 
+HttpStepExecutor::HttpStepExecutor(LeaderContext& leader, HttpStepOptions options, OnResult on_result)
+    : StepExecutor(std::move(on_result)),
+      leader_(leader),
+      options_(options),
+      queue_(options.client == nullptr ? 0 : options.client->max_requests(),
+             std::bind_front(&HttpStepExecutor::send, this)) {}
+
 void HttpStepExecutor::start(const sagas::Attempt& attempt, const sagas::Step& step) {
-  if (options_.client == nullptr)
-    return on_result_(attempt,
-                      {sagas::AttemptResult::Kind::error, "HTTP steps are not enabled on this coordinator"});
+  if (options_.client == nullptr) {
+    on_result_(attempt,
+               {sagas::AttemptResult::Kind::error, "HTTP steps are not enabled on this coordinator"});
+    return;
+  }
+
   const std::string_view call = step.call_of(attempt.task.compensation);
-  const bool is_named = call.substr(call.find(' ') + 1).starts_with(sagas::service_scheme);
-  const std::string host = std::string(sagas::service_name(call)) + (is_named ? "/" : "");
-  hosts_[host].max_in_flight =
-      options_.client->max_requests_for(call).value_or(options_.max_requests_per_host);
-  waiting_[{attempt.saga, attempt.task}] = attempt.number;
-  hosts_[host].waiting.push(leader_.machine.sagas().find(attempt.saga)->definition().principal, attempt);
-  send_queued(host);
+  const std::size_t limit = options_.client->max_requests_for(call).value_or(options_.max_requests_per_host);
+  const sagas::Saga& saga = *leader_.machine.sagas().find(attempt.saga);
+  queue_.start({.attempt = attempt,
+                .principal = saga.definition().principal,
+                .destination = destination_of(call),
+                .max_in_flight = limit});
 }
 
-// A host's requests count against the free capacity twice, once with those to its other ports. One port
-// therefore gets about a third of the capacity, and all ports of a host name together get half.
-bool HttpStepExecutor::has_capacity(const std::string& name, const Host& host) const {
-  const auto all_ports = in_flight_by_host_name_.find(without_port(name));
-  const std::size_t used =
-      host.in_flight + (all_ports == in_flight_by_host_name_.end() ? 0 : all_ports->second);
-  return host.in_flight < host.max_in_flight && used + in_flight_ < options_.client->max_requests();
-}
-
-void HttpStepExecutor::send_queued(const std::string& name) {
-  Host& host = hosts_[name];
-  while (has_capacity(name, host) && !host.waiting.empty()) {
-    const sagas::Attempt next = host.waiting.pop();
-    const auto it = waiting_.find({next.saga, next.task});
-    if (it == waiting_.end() || it->second != next.number) continue;  // cancelled
-    waiting_.erase(it);
-    send(next, name);
-  }
-  if (host.in_flight > 0 || host.is_blocked) return;
-  if (host.waiting.empty()) {
-    hosts_.erase(name);
-  } else {
-    host.is_blocked = true;
-    blocked_.push_back(name);
-  }
-}
-
-// Passes the capacity that a response has freed to a blocked host first.
-void HttpStepExecutor::on_response(const std::string& host) {
-  --hosts_[host].in_flight;
-  --in_flight_;
-  if (--in_flight_by_host_name_[without_port(host)] == 0) in_flight_by_host_name_.erase(without_port(host));
-  while (!blocked_.empty()) {
-    const std::string next = std::move(blocked_.front());
-    blocked_.pop_front();
-    hosts_[next].is_blocked = false;
-    send_queued(next);
-    if (hosts_.contains(next)) break;  // otherwise all of its attempts were cancelled
-  }
-  send_queued(host);
-}
-
-void HttpStepExecutor::send(const sagas::Attempt& attempt, const std::string& host) {
+bool HttpStepExecutor::send(const HttpStepQueue::Request& admitted) {
+  const sagas::Attempt& attempt = admitted.attempt;
   auto request = build_step_request(*leader_.machine.sagas().find(attempt.saga), attempt);
-  if (!request) return on_result_(attempt, {sagas::AttemptResult::Kind::unresolved, request.error()});
-  ++hosts_[host].in_flight;
-  ++in_flight_;
-  ++in_flight_by_host_name_[without_port(host)];
+  if (!request) {
+    on_result_(attempt, {sagas::AttemptResult::Kind::unresolved, request.error()});
+    return false;
+  }
+
   const std::size_t bytes = request->call.size() + request->body.size();
   leader_.in_flight_bytes += bytes;
-  options_.client->call(*std::move(request), [this, alive = leader_.lifetime(), attempt, host,
-                                              bytes](const StepResponse& response) {
+  auto done = [this, alive = leader_.lifetime(), admitted, bytes](const StepResponse& response) {
     if (alive.expired()) return;
     leader_.in_flight_bytes -= bytes;
-    if (const sagas::Saga* const saga = leader_.machine.sagas().find(attempt.saga)) {
-      const sagas::Step& step = saga->definition().steps[attempt.task.step];
-      on_result_(attempt, classify_response(step, attempt.task.compensation, response));
-    }
-    on_response(host);
-  });
+    on_response(admitted, response);
+  };
+  options_.client->call(*std::move(request), std::move(done));
+  return true;
+}
+
+void HttpStepExecutor::on_response(const HttpStepQueue::Request& request, const StepResponse& response) {
+  const sagas::Attempt& attempt = request.attempt;
+  if (const sagas::Saga* const saga = leader_.machine.sagas().find(attempt.saga)) {
+    const sagas::Step& step = saga->definition().steps[attempt.task.step];
+    on_result_(attempt, classify_response(step, attempt.task.compensation, response));
+  }
+
+  queue_.finish(request);
 }
 
 }  // namespace vow::services

@@ -1,13 +1,9 @@
-// Executes saga steps as HTTP requests, with a limit on the concurrent requests to each host or named service. Each
-// also gets only a share of the client's capacity, so one that never responds cannot delay the steps for others.
+// Executes saga steps as HTTP requests. HttpStepQueue decides when each request is sent.
 #pragma once
 
-#include <deque>
-#include <map>
-
 #include "coordinator/service/context/leader_context.h"
+#include "coordinator/service/saga/http_step_queue.h"
 #include "coordinator/service/saga/step_executor.h"
-#include "coordinator/service/types/fair_queue.h"
 #include "coordinator/service/types/http_step_client.h"
 
 namespace vow::services {
@@ -19,36 +15,19 @@ struct HttpStepOptions {
 
 class HttpStepExecutor final : public StepExecutor {
  public:
-  HttpStepExecutor(LeaderContext& leader, HttpStepOptions options, OnResult on_result)
-      : StepExecutor(std::move(on_result)), leader_(leader), options_(options) {}
+  HttpStepExecutor(LeaderContext& leader, HttpStepOptions options, OnResult on_result);
 
   void start(const sagas::Attempt& attempt, const sagas::Step& step) override;
-  bool cancel(const sagas::Attempt& attempt) override {
-    return waiting_.erase({attempt.saga, attempt.task}) > 0;
-  }
+  bool cancel(const sagas::Attempt& attempt) override { return queue_.cancel(attempt); }
 
  private:
-  struct Host {
-    std::size_t in_flight = 0;
-    std::size_t max_in_flight = 0;
-    FairQueue<std::string, sagas::Attempt>
-        waiting;              // by principal; includes cancelled attempts, which are missing from waiting_
-    bool is_blocked = false;  // listed in blocked_
-  };
-
-  [[nodiscard]] bool has_capacity(const std::string& name, const Host& host) const;
-  void send_queued(const std::string& name);
-  void on_response(const std::string& host);
-  void send(const sagas::Attempt& attempt, const std::string& host);
+  // Returns false if the request cannot be built, which is then the result of the attempt.
+  bool send(const HttpStepQueue::Request& admitted);
+  void on_response(const HttpStepQueue::Request& request, const StepResponse& response);
 
   LeaderContext& leader_;
   const HttpStepOptions options_;
-  std::map<std::string, Host> hosts_;  // by host name and port, or by the name of a service and "/"
-  std::size_t in_flight_ = 0;
-  std::map<std::string, std::size_t> in_flight_by_host_name_;
-  // Hosts with waiting attempts and no request in flight whose response would resume them.
-  std::deque<std::string> blocked_;
-  std::map<std::pair<sagas::SagaId, sagas::Task>, std::uint32_t> waiting_;  // the queued attempt of each task
+  HttpStepQueue queue_;
 };
 
 }  // namespace vow::services

@@ -1,4 +1,6 @@
 // Tests the requests of HTTP steps, and the meaning of their responses.
+#include <fmt/ranges.h>
+
 #include "coordinator/state/saga/http_call.h"
 #include "tests/service/saga/fixture.h"
 
@@ -190,6 +192,21 @@ TEST_F(HttpStepsTest, NamedServiceHasItsOwnLimit) {
   EXPECT_EQ(requests.size(), 4u) << "a host of the same name is unrelated";
 }
 
+TEST_F(HttpStepsTest, SagaWithSlowRequestsLeavesConnectionsForOthers) {
+  service_limit = 8;
+  std::vector<std::string> steps;
+  for (int i = 0; i < 20; ++i) {
+    steps.push_back(fmt::format(
+        R"({{"name": "s{}", "after": [], "call": "POST service://bank/slow", "compensate": "none"}})", i));
+  }
+  (void)start(fmt::format("{}", fmt::join(steps, ",")));
+  node.advance(100);
+  EXPECT_EQ(requests.size(), 4u);
+
+  (void)start(pay());
+  EXPECT_EQ(last_call(), "POST service://bank/charges");
+}
+
 TEST_F(HttpStepsTest, CommitRejectsUnknownDestination) {
   for (
       const char* members :
@@ -273,6 +290,8 @@ TEST_F(HttpStepsTest, LimitsConcurrentRequestsPerHost) {
 
 TEST_F(HttpStepsTest, SilentHostLeavesCapacityForOtherHosts) {
   max_in_flight = 8;
+  node.restart();  // a leader reads the limit when its term begins
+  node.run_until_leader();
   for (int port = 1; port <= 20; ++port)
     (void)start(fmt::format(R"({{"name": "pay", "call": "POST http://bank:{}/pay", "pivot": true}})", port));
   ASSERT_EQ(requests.size(), 4u) << "all ports of a host share half of the capacity";

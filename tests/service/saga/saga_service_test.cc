@@ -303,6 +303,7 @@ TEST_F(SagaServiceTest, CompensatesManualSteps) {
   EXPECT_THAT(manage(id, sagas::AdminAction::Kind::skip, "hotel", true), HasSubstr("is not aborted"));
   EXPECT_EQ(manage(id, sagas::AdminAction::Kind::skip, "hotel"), "done");
   EXPECT_EQ(manage(id, sagas::AdminAction::Kind::skip, "mail"), "done");
+  requests.at(0).second({0, "timed out"});  // frees the saga's share of the host's two connections
   auto service = open_session({{"hotels/book"}, {"flights/book"}});
   report(service, poll(service).commands.at(0), failed("full", true));
   ASSERT_EQ(requests.size(), 2u);
