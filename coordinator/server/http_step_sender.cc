@@ -1,14 +1,35 @@
 #include "coordinator/server/http_step_sender.h"
 
 #include <algorithm>
+#include <cctype>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "common/base/strings.h"
 #include "coordinator/state/saga/quota.h"
 
 namespace vow::server {
 namespace {
+
+// These describe the content, state a precondition, or identify a request for tracing. None selects a
+// resource, a method or a user. docs/guide/saga-definitions.md lists them.
+constexpr std::string_view standard_step_headers[] = {
+    "accept", "accept-language", "content-type", "if-match",         "if-none-match", "if-unmodified-since",
+    "prefer", "traceparent",     "tracestate",   "x-correlation-id", "x-request-id"};
+
+// The parser of saga definitions reserves these names, so a step cannot set them.
+bool is_coordinator_header(std::string_view header) {
+  return header == "idempotency-key" || header.starts_with("vow-");
+}
+
+// Returns true if the comma-separated list has the header, whose name is in lower case.
+bool lists_header(std::string_view list, std::string_view header) {
+  const auto to_lower = [](unsigned char c) { return static_cast<char>(std::tolower(c)); };
+  return std::ranges::any_of(split_at(list, ','), [&](std::string_view entry) {
+    return std::ranges::equal(trim_blanks(entry), header, {}, to_lower);
+  });
+}
 
 std::string_view url_of_call(std::string_view call) { return call.substr(call.find(' ') + 1); }
 
@@ -75,8 +96,36 @@ std::optional<std::string> HttpStepSender::check_destination(std::string_view st
   return destination.error();
 }
 
-void HttpStepSender::call(services::StepRequest request, std::function<void(services::StepResponse)> done) {
+std::optional<std::string> HttpStepSender::check_header(std::string_view step_call,
+                                                        std::string_view header) const {
+  if (is_coordinator_header(header) || std::ranges::count(standard_step_headers, header) > 0)
+    return std::nullopt;
+
+  const NamedService* const service = find_service(step_call);
+  const std::string& allowed =
+      service != nullptr ? service->config().allowed_headers : options_.allowed_headers;
+  if (lists_header(allowed, header)) return std::nullopt;
+
+  const std::string section =
+      service != nullptr ? fmt::format("services.{}", sagas::service_name(step_call)) : "sagas";
+  return fmt::format("the header {} is not allowed: remove it, or add it to {}.allowed_headers on every node",
+                     vow::quoted(header), section);
+}
+
+// The saga may have started under a leader with another configuration.
+Result<HttpStepSender::Destination, std::string> HttpStepSender::admit(
+    const services::StepRequest& request) const {
   auto destination = find_destination(request.call);
+  if (!destination) return destination;
+
+  for (const auto& [header, value] : request.headers) {
+    if (auto error = check_header(request.call, header)) return Failure{*std::move(error)};
+  }
+  return destination;
+}
+
+void HttpStepSender::call(services::StepRequest request, std::function<void(services::StepResponse)> done) {
+  auto destination = admit(request);
   const auto credentials = destination ? destination->credentials : nullptr;
   auto respond = [done = std::move(done),
                   credentials](Result<http::Client::ClientResponse, http::Client::TransportError> received) {

@@ -14,10 +14,6 @@ namespace vow::server {
 namespace {
 
 constexpr std::size_t max_secret_bytes = 16u << 10;
-// Some proxies and frameworks take the host or the path of a request from these headers.
-constexpr std::string_view routing_headers[] = {"host",           "forwarded",       "x-forwarded-host",
-                                                "x-original-url", "x-forwarded-uri", "x-forwarded-prefix",
-                                                "x-rewrite-url"};
 
 // Returns the byte that `text` begins with in the form of `prefix` and two hexadecimal digits.
 std::optional<char> hex_escape(std::string_view text, std::string_view prefix) {
@@ -69,8 +65,7 @@ std::optional<std::string> read_secret_file(const std::string& path) {
 void NamedService::Credentials::add_headers(Headers& step_headers) const {
   std::erase_if(step_headers, [&](const auto& header) {
     const auto is_same = [&](std::string_view name) { return is_same_header(header.first, name); };
-    return std::ranges::any_of(routing_headers, is_same) ||
-           std::ranges::any_of(headers, is_same, &Headers::value_type::first);
+    return std::ranges::any_of(headers, is_same, &Headers::value_type::first);
   });
   step_headers.insert(step_headers.end(), headers.begin(), headers.end());
 }

@@ -31,7 +31,7 @@ class NamedService {
     std::shared_ptr<const tls::Pem> certificates{};  // null if the service has no certificate files
 
     // Adds `headers` to those of a step, whose names are in lower case. Removes the step's headers that the service
-    // could take for one of them, or that could route the request elsewhere.
+    // could take for one of them.
     void add_headers(Headers& step_headers) const;
     // Replaces each secret with "[redacted]", also if it has JSON escapes or percent-encoding.
     void redact(std::string& text) const;

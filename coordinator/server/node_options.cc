@@ -92,6 +92,7 @@ HttpStepSender::Options step_sender_options(const ServeConfig& config) {
                                      config.memory.shares.step_connections / item_bytes::outgoing_connection);
   std::istringstream hosts(config.sagas.allowed_hosts);
   for (std::string host; std::getline(hosts >> std::ws, host, ',');) options.hosts.push_back(host);
+  options.allowed_headers = config.sagas.allowed_headers;
   for (const auto& [name, service] : config.services)
     options.named_services[name] = std::make_shared<NamedService>(name, service);
   if (config.dev) options.hosts.insert(options.hosts.end(), {"127.0.0.1", "localhost", "[::1]"});

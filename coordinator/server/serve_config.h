@@ -24,6 +24,7 @@ struct ServiceConfig {
   Headers header_files{};                     // paths of files with secret values
   Headers header_env{};                       // names of environment variables with secret values
   Headers headers{};                          // values that are not secret
+  std::string allowed_headers{};              // comma-separated; further headers that a step may set
 };
 
 struct ServeConfig {
@@ -116,7 +117,8 @@ struct ServeConfig {
     std::uint64_t max_sessions = 0;
   } sessions;
   struct Sagas {
-    std::string allowed_hosts;  // comma-separated
+    std::string allowed_hosts;    // comma-separated
+    std::string allowed_headers;  // comma-separated
     std::uint64_t http_timeout_ms = 0;
     std::uint64_t max_concurrent_requests = 0;
   } sagas;

@@ -25,7 +25,9 @@ class NamedServiceTest : public ::testing::Test {
   std::string configure(const ServiceConfig& config) {
     service_ = std::make_shared<NamedService>("pay", config);
     sender_ = std::make_unique<HttpStepSender>(
-        HttpStepSender::Options{.hosts = {"127.0.0.1"}, .named_services = {{"pay", service_}}}, loop_);
+        HttpStepSender::Options{
+            .hosts = {"127.0.0.1"}, .allowed_headers = "x-region", .named_services = {{"pay", service_}}},
+        loop_);
     const auto loaded = service_->reload();
     return loaded ? "" : loaded.error();
   }
@@ -68,17 +70,34 @@ TEST_F(NamedServiceTest, StepCannotOverrideHeaders) {
   ::setenv("NAMED_SERVICE_TEST_KEY", "0123456789", 1);
   ASSERT_EQ(configure({.url = rest.url(),
                        .header_env = {{"x-api-key", "NAMED_SERVICE_TEST_KEY"}},
-                       .headers = {{"x-tenant", "shop"}}}),
+                       .headers = {{"x-tenant", "shop"}},
+                       .allowed_headers = "x-api-key,x_tenant,x-note"}),
             "");
-  (void)send(
-      "service://pay/a",
-      {{"x-api-key", "a"}, {"x_tenant", "b"}, {"host", "c"}, {"x-original-url", "/d"}, {"x-note", "e"}});
+  (void)send("service://pay/a", {{"x-api-key", "a"}, {"x_tenant", "b"}, {"x-note", "e"}});
   const RestService::Request received = rest.requests().at(0);
   EXPECT_EQ(received.header("x-api-key"), "0123456789");
   EXPECT_EQ(received.header("x-tenant") + received.header("x_tenant"), "shop");
-  EXPECT_EQ("http://" + received.header("host"), rest.url());
-  EXPECT_EQ(received.header("x-original-url"), "");
   EXPECT_EQ(received.header("x-note"), "e");
+}
+
+TEST_F(NamedServiceTest, SendsOnlyTheHeadersThatTheDestinationAllows) {
+  const RestService rest({}, echo_body);
+  ASSERT_EQ(configure({.url = rest.url(), .allowed_headers = "x-note, X-Tenant"}), "");
+  const auto to_service = [&](const char* header) { return send("service://pay/a", {{header, "1"}}); };
+  const auto to_host = [&](const char* header) { return send(rest.url() + "/a", {{header, "1"}}); };
+
+  for (const char* header : {"x-original-url", "x-original-uri", "x-http-method-override", "x-forwarded-user",
+                             "host", "x_tenant"}) {
+    EXPECT_THAT(to_service(header).body, HasSubstr(header));
+    EXPECT_THAT(to_host(header).body, HasSubstr(header));
+  }
+  EXPECT_THAT(to_service("x-region").body, HasSubstr("add it to services.pay.allowed_headers"));
+  EXPECT_THAT(to_host("x-tenant").body, HasSubstr("add it to sagas.allowed_headers"));
+  EXPECT_THAT(rest.requests(), ::testing::SizeIs(0));
+
+  EXPECT_EQ(to_service("x-tenant").status, 200);
+  EXPECT_EQ(to_service("accept").status, 200);
+  EXPECT_EQ(to_host("x-region").status, 200);
 }
 
 TEST_F(NamedServiceTest, SecretReachesNoOtherHost) {

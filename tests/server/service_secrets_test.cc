@@ -60,6 +60,8 @@ TEST_F(ServiceSecretsTest, StartRejectsUnusableDestinations) {
   for (const auto& [call, error] :
        {std::pair(R"("http": {"service": "mail", "path": "/a"})", "step a: unknown service mail"),
         std::pair(R"("http": {"service": "broken", "path": "/a"})", "step a: the leader cannot load"),
+        std::pair(R"("http": {"service": "pay", "headers": {"X-Original-URL": "/admin"}})",
+                  "is not allowed: remove it, or add it to services.pay.allowed_headers"),
         std::pair(R"("call": "POST http://mail/a")", "step a: host mail:80 is not allowed")}) {
     const http::Reply reply = start(std::string(R"({"name": "a", "pivot": true, )") + call + "}");
     EXPECT_EQ(reply.status, 400) << call;

@@ -71,14 +71,15 @@ std::optional<Diagnostic> assign_service_setting(const RawSetting& setting, Serv
   const std::string_view field = parts.size() > 2 ? parts[2] : std::string_view();
   const bool is_header = field == "headers" || field == "header_files" || field == "header_env";
   const bool is_file = field == "ca_file" || field == "cert_file" || field == "key_file";
-  const bool is_known = is_header || is_file || field == "url" || field == "max_concurrent_requests";
+  const bool is_known = is_header || is_file || field == "url" || field == "max_concurrent_requests" ||
+                        field == "allowed_headers";
   if (!is_known || parts.size() != (is_header ? 4u : 3u) || !consists_of(parts[1], "-_") ||
       parts[1].size() > 64) {
     return Diagnostic{
         fmt::format("unknown setting {}", setting.key), setting.origin,
         "a service has a name of up to 64 letters, digits, '-' or '_', and the settings url, ca_file, "
-        "cert_file, key_file, max_concurrent_requests, header_files.HEADER, header_env.HEADER and "
-        "headers.HEADER",
+        "cert_file, key_file, max_concurrent_requests, allowed_headers, header_files.HEADER, "
+        "header_env.HEADER and headers.HEADER",
         "See docs/guide/services.md.", "VOW-1002"};
   }
   server::ServiceConfig& service = configs[std::string(parts[1])];
@@ -92,6 +93,8 @@ std::optional<Diagnostic> assign_service_setting(const RawSetting& setting, Serv
   } else if (field == "url") {
     service.url = setting.value;
     if (!is_base_url(service.url)) expected = "an http or https URL without credentials, query or fragment";
+  } else if (field == "allowed_headers") {
+    service.allowed_headers = setting.value;
   } else if (const Key& key = *find_key("sagas.max_concurrent_requests");
              !assign(key, setting.value, &service.max_concurrent_requests)) {
     expected = allowed_values(key);

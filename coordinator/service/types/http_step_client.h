@@ -1,7 +1,7 @@
 // Interface for sending saga steps as HTTP requests, to services that do not use the SDK.
 //
-// The client knows the node's configuration: the allowed hosts, and the named services with their secrets. Secrets
-// never cross this interface.
+// The client knows the node's configuration: the allowed hosts and headers, and the named services with
+// their secrets. Secrets never cross this interface.
 #pragma once
 
 #include <cstddef>
@@ -49,6 +49,11 @@ class HttpStepClient {
   // Returns an error message if `call` names an unknown service or a host that is not allowed. The path and the query
   // may contain placeholders.
   [[nodiscard]] virtual std::optional<std::string> check_destination(std::string_view /*call*/) const {
+    return {};
+  }
+  // Returns an error message if the destination of `call` does not allow a header. The name is in lower case.
+  [[nodiscard]] virtual std::optional<std::string> check_header(std::string_view /*call*/,
+                                                                std::string_view /*header*/) const {
     return {};
   }
 };

@@ -210,6 +210,7 @@ TEST(Config, ReadsNamedServices) {
       cert_file = "vow.crt"
       key_file = "vow.key"
       max_concurrent_requests = 50
+      allowed_headers = "x-tenant"
       header_files.Authorization = "/run/secrets/pay"
       header_env.x-api-key = "PAY_KEY"
       headers.api-version = "2")",
@@ -221,6 +222,7 @@ TEST(Config, ReadsNamedServices) {
   EXPECT_EQ(service.url + service.ca_file + service.cert_file + service.key_file,
             "https://pay.example/v1ca.crtvow.crtvow.key");
   EXPECT_EQ(service.max_concurrent_requests, 50u);
+  EXPECT_EQ(service.allowed_headers, "x-tenant");
   EXPECT_THAT(service.header_files, ElementsAre(Pair("authorization", "/run/secrets/pay")));
   EXPECT_THAT(service.header_env, ElementsAre(Pair("x-api-key", "PAY_KEY")));
   EXPECT_THAT(service.headers, ElementsAre(Pair("api-version", "2")));

@@ -21,6 +21,11 @@ struct FakeHttpClient : HttpStepClient {
     if (step_call.find("://unknown") == std::string_view::npos) return std::nullopt;
     return "not allowed";
   }
+  [[nodiscard]] std::optional<std::string> check_header(std::string_view,
+                                                        std::string_view header) const override {
+    if (header != "x-unknown") return std::nullopt;
+    return "not allowed";
+  }
   std::size_t max_in_flight = 1'000;
   std::optional<std::size_t> service_limit;
   std::vector<std::pair<StepRequest, std::function<void(StepResponse)>>> requests;

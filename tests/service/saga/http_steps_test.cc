@@ -212,6 +212,10 @@ TEST_F(HttpStepsTest, CommitRejectsUnknownDestination) {
       const char* members :
       {R"("steps": [{"name": "a", "call": "POST http://unknown/a", "pivot": true}])",
        R"("steps": [{"name": "a", "call": "POST http://bank/a", "compensate": "POST http://unknown/a"}])",
+       R"("steps": [{"name": "a", "http": {"service": "bank", "headers": {"x-unknown": 1}}, "pivot": true}])",
+       R"("steps": [{"name": "a", "call": "POST http://bank/a",
+                     "compensate": {"service": "bank", "headers": {"x-unknown": 1}}}])",
+       R"("steps": [{"name": "a", "call": "h/b"}], "on_end": {"service": "s", "headers": {"x-unknown": 1}})",
        R"("steps": [{"name": "a", "call": "hotels/book"}], "on_end": {"service": "unknown", "path": "/a"})"}) {
     const sagas::Definition saga =
         *sagas::parse_definition(fmt::format(R"({{"name": "trip", {}}})", members));

@@ -9,7 +9,7 @@
 //         "reject_when": {"path": "$.output.approved", "equals": false} },
 //       { "name": "pay", "pivot": true, "output": ["id"],
 //         "http": {"service": "payments", "method": "POST", "path": "/accounts/{$.input.customer}/charges",
-//                  "query": {"currency": "NOK"}, "headers": {"x-tenant": "{$.input.tenant}"},
+//                  "query": {"currency": "NOK"}, "headers": {"if-match": "{$.input.etag}"},
 //                  "body": {"amount": "$.steps.hotel.price"}, "timeout": "10s", "reject_on": [402]} },
 //       { "name": "pause", "sleep": "1h" },
 //       { "name": "departure", "sleep": {"until": "$.steps.flight.departs_at"} },
