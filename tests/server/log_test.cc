@@ -107,6 +107,22 @@ TEST(LogDeathTest, WritesDebugMessagesOnlyAtDebugLevel) {
   EXPECT_EXIT(write_debug(LogLevel::debug, LogFormat::json), exited, R"("level":"debug","message":"detail")");
 }
 
+TEST(LogDeathTest, WritesAuditEntriesAtEveryLevel) {
+  const auto write_info = [](LogLevel level, LogFormat format) {
+    init_log(level, "", format);
+    log(LogLevel::info, R"(audit: {"call":"set_grant"})");
+    log(LogLevel::info, "routine");
+    std::_Exit(0);
+  };
+  const auto has_only_the_entry =
+      ::testing::AllOf(::testing::HasSubstr("set_grant"), ::testing::Not(::testing::HasSubstr("routine")));
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+
+  EXPECT_EXIT(write_info(LogLevel::warning, LogFormat::text), ::testing::ExitedWithCode(0),
+              has_only_the_entry);
+  EXPECT_EXIT(write_info(LogLevel::error, LogFormat::json), ::testing::ExitedWithCode(0), has_only_the_entry);
+}
+
 TEST(RepeatLimiter, SummarizesEachSuppressedMessageOncePerInterval) {
   RepeatLimiter limiter;
   EXPECT_TRUE(limiter.advance(1).empty());

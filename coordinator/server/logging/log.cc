@@ -99,7 +99,7 @@ void init_log(LogLevel min_level, const std::string& directory, LogFormat format
   log_state().min_level = min_level;
   if (is_json && !directory.empty()) log_state().json_file = directory + "/vow.jsonl";
   if (is_json) convert_stderr_to_json();
-  FLAGS_minloglevel = severity(min_level);
+  FLAGS_minloglevel = google::GLOG_INFO;  // log() applies the level
   FLAGS_v = min_level == LogLevel::debug ? debug_verbosity : 0;
   FLAGS_logtostderr = is_json || directory.empty();
   FLAGS_log_dir = directory;
@@ -130,7 +130,8 @@ bool is_logged(LogLevel level) {
 }
 
 void log(LogLevel level, const LogLine& message) {
-  if (!is_logged(level)) return;
+  // The level selects diagnostics. It must not disable the audit log.
+  if (!is_logged(level) && !message.text.starts_with(audit_prefix)) return;
 
   // Debug messages would fill the limiter's table, and so disable it for the other levels.
   if (level == LogLevel::debug) return write_message(level, message);

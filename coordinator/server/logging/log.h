@@ -30,7 +30,7 @@ void set_log_identity(std::uint32_t cluster_id, std::uint64_t node);
 // Returns true if messages of this level are written. Check it before formatting a debug message.
 [[nodiscard]] bool is_logged(LogLevel level);
 // Writes `message` as one line, escaping control characters from untrusted input. Limits repetitions,
-// except of debug messages.
+// except of debug messages. Audit entries are written at every level.
 void log(LogLevel level, const LogLine& message);
 // Logs the number of suppressed repetitions if it is due. Call it periodically.
 void log_suppressed_messages();
