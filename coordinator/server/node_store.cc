@@ -20,9 +20,11 @@ using storage::PosixDisk;
 // any JSON parser.
 constexpr std::uint64_t max_node_id = (std::uint64_t{1} << 48) - 1;
 
+// Creates a missing directory for its owner alone. An existing one, such as a mounted volume, keeps its mode.
 storage::Result<std::unique_ptr<PosixDisk>> open_directory(const std::string& path) {
   std::error_code error;
-  std::filesystem::create_directories(path, error);
+  const bool is_new = std::filesystem::create_directories(path, error);
+  if (is_new) std::filesystem::permissions(path, std::filesystem::perms::owner_all, error);
   if (error) {
     return storage::failure(Fault::failed,
                             fmt::format("cannot create directory {}: {}", path, error.message()));

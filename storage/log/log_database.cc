@@ -19,8 +19,12 @@ Failure<Error> corrupt_database(std::string_view reason) {
 }
 
 Result<void> write_database(const LogLocation& location, const LogGeometry& geometry, const LogState& state) {
-  auto opened = Connection::open(location.sqlite_path_prefix + temporary_database_name,
-                                 SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, location.vfs);
+  // SQLite would make the file readable by all users. It keeps the mode of an existing one, also for the WAL.
+  if (auto file = location.disk.open(temporary_database_name, Disk::OpenMode::create); !file)
+    return Failure{file.error()};
+
+  auto opened = Connection::open(location.sqlite_path_prefix + temporary_database_name, SQLITE_OPEN_READWRITE,
+                                 location.vfs);
   if (!opened) return Failure{opened.error()};
   Connection& connection = **opened;
 

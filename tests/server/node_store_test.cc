@@ -4,6 +4,7 @@
 #include <fstream>
 
 #include <gtest/gtest.h>
+#include <sys/stat.h>
 
 #include "common/base/bytes.h"
 #include "common/base/checksum.h"
@@ -68,6 +69,23 @@ TEST_F(NodeStoreTest, RecoversInitializedCluster) {
   ASSERT_TRUE(found.ok()) << found.error().message;
   EXPECT_EQ(found->configuration, single_voter(store->identity().node));
   EXPECT_EQ(digest_of(restored.machine()), digest_of(replica.machine()));
+}
+
+TEST_F(NodeStoreTest, OnlyTheOwnerCanAccessTheData) {
+  const mode_t previous_mask = ::umask(0);
+  replica.initialize({7, 3}, {});
+  const auto store = open();
+  EXPECT_TRUE(store->init_cluster(7, 3, replica, single_voter(store->identity().node)).ok());
+  EXPECT_TRUE(store->open_log().ok());
+  EXPECT_TRUE(store->open_history().ok());
+  ::umask(previous_mask);
+
+  EXPECT_TRUE(fs::exists(directory() + "/log/log.db"));
+  for (const fs::directory_entry& entry : fs::recursive_directory_iterator(temp_directory.path())) {
+    const fs::perms expected =
+        entry.is_directory() ? fs::perms::owner_all : fs::perms::owner_read | fs::perms::owner_write;
+    EXPECT_EQ(entry.status().permissions(), expected) << entry.path();
+  }
 }
 
 TEST_F(NodeStoreTest, RetriesInterruptedInitialization) {

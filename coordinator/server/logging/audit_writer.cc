@@ -17,7 +17,7 @@ namespace {
 
 // Returns an error message, or an empty string on success.
 std::string append_to_file(const std::string& path, std::string_view text) {
-  const int fd = ::open(path.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0640);
+  const int fd = ::open(path.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, log_file_mode);
   int error = fd < 0 ? errno : 0;
   while (error == 0 && !text.empty()) {
     const ssize_t written = ::write(fd, text.data(), text.size());

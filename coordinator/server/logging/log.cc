@@ -63,9 +63,9 @@ void write_json(LogLevel level, std::string_view message) {
   const auto now_ms = static_cast<std::uint64_t>(now / std::chrono::milliseconds(1));
   const std::string line = json_log_line(now_ms, level, message, state.cluster_id, state.node) + '\n';
   const std::lock_guard lock(state.output_mutex);
-  const int fd = state.json_file.empty()
-                     ? -1
-                     : ::open(state.json_file.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0640);
+  const int fd = state.json_file.empty() ? -1
+                                         : ::open(state.json_file.c_str(),
+                                                  O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, log_file_mode);
   const bool is_in_file = fd >= 0 && write_line(fd, line);
   if (fd >= 0) ::close(fd);
   if (!is_in_file || level == LogLevel::error) write_line(STDERR_FILENO, line);
@@ -103,6 +103,7 @@ void init_log(LogLevel min_level, const std::string& directory, LogFormat format
   FLAGS_v = min_level == LogLevel::debug ? debug_verbosity : 0;
   FLAGS_logtostderr = is_json || directory.empty();
   FLAGS_log_dir = directory;
+  FLAGS_logfile_mode = log_file_mode;
   FLAGS_colorlogtostderr = false;
   FLAGS_logbufsecs = 1;
   google::InitGoogleLogging("vow");

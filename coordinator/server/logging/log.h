@@ -12,6 +12,9 @@ namespace vow::server {
 enum class LogLevel { debug, info, warning, error };
 enum class LogFormat { text, json };
 
+// The mode of the files of the server log and the audit log. A log collector can read them through the group.
+inline constexpr int log_file_mode = 0640;
+
 // The log of a node: log() in the server, and a replacement in tests.
 using Log = std::function<void(LogLevel, const LogLine&)>;
 
