@@ -143,6 +143,23 @@ TEST_F(SecureCluster, TokenWorksOnEachNewConnectionUntilItIsRevoked) {
   await_all_nodes(holder, cli::Exit::error);
 }
 
+TEST_F(SecureCluster, TlsErrorsPointToTheCertificates) {
+  const std::string other = directory_.path() + "/other";
+  cert({"create-ca"}, other);
+  cert({"create-client", "admin"}, other);
+  const cli::Environment distrusts_node{{"VOW_CA_FILE", other + "/ca.crt"}};
+  const cli::Environment distrusted_by_node = as("admin", other);
+
+  for (const std::string& endpoint :
+       {"vow://" + cluster_->addresses()[0], "https://" + cluster_->leader().http_address()}) {
+    for (cli::Environment environment : {distrusts_node, distrusted_by_node}) {
+      environment["VOW_ENDPOINTS"] = endpoint;
+      EXPECT_THAT(cli::run_vow({"status"}, environment).err, ::testing::Not(HasSubstr("--dev")));
+    }
+  }
+  EXPECT_THAT(run_at(0, distrusts_node, {"status"}).err, HasSubstr("Check VOW_CA_FILE"));
+}
+
 TEST_F(SecureCluster, CheckPerfMeasuresTheNode) {
   EXPECT_THAT(
       run_at(0, as("orders"), {"check", "perf", "--duration", "5ms", "--data-dir", directory_.path()}).out,

@@ -80,6 +80,27 @@ CommandFailed rejection(const std::string& error_prefix, const std::string& node
       api_error->code == wire::ErrorCode::unknown ? Exit::unknown : Exit::error);
 }
 
+// Returns the error for a request that reached no node. Each failure has an address and a cause.
+CommandFailed no_node_reachable(const std::string& error_prefix,
+                                const std::vector<std::pair<Endpoint, std::string>>& failures) {
+  std::vector<std::string> lines;
+  bool is_tls_failure = false;
+  for (const auto& [node, cause] : failures) {
+    lines.push_back(fmt::format("{}: {}", to_string(node), cause));
+    // libcurl reports the alerts of a TLS 1.3 server as read errors, so only the text identifies them.
+    for (const char* term : {"TLS", "SSL", "certificate"})
+      is_tls_failure |= cause.find(term) != std::string::npos;
+  }
+
+  const char* const remedy =
+      is_tls_failure
+          ? "Check VOW_CA_FILE, VOW_CERT_FILE and VOW_KEY_FILE, that the node uses TLS, and that its "
+            "certificate names the host in --endpoints."
+          : "Check --endpoints, or start a local node with `vow serve --dev`.";
+  return CommandFailed({error_prefix, "", fmt::format("no node is reachable: {}", fmt::join(lines, "; ")),
+                        remedy, "VOW-4001"});
+}
+
 // Returns an address that the responding node advertises for itself.
 Result<Endpoint, std::string> own_address(const wire::ClusterInfo& cluster,
                                           std::string wire::MemberInfo::* field, const std::string& host) {
@@ -205,7 +226,7 @@ std::pair<json::Object, Endpoint> Client::send(const std::vector<Endpoint>& node
                                                const HttpRequest& request) const {
   std::deque<Endpoint> pending(nodes.begin(), nodes.end());
   auto endpoint = nodes.empty() ? endpoints_.begin() : endpoints_.end();
-  std::vector<std::string> unreachable;
+  std::vector<std::pair<Endpoint, std::string>> unreachable;
   std::optional<CommandFailed> rejected;
   while (!pending.empty() || endpoint != endpoints_.end()) {
     if (pending.empty()) {
@@ -213,7 +234,7 @@ std::pair<json::Object, Endpoint> Client::send(const std::vector<Endpoint>& node
       if (const auto http = resolve_http(address))
         pending.push_back(*http);
       else
-        unreachable.push_back(fmt::format("{}: {}", to_string(address.client()), http.error()));
+        unreachable.emplace_back(address.client(), http.error());
       continue;
     }
     const Endpoint node = pending.front();
@@ -224,7 +245,7 @@ std::pair<json::Object, Endpoint> Client::send(const std::vector<Endpoint>& node
       if (failure.may_have_arrived && request.method != "GET")
         throw outcome_unknown(error_prefix, url(node),
                               "the request was sent but no response arrived: " + failure.cause);
-      unreachable.push_back(fmt::format("{}: {}", to_string(node), failure.cause));
+      unreachable.emplace_back(node, failure.cause);
       continue;
     }
     if (response->status >= 200 && response->status < 300) {
@@ -245,9 +266,7 @@ std::pair<json::Object, Endpoint> Client::send(const std::vector<Endpoint>& node
     // 421 and 503 from a node guarantee that the request had no effect, so another node can be tried.
     if (response->status != 421 && response->status != 503) break;
   }
-  throw rejected.value_or(
-      CommandFailed({error_prefix, "", fmt::format("no node is reachable: {}", fmt::join(unreachable, "; ")),
-                     "Check --endpoints, or start a local node with `vow serve --dev`.", "VOW-4001"}));
+  throw rejected.value_or(no_node_reachable(error_prefix, unreachable));
 }
 
 std::vector<Endpoint> Client::client_addresses(const std::string& error_prefix) const {
