@@ -1769,9 +1769,12 @@ struct RemoveGrantRequest {
   3: string reason = "" (max = "1024"),
 }
 
-/** Replicated grants, ordered by principal. The admins in a node's configuration are not included. */
+/** The principals that have rights. */
 struct ListGrantsResponse {
+  /** Replicated grants, ordered by principal. */
   1: list<GrantInfo> grants,
+  /** Principals that have the admin role through the leader's setting auth.admins, with or without a grant. */
+  2: list<string> admins = [],
 }
 
 /** Description of a token, without its secret. */

@@ -36,12 +36,22 @@ txn::DecisionOptions decision_options(const ServeConfig& config) {
   return {.grace_period_ms = config.transactions.grace_period_ms};
 }
 
+std::vector<std::string> admin_names(const ServeConfig& config) {
+  std::vector<std::string> names;
+  for (const std::string_view entry : split_at(config.auth.admins, ',')) {
+    const std::string_view name = trim_blanks(entry);
+    if (!name.empty()) names.emplace_back(name);
+  }
+  return names;
+}
+
 services::CoordinatorOptions coordinator_options(const ServeConfig& config,
                                                  const MemberAddresses& own_addresses) {
   services::CoordinatorOptions options;
   options.own_addresses = own_addresses;
   options.home_cluster_id = static_cast<std::uint32_t>(config.cluster.home);
   options.consoles = console_links(config.http.consoles);
+  options.leader.admins = admin_names(config);
   const MemoryShares& shares = config.memory.shares;
   options.max_pending_bytes = shares.calls;
   // The recent lists always fill their share, and the history on disk serves older entries.

@@ -14,6 +14,7 @@ namespace vow::server {
 using machine::MemberAddresses;
 
 [[nodiscard]] txn::DecisionOptions decision_options(const ServeConfig& config);
+[[nodiscard]] std::vector<std::string> admin_names(const ServeConfig& config);
 [[nodiscard]] services::CoordinatorOptions coordinator_options(const ServeConfig& config,
                                                                const MemberAddresses& own_addresses);
 [[nodiscard]] HttpStepSender::Options step_sender_options(const ServeConfig& config);

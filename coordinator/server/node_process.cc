@@ -319,8 +319,7 @@ void NodeProcess::Impl::enable_debug_log() {
 
 void NodeProcess::Impl::enable_authentication() {
   api::AuthenticatorOptions options;
-  for (const std::string_view admin : split_at(config.auth.admins, ','))
-    options.admins.emplace(trim_blanks(admin));
+  for (const std::string& name : admin_names(config)) options.admins.insert(name);
   authenticator = std::make_shared<api::Authenticator>(std::move(options));
   authenticator->set_stale(true);
   coordinator->on_access_changed([this](const auto& table) { authenticator->publish(table); });

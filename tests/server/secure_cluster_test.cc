@@ -143,6 +143,19 @@ TEST_F(SecureCluster, TokenWorksOnEachNewConnectionUntilItIsRevoked) {
   await_all_nodes(holder, cli::Exit::error);
 }
 
+TEST_F(SecureCluster, GrantListShowsConfiguredAdminsAndOpenHostPatterns) {
+  EXPECT_THAT(administer(0, {"grant", "list"}), ::testing::ContainsRegex("cert:admin +admin .auth.admins"));
+
+  const auto warnings_for = [&](const std::string& patterns) {
+    return run_at(0, as("admin"), {"grant", "set", "cert:orders", "--role", "initiator", "--uses", patterns})
+        .err;
+  };
+  EXPECT_EQ(warnings_for("https://api.example/*,http://flights:*,https://*,https://api.example,stock-*"), "");
+  EXPECT_THAT(warnings_for("https://api.example*"), HasSubstr("use https://api.example/*"));
+  EXPECT_THAT(run_at(0, as("admin"), {"grant", "list"}).err,
+              HasSubstr("https://api.example* of cert:orders"));
+}
+
 TEST_F(SecureCluster, TlsErrorsPointToTheCertificates) {
   const std::string other = directory_.path() + "/other";
   cert({"create-ca"}, other);

@@ -225,6 +225,7 @@ class ScriptedCoordinator : public services::Coordinator,
 
   // No object has an owner.
   const access::AccessTable& table() const override { return access_table_; }
+  std::vector<std::string> configured_admins() const override { return {}; }
   services::Owner session_owner(txn::SessionNumber) const override { return {}; }
   services::Owner transaction_owner(const txn::Xid&) const override { return {}; }
   services::Owner lease_owner(std::int64_t) const override { return {}; }

@@ -319,6 +319,7 @@ wire::ListGrantsResponse list_grants(const AccessApi& service, const wire::Empty
   wire::ListGrantsResponse list;
   for (const auto& [principal, grant] : service.table().grants())
     list.grants.push_back(to_grant_info(*grant, grant->roles));
+  for (const std::string& name : service.configured_admins()) list.admins.push_back("cert:" + name);
   return list;
 }
 void create_token(AdminApi& service, const wire::CreateTokenRequest& request,

@@ -36,6 +36,27 @@ std::string grants_table(const Context& context, const std::vector<wire::GrantIn
   return table.is_empty() ? "No grants found.\n" : table.text(context.color);
 }
 
+// Returns true for a pattern such as "https://api.example*", which also matches "https://api.example.org".
+bool ends_inside_host(std::string_view pattern) {
+  const std::size_t scheme_end = pattern.find("://");
+  if (scheme_end == std::string_view::npos || !pattern.ends_with('*')) return false;
+
+  const std::string_view rest = pattern.substr(scheme_end + 3);
+  return rest != "*" && rest.find_first_of("/:?") == std::string_view::npos;
+}
+
+void warn_of_open_hosts(const Context& context, const std::string& principal,
+                        const std::vector<std::string>& patterns) {
+  for (const std::string& pattern : patterns) {
+    if (!ends_inside_host(pattern)) continue;
+
+    const std::string prefix = pattern.substr(0, pattern.size() - 1);
+    context.report({.message = fmt::format("the pattern {} of {} also matches longer host or service names",
+                                           pattern, principal),
+                    .remedy = fmt::format("To allow only one, use {}/*.", prefix)});
+  }
+}
+
 Exit set_grant(const Context& context, const AccessFlags& flags) {
   auto request = access_request<wire::SetGrantRequest>(context);
   request.principal = flags.target;
@@ -44,6 +65,7 @@ Exit set_grant(const Context& context, const AccessFlags& flags) {
   request.uses = flags.uses;
   const auto reply = context.client().call("cannot set the grant", calls::set_grant, request);
   context.print(reply.json, fmt::format("Updated the grant of {}.\n", sanitize(flags.target)));
+  warn_of_open_hosts(context, flags.target, flags.uses);
   return Exit::ok;
 }
 
@@ -73,7 +95,16 @@ Exit remove_grant(const Context& context, const AccessFlags& flags) {
 
 Exit list_grants(const Context& context, const AccessFlags&) {
   const auto reply = context.client().call("cannot list the grants", calls::list_grants);
-  context.print(reply.json, grants_table(context, reply->grants));
+
+  std::vector<wire::GrantInfo> rows = reply->grants;
+  for (const std::string& principal : reply->admins) {
+    wire::GrantInfo& row = rows.emplace_back();
+    row.principal = principal;
+    row.roles = {"admin (auth.admins)"};
+  }
+  context.print(reply.json, grants_table(context, rows));
+
+  for (const wire::GrantInfo& grant : reply->grants) warn_of_open_hosts(context, grant.principal, grant.uses);
   return Exit::ok;
 }
 

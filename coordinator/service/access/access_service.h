@@ -8,14 +8,16 @@ namespace vow::services {
 
 class AccessService final : public AccessApi {
  public:
-  AccessService(std::size_t max_closed_sessions, LeaderContext& leader, TxnService& transactions,
-                const TxnRouter& router)
+  AccessService(std::size_t max_closed_sessions, std::vector<std::string> admins, LeaderContext& leader,
+                TxnService& transactions, const TxnRouter& router)
       : max_closed_sessions_(max_closed_sessions),
+        admins_(std::move(admins)),
         leader_(leader),
         transactions_(transactions),
         router_(router) {}
 
   const access::AccessTable& table() const override { return *leader_.machine.access(); }
+  std::vector<std::string> configured_admins() const override { return admins_; }
   Owner session_owner(txn::SessionNumber session) const override;
   Owner transaction_owner(const txn::Xid& xid) const override;
   Owner lease_owner(std::int64_t lease) const override;
@@ -37,6 +39,7 @@ class AccessService final : public AccessApi {
   [[nodiscard]] bool may_keep_session(const Caller& caller) const;
 
   const std::size_t max_closed_sessions_;
+  const std::vector<std::string> admins_;
   LeaderContext& leader_;
   TxnService& transactions_;
   const TxnRouter& router_;

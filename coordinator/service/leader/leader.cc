@@ -13,7 +13,7 @@ Leader::Leader(const LeaderOptions& options, Term term, NodeContext& local, Rand
       sessions_(options.max_sessions, context_, transactions_, sagas_, router_),
       membership_(options.replace_after_ms, context_),
       admin_(context_, sagas_, membership_),
-      access_(options.max_closed_sessions, context_, transactions_, router_) {
+      access_(options.max_closed_sessions, options.admins, context_, transactions_, router_) {
   context_.http_steps = options.http_step_client;
 }
 

@@ -27,6 +27,7 @@ struct LeaderOptions {
   RegisteredOptions registered{};
   std::size_t max_sessions = 10'000;
   std::size_t max_closed_sessions = 100'000;  // whose principal is remembered, for each principal
+  std::vector<std::string> admins{};          // auth.admins, for display
   // Client for HTTP saga steps, or null if they are unsupported. Must outlive the leader.
   HttpStepClient* http_step_client = nullptr;
   std::size_t max_concurrent_requests = 1'000;  // HTTP steps per host

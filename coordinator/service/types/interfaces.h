@@ -152,6 +152,8 @@ class AccessApi {
  public:
   virtual ~AccessApi() = default;
   [[nodiscard]] virtual const access::AccessTable& table() const = 0;
+  // Returns the certificate names in this node's setting auth.admins.
+  [[nodiscard]] virtual std::vector<std::string> configured_admins() const = 0;
   [[nodiscard]] virtual Owner session_owner(txn::SessionNumber session) const = 0;
   [[nodiscard]] virtual Owner transaction_owner(const txn::Xid& xid) const = 0;
   [[nodiscard]] virtual Owner lease_owner(std::int64_t lease) const = 0;
