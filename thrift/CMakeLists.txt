@@ -30,13 +30,18 @@ vow_thrift(client Coordinator)
 # Generate calls.h, fields.h and openapi.json from the annotations; see README.md.
 set(VOW_CLIENT_GENERATED ${PROJECT_BINARY_DIR}/generated/thrift/gen/client)
 add_custom_command(
-  OUTPUT ${VOW_CLIENT_GENERATED}/calls.h ${VOW_CLIENT_GENERATED}/fields.h ${VOW_CLIENT_GENERATED}/openapi.json
+  OUTPUT ${VOW_CLIENT_GENERATED}/calls.h ${VOW_CLIENT_GENERATED}/fields.h
   COMMAND ${VOW_PYTHON} -B cpp.py ${VOW_CLIENT_GENERATED}
+  WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
+  DEPENDS ${VOW_CLIENT_GENERATED}/client.xml interface.py cpp.py
+  COMMENT "Generating API metadata from client.thrift")
+add_custom_command(
+  OUTPUT ${VOW_CLIENT_GENERATED}/openapi.json
   COMMAND ${VOW_PYTHON} -B openapi.py ${VOW_CLIENT_GENERATED}
   WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
-  DEPENDS ${VOW_CLIENT_GENERATED}/client.xml interface.py cpp.py openapi.py
-  COMMENT "Generating API metadata from client.thrift")
-target_sources(vow_thrift_client PRIVATE ${VOW_CLIENT_GENERATED}/calls.h)
+  DEPENDS ${VOW_CLIENT_GENERATED}/client.xml interface.py openapi.py saga_schemas.py
+  COMMENT "Generating the OpenAPI document from client.thrift")
+target_sources(vow_thrift_client PRIVATE ${VOW_CLIENT_GENERATED}/calls.h ${VOW_CLIENT_GENERATED}/openapi.json)
 if(VOW_BUILD_COORDINATOR)
   vow_thrift(peer Peer)
 

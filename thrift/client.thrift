@@ -10,10 +10,11 @@
 //   min, max     range of a number, or of a string's length in bytes; for a list, of each element.
 //                Numbers are never negative
 //   count        maximum length of a list
-//   check        format of a string: xid, saga, branch, node, address, name, state, principal, role,
-//                pattern or label (CHECKS in interface.py)
+//   check        format of a string: xid, saga, branch, step_branch, node, address, name, identifier, state,
+//                principal, role, pattern or label (CHECKS in interface.py)
 //   as_string    the number is a string in JSON because it may exceed 2^53
-//   json         the string contains JSON, which HTTP embeds unquoted
+//   json         the string contains JSON, which HTTP embeds unquoted. The value is "true" for any JSON, or
+//                names a schema in saga_schemas.py
 //   role         required: the roles of which the caller needs one (docs/security/access-control.md), or
 //                "authenticated" for any principal, or "public" for any caller
 //   idempotent   the call is safe to retry after a timeout
@@ -210,7 +211,7 @@ struct Enlistment {
 /** Saga that starts if and only if its transaction commits. */
 struct NewSaga {
   /** Definition (docs/guide/sagas.md), or a JSON string with the name of a saga as code. */
-  1: string saga (json = "true", max = "262144"),
+  1: string saga (json = "SagaDefinition", max = "262144"),
   /** Value of $.input in the steps. Overrides the input in the definition. */
   2: optional string input (json = "true", max = "65536"),
   /** Labels for searching, such as "order=4711". */
@@ -224,7 +225,7 @@ struct SagaStepResult {
   /** The xid from the command. */
   1: string xid (check = "xid"),
   /** The branch from the command. */
-  2: string branch (check = "branch"),
+  2: string branch (check = "step_branch"),
   /** True if the transaction compensates the step. */
   3: bool compensation = false,
   /** Output of the step. */
@@ -972,7 +973,7 @@ struct AddStepRequest {
   /** Maximum time to wait for the step to complete. A longer sleep, or a wait for a signal, does not wait at all. */
   3: i32 wait_ms = 0 (max = "3600000"),
   /** The step as in a definition, without `after` and `when`. Its input is literal. A repeated name gets a suffix. */
-  4: string step (json = "true", max = "131072"),
+  4: string step (json = "CodeStep", max = "131072"),
 }
 
 /** Instruction to the function of a saga. Clients treat unknown values as `stopped`. */
@@ -1012,7 +1013,7 @@ struct EndSagaRequest {
 /** Request to start a saga outside a transaction. */
 struct StartSagaRequest {
   /** Definition (docs/guide/sagas.md), or a JSON string with the name of a saga as code. */
-  1: string saga (json = "true", max = "262144"),
+  1: string saga (json = "SagaDefinition", max = "262144"),
   /** Value of $.input in the steps. Overrides the input in the definition. */
   2: optional string input (json = "true", max = "65536"),
   /**
@@ -1040,7 +1041,7 @@ struct StartSagaRequest {
 struct SignalSagaRequest {
   1: string saga (check = "saga"),
   /** Name of the signal. The first signal with a name wins. */
-  2: string signal (check = "name", max = "64"),
+  2: string signal (check = "identifier", max = "64"),
   /** Output of the step that waits for the signal; null by default. */
   3: optional string body (json = "true", max = "65536"),
 }
@@ -1050,7 +1051,7 @@ struct SignalSagaByKeyRequest {
   1: string saga_name (check = "name", max = "64"),
   2: string key (check = "name", max = "128"),
   /** Name of the signal. The first signal with a name wins. */
-  3: string signal (check = "name", max = "64"),
+  3: string signal (check = "identifier", max = "64"),
   /** Output of the step that waits for the signal; null by default. */
   4: optional string body (json = "true", max = "65536"),
   /** Principal that started the saga; the caller by default. */
@@ -1441,8 +1442,8 @@ struct AcquireLockRequest {
   5: bool queue = true,
   /** Maximum time that this call waits. The request then stays queued until it is released. */
   6: i32 wait_ms = 20000 (max = "60000"),
-  /** Up to 32 requests of this lease whose locks the caller holds while waiting. Used to detect deadlocks. */
-  7: list<i64> holding = [],
+  /** Requests of this lease whose locks the caller holds while waiting. Used to detect deadlocks. */
+  7: list<i64> holding = [] (count = "32"),
   /** Transaction that owns the lock. The lock is released when all its branches have finished. */
   8: optional string xid (check = "xid"),
   /** Display name of the holder within the process. */

@@ -1,22 +1,59 @@
 """Parses client.xml, the output of `thrift --gen xml client.thrift`. client.thrift documents the annotations."""
+from collections import namedtuple
 from pathlib import Path
 from xml.etree import ElementTree
 
-# Error message text for each `check` annotation. coordinator/api/calls/limits.cc implements the checks.
-CHECKS = {
-    "xid": "a transaction ID of 40 characters from 0-9 and a-v",
-    "saga": 'a saga ID (the ID of its transaction, optionally followed by ".1", ".2", ...)',
-    "branch": "a branch name of 1 to 10 characters from a-z, 0-9, _ and -",
-    "node": "a node ID (a positive decimal number as a string)",
-    "address": "a host:port address of at most {max} bytes",
-    "name": "a name of 1 to {max} bytes without control characters",
-    "state": "a transaction state such as open, committing or rolled_back",
-    "principal": "cert:NAME or token:NAME, of at most {max} bytes",
-    "role": "one of participant, initiator, viewer, operator, admin",
-    "label": "a label such as order=4711, of at most {max} bytes, whose name has only letters, digits, _, - and .",
-    "pattern": "a name, or a prefix followed by *, of at most {max} bytes",
-}
 ROLES = ("participant", "initiator", "viewer", "operator", "admin")
+STATES = (
+    "open", "preparing", "deciding", "committing", "rolling_back", "rolled_back", "committed",
+    "nothing_to_commit", "forgotten", "in_doubt",
+)
+PRINTABLE = r"[^\x00-\x1f\x7f]"
+
+
+def number_pattern(low, high):
+    """Returns a regular expression for the decimal numbers from `low` (0 or 1) to `high` (at least 10)."""
+    digits = str(high)
+    alternatives = ["0"] if low == 0 else []
+    alternatives.append(f"[1-9][0-9]{{0,{len(digits) - 2}}}")
+
+    # A smaller number of the same length has a prefix of `high`, and then a smaller digit.
+    for position, digit in enumerate(digits):
+        smallest = 1 if position == 0 else 0
+        if int(digit) > smallest:
+            rest = len(digits) - position - 1
+            alternatives.append(f"{digits[:position]}[{smallest}-{int(digit) - 1}][0-9]{{{rest}}}")
+
+    return "|".join(alternatives + [digits])
+
+
+# For each `check` annotation: the text of its error message, and a regular expression for the OpenAPI document.
+# coordinator/api/calls/limits.cc implements the checks.
+Check = namedtuple("Check", "expected pattern")
+CHECKS = {
+    "xid": Check("a transaction ID of 40 characters from 0-9 and a-v", "[0-9a-v]{40}"),
+    "saga": Check(
+        'a saga ID (the ID of its transaction, optionally followed by ".1", ".2", ...)',
+        r"[0-9a-v]{40}(\.([0-9]|1[0-5]))?(\.end)?",
+    ),
+    "branch": Check("a branch name of 1 to 10 characters from a-z, 0-9, _ and -", "[0-9a-z_-]{1,10}"),
+    "step_branch": Check("the branch from a step command", "-[0-9]{1,3}_[0-9]{1,5}"),
+    "node": Check("a node ID (a positive decimal number as a string)", number_pattern(1, 2**64 - 1)),
+    "address": Check(
+        "a host:port address of at most {max} bytes",
+        rf"([0-9A-Za-z._-]+|\[[0-9A-Fa-f:.%]+\]):({number_pattern(1, 65535)})",
+    ),
+    "name": Check("a name of 1 to {max} bytes without control characters", f"{PRINTABLE}+"),
+    "identifier": Check("a name of 1 to {max} letters, digits, '-' and '_'", "[0-9A-Za-z_-]+"),
+    "state": Check("a transaction state such as open, committing or rolled_back", "|".join(STATES)),
+    "principal": Check("cert:NAME or token:NAME, of at most {max} bytes", f"(cert|token):{PRINTABLE}+"),
+    "role": Check("one of " + ", ".join(ROLES), "|".join(ROLES)),
+    "label": Check(
+        "a label such as order=4711, of at most {max} bytes, whose name has only letters, digits, _, - and .",
+        f"[0-9A-Za-z_.-]+={PRINTABLE}*",
+    ),
+    "pattern": Check("a name, or a prefix followed by *, of at most {max} bytes", r"[^\x00-\x1f\x7f*]*\*?"),
+}
 LARGEST = {"i32": 2**31 - 1, "i64": 2**63 - 1}
 NO_LIMIT = 2**64 - 1
 
@@ -42,6 +79,7 @@ class Field:
         self.type, self.is_list = type_of(element)
         self.enum_names = enums.get(self.type)
         self.check, self.as_string, self.is_json = attributes.get("check"), "as_string" in attributes, "json" in attributes
+        self.json_schema = None if attributes.get("json") == "true" else attributes.get("json")
         self.is_post_only = "post_only" in attributes
         self.largest = NO_LIMIT if self.as_string else LARGEST.get(self.type, NO_LIMIT)
         self.min = int(attributes.get("min", 1 if self.check else 0))

@@ -3,11 +3,13 @@ import json
 import sys
 from pathlib import Path
 
-from interface import LARGEST, NO_LIMIT, Interface
+from interface import CHECKS, LARGEST, NO_LIMIT, Interface, number_pattern
+from saga_schemas import SAGA_SCHEMAS
 
 DESCRIPTION = (
     "HTTP API of the Vow transaction coordinator, generated from thrift/client.thrift. "
-    "Requests with unknown fields are rejected."
+    "The server counts the length of a string in bytes of UTF-8. "
+    "docs/http-api.md lists the other rules that the schemas cannot express."
 )
 ERROR = (
     "The request failed: 400 invalid, 401 unauthenticated, 403 forbidden, 404 not_found, 409 conflict, 410 no_session, "
@@ -15,7 +17,21 @@ ERROR = (
     "405, 408 and 413 have their standard meanings."
 )
 SECURITY_SCHEMES = {"token": {"type": "http", "scheme": "bearer"}, "certificate": {"type": "mutualTLS"}}
-PATTERNS = {"xid": "^[0-9a-v]{40}$", "branch": "^[0-9a-z_-]{1,10}$"}
+
+# The rules that the annotations cannot state. coordinator/api/calls/wire.cc and the services enforce them.
+ROW_HASHES = {"pattern": r"^([\x00-\x7f]{16})*$"}
+FIELD_RULES = {
+    ("RegisterBranchRequest", "rows"): ROW_HASHES,
+    ("QueryRowsRequest", "rows"): ROW_HASHES,
+    ("SetMembersRequest", "voters"): {"minItems": 1, "uniqueItems": True},
+    ("SetMembersRequest", "standbys"): {"uniqueItems": True},
+}
+STRUCT_RULES = {
+    "OutcomeRequest": {"dependentRequired": {"branch": ["nonce"], "nonce": ["branch"]}},
+    "RegisterBranchRequest": {
+        "anyOf": [{"properties": {"protocol": {"const": "at"}}}, {"properties": {"rows": {"maxLength": 0}}}],
+    },
+}
 
 interface = Interface(sys.argv[1])
 schemas = {}  # referenced structs, by name
@@ -25,35 +41,57 @@ def without_none(**members):
     return {key: value for key, value in members.items() if value is not None}
 
 
-def reference(name):
-    if name not in schemas:
-        schemas[name] = {}  # placeholder that orders a struct before the structs it references
-        schemas[name] = schema_of_struct(name, interface.structs[name])
-    return {"$ref": f"#/components/schemas/{name}"}
+def structs_within(name):
+    """Returns the names of a struct and of the structs that it contains."""
+    inner = [structs_within(field.type) for field in interface.structs[name] if field.type in interface.structs]
+    return {name}.union(*inner)
 
 
-def schema_of_value(field):
-    low, high = field.min or None, None if field.max == field.largest else field.max
+response_structs = set().union(*(structs_within(call.response_type) for call in interface.calls))
+
+
+def reference(name, is_request=False):
+    # A request must not have unknown fields, but a response of a later version may. A struct that occurs in both
+    # therefore has two schemas.
+    key = f"{name}Input" if is_request and name in response_structs else name
+    if key not in schemas:
+        schemas[key] = {}  # placeholder that orders a struct before the structs it references
+        schemas[key] = schema_of_struct(name, interface.structs[name], is_request)
+    return {"$ref": f"#/components/schemas/{key}"}
+
+
+def schema_of_string(field):
+    pattern = f"^({CHECKS[field.check].pattern})$" if field.check else None
+    longest = None if field.max == NO_LIMIT else field.max
+    return without_none(type="string", pattern=pattern, minLength=field.min or None, maxLength=longest)
+
+
+def schema_of_value(field, is_request):
+    """Returns the schema of a field, or of its elements. The server checks the limits only in requests."""
     if field.enum_names:
         return {"type": "string", "enum": list(field.enum_names.values())}
     if field.as_string:
-        return {"type": "string", "pattern": "^[0-9]+$"}
+        return {"type": "string", "pattern": f"^({number_pattern(field.min, field.max)})$"}
     if field.type in LARGEST:
-        return without_none(type="integer", minimum=low, maximum=high)
+        limits = {"minimum": field.min, "maximum": field.max} if is_request else {}
+        return {"type": "integer", "format": field.type.replace("i", "int"), **limits}
+    if field.json_schema:
+        return {"$ref": f"#/components/schemas/{field.json_schema}"}
     if field.is_json:
         return {}  # any value
-    if field.check not in (None, "name"):
-        return without_none(type="string", pattern=PATTERNS.get(field.check))
     if field.type == "string":
-        return without_none(type="string", minLength=low, maxLength=high)
-    return {"type": "boolean"} if field.type == "bool" else reference(field.type)
+        return schema_of_string(field) if is_request else {"type": "string"}
+    if field.type == "bool":
+        return {"type": "boolean"}
+    return reference(field.type, is_request)
 
 
-def schema_of_field(field):
+def schema_of_field(field, is_request):
+    value = schema_of_value(field, is_request)
     if not field.is_list:
-        return schema_of_value(field)
+        return value
     count = None if field.count == NO_LIMIT else field.count
-    return without_none(type="array", items=schema_of_value(field), maxItems=count)
+    return without_none(type="array", items=value, maxItems=count)
 
 
 def default_of(field):
@@ -67,13 +105,23 @@ def default_of(field):
     return field.enum_names[number] if field.enum_names else bool(number) if field.type == "bool" else number
 
 
-def schema_of_struct(name, fields):
-    properties = {
-        each.name: {**schema_of_field(each), **without_none(description=each.doc, default=default_of(each))}
-        for each in fields
-    }
-    required = [each.name for each in fields if each.is_required] or None
-    return without_none(type="object", description=interface.docs[name], properties=properties, required=required)
+def schema_of_struct(name, fields, is_request):
+    properties = {}
+    for field in fields:
+        properties[field.name] = {
+            **schema_of_field(field, is_request),
+            **FIELD_RULES.get((name, field.name), {}),
+            **without_none(description=field.doc, default=default_of(field)),
+        }
+
+    return without_none(
+        type="object",
+        description=interface.docs[name],
+        properties=properties,
+        required=[field.name for field in fields if field.is_required] or None,
+        additionalProperties=False if is_request else None,
+        **STRUCT_RULES.get(name, {}),
+    )
 
 
 def content(schema):
@@ -85,8 +133,14 @@ def security(roles):
     return [{scheme: role} for scheme in SECURITY_SCHEMES for role in [[each] for each in roles] or [[]]]
 
 
+def request_body(name, fields):
+    schema = schema_of_struct(name, fields, is_request=True)
+    return {"required": "required" in schema, **content(schema)}
+
+
 def operation(call, verb):
     summary, _, rest = call.doc.partition(". ")
+
     parameters, body = [], []
     for field in interface.structs[call.request_type]:
         is_in_path = f"{{{field.name}}}" in call.path
@@ -94,9 +148,11 @@ def operation(call, verb):
             continue
         if is_in_path or verb == "GET":
             place = {"name": field.name, "in": "path" if is_in_path else "query", "required": is_in_path}
-            parameters.append(without_none(**place, description=field.doc, schema=schema_of_field(field)))
+            schema = schema_of_field(field, is_request=True)
+            parameters.append(without_none(**place, description=field.doc, schema=schema))
         else:
             body.append(field)
+
     response = {"description": interface.docs[call.response_type] or "Success.", **content(reference(call.response_type))}
     return without_none(
         operationId=call.name if verb == call.verb else f"{verb.lower()}_{call.name}",
@@ -105,7 +161,7 @@ def operation(call, verb):
         tags=call.roles or [call.role],
         security=None if call.is_public else security(call.roles),
         parameters=parameters or None,
-        requestBody=content(schema_of_struct(call.request_type, body)) if body else None,
+        requestBody=request_body(call.request_type, body) if body else None,
         responses={"200": response, "default": {"$ref": "#/components/responses/Error"}},
     )
 
@@ -148,6 +204,10 @@ description = {
     "openapi": "3.1.0",
     "info": {"title": "Vow", "version": "1", "description": DESCRIPTION},
     "paths": paths,
-    "components": {"responses": {"Error": error}, "schemas": schemas, "securitySchemes": SECURITY_SCHEMES},
+    "components": {
+        "responses": {"Error": error},
+        "schemas": {**schemas, **SAGA_SCHEMAS},
+        "securitySchemes": SECURITY_SCHEMES,
+    },
 }
 Path(sys.argv[1], "openapi.json").write_text(json.dumps(description, indent=2) + "\n")

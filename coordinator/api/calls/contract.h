@@ -54,9 +54,11 @@ struct Method {
 [[nodiscard]] bool is_xid(const std::string& text);
 [[nodiscard]] bool is_saga(const std::string& text);
 [[nodiscard]] bool is_branch(const std::string& text);
+[[nodiscard]] bool is_step_branch(const std::string& text);
 [[nodiscard]] bool is_node(const std::string& text);
 [[nodiscard]] bool is_address(const std::string& text);
 [[nodiscard]] bool is_name(const std::string& text);
+[[nodiscard]] bool is_identifier(const std::string& text);
 [[nodiscard]] bool is_state(const std::string& text);
 [[nodiscard]] bool is_role(const std::string& text);
 [[nodiscard]] bool is_principal(const std::string& text);

@@ -8,6 +8,7 @@
 #include "common/base/strings.h"
 #include "common/types/labels.h"
 #include "common/types/verdict.h"
+#include "coordinator/state/saga/definition.h"
 #include "coordinator/state/saga/records.h"
 #include "coordinator/state/txn/open_transactions.h"
 
@@ -19,10 +20,16 @@ bool is_branch(const std::string& text) { return txn::BranchName::parse(text).ha
 bool is_node(const std::string& text) { return parse_number(text).value_or(0) != 0; }
 bool is_address(const std::string& text) { return parse_endpoint(text).has_value(); }
 bool is_name(const std::string& text) { return is_printable(text); }
+bool is_identifier(const std::string& text) { return sagas::is_valid_name(text); }
 bool is_role(const std::string& text) { return access::parse_role(text).has_value(); }
 bool is_principal(const std::string& text) { return access::is_principal(text); }
 bool is_pattern(const std::string& text) { return access::is_pattern(text); }
 bool is_label(const std::string& text) { return is_valid_label(text); }
+
+bool is_step_branch(const std::string& text) {
+  const auto branch = txn::BranchName::parse(text);
+  return branch && branch->is_saga_step();
+}
 
 bool is_state(const std::string& text) {
   using enum txn::State;

@@ -119,8 +119,6 @@ sagas::Digest hash_content(const sagas::Definition& definition) {
 
 // Reads the fields that both signal requests have.
 Result<services::SignalRequest, std::string> read_signal(auto& from, services::SignalRequest to) {
-  if (!sagas::is_valid_name(from.signal))
-    return Failure{"signal: expected letters, digits, '-' and '_', got " + vow::quoted(from.signal)};
   to.name = std::move(from.signal);
   if (!from.__isset.body) return to;
   const auto body = json::Text::parse(from.body);
@@ -181,11 +179,7 @@ Result<services::CommitRequest, std::string> from_wire(wire::CommitRequest& from
     to.votes.push_back(*from_wire(vote));
   }
   if (from.__isset.step) {
-    const txn::BranchName branch = *txn::BranchName::parse(from.step.branch);
-    if (!branch.is_saga_step())
-      return Failure{"step.branch: expected the branch from a step command, got " +
-                     vow::quoted(from.step.branch)};
-    const sagas::StepName name = sagas::parse_step_name(branch);
+    const sagas::StepName name = sagas::parse_step_name(*txn::BranchName::parse(from.step.branch));
     to.step = {{to_xid(from.step.xid), name.saga_index},
                {name.step, from.step.compensation},
                from.step.output,

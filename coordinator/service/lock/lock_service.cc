@@ -11,8 +11,6 @@
 namespace vow::services {
 namespace {
 
-constexpr std::size_t max_held_requests = 32;
-
 Failure<Error> lease_not_found(locks::LeaseId lease) {
   return reject(
       Code::not_found,
@@ -125,9 +123,6 @@ void LockService::close_lease(const wire::LeaseRequest& request, Callback<wire::
 
 void LockService::acquire_lock(const wire::AcquireLockRequest& request,
                                Callback<wire::AcquireLockResponse> done) {
-  if (request.holding.size() > max_held_requests)
-    return done(reject(Code::invalid, fmt::format("holding: expected at most {} numbers, got {}",
-                                                  max_held_requests, request.holding.size())));
   const locks::AcquireLock acquire{.timestamp_ms = leader_.clock_ms(),
                                    .request = request_key(request),
                                    .name = request.name,

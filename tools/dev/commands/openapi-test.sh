@@ -1,0 +1,33 @@
+# shellcheck shell=bash
+# ./dev openapi-test [--examples N] [--seed S]
+# Checks that a node accepts the requests that docs/openapi.json allows, and that its responses match the document.
+#
+#   --examples N  the number of random requests for each call, besides the boundary values; 100 by default
+#   --seed S      repeat the run that printed this seed
+#
+# The first run installs Schemathesis from PyPI under build.
+
+# shellcheck source=tools/dev/languages.sh
+source tools/dev/languages.sh
+
+options=()
+while [ $# -gt 0 ]; do
+  case $1 in
+    --examples | --seed)
+      [ $# -ge 2 ] || usage_error "$1 needs a value"
+      options+=("${1/examples/max-examples}" "$2")
+      shift
+      ;;
+    *) usage_error "unknown option '$1' for openapi-test" ;;
+  esac
+  shift
+done
+
+need_packages_of build
+requirements=$PWD/tests/api/openapi/requirements.txt
+need_python_packages "$requirements" --requirement "$requirements"
+build dev vow || die "cannot build vow; see the errors above"
+
+tests/api/openapi/run build/dev/coordinator/cli/vow "$python_venv/bin/schemathesis" docs/openapi.json "${options[@]}" ||
+  die "the node and the OpenAPI document disagree; see the requests above"
+report_success "the node agrees with the OpenAPI document" "read docs/http-api.md"
