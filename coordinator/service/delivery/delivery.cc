@@ -2,6 +2,7 @@
 #include "coordinator/service/delivery/delivery.h"
 
 #include <algorithm>
+#include <limits>
 #include <utility>
 
 #include "common/base/bug_injection.h"
@@ -60,17 +61,22 @@ bool Delivery::redirect(const txn::Xid& xid, const WorkKey& key, const std::stri
   if (slot == no_slot || instance_count(resource) == 0) return false;
   PendingCommand& record = table_[slot];
   if (record.state != CommandState::waiting && record.state != CommandState::backing_off) return false;
+
   const Instances& instances = resources_[*resources_.find(resource)].instances;
   record.voter = static_cast<std::uint32_t>(instances[random_.below(instances.size())].session.value());
-  if (record.state == CommandState::backing_off) return true;
-  unlink(slot);
-  assign(slot);
+
+  // A command that is backing off is assigned when its backoff ends.
+  if (record.state == CommandState::waiting) {
+    unlink(slot);
+    assign(slot);
+  }
   return true;
 }
 
 void Delivery::requeue(const Command& command) {
   const Slot slot = table_.find(command.xid, command.key);
   if (slot == no_slot || table_[slot].state != CommandState::in_flight) return;
+
   --table_[slot].attempts;
   unlink(slot);
   assign(slot);
@@ -98,6 +104,8 @@ void Delivery::report(txn::SessionNumber number, const Report& report, std::uint
   advance_time(now_ms);
   const Slot slot = table_.find(report.xid, report.key);
   if (slot == no_slot) return;
+
+  // A run takes no reports. Any session may report a success, but only the holder a failure.
   const PendingCommand& record = table_[slot];
   if (record.action == txn::Action::run_saga) return;
   if (record.action != report.action && !VOW_INJECTED_BUG(report_action_ignored)) return;
@@ -110,6 +118,7 @@ void Delivery::report(txn::SessionNumber number, const Report& report, std::uint
     session->last_heartbeat_ms = now_ms_;
     if (is_holder) session->load.record_latency(now_ms_ - record.state_time_ms);
   }
+
   if (record.key.is_saga_work()) {
     finish_step(slot, report);
   } else if (report.completed) {
@@ -123,6 +132,7 @@ void Delivery::fail_run(const txn::Xid& xid, const RunKey& run, std::string erro
   advance_time(now_ms);
   const Slot slot = table_.find(xid, run);
   if (slot == no_slot || table_[slot].state == CommandState::backing_off) return;
+
   Report report;
   report.error = std::move(error);
   report.reassign = true;
@@ -131,11 +141,15 @@ void Delivery::fail_run(const txn::Xid& xid, const RunKey& run, std::string erro
 
 void Delivery::finish_step(Slot slot, const Report& report) {
   PendingCommand& record = table_[slot];
+
+  // One other instance gets the attempt before it counts as failed.
   if (report.reassign && !record.reassigned && has_other_instance(record)) {
     record.reassigned = true;
     unlink(slot);
-    return assign(slot);
+    assign(slot);
+    return;
   }
+
   output_.steps.push_back(report);
   if (report.completed) resources_[record.resource].record_completion(now_ms_ - record.enqueued_ms);
   drop(slot);
@@ -149,7 +163,12 @@ void Delivery::fail_lost_step(Slot slot, const std::string& process) {
   report.action = record.action;
   const bool is_run = record.action == txn::Action::run_saga;
   report.error = process + " crashed or disconnected while running the " + (is_run ? "function" : "step");
-  is_run && !VOW_INJECTED_BUG(saga_run_not_reassigned) ? handle_failure(slot, report) : drop(slot);
+
+  // A run stays pending for the next process. An attempt at a step ends, and the saga service retries it.
+  if (is_run && !VOW_INJECTED_BUG(saga_run_not_reassigned))
+    handle_failure(slot, report);
+  else
+    drop(slot);
   output_.steps.push_back(std::move(report));
 }
 
@@ -164,18 +183,24 @@ void Delivery::handle_failure(Slot slot, const Report& report) {
   PendingCommand& record = table_[slot];
   unlink(slot);
   count_failure(record, report.error);
-  if (report.reassign || record.failures >= options_.max_voter_failures || record.key.is_registered_branch())
-    record.voter = 0;
+
+  const bool has_voter_attempts_left =
+      record.failures < options_.max_voter_failures && !record.key.is_registered_branch();
+  if (report.reassign || !has_voter_attempts_left) record.voter = 0;
+
   // A failure that needs an operator skips the short backoffs.
   constexpr std::uint8_t permanent_failures = 6;
   if (report.failure == wire::BranchFailure::permanent)
     record.failures = std::max(record.failures, permanent_failures);
+
   // Only the first reassignment is immediate. Later ones back off, to avoid a busy loop if no instance
   // accepts the command.
   if (report.reassign && !record.reassigned && has_other_instance(record)) {
     record.reassigned = true;
-    return assign(slot);
+    assign(slot);
+    return;
   }
+
   record.state_time_ms = now_ms_ + backoff_ms(options_.backoff, record.failures, random_);
   record.state = CommandState::backing_off;
   wheel_.add(table_, slot);
@@ -183,13 +208,16 @@ void Delivery::handle_failure(Slot slot, const Report& report) {
 
 void Delivery::count_failure(PendingCommand& record, std::string error) {
   if (record.failures == 0) ++resources_[record.resource].failing;
-  if (record.failures < 255) ++record.failures;
+  if (record.failures < std::numeric_limits<std::uint8_t>::max()) ++record.failures;
+
   error.resize(std::min(error.size(), options_.max_error_size));
   resources_[record.resource].last_error = error;
+
   // The state quota allows for only a short error in each command of a large backlog.
-  constexpr std::size_t large_backlog = 2'048, short_error_size = 64;
-  record.error = std::make_unique<std::string>(
-      error, 0, table_.size() > large_backlog ? short_error_size : error.size());
+  constexpr std::size_t large_backlog = 2'048;
+  constexpr std::size_t short_error_size = 64;
+  const std::size_t kept_size = table_.size() > large_backlog ? short_error_size : error.size();
+  record.error = std::make_unique<std::string>(error, 0, kept_size);
 }
 
 bool Delivery::has_other_instance(const PendingCommand& record) const {
@@ -199,11 +227,14 @@ bool Delivery::has_other_instance(const PendingCommand& record) const {
 }
 
 Session* Delivery::choose(const PendingCommand& record) {
+  // The voter comes first. Its capacity counts only if it is an instance of the resource.
   if (record.voter != 0) {
     Session* voter = sessions_.find(txn::SessionNumber(record.voter));
     if (voter != nullptr && (has_capacity(voter->load) || voter->find_instance(record.resource) == nullptr))
       return voter;
   }
+
+  // Otherwise take the first instance with capacity, starting at first_choice().
   const Resource& resource = resources_[record.resource];
   if (resource.instances.empty()) return nullptr;
   std::size_t index = first_choice(record, resource);
@@ -225,7 +256,11 @@ std::size_t Delivery::first_choice(const PendingCommand& record, const Resource&
 
 void Delivery::assign(Slot slot) {
   PendingCommand& record = table_[slot];
-  if (Session* session = choose(record)) return assign_to(slot, *session);
+  if (Session* session = choose(record)) {
+    assign_to(slot, *session);
+    return;
+  }
+
   record.state = CommandState::waiting;
   resources_[record.resource].waiting.push_back(table_, slot);
 }
@@ -245,6 +280,7 @@ void Delivery::assign_to(Slot slot, Session& session) {
   record.state = CommandState::queued;
   record.holder = static_cast<std::uint32_t>(session.number.value());
   record.state_time_ms = now_ms_;
+
   session.queue.push_back(table_, slot);
   ++session.load.outstanding;
   sessions_.set_timer(session, now_ms_ + options_.max_queued_ms);
@@ -253,15 +289,27 @@ void Delivery::assign_to(Slot slot, Session& session) {
 
 void Delivery::unlink(Slot slot) {
   const PendingCommand& record = table_[slot];
-  if (record.state == CommandState::waiting) return resources_[record.resource].waiting.erase(table_, slot);
-  if (record.state == CommandState::backing_off) return wheel_.erase(table_, slot);
-  const txn::SessionNumber holder(record.holder);
-  if (Session* session = sessions_.find(holder)) {
-    (record.state == CommandState::queued ? session->queue : session->in_flight).erase(table_, slot);
-    return release_slot(*session);
+  if (record.state == CommandState::waiting) {
+    resources_[record.resource].waiting.erase(table_, slot);
+    return;
   }
-  Orphans& orphans = orphans_.at(holder);
-  (record.state == CommandState::queued ? orphans.queue : orphans.in_flight).erase(table_, slot);
+  if (record.state == CommandState::backing_off) {
+    wheel_.erase(table_, slot);
+    return;
+  }
+
+  // The record is in a list of its holder. The lists of an ended session are in `orphans_`.
+  const txn::SessionNumber holder(record.holder);
+  const bool is_queued = record.state == CommandState::queued;
+  if (Session* session = sessions_.find(holder)) {
+    StateList& list = is_queued ? session->queue : session->in_flight;
+    list.erase(table_, slot);
+    release_slot(*session);
+  } else {
+    Orphans& orphans = orphans_.at(holder);
+    StateList& list = is_queued ? orphans.queue : orphans.in_flight;
+    list.erase(table_, slot);
+  }
 }
 
 void Delivery::release_slot(Session& session) {
@@ -279,9 +327,11 @@ void Delivery::mark_freed(Session& session) {
 
 void Delivery::drop(Slot slot) {
   unlink(slot);
+
   Resource& resource = resources_[table_[slot].resource];
   resource.backlog.erase(table_, slot);
   if (table_[slot].failures > 0) --resource.failing;
+
   const Resources::Number number = table_[slot].resource;
   table_.erase(slot);
   resources_.drop_if_unused(number);
@@ -294,16 +344,19 @@ void Delivery::tick(std::uint64_t now_ms) {
 
 void Delivery::process_timers() {
   reset_budget();
+
   wheel_.advance(table_, now_ms_, [this](Slot slot) {
     assign(slot);
     consume_budget();
     return has_budget();
   });
+
   for (; has_budget(); consume_budget()) {
     Session* session = sessions_.pop_expired(now_ms_);
     if (session == nullptr) break;
     on_timer(*session);
   }
+
   is_behind_ = !has_budget();
 }
 
@@ -322,11 +375,14 @@ void Delivery::reassign_orphans() {
     for (StateList* list : {&orphans.in_flight, &orphans.queue}) {
       for (; !list->empty(); consume_budget()) {
         if (!has_budget()) return;
+
         const Slot slot = list->front();
-        if (list == &orphans.in_flight && table_[slot].key.is_saga_work() && orphans.lost_process) {
+        const bool was_running = list == &orphans.in_flight && table_[slot].key.is_saga_work();
+        if (was_running && orphans.lost_process) {
           fail_lost_step(slot, *orphans.lost_process);
           continue;
         }
+
         list->erase(table_, slot);
         table_[slot].holder = 0;
         assign(slot);

@@ -26,8 +26,8 @@
 //    - An attempt at a saga step ends with its first report; SagaService decides on retries. Steps may run
 //      long, so an attempt is not reassigned while its session is open. An expired session fails the attempt,
 //      because the step may have crashed the process.
-//    - A run of a saga as code takes no reports and ends only with cancel(). It is resent to its session like a step,
-//      and backs off like a failed command if that session expires.
+//    - A run of a saga as code takes no reports and ends only with cancel(). It is resent to its session like
+//      a step, and backs off like a failed command if that session expires.
 //
 // Delivery is deterministic: the owner provides time and randomness, and collects results with take_output().
 // Nothing is persisted; a new leader enqueues the commands again. A call costs a few hash lookups, and
@@ -60,7 +60,8 @@ class Delivery : public DeliveryState {
   // Registers a poll, whose result appears in the output exactly once. A second poll of a session completes
   // the first without commands.
   void poll(const PollRequest& poll, PollToken token, std::uint64_t now_ms);
-  // Completes the poll without commands, unless it is complete already. An abandoned poll counts as a disconnect.
+  // Completes the poll without commands, unless it is complete already. An abandoned poll counts as a
+  // disconnect.
   void end_poll(txn::SessionNumber number, PollToken token, bool is_abandoned, std::uint64_t now_ms);
   // Handles a report. Success is accepted from any session at any time; failure only from the session that
   // holds the command.
@@ -77,8 +78,8 @@ class Delivery : public DeliveryState {
   void cancel(const txn::Xid& xid);  // keeps the steps of the transaction's sagas
   void cancel(const txn::Xid& xid, const txn::BranchName& branch);
   void cancel(const txn::Xid& xid, const WorkKey& key);
-  // Gives the next attempt of a command that is waiting or backing off to an instance of another resource. Returns false
-  // if the command is in another state, or if that resource has no instance.
+  // Gives the next attempt of a command that is waiting or backing off to an instance of another resource.
+  // Returns false if the command is in another state, or if that resource has no instance.
   bool redirect(const txn::Xid& xid, const WorkKey& key, const std::string& resource);
   // Requeues a command that was dispatched but not sent.
   void requeue(const Command& command);
@@ -160,6 +161,7 @@ class Delivery : public DeliveryState {
   void schedule(Session& session);
   // `lost` is true if the session expired instead of being closed.
   void remove(Session& session, bool lost = false);
+  void add_instances(Session& session, const OpenSessionRequest& request);
   void remove_instance(const InstanceRef& served);
 
   Random random_;

@@ -12,6 +12,7 @@ void Delivery::open(txn::SessionNumber number, const OpenSessionRequest& request
   advance_time(now_ms);
   VOW_CHECK(!number.is_zero() && number.value() <= txn::Xid::max_session, "invalid session number {}",
             number.value());
+
   Session& session = sessions_.add(number);
   session.process = request.process;
   session.participant_id = request.participant_id.value_or(0);
@@ -19,31 +20,44 @@ void Delivery::open(txn::SessionNumber number, const OpenSessionRequest& request
   session.report_timeout_ms =
       request.participant_id ? options_.registered_report_timeout_ms : options_.report_timeout_ms;
   session.last_heartbeat_ms = now_ms_;
-  // The session of a listener's connection polls immediately. If that connection closed while the session was being
-  // opened, the listener cannot close the session.
+
+  // The session of a listener's connection polls immediately. If that connection closed while the session was
+  // being opened, the listener cannot close the session.
   session.is_disconnected = session.participant_id != 0;
+
+  add_instances(session, request);
+
+  sessions_weight_ += session_weight(session.resources.size());
+  if (request.participant_id) {
+    session.host = request.host;
+    HostUsage& usage = hosts_[request.host];
+    usage.session_weight += session_weight(session.resources.size());
+    usage.served_names += session.resources.size();
+  }
+
+  schedule(session);
+}
+
+void Delivery::add_instances(Session& session, const OpenSessionRequest& request) {
+  // Session::resources is sorted. A resource that is listed twice keeps its first weight.
   std::vector<std::pair<Resources::Number, std::uint32_t>> weights;
   for (const ServedResource& served : request.resources)
     weights.emplace_back(resource_number(served.resource), served.weight);
   std::stable_sort(weights.begin(), weights.end(),
                    [](const auto& a, const auto& b) { return a.first < b.first; });
-  const std::uint64_t process = checksum(request.process);
+
+  const std::uint64_t process_hash = checksum(request.process);
   for (const auto& [resource, weight] : weights) {
     const auto index = static_cast<std::uint32_t>(session.resources.size());
-    if (index > 0 && session.resources.back().resource == resource) continue;  // duplicate resource
+    const bool is_duplicate = index > 0 && session.resources.back().resource == resource;
+    if (is_duplicate) continue;
+
     Instances& instances = resources_[resource].instances;
     session.resources.push_back({resource, static_cast<std::uint32_t>(instances.size())});
     if (instances.empty()) ++served_count_;
-    instances.push_back({number, weight, index, process, &session.load});
+    instances.push_back({session.number, weight, index, process_hash, &session.load});
     if (!resources_[resource].waiting.empty()) mark_freed(session);
   }
-  sessions_weight_ += session_weight(session.resources.size());
-  if (request.participant_id) {
-    HostUsage& usage = hosts_[session.host.emplace(request.host)];
-    usage.session_weight += session_weight(session.resources.size());
-    usage.served_names += session.resources.size();
-  }
-  schedule(session);
 }
 
 void Delivery::close(txn::SessionNumber number, std::uint64_t now_ms) {
@@ -55,14 +69,17 @@ void Delivery::close(txn::SessionNumber number, std::uint64_t now_ms) {
 }
 
 void Delivery::remove(Session& session, bool lost) {
+  // A resource that loses its last instance remembers a lost process, for display.
   for (const InstanceRef& served : session.resources) {
-    if (Resource& resource = resources_[served.resource]; resource.instances.size() == 1) {
+    Resource& resource = resources_[served.resource];
+    if (resource.instances.size() == 1) {
       resource.lost_process = lost ? session.process : std::string();
       resource.lost_at_ms = now_ms_;
     }
     remove_instance(served);
   }
   consume_budget(session.resources.size());
+
   sessions_weight_ -= session_weight(session.resources.size());
   if (session.host) {
     HostUsage& usage = hosts_[*session.host];
@@ -70,9 +87,12 @@ void Delivery::remove(Session& session, bool lost) {
     usage.session_weight -= session_weight(session.resources.size());
     if (usage.session_weight == 0) hosts_.erase(*session.host);
   }
+
+  // The commands are reassigned incrementally, by reassign_orphans().
   if (session.load.outstanding > 0)
     orphans_[session.number] = {session.in_flight, session.queue,
                                 lost ? std::optional(session.process) : std::nullopt};
+
   if (find_participant(session.participant_id) == session.number) participants_.erase(session.participant_id);
   sessions_.erase(session.number);
 }
@@ -80,10 +100,12 @@ void Delivery::remove(Session& session, bool lost) {
 // Swaps with the last instance, for removal in constant time.
 void Delivery::remove_instance(const InstanceRef& served) {
   Instances& instances = resources_[served.resource].instances;
-  const Instance& last = instances[served.index] = instances.back();
-  sessions_.find(last.session)->resources[last.resource_index].index = served.index;
+  instances[served.index] = instances.back();
+  const Instance& moved = instances[served.index];
+  sessions_.find(moved.session)->resources[moved.resource_index].index = served.index;
   instances.pop_back();
   if (instances.empty()) --served_count_;
+
   const bool keep_for_diagnostics =
       !resources_[served.resource].lost_process.empty() && resources_.size() <= Resources::max_unused;
   if (!keep_for_diagnostics) resources_.drop_if_unused(served.resource);
@@ -96,12 +118,15 @@ void Delivery::poll(const PollRequest& poll, PollToken token, std::uint64_t now_
     output_.polls.push_back({token, PollResult::Status::no_session, {}});
     return;
   }
+
   if (session->poll) complete_poll(*session, PollResult::Status::commands);
   session->connection_id = poll.connection_id;
   session->is_disconnected = false;
+
   const std::uint64_t wait_ms = std::min<std::uint64_t>(poll.wait_ms, options_.max_poll_wait_ms);
   session->last_heartbeat_ms = now_ms_;
   session->poll = PendingPoll{token, poll.max_commands, now_ms_ + wait_ms};
+
   mark_ready(*session);
   schedule(*session);
 }
@@ -110,9 +135,13 @@ void Delivery::end_poll(txn::SessionNumber number, PollToken token, bool is_aban
   advance_time(now_ms);
   Session* session = sessions_.find(number);
   if (session == nullptr || !session->poll || session->poll->token != token) return;
-  if (is_abandoned) return on_disconnect(number, session->connection_id, now_ms);
-  complete_poll(*session, PollResult::Status::commands);
-  schedule(*session);
+
+  if (is_abandoned) {
+    on_disconnect(number, session->connection_id, now_ms);
+  } else {
+    complete_poll(*session, PollResult::Status::commands);
+    schedule(*session);
+  }
 }
 
 void Delivery::on_disconnect(txn::SessionNumber number, std::uint64_t connection_id, std::uint64_t now_ms) {
@@ -120,6 +149,7 @@ void Delivery::on_disconnect(txn::SessionNumber number, std::uint64_t connection
   Session* session = sessions_.find(number);
   if (session == nullptr || session->connection_id != connection_id || VOW_INJECTED_BUG(disconnect_ignored))
     return;
+
   if (session->poll) complete_poll(*session, PollResult::Status::commands);  // the response is discarded
   session->last_heartbeat_ms = now_ms_;
   session->is_disconnected = true;
@@ -139,11 +169,12 @@ void Delivery::mark_ready(Session& session) {
 
 void Delivery::dispatch(Session& session) {
   if (!session.poll) return;
-  const std::size_t in_flight = session.in_flight.size();
-  const std::size_t count =
-      std::min({session.queue.size(), static_cast<std::size_t>(session.poll->max_commands),
-                options_.max_in_flight - std::min(in_flight, options_.max_in_flight)});
+  const std::size_t requested = session.poll->max_commands;
+  const std::size_t allowed =
+      options_.max_in_flight - std::min(session.in_flight.size(), options_.max_in_flight);
+  const std::size_t count = std::min({session.queue.size(), requested, allowed});
   if (count == 0) return;
+
   std::vector<Command> commands;
   commands.reserve(count);
   while (commands.size() < count) {
@@ -151,12 +182,14 @@ void Delivery::dispatch(Session& session) {
     PendingCommand& record = table_[slot];
     session.queue.erase(table_, slot);
     session.in_flight.push_back(table_, slot);
+
     record.state = CommandState::in_flight;
     record.state_time_ms = now_ms_;
     ++record.attempts;
     commands.push_back(
         {record.action, record.xid, record.key, resources_[record.resource].name, record.attempts});
   }
+
   consume_budget(count);
   complete_poll(session, PollResult::Status::commands, std::move(commands));
   schedule(session);
@@ -187,16 +220,21 @@ void Delivery::on_timer(Session& session) {
   for (; overdue_at_ms(session) <= now_ms_ && has_budget(); consume_budget())
     on_report_timeout(session, session.in_flight.front());
   reassign_stale(session);
+
+  // A pending poll keeps the session alive.
   if (session.poll && session.poll->deadline_ms <= now_ms_)
     complete_poll(session, PollResult::Status::commands);
-  if (!session.poll && expires_at_ms(session) <= now_ms_) return remove(session, true);
-  schedule(session);
+  if (!session.poll && expires_at_ms(session) <= now_ms_)
+    remove(session, /*lost=*/true);
+  else
+    schedule(session);
 }
 
 void Delivery::on_report_timeout(Session& session, Slot slot) {
   PendingCommand& record = table_[slot];
   session.load.record_latency(now_ms_ - record.state_time_ms);
   unlink(slot);
+
   if (record.key.is_saga_work()) {
     record.voter = record.holder;  // the step may still be running
   } else {
@@ -212,6 +250,7 @@ void Delivery::reassign_stale(Session& session) {
     const Slot slot = session.queue.front();
     PendingCommand& record = table_[slot];
     if (record.state_time_ms + options_.max_queued_ms > now_ms_) return;
+
     unlink(slot);
     record.voter = 0;
     // If no other session can take the command, it moves to the back of the same queue.
@@ -220,6 +259,7 @@ void Delivery::reassign_stale(Session& session) {
 }
 
 void Delivery::shutdown() {
+  // Sorting makes the order of the output deterministic.
   std::vector<txn::SessionNumber> polling;
   for (const auto& [number, session] : sessions_.all()) {
     if (session.poll) polling.push_back(number);
@@ -227,6 +267,7 @@ void Delivery::shutdown() {
   std::sort(polling.begin(), polling.end());
   for (const txn::SessionNumber number : polling)
     complete_poll(*sessions_.find(number), PollResult::Status::ended);
+
   table_ = PendingCommandTable();
   resources_ = {};
   served_count_ = 0;

@@ -11,6 +11,7 @@ std::optional<DeliveryState::Progress> DeliveryState::find_progress(const txn::X
                                                                     const WorkKey& key) const {
   const Slot slot = table_.find(xid, key);
   if (slot == no_slot) return std::nullopt;
+
   const PendingCommand& record = table_[slot];
   Progress progress{.state = record.state,
                     .action = record.action,
@@ -18,6 +19,7 @@ std::optional<DeliveryState::Progress> DeliveryState::find_progress(const txn::X
                     .last_error = record.error ? *record.error : "",
                     .next_attempt_in_ms = 0,
                     .session = {}};
+
   if (record.state == CommandState::backing_off)
     progress.next_attempt_in_ms = record.state_time_ms - std::min(record.state_time_ms, now_ms_);
   if (record.state == CommandState::queued || record.state == CommandState::in_flight) {
@@ -47,10 +49,8 @@ std::size_t DeliveryState::instance_count(const std::string& name) const {
 }
 
 std::size_t DeliveryState::served_count_with(const std::vector<ServedResource>& resources) const {
-  return served_count_ + static_cast<std::size_t>(std::count_if(resources.begin(), resources.end(),
-                                                                [&](const ServedResource& served) {
-                                                                  return instance_count(served.resource) == 0;
-                                                                }));
+  const auto is_new = [&](const ServedResource& served) { return instance_count(served.resource) == 0; };
+  return served_count_ + static_cast<std::size_t>(std::ranges::count_if(resources, is_new));
 }
 
 std::vector<SessionInfo> DeliveryState::sessions(std::uint64_t now_ms) const {
@@ -58,6 +58,7 @@ std::vector<SessionInfo> DeliveryState::sessions(std::uint64_t now_ms) const {
   std::vector<const Session*> sorted;
   for (const auto& [number, session] : sessions_.all()) sorted.push_back(&session);
   std::sort(sorted.begin(), sorted.end(), [](const auto* a, const auto* b) { return a->number < b->number; });
+
   std::vector<SessionInfo> infos;
   std::size_t names_left = max_listed_resources;
   for (const Session* entry : sorted) {
@@ -69,6 +70,8 @@ std::vector<SessionInfo> DeliveryState::sessions(std::uint64_t now_ms) const {
     info.polling = session.poll.has_value();
     info.in_flight = number(session.in_flight.size());
     info.queued = number(session.queue.size());
+
+    // All sessions share one limit on the listed names.
     const std::size_t names = std::min(names_left, session.resources.size());
     names_left -= names;
     info.resources_omitted = number(session.resources.size() - names);
@@ -92,6 +95,7 @@ std::vector<ResourceInfo> DeliveryState::resources(std::uint64_t now_ms) const {
     const bool is_waiting =
         oldest != nullptr && !(oldest->key.is_saga_work() && oldest->state == CommandState::in_flight);
     const std::uint64_t since_ms = is_waiting ? oldest->enqueued_ms : now_ms;
+
     ResourceInfo& info = infos.emplace_back();
     info.resource = resource.name;
     info.instances = number(resource.instances.size());
@@ -100,12 +104,15 @@ std::vector<ResourceInfo> DeliveryState::resources(std::uint64_t now_ms) const {
     info.oldest_ms = number(now_ms - since_ms);
     info.completed = number(resource.completed);
     info.confirm_latency_ms = std::llround(resource.confirm_latency_ms);
+
     if (resource.failing > 0) info.last_error = resource.last_error;
     if (oldest != nullptr && !oldest->key.is_saga_work()) info.oldest_xid = to_string(oldest->xid);
-    if (!resource.instances.empty() || resource.lost_process.empty()) return;
-    info.lost_process = resource.lost_process;
-    info.lost_for_ms = number(now_ms - resource.lost_at_ms);
+    if (resource.instances.empty() && !resource.lost_process.empty()) {
+      info.lost_process = resource.lost_process;
+      info.lost_for_ms = number(now_ms - resource.lost_at_ms);
+    }
   });
+
   std::sort(infos.begin(), infos.end(), [](const auto& a, const auto& b) { return a.resource < b.resource; });
   return infos;
 }
@@ -116,6 +123,7 @@ void DeliveryState::check_lists() const {
   resources_.for_each([&](const Resource& resource) {
     backlog_size += resource.backlog.size();
     waiting += resource.waiting.size();
+
     std::uint64_t since_ms = 0;
     std::size_t failing = 0;
     for (Slot slot = resource.backlog.front(); slot != no_slot; slot = AgeList::next(table_, slot)) {
@@ -126,11 +134,13 @@ void DeliveryState::check_lists() const {
     }
     VOW_CHECK(failing == resource.failing, "{} has {} failing commands but its counter is {}", resource.name,
               failing, resource.failing);
+
     for (Slot slot = resource.waiting.front(); slot != no_slot; slot = StateList::next(table_, slot)) {
       VOW_CHECK(table_[slot].state == CommandState::waiting,
                 "slot {} is in a waiting list but has another state", slot);
     }
   });
+
   std::size_t assigned = 0;
   const auto check_session = [&](txn::SessionNumber number, const StateList& queue,
                                  const StateList& in_flight) {
@@ -146,6 +156,8 @@ void DeliveryState::check_lists() const {
   for (const auto& [number, session] : sessions_.all())
     check_session(number, session.queue, session.in_flight);
   for (const auto& [number, orphans] : orphans_) check_session(number, orphans.queue, orphans.in_flight);
+
+  // Each record is in one backlog, and in the list of exactly one state.
   VOW_CHECK(backlog_size == table_.size(), "{} of {} records are in a backlog", backlog_size, table_.size());
   VOW_CHECK(waiting + assigned + wheel_.size() == table_.size(),
             "{} waiting, {} assigned and {} backing off do not add up to {}", waiting, assigned,
@@ -154,6 +166,7 @@ void DeliveryState::check_lists() const {
 
 void DeliveryState::check_invariants() const {
   check_lists();
+
   std::map<CommandState, std::size_t> state_counts;
   table_.for_each([&](Slot slot, const PendingCommand& record) {
     ++state_counts[record.state];
@@ -166,6 +179,7 @@ void DeliveryState::check_invariants() const {
   VOW_CHECK(state_counts[CommandState::backing_off] == wheel_.size(),
             "the timer wheel has {} records, but {} are backing off", wheel_.size(),
             state_counts[CommandState::backing_off]);
+
   for (const auto& [number, session] : sessions_.all()) {
     VOW_CHECK(session.load.outstanding == session.queue.size() + session.in_flight.size(),
               "session {} has {} queued and {} in flight, but its counter is {}", number.value(),
@@ -174,6 +188,7 @@ void DeliveryState::check_invariants() const {
               number.value(), session.in_flight.size());
     VOW_CHECK(session.timer_ms != Session::never, "session {} has no timer", number.value());
   }
+
   check_instances();
 }
 
@@ -191,6 +206,7 @@ void DeliveryState::check_instances() const {
     }
     serves += session.resources.size();
   }
+
   resources_.for_each([&](const Resource& resource) {
     instances += resource.instances.size();
     const bool has_free_instance =
@@ -200,6 +216,7 @@ void DeliveryState::check_instances() const {
               "{} commands for {} wait while an instance could take them", resource.waiting.size(),
               resource.name);
   });
+
   std::size_t served = 0;
   resources_.for_each([&](const Resource& resource) { served += resource.instances.empty() ? 0 : 1; });
   VOW_CHECK(served == served_count_, "{} resources are served, but the counter is {}", served, served_count_);

@@ -49,7 +49,8 @@ class DeliveryState {
   // Returns the session's process name, or an empty string if the session does not exist.
   [[nodiscard]] std::string process_name(txn::SessionNumber number) const;
 
-  // Returns the latest session that was opened with this OpenSessionRequest::participant_id, or 0 if it has ended.
+  // Returns the latest session that was opened with this OpenSessionRequest::participant_id, or 0 if it has
+  // ended.
   [[nodiscard]] txn::SessionNumber find_participant(std::uint64_t participant_id) const {
     const auto it = participants_.find(participant_id);
     return it == participants_.end() ? txn::SessionNumber() : it->second;

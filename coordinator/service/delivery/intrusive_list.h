@@ -20,7 +20,10 @@ class SlotList {
 
   void push_back(PendingCommandTable& table, Slot slot) {
     table[slot].*links = {last_, no_slot};
-    (last_ == no_slot ? first_ : (table[last_].*links).next) = slot;
+    if (last_ == no_slot)
+      first_ = slot;
+    else
+      (table[last_].*links).next = slot;
     last_ = slot;
     ++size_;
   }
@@ -28,8 +31,11 @@ class SlotList {
   void erase(PendingCommandTable& table, Slot slot) {
     const Links node = table[slot].*links;
     VOW_CHECK(node.prev != no_slot || first_ == slot, "slot {} is in another list", slot);
-    (node.prev == no_slot ? first_ : (table[node.prev].*links).next) = node.next;
-    (node.next == no_slot ? last_ : (table[node.next].*links).prev) = node.prev;
+
+    Slot& from_previous = node.prev == no_slot ? first_ : (table[node.prev].*links).next;
+    Slot& from_next = node.next == no_slot ? last_ : (table[node.next].*links).prev;
+    from_previous = node.next;
+    from_next = node.prev;
     --size_;
   }
 

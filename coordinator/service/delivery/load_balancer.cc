@@ -64,9 +64,13 @@ class Weighted final : public Balancer {
     std::uint64_t total = 0;
     for (const Instance& instance : instances) total += instance.weight;
     if (total == 0) return random_.below(instances.size());
+
     std::uint64_t remaining = random_.below(total);
     std::size_t index = 0;
-    while (remaining >= instances[index].weight) remaining -= instances[index++].weight;
+    while (remaining >= instances[index].weight) {
+      remaining -= instances[index].weight;
+      ++index;
+    }
     return index;
   }
 
@@ -90,6 +94,7 @@ class LeastCost final : public Balancer {
         best = index;
       }
     }
+
     rotation_.advance(instances, best);
     return best;
   }

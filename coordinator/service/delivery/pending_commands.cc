@@ -130,11 +130,13 @@ void PendingCommandTable::remove_from_index(Slot slot, std::size_t xid_hash) {
 void PendingCommandTable::grow(Shard& shard) {
   const std::vector<Slot> old = std::exchange(shard.buckets, {});
   shard.buckets.assign(old.empty() ? 4 : old.size() * 2, no_slot);
+
   for (Slot current : old) {
     while (current != no_slot) {
       PendingCommand& record = (*this)[current];
       Slot& head = bucket(shard, record_hash(std::hash<txn::Xid>{}(record.xid), record));
-      const Slot next = std::exchange(record.next_in_bucket, head);
+      const Slot next = record.next_in_bucket;
+      record.next_in_bucket = head;
       head = current;
       current = next;
     }
@@ -151,6 +153,7 @@ Slot PendingCommandTable::allocate() {
       free_ = static_cast<Slot>(first + i);
     }
   }
+
   const Slot slot = free_;
   free_ = (*this)[slot].next_in_bucket;
   return slot;

@@ -30,8 +30,9 @@ struct Resource {
 
   void record_completion(std::uint64_t duration_ms) {
     constexpr std::uint64_t window = 16;
-    confirm_latency_ms += (static_cast<double>(duration_ms) - confirm_latency_ms) /
-                          static_cast<double>(std::min(++completed, window));
+    ++completed;
+    const auto samples = static_cast<double>(std::min(completed, window));
+    confirm_latency_ms += (static_cast<double>(duration_ms) - confirm_latency_ms) / samples;
   }
 
   [[nodiscard]] bool is_unused() const { return instances.empty() && backlog.empty(); }
@@ -53,12 +54,14 @@ class Resources {
   template <class Factory>
   Number intern(const std::string& name, Factory make_balancer) {
     if (const auto number = find(name)) return *number;
+
     const auto number = free_.empty() ? static_cast<Number>(resources_.size()) : free_.back();
     if (free_.empty()) {
       resources_.emplace_back();
     } else {
       free_.pop_back();
     }
+
     resources_[number] = std::make_unique<Resource>();
     resources_[number]->name = name;
     resources_[number]->balancer = make_balancer();
@@ -70,7 +73,9 @@ class Resources {
   static constexpr std::size_t max_unused = 1'000;
   void drop_if_unused(Number number) {
     const Resource& resource = *resources_[number];
-    if (!resource.is_unused() || (resource.completed > 0 && size() <= max_unused)) return;
+    const bool is_kept = resource.completed > 0 && size() <= max_unused;
+    if (!resource.is_unused() || is_kept) return;
+
     numbers_.erase(resources_[number]->name);
     resources_[number].reset();
     free_.push_back(number);

@@ -31,7 +31,8 @@ struct InstanceRef {
   std::uint32_t index = 0;  // index in Resource::instances
 };
 
-// Returns how much a session counts against `sessions.max_sessions`. Its memory grows with the resources that it serves.
+// Returns how much a session counts against `sessions.max_sessions`. Its memory grows with the resources that
+// it serves.
 [[nodiscard]] constexpr std::size_t session_weight(std::size_t resources) { return 1 + resources / 100; }
 
 struct Session {
@@ -98,6 +99,8 @@ class Sessions {
     while (!timers_.empty() && timers_.top().first <= now_ms) {
       const auto [at_ms, number] = timers_.top();
       timers_.pop();
+
+      // A timer is stale if its session has ended or was given an earlier one.
       Session* session = find(number);
       if (session == nullptr || session->timer_ms != at_ms) continue;
       session->timer_ms = Session::never;

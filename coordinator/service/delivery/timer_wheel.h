@@ -35,6 +35,7 @@ class TimerWheel {
     const std::uint64_t last = now_ms / bucket_ms;
     // After a long gap, scan each bucket only once.
     if (last >= buckets_.size()) cursor_ = std::max(cursor_, last - buckets_.size());
+
     for (; cursor_ < last; ++cursor_) {
       StateList& bucket = buckets_[(cursor_ + 1) % buckets_.size()];
       for (Slot slot = bucket.front(); slot != no_slot;) {
