@@ -1,5 +1,5 @@
-// The rules by which commands change the table. Each rule is checked here, at apply time, because the log may hold the
-// proposals of a leader in any order, and in a later term.
+// The rules by which commands change the table. Each rule is checked here, at apply time, because the log may
+// hold the proposals of a leader in any order, and in a later term.
 #include <algorithm>
 #include <type_traits>
 #include <utility>
@@ -19,17 +19,20 @@ bool excludes(const txn::ForceOutcome& command, const txn::Preparation& preparat
 bool accepts(const Transaction& transaction, const txn::ForceOutcome& command) {
   const bool repeats = transaction.conclusion.reason == txn::Reason::forced &&
                        (transaction.state == State::committing) == command.committed;
-  return (transaction.state == State::in_doubt || repeats) &&
-         std::ranges::none_of(transaction.branches, [&](const Branch& branch) {
-           return branch.preparation && excludes(command, *branch.preparation);
-         });
+  if (transaction.state != State::in_doubt && !repeats) return false;
+
+  return std::ranges::none_of(transaction.branches, [&](const Branch& branch) {
+    return branch.preparation && excludes(command, *branch.preparation);
+  });
 }
 
 bool accepts(const Finished& entry, const txn::ForceOutcome& command) {
-  return entry.conclusion.reason == txn::Reason::forced && entry.committed == command.committed &&
-         std::ranges::none_of(entry.preparations, [&](const txn::Preparation& preparation) {
-           return excludes(command, preparation);
-         });
+  const bool repeats = entry.conclusion.reason == txn::Reason::forced && entry.committed == command.committed;
+  if (!repeats) return false;
+
+  return std::ranges::none_of(entry.preparations, [&](const txn::Preparation& preparation) {
+    return excludes(command, preparation);
+  });
 }
 
 }  // namespace
@@ -43,6 +46,7 @@ Result Table::apply(const Record& record, Term entry_term, bool is_recovering, t
     } else {
       if (std::is_same_v<T, Register> && VOW_INJECTED_BUG(register_creates_entry) && !find(command.xid))
         insert({Open{.xid = command.xid}});
+
       const auto it = slots_.find(command.xid);
       if (it == slots_.end())
         return finished_.contains(command.xid) ? Result::concluded : Result::no_transaction;
@@ -50,7 +54,9 @@ Result Table::apply(const Record& record, Term entry_term, bool is_recovering, t
       return execute(command, it->second, context);
     }
   };
-  return effect_.result = std::visit(dispatch, record);
+
+  effect_.result = std::visit(dispatch, record);
+  return effect_.result;
 }
 
 Result Table::execute(const Open& command, const Context& context) {
@@ -60,6 +66,7 @@ Result Table::execute(const Open& command, const Context& context) {
     return Result::wrong_xid;
   if (slots_.contains(xid) || finished_.contains(xid)) return Result::duplicate;
   if (context.decisions.is_expired(xid)) return Result::expired;
+
   insert({command});
   return Result::applied;
 }
@@ -90,16 +97,20 @@ Result Table::execute(const UpdateBranch& command, Slot slot, const Context&) {
   Transaction& transaction = entries_.edit(slot);
   Branch* const branch = transaction.find(command.branch_id);
   if (branch == nullptr) return Result::no_branch;
+
   if (command.data) {
     charge(transaction.principal, transaction.application, command.data->size(), branch->data.size());
     std::string(*command.data).swap(branch->data);  // an assignment would keep the old capacity
   }
+
   // The local commit of an AT branch may have succeeded, whatever the participant reports.
   if (branch->protocol != Protocol::xa || command.withdrawal <= branch->withdrawal) return Result::applied;
   if (transaction.state == State::open) {
     branch->withdrawal = command.withdrawal;
     return Result::applied;
   }
+
+  // The conclusion has fixed the set of branches, so a late failure can only be noted.
   if (transaction.state == State::committing && branch->withdrawal == Withdrawal::none &&
       command.withdrawal == Withdrawal::failed)
     branch->failed_after_commit = true;
@@ -109,12 +120,13 @@ Result Table::execute(const UpdateBranch& command, Slot slot, const Context&) {
 Result Table::execute(const Conclude& command, Slot slot, const Context& context) {
   txn::Decisions& decisions = context.decisions;
   if (at(slot)->is_concluded() && !VOW_INJECTED_BUG(last_conclude_wins)) return Result::concluded;
+
   if (!command.commit) {
-    conclude(slot, false, command.reason, command.message, decisions);
+    conclude(slot, /*commit=*/false, command.reason, command.message, decisions);
   } else if (decisions.is_expired(command.xid) && !VOW_INJECTED_BUG(commit_ignores_deadline)) {
-    conclude(slot, false, txn::Reason::deadline_exceeded, {}, decisions);
+    conclude(slot, /*commit=*/false, txn::Reason::deadline_exceeded, /*message=*/{}, decisions);
   } else {
-    conclude(slot, true, txn::Reason::none, {}, decisions);
+    conclude(slot, /*commit=*/true, txn::Reason::none, /*message=*/{}, decisions);
   }
   return Result::applied;
 }
@@ -130,8 +142,10 @@ Result Table::execute(const Force& command, Slot slot, const Context& context) {
   if (!at(slot)->is_concluded()) return Result::not_concluded;
   if (at(slot)->find(command.branch_id) == nullptr) return Result::no_branch;
   if (at(slot)->is_forced(command.branch_id)) return Result::duplicate;
+
   Transaction& transaction = entries_.edit(slot);
-  transaction.conclusion.forced.emplace_back(command).timestamp_ms = context.decisions.time_ms();
+  Force& stored = transaction.conclusion.forced.emplace_back(command);
+  stored.timestamp_ms = context.decisions.time_ms();
   charge(transaction.principal, transaction.application, memory_bytes(command), 0);
   return Result::applied;
 }
@@ -142,6 +156,8 @@ void Table::conclude(Slot slot, bool commit, txn::Reason reason, std::string mes
   set_state(transaction, commit ? State::committing : State::rolling_back);
   charge(transaction.principal, transaction.application, message.size(), 0);
   transaction.conclusion = {.time_ms = decisions.time_ms(), .reason = reason, .message = std::move(message)};
+
+  // A rollback keeps its rows until the branches have restored them.
   if (transaction.branches.empty()) {
     finish(slot, decisions);
   } else if (commit || VOW_INJECTED_BUG(rollback_releases_rows_early)) {
@@ -161,14 +177,17 @@ void Table::advance(txn::Decisions& decisions) {
   for (std::size_t count = 0; count < txn::DropQueue::max_drops_per_advance; ++count) {
     const auto dropped = finished_.pop_due(decisions.time_ms());
     if (!dropped) return;
-    const Finished& entry = dropped->first;
+
+    const auto& [entry, entry_bytes] = *dropped;
     if (entry.committed) decisions.set_bit(entry.xid);
-    charge(entry.principal, entry.application, 0, dropped->second);
+    charge(entry.principal, entry.application, 0, entry_bytes);
   }
 }
 
 bool Table::force(const txn::ForceOutcome& command, txn::Decisions& decisions) {
   decisions.observe_time(command.timestamp_ms);
+
+  // The outcome must be in doubt, lost with the history, or already forced in the same way.
   const Transaction* const transaction = find(command.xid);
   bool is_accepted = false;
   if (transaction != nullptr) {
@@ -179,6 +198,7 @@ bool Table::force(const txn::ForceOutcome& command, txn::Decisions& decisions) {
     is_accepted =
         decisions.is_history_lost(command.xid) || decisions.forced_outcomes().find(command.xid) != nullptr;
   }
+
   // The stored outcome outlives the entry, and covers the preparations that were registered after the backup.
   if (!is_accepted || !decisions.add_forced_outcome(command)) return false;
   if (transaction != nullptr && transaction->state == State::in_doubt)

@@ -22,7 +22,9 @@ void put_text(std::string& out, std::string_view text) {
 
 std::string_view take_text(const char*& in) {
   const std::size_t size = take_varint(in);
-  return {std::exchange(in, in + size), size};
+  const std::string_view text(in, size);
+  in += size;
+  return text;
 }
 
 std::string pack_finished(const Finished& entry) {
@@ -35,13 +37,17 @@ std::string pack_finished(const Finished& entry) {
   put_text(out, entry.principal);
   put_text(out, entry.application);
   put_text(out, conclusion.message);
+
   put_varint(out, entry.branch_ids.size());
   for (const std::uint64_t id : entry.branch_ids) put_varint(out, id);
+
   put_varint(out, entry.preparations.size());
   for (const txn::Preparation& preparation : entry.preparations) {
     put_text(out, preparation.branch.view());
     put_varint(out, preparation.nonce.value());
   }
+
+  // The forced branches need no count, because they extend to the end of the record.
   for (const Force& force : conclusion.forced) {
     put_varint(out, force.timestamp_ms);
     put_varint(out, force.branch_id);
@@ -54,6 +60,7 @@ std::string pack_finished(const Finished& entry) {
 
 std::optional<Finished> unpack_finished(std::string_view record) {
   if (record.empty()) return std::nullopt;
+
   const char* in = record.data();
   Finished entry;
   Conclusion& conclusion = entry.conclusion;
@@ -66,13 +73,16 @@ std::optional<Finished> unpack_finished(std::string_view record) {
   entry.principal = take_text(in);
   entry.application = take_text(in);
   conclusion.message = take_text(in);
+
   entry.branch_ids.resize(take_varint(in));
   for (std::uint64_t& id : entry.branch_ids) id = take_varint(in);
+
   entry.preparations.resize(take_varint(in));
   for (txn::Preparation& preparation : entry.preparations) {
     preparation.branch = txn::BranchName::parse(take_text(in)).value_or(txn::BranchName());
     preparation.nonce = txn::Nonce(take_varint(in));
   }
+
   while (in != record.data() + record.size()) {
     Force& force = conclusion.forced.emplace_back();
     force.xid = entry.xid;
@@ -107,8 +117,8 @@ FinishedTable::Slot FinishedTable::slot_of(const txn::Xid& xid) const {
   });
 }
 
-// Each distinct second costs memory that is charged to no account. Rounding up by less than 1% of the timeout limits their
-// number to about 1,500, whichever timeouts the clients choose.
+// Each distinct second costs memory that is charged to no account. Rounding up by less than 1% of the timeout
+// limits their number to about 1,500, whichever timeouts the clients choose.
 std::uint64_t FinishedTable::drop_second_of(const txn::Xid& xid, const txn::Decisions& decisions) {
   const std::uint64_t step = std::bit_floor(std::max<std::uint64_t>(xid.timeout_s / 128, 1));
   return (decisions.drop_second(xid) + step - 1) / step * step;
@@ -124,6 +134,7 @@ std::size_t FinishedTable::insert(const Finished& entry, std::uint64_t drop_seco
 std::optional<std::pair<Finished, std::size_t>> FinishedTable::pop_due(std::uint64_t now_ms) {
   const std::optional<Slot> slot = drop_queue_.pop_due(now_ms);
   if (!slot) return std::nullopt;
+
   std::pair<Finished, std::size_t> dropped(at(*slot).value(), bytes(*slot));
   index_.erase(std::hash<txn::Xid>{}(dropped.first.xid), *slot);
   records_.assign(*slot, {});
@@ -138,6 +149,7 @@ void FinishedTable::reschedule(const txn::Decisions& decisions) {
       schedule.emplace_back(entry->finish_order, drop_second_of(entry->xid, decisions), slot);
   }
   std::ranges::sort(schedule);
+
   drop_queue_ = {};
   for (const auto& [order, second, slot] : schedule) drop_queue_.push(second, slot);
 }

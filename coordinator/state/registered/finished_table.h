@@ -1,8 +1,8 @@
-// Compact storage for finished registered transactions, with an index by xid and a queue by drop time. A node retains
-// each of them for minutes, so their size limits the sustained rate.
+// Compact storage for finished registered transactions, with an index by xid and a queue by drop time. A node
+// retains each of them for minutes, so their size limits the sustained rate.
 //
-// An entry is one packed string, which takes about 70 bytes with two branches, and is decoded on each access. The encoding
-// exists only in memory.
+// An entry is one packed string, which takes about 70 bytes with two branches, and is decoded on each access.
+// The encoding exists only in memory.
 #pragma once
 
 #include <cstdint>

@@ -1,7 +1,7 @@
 // The commands of registered transactions, whose begin, branches and outcome are all replicated.
 //
-// txn::Finish, txn::AdvanceTime and txn::ForceOutcome apply to them too. Every timestamp is the leader's term clock. The
-// leader bounds all strings and lists before it proposes a command.
+// txn::Finish, txn::AdvanceTime and txn::ForceOutcome apply to them too. Every timestamp is the leader's term
+// clock. The leader bounds all strings and lists before it proposes a command.
 #pragma once
 
 #include <array>
@@ -94,7 +94,8 @@ struct ReleaseRows {
   bool operator==(const ReleaseRows&) const = default;
 };
 
-// Records that an operator finished a branch of a concluded transaction manually. A txn::Finish still follows.
+// Records that an operator finished a branch of a concluded transaction manually. A txn::Finish still
+// follows.
 struct Force {
   std::uint64_t timestamp_ms = 0;
   txn::Xid xid{};

@@ -26,9 +26,13 @@ Status status_without_entry(const txn::Xid& xid, const txn::Decisions& decisions
   const History history = decisions.epochs().history(xid);
   const bool is_epoch_known = history == History::complete || history == History::truncated;
   if (is_epoch_known && decisions.has_bit(xid)) return Status::committed;
-  // A follower may not yet have applied the Open, the epoch, or the ResetTime command that lowers the horizon.
+
+  // A follower may not yet have applied the Open, the epoch, or the ResetTime command that lowers the
+  // horizon.
   const bool is_earlier_term = xid.deciding_term() < last_applied;
-  if (!is_earlier_term && !(is_leader && xid.deciding_term() == last_applied)) return Status::not_leader;
+  const bool is_own_term = is_leader && xid.deciding_term() == last_applied;
+  if (!is_earlier_term && !is_own_term) return Status::not_leader;
+
   if (history == History::missing || history == History::truncated) return Status::history_lost;
   if (history == History::expired || decisions.is_beyond_horizon(xid)) return Status::forgotten;
   // In both cases no Open can apply any more.
@@ -46,6 +50,7 @@ txn::Response commit_response(const txn::Xid& xid, const Resolution& resolution,
                               const std::optional<txn::Preparation>& preparation,
                               const txn::Decisions& decisions) {
   if (!preparation || lists(resolution, *preparation)) return {txn::Verdict::committed, resolution.reason};
+
   // A restored entry lacks the branches that were registered after the backup.
   if (resolution.reason == txn::Reason::forced) return decisions.forced_outcomes().response(xid, preparation);
   if (resolution.transaction == nullptr && !resolution.finished)
@@ -59,6 +64,7 @@ Resolution resolve(const txn::Xid& xid, const Table& table, const txn::Decisions
                    Term last_applied, bool is_leader) {
   if (decisions.cluster_id() == 0) return {Status::not_leader};
   if (!decisions.is_local(xid)) return {Status::wrong_cluster};
+
   if (const Transaction* const transaction = table.find(xid))
     return {status_of(transaction->state, is_leader), transaction->conclusion.reason, transaction};
   if (std::optional<Finished> entry = table.finished().find(xid))

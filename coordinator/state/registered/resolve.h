@@ -3,7 +3,8 @@
 //    condition                                                    status
 //    the cluster id is not known yet (a member that just joined)  not_leader
 //    another cluster                                              wrong_cluster
-//    a concluded entry, even beyond the horizon                   committing, committed, rolling_back or rolled_back
+//    a concluded entry, even beyond the horizon                   committing, committed, rolling_back or
+//                                                                 rolled_back
 //    an entry that was open in a restored backup                  in_doubt
 //    an open entry                                                open on the leader, otherwise not_leader
 //    an admin has forced the outcome                              committed or rolled_back
@@ -55,8 +56,8 @@ struct Resolution {
 [[nodiscard]] Resolution resolve(const txn::Xid& xid, const Table& table, const txn::Decisions& decisions,
                                  Term last_applied, bool is_leader);
 
-// Returns the response to an outcome query for the transaction, or for one of its preparations of protocol `vow`.
-// `Response::unfinished` is zero, because the progress of phase two is not replicated.
+// Returns the response to an outcome query for the transaction, or for one of its preparations of protocol
+// `vow`. `Response::unfinished` is zero, because the progress of phase two is not replicated.
 [[nodiscard]] txn::Response to_response(const txn::Xid& xid, const Resolution& resolution,
                                         const std::optional<txn::Preparation>& preparation,
                                         const txn::Decisions& decisions);

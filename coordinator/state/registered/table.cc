@@ -19,6 +19,7 @@ Finished to_finished(const Transaction& transaction, std::uint64_t finish_order)
                  .application = transaction.principal.empty() ? transaction.application : std::string(),
                  .conclusion = transaction.conclusion,
                  .finish_order = finish_order};
+
   for (const Branch& branch : transaction.branches) {
     entry.branch_ids.push_back(branch.branch_id);
     if (branch.preparation) entry.preparations.push_back(*branch.preparation);
@@ -59,10 +60,12 @@ void Table::charge(std::string_view principal, std::string_view application, std
   for_each_account(account_of(principal, application), [&](const std::string& account) {
     const auto [it, is_first] = accounts_.try_emplace(account, 0);
     if (is_first) bytes_ += counter_bytes(account);
+
     it->second = it->second + added - removed;
-    if (it->second != 0) return;
-    bytes_ -= counter_bytes(account);
-    accounts_.erase(it);
+    if (it->second == 0) {
+      bytes_ -= counter_bytes(account);
+      accounts_.erase(it);
+    }
   });
 }
 
@@ -82,13 +85,19 @@ void Table::set_state(Transaction& transaction, State state) {
 void Table::add_branch(Slot slot, Branch branch) {
   Transaction& transaction = entries_.edit(slot);
   const RowOwner owner{slot, static_cast<std::uint32_t>(transaction.branches.size())};
+
+  // A row that an earlier branch of the transaction has locked stays in the list of that branch.
   std::vector<RowHash>& locked = branch.row_hashes;
   std::size_t count = 0;
   for (const RowHash& row : locked) {
-    if (rows_.try_emplace(row, owner).second) locked[count++] = row;
+    const bool was_free = rows_.try_emplace(row, owner).second;
+    if (!was_free) continue;
+    locked[count] = row;
+    ++count;
   }
   locked.resize(count);
   locked.shrink_to_fit();
+
   if (count > 0)
     for_each_account(account_of(transaction.principal, transaction.application),
                      [&](const std::string& account) { account_rows_[account] += count; });
@@ -100,12 +109,16 @@ void Table::release_rows(Slot slot) {
   Transaction& transaction = entries_.edit(slot);
   for (Branch& branch : transaction.branches) {
     if (branch.row_hashes.empty()) continue;
+
     const std::size_t old_bytes = memory_bytes(branch);
     for (const RowHash& row : branch.row_hashes) rows_.erase(row);
     const auto release = [&](const std::string& account) {
-      if ((account_rows_[account] -= branch.row_hashes.size()) == 0) account_rows_.erase(account);
+      std::size_t& held = account_rows_[account];
+      held -= branch.row_hashes.size();
+      if (held == 0) account_rows_.erase(account);
     };
     for_each_account(account_of(transaction.principal, transaction.application), release);
+
     // A replica that loads a snapshot rebuilds the index from these lists.
     if (!VOW_INJECTED_BUG(snapshot_keeps_released_rows)) branch.row_hashes = std::vector<RowHash>();
     charge(transaction.principal, transaction.application, memory_bytes(branch), old_bytes);
@@ -114,10 +127,12 @@ void Table::release_rows(Slot slot) {
 
 void Table::finish(Slot slot, txn::Decisions& decisions) {
   release_rows(slot);
+
   const Transaction& transaction = effect_.finished.emplace_back(std::move(entries_.edit(slot)));
   entries_.erase(slot);
   slots_.erase(transaction.xid);
   --counts_[static_cast<std::size_t>(transaction.state)];
+
   const std::size_t retained = finished_.insert(to_finished(transaction, decisions.next_finish_order()),
                                                 FinishedTable::drop_second_of(transaction.xid, decisions));
   charge(transaction.principal, transaction.application, retained, memory_bytes(transaction));
@@ -136,6 +151,8 @@ bool Table::restore(Transaction transaction) {
 bool Table::restore(Branch branch) {
   const auto it = slots_.find(branch.xid);
   if (it == slots_.end() || at(it->second)->find(branch.branch_id) != nullptr) return false;
+
+  // A committed transaction holds no rows, and no row has two holders.
   const std::size_t rows = branch.row_hashes.size();
   const bool may_hold_rows = at(it->second)->state != State::committing;
   add_branch(it->second, std::move(branch));
@@ -145,18 +162,23 @@ bool Table::restore(Branch branch) {
 
 bool Table::restore(const Finished& entry) {
   if (!is_new(entry.xid)) return false;
-  charge(entry.principal, entry.application, finished_.insert(entry, 0), 0);  // reschedule() follows
+
+  const std::size_t entry_bytes = finished_.insert(entry, /*drop_second=*/0);  // reschedule() follows
+  charge(entry.principal, entry.application, entry_bytes, 0);
   return true;
 }
 
 void Table::check_invariants() const {
   std::map<std::string, std::size_t> accounts;
   std::array<std::size_t, 4> counts{};
-  std::size_t rows = 0, total = 0;
+  std::size_t rows = 0;
+  std::size_t total = 0;
   const auto add = [&](const std::string& owner, std::size_t size) {
     total += size;
     for_each_account(owner, [&](const std::string& account) { accounts[account] += size; });
   };
+
+  // Recompute the counters from the entries.
   for (const auto& [xid, slot] : slots_) {
     const Transaction& transaction = *at(slot);
     VOW_CHECK(transaction.xid == xid && !finished_.contains(xid), "{} has two entries", to_string(xid));
@@ -168,15 +190,18 @@ void Table::check_invariants() const {
                   "{} lists a row that it does not hold", to_string(xid));
       }
     }
+
     rows += transaction.locked_rows();
     ++counts[static_cast<std::size_t>(transaction.state)];
     add(account_of(transaction.principal, transaction.application), memory_bytes(transaction));
   }
+
   for (std::size_t slot = 0; slot < finished_.slots(); ++slot) {
     if (const std::optional<Finished> entry = finished_.at(slot))
       add(account_of(entry->principal, entry->application), finished_.bytes(slot));
   }
   for (const auto& counter : accounts) total += counter_bytes(counter.first);
+
   VOW_CHECK(rows == rows_.size(), "the entries list {} rows, but {} are locked", rows, rows_.size());
   VOW_CHECK(counts == counts_ && slots_.size() == entries_.size(), "the counters of {} entries are wrong",
             entries_.size());

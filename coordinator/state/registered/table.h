@@ -1,21 +1,23 @@
-// The replicated table of registered transactions and their global row locks. Only applied commands change it.
+// The replicated table of registered transactions and their row locks. Only applied commands change it.
 //
-//           Open          Conclude                               Finish              AdvanceTime
-//   (none) ──────▶ open ───────────▶ committing | rolling_back ─────────▶ finished ──────────────▶ bit | (none)
+//           Open          Conclude                               Finish           AdvanceTime
+//   (none) ──────▶ open ───────────▶ committing | rolling_back ────────▶ finished ───────────▶ bit | (none)
 //                   │                           ▲
 //                   └───────▶ in_doubt ─────────┘
 //                    restore            ForceOutcome
 //
 // Invariants:
-//   - Only Open creates an entry, in the term of its xid and before its deadline. An xid therefore has at most one entry,
-//     ever. All other commands apply in any term.
-//   - The first conclusion is final, and fixes the set of branches. Without branches, it also finishes the transaction.
-//   - A row has at most one holder, whose entry lists it exactly once. A commit releases its rows when it concludes, and a
-//     rollback with ReleaseRows or Finish.
-//   - An unfinished entry is never dropped. A finished one is kept until its deadline plus the grace period, and a commit
-//     then leaves its bit in txn::Decisions.
+//   - Only Open creates an entry, in the term of its xid and before its deadline. An xid therefore has at
+//     most one entry, ever. All other commands apply in any term.
+//   - The first conclusion is final, and fixes the set of branches. Without branches, it also finishes the
+//     transaction.
+//   - A row has at most one holder, whose entry lists it exactly once. A commit releases its rows when it
+//     concludes, and a rollback with ReleaseRows or Finish.
+//   - An unfinished entry is never dropped. A finished one is kept until its deadline plus the grace period,
+//     and a commit then leaves its bit in txn::Decisions.
 //
-// The cluster id, the replicated time and the bits belong to txn::Decisions, which every command therefore takes.
+// The cluster id, the replicated time and the bits belong to txn::Decisions, which every command therefore
+// takes.
 #pragma once
 
 #include <array>
@@ -73,8 +75,8 @@ class Table {
   void finish(const txn::Finish& command, txn::Decisions& decisions);
   // Drops a batch of finished entries that are due at the replicated time.
   void advance(txn::Decisions& decisions);
-  // Concludes a transaction that is in doubt, or records the outcome of one whose entry was lost. Returns false if the
-  // outcome is not in doubt, or if the command contradicts the entry or an earlier command.
+  // Concludes a transaction that is in doubt, or records the outcome of one whose entry was lost. Returns
+  // false if the outcome is not in doubt, or if the command contradicts the entry or an earlier command.
   bool force(const txn::ForceOutcome& command, txn::Decisions& decisions);
   // Marks all open transactions as in doubt.
   void restore_from_backup();
@@ -86,19 +88,24 @@ class Table {
 
   // Returns the unfinished transaction, or null. The next command invalidates the pointer.
   [[nodiscard]] const Transaction* find(const txn::Xid& xid) const;
-  // Visits the unfinished transactions with xids greater than `xid` in ascending order, until `visit` returns false.
+  // Visits the unfinished transactions with xids greater than `xid` in ascending order, until `visit` returns
+  // false.
   template <class Visitor>
   void for_each_after(const txn::Xid& xid, Visitor visit) const {
-    for (auto next = slots_.upper_bound(xid); next != slots_.end() && visit(*at(next->second));) ++next;
+    for (auto next = slots_.upper_bound(xid); next != slots_.end(); ++next) {
+      if (!visit(*at(next->second))) return;
+    }
   }
-  // Slots in [0, slots()) allow incremental iteration over the unfinished transactions while the table changes.
+  // Slots in [0, slots()) allow incremental iteration over the unfinished transactions while the table
+  // changes.
   [[nodiscard]] std::size_t slots() const { return entries_.slots(); }
   [[nodiscard]] const Transaction* at(std::size_t slot) const { return entries_.at(slot); }
   [[nodiscard]] std::size_t unfinished() const { return entries_.size(); }
   [[nodiscard]] std::size_t count(State state) const { return counts_[static_cast<std::size_t>(state)]; }
   [[nodiscard]] const FinishedTable& finished() const { return finished_; }
 
-  // Returns the holder of the first of `rows` that a transaction other than `xid` holds. Pass Xid{} for no transaction.
+  // Returns the holder of the first of `rows` that a transaction other than `xid` holds. Pass Xid{} for no
+  // transaction.
   [[nodiscard]] std::optional<Holder> find_conflict(std::span<const RowHash> rows, const txn::Xid& xid) const;
   [[nodiscard]] std::size_t locked_rows() const { return rows_.size(); }
   // Returns the number of rows that the transactions of an account (for_each_account()) hold.
@@ -119,8 +126,8 @@ class Table {
     FinishedTable::Frozen finished;
   };
   [[nodiscard]] Frozen freeze() { return {entries_.freeze(), finished_.freeze()}; }
-  // A transaction is restored without its branches, which follow in order. Each function returns false if the record
-  // contradicts the table, which must then be discarded.
+  // A transaction is restored without its branches, which follow in order. Each function returns false if the
+  // record contradicts the table, which must then be discarded.
   [[nodiscard]] bool restore(Transaction transaction);
   [[nodiscard]] bool restore(Branch branch);
   [[nodiscard]] bool restore(const Finished& entry);

@@ -84,10 +84,11 @@ struct Finished {
   bool operator==(const Finished&) const = default;
 };
 
-// Returns the key under which the memory of a transaction is charged: its initiator's principal, or else its application.
+// Returns the key under which the memory of a transaction is charged: its initiator's principal, or else its
+// application.
 [[nodiscard]] std::string account_of(std::string_view principal, std::string_view application);
-// Returns the account that sums all applications of a host, if `account` has the form APPLICATION@HOST and no principal.
-// Otherwise returns an empty string.
+// Returns the account that sums all applications of a host, if `account` has the form APPLICATION@HOST and no
+// principal. Otherwise returns an empty string.
 [[nodiscard]] std::string host_account_of(std::string_view account);
 // Visits the account, and then that of its host, if it has one.
 template <class Visitor>
