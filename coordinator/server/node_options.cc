@@ -53,6 +53,8 @@ services::CoordinatorOptions coordinator_options(const ServeConfig& config,
   options.consoles = console_links(config.http.consoles);
   options.leader.admins = admin_names(config);
   const MemoryShares& shares = config.memory.shares;
+  options.leader.max_heap_bytes = shares.heap;
+  options.leader.max_state_bytes = shares.state;
   options.max_pending_bytes = shares.calls;
   // The recent lists always fill their share, and the history on disk serves older entries.
   options.max_recent_bytes = std::min<std::size_t>(shares.recent, 32u << 20);
@@ -62,7 +64,6 @@ services::CoordinatorOptions coordinator_options(const ServeConfig& config,
   transactions.committed_bits_bytes = shares.committed_bits;
   transactions.open.max_open = shares.open / txn::weight_bytes;
   transactions.open.max_tombstones = shares.tombstones / txn::rolled_back_weight_bytes;
-  transactions.open.max_state_bytes = shares.state;
   transactions.open.max_undelivered = shares.undelivered / txn::weight_bytes;
   transactions.open.max_branches = config.transactions.max_branches;
   transactions.open.max_resources = config.transactions.max_resources;

@@ -470,6 +470,8 @@ void NodeProcess::drain(std::chrono::milliseconds timeout) {
   if (impl_->seata_listener) impl_->seata_listener->drain(deadline);
 }
 
+void NodeProcess::set_heap_bytes(std::size_t bytes) { impl_->coordinator->set_heap_bytes(bytes); }
+
 NodeId NodeProcess::node() const { return impl_->self; }
 std::string NodeProcess::client_address() const { return impl_->own_addresses.client; }
 std::string NodeProcess::peer_address() const { return impl_->own_addresses.peer; }

@@ -43,6 +43,9 @@ class NodeProcess {
   // Stops accepting new work, transfers leadership, and waits up to `timeout` for pending decisions and Seata requests.
   void drain(std::chrono::milliseconds timeout);
 
+  // Reports the size of the heap, by which a leader decides whether to admit new work. Thread-safe.
+  void set_heap_bytes(std::size_t bytes);
+
   [[nodiscard]] NodeId node() const;
   // Return "host:port", with the actual port if port 0 was configured.
   [[nodiscard]] std::string client_address() const;

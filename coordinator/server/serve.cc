@@ -74,7 +74,7 @@ void print_welcome(const NodeProcess& node, bool has_tls, LogFormat format) {
 }  // namespace
 
 int serve(const ServeConfig& config) {
-  HeapTrimmer heap(config.memory.budget_bytes);
+  HeapMonitor heap(config.memory.budget_bytes);
   install_signal_handlers();
   const LogFormat format = config.log.format == "json" ? LogFormat::json : LogFormat::text;
   init_log(parse_log_level(config.log.level), config.log.dir, format);
@@ -108,6 +108,7 @@ int serve(const ServeConfig& config) {
   while (!stop_requested && node.stop_reason().empty()) {
     log_suppressed_messages();
     heap.tick();
+    node.set_heap_bytes(heap.heap_bytes());
     std::this_thread::sleep_for(50ms);
   }
   const std::string reason = node.stop_reason();

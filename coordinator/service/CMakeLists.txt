@@ -1,6 +1,6 @@
 # Request and response types, for targets that do not need the services.
 vow_library(service_types
-  SOURCES types/call_budget.cc types/limits.cc types/recent_transactions.cc
+  SOURCES types/call_budget.cc types/recent_transactions.cc
   PRECOMPILED services
   DEPENDS machine node
   LINKS vow_thrift_client)
@@ -17,10 +17,11 @@ vow_library(service
     coordinator_loop.cc node_coordinator.cc
     access/access_service.cc
     admin/admin_service.cc
-    context/command_callback.cc context/node_context.cc context/replica.cc
+    context/command_callback.cc context/node_context.cc context/replica.cc context/session_owners.cc
     leader/leader.cc
     lock/lock_background.cc lock/lock_service.cc
     membership/membership_checks.cc membership/membership_service.cc membership/plan.cc
+    quota/account.cc quota/ledger.cc quota/limits.cc
     recovery/expiry_bounds.cc recovery/recovery_service.cc recovery/rules.cc recovery/scan_reports.cc
     saga/saga_replay.cc saga/saga_runs.cc saga/saga_waiters.cc types/http_step_client.cc saga/http_response.cc saga/http_step_executor.cc saga/saga_service.cc saga/saga_view.cc saga/session_step_executor.cc
     saga/http_step_queue.cc saga/saga_signals.cc saga/saga_starter.cc
@@ -29,6 +30,6 @@ vow_library(service
     router/txn_router.cc
     session/session_service.cc
     status/contention.cc status/diagnostics.cc status/metrics.cc status/monitor.cc status/recovery_findings.cc status/registered_findings.cc status/registered_status.cc status/saga_findings.cc status/status_service.cc status/time_series.cc
-    txn/commit_quotas.cc txn/deadlock_detector.cc txn/outcome_waiters.cc txn/txn_background.cc txn/txn_service.cc txn/txn_view.cc
+    txn/commit_admission.cc txn/deadlock_detector.cc txn/outcome_waiters.cc txn/txn_background.cc txn/txn_service.cc txn/txn_view.cc
   PRECOMPILED services
   DEPENDS delivery service_types machine node)

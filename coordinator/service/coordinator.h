@@ -34,6 +34,8 @@ class Coordinator {
   [[nodiscard]] virtual bool is_leader() const = 0;
   // Returns the error for a request that needs the leader. It names the leader if one is known.
   [[nodiscard]] virtual Error not_leader_error() const = 0;
+  // Returns the limit, its value and the remedy for the verdict `overloaded` that a request has just received.
+  [[nodiscard]] virtual std::string describe_overload() const = 0;
   // Returns the leader's addresses, which are empty if no leader is known.
   [[nodiscard]] virtual MemberAddresses leader() const = 0;
   [[nodiscard]] virtual std::map<NodeId, MemberAddresses> members() const = 0;

@@ -9,7 +9,7 @@ namespace vow::services {
 
 NodeCoordinator::NodeCoordinator(const CoordinatorOptions& options, Replica& replica, Random random)
     : options_(options), random_(random), local_(replica, options.max_history, options.max_recent_bytes) {
-  local_.state_quota_bytes = options.leader.transactions.open.max_state_bytes;
+  local_.state_quota_bytes = options.leader.max_state_bytes;
   local_.consoles = options.consoles;
   local_.call_budget = std::make_shared<CallBudget>(options.max_pending_bytes);
   replica.on_applied([this](const Replica::Change& change) {
@@ -47,9 +47,12 @@ void NodeCoordinator::tick() {
   if (const auto warning = status_.check_overload()) warn_(*warning);
   if (!leader_) return transfer_if_stuck();
   leader_->tick();
-  for (const std::string& warning : limit_monitor_.check(leader_->limits(), local_.now.monotonic_ms))
+
+  Ledger& ledger = leader_->ledger();
+  for (const std::string& warning : limit_monitor_.check(ledger.monitored_usage(), local_.now.monotonic_ms))
     warn_(warning);
-  for (const std::string& warning : leader_->transactions().saga_quota().take_warnings()) warn_(warning);
+  for (const std::string& warning : ledger.saga_quota().take_warnings()) warn_(warning);
+
   transfer_if_clock_skewed();
 }
 

@@ -66,6 +66,8 @@ class NodeCoordinator final : public Coordinator {
   // Handles a peer's announcement of its addresses.
   void on_peer_addresses(NodeId node, const MemberAddresses& addresses);
   void set_peer_health(PeerHealth health) { local_.peers = std::move(health); }
+  // Sets the size of the heap as the allocator measures it (LeaderOptions::max_heap_bytes). Thread-safe.
+  void set_heap_bytes(std::size_t bytes) { local_.heap_bytes.store(bytes, std::memory_order_relaxed); }
   // Handles an empty node's request to join. Success means that its admission has been proposed.
   [[nodiscard]] Result<void, JoinError> on_join_request(const JoinRequest& request);
   // Prepares for shutdown: rejects new work and transfers leadership. Returns true while a transfer is
@@ -87,6 +89,9 @@ class NodeCoordinator final : public Coordinator {
   const AccessApi& access() override { return require_leader().access(); }
   bool is_leader() const override { return leader_ != nullptr; }
   Error not_leader_error() const override { return local_.not_leader_error(); }
+  std::string describe_overload() const override {
+    return leader_ ? leader_->ledger().last_rejection().message : std::string();
+  }
   MemberAddresses leader() const override { return local_.leader(); }
   std::map<NodeId, MemberAddresses> members() const override { return machine().members(); }
   const node::Node& node() const override { return *local_.node; }

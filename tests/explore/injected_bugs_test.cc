@@ -69,9 +69,8 @@ TEST(InjectedBugs, CatalogMatchesSources) {
   std::set<std::string> in_code = bugs_in("coordinator/state/txn");
   in_code.merge(bugs_in("coordinator/state/registered"));
   in_code.merge(bugs_in("tests/explore"));
-  // The native model has no restores and no memory budget, so only the simulator detects these.
-  for (const char* name :
-       {"admits_beyond_state_quota", "epoch_ignored", "restore_presumes_abort", "unnamed_branch_rolls_back"})
+  // The native model has no restores, so only the simulator detects these.
+  for (const char* name : {"epoch_ignored", "restore_presumes_abort", "unnamed_branch_rolls_back"})
     EXPECT_EQ(in_code.erase(name), 1u) << name;
   std::set<std::string> in_table;
   for (const InjectedBug& bug : injected_bugs()) in_table.insert(bug.name);

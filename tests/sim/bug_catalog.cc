@@ -31,6 +31,8 @@ constexpr std::array all = {
                 "entries are applied to the old state while a snapshot is loaded"},
     InjectedBug{"change_before_own_entry", registers,
                 "a new leader changes the membership before committing an entry"},
+    InjectedBug{"charge_never_released", transactions,
+                "the sagas of a commit stay charged as pending after its decision"},
     InjectedBug{"checksum_ignored", registers, "log entries are read without verifying their checksum"},
     InjectedBug{"commit_by_counting", registers,
                 "a leader commits entries of earlier terms by counting replicas"},

@@ -68,6 +68,7 @@ class ScriptedCoordinator : public services::Coordinator,
   const services::AccessApi& access() override { return *this; }
   services::RestoreApi& restore() override { return *this; }
   services::StatusApi& status() override { return *this; }
+  std::string describe_overload() const override { return "the script rejects the request"; }
   Problem not_leader_error() const override {
     return {Problem::Code::not_leader, "not the leader", leader().client};
   }

@@ -146,6 +146,7 @@ wire::TransactionResponse Call::verdict(std::size_t index, const txn::Response& 
     response.unfinished = static_cast<std::int32_t>(result.unfinished);
   } else if (failure->code == wire::ErrorCode::overloaded) {
     response.verdict = wire::Verdict::overloaded;
+    response.reason = static_cast<wire::Reason::type>(result.reason);
     response.__set_message(failure->message);
   } else if (failure->code == wire::ErrorCode::not_leader) {
     response.verdict = wire::Verdict::not_leader;

@@ -192,7 +192,7 @@ constexpr Explanation all_explanations[] = {
      "The resource's instances finish branches more slowly than transactions are decided.",
      "Retry later. Start more instances, or find out why the database is slow. See `vow participants`."},
     {"VOW-2135", "state_quota_full", "The limit budget.state is reached, which is a third of memory.budget.",
-     "Decisions, transactions, sagas and locks use 90 % of the state quota, or this principal or session uses as much as remains free, in which case only it is rejected. A decision is retained until its deadline plus transactions.grace_period, so usually the timeouts are far longer than the transactions.",
+     "Decisions, transactions, sagas and locks use 90 % of the state quota, or this principal or session uses as much as remains free, in which case only it is rejected. A decision is retained until its deadline plus transactions.grace_period, so usually the timeouts are far longer than the transactions. If the message names memory.budget, the leader's measured heap has reached 75 % of the budget.",
      "Retry later; admission resumes automatically. Lower run_options::timeout or transactions.default_timeout, or raise memory.budget on all nodes. A decision with two branches uses about 100 bytes."},
     {"VOW-2136", "too_many_sagas", "The limit budget.sagas is reached, in total or for one service or client.",
      "Sagas are accumulating because a service is down or slow, or they have large inputs.",

@@ -10,7 +10,7 @@ constexpr std::string_view no_principal;
 
 Owner AccessService::session_owner(txn::SessionNumber session) const {
   const auto index = static_cast<std::uint32_t>(leader_.local_session(session).value());
-  if (const Account* account = leader_.owners.find(index)) return account->principal;
+  if (const Account* account = leader_.ledger.owner_of(index)) return account->name;
   if (index == 0 || transactions_.open().is_retired(index)) return std::nullopt;
   return no_principal;  // anonymous, or not opened yet
 }
@@ -23,7 +23,7 @@ Owner AccessService::transaction_owner(const txn::Xid& xid) const {
     return entry->principal.empty() ? access::network_principal : std::string_view(entry->principal);
   }
   if (xid.deciding_term() != leader_.term || !leader_.machine.decisions().is_local(xid)) return std::nullopt;
-  if (const Account* account = leader_.owners.find(xid.session)) return account->principal;
+  if (const Account* account = leader_.ledger.owner_of(xid.session)) return account->name;
   // The table rejects the xids of sessions that were not opened yet.
   if (xid.session > leader_.sessions_opened()) return std::nullopt;
   if (!transactions_.open().is_retired(xid.session)) return no_principal;

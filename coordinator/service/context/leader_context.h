@@ -1,8 +1,7 @@
-// State that the services of a leader share: the term and its clock, the replicated state, Delivery, and
-// access to the log.
+// State that the services of a leader share: the term and its clock, the replicated state, Delivery, the
+// ledger, and access to the log.
 #pragma once
 
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -12,25 +11,26 @@
 #include <fmt/format.h>
 
 #include "common/base/bug_injection.h"
-#include "common/base/fair_share.h"
 #include "coordinator/service/context/node_context.h"
 #include "coordinator/service/context/session_owners.h"
 #include "coordinator/service/delivery/delivery.h"
+#include "coordinator/service/quota/ledger.h"
 #include "coordinator/service/types/http_step_client.h"
-#include "coordinator/service/types/limits.h"
 #include "coordinator/state/txn/term_clock.h"
 
 namespace vow::services {
 
 class LeaderContext {
  public:
-  LeaderContext(Term leader_term, NodeContext& node_context, const DeliveryOptions& options, Random random)
+  LeaderContext(Term leader_term, NodeContext& node_context, const DeliveryOptions& options,
+                const Amounts& limits, Random random)
       : term(leader_term),
         local(node_context),
         node(*node_context.node),
         machine(node_context.machine()),
         history(*node_context.history),
         delivery(options, random),
+        ledger(limits, *node_context.call_budget),
         now_(node_context.now),
         clock_(node_context.now, machine.decisions().time_ms()) {}
 
@@ -40,12 +40,9 @@ class LeaderContext {
   const machine::Machine& machine;
   HistorySink& history;
   Delivery delivery;
-  SessionOwners owners;
+  Ledger ledger;
+  SessionOwners owners{ledger};
   const HttpStepClient* http_steps = nullptr;  // for check_destinations()
-  // The usage of the state quota by proposals that are not applied yet, and by the requests of HTTP steps.
-  std::size_t in_flight_bytes = 0;
-  // The usage by registered transactions outside their table: pending requests, and the progress of phase two.
-  std::size_t registered_bytes = 0;
 
   // Returns a token that expires with the leader, for callbacks that may outlive it.
   [[nodiscard]] std::weak_ptr<void> lifetime() const { return lifetime_; }
@@ -78,11 +75,10 @@ class LeaderContext {
   // Replicates the command, after which Leader::on_applied() is called. A command is never withdrawn: if the log has no
   // capacity for it, it is proposed again at the next tick. An unknown outcome means that leadership is lost.
   void propose(const Payload& command) {
-    in_flight_bytes += command.size();
-    submit(command);
+    submit(std::make_shared<Proposal>(command, ledger.charge(Limit::state, nullptr, command.size())));
   }
   void retry_rejected() {
-    for (const Payload& command : std::exchange(rejected_, {})) submit(command);
+    for (const std::shared_ptr<Proposal>& proposal : std::exchange(rejected_, {})) submit(proposal);
   }
   // Returns true if a command was proposed since the last call.
   [[nodiscard]] bool take_proposed_flag() { return std::exchange(has_proposed_, false); }
@@ -97,49 +93,30 @@ class LeaderContext {
                                               : txn::SessionNumber();
   }
 
-  // Counts of requests rejected by a limit, keyed by the name of its setting.
-  using RejectionCounts = std::map<std::string, std::uint64_t, std::less<>>;
-  void count_rejection(std::string_view setting) { ++rejections_[std::string(setting)]; }
-  [[nodiscard]] const RejectionCounts& rejections() const { return rejections_; }
-  // Counts a rejection and raises a finding that names the principal.
-  void count_rejection(std::string_view setting, const Account& account) {
-    local.call_budget->count_overload(setting, account.principal + " has reached its quota");
-  }
-  // Returns an error, and counts it, if the principal, which uses `own`, has its share of the limit.
-  [[nodiscard]] std::optional<Error> check_quota(const Account& account, std::size_t own,
-                                                 const Limit& limit) {
-    if (is_within_share(own, limit.used, limit.max)) return std::nullopt;
-    count_rejection(limit.setting, account);
-    return Error{
-        Code::overloaded,
-        fmt::format("{} has reached its quota: it may use at most as much as remains free, and {} of {} "
-                    "are in use ({})",
-                    account.principal, limit.used, limit.max, limit.setting),
-        {}};
-  }
-
  private:
-  void submit(const Payload& command) {
+  struct Proposal {
+    Proposal(Payload encoded, Charge memory) : command(std::move(encoded)), charge(std::move(memory)) {}
+    Payload command;
+    Charge charge;
+  };
+
+  void submit(const std::shared_ptr<Proposal>& proposal) {
     has_proposed_ = true;
-    node.submit(command, [this, alive = lifetime(), command](const node::CommandResult& result) {
+    node.submit(proposal->command, [this, alive = lifetime(), proposal](const node::CommandResult& result) {
       if (alive.expired()) return;
-      if (result.outcome == node::Outcome::rejected) return rejected_.push_back(command);
-      in_flight_bytes -= command.size();
+      if (result.outcome == node::Outcome::rejected) return rejected_.push_back(proposal);
+
+      // The node keeps this callback until it has applied the rest of the entry.
+      proposal->charge = Charge();
     });
   }
 
   const std::shared_ptr<void> lifetime_ = std::make_shared<char>();
   txn::ClockTime now_;
   txn::TermClock clock_;
-  std::vector<Payload> rejected_;
+  std::vector<std::shared_ptr<Proposal>> rejected_;
   bool has_proposed_ = false;
   std::uint32_t last_session_ = 0;
-  RejectionCounts rejections_{
-      {"budget.backlog", 0},     {"budget.sagas", 0},      {"sessions.max_sessions", 0},
-      {"budget.state", 0},       {"budget.open", 0},       {"transactions.max_resources", 0},
-      {"budget.undelivered", 0}, {"locks.max_leases", 0},  {"locks.max_requests", 0},
-      {"budget.keys", 0},        {"budget.registered", 0},
-  };
 };
 
 }  // namespace vow::services

@@ -1,6 +1,7 @@
 // State that the services of a node share, and that outlives its terms as leader.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -50,6 +51,7 @@ struct NodeContext {
   HistorySink* history = &HistorySink::none();
   std::shared_ptr<CallBudget> call_budget;
   std::size_t state_quota_bytes = 0;
+  std::atomic<std::size_t> heap_bytes{0};  // measured by another thread; 0 if there is none
   txn::ClockTime now;
   ExpiryClock expiry_clock;
   PeerHealth peers;

@@ -1,16 +1,40 @@
 #include "coordinator/service/leader/leader.h"
 
 namespace vow::services {
+namespace {
+
+Amounts configured_limits(const LeaderOptions& options) {
+  const TxnServiceOptions& transactions = options.transactions;
+
+  Amounts max;
+  max[Limit::memory] = options.max_heap_bytes;
+  max[Limit::state] = options.max_state_bytes;
+  max[Limit::sagas] = transactions.max_saga_bytes;
+  max[Limit::keys] = transactions.max_key_bytes;
+  max[Limit::committed_bits] = transactions.committed_bits_bytes;
+  max[Limit::open] = transactions.open.max_open;
+  max[Limit::undelivered] = transactions.open.max_undelivered;
+  max[Limit::tombstones] = transactions.open.max_tombstones;
+  max[Limit::backlog] = options.delivery.max_backlog;
+  max[Limit::locked_rows] = options.registered.max_locked_rows;
+  max[Limit::decided_names] = transactions.open.max_resources;
+  max[Limit::served_names] = transactions.open.max_resources;
+  max[Limit::sessions] = options.max_sessions;
+  max[Limit::leases] = options.locks.max_leases;
+  max[Limit::lock_requests] = options.locks.max_requests;
+  return max;
+}
+
+}  // namespace
 
 Leader::Leader(const LeaderOptions& options, Term term, NodeContext& local, Random random)
-    : options_(options),
-      context_(term, local, options.delivery, random),
+    : context_(term, local, options.delivery, configured_limits(options), random),
       transactions_(options.transactions, context_),
       registered_(options.registered, context_, transactions_),
       sagas_(context_, transactions_, {options.http_step_client, options.max_concurrent_requests},
              random.fork()),
-      locks_(options.locks, context_, transactions_),
-      sessions_(options.max_sessions, context_, transactions_, sagas_, router_),
+      locks_(context_, transactions_),
+      sessions_(context_, transactions_, sagas_, router_),
       membership_(options.replace_after_ms, context_),
       admin_(context_, sagas_, membership_),
       access_(options.max_closed_sessions, options.admins, context_, transactions_, router_) {
@@ -63,6 +87,7 @@ bool Leader::pump() {
 
 void Leader::tick() {
   context_.retry_rejected();
+  context_.ledger.tick();
   transactions_.tick();
   registered_.tick();
   sagas_.tick();
@@ -83,16 +108,6 @@ void Leader::shutdown() {
   sagas_.shutdown();
   saga_starts_.shutdown();
   locks_.shutdown();
-}
-
-std::vector<Limit> Leader::limits() const {
-  std::vector<Limit> result = transactions_.limits();
-  result.push_back(registered_.limit());
-  result.push_back({"sessions.max_sessions", delivery().sessions_weight(), options_.max_sessions});
-  result.push_back({"locks.max_leases", context_.machine.locks().leases().size(), options_.locks.max_leases});
-  result.push_back(
-      {"locks.max_requests", context_.machine.locks().entries().size(), options_.locks.max_requests});
-  return result;
 }
 
 void Leader::check_invariants() const {

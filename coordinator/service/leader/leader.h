@@ -21,6 +21,10 @@
 namespace vow::services {
 
 struct LeaderOptions {
+  // The measured heap from which the leader rejects new work, whatever the estimates say.
+  std::size_t max_heap_bytes = std::size_t{12} << 30;
+  // The state quota, which covers the replicated state and the leader's tables.
+  std::size_t max_state_bytes = std::size_t{4} << 30;
   TxnServiceOptions transactions;
   DeliveryOptions delivery;
   LockOptions locks;
@@ -81,13 +85,12 @@ class Leader {
 
   [[nodiscard]] Term term() const { return context_.term; }
   [[nodiscard]] const LeaderContext& context() const { return context_; }
+  [[nodiscard]] Ledger& ledger() { return context_.ledger; }
+  [[nodiscard]] const Ledger& ledger() const { return context_.ledger; }
   [[nodiscard]] const Delivery& delivery() const { return context_.delivery; }
-  // Returns the usage of the limits that apply across all clients.
-  [[nodiscard]] std::vector<Limit> limits() const;
   void check_invariants() const;
 
  private:
-  const LeaderOptions options_;
   LeaderContext context_;
   TxnService transactions_;
   RegisteredService registered_;

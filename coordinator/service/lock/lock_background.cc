@@ -18,25 +18,39 @@ wire::LockRequestInfo to_info(const locks::Entry& entry, const locks::LockTable&
   return info;
 }
 
-LockService::LockService(const LockOptions& options, LeaderContext& leader, TxnService& transactions)
-    : options_(options),
-      leader_(leader),
-      transactions_(transactions),
-      leases_(table(), leader.monotonic_ms()) {
+LockService::LockService(LeaderContext& leader, TxnService& transactions)
+    : leader_(leader), transactions_(transactions), leases_(table(), leader.monotonic_ms()) {
   transactions_.on_finished([this](const txn::Xid& xid) { on_transaction_finished(xid); });
-  for (std::size_t slot = 0; slot < table().leases().slots(); ++slot)
-    if (const locks::Lease* lease = table().leases().at(slot)) update_account(lease->lease_id);
+
+  for (std::size_t slot = 0; slot < table().leases().slots(); ++slot) {
+    if (const locks::Lease* lease = table().leases().at(slot)) update_charges(lease->lease_id);
+  }
+
+  // The locks of a transaction outlive their lease.
+  for (std::size_t slot = 0; slot < table().entries().slots(); ++slot) {
+    const locks::Entry* const entry = table().entries().at(slot);
+    if (entry != nullptr && entry->xid && !charges_.contains(entry->request.lease_id))
+      update_charges(entry->request.lease_id);
+  }
 }
 
-void LockService::update_account(locks::LeaseId id) {
+void LockService::update_charges(locks::LeaseId id) {
   const locks::Lease* const lease = table().find(id);
-  Account* const account = lease != nullptr ? leader_.owners.account(lease->principal) : account_of(id);
-  if (account == nullptr) return;
-  const LeaseCharge now{account, lease != nullptr ? 1u : 0u, table().request_count(id)};
-  const LeaseCharge before = std::exchange(lease_accounts_[id], now);
-  account->leases += now.leases - before.leases;
-  account->lock_requests += now.requests - before.requests;
-  if (now.leases + now.requests == 0) lease_accounts_.erase(id);
+  const std::size_t requests = table().request_count(id);
+  if (lease == nullptr && requests == 0) {
+    charges_.erase(id);
+    return;
+  }
+
+  Ledger& ledger = leader_.ledger;
+  LeaseCharges& charges = charges_[id];
+  if (charges.account == nullptr) {
+    charges.owner = lease != nullptr ? ledger.account(lease->principal) : nullptr;
+    charges.account = ledger.subaccount(charges.owner);
+  }
+
+  charges.lease = ledger.charge(Limit::leases, charges.account.get(), lease != nullptr ? 1 : 0);
+  charges.requests = ledger.charge(Limit::lock_requests, charges.account.get(), requests);
 }
 
 wire::AcquireLockResponse LockService::make_response(const locks::Request& request) const {
@@ -77,18 +91,18 @@ void LockService::on_applied(const locks::Record& replicate, const locks::Effect
   }
   if (effect.kind != locks::Effect::Kind::applied) return;
   if (!effect.opened.is_zero()) leases_.add(*table().find(effect.opened), leader_.monotonic_ms());
-  if (!effect.opened.is_zero()) update_account(effect.opened);
+  if (!effect.opened.is_zero()) update_charges(effect.opened);
   if (const auto* const acquire = std::get_if<locks::AcquireLock>(&replicate))
-    update_account(acquire->request.lease_id);
+    update_charges(acquire->request.lease_id);
   if (const auto* const end = std::get_if<locks::EndLease>(&replicate)) {
     leases_.remove(end->lease_id);
-    update_account(end->lease_id);
+    update_charges(end->lease_id);
   }
   for (const locks::Request& id : effect.changed) {
     if (const locks::Entry* const entry = table().find(id); entry == nullptr) {
       revoked_at_ms_.erase(id);
       releasing_.erase(id);
-      update_account(id.lease_id);
+      update_charges(id.lease_id);
     } else if (entry->revocation_reason.empty()) {
       ++counters_.granted;
     }

@@ -43,64 +43,39 @@ wire::Lease lease_response(const locks::Lease& lease, const locks::LockTable& ta
 
 }  // namespace
 
-Account* LockService::account_of(locks::LeaseId lease) const {
-  const auto it = lease_accounts_.find(lease);
-  return it == lease_accounts_.end() ? nullptr : it->second.account;
-}
-
 template <class Response, class OnApplied>
-void LockService::replicate(locks::Record replicate, Callback<Response> done, OnApplied on_applied) {
-  const auto* const open = std::get_if<locks::OpenLease>(&replicate);
-  const auto* const acquire = std::get_if<locks::AcquireLock>(&replicate);
-  const locks::LeaseId target_lease = acquire == nullptr ? locks::LeaseId() : acquire->request.lease_id;
-  Account* const account =
-      open != nullptr ? leader_.owners.account(open->principal) : account_of(target_lease);
-  const auto adjust_counts = [this, is_open_lease = open != nullptr, target_lease, account](int delta) {
-    if (is_open_lease) proposed_.leases += delta;
-    if (is_open_lease) leader_.in_flight_bytes += delta * locks::LockTable::lease_bytes;
-    if (account != nullptr) (is_open_lease ? account->leases : account->lock_requests) += delta;
-    if (target_lease.is_zero()) return;
-    proposed_.requests += delta;
-    leader_.in_flight_bytes += delta * locks::LockTable::request_bytes;
-    if ((proposed_.requests_by_lease[target_lease] += delta) == 0)
-      proposed_.requests_by_lease.erase(target_lease);
-  };
-  adjust_counts(+1);
-  leader_.node.submit(
-      Payload(machine::encode(machine::Command(std::move(replicate)))),
-      [this, alive = leader_.lifetime(), adjust_counts, done = std::move(done),
-       on_applied = std::move(on_applied)](const node::CommandResult& result) mutable {
-        const bool is_leader = !alive.expired();
-        if (is_leader) adjust_counts(-1);
-        if (result.outcome == node::Outcome::applied && is_leader)
+void LockService::replicate(locks::Record record, Callback<Response> done, OnApplied on_applied,
+                            Charge reservation) {
+  auto on_result =
+      [this, alive = leader_.lifetime(), done = std::move(done), on_applied = std::move(on_applied),
+       charge = std::make_shared<Charge>(std::move(reservation))](const node::CommandResult& result) mutable {
+        // If the record had an effect, update_charges() has charged it by now.
+        charge.reset();
+
+        if (result.outcome == node::Outcome::applied && !alive.expired())
           return on_applied(leader_.machine.lock_effect(), done);
         if (result.reject_reason == raft::RejectReason::overloaded)
           return done(reject(Code::overloaded, "too many proposals are pending; retry later"));
         done(reject(result.reject_reason ? Code::not_ready : Code::unknown,
                     "leadership is changing; retry the same request"));
-      });
+      };
+  leader_.node.submit(Payload(machine::encode(machine::Command(std::move(record)))), std::move(on_result));
 }
 
 void LockService::open_lease(const wire::OpenLeaseRequest& request, Callback<wire::Lease> done) {
   if (auto error = leader_.check_home("named locks")) return done(Failure{*std::move(error)});
+
+  Ledger& ledger = leader_.ledger;
+  Account* const account = ledger.account(done.owner());
+  if (auto error = ledger.admit(Limit::leases, account)) return done(Failure{*std::move(error)});
+  if (auto error = ledger.admit_new_work(account)) return done(Failure{*std::move(error)});
+
   const locks::OpenLease open{leader_.clock_ms(), static_cast<std::uint32_t>(request.ttl_ms), request.process,
                               done.owner()};
-  const std::size_t used = table().leases().size() + proposed_.leases;
-  if (used >= options_.max_leases) {
-    leader_.count_rejection("locks.max_leases");
-    return done(
-        reject(Code::overloaded, fmt::format("too many leases: {} are open (locks.max_leases)", used)));
-  }
-  if (const Account* account = leader_.owners.account(open.principal)) {
-    if (auto error =
-            leader_.check_quota(*account, account->leases, {"locks.max_leases", used, options_.max_leases}))
-      return done(Failure{*std::move(error)});
-  }
-  if (auto error = transactions_.check_state_quota(leader_.owners.account(open.principal)))
-    return done(Failure{*std::move(error)});
-  replicate(open, std::move(done), [this](const locks::Effect& effect, auto& respond) {
+  const auto on_opened = [this](const locks::Effect& effect, auto& respond) {
     respond(lease_response(*table().find(effect.opened), table()));
-  });
+  };
+  replicate(open, std::move(done), on_opened, ledger.charge(Limit::leases, account, 1));
 }
 
 void LockService::renew_lease(const wire::LeaseRequest& request, Callback<wire::Lease> done) {
@@ -142,28 +117,32 @@ void LockService::acquire_lock(const wire::AcquireLockRequest& request,
   if (acquire.xid && !transactions_.is_open(*acquire.xid))
     return done(lock_response(wire::LockState::transaction_not_open));
 
-  // Fair share: a lease may have at most as many requests as remain free for other leases.
-  const locks::LeaseId lease = acquire.request.lease_id;
-  const std::size_t lease_used =
-      table().request_count(lease) +
-      (proposed_.requests_by_lease.contains(lease) ? proposed_.requests_by_lease[lease] : 0);
-  const std::size_t used = table().entries().size() + proposed_.requests;
-  if (!is_within_share(lease_used, used, options_.max_requests)) {
-    leader_.count_rejection("locks.max_requests");
-    return done(reject(Code::overloaded, fmt::format("too many lock requests: {} are held or waiting, "
-                                                     "{} of them under this lease (locks.max_requests)",
-                                                     used, lease_used)));
-  }
-  if (const Account* account = account_of(lease)) {
-    if (auto error = leader_.check_quota(*account, account->lock_requests,
-                                         {"locks.max_requests", used, options_.max_requests}))
-      return done(Failure{*std::move(error)});
-  }
-  if (auto error = transactions_.check_state_quota(account_of(lease)))
-    return done(Failure{*std::move(error)});
-  replicate(acquire, std::move(done), [this, acquire, wait_ms](const locks::Effect& effect, auto& respond) {
+  Result<Charge, Error> reservation = reserve_request(acquire.request.lease_id);
+  if (!reservation) return done(Failure{reservation.error()});
+
+  auto on_acquired = [this, acquire, wait_ms](const locks::Effect& effect, auto& respond) {
     respond_to_acquire(acquire, effect, wait_ms, std::move(respond));
-  });
+  };
+  replicate(acquire, std::move(done), std::move(on_acquired), *std::move(reservation));
+}
+
+Result<Charge, Error> LockService::reserve_request(locks::LeaseId lease) {
+  Ledger& ledger = leader_.ledger;
+
+  // The state machine rejects the request of an unknown lease. Until then, it is charged to the total.
+  const auto known = charges_.find(lease);
+  Account* const owner = known != charges_.end() ? known->second.owner : nullptr;
+  Account* const account = known != charges_.end() ? known->second.account.get() : nullptr;
+
+  std::optional<Error> error = ledger.admit(Limit::lock_requests, owner);
+  if (!error && account != nullptr) {
+    error = ledger.admit(ledger.usage(Limit::lock_requests), fmt::format("lease {}", lease.value()),
+                         account->charged[Limit::lock_requests]);
+  }
+  if (!error) error = ledger.admit_new_work(owner);
+  if (error) return Failure{*std::move(error)};
+
+  return ledger.charge(Limit::lock_requests, account, 1);
 }
 
 void LockService::respond_to_acquire(const locks::AcquireLock& acquire, const locks::Effect& effect,

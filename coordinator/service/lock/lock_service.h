@@ -23,7 +23,7 @@ struct LockOptions {
 class LockService final : public LockApi {
  public:
   // `leader` and `transactions` must outlive this object.
-  LockService(const LockOptions& options, LeaderContext& leader, TxnService& transactions);
+  LockService(LeaderContext& leader, TxnService& transactions);
 
   void open_lease(const wire::OpenLeaseRequest& request, Callback<wire::Lease> done) override;
   void renew_lease(const wire::LeaseRequest& request, Callback<wire::Lease> done) override;
@@ -33,7 +33,7 @@ class LockService final : public LockApi {
   void release_lock(const wire::ReleaseLockRequest& request, Callback<wire::Empty> done) override;
   void revoke_lock(const wire::RevokeLockRequest& request, Callback<wire::Empty> done) override;
 
-  void on_applied(const locks::Record& replicate, const locks::Effect& effect);
+  void on_applied(const locks::Record& record, const locks::Effect& effect);
   // Releases the locks of a transaction whose branches have all finished.
   void on_transaction_finished(const txn::Xid& xid);
   void tick();
@@ -56,8 +56,12 @@ class LockService final : public LockApi {
   [[nodiscard]] const locks::LockTable& table() const { return leader_.machine.locks(); }
   [[nodiscard]] wire::AcquireLockResponse make_response(const locks::Request& request) const;
   // Replicates the record, then calls `on_applied` with its effect and `done`. Reports a failure to `done` directly.
+  // `reservation` is held until then.
   template <class Response, class OnApplied>
-  void replicate(locks::Record replicate, Callback<Response> done, OnApplied on_applied);
+  void replicate(locks::Record record, Callback<Response> done, OnApplied on_applied,
+                 Charge reservation = {});
+  // Admits and charges another request of this lease.
+  [[nodiscard]] Result<Charge, Error> reserve_request(locks::LeaseId lease);
   void respond_to_acquire(const locks::AcquireLock& acquire, const locks::Effect& effect,
                           std::uint32_t wait_ms, Callback<wire::AcquireLockResponse> done);
   // Responds once the request stops waiting, or after `wait_ms`. Completes an earlier call for the same request.
@@ -65,12 +69,9 @@ class LockService final : public LockApi {
   void notify_waiter(locks::Request request);
   void check_entry(const locks::Entry& entry);
   void release(const locks::Request& request);
-  // Returns null if the lease has no principal.
-  [[nodiscard]] Account* account_of(locks::LeaseId lease) const;
-  // Updates the account of the lease's principal after the lease or its requests have changed.
-  void update_account(locks::LeaseId id);
+  // Updates the charges of a lease after it or its requests have changed.
+  void update_charges(locks::LeaseId id);
 
-  const LockOptions options_;
   LeaderContext& leader_;
   TxnService& transactions_;
   locks::LeaseTracker leases_;
@@ -78,19 +79,14 @@ class LockService final : public LockApi {
   std::map<locks::Request, std::uint64_t> revoked_at_ms_;  // when this leader first saw the revocation
   std::set<locks::Request> releasing_;                     // release proposed but not yet applied
   std::size_t next_slot_ = 0;                              // cursor of the incremental scan in tick()
-  // Leases and requests that are proposed but not yet applied. They count against the limits too.
-  struct {
-    std::size_t leases = 0;
-    std::size_t requests = 0;
-    std::map<locks::LeaseId, std::size_t> requests_by_lease;
-  } proposed_;
-  // The charges of each lease that has a principal. An entry stays while transactions hold locks of an ended lease.
-  struct LeaseCharge {
-    Account* account = nullptr;
-    std::size_t leases = 0;
-    std::size_t requests = 0;
+  // An entry stays while transactions hold locks of an ended lease.
+  struct LeaseCharges {
+    Account* owner = nullptr;
+    std::shared_ptr<Account> account;  // below the owner's, because the share rule also applies among leases
+    Charge lease;
+    Charge requests;
   };
-  std::map<locks::LeaseId, LeaseCharge> lease_accounts_;
+  std::map<locks::LeaseId, LeaseCharges> charges_;
   Counters counters_;
   RecentDeadlocks deadlocks_;
 };

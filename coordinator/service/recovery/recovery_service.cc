@@ -31,7 +31,8 @@ wire::ReconcileResponse RecoveryService::reconcile(const ReconcileRequest& reque
       resolution.__set_message(
           fmt::format("{}; see `vow explain {}`", describe_operator_cause(ruling), ruling.stuck->reason));
   }
-  if (!reports_.record(request, rulings, leader_.monotonic_ms())) leader_.count_rejection("recovery_reports");
+  if (!reports_.record(request, rulings, leader_.monotonic_ms()))
+    leader_.ledger.count_rejection(Limit::scan_reports);
   return response;
 }
 

@@ -32,7 +32,7 @@ class RecoveryService final : private RecoveryState {
   LeaderContext& leader_;
   TxnRouter& transactions_;
   ExpiryBounds expiry_bounds_;
-  ScanReports reports_;
+  ScanReports reports_{leader_.ledger};
   std::uint64_t next_sweep_ms_ = 0;
   std::uint64_t next_census_ms_ = 0;
 };

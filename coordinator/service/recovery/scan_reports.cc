@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "common/base/bug_injection.h"
-#include "common/base/fair_share.h"
 
 namespace vow::services {
 namespace {
@@ -34,14 +33,16 @@ void record_health(ScanReport& report, const wire::ReconcileRequest& scan, std::
 ScanReport* ScanReports::find_or_add(const ReconcileRequest& request, bool has_problem,
                                      std::uint64_t now_ms) {
   if (const auto it = reports_.find(request.scan.resource); it != reports_.end()) return &it->second;
-  const auto charged = count_by_principal_.find(request.principal);
-  const std::size_t own =
-      request.principal.empty() || charged == count_by_principal_.end() ? 0 : charged->second;
+
   // Healthy resources leave half of the capacity to those with problems.
-  if (!is_within_share(own, reports_.size(), has_problem ? max_reports : max_reports / 2)) return nullptr;
-  ++count_by_principal_[request.principal];
+  LimitUsage usage = ledger_.usage(Limit::scan_reports);
+  if (!has_problem) usage.max /= 2;
+  Account* const account = ledger_.account(request.principal);
+  if (!ledger_.fits(usage, account)) return nullptr;
+
   ScanReport& report = reports_[request.scan.resource];
   report.principal = request.principal;
+  report.charge = ledger_.charge(Limit::scan_reports, account, 1);
   report.scanned_at_ms = now_ms;
   return &report;
 }
@@ -69,8 +70,8 @@ bool ScanReports::record(const ReconcileRequest& request, const std::vector<Ruli
     return false;
   }
   if (report->principal.empty() && !request.principal.empty()) {
-    if (--count_by_principal_[""] == 0) count_by_principal_.erase("");
-    ++count_by_principal_[report->principal = request.principal];
+    report->principal = request.principal;
+    report->charge = ledger_.charge(Limit::scan_reports, ledger_.account(request.principal), 1);
   }
   report->process = scan.process;
   report->heard_at_ms = now_ms;
@@ -117,7 +118,6 @@ void ScanReports::sweep(std::uint64_t now_ms, const std::function<bool(const std
       ++it;
       continue;
     }
-    if (--count_by_principal_[report.principal] == 0) count_by_principal_.erase(report.principal);
     it = reports_.erase(it);
   }
 }

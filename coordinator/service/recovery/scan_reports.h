@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "coordinator/service/quota/ledger.h"
 #include "coordinator/service/recovery/rules.h"
 
 namespace vow::services {
@@ -34,9 +35,10 @@ struct ScanReport {
   using Groups = std::map<StuckCause, StuckBranches>;
 
   Groups stuck;
-  std::string error;                // of the last failed scan
-  std::string process;              // that sent the last request
-  std::string principal;            // that is charged for the report
+  std::string error;      // of the last failed scan
+  std::string process;    // that sent the last request
+  std::string principal;  // that is charged for the report
+  Charge charge;
   std::uint64_t heard_at_ms = 0;    // time of the last request
   std::uint64_t scanned_at_ms = 0;  // time of the last complete scan, or else of the first request
   std::uint64_t interval_ms = 0;
@@ -68,7 +70,6 @@ struct ScanReport {
 // All times are monotonic.
 class ScanReports {
  public:
-  static constexpr std::size_t max_reports = 4'096;
   // A scan is overdue after three intervals plus this time.
   static constexpr std::uint64_t stall_margin_ms = 60'000;
   // A report of failing writes expires after three intervals plus this time.
@@ -77,6 +78,8 @@ class ScanReports {
   // The time after the last request for which the report of an unserved resource is kept.
   static constexpr std::uint64_t retention_ms = 600'000;
   static constexpr std::uint64_t stuck_retention_ms = 24 * 3'600'000;
+
+  explicit ScanReports(Ledger& ledger) : ledger_(ledger) {}
 
   // Records a request, with one ruling for each of its branches. Returns false if it has stuck branches or an error,
   // but there is no capacity for its report.
@@ -99,8 +102,8 @@ class ScanReports {
   [[nodiscard]] ScanReport* find_or_add(const ReconcileRequest& request, bool has_problem,
                                         std::uint64_t now_ms);
 
+  Ledger& ledger_;
   std::map<std::string, ScanReport> reports_;
-  std::map<std::string, std::size_t> count_by_principal_;
   std::string dropped_resource_;
   std::uint64_t dropped_at_ms_ = 0;
 };

@@ -98,81 +98,73 @@ std::optional<Error> RegisteredService::check_limits(const registered::Transacti
   std::size_t branches = entry.branches.size() + 1;
   if (const auto pending = pending_branches_.find(entry.xid); pending != pending_branches_.end()) {
     const auto earlier = pending->second.find(record.branch_id);
-    if (earlier != pending->second.end() && bytes <= earlier->second.admitted_bytes &&
-        record.row_hashes.size() <= earlier->second.rows)
+    if (earlier != pending->second.end() && bytes <= earlier->second.bytes.amount() &&
+        record.row_hashes.size() <= earlier->second.rows.amount())
       return std::nullopt;
     branches += pending->second.size() - pending->second.count(record.branch_id);
   }
   if (branches > options_.max_branches)
     return limit_exceeded("the number of branches would be", branches, options_.max_branches,
                           "seata.max_branches");
-  const std::string account = registered::account_of(entry.principal, entry.application);
-  const std::size_t rows = record.row_hashes.size();
-  const auto usage = [this](const std::string& owner) {
-    const auto waiting = pending_rows_.find(owner);
-    return table().account_rows(owner) + (waiting == pending_rows_.end() ? 0 : waiting->second);
-  };
-  const std::size_t total = table().locked_rows() + pending_row_count_;
-  const std::string exhausted =
-      rows == 0 ? "" : find_exhausted_account(account, rows, total, options_.max_locked_rows, usage);
-  if (exhausted.empty()) return proposals_.check_quota(account, bytes);
-  leader_.count_rejection("budget.registered", Account{.principal = vow::quoted(exhausted)});
-  return Error{Code::overloaded,
-               fmt::format("{} has reached its quota of row locks, and {} of {} rows are locked; use smaller "
-                           "transactions, or retry later",
-                           vow::quoted(exhausted), total, options_.max_locked_rows),
-               {}};
+
+  const Account& account = account_of(entry);
+  if (const std::size_t rows = record.row_hashes.size(); rows > 0) {
+    if (auto error = leader_.ledger.admit(Limit::locked_rows, &account, rows)) return error;
+  }
+  return leader_.ledger.admit_registered(account, bytes);
+}
+
+Account& RegisteredService::account_of(const registered::Transaction& entry) {
+  return leader_.ledger.registered_account(registered::account_of(entry.principal, entry.application));
 }
 
 void RegisteredService::admit(registered::Register record, bool may_wait,
                               Callback<wire::BranchResponse> done) {
-  const txn::Xid xid = record.xid;
-  const std::uint64_t branch_id = record.branch_id;
-  const registered::Transaction* const entry = table().find(xid);
-  if (entry == nullptr) return done(not_open(xid));
-  if (entry->find(branch_id) != nullptr) {
-    // The retry is still proposed, because a deposed leader cannot know that the transaction is open.
+  const registered::Transaction* const entry = table().find(record.xid);
+  if (entry == nullptr) return done(not_open(record.xid));
+
+  // A retry is still proposed, because a deposed leader cannot know that the transaction is open. It adds
+  // nothing, so no limit applies.
+  if (entry->find(record.branch_id) != nullptr) {
     record.row_hashes.clear();
     record.data.clear();
     try_register({.arrival = ++arrivals_, .record = std::move(record), .done = std::move(done)});
     return;
   }
-  if (entry->state != registered::State::open) return done(not_open(xid));
+
+  if (entry->state != registered::State::open) return done(not_open(record.xid));
   if (record.protocol == registered::Protocol::at && leader_.machine.restore_info().is_recovering)
     return done(rows_unknown());
   if (auto error = check_limits(*entry, record)) return done(Failure{*std::move(error)});
 
-  std::string account = registered::account_of(entry->principal, entry->application);
-  const std::size_t bytes = registered::memory_bytes(record);
-  // Retries skip the quota, so all requests for a branch share one charge. At most one of them adds the branch.
-  PendingBranch& pending = pending_branches_[xid][branch_id];
-  proposals_.charge(account, bytes - std::min(bytes, pending.admitted_bytes));
-  const std::size_t added_rows = record.row_hashes.size() - std::min(record.row_hashes.size(), pending.rows);
-  if (added_rows > 0)
-    registered::for_each_account(account,
-                                 [&](const std::string& owner) { pending_rows_[owner] += added_rows; });
-  pending_row_count_ += added_rows;
-  pending = {pending.requests + 1, std::max(pending.admitted_bytes, bytes), pending.rows + added_rows};
-  const RequestContext* const context = done.context();
-  auto respond = [this, xid, branch_id, account = std::move(account),
-                  done = std::move(done)](BranchResult result) {
-    const auto branches = pending_branches_.find(xid);
-    if (--branches->second.at(branch_id).requests == 0) {
-      const PendingBranch ended = branches->second.extract(branch_id).mapped();
-      proposals_.release(account, ended.admitted_bytes);
-      pending_row_count_ -= ended.rows;
-      if (ended.rows > 0)
-        registered::for_each_account(account, [&](const std::string& owner) {
-          if ((pending_rows_[owner] -= ended.rows) == 0) pending_rows_.erase(owner);
-        });
-    }
-    if (branches->second.empty()) pending_branches_.erase(branches);
-    done(std::move(result));
-  };
+  Callback<wire::BranchResponse> respond = track_pending(*entry, record, std::move(done));
   try_register({.arrival = ++arrivals_,
                 .record = std::move(record),
                 .wait_until_ms = may_wait ? leader_.monotonic_ms() + options_.lock_wait_ms : 0,
-                .done = with_context(context, std::move(respond))});
+                .done = std::move(respond)});
+}
+
+Callback<wire::BranchResponse> RegisteredService::track_pending(const registered::Transaction& entry,
+                                                                const registered::Register& record,
+                                                                Callback<wire::BranchResponse> done) {
+  PendingBranch& pending = pending_branches_[record.xid][record.branch_id];
+  const std::size_t bytes = std::max(pending.bytes.amount(), registered::memory_bytes(record));
+  const std::size_t rows = std::max(pending.rows.amount(), record.row_hashes.size());
+
+  Account& account = account_of(entry);
+  ++pending.requests;
+  pending.bytes = leader_.ledger.charge(Limit::registered, &account, bytes);
+  pending.rows = leader_.ledger.charge(Limit::locked_rows, &account, rows);
+
+  const RequestContext* const context = done.context();
+  return with_context(context, [this, xid = record.xid, branch_id = record.branch_id,
+                                done = std::move(done)](BranchResult result) {
+    std::map<std::uint64_t, PendingBranch>& branches = pending_branches_.at(xid);
+    if (--branches.at(branch_id).requests == 0) branches.erase(branch_id);
+    if (branches.empty()) pending_branches_.erase(xid);
+
+    done(std::move(result));
+  });
 }
 
 bool RegisteredService::try_register(Registration request) {
@@ -359,18 +351,21 @@ void RegisteredService::update_branch(const wire::UpdateBranchRequest& request,
   if (request.data.size() > options_.max_data_bytes)
     return done(Failure{limit_exceeded("the size of the branch data is", request.data.size(),
                                        options_.max_data_bytes, "seata.max_branch_data")});
-  const std::string account = registered::account_of(entry->principal, entry->application);
+
+  // An update that does not grow the data is always admitted.
+  Account& account = account_of(*entry);
   const std::size_t bytes = request.data.size();
-  if (auto error = bytes > branch->data.size() ? proposals_.check_quota(account, bytes) : std::nullopt)
-    return done(Failure{*std::move(error)});
-  proposals_.charge(account, bytes);
-  proposals_.propose(std::move(record),
-                     [this, account, bytes, done = std::move(done)](
-                         const registered::Record& applied, std::optional<registered::Result> result) {
-                       proposals_.release(account, bytes);
-                       if (!result) return done(leadership_lost());
-                       done(on_updated(std::get<registered::UpdateBranch>(applied), *result));
-                     });
+  if (bytes > branch->data.size()) {
+    if (auto error = leader_.ledger.admit_registered(account, bytes)) return done(Failure{*std::move(error)});
+  }
+
+  auto on_applied = [this, done = std::move(done)](const registered::Record& applied,
+                                                   std::optional<registered::Result> result) {
+    if (!result) return done(leadership_lost());
+    done(on_updated(std::get<registered::UpdateBranch>(applied), *result));
+  };
+  proposals_.propose(std::move(record), std::move(on_applied),
+                     leader_.ledger.charge(Limit::registered, &account, bytes));
 }
 
 RegisteredService::BranchResult RegisteredService::on_updated(const registered::UpdateBranch& update,

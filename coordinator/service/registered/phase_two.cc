@@ -81,7 +81,7 @@ void PhaseTwo::start(const registered::Transaction& entry) {
   Progress& progress = it->second;
   const auto count = static_cast<std::uint32_t>(entry.branches.size());
   progress.branches.resize(count);
-  leader_.registered_bytes += progress_bytes(progress);
+  progress.charge = leader_.ledger.charge(Limit::registered, nullptr, progress_bytes(progress));
   for (const registered::Force& force : entry.conclusion.forced) {
     if (const auto target = find(entry.xid, RegisteredKey{force.branch_id}))
       progress.branches[target->index].state = BranchProgress::State::done;
@@ -270,7 +270,6 @@ void PhaseTwo::propose_finish() {
 void PhaseTwo::on_finished(const txn::Xid& xid) {
   const auto finished = running_.extract(xid);
   if (finished.empty()) return;
-  leader_.registered_bytes -= progress_bytes(finished.mapped());
   if (finished.mapped().remaining > 0) leader_.delivery.cancel(xid);  // another leader has finished it
   failing_.erase(xid);
 }

@@ -104,6 +104,7 @@ class PhaseTwo {
     std::vector<BranchProgress> branches{};  // parallel to those of the entry
     std::uint32_t remaining = 0;
     std::uint32_t remaining_at = 0;
+    Charge charge{};
   };
   // A transaction in phase two, with one of its branches.
   struct Target {

@@ -32,7 +32,7 @@ RegisteredService::RegisteredService(const RegisteredOptions& options, LeaderCon
     : options_(options),
       leader_(leader),
       transactions_(transactions),
-      proposals_(leader, transactions),
+      proposals_(leader),
       phase_two_(options, transactions.options().open.max_resources, leader,
                  [this](const txn::Xid& xid) { notify(xid, true); }) {}
 
@@ -70,23 +70,28 @@ void RegisteredService::begin_registered(const wire::BeginRegisteredRequest& req
   const RequestContext* const origin = done.context();
   if (record.principal.empty() && origin != nullptr && origin->caller)
     record.application += "@" + origin->caller->host();
-  const std::string account = registered::account_of(record.principal, record.application);
+
+  Ledger& ledger = leader_.ledger;
+  Account& account = ledger.registered_account(registered::account_of(record.principal, record.application));
   const std::size_t bytes = registered::memory_bytes(record);
-  if (auto error = proposals_.check_quota(account, bytes)) return done(Failure{*std::move(error)});
+  if (auto error = ledger.admit(Limit::memory, nullptr)) return done(Failure{*std::move(error)});
+  if (auto error = ledger.admit_registered(account, bytes)) return done(Failure{*std::move(error)});
+
+  auto on_opened = [done = std::move(done)](const registered::Record& applied,
+                                            std::optional<registered::Result> result) {
+    if (!result || *result == registered::Result::wrong_xid) return done(leadership_lost());
+    if (*result != registered::Result::applied) {
+      return done(
+          reject(Code::overloaded, "the transaction timed out before its begin was replicated; retry later"));
+    }
+
+    wire::BeginResponse response;
+    response.xid = to_string(std::get<registered::Open>(applied).xid);
+    done(std::move(response));
+  };
   record.xid = next_xid(timeout_s);
-  proposals_.charge(account, bytes);
-  proposals_.propose(
-      std::move(record), [this, account, bytes, done = std::move(done)](
-                             const registered::Record& applied, std::optional<registered::Result> result) {
-        proposals_.release(account, bytes);
-        if (!result || *result == registered::Result::wrong_xid) return done(leadership_lost());
-        if (*result != registered::Result::applied)
-          return done(reject(Code::overloaded,
-                             "the transaction timed out before its begin was replicated; retry later"));
-        wire::BeginResponse response;
-        response.xid = to_string(std::get<registered::Open>(applied).xid);
-        done(std::move(response));
-      });
+  proposals_.propose(std::move(record), std::move(on_opened),
+                     ledger.charge(Limit::registered, &account, bytes));
 }
 
 txn::Response RegisteredService::replicated_outcome(const txn::Xid& xid,

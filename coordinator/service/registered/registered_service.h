@@ -14,6 +14,7 @@
 #include "coordinator/service/registered/proposals.h"
 #include "coordinator/service/registered/row_pacer.h"
 #include "coordinator/service/registered/row_waits.h"
+#include "coordinator/service/txn/txn_service.h"
 
 namespace vow::services {
 
@@ -74,14 +75,14 @@ class RegisteredService final : public RegisteredApi {
   };
   [[nodiscard]] const Counters& counters() const { return counters_; }
   [[nodiscard]] std::size_t waiting_requests() const { return waits_.size(); }
-  [[nodiscard]] Limit limit() const { return proposals_.limit(); }
 
  private:
-  // The registrations of one branch id that are waiting or proposed.
+  // The registrations of one branch id that are waiting or proposed. At most one of them adds the branch, so
+  // they share the charges of the largest.
   struct PendingBranch {
     std::size_t requests = 0;
-    std::size_t admitted_bytes = 0;
-    std::size_t rows = 0;
+    Charge bytes;
+    Charge rows;
   };
   using BranchResult = Result<wire::BranchResponse, Error>;
 
@@ -115,6 +116,11 @@ class RegisteredService final : public RegisteredApi {
   void admit(registered::Register record, bool may_wait, Callback<wire::BranchResponse> done);
   [[nodiscard]] std::optional<Error> check_limits(const registered::Transaction& entry,
                                                   const registered::Register& record);
+  // Adds a request to the pending ones of its branch. The returned callback removes it again.
+  [[nodiscard]] Callback<wire::BranchResponse> track_pending(const registered::Transaction& entry,
+                                                             const registered::Register& record,
+                                                             Callback<wire::BranchResponse> done);
+  [[nodiscard]] Account& account_of(const registered::Transaction& entry);
   // Proposes the branch, makes it wait, or rejects it. Returns true if it was proposed.
   bool try_register(Registration request);
   void wait_or_reject(Registration request, const registered::Holder& holder);
@@ -144,8 +150,6 @@ class RegisteredService final : public RegisteredApi {
   std::set<std::pair<std::uint64_t, txn::Xid>> deadlines_;  // of the open transactions
   std::set<txn::Xid> concluding_;                           // with a Conclude in flight
   std::map<txn::Xid, std::map<std::uint64_t, PendingBranch>> pending_branches_;
-  std::map<std::string, std::size_t> pending_rows_;  // of those branches, by account
-  std::size_t pending_row_count_ = 0;
   std::optional<txn::Xid> resumed_to_ = txn::Xid();
   std::uint64_t xids_issued_ = 0;
   std::uint64_t arrivals_ = 0;

@@ -89,10 +89,10 @@ bool HttpStepExecutor::send(const HttpStepQueue::Request& admitted) {
   }
 
   const std::size_t bytes = request->call.size() + request->body.size();
-  leader_.in_flight_bytes += bytes;
-  auto done = [this, alive = leader_.lifetime(), admitted, bytes](const StepResponse& response) {
+  const auto charge = charges_.insert(charges_.end(), leader_.ledger.charge(Limit::state, nullptr, bytes));
+  auto done = [this, alive = leader_.lifetime(), admitted, charge](const StepResponse& response) {
     if (alive.expired()) return;
-    leader_.in_flight_bytes -= bytes;
+    charges_.erase(charge);
     on_response(admitted, response);
   };
   options_.client->call(*std::move(request), std::move(done));

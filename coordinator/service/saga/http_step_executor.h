@@ -1,6 +1,8 @@
 // Executes saga steps as HTTP requests. HttpStepQueue decides when each request is sent.
 #pragma once
 
+#include <list>
+
 #include "coordinator/service/context/leader_context.h"
 #include "coordinator/service/saga/http_step_queue.h"
 #include "coordinator/service/saga/step_executor.h"
@@ -28,6 +30,8 @@ class HttpStepExecutor final : public StepExecutor {
   LeaderContext& leader_;
   const HttpStepOptions options_;
   HttpStepQueue queue_;
+  // For the requests in flight. Their callbacks cannot hold a charge, because another thread may destroy them.
+  std::list<Charge> charges_;
 };
 
 }  // namespace vow::services

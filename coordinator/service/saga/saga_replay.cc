@@ -92,11 +92,9 @@ std::optional<Error> SagaRuns::check_new_step(const sagas::SagaId& id, const sag
 }
 
 std::optional<Error> SagaRuns::charge(const sagas::SagaId& id, std::size_t bytes) {
-  if (bytes == 0 || transactions_.admit_output(id, bytes)) return std::nullopt;
-  leader_.count_rejection("budget.sagas");
-  const std::string message = "running sagas have reached their size limit (budget.sagas)";
-  fail(id, Problem::Kind::no_memory, message);
-  return Error{Code::overloaded, message, {}};
+  std::optional<Error> error = leader_.ledger.admit_output(id, bytes);
+  if (error) fail(id, Problem::Kind::no_memory, error->message);
+  return error;
 }
 
 std::optional<wire::AddStepResponse> SagaRuns::resolve(const sagas::SagaId& id, StepCall& call,

@@ -43,8 +43,7 @@ class SagaRuns {
 
   // `propose` must ignore a record while one of the same type is pending for the saga.
   using Propose = std::function<void(const sagas::SagaId&, sagas::Record)>;
-  SagaRuns(LeaderContext& leader, TxnService& transactions, Propose propose)
-      : leader_(leader), transactions_(transactions), propose_(std::move(propose)) {}
+  SagaRuns(LeaderContext& leader, Propose propose) : leader_(leader), propose_(std::move(propose)) {}
 
   // See SagaApi. The saga must be unfinished.
   void add_step(const sagas::SagaId& id, const wire::AddStepRequest& request,
@@ -139,7 +138,6 @@ class SagaRuns {
   void fail(const sagas::SagaId& id, Problem::Kind kind, const std::string& message);
 
   LeaderContext& leader_;
-  TxnService& transactions_;
   const Propose propose_;
   std::uint64_t last_number_ = 0;
   std::uint64_t next_check_ms_ = 0;  // for hung runs

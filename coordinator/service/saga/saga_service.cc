@@ -139,8 +139,7 @@ void SagaService::on_result(const sagas::Attempt& attempt, sagas::AttemptResult 
                             (stored->definition().key || stored->definition().on_end);
   const bool ends_saga = stored != nullptr && stored->state() == sagas::State::running && !keeps_result &&
                          !stored->is_open() && std::ranges::count_if(stored->steps(), is_unfinished) == 1;
-  if (has_new_output && !ends_saga && !transactions_.admit_output(attempt.saga, result.text.size())) {
-    leader_.count_rejection("budget.sagas");
+  if (has_new_output && !ends_saga && leader_.ledger.admit_output(attempt.saga, result.text.size())) {
     // The step is idempotent, so a later attempt returns the output again.
     result = {sagas::AttemptResult::Kind::pending, "there is no memory for the output (budget.sagas)"};
   }

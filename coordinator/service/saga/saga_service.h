@@ -44,7 +44,10 @@ class SagaService final : public SagaApi {
   [[nodiscard]] SessionStepExecutor& session_executor() { return session_executor_; }
   // Handles the result of an attempt at a step, or the loss of a run.
   void on_report(const Report& report) {
-    report.action == txn::Action::run_saga ? runs_.on_lost(report) : session_executor_.on_report(report);
+    if (report.action == txn::Action::run_saga)
+      runs_.on_lost(report);
+    else
+      session_executor_.on_report(report);
   }
 
   void tick();
@@ -111,7 +114,7 @@ class SagaService final : public SagaApi {
       by_transaction_;  // transactional steps with unfinished branches
   std::map<sagas::SagaId, std::vector<Waiter>> waiters_;
   std::set<std::pair<sagas::SagaId, std::size_t>> proposed_;  // by propose_once(), with the index of the type
-  SagaRuns runs_{leader_, transactions_, std::bind_front(&SagaService::propose_once, this)};
+  SagaRuns runs_{leader_, std::bind_front(&SagaService::propose_once, this)};
 };
 
 }  // namespace vow::services

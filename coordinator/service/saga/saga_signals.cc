@@ -74,11 +74,8 @@ void SagaStarter::signal_saga(SignalRequest request, Callback<wire::SignalRespon
   if (expected != sagas::SignalResult::accepted) return done(signal_response(id, request.name, expected));
   if (const auto it = signals_.find({id, request.name}); it != signals_.end())
     return it->second.calls.push_back({false, std::move(done)});
-  if (!transactions_.admit_output(id, request.body.size())) {
-    leader_.count_rejection("budget.sagas");
-    return done(
-        reject(Code::overloaded, "there is no memory for the signal's body (budget.sagas); retry later"));
-  }
+  if (auto error = leader_.ledger.admit_output(id, request.body.size()))
+    return done(Failure{*std::move(error)});
 
   PendingSignal& pending = signals_[{id, request.name}];
   pending.body = request.body;

@@ -73,23 +73,14 @@ std::optional<Error> SagaStarter::check_new_saga(const sagas::Definition& defini
         "the cluster is in recovery mode and accepts no new idempotency key, because the keys that were "
         "used after the backup are lost; an admin ends the mode with `vow recover finish`",
         {}};
-  const sagas::KeyTable& keys = leader_.machine.keys();
-  const Limit limit{"budget.keys", keys.bytes(), transactions_.options().max_key_bytes};
-  if (const Account* const account = leader_.owners.account(definition.principal))
-    return leader_.check_quota(*account, keys.principal_bytes(definition.principal), limit);
-  if (limit.level() != Limit::Level::reached) return std::nullopt;
-  leader_.count_rejection(limit.setting);
-  return Error{Code::overloaded, describe_usage(limit), {}};
+  return leader_.ledger.admit(Limit::keys, leader_.ledger.account(definition.principal));
 }
 
 void SagaStarter::on_decided(const sagas::SagaId& id, const Start& start, const txn::Response& response) {
   using txn::Verdict;
   if (response.verdict == Verdict::committed) return await_outcome(id, start, false);
   if (response.verdict == Verdict::rolled_back && respond_if_duplicate(start)) return;
-  if (response.verdict == Verdict::overloaded)
-    return start.done(
-        reject(Code::overloaded, fmt::format("the saga did not start because of the limit {}; retry later",
-                                             txn::limit_setting(response.reason))));
+  if (response.verdict == Verdict::overloaded) return start.done(Failure{leader_.ledger.last_rejection()});
   if (response.verdict == Verdict::rolled_back || response.verdict == Verdict::invalid)
     return start.done(reject(Code::not_ready, fmt::format("the saga did not start ({}); retry the request",
                                                           name(response.reason))));
@@ -121,7 +112,7 @@ void SagaStarter::tick() {
   abandon_signals(false);
   if (is_expiring_) return;
   const std::uint64_t now_ms = leader_.local.expiry_clock.read(leader_.monotonic_ms(), leader_.clock_ms());
-  const auto expiry = leader_.machine.keys().next_expiry(now_ms, transactions_.options().max_key_bytes / 4);
+  const auto expiry = leader_.machine.keys().next_expiry(now_ms, leader_.ledger.usage(Limit::keys).max / 4);
   is_expiring_ = expiry.has_value();
   if (expiry) leader_.propose(machine::Command(*expiry));
 }

@@ -26,57 +26,53 @@ std::optional<Error> check_history(const wire::KnownEpoch& known, const txn::Dec
       {}};
 }
 
+bool has_credentials(const OpenSessionRequest& request) {
+  return request.caller && request.caller->principal != access::network_principal;
+}
+
 }  // namespace
 
 std::optional<Error> SessionService::check_limits(const OpenSessionRequest& request) {
-  const Delivery& delivery = leader_.delivery;
-  const std::size_t weight = session_weight(request.resources.size()), total = delivery.sessions_weight();
-  if (total + weight > max_sessions_) {
-    leader_.count_rejection("sessions.max_sessions");
-    return Error{
-        Code::overloaded,
-        fmt::format("too many sessions: {} are open (sessions.max_sessions)", delivery.session_count()),
-        {}};
-  }
-  const std::size_t max_resources = transactions_.options().open.max_resources;
-  const bool may_exceed_half = delivery.served_count() + request.resources.size() > max_resources / 2;
-  const std::size_t served = may_exceed_half ? delivery.served_count_with(request.resources) : 0;
-  const bool adds_names = served > delivery.served_count();
-  if (served > max_resources && adds_names) {
-    leader_.count_rejection("transactions.max_resources");
-    return Error{
-        Code::overloaded,
-        fmt::format("too many resources: {} are served, and this session would exceed the limit of {} "
-                    "(transactions.max_resources)",
-                    delivery.served_count(), max_resources),
-        {}};
-  }
-  if (!leader_.has_session_number_left())
-    return Error{
-        Code::overloaded, "the session numbers of this term are exhausted; a new leader resets them", {}};
-  // A participant without credentials has the quotas of its host. There may be many hosts, so the last quarter of each
-  // limit stays reserved for other clients. All hosts share one quota of session numbers.
-  const bool has_principal = request.caller && request.caller->principal != access::network_principal;
-  if (!has_principal && !request.participant_id) return std::nullopt;
-  const Account* const owner = request.caller ? leader_.owners.account(request.caller->principal) : nullptr;
-  const Delivery::HostUsage usage = delivery.host_usage(request.host);
-  const Account host{.principal = "host " + vow::quoted(request.host),
-                     .session_weight = usage.session_weight,
-                     .session_numbers = owner != nullptr ? owner->session_numbers : 0,
-                     .served_names = usage.served_names};
+  const std::size_t weight = session_weight(request.resources.size());
+  if (auto error = check_share(request, Limit::sessions, weight, weight)) return error;
 
-  const auto usable = [&](std::size_t max) { return has_principal ? max : max - max / 4; };
-  const Account& account = has_principal ? *owner : host;
-  if (auto error = leader_.check_quota(account, account.session_weight + weight - 1,
-                                       {"sessions.max_sessions", total + weight - 1, usable(max_sessions_)}))
-    return error;
-  if (auto error =
-          leader_.check_quota(account, account.session_numbers,
-                              {"session numbers", leader_.sessions_opened(), txn::Xid::max_native_session}))
-    return error;
-  if (!adds_names) return std::nullopt;
-  return leader_.check_quota(account, account.served_names + request.resources.size() - 1,
-                             {"transactions.max_resources", served - 1, usable(max_resources)});
+  // Finding the new names costs a lookup for each, and no share can be exceeded below half of the limit.
+  const LimitUsage names = leader_.ledger.usage(Limit::served_names);
+  if (names.used + request.resources.size() > names.max / 2) {
+    const std::size_t added = leader_.delivery.served_count_with(request.resources) - names.used;
+    if (added > 0) {
+      if (auto error = check_share(request, Limit::served_names, request.resources.size(), added))
+        return error;
+    }
+  }
+
+  // Anonymous sessions take numbers without a charge. All hosts without credentials share one account.
+  LimitUsage numbers = leader_.ledger.usage(Limit::session_numbers);
+  numbers.used = leader_.sessions_opened();
+  const Account* const account = request.caller ? leader_.ledger.account(request.caller->principal) : nullptr;
+  const bool has_quota = account != nullptr && (has_credentials(request) || request.participant_id);
+  if (!has_quota) return leader_.ledger.admit(numbers, {}, 0);
+  return leader_.ledger.admit(numbers, account->name, account->charged[Limit::session_numbers]);
+}
+
+std::optional<Error> SessionService::check_share(const OpenSessionRequest& request, Limit limit,
+                                                 std::size_t amount, std::size_t added) {
+  Ledger& ledger = leader_.ledger;
+  LimitUsage usage = ledger.usage(limit);
+  usage.used += added - 1;
+
+  if (has_credentials(request)) {
+    const Account& account = *ledger.account(request.caller->principal);
+    return ledger.admit(usage, account.name, account.charged[limit] + amount - 1);
+  }
+  if (!request.participant_id) return ledger.admit(usage, {}, 0);
+
+  // A participant without credentials has the quota of its host. There may be many hosts, so the last quarter of
+  // the limit stays reserved for other clients.
+  const Delivery::HostUsage host = leader_.delivery.host_usage(request.host);
+  const std::size_t own = limit == Limit::sessions ? host.session_weight : host.served_names;
+  usage.max -= usage.max / 4;
+  return ledger.admit(usage, "host " + vow::quoted(request.host), own + amount - 1);
 }
 
 Result<OpenSessionResponse, Error> SessionService::open_session(const OpenSessionRequest& request) {
@@ -90,8 +86,8 @@ Result<OpenSessionResponse, Error> SessionService::open_session(const OpenSessio
   transactions_.on_session_opened(session);
   leader_.delivery.open(session, request, leader_.monotonic_ms());
   if (request.caller)
-    leader_.owners.open(static_cast<std::uint32_t>(session.value()),
-                        {request.caller, request.resources.size()});
+    leader_.owners.open(static_cast<std::uint32_t>(session.value()), request.caller,
+                        request.resources.size());
 
   const txn::SessionNumber id =
       txn::session_number(leader_.term, static_cast<std::uint32_t>(session.value()));
@@ -141,6 +137,7 @@ void SessionService::poll(const PollRequest& poll, PollCallback done) {
 
 void SessionService::tick() {
   recovery_.tick();
+  deadlocks_.expire(leader_.monotonic_ms());
   for (const auto& [token, poll] : polls_) {
     const bool is_cancelled = poll.done.is_cancelled();
     if (is_cancelled || poll.drained == !leader_.machine.placement().drained)
@@ -178,13 +175,11 @@ Result<wire::FindDeadlocksResponse, Error> SessionService::find_deadlocks(txn::S
     for (const txn::OpenBranch& branch : transaction->branches)
       if (branch.has_work()) wait.held_resources.push_back(branch.resource);
   }
-  const Account* const account = leader_.owners.find(txn::session_index(session));
-  auto victims = deadlocks_.report(leader_.local_session(session), std::move(waits), leader_.monotonic_ms(),
-                                   account != nullptr ? account->principal : "");
-  if (!victims)
-    return reject(Code::overloaded,
-                  "too many waiting transactions for deadlock detection; deadlocks will be resolved by lock "
-                  "timeouts");
+
+  Account* const account = leader_.ledger.owner_of(txn::session_index(session));
+  auto victims =
+      deadlocks_.report(leader_.local_session(session), std::move(waits), leader_.monotonic_ms(), account);
+  if (!victims) return Failure{victims.error()};
 
   if (const LogSink& debug = leader_.local.log_debug) {
     for (const wire::DeadlockVictim& victim : *victims)

@@ -13,13 +13,8 @@ namespace vow::services {
 
 class SessionService final : public SessionApi {
  public:
-  SessionService(std::size_t max_sessions, LeaderContext& leader, TxnService& transactions,
-                 SagaService& sagas, TxnRouter& router)
-      : max_sessions_(max_sessions),
-        leader_(leader),
-        transactions_(transactions),
-        sagas_(sagas),
-        router_(router) {}
+  SessionService(LeaderContext& leader, TxnService& transactions, SagaService& sagas, TxnRouter& router)
+      : leader_(leader), transactions_(transactions), sagas_(sagas), router_(router) {}
 
   Result<OpenSessionResponse, Error> open_session(const OpenSessionRequest& request) override;
   void close_session(txn::SessionNumber session) override;
@@ -47,14 +42,17 @@ class SessionService final : public SessionApi {
     std::optional<bool> drained;  // as the client knows it
   };
   [[nodiscard]] std::optional<Error> check_limits(const OpenSessionRequest& request);
+  // Checks that the client is within its share of a limit before it takes the last unit of `amount`. `added` is
+  // the part of the amount by which the total grows.
+  [[nodiscard]] std::optional<Error> check_share(const OpenSessionRequest& request, Limit limit,
+                                                 std::size_t amount, std::size_t added);
   [[nodiscard]] Result<PollResponse, Error> make_response(Delivery::PollResult poll);
 
-  const std::size_t max_sessions_;
   LeaderContext& leader_;
   TxnService& transactions_;
   SagaService& sagas_;
   TxnRouter& router_;
-  DeadlockDetector deadlocks_;
+  DeadlockDetector deadlocks_{leader_.ledger};
   RecoveryService recovery_{leader_, router_};
   std::map<PollToken, Poll> polls_;
   PollToken last_poll_;

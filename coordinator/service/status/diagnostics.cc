@@ -157,13 +157,23 @@ void diagnose_budgets(const StatusService& service, Findings& findings) {
 }
 
 void diagnose_limits(const Leader& leader, Findings& findings) {
-  for (const Limit& limit : leader.limits()) {
-    if (limit.level() == Limit::Level::normal) continue;
-    add_finding(findings, "limit",
-                limit.level() == Limit::Level::reached ? Severity::critical : Severity::warning,
-                describe_usage(limit) + ".",
-                "Identify the clients that cause the load, or raise this limit on all nodes. The limits "
-                "named budget.* grow with memory.budget.");
+  for (const LimitUsage& usage : leader.ledger().monitored_usage()) {
+    if (usage.level() == LimitUsage::Level::normal) continue;
+    const Severity severity =
+        usage.level() == LimitUsage::Level::reached ? Severity::critical : Severity::warning;
+
+    if (usage.limit == Limit::memory) {
+      add_finding(
+          findings, "memory_pressure", severity,
+          fmt::format("The leader has allocated {} MiB, and rejects new work from {} MiB (memory.budget).",
+                      usage.used >> 20, usage.max >> 20),
+          "Existing work continues, and admission resumes when it frees memory. If this finding "
+          "persists or returns, raise memory.budget on all nodes.");
+    } else {
+      add_finding(findings, "limit", severity, describe_usage(usage) + ".",
+                  "Identify the clients that cause the load, or raise this limit on all nodes. The limits "
+                  "named budget.* grow with memory.budget.");
+    }
   }
 }
 

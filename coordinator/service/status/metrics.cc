@@ -181,7 +181,10 @@ std::vector<Metric> StatusService::metrics() const {
   };
   auto rejections = local_.call_budget->overloads().counts;
   if (leader_) {
-    for (const auto& [limit, count] : leader_->context().rejections()) rejections[limit] += count;
+    for (std::size_t i = 0; i < limit_count; ++i) {
+      const auto limit = static_cast<Limit>(i);
+      rejections[std::string(limit_info(limit).setting)] += leader_->ledger().rejections()[limit];
+    }
   }
   for (const auto& [limit, count] : rejections)
     result.push_back(counter("vow_overloaded_total",
@@ -233,9 +236,9 @@ void StatusService::add_leader_metrics(std::vector<Metric>& result) const {
                            "Total number of decisions resumed from earlier terms", counters.resumed));
   result.push_back(
       counter("vow_votes_total", "Total number of votes received, including duplicates", counters.votes));
-  for (const Limit& limit : leader_->limits())
+  for (const LimitUsage& limit : leader_->ledger().monitored_usage())
     result.push_back(gauge("vow_limit_used_ratio", "Fraction of a limit in use; requests are rejected at 1",
-                           limit.ratio(), {{"limit", std::string(limit.setting)}}));
+                           limit.ratio(), {{"limit", std::string(limit.setting())}}));
   result.push_back(transactions.decision_latency().metric(
       "vow_decision_duration_seconds", "Latency from proposing a commit decision to applying it"));
   result.push_back(counter("vow_deadlocks_total",
@@ -254,7 +257,7 @@ void StatusService::add_leader_metrics(std::vector<Metric>& result) const {
                          "Waiting time of the oldest request for a named lock",
                          oldest_lock_wait_seconds(machine().locks(), leader_->clock_ms())));
   add_saga_metrics(leader_->sagas(), leader_->clock_ms(), result);
-  const auto& waiting = transactions.saga_quota().by_service();
+  const auto& waiting = leader_->ledger().saga_quota().by_service();
   if (waiting.size() <= max_exported_resources) {
     for (const auto& [service, bytes] : waiting)
       result.push_back(gauge("vow_sagas_waiting_bytes", "Total size of the sagas waiting for a service",

@@ -78,7 +78,7 @@ class StatusService final : public StatusApi {
   [[nodiscard]] std::size_t state_quota_bytes() const { return local_.state_quota_bytes; }
   // Returns the usage of the state quota, which on the leader includes the transactions in progress.
   [[nodiscard]] std::size_t state_bytes() const {
-    return leader_ ? leader_->transactions().open().state_bytes() : machine().bytes();
+    return leader_ ? leader_->ledger().usage(Limit::state).used : machine().bytes();
   }
 
   [[nodiscard]] Monitor& monitor() { return monitor_; }

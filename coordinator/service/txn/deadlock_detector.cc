@@ -3,8 +3,6 @@
 #include <set>
 #include <utility>
 
-#include "common/base/fair_share.h"
-
 namespace vow::services {
 namespace {
 
@@ -68,27 +66,33 @@ void RecentDeadlocks::add(std::uint64_t at_ms, std::string victim, std::string h
   entry.wanted = std::move(wanted);
 }
 
-std::optional<std::vector<wire::DeadlockVictim>> DeadlockDetector::report(txn::SessionNumber session,
+void DeadlockDetector::expire(std::uint64_t now_ms) {
+  std::erase_if(reported_, [&](const auto& item) { return item.second.at_ms + report_ttl_ms <= now_ms; });
+}
+
+Result<std::vector<wire::DeadlockVictim>, Error> DeadlockDetector::report(txn::SessionNumber session,
                                                                           std::vector<wire::LockWait> waits,
                                                                           std::uint64_t now_ms,
-                                                                          const std::string& principal) {
-  // Drop the session's previous report and all expired reports.
-  std::size_t own = 0;
-  std::erase_if(reported_, [&](const auto& item) {
-    const bool is_stale = item.first == session || item.second.at_ms + report_ttl_ms <= now_ms;
-    if (is_stale) names_ -= item.second.names;
-    if (!is_stale && item.second.principal == principal) own += item.second.names;
-    return is_stale;
-  });
-  std::size_t names = waits.size();
-  for (const wire::LockWait& item : waits) names += item.held_resources.size();
-  if (!is_within_share(principal.empty() ? 0 : own + names, names_ + names, max_names + 1))
-    return std::nullopt;
-  names_ += names;
+                                                                          Account* account) {
+  reported_.erase(session);
+  expire(now_ms);
+
   std::set<std::string> reported_xids;
-  for (const wire::LockWait& item : waits) reported_xids.insert(item.xid);
-  if (!waits.empty()) reported_[session] = {std::move(waits), names, now_ms, principal};
+  if (!waits.empty()) {
+    std::size_t entries = waits.size();
+    for (const wire::LockWait& item : waits) entries += item.held_resources.size();
+    if (auto error = ledger_->admit(Limit::lock_waits, account, entries - 1))
+      return Failure{*std::move(error)};
+
+    for (const wire::LockWait& item : waits) reported_xids.insert(item.xid);
+    reported_[session] = {.waits = std::move(waits),
+                          .charge = ledger_->charge(Limit::lock_waits, account, entries),
+                          .at_ms = now_ms,
+                          .principal = account != nullptr ? account->name : ""};
+  }
+
   if (now_ms >= next_search_ms_) search(now_ms);
+
   std::vector<wire::DeadlockVictim> victims;
   for (const std::string& xid : reported_xids) {
     const auto found = victims_.find(xid);
@@ -155,7 +159,7 @@ void DeadlockDetector::search(std::uint64_t now_ms) {
     victims.emplace(xid, *older);
   }
   victims_ = std::move(victims);
-  std::size_t cost = names_;
+  std::size_t cost = ledger_->charged()[Limit::lock_waits];
   for (const auto& [principal, steps] : budgets) cost += max_steps / budgets.size() - steps;
   next_search_ms_ = now_ms + search_interval_ms + cost / steps_per_ms;
 }

@@ -17,12 +17,12 @@
 #include <cstdint>
 #include <deque>
 #include <map>
-#include <optional>
 #include <string>
 #include <vector>
 
 #include "common/base/ids.h"
 #include "common/types/xid.h"
+#include "coordinator/service/quota/ledger.h"
 #include "thrift/gen/client/client_types.h"
 
 namespace vow::services {
@@ -36,19 +36,21 @@ struct RecentDeadlocks {
 
 class DeadlockDetector {
  public:
-  // Maximum total number of waits and resource names. Reports that exceed it are rejected.
-  static constexpr std::size_t max_names = 20'000;
   // Lifetime of a report that is not refreshed.
   static constexpr std::uint64_t report_ttl_ms = 100;
   // Minimum interval between searches. The interval grows with the cost of a search.
   static constexpr std::uint64_t search_interval_ms = 3;
 
-  // Replaces the session's waits and returns the victims among them, or nothing if `max_names` or the principal's share of it is exceeded. A
-  // victim is returned for as long as it is reported.
-  [[nodiscard]] std::optional<std::vector<wire::DeadlockVictim>> report(txn::SessionNumber session,
+  explicit DeadlockDetector(Ledger& ledger) : ledger_(&ledger) {}
+
+  // Replaces the session's waits and returns the victims among them. A victim is returned for as long as it is
+  // reported. Fails if the waits and their resource names exceed the account's share of Limit::lock_waits.
+  [[nodiscard]] Result<std::vector<wire::DeadlockVictim>, Error> report(txn::SessionNumber session,
                                                                         std::vector<wire::LockWait> waits,
                                                                         std::uint64_t now_ms,
-                                                                        const std::string& principal = {});
+                                                                        Account* account = nullptr);
+  // Drops the reports that were not refreshed.
+  void expire(std::uint64_t now_ms);
 
   [[nodiscard]] std::uint64_t victim_count() const { return victim_count_; }
   [[nodiscard]] const RecentDeadlocks& recent() const { return recent_; }
@@ -58,7 +60,7 @@ class DeadlockDetector {
  private:
   struct SessionWaits {
     std::vector<wire::LockWait> waits;
-    std::size_t names = 0;
+    Charge charge;
     std::uint64_t at_ms = 0;
     std::string principal;
   };
@@ -68,8 +70,8 @@ class DeadlockDetector {
   static constexpr std::size_t steps_per_ms = 200;
   void search(std::uint64_t now_ms);
 
+  Ledger* ledger_;
   std::map<txn::SessionNumber, SessionWaits> reported_;
-  std::size_t names_ = 0;  // sum over reported_
   std::uint64_t next_search_ms_ = 0;
   std::map<std::string, std::string> victims_;  // maps each victim to the conflicting transaction
   std::uint64_t victim_count_ = 0;

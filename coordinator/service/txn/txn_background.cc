@@ -31,19 +31,20 @@ std::vector<txn::Xid> TxnService::process_output() {
 }
 
 void TxnService::propose(txn::Decide decide) {
-  auto details = details_.extract(decide.xid);
-  if (details.empty()) return leader_.propose(machine::Command(machine::Decide{std::move(decide)}));
-  machine::Decide record{std::move(decide), std::move(details.mapped().name), {}};
-  for (sagas::Definition& saga : details.mapped().sagas)
-    record.sagas.push_back({{record.xid, static_cast<std::uint32_t>(record.sagas.size())},
-                            std::move(saga),
-                            record.timestamp_ms});
-  record.step = std::move(details.mapped().step);
-  if (details.mapped().is_retained()) {
-    record.labels = details.mapped().labels;
-    details.mapped() = {record.name, {}, {}, {}, record.labels, std::move(details.mapped().traceparent)};
-    details_.insert(std::move(details));
+  const auto saved = details_.find(decide.xid);
+  machine::Decide record{std::move(decide)};
+
+  if (saved != details_.end()) {
+    RequestDetails& details = saved->second;
+    record.name = details.name;
+    record.labels = details.labels;
+    record.step = std::exchange(details.step, std::nullopt);
+    for (sagas::Definition& saga : std::exchange(details.sagas, {})) {
+      const sagas::SagaId id{record.xid, static_cast<std::uint32_t>(record.sagas.size())};
+      record.sagas.push_back({id, std::move(saga), record.timestamp_ms});
+    }
   }
+
   leader_.propose(machine::Command(std::move(record)));
 }
 
@@ -63,7 +64,6 @@ void TxnService::on_outcome(txn::OutcomeEvent event) {
     ++counters_.unserved;
   if (event.response.verdict == txn::Verdict::nothing_to_commit) ++counters_.all_read_only;
   leader_.delivery.cancel(event.xid);
-  quotas_.release_sagas(event.xid);
   const auto details = details_.extract(event.xid);
   const bool is_rollback = event.response.verdict == txn::Verdict::rolled_back;
   RecentTransactions::Entry ended{event.xid, event.response, leader_.clock_ms(), std::move(event.branches)};
@@ -71,7 +71,6 @@ void TxnService::on_outcome(txn::OutcomeEvent event) {
   if (!details.empty()) {
     ended.name = std::move(details.mapped().name);
     ended.reason = std::move(details.mapped().reason);
-    if (details.mapped().is_retained()) quotas_.release_labels(event.xid);
     ended.labels = std::move(details.mapped().labels);
   }
   if (is_rollback) leader_.history.rolled_back(ended);
@@ -80,8 +79,6 @@ void TxnService::on_outcome(txn::OutcomeEvent event) {
 
 void TxnService::tick() {
   table_.tick(leader_.clock_ms());
-  saga_quota_.scan(leader_.machine.sagas());
-  for (auto& [principal, account] : leader_.owners.accounts()) update_usage(account);
   table_.sweep(leader_.clock_ms(), [this](const txn::OpenBranch& branch) {
     return leader_.delivery.has_session(leader_.local_session(branch.session)) ||
            leader_.delivery.instance_count(branch.resource) > 0;
@@ -91,7 +88,7 @@ void TxnService::tick() {
       !finished_.empty() && leader_.monotonic_ms() >= finished_since_ms_ + options_.finish_batch_delay_ms;
   if (is_due) record_finished();
   propose_advance_time();
-  quotas_.tick();
+  admission_.tick();
 }
 
 void TxnService::record_finished() {
@@ -143,7 +140,13 @@ void TxnService::on_decided(const txn::Decide& decide) {
   if (decide.xid.deciding_term() != leader_.term) return;
   const std::uint64_t now_ms = leader_.clock_ms();
   decision_latency_.observe(std::chrono::milliseconds(now_ms - std::min(decide.timestamp_ms, now_ms)));
-  quotas_.release_sagas(decide.xid);
+
+  // The saga table accounts for the sagas from now on.
+  if (const auto saved = details_.find(decide.xid); saved != details_.end()) {
+    saved->second.sagas_charge = Charge();
+    if (!saved->second.is_retained()) details_.erase(saved);
+  }
+
   table_.decided(decide.xid);
 }
 

@@ -36,21 +36,14 @@ TxnService::TxnService(const TxnServiceOptions& options, LeaderContext& leader)
     : options_(options),
       leader_(leader),
       recent_(leader.local.recent_transactions),
-      table_(options.open, leader.term, leader.machine.decisions()),
-      saga_quota_(options.max_saga_bytes),
-      quotas_({options.open.max_resources, options.max_saga_bytes, options.committed_bits_bytes,
-               options.open.max_state_bytes / 16},
-              leader) {
+      table_(options.open, leader.term, leader.machine.decisions()) {
+  table_.set_quotas(leader.ledger);
+  leader.ledger.attach({.machine = &leader.machine,
+                        .delivery = &leader.delivery,
+                        .transactions = &table_,
+                        .heap_bytes = &leader.local.heap_bytes});
+
   update_time();
-  table_.set_principals([&owners = leader.owners](std::uint32_t session) {
-    Account* const account = owners.find(session);
-    return account != nullptr ? &account->transactions : nullptr;
-  });
-  table_.set_other_bytes([this] {
-    return leader_.machine.sagas().bytes() + leader_.machine.locks().bytes() + quotas_.saga_bytes() +
-           leader_.machine.keys().bytes() + quotas_.held_label_bytes() + leader_.in_flight_bytes +
-           leader_.machine.registered().bytes() + leader_.registered_bytes;
-  });
   on_session_opened(xid_sessions_[""].number = leader.next_session());
 }
 
@@ -91,38 +84,6 @@ Result<BeginResponse, Error> TxnService::begin(std::uint32_t timeout_s, const st
   return BeginResponse{xid};
 }
 
-void TxnService::update_usage(Account& account) const {
-  account.transactions.saga_bytes = saga_quota_.principal_bytes(account.principal) + account.held_saga_bytes +
-                                    leader_.machine.keys().principal_bytes(account.principal);
-  account.transactions.lock_bytes = account.leases * locks::LockTable::lease_bytes +
-                                    account.lock_requests * locks::LockTable::request_bytes;
-}
-
-bool TxnService::admit_output(const sagas::SagaId& id, std::size_t bytes) {
-  using enum sagas::Quota::Pressure;
-  const sagas::Saga* const saga = leader_.machine.sagas().find(id);
-  Account* const account = saga != nullptr ? leader_.owners.account(saga->definition().principal) : nullptr;
-  if (account != nullptr) update_usage(*account);
-  const std::size_t quota = options_.open.max_state_bytes;
-  const bool is_full =
-      table_.is_exhausted() || (account != nullptr && !table_.admits(&account->transactions));
-  const bool is_exceeded =
-      is_full && table_.state_bytes() - std::min(table_.state_bytes(), quota) > quota / 8;
-  return saga_quota_.admit_output(id, bytes, leader_.machine.sagas(),
-                                  is_exceeded ? exceeded
-                                  : is_full   ? full
-                                              : none);
-}
-
-std::optional<Error> TxnService::check_state_quota(Account* account) {
-  if (account != nullptr) update_usage(*account);
-  if (table_.admits(account != nullptr ? &account->transactions : nullptr)) return std::nullopt;
-  const Limit limit{"budget.state", table_.state_bytes(), options_.open.admission_bytes()};
-  if (account != nullptr) return leader_.check_quota(*account, limit.used, limit);
-  leader_.count_rejection(limit.setting);
-  return Error{Code::overloaded, describe_usage(limit), {}};
-}
-
 bool TxnService::is_overloaded(const txn::Xid& xid, const std::string& resource) const {
   return leader_.delivery.is_overloaded(resource) && is_open_or_new(xid);
 }
@@ -139,11 +100,8 @@ bool TxnService::is_open_or_new(const txn::Xid& xid) const {
 
 txn::Response TxnService::finish_response(const txn::Xid& xid, const txn::Response& response) {
   if (response.verdict == txn::Verdict::not_leader) return later_terms_.respond(xid);
-  if (response.verdict != txn::Verdict::overloaded) return response;
-  const std::string_view setting = txn::limit_setting(response.reason);
-  const bool is_shared = response == backlog_full || response.reason == txn::Reason::too_many_resources;
-  const Account* const account = is_shared ? nullptr : leader_.owners.find(xid.session);
-  account != nullptr ? leader_.count_rejection(setting, *account) : leader_.count_rejection(setting);
+  if (response.verdict == txn::Verdict::overloaded)
+    leader_.ledger.count_rejection(response.reason, xid.session);
   return response;
 }
 
@@ -165,56 +123,67 @@ txn::Response TxnService::vote(const txn::Vote& vote) {
 
 void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
   const txn::Xid xid = commit.xid;
-  for (const txn::Vote& own : commit.votes) {
-    const txn::Response response = vote(own);
-    // The transaction may have committed, but without this preparation.
-    if (response.reason == txn::Reason::preparation_mismatch)
-      return done({txn::Verdict::invalid, txn::Reason::commit_mismatch});
-    const bool is_rejected =
-        response.verdict == txn::Verdict::invalid || response.verdict == txn::Verdict::overloaded;
-    if (is_rejected && is_open_or_new(xid)) return done(response);
-  }
+  if (const auto rejection = record_own_votes(commit)) return done(*rejection);
+
   if (!leader_.machine.locks().transaction_requests(xid).empty())
     done = confirm_leadership(leader_.node, std::move(done));
   resume(xid);
   default_to_call_trace(commit.traceparent, done);
   for (sagas::Definition& saga : commit.sagas)
     if (saga.traceparent.empty()) saga.traceparent = commit.traceparent;
-  const bool begins_sagas = !commit.sagas.empty();
+
+  // Only the first request adds to the transaction. A repetition just waits for the outcome.
   const bool is_first = is_open_or_new(xid);
-  const sagas::SagaTable& running = leader_.machine.sagas();
-  for (const sagas::Definition& saga : commit.sagas)
-    if (is_first && check_destinations(leader_.http_steps, saga))
-      return done({txn::Verdict::invalid, txn::Reason::unknown_destination});
-  if (is_first && begins_sagas && check_state_quota(leader_.owners.find(xid.session)))
-    return done({txn::Verdict::overloaded, txn::Reason::state_quota_full});
-  if (is_first && ((begins_sagas && saga_quota_.rejects(commit.sagas, xid, running)) ||
-                   (commit.step && !admit_output(commit.step->saga, commit.step->output.size()))))
-    return done(finish_response(xid, {txn::Verdict::overloaded, txn::Reason::too_many_sagas}));
-  if (const auto reason = is_first ? quotas_.admit(commit, table_.find(xid)) : std::nullopt)
-    return done({txn::Verdict::overloaded, *reason});
-  const bool involves_saga = begins_sagas || commit.step;
-  const bool has_details =
-      (involves_saga || !commit.name.empty() || !commit.labels.empty() || !commit.traceparent.empty()) &&
-      is_first;
+  Result<Charge, txn::Response> admitted = is_first ? admission_.admit(commit, table_.find(xid)) : Charge();
+  if (!admitted) return done(admitted.error());
+
+  const bool involves_saga = !commit.sagas.empty() || commit.step;
   const txn::Response response =
       finish_response(xid, table_.commit(xid, commit.preparations, leader_.clock_ms(), involves_saga));
-  if (is_first && response.verdict != txn::Verdict::pending) quotas_.release_sagas(xid);
-  if (has_details)
-    save_details(xid, {std::move(commit.name),
-                       {},
-                       std::move(commit.sagas),
-                       std::move(commit.step),
-                       std::move(commit.labels),
-                       std::move(commit.traceparent)});
-  const bool waits = commit.wait_finished_ms > 0;
-  const bool must_wait = response.verdict == txn::Verdict::pending ||
-                         (waits && response.verdict == txn::Verdict::committed && response.unfinished > 0);
-  if (!must_wait) return done(response);
-  const auto deadline_ms =
-      waits ? std::optional(leader_.monotonic_ms() + commit.wait_finished_ms) : std::nullopt;
-  waiters_.add(xid, waits ? OutcomeWaiters::Until::committed : OutcomeWaiters::Until::decided, deadline_ms,
-               std::move(done));
+
+  const bool has_details =
+      involves_saga || !commit.name.empty() || !commit.labels.empty() || !commit.traceparent.empty();
+  if (is_first && has_details) {
+    save_details(xid, {.name = std::move(commit.name),
+                       .sagas = std::move(commit.sagas),
+                       .step = std::move(commit.step),
+                       .labels = std::move(commit.labels),
+                       .traceparent = std::move(commit.traceparent),
+                       .sagas_charge = *std::move(admitted)});
+  }
+
+  await_commit(commit, response, std::move(done));
+}
+
+std::optional<txn::Response> TxnService::record_own_votes(const CommitRequest& commit) {
+  for (const txn::Vote& own : commit.votes) {
+    const txn::Response response = vote(own);
+
+    // The transaction may have committed, but without this preparation.
+    if (response.reason == txn::Reason::preparation_mismatch)
+      return txn::Response{txn::Verdict::invalid, txn::Reason::commit_mismatch};
+
+    // A transaction that is no longer open has an outcome, which takes precedence over the rejection.
+    const bool is_rejected =
+        response.verdict == txn::Verdict::invalid || response.verdict == txn::Verdict::overloaded;
+    if (is_rejected && is_open_or_new(commit.xid)) return response;
+  }
+  return std::nullopt;
+}
+
+void TxnService::await_commit(const CommitRequest& commit, const txn::Response& response,
+                              OutcomeCallback done) {
+  const bool is_undecided = response.verdict == txn::Verdict::pending;
+  const bool is_unfinished = response.verdict == txn::Verdict::committed && response.unfinished > 0;
+
+  if (commit.wait_finished_ms > 0 && (is_undecided || is_unfinished)) {
+    const std::uint64_t deadline_ms = leader_.monotonic_ms() + commit.wait_finished_ms;
+    waiters_.add(commit.xid, OutcomeWaiters::Until::committed, deadline_ms, std::move(done));
+  } else if (is_undecided) {
+    waiters_.add(commit.xid, OutcomeWaiters::Until::decided, std::nullopt, std::move(done));
+  } else {
+    done(response);
+  }
 }
 
 void TxnService::rollback(RollbackRequest rollback, OutcomeCallback done) {
@@ -225,13 +194,13 @@ void TxnService::rollback(RollbackRequest rollback, OutcomeCallback done) {
                              rollback.traceparent.empty()) &&
                            is_open_or_new(xid);
   const txn::Response response = finish_response(xid, table_.rollback(xid, leader_.clock_ms()));
-  if (has_details)
-    save_details(xid, {std::move(rollback.name),
-                       std::move(rollback.reason),
-                       {},
-                       {},
-                       std::move(rollback.labels),
-                       std::move(rollback.traceparent)});
+  if (has_details) {
+    save_details(xid, {.name = std::move(rollback.name),
+                       .reason = std::move(rollback.reason),
+                       .labels = std::move(rollback.labels),
+                       .traceparent = std::move(rollback.traceparent)});
+  }
+
   const bool must_wait = rollback.wait_finished_ms > 0 && response.verdict == txn::Verdict::rolled_back &&
                          response.unfinished > 0;
   if (!must_wait) return done(response);
@@ -272,16 +241,37 @@ void TxnService::save_details(const txn::Xid& xid, RequestDetails&& details) {
   if (transaction == nullptr || transaction->state == txn::State::open ||
       transaction->state == txn::State::committing)
     return;
-  if (transaction->state == txn::State::rolling_back)
-    details = {std::move(details.name),   std::move(details.reason),     {}, {},
-               std::move(details.labels), std::move(details.traceparent)};
+
+  if (transaction->state == txn::State::rolling_back) {
+    details.sagas = std::vector<sagas::Definition>();
+    details.step.reset();
+    details.sagas_charge = Charge();
+  }
+
   const auto [saved, is_new] = details_.try_emplace(xid, std::move(details));
-  RequestDetails& held = saved->second;
-  if (!is_new || !held.is_retained() || quotas_.charge_labels(xid, held.labels, held.traceparent.size()))
+  if (is_new && saved->second.is_retained()) charge_or_drop_labels(xid, saved->second);
+}
+
+// Labels and trace contexts serve only for diagnosis, so a lack of memory drops them instead of failing the
+// request.
+void TxnService::charge_or_drop_labels(const txn::Xid& xid, RequestDetails& details) {
+  constexpr std::size_t map_entry_bytes = 352;
+  Ledger& ledger = leader_.ledger;
+  Account* const account = ledger.owner_of(xid.session);
+
+  // Every transaction of a client with a tracer has a trace context, and these must leave capacity for labels.
+  LimitUsage usage = ledger.usage(Limit::labels);
+  if (details.labels.empty()) usage.max /= 2;
+
+  if (ledger.fits(usage, account)) {
+    const std::size_t bytes = label_bytes(details.labels) + details.traceparent.size() + map_entry_bytes;
+    details.labels_charge = ledger.charge(Limit::labels, account, bytes);
     return;
-  // Both serve only for diagnosis, so a lack of memory drops them instead of failing the request.
-  held.labels = Labels();
-  std::string().swap(held.traceparent);
+  }
+
+  ledger.count_rejection(Limit::labels);
+  details.labels = Labels();
+  std::string().swap(details.traceparent);
 }
 
 void TxnService::attach_traces(std::vector<Command>& commands) const {
@@ -316,16 +306,6 @@ bool TxnService::is_open(const txn::Xid& xid) {
   if (xid.is_registered()) return false;
   return peek_outcome(xid).verdict == txn::Verdict::open && xid.timeout_s <= options_.open.max_timeout_s &&
          !table_.reject_if_not_issued(xid, leader_.clock_ms());
-}
-
-std::vector<Limit> TxnService::limits() const {
-  return {{"budget.state", table_.state_bytes(), options_.open.admission_bytes()},
-          {"budget.open", table_.weights().undecided, options_.open.max_open},
-          {"transactions.max_resources", leader_.machine.decisions().resources().size(),
-           options_.open.max_resources},
-          {"budget.sagas", leader_.machine.sagas().bytes(), options_.max_saga_bytes},
-          {"budget.keys", leader_.machine.keys().bytes(), options_.max_key_bytes},
-          {"budget.undelivered", table_.weights().committing, options_.open.max_undelivered}};
 }
 
 }  // namespace vow::services

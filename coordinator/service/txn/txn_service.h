@@ -9,13 +9,11 @@
 #include <vector>
 
 #include "coordinator/service/context/leader_context.h"
-#include "coordinator/service/txn/commit_quotas.h"
+#include "coordinator/service/txn/commit_admission.h"
 #include "coordinator/service/txn/later_terms.h"
 #include "coordinator/service/txn/outcome_waiters.h"
 #include "coordinator/service/types/duration_histogram.h"
 #include "coordinator/service/types/interfaces.h"
-#include "coordinator/service/types/limits.h"
-#include "coordinator/state/saga/quota.h"
 #include "coordinator/state/txn/open_transactions.h"
 
 namespace vow::services {
@@ -62,11 +60,6 @@ class TxnService {
   // Adds to each branch's command the trace context of the commit or rollback request, if this leader received one.
   void attach_traces(std::vector<Command>& commands) const;
 
-  // Returns an error, and counts it, if the state quota admits no new work of this account, which may be null.
-  [[nodiscard]] std::optional<Error> check_state_quota(Account* account);
-  // Returns whether the saga may store an output of this size.
-  [[nodiscard]] bool admit_output(const sagas::SagaId& id, std::size_t bytes);
-
   // Sets the callback for when a transaction has committed or rolled back, and all of its known branches have
   // finished.
   void on_finished(std::function<void(const txn::Xid&)> callback) { on_finished_ = std::move(callback); }
@@ -102,9 +95,6 @@ class TxnService {
     std::uint64_t votes = 0;
   };
   [[nodiscard]] const Counters& counters() const { return counters_; }
-  [[nodiscard]] sagas::Quota& saga_quota() { return saga_quota_; }
-  [[nodiscard]] const sagas::Quota& saga_quota() const { return saga_quota_; }
-  [[nodiscard]] std::vector<Limit> limits() const;
   [[nodiscard]] const DurationHistogram& decision_latency() const { return decision_latency_; }
   [[nodiscard]] std::size_t waiter_count() const { return waiters_.size(); }
   void check_invariants() const { table_.check_invariants(); }
@@ -112,24 +102,29 @@ class TxnService {
  private:
   // Optional data from a commit or rollback request.
   struct RequestDetails {
-    std::string name;
-    std::string reason;
-    std::vector<sagas::Definition> sagas;
-    std::optional<sagas::TransactionalStep> step;
-    Labels labels;
+    std::string name{};
+    std::string reason{};
+    std::vector<sagas::Definition> sagas{};
+    std::optional<sagas::TransactionalStep> step{};
+    Labels labels{};
     std::string traceparent{};
+    Charge sagas_charge{};   // for `sagas` and `step`, until the decision is applied
+    Charge labels_charge{};  // for `labels` and `traceparent`
 
-    // Returns whether the details outlive the proposal. They are then charged to the quota for labels.
+    // Returns whether the details outlive the decision.
     [[nodiscard]] bool is_retained() const { return !labels.empty() || !traceparent.empty(); }
   };
+  // Records the votes that a commit request carries. Returns a response if the commit cannot proceed.
+  [[nodiscard]] std::optional<txn::Response> record_own_votes(const CommitRequest& commit);
+  // Responds to a commit request, immediately or once the transaction has progressed as far as it requires.
+  void await_commit(const CommitRequest& commit, const txn::Response& response, OutcomeCallback done);
   [[nodiscard]] bool is_overloaded(const txn::Xid& xid, const std::string& resource) const;
   [[nodiscard]] bool is_open_or_new(const txn::Xid& xid) const;
   void save_details(const txn::Xid& xid, RequestDetails&& details);
+  void charge_or_drop_labels(const txn::Xid& xid, RequestDetails& details);
   void propose(txn::Decide decide);
   // Counts an overload rejection, and resolves an xid of a later term. Returns the response for the caller.
   [[nodiscard]] txn::Response finish_response(const txn::Xid& xid, const txn::Response& response);
-  // Charges the account's sagas and locks to its share of the state quota.
-  void update_usage(Account& account) const;
   void record_finished();
   void propose_advance_time();
   // Resumes a decision of an earlier term ahead of the scan. Must precede any response about the transaction.
@@ -143,9 +138,8 @@ class TxnService {
   OutcomeWaiters waiters_;
   LaterTerms later_terms_{leader_};
   std::function<void(const txn::Xid&)> on_finished_ = [](const txn::Xid&) {};
-  sagas::Quota saga_quota_;
-  CommitQuotas quotas_;
-  // Kept until the rollback finishes or the decision is proposed; if is_retained(), until the commit finishes.
+  CommitAdmission admission_{leader_};
+  // Kept until the rollback finishes or the decision is applied; if is_retained(), until the commit finishes.
   std::unordered_map<txn::Xid, RequestDetails> details_;
   Counters counters_;
   DurationHistogram decision_latency_;

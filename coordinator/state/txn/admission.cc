@@ -1,12 +1,6 @@
 // The limits that the leader's table applies to new transactions, branches and tombstones.
-//
-//    usage of the state quota
-//    below 90 %   a principal may add work while it uses less than remains free, so the heaviest one is rejected first
-//    from 90 %    only admitted transactions may grow
-//    from 95 %    they get no further weight either, and watermarks replace new tombstones
 #include <algorithm>
 
-#include "common/base/bug_injection.h"
 #include "common/base/fair_share.h"
 #include "coordinator/state/txn/open_transactions.h"
 
@@ -20,43 +14,41 @@ std::size_t table_bytes(const auto& counts) {
 
 }  // namespace
 
-std::size_t OpenTransactions::state_bytes() const {
+std::size_t PrincipalCounts::bytes() const { return table_bytes(*this) + decision_bytes; }
+
+std::size_t OpenTransactions::bytes() const {
   constexpr std::size_t map_entry_bytes = 80;
+
+  // A tombstone is as large as an open transaction until its branches have confirmed.
   const std::size_t rolling_back = total_.tombstones - rolled_back_weight_;
-  return decisions_.bytes() + other_bytes_() + table_bytes(total_) +
-         rolling_back * (weight_bytes - rolled_back_weight_bytes) +
-         bucket_entries_ * 2 * sizeof(SlotIndex::Slot) +
-         (sessions_.size() + abort_watermarks_ms_.size()) * map_entry_bytes;
-}
+  const std::size_t transactions =
+      table_bytes(total_) + rolling_back * (weight_bytes - rolled_back_weight_bytes);
 
-bool OpenTransactions::admits(const PrincipalCounts* principal, bool counts_sagas) const {
-  if (VOW_INJECTED_BUG(admits_beyond_state_quota)) return true;
-  const std::size_t own = principal == nullptr
-                              ? 0
-                              : table_bytes(*principal) + principal->decision_bytes + principal->lock_bytes +
-                                    (counts_sagas ? principal->saga_bytes : 0);
-  return is_within_share(own, state_bytes(), options_.admission_bytes());
-}
-
-bool OpenTransactions::is_exhausted() const {
-  return state_bytes() >= options_.max_state_bytes - options_.max_state_bytes / 20;
+  const std::size_t deadlines = bucket_entries_ * 2 * sizeof(SlotIndex::Slot);
+  const std::size_t sessions = (sessions_.size() + abort_watermarks_ms_.size()) * map_entry_bytes;
+  return transactions + deadlines + sessions;
 }
 
 std::optional<Response> OpenTransactions::check_admission(const Xid& xid, std::uint64_t now_ms) const {
   if (xid.timeout_s > options_.max_timeout_s) return Response{Verdict::invalid, Reason::timeout_too_long};
   if (const auto rejection = this->reject_if_not_issued(xid, now_ms)) return rejection;
+
   const SessionCounts session = counts_of(xid);
   if (has_too_many_undecided(session)) return Response{Verdict::overloaded, Reason::too_many_open};
-  if (session.committing >= session_share(total_.committing, options_.max_undelivered, sessions_.size()) ||
+
+  const std::size_t max_committing =
+      session_share(total_.committing, options_.max_undelivered, sessions_.size());
+  if (session.committing >= max_committing ||
       exceeds_share(session.principal, &PrincipalCounts::committing, options_.max_undelivered))
     return Response{Verdict::overloaded, Reason::too_many_undelivered};
+
   // Watermarks remove tombstones from half of the limit on, but not those that await a confirmation.
   if (session.principal != nullptr &&
       !is_within_share(session.principal->tombstones / 2, total_.tombstones, options_.max_tombstones))
     return Response{Verdict::overloaded, Reason::too_many_tombstones};
-  if (!admits(session.principal, false) ||
-      decisions_.session_bytes(xid) + table_bytes(session) >=
-          session_share(state_bytes(), options_.admission_bytes(), sessions_.size()))
+
+  const std::size_t session_bytes = decisions_.session_bytes(xid) + table_bytes(session);
+  if (quotas_ != nullptr && !quotas_->admits_transaction(xid.session, session_bytes, sessions_.size()))
     return Response{Verdict::overloaded, Reason::state_quota_full};
   return std::nullopt;
 }

@@ -269,7 +269,7 @@ void OpenTransactions::increment_counts(const Xid& xid, State state, std::size_t
   if (state == State::rolled_back) rolled_back_weight_ += weight;
   if (xid.deciding_term() != own_term_) return;  // the session belongs to an earlier term
   const auto [session, is_new] = sessions_.try_emplace(xid.session);
-  if (is_new) session->second.principal = find_principal_(xid.session);
+  if (is_new) session->second.principal = find_principal(xid.session);
   state_counter(state, session->second) += weight;
   if (PrincipalCounts* principal = session->second.principal) state_counter(state, *principal) += weight;
 }
@@ -288,7 +288,7 @@ void OpenTransactions::decrement_counts(const Xid& xid, State state, std::size_t
 OpenTransactions::SessionCounts OpenTransactions::counts_of(const Xid& xid) const {
   if (xid.deciding_term() != own_term_) return {};
   const auto session = sessions_.find(xid.session);
-  return session == sessions_.end() ? SessionCounts{.principal = find_principal_(xid.session)}
+  return session == sessions_.end() ? SessionCounts{.principal = find_principal(xid.session)}
                                     : session->second;
 }
 

@@ -59,21 +59,16 @@ enum class State : std::uint8_t { open, preparing, deciding, committing, rolling
 [[nodiscard]] std::string_view name(State state);
 
 struct TransactionLimits {
-  // The next four limits are shared among principals and among sessions (fair_share.h). The first three count weights.
+  // These three limits count weights, and are shared among principals and among sessions (fair_share.h).
   std::size_t max_open = 200'000;          // open, preparing, deciding
   std::size_t max_tombstones = 1'000'000;  // rolling_back, rolled_back
   std::size_t max_undelivered = 500'000;   // committing
-  // The state quota, which covers this table, the decisions and the other usage (OpenTransactions::set_other_bytes()).
-  std::size_t max_state_bytes = std::size_t{4} << 30;
   std::size_t max_branches = 256;
   std::size_t max_resources = 65'536;
   std::uint32_t max_timeout_s = 24 * 3600;
   std::uint64_t max_clock_skew_ms = 5'000;  // how far in the future a begin time may be
   // Time after its deadline for which a rollback waits for a process that can execute it.
   std::uint64_t unserved_timeout_ms = 60'000;
-
-  // Returns the usage from which new work is rejected. The rest of the state quota is for admitted work.
-  [[nodiscard]] std::size_t admission_bytes() const { return max_state_bytes - max_state_bytes / 10; }
 };
 
 // A transaction has a weight of 1 for every two branches. The memory of one unit includes their phase-two commands.
@@ -87,9 +82,21 @@ struct PrincipalCounts {
   std::size_t tombstones = 0;
   std::size_t committing = 0;
   std::size_t decision_bytes = 0;
-  // Maintained by the owner of the table.
-  std::size_t saga_bytes = 0;
-  std::size_t lock_bytes = 0;
+
+  [[nodiscard]] std::size_t bytes() const;
+};
+
+// The quotas that the table shares with the rest of the leader.
+class SharedQuotas {
+ public:
+  virtual ~SharedQuotas() = default;
+  // Returns the counters of a session's principal, or null. They must outlive the table.
+  [[nodiscard]] virtual PrincipalCounts* principal_counts(std::uint32_t session) = 0;
+  // Returns whether the state quota admits a transaction of a session, which is one of `sessions`.
+  [[nodiscard]] virtual bool admits_transaction(std::uint32_t session, std::size_t session_bytes,
+                                                std::size_t sessions) const = 0;
+  // Returns whether the state quota is so full that admitted work must not grow further.
+  [[nodiscard]] virtual bool is_exhausted() const = 0;
 };
 
 // The time of a transaction event, for display. It is stored as an offset from the begin time to save space.
@@ -202,11 +209,8 @@ class OpenTransactions {
   void sweep(std::uint64_t now_ms, const IsReachable& is_reachable);
   // Records that all sessions of this term up to `last` have been opened.
   void set_last_session(SessionNumber last) { last_session_ = session_index(last); }
-  // Sets the function that returns the counters of a session's principal, or null. They must outlive this object.
-  using FindPrincipal = std::function<PrincipalCounts*(std::uint32_t session)>;
-  void set_principals(FindPrincipal find) { find_principal_ = std::move(find); }
-  // Sets the function that returns the usage of the state quota outside of this table and the decisions.
-  void set_other_bytes(std::function<std::size_t()> bytes) { other_bytes_ = std::move(bytes); }
+  // `quotas` must outlive this object. Without them, the table has no principals and no state quota.
+  void set_quotas(SharedQuotas& quotas) { quotas_ = &quotas; }
   // Retires the session with this index. sweep() aborts its open transactions.
   void retire_session(std::uint32_t session);
   [[nodiscard]] bool is_retired(std::uint32_t session) const {
@@ -235,13 +239,8 @@ class OpenTransactions {
   }
   // Returns the weight of all transactions.
   [[nodiscard]] const PrincipalCounts& weights() const { return total_; }
-  // Returns the usage of the state quota.
-  [[nodiscard]] std::size_t state_bytes() const;
-  // Returns whether the state quota admits new work of this principal, which may be null. A transaction is admitted without
-  // counting the principal's sagas, because it may be the step that ends one.
-  [[nodiscard]] bool admits(const PrincipalCounts* principal, bool counts_sagas = true) const;
-  // Returns whether the state quota is so full that admitted work must not grow further.
-  [[nodiscard]] bool is_exhausted() const;
+  // Returns the memory of the table, including the commands of its transactions.
+  [[nodiscard]] std::size_t bytes() const;
   // Returns whether the transaction began at or before its session's abort watermark. This does not determine
   // the outcome of a transaction that is in the table.
   [[nodiscard]] bool is_below_watermark(const Xid& xid) const;
@@ -271,6 +270,10 @@ class OpenTransactions {
     }
   };
   [[nodiscard]] SessionCounts counts_of(const Xid& xid) const;
+  [[nodiscard]] PrincipalCounts* find_principal(std::uint32_t session) const {
+    return quotas_ != nullptr ? quotas_->principal_counts(session) : nullptr;
+  }
+  [[nodiscard]] bool is_exhausted() const { return quotas_ != nullptr && quotas_->is_exhausted(); }
   [[nodiscard]] bool exceeds_share(const PrincipalCounts* principal, std::size_t PrincipalCounts::* kind,
                                    std::size_t max) const;
   [[nodiscard]] bool has_too_many_undecided(const SessionCounts& session) const;
@@ -329,9 +332,8 @@ class OpenTransactions {
   std::unordered_map<std::uint32_t, SessionCounts> sessions_;  // only sessions with a nonzero counter
   std::unordered_map<std::uint32_t, std::uint64_t> abort_watermarks_ms_;  // by session
   PrincipalCounts total_;  // including anonymous sessions and earlier terms
-  FindPrincipal find_principal_ = [](std::uint32_t) { return nullptr; };
+  SharedQuotas* quotas_ = nullptr;
   std::size_t rolled_back_weight_ = 0;
-  std::function<std::size_t()> other_bytes_ = [] { return std::size_t{0}; };
   // The memory of finished decisions by principal and by the second in which they are dropped.
   std::map<std::pair<std::uint64_t, PrincipalCounts*>, std::size_t> retained_decisions_;
   std::vector<bool> retired_;  // by session; at most 32 MiB

@@ -1,5 +1,6 @@
 // The share of each principal in the leader's limits, in virtual time. The greedy principal uses a new session or lease for
 // every request, so that only its own quota can stop it.
+#include "coordinator/service/status/diagnostics.h"
 #include "tests/service/coordinator_fixture.h"
 
 namespace vow::services {
@@ -150,8 +151,7 @@ QUOTA_TEST(Undelivered, transactions.open.max_undelivered) {
 
 struct StateQuota : QuotaTest {
   static constexpr double admitted_bytes = 180'000;
-  StateQuota()
-      : QuotaTest([](LeaderOptions& leader) { leader.transactions.open.max_state_bytes = 200'000; }) {}
+  StateQuota() : QuotaTest([](LeaderOptions& leader) { leader.max_state_bytes = 200'000; }) {}
 
   // Commits in one session after another, so that only the principal's share can stop it. Returns the usage then.
   double fill(const RequestContext& client) {
@@ -204,7 +204,82 @@ TEST_F(StateQuota, CountsProposalsAndLetsAdmittedWorkFinish) {
   EXPECT_THAT(responses, ::testing::ElementsAre(txn::Response{Verdict::overloaded, Reason::state_quota_full},
                                                 txn::Response{Verdict::committed, Reason::none, 2}));
   EXPECT_EQ(rejection_count("budget.state"), 202 - held);
-  EXPECT_EQ(coordinator().leader_state()->context().in_flight_bytes, 0u);
+  EXPECT_EQ(coordinator().leader_state()->ledger().charged()[Limit::state], 0u);
+}
+
+struct SmallStateQuota : QuotaTest {
+  SmallStateQuota() : QuotaTest([](LeaderOptions& leader) { leader.max_state_bytes = 40'000; }) {}
+};
+
+TEST_F(SmallStateQuota, DecisionsBlockOnlyTheirSession) {
+  txn::Xid xid = new_xid({});
+  const auto finishes = [&] {
+    ++xid.sequence;
+    if (vote(xid, "a") != Verdict::accepted) return false;
+
+    coordinator().transactions().commit({xid, {preparation("a")}}, [](const auto&) {});
+    node.turn();
+    coordinator().sessions().report({}, {xid, preparation("a"), txn::Action::commit, true, {}});
+    node.turn();
+    return true;
+  };
+  while (finishes()) {
+  }
+
+  const auto session_bytes = static_cast<double>(coordinator().machine().decisions().session_bytes(xid));
+  EXPECT_NEAR(session_bytes, 18'000, 200) << "half of nine tenths";
+  EXPECT_EQ(run({}, true), Reason::none) << "in another session";
+}
+
+TEST_F(StateQuota, AdmittedTransactionsGrowUntilTheLastTwentieth) {
+  const txn::Xid admitted = begin_with_votes();
+  auto& ledger = const_cast<Ledger&>(coordinator().leader_state()->ledger());
+  const auto fill_to = [&](std::size_t bytes) {
+    return ledger.charge(Limit::state, nullptr, bytes - ledger.usage(Limit::state).used);
+  };
+
+  const Charge full = fill_to(180'000);
+  EXPECT_EQ(vote(begin(), "a"), Verdict::overloaded);
+  EXPECT_EQ(
+      coordinator().describe_overload(),
+      "the cluster is at a limit, or this client at its share: 180000 of 180000 bytes of state are in use "
+      "(budget.state); retry later, or raise memory.budget");
+  for (const char* branch : {"c", "d"}) EXPECT_EQ(vote(admitted, branch), Verdict::accepted);
+
+  const Charge exhausted = fill_to(190'000);
+  EXPECT_EQ(vote(admitted, "e"), Verdict::overloaded);
+}
+
+struct MeasuredMemory : QuotaTest {
+  static constexpr std::size_t max_bytes = 384u << 20;
+  MeasuredMemory() : QuotaTest([](LeaderOptions& leader) { leader.max_heap_bytes = max_bytes; }) {}
+};
+
+TEST_F(MeasuredMemory, RejectsNewWorkButFinishesExistingWork) {
+  const txn::Xid admitted = begin_with_votes();
+  coordinator().set_heap_bytes(max_bytes);
+
+  EXPECT_EQ(run(modest, true), Reason::state_quota_full);
+  EXPECT_THAT(lease(modest).error().message,
+              HasSubstr("bytes of measured memory are in use (memory.budget)"));
+  coordinator().transactions().commit({begin(), {}, 0, {sagas::Definition()}},
+                                      [&](const txn::Response& response) { responses.push_back(response); });
+  EXPECT_EQ(responses.back().verdict, Verdict::overloaded);
+  coordinator().registered().begin_registered({}, [](const auto& begun) { EXPECT_FALSE(begun.ok()); });
+  EXPECT_EQ(rejection_count("memory.budget"), 4);
+
+  const wire::Finding finding = diagnose(coordinator().status(), {}).at(0);
+  EXPECT_EQ(finding.message,
+            "The leader has allocated 384 MiB, and rejects new work from 384 MiB (memory.budget).");
+  EXPECT_TRUE(finding.critical);
+
+  EXPECT_TRUE(open_as(modest).ok()) << "a participant needs a session to finish its branches";
+  commit(admitted);
+  node.turn();
+  EXPECT_EQ(responses.back().verdict, Verdict::committed);
+
+  coordinator().set_heap_bytes(max_bytes - 1);
+  EXPECT_EQ(run(modest, true), Reason::none);
 }
 
 QUOTA_TEST(Tombstone, transactions.open.max_tombstones) {
@@ -310,6 +385,17 @@ TEST_F(ByteQuota, OutputsOfTransactionalStepsThatNeverConfirm) {
   EXPECT_NEAR(static_cast<double>(coordinator().machine().sagas().bytes()), 860'000, 60'000);
 }
 
+TEST_F(ByteQuota, RejectedCommitChargesNothing) {
+  sagas::Definition saga;
+  saga.input.assign(20'000, 'x');
+  while (park(greedy, {saga}).verdict == Verdict::pending) {
+  }
+
+  // Each of these commits would touch another chunk of the bitmap, of which a principal may add 30.
+  for (int i = 0; i < 40; ++i) ASSERT_EQ(park(greedy, {saga}).reason, Reason::too_many_sagas);
+  EXPECT_EQ(run(greedy, true), Reason::none);
+}
+
 TEST_F(ByteQuota, SparseCommitBitmap) {
   EXPECT_EQ(successes([&] { return run(greedy, true) == Reason::none; }), 30);
   EXPECT_EQ(rejection_count("budget.committed_bits"), 1);
@@ -359,13 +445,15 @@ TEST_F(FixedQuota, DeadlockSearch) {
   std::vector<wire::LockWait> expensive;
   for (int i = 0; i < 300; ++i)
     expensive.push_back(wait("x", 1, {"h" + std::to_string(i)}, "w" + std::to_string(i)));
-  DeadlockDetector detector;
-  (void)detector.report(txn::SessionNumber(1), expensive, 0, "cert:greedy");
+  CallBudget budget;
+  Ledger ledger({}, budget);
+  DeadlockDetector detector(ledger);
+  (void)detector.report(txn::SessionNumber(1), expensive, 0, ledger.account("cert:greedy"));
   const std::vector<wire::LockWait> cycle{wait("y", 2, {"a"}, "b"), wait("z", 3, {"b"}, "a")};
   std::size_t victims = 0;
   for (std::uint64_t now_ms = 10; now_ms < 400; now_ms += 10) {
-    (void)detector.report(txn::SessionNumber(1), expensive, now_ms, "cert:greedy");
-    victims = detector.report(txn::SessionNumber(2), cycle, now_ms, "cert:modest")->size();
+    (void)detector.report(txn::SessionNumber(1), expensive, now_ms, ledger.account("cert:greedy"));
+    victims = detector.report(txn::SessionNumber(2), cycle, now_ms, ledger.account("cert:modest"))->size();
   }
   EXPECT_EQ(victims, 1u);
 }

@@ -37,7 +37,9 @@ class ScanReportsTest : public ::testing::Test {
     }
   }
 
-  ScanReports reports;
+  CallBudget budget;
+  Ledger ledger{{}, budget};
+  ScanReports reports{ledger};
   ReconcileRequest request;
   std::uint64_t now_ms = 1'000'000;
 };

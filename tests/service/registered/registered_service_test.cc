@@ -97,7 +97,7 @@ class RegisteredQuotaTest : public RegisteredTest {
   RegisteredQuotaTest() : RegisteredTest(small_options()) {}
   static CoordinatorOptions small_options() {
     CoordinatorOptions config = registered_options();
-    config.leader.transactions.open.max_state_bytes = 1u << 20;
+    config.leader.max_state_bytes = 1u << 20;
     config.leader.transactions.open.max_resources = 100;
     config.leader.registered.max_locked_rows = 18;
     return config;
@@ -125,10 +125,10 @@ TEST_F(RegisteredQuotaTest, FloodAffectsOnlyItsApplication) {
 }
 
 TEST_F(RegisteredQuotaTest, ManyApplicationsLeaveRoomForNativeTransactions) {
-  const std::size_t before = coordinator().leader_state()->transactions().open().state_bytes();
+  const std::size_t before = coordinator().leader_state()->ledger().usage(Limit::state).used;
   for (int n = 0; n < 20; ++n) flood(std::to_string(n));
   EXPECT_EQ(try_open(1'000, "new").error().code, Code::overloaded);
-  EXPECT_GT(coordinator().leader_state()->transactions().open().state_bytes(), before + 500'000);
+  EXPECT_GT(coordinator().leader_state()->ledger().usage(Limit::state).used, before + 500'000);
   EXPECT_EQ(vote(begin(), "a"), Verdict::accepted);
 }
 
@@ -196,7 +196,9 @@ TEST_F(RegisteredQuotaTest, ClientsWithoutCredentialsLeaveSessionNumbersForOther
   // Opening that many sessions would take minutes.
   auto& leader = const_cast<LeaderContext&>(coordinator().leader_state()->context());
   while (leader.sessions_opened() <= txn::Xid::max_native_session / 2) (void)leader.next_session();
-  leader.owners.account(origin_->caller->principal)->session_numbers += txn::Xid::max_native_session / 2;
+  Account* const account = leader.ledger.account(origin_->caller->principal);
+  const Charge numbers =
+      leader.ledger.charge(Limit::session_numbers, account, txn::Xid::max_native_session / 2);
   EXPECT_FALSE(can_connect("10.0.0.2"));
   EXPECT_TRUE(coordinator().sessions().open_session({"native", {}}).ok());
 }
@@ -205,9 +207,9 @@ TEST_F(RegisteredQuotaTest, RetriesOfAPendingBranchCannotFillTheStateQuota) {
   const txn::Xid xid = open();
   node.set_disk_available(false);
   for (int n = 0; n < 30; ++n) EXPECT_TRUE(add(xid, 1, {.data = std::string(50'000, 'x')}).is_pending());
-  EXPECT_LT(service().limit().used, 60'000u);
+  EXPECT_LT(coordinator().leader_state()->ledger().usage(Limit::registered).used, 60'000u);
   node.set_disk_available(true);
-  EXPECT_LT(service().limit().used, 60'000u);
+  EXPECT_LT(coordinator().leader_state()->ledger().usage(Limit::registered).used, 60'000u);
 }
 
 TEST_F(RegisteredQuotaTest, SessionsOfOneHostLeaveNamesForOthers) {

@@ -19,7 +19,7 @@ TEST_F(RegisteredTest, ConflictWaitsBrieflyAndNamesTheHolder) {
   EXPECT_EQ(query("c")->result, ok);
   EXPECT_EQ(add(waiter, 1, {.rows = "a", .may_wait = false})->result, wire::BranchResult::locked);
   EXPECT_EQ(service().counters().lock_conflicts, 2u);
-  EXPECT_EQ(coordinator().leader_state()->context().registered_bytes, 0u);
+  EXPECT_EQ(coordinator().leader_state()->ledger().charged()[Limit::registered], 0u);
 }
 
 TEST_F(RegisteredTest, WaitEndsOnTimeBetweenTicks) {

@@ -45,7 +45,9 @@ class DeadlocksTest : public ::testing::Test {
     for (const wire::DeadlockVictim& item : found.value()) all.emplace_back(item.xid, item.conflicts_with);
     return all;
   }
-  DeadlockDetector deadlocks;
+  CallBudget budget;
+  Ledger ledger{{}, budget};
+  DeadlockDetector deadlocks{ledger};
   std::uint64_t now_ms = 1'000;
 };
 
@@ -118,7 +120,7 @@ TEST_F(DeadlocksTest, ReportsExpire) {
 }
 
 TEST_F(DeadlocksTest, RejectsReportsOverLimit) {
-  const std::vector<wire::LockWait> all(DeadlockDetector::max_names / 2, wait("x", 10, {"a"}, "b"));
+  const std::vector<wire::LockWait> all(ledger.usage(Limit::lock_waits).max / 2, wait("x", 10, {"a"}, "b"));
   EXPECT_TRUE(deadlocks.report(first_session, all, now_ms));
   EXPECT_TRUE(deadlocks.report(first_session, all, now_ms)) << "it replaces the first";
   EXPECT_FALSE(deadlocks.report(second_session, {wait("y", 10, {"a"}, "b")}, now_ms));
@@ -149,7 +151,7 @@ TEST_F(DeadlocksTest, AllCommitAndOldestIsNeverVictim) {
   };
   for (std::uint64_t seed = 0; seed < 300; ++seed) {
     Random random(seed);
-    deadlocks = DeadlockDetector();
+    deadlocks = DeadlockDetector(ledger);
     const auto databases = static_cast<int>(2 + random.below(4));
     std::map<std::string, Client> clients;
     for (int i = 0; i < 12; ++i) {

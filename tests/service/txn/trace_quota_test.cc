@@ -13,7 +13,7 @@ class TraceQuotaTest : public NodeCoordinatorTest {
   static CoordinatorOptions small_quota() {
     CoordinatorOptions result = options();
     result.leader.delivery.max_backlog = 10 * many;
-    result.leader.transactions.open.max_state_bytes = 2u << 20;
+    result.leader.max_state_bytes = 2u << 20;
     return result;
   }
 

@@ -118,7 +118,7 @@ TEST_F(NodeCoordinatorTest, OverloadNamesLargestConsumerAndKeepsNodeReady) {
 TEST(LimitMonitor, RepeatsWarningOnlyAfterCooldown) {
   LimitMonitor monitor;
   const auto warning_count = [&](std::size_t used, std::uint64_t now_s) {
-    return monitor.check({{"sessions.max_sessions", used, 100}}, now_s * 1'000).size();
+    return monitor.check({{Limit::sessions, used, 100}}, now_s * 1'000).size();
   };
   EXPECT_EQ(warning_count(79, 0), 0u);
   EXPECT_EQ(warning_count(80, 1), 1u);

@@ -110,7 +110,7 @@ ScenarioOptions draw_scenario_options(const Options& options) {
   if (random.chance(0.3)) result.coordinator.leader.max_closed_sessions = 0;
   // A new leader starts with the decisions that its predecessor admitted, so all nodes have the same quota.
   if (result.decisions.grace_period_ms < 3'000 && random.chance(0.4)) {
-    result.coordinator.leader.transactions.open.max_state_bytes = random.between(96, 160) << 10;
+    result.coordinator.leader.max_state_bytes = random.between(96, 160) << 10;
     result.coordinator.leader.transactions.max_key_bytes = 8u << 10;
   }
   result.starters = random.chance(0.7) ? random.between(1, 3) : 0;

@@ -36,7 +36,8 @@ void CoordinatorProgram::check_memory(NodeId node) {
         "the state stays within its quota",
         fmt::format("node {} uses {} of {} bytes", node.value(), used, status.state_quota_bytes()));
   }
-  if (leader != nullptr && !leader->transactions().open().admits(nullptr))
+  if (leader != nullptr &&
+      leader->ledger().usage(services::Limit::state).level() == services::LimitUsage::Level::reached)
     world_.record_event(Rare::state_quota_full);
 }
 

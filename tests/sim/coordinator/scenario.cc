@@ -243,6 +243,36 @@ std::optional<std::string> CoordinatorScenario::recent_writes() {
   return fmt::format("the idle cluster wrote entry {}", committed.value());
 }
 
+// Checks that finished work has released all of its charges.
+void CoordinatorScenario::check_charges(const services::Leader& leader) {
+  using services::Limit;
+  const services::Ledger& ledger = leader.ledger();
+  const locks::LockTable& locks = leader.context().machine.locks();
+
+  // These objects may outlive the workload.
+  services::Amounts expected;
+  expected[Limit::leases] = locks.leases().size();
+  expected[Limit::lock_requests] = locks.entries().size();
+  expected[Limit::scan_reports] = leader.scan_reports().worst(ledger.usage(Limit::scan_reports).max).size();
+  for (const auto& [session, details] : leader.context().owners.open_sessions()) {
+    expected[Limit::sessions] += details.weight.amount();
+    expected[Limit::served_names] += details.served_names.amount();
+  }
+
+  for (std::size_t i = 0; i < services::limit_count; ++i) {
+    const auto limit = static_cast<Limit>(i);
+    // A session number is not reused within the term.
+    if (limit == Limit::session_numbers || ledger.charged()[limit] == expected[limit]) continue;
+    throw Violation("all charges return to zero",
+                    fmt::format("the leader charges {} {} instead of {}", ledger.charged()[limit],
+                                services::limit_info(limit).unit, expected[limit]));
+  }
+
+  const services::LimitUsage state = ledger.usage(Limit::state);
+  if (state.used >= state.max)
+    throw Violation("admission resumes once all work has finished", services::describe_usage(state));
+}
+
 // Queries every node about every transaction, and checks that no earlier outcome is contradicted.
 void CoordinatorScenario::check_end() {
   checker_.check_end();
@@ -251,12 +281,7 @@ void CoordinatorScenario::check_end() {
   for (Host* host : cluster_->running()) {
     services::NodeCoordinator& coordinator = coordinator_of(*host);
     coordinator.check_invariants();
-    const services::Leader* const leader = coordinator.leader_state();
-    if (leader != nullptr && (!leader->transactions().open().admits(nullptr) ||
-                              leader->context().in_flight_bytes + leader->context().registered_bytes > 0)) {
-      throw Violation("admission resumes once all work has finished",
-                      fmt::format("the leader still charges {} bytes", coordinator.status().state_bytes()));
-    }
+    if (const services::Leader* const leader = coordinator.leader_state()) check_charges(*leader);
     for (const txn::Xid& xid : registry_.transactions) {
       const txn::Response response =
           coordinator.transactions().outcome(xid, std::nullopt, txn::CallerRole::watcher);

@@ -45,6 +45,7 @@ class CoordinatorScenario final : public Scenario {
   void check_end() override;
 
  private:
+  static void check_charges(const services::Leader& leader);
   void add_participants(const Client::Environment& env, Random& random);
   void add_initiators(const Client::Environment& env, Random& random);
   [[nodiscard]] std::optional<std::string> pending_leader_work() const;

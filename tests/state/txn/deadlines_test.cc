@@ -274,47 +274,35 @@ TEST(TooManyUndeliveredDecisions, BlockOnlyTheirSession) {
   EXPECT_EQ(leader.vote(prep("a")), accepted);
 }
 
-TEST(TooManyDecisions, BlockOnlyTheirSession) {
-  Leader leader({.max_state_bytes = 100'000});
-  const auto is_admitted = [&](std::uint32_t i) {
-    leader.xid = other_xid(i);
-    return leader.vote(prep("a")) == accepted;
-  };
-  for (std::uint32_t i = 0; i < 1'000 && is_admitted(i); ++i) {
-    leader.decide({prep("a")});
-    leader.confirm(prep("a"), Action::commit);
-    leader.decisions.finish({.timestamp_ms = begin_ms, .xids = {leader.xid}});
-  }
-  EXPECT_NEAR(leader.decisions.session_bytes(leader.xid), 45'000, 100) << "half of nine tenths";
-  (void)leader.output();
-  leader.xid = make_xid();
-  expect_overloaded(leader, Reason::state_quota_full);
-  leader.xid.session = 2;
-  EXPECT_EQ(leader.vote(prep("a")), accepted);
-  leader.decisions.advance({.timestamp_ms = deadline_ms + 61'000, .horizon_ms = 0});
-  leader.xid = make_xid();
-  EXPECT_EQ(leader.vote(prep("a")), accepted) << "they are dropped";
-}
+struct ScriptedQuotas final : SharedQuotas {
+  PrincipalCounts* principal_counts(std::uint32_t) override { return nullptr; }
+  bool admits_transaction(std::uint32_t, std::size_t, std::size_t) const override { return admits; }
+  bool is_exhausted() const override { return exhausted; }
+
+  bool admits = true;
+  bool exhausted = false;
+};
 
 TEST(StateQuota, RejectsNewWorkBeforeAdmittedWork) {
-  Leader leader({.max_state_bytes = 1'000'000});
-  std::size_t other_bytes = 895'000;
-  leader.table.set_other_bytes([&] { return other_bytes; });
+  ScriptedQuotas quotas;
+  Leader leader;
+  leader.table.set_quotas(quotas);
   ASSERT_EQ(leader.vote(prep("a")), accepted);
-  other_bytes = 900'000;
+
+  quotas.admits = false;
   leader.xid = other_xid(0);
   leader.xid.session = 2;
   expect_overloaded(leader, Reason::state_quota_full);
   leader.xid = make_xid();
   for (const char* name : {"b", "c", "d"}) EXPECT_EQ(leader.vote(prep(name)), accepted);
 
-  other_bytes = 950'000;
+  quotas.exhausted = true;
   EXPECT_EQ(leader.vote(prep("e")), overloaded(Reason::state_quota_full));
   EXPECT_EQ(leader.commit({prep("a"), prep("b"), prep("c"), prep("d")}), pending);
   leader.xid = other_xid(0);
   EXPECT_EQ(leader.outcome().verdict, Verdict::rolled_back);
   EXPECT_EQ(leader.table.tombstones(), 0u) << "a watermark replaces the tombstone";
-  other_bytes = 0;
+  quotas = {};
   EXPECT_EQ(leader.vote(prep("a")).verdict, Verdict::rolled_back);
 }
 
