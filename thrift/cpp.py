@@ -29,7 +29,7 @@ def struct_in_cpp(name, fields):
     for i, field in enumerate(fields):
         description = f"a list of at most {field.count} elements" if field.is_list else expected(field)
         rows += f"""
-    {{{members(field, "name", "is_required", "is_optional", "as_string", "is_json", "is_post_only")},
+    {{{members(field, "name", "id", "is_required", "is_optional", "as_string", "is_json", "is_post_only")},
      .min = {field.min}, .max = {field.max}u, .count = {field.count}u,
      .check = {f"is_{field.check}" if field.check else "nullptr"},
      .expected = {json.dumps(description)}, .expected_element = {json.dumps(expected(field))}}},"""

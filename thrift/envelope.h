@@ -89,8 +89,14 @@ class FieldReader {
   // Reads the current field and returns true if the field has this id and the type of `value`.
   template <class T>
   bool read(std::int16_t id, T& value) {
-    if (id != id_ || type_ != type_of<T>) return false;
+    if (!take(id, type_of<T>)) return false;
     read_value(from_, value);
+    return true;
+  }
+
+  // Returns true if the current field has this id and type. The caller must then read its value.
+  bool take(std::int16_t id, protocol::TType type) {
+    if (id != id_ || type != type_) return false;
     is_read_ = true;
     return true;
   }

@@ -36,6 +36,10 @@ CHECKS = {
         'a saga ID (the ID of its transaction, optionally followed by ".1", ".2", ...)',
         r"[0-9a-v]{40}(\.([0-9]|1[0-5]))?(\.end)?",
     ),
+    "cursor": Check(
+        "the value of `next_cursor` in an earlier response, or the ID of an unfinished transaction or saga",
+        r"(rolled_back\.|finished\.)?[0-9a-v]{40}(\.([0-9]|1[0-5]))?(\.end)?",
+    ),
     "branch": Check("a branch name of 1 to 10 characters from a-z, 0-9, _ and -", "[0-9a-z_-]{1,10}"),
     "step_branch": Check("the branch from a step command", "-[0-9]{1,3}_[0-9]{1,5}"),
     "node": Check("a node ID (a positive decimal number as a string)", number_pattern(1, 2**64 - 1)),
@@ -76,6 +80,7 @@ class Field:
     def __init__(self, element, enums):
         attributes = annotations(element, "min", "max", "count", "check", "as_string", "json", "post_only")
         self.name, self.doc = element.get("name"), element.get("doc")
+        self.id = int(element.get("field-id"))
         self.type, self.is_list = type_of(element)
         self.enum_names = enums.get(self.type)
         self.check, self.as_string, self.is_json = attributes.get("check"), "as_string" in attributes, "json" in attributes

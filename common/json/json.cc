@@ -22,7 +22,8 @@ std::optional<Integer> to_integer(std::string_view text) {
 
 struct Converter {
   int object_options = 0;
-  std::string error{};  // names a duplicate key, of which another parser might keep either value
+  std::size_t max_children = any_size;
+  std::string error{};
 
   Value convert(const Text& text, std::size_t levels) {
     if (text.type() == Text::Type::null) return {};
@@ -33,6 +34,10 @@ struct Converter {
       if (const auto number = to_integer<Poco::UInt64>(text.view())) return *number;
     }
     if (text.type() == Text::Type::number || levels == 0) return Raw{text.compact()};
+    if (max_children != any_size && text.child_count() > max_children) {
+      error = fmt::format("{} elements, which exceeds the limit of {}", text.child_count(), max_children);
+      return {};
+    }
 
     if (text.type() == Text::Type::array) {
       Array array = new Poco::JSON::Array;
@@ -42,6 +47,7 @@ struct Converter {
 
     Object object = new Poco::JSON::Object(object_options);
     for (const auto& [name, member] : text.members()) {
+      // Another parser might keep either value of a duplicate key.
       if (object->has(name)) error = fmt::format("duplicate field {}", vow::quoted(name));
       object->set(name, convert(member, levels - 1));
     }
@@ -49,11 +55,12 @@ struct Converter {
   }
 };
 
-Result<void, std::string> parse_levels(std::string_view source, std::size_t levels, Value& to) {
+Result<void, std::string> parse_levels(std::string_view source, std::size_t levels, std::size_t max_children,
+                                       Value& to) {
   const auto text = Text::parse(source, max_document_depth);
   if (!text) return Failure{text.error()};
 
-  Converter converter;
+  Converter converter{.max_children = max_children};
   to = converter.convert(*text, levels);
   if (!converter.error.empty()) return Failure{converter.error};
   return {};
@@ -61,19 +68,21 @@ Result<void, std::string> parse_levels(std::string_view source, std::size_t leve
 
 }  // namespace
 
-Result<Object, std::string> parse_object(std::string_view text, std::size_t levels) {
+Result<Object, std::string> parse_object(std::string_view text, std::size_t levels,
+                                         std::size_t max_children) {
   if (text.find_first_not_of(" \t\r\n") == std::string_view::npos) return Object(new Poco::JSON::Object);
 
   Value value;
-  if (const auto parsed = parse_levels(text, levels, value); !parsed) {
+  if (const auto parsed = parse_levels(text, levels, max_children, value); !parsed) {
     return Failure{"the body is not a valid JSON object: " + parsed.error()};
   }
   if (value.type() == typeid(Object)) return value.extract<Object>();
   return Failure{std::string("the body is JSON, but not an object: expected {\"field\": value, …}")};
 }
 
-Result<void, std::string> expand(const Value& from, Value& to) {
-  if (from.type() == typeid(Raw)) return parse_levels(from.extract<Raw>().text, /*levels=*/1, to);
+Result<void, std::string> expand(const Value& from, Value& to, std::size_t max_children) {
+  if (from.type() == typeid(Raw))
+    return parse_levels(from.extract<Raw>().text, /*levels=*/1, max_children, to);
   to = from;
   return {};
 }

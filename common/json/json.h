@@ -53,12 +53,17 @@ using Array = Poco::JSON::Array::Ptr;
 // Allows for a value of `max_text_depth` inside a request or a response.
 inline constexpr std::size_t max_document_depth = max_text_depth + 16;
 
+inline constexpr std::size_t any_size = ~std::size_t{0};
+
 // Parses a JSON object, or returns an error message. Blank input is an empty object. Arrays and objects below
-// `levels` stay Raw. Duplicate keys are rejected in the other objects.
+// `levels` stay Raw. Duplicate keys are rejected in the other objects. A converted value takes about a hundred
+// bytes, so an array or object with more than `max_children` is rejected before it is converted.
 [[nodiscard]] Result<Object, std::string> parse_object(std::string_view text,
-                                                       std::size_t levels = max_document_depth);
-// Converts one more level of a Raw array or object, and copies other values. Fails on duplicate keys.
-[[nodiscard]] Result<void, std::string> expand(const Value& from, Value& to);
+                                                       std::size_t levels = max_document_depth,
+                                                       std::size_t max_children = any_size);
+// Converts one more level of a Raw array or object, and copies other values. Fails as parse_object() does.
+[[nodiscard]] Result<void, std::string> expand(const Value& from, Value& to,
+                                               std::size_t max_children = any_size);
 // Converts a trusted value, and keeps the order of its members. The time is quadratic in their number.
 [[nodiscard]] Value to_ordered_value(const Text& text);
 

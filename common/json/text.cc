@@ -301,6 +301,13 @@ std::vector<Text> Text::elements() const {
   return result;
 }
 
+std::size_t Text::child_count() const {
+  std::size_t count = 0;
+  if (type() == Type::array || type() == Type::object)
+    for_each_child([&](const Text&, const Text&) { ++count; });
+  return count;
+}
+
 std::partial_ordering compare(const Text& a, const Text& b) {
   if (a.type() != b.type() || a.type() == Text::Type::array || a.type() == Text::Type::object)
     return std::partial_ordering::unordered;

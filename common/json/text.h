@@ -40,6 +40,8 @@ class Text {
   // Each returns an empty list for a value of another type.
   [[nodiscard]] std::vector<std::pair<std::string, Text>> members() const;
   [[nodiscard]] std::vector<Text> elements() const;
+  // Returns the number of members or elements without allocating, or 0 for a value of another type.
+  [[nodiscard]] std::size_t child_count() const;
 
  private:
   friend std::string replace_strings(std::string_view,

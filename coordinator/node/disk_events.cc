@@ -46,6 +46,9 @@ void Node::maybe_snapshot() {
   const bool due = entries_since_snapshot_ >= options_.snapshot_entries ||
                    bytes_since_snapshot_ >= options_.snapshot_bytes;
   if (!due || saving_ || pending_loads_ > 0 || snapshot_retry_ticks_ > 0) return;
+  // A snapshot names the last entry that it covers, so it must not include a part of the next one.
+  if (is_within_entry() && !VOW_INJECTED_BUG(snapshot_within_entry)) return;
+
   saving_ = true;
   entries_since_snapshot_ = 0;
   bytes_since_snapshot_ = 0;
@@ -59,12 +62,19 @@ void Node::maybe_snapshot() {
 // The snapshot lane runs its jobs in order, so the read finds the snapshot that is started here or already in flight.
 void Node::export_snapshot(std::optional<storage::SnapshotId> id, std::uint64_t offset, ExportCallback done) {
   if (stopped_) return done({{}, {}, {}, 0, Failure{*stopped_}});
+  if (!id && is_within_entry()) return deferred_exports_.push_back({offset, std::move(done)});
+
   if (!id && !saving_ && applied_.index > snapshot_.index) {
     entries_since_snapshot_ = options_.snapshot_entries;
     maybe_snapshot();
   }
   exports_.push_back(std::move(done));
   deps_.disk.submit(ReadSnapshot{.follower = NodeId(), .id = id, .offset = offset});
+}
+
+void Node::resume_exports() {
+  for (DeferredExport& deferred : std::exchange(deferred_exports_, {}))
+    export_snapshot(std::nullopt, deferred.offset, std::move(deferred.done));
 }
 
 void Node::handle(const SnapshotSaved& event) {
@@ -133,7 +143,6 @@ void Node::handle(SnapshotLoaded event) {
     entries_since_snapshot_ = 0;
     bytes_since_snapshot_ = 0;
   }
-  apply_committed();
   serve_reads();
 }
 

@@ -24,13 +24,26 @@ Node::Node(const Options& options, raft::RecoveredState restored, Dependencies d
   deps_.machine.applied_to(applied_);
 }
 
+void Node::begin_slice(std::function<bool()> is_over) {
+  is_slice_over_ = std::move(is_over);
+  has_yielded_ = false;
+}
+
+bool Node::should_yield() {
+  if (!has_yielded_) has_yielded_ = is_slice_over_();
+  return has_yielded_;
+}
+
 void Node::process() {
   while (!stopped_) {
-    // Without a pending snapshot, only further entries can lead to compaction.
-    raft_.set_max_log_bytes(saving_ || pending_loads_ > 0 ? options_.max_log_bytes : ~std::size_t{0});
+    // Unless a snapshot or a backlog of commands is pending, only further entries can lead to compaction.
+    const bool can_wait = saving_ || pending_loads_ > 0 || is_behind();
+    raft_.set_max_log_bytes(can_wait ? options_.max_log_bytes : ~std::size_t{0});
     propose_waiting();
+
     raft::Output output = raft_.take_output();
-    if (output.empty()) break;
+    const bool can_apply = is_behind() && !has_yielded_;
+    if (output.empty() && !can_apply) break;
     process_output(std::move(output));
   }
 }
@@ -40,7 +53,10 @@ void Node::process_output(raft::Output output) {
   for (raft::Message& message : output.send) deps_.transport.send(std::move(message));
   if (output.persist) persist(*std::move(output.persist));
   if (output.install) {
+    // The snapshot covers these entries, including one that is partly applied.
     to_apply_.clear();
+    commands_.clear();
+    next_command_ = 0;
     ++pending_loads_;
     deps_.disk.submit(LoadSnapshot{deps_.machine.begin_load()});
   }
@@ -57,6 +73,7 @@ void Node::process_output(raft::Output output) {
   for (const NodeId follower : output.snapshot_needed) {
     transfer_snapshots(snapshot_sender_.start(follower, raft_.term()));
   }
+  resume_exports();
   maybe_snapshot();
 }
 
@@ -67,48 +84,82 @@ void Node::persist(raft::Persist persist) {
 
 void Node::apply_committed() {
   if (pending_loads_ > 0 && !VOW_INJECTED_BUG(applies_while_loading)) return;
-  while (!to_apply_.empty()) {
-    const storage::Entry entry = std::move(to_apply_.front());
-    to_apply_.pop_front();
-    if (entry.index <= applied_.index) continue;  // covered by the loaded snapshot
-    VOW_CHECK(entry.index == applied_.index.next() || VOW_INJECTED_BUG(applies_while_loading),
-              "entry {} does not follow {}", describe(entry.position()), describe(applied_));
-    apply(entry);
+
+  while (!to_apply_.empty() && !has_yielded_) {
+    if (to_apply_.front().index <= applied_.index) {
+      to_apply_.pop_front();  // covered by the loaded snapshot
+      continue;
+    }
+    apply_next();
+    if (should_yield()) return;
   }
 }
 
-void Node::apply(const storage::Entry& entry) {
+// Applies the next command, or the next entry if it has no commands.
+void Node::apply_next() {
+  const storage::Entry& entry = to_apply_.front();
+  const storage::LogPosition position = entry.position();
+
+  if (!is_within_entry()) {
+    VOW_CHECK(entry.index == applied_.index.next() || VOW_INJECTED_BUG(applies_while_loading),
+              "entry {} does not follow {}", describe(position), describe(applied_));
+    if (entry.kind == storage::EntryKind::command) commands_ = unpack(entry.payload.view());
+
+    // A local proposal that another leader's entry has replaced can never commit.
+    const bool has_proposal = !proposals_.empty() && proposals_.front().position.index == entry.index;
+    if (has_proposal && proposals_.front().position != position)
+      abandon_proposal({Outcome::rejected, {}, {}, raft::RejectReason::not_leader});
+  }
+
+  CommandResult result{
+      .outcome = Outcome::applied, .response = {}, .position = position, .reject_reason = {}};
+  if (commands_.empty()) {
+    finish_entry();
+    complete_command(result);
+    return;
+  }
+
+  const std::string_view command = commands_[next_command_];
+  ++next_command_;
+  result.response = deps_.machine.apply(position, command);
+  complete_command(result);
+  if (next_command_ == commands_.size()) finish_entry();
+}
+
+void Node::finish_entry() {
+  const storage::Entry& entry = to_apply_.front();
   applied_ = entry.position();
   ++entries_since_snapshot_;
   bytes_since_snapshot_ += entry.payload.size() + limits::entry_memory_bytes;
 
-  std::vector<CommandCallback> waiting;
-  if (!proposals_.empty() && proposals_.front().position.index == entry.index) {
-    Proposal proposal = std::move(proposals_.front());
-    proposals_.pop_front();
-    proposed_commands_ -= proposal.done.size();
-    if (proposal.position == entry.position()) {
-      waiting = std::move(proposal.done);
-    } else {
-      // Another leader's entry replaced the local proposal, which therefore can never commit.
-      for (const CommandCallback& done : proposal.done)
-        done({Outcome::rejected, {}, {}, raft::RejectReason::not_leader});
-    }
-  }
-  CommandResult result{
-      .outcome = Outcome::applied, .response = {}, .position = applied_, .reject_reason = {}};
-  if (entry.kind != storage::EntryKind::command) {
-    deps_.machine.applied_to(applied_);
-    for (const CommandCallback& done : waiting) done(result);
-    return;
-  }
-  std::size_t position_in_batch = 0;
-  for (const std::string_view command : unpack(entry.payload.view())) {
-    result.response = deps_.machine.apply(applied_, command);
-    if (position_in_batch < waiting.size()) waiting[position_in_batch](result);
-    ++position_in_batch;
-  }
+  to_apply_.pop_front();
+  commands_.clear();
+  next_command_ = 0;
   deps_.machine.applied_to(applied_);
+
+  // Under load, every slice may end within an entry, so snapshots cannot wait for the end of one.
+  resume_exports();
+  maybe_snapshot();
+}
+
+void Node::complete_command(const CommandResult& result) {
+  if (proposals_.empty() || proposals_.front().position != result.position) return;
+
+  Proposal& proposal = proposals_.front();
+  const CommandCallback done = std::move(proposal.done[proposal.completed]);
+  ++proposal.completed;
+  --proposed_commands_;
+  if (proposal.completed == proposal.done.size()) proposals_.pop_front();
+
+  done(result);
+}
+
+void Node::abandon_proposal(const CommandResult& result) {
+  const Proposal proposal = std::move(proposals_.front());
+  proposals_.pop_front();
+  proposed_commands_ -= proposal.done.size() - proposal.completed;
+
+  for (std::size_t i = proposal.completed; i < proposal.done.size(); ++i) proposal.done[i](result);
 }
 
 void Node::serve_reads() {
@@ -127,10 +178,7 @@ void Node::leadership_changed(const raft::Leadership& current) {
   // Proposals of an earlier term may or may not be committed by another leader, so their outcome is unknown.
   while (!proposals_.empty() &&
          (current.role != raft::Role::leader || proposals_.front().position.term != current.term)) {
-    const Proposal lost = std::move(proposals_.front());
-    proposals_.pop_front();
-    proposed_commands_ -= lost.done.size();
-    for (const CommandCallback& done : lost.done) done({});
+    abandon_proposal({});
   }
 }
 
@@ -189,10 +237,9 @@ void Node::stop(storage::Error error) {
   stopped_ = std::move(error);
   held_replies_.clear();
   for (const ExportCallback& done : std::exchange(exports_, {})) done({{}, {}, {}, 0, Failure{*stopped_}});
-  for (const Proposal& lost : std::exchange(proposals_, {})) {
-    for (const CommandCallback& done : lost.done) done({});
-  }
-  proposed_commands_ = 0;
+  for (const DeferredExport& deferred : std::exchange(deferred_exports_, {}))
+    deferred.done({{}, {}, {}, 0, Failure{*stopped_}});
+  while (!proposals_.empty()) abandon_proposal({});
   const CommandResult rejection{Outcome::rejected, {}, {}, raft::RejectReason::not_leader};
   for (const WaitingCommand& lost : std::exchange(waiting_commands_, {})) lost.done(rejection);
   for (const auto& [id, done] : std::exchange(unconfirmed_reads_, {})) done(raft::RejectReason::not_leader);

@@ -12,6 +12,10 @@
 //   5. serve     confirmed reads whose index is applied
 //   6. transfer  snapshots to followers that need one
 //
+// Applying yields between any two commands once the iteration's slice is over (begin_slice()), so callers can
+// observe a part of an entry. All of its commands are committed, and each has the same effect as if it were
+// alone. Only positions need whole entries: applied(), the reads that wait for it, and snapshots.
+//
 // If the disk is full or file descriptors are exhausted, the node steps down and retries. If the disk fails,
 // the node stops permanently: stopped() returns the error, and no further messages or responses are sent.
 //
@@ -25,6 +29,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "common/base/limits.h"
@@ -42,8 +47,8 @@ struct Options {
   // A snapshot is taken after this many entries or bytes have been applied since the last one.
   std::uint64_t snapshot_entries = 100'000;
   std::size_t snapshot_bytes = 64u << 20;
-  // Memory of the log above which the node accepts no entries until a pending snapshot is written or loaded. Half of it
-  // may be retained for followers that are catching up.
+  // Memory of the log above which the node accepts no entries until a pending snapshot is written or loaded,
+  // or applying has caught up. Half of it may be retained for followers that are catching up.
   std::size_t max_log_bytes = std::size_t{1} << 30;
   // Unapplied commands above which submit() rejects further ones.
   std::size_t max_pending_commands = limits::max_pending_commands;
@@ -102,8 +107,17 @@ class Node {
   using ExportCallback = std::function<void(const SnapshotRead&)>;
   void export_snapshot(std::optional<storage::SnapshotId> id, std::uint64_t offset, ExportCallback done);
 
-  // Processes all pending work.
+  // Limits applying until the next call: it yields after the first command for which `is_over` returns true.
+  // Without a slice, it never yields.
+  void begin_slice(std::function<bool()> is_over);
+  // Returns true if the caller should leave further work to the next iteration.
+  [[nodiscard]] bool should_yield();
+  // Processes all pending work, except for the commands that do not fit the slice.
   void process();
+  // Returns true if committed commands wait for another slice.
+  [[nodiscard]] bool is_behind() const { return !to_apply_.empty() && pending_loads_ == 0 && !stopped_; }
+  // Returns true if the state includes some, but not all, commands of the entry after applied().
+  [[nodiscard]] bool is_within_entry() const { return next_command_ > 0; }
 
   // Returns the error that stopped the node, or nullopt while it runs.
   [[nodiscard]] const std::optional<storage::Error>& stopped() const { return stopped_; }
@@ -130,7 +144,7 @@ class Node {
     const auto it = memory_budgets_.find(member);
     return it == memory_budgets_.end() ? 0 : it->second;
   }
-  // Returns the position of the last applied entry.
+  // Returns the position of the last entry that is completely applied.
   [[nodiscard]] storage::LogPosition applied() const { return applied_; }
   // Returns the highest commit index known here. On a follower that is catching up, it exceeds that of Raft.
   [[nodiscard]] Index known_commit() const { return std::max(raft_.commit(), leader_commit_); }
@@ -153,6 +167,11 @@ class Node {
   struct Proposal {
     storage::LogPosition position;
     std::vector<CommandCallback> done;
+    std::size_t completed = 0;  // callbacks that have run
+  };
+  struct DeferredExport {
+    std::uint64_t offset;
+    ExportCallback done;
   };
   struct ConfirmedRead {
     Index index;
@@ -168,10 +187,16 @@ class Node {
   void process_output(raft::Output output);
   void persist(raft::Persist persist);
   void apply_committed();
-  void apply(const storage::Entry& entry);
+  void apply_next();
+  void finish_entry();
+  // Completes the next command of the oldest proposal if that proposal is the entry at `result.position`.
+  void complete_command(const CommandResult& result);
+  // Removes the oldest proposal, and completes its remaining commands.
+  void abandon_proposal(const CommandResult& result);
   void serve_reads();
   void leadership_changed(const raft::Leadership& current);
   void maybe_snapshot();
+  void resume_exports();
   [[nodiscard]] Index compaction_point(const storage::SnapshotId& saved) const;
   [[nodiscard]] Index needed_by_followers() const;
   void stop(storage::Error error);
@@ -212,6 +237,10 @@ class Node {
   std::deque<HeldReplies> held_replies_;
 
   std::deque<storage::Entry> to_apply_;
+  std::vector<std::string_view> commands_;  // of the first entry in `to_apply_`, once it has begun
+  std::size_t next_command_ = 0;
+  std::function<bool()> is_slice_over_ = [] { return false; };
+  bool has_yielded_ = false;            // in this slice
   std::size_t pending_loads_ = 0;       // pending snapshot loads, which suspend applying
   std::uint32_t load_retry_ticks_ = 0;  // delay before retrying a failed load
 
@@ -220,7 +249,8 @@ class Node {
   std::size_t bytes_since_snapshot_ = 0;
   std::uint32_t snapshot_retry_ticks_ = 0;  // delay before retrying a failed snapshot
   std::size_t pending_chunks_ = 0;
-  std::deque<ExportCallback> exports_;  // reads in flight, in the order of the snapshot lane
+  std::deque<ExportCallback> exports_;            // reads in flight, in the order of the snapshot lane
+  std::vector<DeferredExport> deferred_exports_;  // wait for the end of an entry
   std::optional<storage::SnapshotId> exported_;
   std::uint32_t export_ticks_ = 0;               // remaining time for which `exported_` is retained
   std::optional<std::uint32_t> log_full_ticks_;  // set while the disk is full

@@ -1,10 +1,25 @@
 #include "coordinator/node/runner.h"
 
 #include <algorithm>
+#include <ctime>
 
 #include <pthread.h>
 
 namespace vow::node {
+namespace {
+
+// Slices are checked after every request and command. This clock takes a few nanoseconds to read, and has a
+// resolution of a few milliseconds.
+std::uint64_t slice_clock_ms() {
+  timespec now{};
+  clock_gettime(CLOCK_MONOTONIC_COARSE, &now);
+  return static_cast<std::uint64_t>(now.tv_sec) * 1'000 + static_cast<std::uint64_t>(now.tv_nsec) / 1'000'000;
+}
+
+}  // namespace
+
+Runner::Runner(const Options& options, Hooks hooks)
+    : options_(options), hooks_(std::move(hooks)), tasks_(options.slice_ms, slice_clock_ms) {}
 
 void Runner::start(std::unique_ptr<Node> node) {
   node_ = std::move(node);
@@ -18,15 +33,37 @@ void Runner::stop() {
     closing_ = true;
   }
   wake_.notify_one();
+
   if (loop_.joinable()) loop_.join();
   node_.reset();
 }
 
 bool Runner::post(Task task) {
+  if (pending_requests_ >= options_.max_requests) return false;
+
+  ++pending_requests_;
+  return post_steps("", [this, task = std::move(task)] {
+    --pending_requests_;
+    task(*node_);
+    return TaskProgress();
+  });
+}
+
+bool Runner::post_steps(std::string client, TaskQueue::Step task) {
   {
     const std::lock_guard lock(mutex_);
-    if (closing_ || stopped_ || tasks_.size() >= options_.max_requests) return false;
-    tasks_.push_back(std::move(task));
+    if (closing_ || stopped_) return false;
+    inputs_.tasks.emplace_back(std::move(client), std::move(task));
+  }
+  wake_.notify_one();
+  return true;
+}
+
+bool Runner::deliver(std::vector<PeerMessage> messages) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (closing_ || stopped_ || inputs_.messages.size() >= options_.max_requests) return false;
+    std::ranges::move(messages, std::back_inserter(inputs_.messages));
   }
   wake_.notify_one();
   return true;
@@ -35,7 +72,7 @@ bool Runner::post(Task task) {
 void Runner::report(DiskEvent event) {
   {
     const std::lock_guard lock(mutex_);
-    events_.push_back(std::move(event));
+    inputs_.events.push_back(std::move(event));
   }
   wake_.notify_one();
 }
@@ -46,41 +83,65 @@ std::optional<storage::Error> Runner::stopped() const {
 }
 
 void Runner::run() {
-  using Clock = std::chrono::steady_clock;
-  std::vector<Task> tasks;
-  std::vector<DiskEvent> events;
-  auto next_tick = Clock::now() + options_.tick;
-  auto wake_at = next_tick;
-  bool more = false;
-  while (true) {
-    {
-      std::unique_lock lock(mutex_);
-      wake_.wait_until(lock, wake_at,
-                       [&] { return more || closing_ || !tasks_.empty() || !events_.empty(); });
-      if (closing_) return;
-      std::swap(tasks, tasks_);
-      std::swap(events, events_);
-    }
-    hooks_.wake(*node_);
-    for (DiskEvent& event : events) node_->disk_event(std::move(event));
-    for (const Task& task : tasks) task(*node_);
-    events.clear();
-    tasks.clear();
-    if (const auto now = Clock::now(); now >= next_tick) {
-      hooks_.tick(*node_);
-      // Missed ticks are skipped. A stall of this loop must not count as silence from its peers.
-      next_tick = now + options_.tick;
-    }
-    more = hooks_.process(*node_);
-    wake_at = next_tick;
-    if (const auto delay_ms = hooks_.timer_delay_ms())
-      wake_at = std::min(wake_at, Clock::now() + std::chrono::milliseconds(*delay_ms));
+  Inputs inputs;
+  next_tick_ = Clock::now() + options_.tick;
+  Clock::time_point wake_at = next_tick_;
+  bool has_more = false;
+
+  while (await_inputs(inputs, has_more, wake_at)) {
+    has_more = run_iteration(inputs);
     if (node_->stopped()) {
       const std::lock_guard lock(mutex_);
       stopped_ = node_->stopped();
       return;
     }
+
+    wake_at = next_tick_;
+    if (const auto delay_ms = hooks_.timer_delay_ms())
+      wake_at = std::min(wake_at, Clock::now() + std::chrono::milliseconds(*delay_ms));
   }
+
+  // After a clean stop, the history takes the last entry that it has seen to be complete.
+  if (!node_->is_within_entry()) return;
+  node_->begin_slice([this] { return !node_->is_within_entry(); });
+  node_->process();
+}
+
+bool Runner::await_inputs(Inputs& inputs, bool has_more, Clock::time_point wake_at) {
+  std::unique_lock lock(mutex_);
+  wake_.wait_until(lock, wake_at, [&] { return has_more || closing_ || !inputs_.empty(); });
+  if (closing_) return false;
+
+  std::swap(inputs, inputs_);
+  return true;
+}
+
+bool Runner::run_iteration(Inputs& inputs) {
+  hooks_.wake(*node_);
+
+  for (DiskEvent& event : inputs.events) node_->disk_event(std::move(event));
+  inputs.events.clear();
+  for (const PeerMessage& message : inputs.messages) node_->receive(message);
+  inputs.messages.clear();
+
+  for (auto& [client, task] : inputs.tasks) tasks_.push(client, std::move(task));
+  inputs.tasks.clear();
+  tasks_.run(/*is_throttled=*/node_->is_behind());
+
+  if (const auto now = Clock::now(); now >= next_tick_) {
+    hooks_.tick(*node_);
+    // Missed ticks are skipped. A stall of this loop must not count as silence from its peers.
+    next_tick_ = now + options_.tick;
+  }
+
+  // The slice starts at its first check, so that the work of the services cannot use it up before applying.
+  node_->begin_slice([slice_ms = options_.slice_ms, end_ms = std::uint64_t{0}]() mutable {
+    const std::uint64_t now_ms = slice_clock_ms();
+    if (end_ms == 0) end_ms = now_ms + slice_ms;
+    return now_ms >= end_ms;
+  });
+  const bool has_more = hooks_.process(*node_);
+  return has_more || node_->is_behind() || !tasks_.empty();
 }
 
 }  // namespace vow::node

@@ -1,9 +1,11 @@
 // The event loop: one thread that owns a node, supplies its inputs and runs its iterations.
 //
-// Other threads access the node by posting tasks. The task queue is bounded, and post() fails immediately
-// when it is full. Disk events and ticks are always accepted, because their number is inherently bounded.
+// Other threads access the node by posting tasks. An iteration handles all disk events and peer messages, but
+// runs tasks and applies commands only for a time slice each. The rest waits for the next iteration, so no
+// backlog delays a tick or a heartbeat.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
@@ -11,11 +13,13 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <string>
 #include <thread>
 #include <utility>
 #include <vector>
 
 #include "coordinator/node/node.h"
+#include "coordinator/node/task_queue.h"
 
 namespace vow::node {
 
@@ -24,7 +28,8 @@ class Runner {
   using Task = std::function<void(Node&)>;
   struct Options {
     std::chrono::milliseconds tick{100};
-    std::size_t max_requests = 65'536;
+    std::size_t max_requests = 65'536;  // for post() and for deliver()
+    std::uint64_t slice_ms = 5;
   };
   // The loop's calls into the node. Layers built on top of the node replace them.
   struct Hooks {
@@ -41,7 +46,7 @@ class Runner {
   };
 
   explicit Runner(const Options& options) : Runner(options, Hooks{}) {}
-  Runner(const Options& options, Hooks hooks) : options_(options), hooks_(std::move(hooks)) {}
+  Runner(const Options& options, Hooks hooks);
   ~Runner() { stop(); }
   Runner(const Runner&) = delete;
   Runner& operator=(const Runner&) = delete;
@@ -53,23 +58,45 @@ class Runner {
 
   // Schedules `task` on the loop. Returns false and drops the task if the queue is full or the loop stopped.
   [[nodiscard]] bool post(Task task);
-  // Queues a disk event. Never fails.
+  // Schedules a task of `client`, after its earlier ones. The caller must bound the number of these tasks.
+  // Returns false and drops the task if the loop stopped.
+  [[nodiscard]] bool post_steps(std::string client, TaskQueue::Step task);
+  // Queues peer messages. Returns false and drops them if their queue is full or the loop stopped.
+  [[nodiscard]] bool deliver(std::vector<PeerMessage> messages);
+  // Queues a disk event. Never fails, because their number is inherently bounded.
   void report(DiskEvent event);
 
   // Returns the error with which the node stopped itself, if any.
   [[nodiscard]] std::optional<storage::Error> stopped() const;
 
  private:
+  using Clock = std::chrono::steady_clock;
+  struct Inputs {
+    std::vector<DiskEvent> events;
+    std::vector<PeerMessage> messages;
+    std::vector<std::pair<std::string, TaskQueue::Step>> tasks;  // with their clients
+
+    [[nodiscard]] bool empty() const { return events.empty() && messages.empty() && tasks.empty(); }
+  };
+
   void run();
+  // Waits until an iteration is needed, and takes its inputs. Returns false if the loop must stop.
+  [[nodiscard]] bool await_inputs(Inputs& inputs, bool has_more, Clock::time_point wake_at);
+  // Consumes the inputs. Returns true if work remains for another iteration.
+  [[nodiscard]] bool run_iteration(Inputs& inputs);
 
   const Options options_;
   const Hooks hooks_;
-  std::unique_ptr<Node> node_;  // accessed only by the loop
+  std::atomic<std::size_t> pending_requests_{0};  // tasks of post() that have not run
+
+  // Accessed only by the loop.
+  std::unique_ptr<Node> node_;
+  TaskQueue tasks_;
+  Clock::time_point next_tick_;
 
   mutable std::mutex mutex_;  // guards the fields below
   std::condition_variable wake_;
-  std::vector<Task> tasks_;
-  std::vector<DiskEvent> events_;
+  Inputs inputs_;
   bool closing_ = false;
   std::optional<storage::Error> stopped_;
 

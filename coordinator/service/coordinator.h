@@ -4,7 +4,10 @@
 
 #include <functional>
 #include <map>
+#include <string>
+#include <utility>
 
+#include "coordinator/node/task_queue.h"
 #include "coordinator/service/types/interfaces.h"
 
 namespace vow::node {
@@ -49,6 +52,15 @@ class Loop {
   // Schedules `task` on the loop, in FIFO order. Returns false, and never runs the task, if the queue is full
   // or the loop has stopped.
   [[nodiscard]] virtual bool post(std::function<void(Coordinator&)> task) = 0;
+  // Schedules a client's task, whose steps run after those of the client's earlier tasks. The caller must
+  // bound the number of these tasks, as the CallBudget does for calls. Returns false as post() does.
+  // By default, a loop runs all steps together.
+  using Step = std::function<node::TaskProgress(Coordinator&)>;
+  [[nodiscard]] virtual bool post_steps(const std::string& /*client*/, Step step) {
+    return post([step = std::move(step)](Coordinator& coordinator) {
+      while (!step(coordinator).is_finished) continue;
+    });
+  }
   // Registers a hook that runs at the end of each loop iteration, e.g. to flush responses. Must be called
   // before the loop starts.
   virtual void on_iteration_end(std::function<void()> hook) = 0;

@@ -44,10 +44,8 @@ bool CoordinatorLoop::post(std::function<void(Coordinator&)> task) {
   return runner_.post([this, task = std::move(task)](node::Node&) { task(coordinator_); });
 }
 
-bool CoordinatorLoop::deliver(std::vector<node::PeerMessage> messages) {
-  return runner_.post([messages = std::move(messages)](node::Node& node) {
-    for (const node::PeerMessage& message : messages) node.receive(message);
-  });
+bool CoordinatorLoop::post_steps(const std::string& client, Step step) {
+  return runner_.post_steps(client, [this, step = std::move(step)] { return step(coordinator_); });
 }
 
 }  // namespace vow::services

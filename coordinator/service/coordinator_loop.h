@@ -25,11 +25,14 @@ class CoordinatorLoop final : public Loop {
   void stop() { runner_.stop(); }
 
   [[nodiscard]] bool post(std::function<void(Coordinator&)> task) override;
+  [[nodiscard]] bool post_steps(const std::string& client, Step step) override;
   void on_iteration_end(std::function<void()> hook) override { hooks_.push_back(std::move(hook)); }
   // Forwards a disk event to the node.
   void report(node::DiskEvent event) { runner_.report(std::move(event)); }
   // Forwards peer messages to the node. Returns false and drops the messages if the queue is full.
-  [[nodiscard]] bool deliver(std::vector<node::PeerMessage> messages);
+  [[nodiscard]] bool deliver(std::vector<node::PeerMessage> messages) {
+    return runner_.deliver(std::move(messages));
+  }
 
   // Returns the fatal error that stopped the node, if any.
   [[nodiscard]] std::optional<storage::Error> fatal_error() const { return runner_.stopped(); }

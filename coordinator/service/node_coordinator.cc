@@ -57,13 +57,19 @@ void NodeCoordinator::tick() {
 }
 
 bool NodeCoordinator::turn() {
-  do {
+  while (true) {
     update_leadership();
     if (leader_) leader_->pump();
     local_.node->process();
+
     update_leadership();
-  } while (leader_ && leader_->pump());
-  return leader_ && leader_->has_more();
+    if (!leader_) return false;
+    const bool has_proposed = leader_->pump();
+    if (!has_proposed) return leader_->has_more();
+
+    // Each pump does bounded work, but every one of them may propose while the services have a backlog.
+    if (local_.node->should_yield()) return true;
+  }
 }
 
 void NodeCoordinator::update_leadership() {

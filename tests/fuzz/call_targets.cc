@@ -55,9 +55,10 @@ bool run_thrift_request(std::string_view input) {
   if (entry == api::all_calls().end()) return false;
   struct {
     const api::Entry& entry;
+    std::size_t message_bytes;
     CallPtr call;
-    void read(api::Protocol* from) { call = entry.from_thrift(*from, false); }
-  } incoming{entry->second, nullptr};
+    void read(api::Protocol* from) { call = entry.from_thrift(*from, message_bytes, false); }
+  } incoming{entry->second, input.size(), nullptr};
   return reader.read(incoming).empty() && reject_call(*incoming.call);
 }
 

@@ -169,6 +169,19 @@ TEST_F(Threads, ConcurrentCommandsShareEntries) {
   EXPECT_EQ(server.journal().size(), commands + 1U);
 }
 
+TEST_F(Threads, EndlessBacklogOfClientDoesNotStopReplication) {
+  const auto has_ended = std::make_shared<std::atomic<bool>>(false);
+  const auto deadline = std::chrono::steady_clock::now() + test_timeout;
+  const auto endless = [has_ended, deadline] {
+    if (std::chrono::steady_clock::now() >= deadline) *has_ended = true;
+    return TaskProgress{.is_finished = *has_ended};
+  };
+  ASSERT_TRUE(leader().runner().post_steps("attacker", endless));
+
+  EXPECT_EQ(submit("a command").response, "1");
+  EXPECT_FALSE(has_ended->exchange(true));
+}
+
 TEST_F(Threads, StoppedRunnerRejectsTasks) {
   Server& server = *servers_.at(NodeId(1));
   server.stop();

@@ -236,6 +236,7 @@ constexpr std::array all = {
                 "an installed snapshot does not restore the membership"},
     InjectedBug{"snapshot_name_not_synced", registers,
                 "a snapshot is installed without syncing its directory"},
+    InjectedBug{"snapshot_within_entry", registers, "a snapshot is taken between two commands of an entry"},
     InjectedBug{"snapshot_removes_older_first", registers,
                 "the older snapshot is removed before the newer is installed"},
     InjectedBug{"stale_votes_counted", registers, "votes from an earlier term are counted"},

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "coordinator/node/batch.h"
 #include "coordinator/node/boot.h"
 #include "storage/snapshot/file_snapshot_store.h"
 #include "tests/sim/violation.h"
@@ -72,6 +73,7 @@ Host::StartResult Host::start() {
 
 Host::StartResult Host::boot() {
   ++generation_;
+  announced_ = {};
   if (disk_hangs_) return StartResult::retry;
   auto log = log_medium_->open({cluster_id, id_});
   if (!log) return classify_start_error(log.error());
@@ -111,9 +113,13 @@ Host::StartResult Host::boot() {
 }
 
 ObservedMachine::Observers Host::observers() {
-  const auto applying = [this](storage::LogPosition at, std::string_view command) {
+  const auto applying = [this](storage::LogPosition at, std::string_view /*command*/) {
     env_.checker.applying(view(), at);
-    env_.programs.applying(at, command);
+
+    // The checkers learn a whole entry in one event, although the node may take several iterations for it.
+    if (std::exchange(announced_, at) == at) return;
+    for (const std::string_view command : node::unpack(node_->raft().log().at(at.index).payload.view()))
+      env_.programs.applying(at, command);
   };
   const auto applied_to = [this](storage::LogPosition at) {
     if (at.index.value() % env_.programs.digest_interval() == 0)

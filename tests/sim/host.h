@@ -131,6 +131,7 @@ class Host final : private node::Transport {
   std::unique_ptr<LogMedium> log_medium_;
   std::unique_ptr<testing::FaultyDisk> snapshot_disk_;
   storage::LogPosition initial_position_;
+  storage::LogPosition announced_;  // the last entry that this process has shown to the checkers
   Index installed_snapshot_;
   bool tainted_ = false;
   bool reads_fail_ = false;

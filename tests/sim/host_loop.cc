@@ -48,9 +48,13 @@ void Host::schedule_iteration() {
 
 void Host::run_iteration() {
   program_->wake(clock_.now());
+  if (const std::uint64_t max = world_.options.max_slice_commands; max > 0)
+    node_->begin_slice([left = random_.between(1, max)]() mutable { return --left == 0; });
+
   const bool more = program_->run_iteration(*node_);
+  if (node_->is_within_entry()) world_.record_event(Rare::yielded_within_entry);
   check_node();
-  if (more) schedule_iteration();
+  if (more || node_->is_behind()) schedule_iteration();
 }
 
 void Host::check_node() {

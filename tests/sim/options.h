@@ -109,6 +109,7 @@ struct Options {
   double fault_rate = 1;  // multiplier of the fault frequency
   Time tick = 0;
   Time iteration_delay = 0;
+  std::uint64_t max_slice_commands = 0;  // applied in one iteration; 0 means all
   std::uint64_t snapshot_ballast = 0;
   node::Options node;  // without the node id
   NetworkOptions network;

@@ -41,7 +41,7 @@ class ProgramFactory {
   [[nodiscard]] virtual std::unique_ptr<Program> make(NodeId node, Random random) = 0;
   // Creates the program whose state becomes the first snapshot of a new disk.
   [[nodiscard]] virtual std::unique_ptr<Program> make_initial(bool is_initial_member) = 0;
-  // Called before a node applies a committed command.
+  // Called for each command of a committed entry, before a node applies the first.
   virtual void applying(storage::LogPosition at, std::string_view command) = 0;
   // Returns the interval, in log indexes, at which the replicas' digests are compared.
   [[nodiscard]] virtual std::uint64_t digest_interval() const { return 1; }

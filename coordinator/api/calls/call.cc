@@ -85,21 +85,38 @@ bool Call::admit_response(const services::Coordinator& coordinator, std::size_t 
 }
 
 void Call::execute(services::Coordinator& coordinator, std::function<void()> done) {
+  begin(std::move(done));
+  while (next_request_ < requests_) (void)execute_next(coordinator);
+}
+
+void Call::begin(std::function<void()> done) {
   done_ = std::move(done);
+  skip_rejected_requests();
+}
+
+void Call::skip_rejected_requests() {
+  while (errors_.contains(next_request_)) ++next_request_;
+}
+
+node::TaskProgress Call::execute_next(services::Coordinator& coordinator) {
+  const std::size_t index = next_request_;
+  ++next_request_;
+  skip_rejected_requests();
+
+  // Leadership can change between the requests of a batch.
   const bool needs_authorization = context.caller && context.caller->grant && coordinator.is_leader();
-  for (std::size_t index = 0; index < requests_; ++index) {
-    if (errors_.contains(index)) continue;
-    if (method.is_leader_only && !coordinator.is_leader()) {
-      const services::Error failure = coordinator.not_leader_error();
-      complete(coordinator, index, &failure);
-    } else if (auto denial = needs_authorization ? authorize(coordinator, index) : std::nullopt) {
-      const services::Error failure{Code::forbidden, *std::move(denial), {}};
-      audit_->record_rejection(*context.caller, describe(index), failure);
-      complete(coordinator, index, &failure);
-    } else {
-      dispatch(coordinator, index);
-    }
+  if (method.is_leader_only && !coordinator.is_leader()) {
+    const services::Error failure = coordinator.not_leader_error();
+    complete(coordinator, index, &failure);
+  } else if (auto denial = needs_authorization ? authorize(coordinator, index) : std::nullopt) {
+    const services::Error failure{Code::forbidden, *std::move(denial), {}};
+    audit_->record_rejection(*context.caller, describe(index), failure);
+    complete(coordinator, index, &failure);
+  } else {
+    dispatch(coordinator, index);
   }
+
+  return {.request_bytes = request_bytes / requests_, .is_finished = next_request_ == requests_};
 }
 
 void Call::complete(const services::Coordinator& coordinator, std::size_t index,

@@ -45,6 +45,11 @@ class Call : public std::enable_shared_from_this<Call> {
   [[nodiscard]] bool charge_response(std::size_t bytes);
   // Runs the handler. Call it once, on the event loop. `done` runs there exactly once, immediately or later.
   void execute(services::Coordinator& coordinator, std::function<void()> done);
+  // The parts of execute(), for a caller that yields between the requests of a batch. It calls begin(), and
+  // then execute_next() until that has finished.
+  void begin(std::function<void()> done);
+  [[nodiscard]] bool has_begun() const { return done_ != nullptr; }
+  [[nodiscard]] node::TaskProgress execute_next(services::Coordinator& coordinator);
   // Fails the call instead of executing it.
   void reject(wire::ErrorCode::type code, const std::string& message);
 
@@ -93,20 +98,23 @@ class Call : public std::enable_shared_from_this<Call> {
     return context.caller ? context.caller->usage.get() : nullptr;
   }
   void record_admin_action();
+  void skip_rejected_requests();
 
   std::shared_ptr<AuditLog> audit_;          // null for anonymous calls that are not admin actions
   std::unique_ptr<AuditEntry> admin_entry_;  // set until the admin action is recorded
   std::shared_ptr<services::CallBudget> budget_;
   std::size_t charged_bytes_ = 0;
   std::map<std::size_t, wire::Error> errors_;
+  std::size_t next_request_ = 0;
   std::function<void()> done_;
 };
 
 // Factory for the calls of one method. A call created from an invalid request is already complete.
 struct Entry {
   const Method& method;
-  // Throws TException on malformed input. If set_caller() is going to reject the caller, `is_denied` avoids parsing sagas.
-  std::shared_ptr<Call> (*from_thrift)(Protocol& from, bool is_denied);
+  // Throws TException on malformed input. If set_caller() is going to reject the caller, `is_denied` skips
+  // the requests without decoding them.
+  std::shared_ptr<Call> (*from_thrift)(Protocol& from, std::size_t message_bytes, bool is_denied);
   std::shared_ptr<Call> (*from_json)(const json::Object& from);
 };
 // Returns the entries of all IDL methods, by name.

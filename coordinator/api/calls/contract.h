@@ -22,6 +22,7 @@ namespace vow::api {
 
 struct Field {
   std::string_view name;
+  std::int16_t id = 0;
   bool is_required = false;   // not optional and without a default
   bool is_optional = false;   // encoded only if set
   bool as_string = false;     // a number encoded as a JSON string
@@ -53,6 +54,7 @@ struct Method {
 // Validators for the `check` annotation.
 [[nodiscard]] bool is_xid(const std::string& text);
 [[nodiscard]] bool is_saga(const std::string& text);
+[[nodiscard]] bool is_cursor(const std::string& text);
 [[nodiscard]] bool is_branch(const std::string& text);
 [[nodiscard]] bool is_step_branch(const std::string& text);
 [[nodiscard]] bool is_node(const std::string& text);

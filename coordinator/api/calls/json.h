@@ -22,6 +22,10 @@ struct Unquoted {
                                          ValidationError& error);
 [[nodiscard]] std::string encode_string(const Field& field, const std::string& text);
 
+// The longest list that any request may have. Requests are converted one array or object at a time, and the
+// counts in the IDL bound the resulting structs, so this limit bounds the memory of decoding.
+inline constexpr std::size_t max_request_children = 10'000;
+
 // Requests are read strictly. A response may come from a newer server, so a lenient reader skips unknown fields,
 // keeps the default for an unknown enumerator, and accepts lists of any length.
 enum class ParseMode : std::uint8_t { strict, lenient };
@@ -31,6 +35,7 @@ enum class ParseMode : std::uint8_t { strict, lenient };
 template <ParseMode mode = ParseMode::strict, class T>
 bool from_json(const Field& field, const json::Value& from, T& to, ValidationError& error) {
   constexpr bool is_strict = mode == ParseMode::strict;
+  [[maybe_unused]] constexpr std::size_t max_children = is_strict ? max_request_children : json::any_size;
   if constexpr (std::is_enum_v<T>) {
     std::string text;
     const bool is_text = read_value(field, from, text);
@@ -44,8 +49,9 @@ bool from_json(const Field& field, const json::Value& from, T& to, ValidationErr
     return read_value(field, from, to) || error.expected(field.expected_element, describe_value(from));
   } else if constexpr (is_list<T>) {
     json::Value expanded;
-    if (!json::expand(from, expanded) || expanded.type() != typeid(json::Array))
-      return error.expected(field.expected, describe_value(from));
+    if (const auto result = json::expand(from, expanded, max_children); !result)
+      return error.expected(field.expected, result.error());
+    if (expanded.type() != typeid(json::Array)) return error.expected(field.expected, describe_value(from));
     const json::Array& list = expanded.extract<json::Array>();
     if (is_strict && list->size() > field.count)
       return error.expected(field.expected, std::to_string(list->size()) + " elements");
@@ -54,7 +60,8 @@ bool from_json(const Field& field, const json::Value& from, T& to, ValidationErr
     return true;
   } else {
     json::Value expanded;
-    if (const auto result = json::expand(from, expanded); !result) return error.set(result.error());
+    if (const auto result = json::expand(from, expanded, max_children); !result)
+      return error.set(result.error());
     if (expanded.type() != typeid(json::Object)) return error.expected("an object", describe_value(from));
     const json::Object& object = expanded.extract<json::Object>();
     if (is_strict && !has_only_known_fields(fields_of(to), object, error)) return false;

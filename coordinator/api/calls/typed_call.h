@@ -8,6 +8,7 @@
 #include "coordinator/api/calls/call.h"
 #include "coordinator/api/calls/footprint.h"
 #include "coordinator/api/calls/json.h"
+#include "coordinator/api/calls/thrift.h"
 #include "coordinator/api/calls/wire.h"
 #include "coordinator/service/types/routes.h"
 
@@ -104,19 +105,32 @@ class TypedCall final : public Call {
     if constexpr (std::is_same_v<Request, wire::AuthenticateRequest>) credentials = &exchanges_[0].request;
   }
 
-  static std::shared_ptr<Call> from_thrift(Protocol& from, bool is_denied) {
-    Arguments arguments;
-    arguments.read(&from);
-    if constexpr (is_batch)
-      return create(arguments.request, {}, is_denied);
-    else
-      return create({&arguments.request, 1}, {}, is_denied);
+  static std::shared_ptr<Call> from_thrift(Protocol& from, std::size_t message_bytes, bool is_denied) {
+    net::Allowance allowance(message_bytes);
+    std::shared_ptr<TypedCall> call;
+    wire::envelope::FieldReader arguments(from);
+    while (arguments.next()) {
+      if (call || !arguments.take(1, thrift_type<decltype(Arguments::request)>())) continue;
+      call = std::make_shared<TypedCall>(is_batch ? read_list_size(from) : 1);
+      call->read_requests(from, allowance, is_denied);
+      if (is_batch) from.readListEnd();
+    }
+    if (call) return call;
+
+    // A missing argument stands for an empty one.
+    call = std::make_shared<TypedCall>(is_batch ? 0 : 1);
+    WireRequest empty;
+    if (!is_batch) call->add_request(empty, 0, {});
+    return call;
   }
   static std::shared_ptr<Call> from_json(const json::Object& from) {
     WireRequest request;
     ValidationError error;
     api::from_json({}, from, request, error);
-    return create({&request, 1}, std::move(error), false);
+
+    auto call = std::make_shared<TypedCall>(1);
+    call->add_request(request, 0, std::move(error));
+    return call;
   }
 
   void write(Protocol* protocol) const override {
@@ -138,26 +152,40 @@ class TypedCall final : public Call {
   std::string response_json() const override { return to_json(wire_response(0)); }
 
  private:
-  static bool starts_sagas([[maybe_unused]] const WireRequest& request) {
-    if constexpr (std::is_same_v<WireRequest, wire::CommitRequest>)
-      return !request.sagas.empty();
-    else
-      return std::is_same_v<WireRequest, wire::StartSagaRequest>;
+  // Decodes one request at a time, so that a batch is never in memory in both forms.
+  void read_requests(Protocol& from, net::Allowance& allowance, bool is_denied) {
+    if (is_denied) {
+      skip_elements<WireRequest>(from, requests_);
+      return reject(wire::ErrorCode::forbidden, {});  // set_caller() states the cause
+    }
+
+    for (std::size_t index = 0; index < requests_; ++index) {
+      WireRequest request;
+      api::from_thrift(from, request, allowance);
+      if (allowance.is_exceeded()) {
+        skip_elements<WireRequest>(from, requests_ - index - 1);
+        break;
+      }
+
+      add_request(request, index, {});
+      // The size of a saga is known only after parsing, which has its own limits for each request.
+      if constexpr (std::is_same_v<Request, services::CommitRequest>) {
+        for (const auto& saga : exchanges_[index].request.sagas) (void)allowance.charge(saga.bytes());
+      }
+    }
+
+    if (!allowance.is_exceeded()) return;
+    reject(wire::ErrorCode::invalid,
+           fmt::format("decoding this call needs more than the limit of {} bytes; send smaller batches",
+                       allowance.max_bytes()));
   }
 
-  // Validates the requests and creates the call. `error` is set if decoding already failed.
-  static std::shared_ptr<Call> create(std::span<WireRequest> requests, ValidationError error,
-                                      bool is_denied) {
-    auto call = std::make_shared<TypedCall>(requests.size());
-    for (std::size_t index = 0; index < requests.size(); ++index) {
-      call->request_bytes += request_overhead_bytes + sizeof(Exchange) + heap_bytes(requests[index]);
-      if (is_denied && starts_sagas(requests[index]))
-        call->reject(index, wire::ErrorCode::forbidden, "the caller may not start sagas");
-      else if (error.is_set() || !is_within_limits({}, requests[index], error) ||
-               !call->accept(requests[index], index, error))
-        call->reject(index, wire::ErrorCode::invalid, std::exchange(error, {}).text());
-    }
-    return call;
+  // Validates and stores a request. `error` is set if decoding already failed.
+  void add_request(WireRequest& request, std::size_t index, ValidationError error) {
+    request_bytes += request_overhead_bytes + sizeof(Exchange) + heap_bytes(request);
+
+    const bool is_valid = !error.is_set() && is_within_limits({}, request, error);
+    if (!is_valid || !accept(request, index, error)) reject(index, wire::ErrorCode::invalid, error.text());
   }
 
   bool accept(WireRequest& from, std::size_t index, ValidationError& error) {

@@ -17,7 +17,7 @@ using Code = services::Error::Code;
 Result<std::shared_ptr<api::Call>, std::string> read(const RouteContext& context) {
   const api::Method& method = context.call->method;
   const bool is_get = context.request.method == "GET" || context.request.method == "HEAD";
-  auto fields = json::parse_object(context.request.body, /*levels=*/1);
+  auto fields = json::parse_object(context.request.body, /*levels=*/1, api::max_request_children);
   if (!fields) return Failure{fields.error()};
   for (const auto& [name, text] : context.parameters) {
     if ((*fields)->has(name)) return Failure{fmt::format("{}: specified more than once", vow::quoted(name))};
@@ -123,10 +123,11 @@ RouteResult execute_call(const RouteContext& context) {
     job = *prepared;
     if (job) timeout += relay->extra_time();
   }
-  const bool is_posted = context.loop.post([exchange, relay, job](services::Coordinator& coordinator) {
+  const auto step = [exchange, relay, job, bytes = call->request_bytes](services::Coordinator& coordinator) {
     job ? relay->route(coordinator, job) : exchange->execute_locally(coordinator);
-  });
-  if (is_posted) return defer(context, exchange, timeout);
+    return node::TaskProgress{.request_bytes = bytes};
+  };
+  if (context.loop.post_steps(call->context.client(), step)) return defer(context, exchange, timeout);
   return error_response(Code::overloaded,
                         "too many pending requests; this request was not executed, retry later");
 }

@@ -343,10 +343,15 @@ class Client::Worker {
     if (completed_.empty()) return;
     const auto batch = std::make_shared<std::vector<Completed>>(std::move(completed_));
     completed_.clear();
-    const bool is_posted = loop_.post([batch](services::Coordinator&) {
-      for (auto& [done, result] : *batch) done(std::move(result));
-    });
-    if (!is_posted) completed_ = std::move(*batch);
+
+    // A response may be large, so the loop can yield after each.
+    const auto step = [batch, next = std::size_t{0}](services::Coordinator&) mutable {
+      auto& [done, result] = (*batch)[next];
+      done(std::move(result));
+      ++next;
+      return node::TaskProgress{.is_finished = next == batch->size()};
+    };
+    if (!loop_.post_steps("HTTP responses", step)) completed_ = std::move(*batch);
   }
 
   const Options options_;

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "common/rpc/credentials.h"
+#include "coordinator/api/calls/burst.h"
 
 namespace vow::seata {
 namespace {
@@ -16,8 +17,9 @@ net::Bytes byte_span(std::string_view text) {
 // Adapter that provides the read() required by MessageReader.
 struct CallDecoder {
   const api::Entry& entry;
+  std::size_t message_bytes;
   std::shared_ptr<api::Call> call{};
-  void read(api::Protocol* from) { call = entry.from_thrift(*from, false); }
+  void read(api::Protocol* from) { call = entry.from_thrift(*from, message_bytes, /*is_denied=*/false); }
 };
 
 }  // namespace
@@ -25,7 +27,7 @@ struct CallDecoder {
 void LocalCalls::add(const rpc::CallFrame& frame, const api::Identity& identity, std::stop_token cancellation,
                      rpc::CallCallback done) {
   (void)reader_.begin(byte_span(frame.bytes().substr(net::frame_header_bytes)));
-  CallDecoder decoder{api::all_calls().at(frame.method())};
+  CallDecoder decoder{api::all_calls().at(frame.method()), frame.bytes().size()};
   const std::string error = reader_.read(decoder);
   VOW_CHECK(error.empty(), "cannot decode the listener's own call {}: {}", frame.method(), error);
   Job job{std::move(decoder.call), std::move(done)};
@@ -38,20 +40,15 @@ void LocalCalls::add(const rpc::CallFrame& frame, const api::Identity& identity,
 
 void LocalCalls::post_calls() {
   if (burst_.empty()) return;
-  const auto burst = std::make_shared<std::vector<Job>>(std::exchange(burst_, {}));
+
   // The hook that calls post_responses() keeps this object alive as long as the loop.
-  const auto task = [this, burst](services::Coordinator& coordinator) {
-    for (Job& job : *burst) {
-      job.call->execute(coordinator, [this, call = job.call.get(), done = std::move(job.done)]() mutable {
-        completed_.push_back({call->shared_from_this(), std::move(done)});
-      });
-    }
+  const auto make_callback = [this](Job& job) {
+    return [this, call = job.call.get(), done = std::move(job.done)]() mutable {
+      completed_.push_back({call->shared_from_this(), std::move(done)});
+    };
   };
-  if (loop_.post(task)) return;
-  for (const Job& job : *burst) {
-    job.call->reject(wire::ErrorCode::overloaded, "too many pending requests; retry later");
-    respond(job);
-  }
+  for (const Job& rejected : api::post_burst(loop_, std::exchange(burst_, {}), make_callback))
+    respond(rejected);
 }
 
 void LocalCalls::post_responses(net::Mailbox& listener) {

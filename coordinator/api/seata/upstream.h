@@ -32,6 +32,8 @@ class LocalCalls {
   struct Job {
     std::shared_ptr<api::Call> call;
     rpc::CallCallback done;
+
+    api::Call* operator->() const { return call.get(); }
   };
 
   void respond(const Job& job);

@@ -10,7 +10,7 @@
 
 #include "common/base/check.h"
 #include "common/net/clock.h"
-#include "coordinator/api/calls/call.h"
+#include "coordinator/api/calls/burst.h"
 #include "coordinator/service/types/fair_queue.h"
 
 namespace vow::rpc {
@@ -33,9 +33,10 @@ std::uint64_t connection_key(const CallId& id) {
 // Adapter that provides the read() required by MessageReader.
 struct Incoming {
   const api::Entry& entry;
+  std::size_t message_bytes;
   bool is_denied;
   std::shared_ptr<api::Call> call;
-  void read(api::Protocol* from) { call = entry.from_thrift(*from, is_denied); }
+  void read(api::Protocol* from) { call = entry.from_thrift(*from, message_bytes, is_denied); }
 };
 
 using CallPtr = std::shared_ptr<api::Call>;
@@ -242,8 +243,8 @@ std::string Handler::call(net::Io& io, CallId id, net::Bytes message) {
   const api::Method& method = entry->second.method;
   ConnectionState& connection = local.connections.at(id.connection);
   if (!method.is_public) PerIo::identify(io, connection, method, nullptr, options_);
-  const bool is_denied = connection.identity.check(method.roles, method.name).has_value();
-  Incoming incoming{entry->second, is_denied, nullptr};
+  const bool is_denied = !method.is_public && connection.identity.check(method.roles, method.name);
+  Incoming incoming{entry->second, message.size(), is_denied, nullptr};
   if (std::string error = reader.read(incoming); !error.empty())
     return fmt::format("{}: {}", entry->first, error);
   CallPtr& call = incoming.call;
@@ -277,36 +278,32 @@ void Handler::on_close(net::Io& io, const CallId& connection) {
   const auto state = local.connections.extract(connection.connection);
   state.mapped().cancellation.request_stop();
   if (state.mapped().polled.empty()) return;
-  on_batch_end(io);  // earlier polls must reach the loop first
+  on_batch_end(io);  // earlier polls must be ahead in the client's queue
   const auto cut_off = [tracked = state.mapped().polled,
                         key = connection_key(connection)](auto& coordinator) {
-    if (!coordinator.is_leader()) return;
+    if (!coordinator.is_leader()) return node::TaskProgress();
     for (const txn::SessionNumber session : tracked) coordinator.sessions().on_disconnect(session, key);
+    return node::TaskProgress();
   };
-  (void)loop_.post(cut_off);  // if the queue is full, the sessions expire normally
+  const services::RequestContext origin{.caller = state.mapped().identity.caller};
+  (void)loop_.post_steps(origin.client(), cut_off);
 }
 
 void Handler::on_batch_end(net::Io& io) { shared_->post_burst(io); }
 
 void Handler::Shared::post_burst(net::Io& io) {
   PerIo& local = *per_io[io.index()];
+  // The loop keeps this object alive, so a raw pointer is safe. It also keeps the callback small enough to
+  // avoid an allocation.
+  const auto make_callback = [this](const CallPtr& pending_call) {
+    return [this, call = pending_call.get()] { completed[call->id.io].push_back(call->shared_from_this()); };
+  };
+
   for (local.start_expensive(io); !local.burst.empty(); local.start_expensive(io)) {
-    const auto burst = std::make_shared<std::vector<CallPtr>>(std::exchange(local.burst, {}));
-    local.burst.reserve(burst->size());
-    // The loop keeps this object alive, so a raw pointer is safe. It also keeps the callback below small enough
-    // to avoid an allocation.
-    const auto task = [this, burst](services::Coordinator& coordinator) {
-      for (const CallPtr& pending_call : *burst) {
-        pending_call->execute(coordinator, [this, call = pending_call.get()] {
-          completed[call->id.io].push_back(call->shared_from_this());
-        });
-      }
-    };
-    if (loop.post(task)) return;
-    for (const CallPtr& pending_call : *burst) {
-      pending_call->reject(wire::ErrorCode::overloaded, "too many pending requests; retry later");
-      respond(io.index(), pending_call);
-    }
+    std::vector<CallPtr> burst = std::exchange(local.burst, {});
+    local.burst.reserve(burst.size());
+    for (const CallPtr& rejected : api::post_burst(loop, std::move(burst), make_callback))
+      respond(io.index(), rejected);
   }
 }
 

@@ -1,11 +1,11 @@
 // Serves the client API over Thrift.
 //
 //    I/O thread   decodes and validates a burst of calls (coordinator/api/calls)
-//    loop         executes the whole burst as one task
+//    loop         executes the burst request by request, for each client in turn
 //    loop         at the end of the iteration, returns the completed calls in one task per I/O thread
 //    I/O thread   writes the responses
 //
-// If the loop's queue is full, every call in the burst fails with `overloaded`. Each I/O thread has one `expensive`
+// If the loop rejects a burst, each of its calls fails with `overloaded`. Each I/O thread has one `expensive`
 // call in flight, and queues the others by client. It pauses them after a large response, whose encoding delays other calls. When a connection closes, its calls are cancelled and the
 // sessions that polled over it are reported as disconnected. Calls may outlive their connection and this object;
 // their responses are then dropped.

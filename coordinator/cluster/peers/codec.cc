@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "common/base/checksum.h"
+#include "common/base/limits.h"
 #include "coordinator/cluster/peers/fields.h"
 
 namespace vow::peers {
@@ -53,6 +54,7 @@ struct WriteVisitor {
 
 struct ReadVisitor {
   ByteReader& in;
+  net::Allowance& allowance;
   bool valid = true;
   void operator()(std::uint64_t& v) { v = in.u64(); }
   void operator()(std::uint32_t& v) { v = in.u32(); }
@@ -69,8 +71,9 @@ struct ReadVisitor {
 
   void entries(raft::Append& append) {
     const std::uint32_t count = in.u32();
-    // Validate the count against the input size before reserving memory.
-    if (count > in.remaining() / entry_overhead_bytes) {
+    // Validate the count against the input size and the allowance before reserving memory.
+    if (count > in.remaining() / entry_overhead_bytes ||
+        !allowance.charge(count * limits::entry_memory_bytes)) {
       valid = false;
       return;
     }
@@ -122,8 +125,8 @@ void visit_body(const PeerMessage& message, Callback callback) {
 }
 
 template <class T>
-std::optional<PeerMessage> read_as(ByteReader& in, const FrameHeader& header) {
-  ReadVisitor read{in};
+std::optional<PeerMessage> read_as(ByteReader& in, const FrameHeader& header, net::Allowance& allowance) {
+  ReadVisitor read{in, allowance};
   const Term term(in.u64());
   T body;
   peer_fields(read, body);
@@ -141,32 +144,33 @@ std::optional<PeerMessage> read_as(ByteReader& in, const FrameHeader& header) {
 }
 
 // Returns nullopt if the fields are invalid.
-std::optional<PeerMessage> read_message(PeerKind kind, ByteReader in, const FrameHeader& header) {
+std::optional<PeerMessage> read_message(PeerKind kind, ByteReader in, const FrameHeader& header,
+                                        net::Allowance& allowance) {
   switch (kind) {
     case PeerKind::pre_vote_request:
-      return read_as<raft::PreVoteRequest>(in, header);
+      return read_as<raft::PreVoteRequest>(in, header, allowance);
     case PeerKind::pre_vote_reply:
-      return read_as<raft::PreVoteReply>(in, header);
+      return read_as<raft::PreVoteReply>(in, header, allowance);
     case PeerKind::vote_request:
-      return read_as<raft::VoteRequest>(in, header);
+      return read_as<raft::VoteRequest>(in, header, allowance);
     case PeerKind::vote_reply:
-      return read_as<raft::VoteReply>(in, header);
+      return read_as<raft::VoteReply>(in, header, allowance);
     case PeerKind::append:
-      return read_as<raft::Append>(in, header);
+      return read_as<raft::Append>(in, header, allowance);
     case PeerKind::append_reply:
-      return read_as<raft::AppendReply>(in, header);
+      return read_as<raft::AppendReply>(in, header, allowance);
     case PeerKind::heartbeat:
-      return read_as<raft::Heartbeat>(in, header);
+      return read_as<raft::Heartbeat>(in, header, allowance);
     case PeerKind::heartbeat_reply:
-      return read_as<raft::HeartbeatReply>(in, header);
+      return read_as<raft::HeartbeatReply>(in, header, allowance);
     case PeerKind::timeout_now:
-      return read_as<raft::TimeoutNow>(in, header);
+      return read_as<raft::TimeoutNow>(in, header, allowance);
     case PeerKind::snapshot_chunk:
-      return read_as<SnapshotChunk>(in, header);
+      return read_as<SnapshotChunk>(in, header, allowance);
     case PeerKind::snapshot_ack:
-      return read_as<SnapshotAck>(in, header);
+      return read_as<SnapshotAck>(in, header, allowance);
     case PeerKind::clock_reading:
-      return read_as<node::ClockReading>(in, header);
+      return read_as<node::ClockReading>(in, header, allowance);
   }
   return std::nullopt;
 }
@@ -265,13 +269,14 @@ std::optional<std::string_view> FrameReader::next_bytes() {
 std::optional<node::PeerMessage> FrameReader::next() {
   while (!corrupt_ && !rest_.empty()) {
     const auto bytes = next_bytes();
-    corrupt_ = !bytes;
+    corrupt_ = !bytes || !allowance_.charge(sizeof(PeerMessage));
     if (corrupt_) break;
 
     // Unknown kinds come from a later version, and are skipped.
     const auto kind = static_cast<std::uint8_t>(bytes->front());
     if (!is_known_peer_kind(kind)) continue;
-    auto message = read_message(static_cast<PeerKind>(kind), ByteReader(bytes->substr(1)), header_);
+    auto message =
+        read_message(static_cast<PeerKind>(kind), ByteReader(bytes->substr(1)), header_, allowance_);
     corrupt_ = !message.has_value();
     return message;
   }

@@ -21,6 +21,7 @@
 
 #include "common/base/bytes.h"
 #include "common/base/result.h"
+#include "common/net/allowance.h"
 #include "coordinator/node/transport.h"
 
 namespace vow::peers {
@@ -84,7 +85,7 @@ class FrameReader {
 
  private:
   FrameReader(FrameHeader header, std::string_view rest, std::uint64_t checksum)
-      : header_(std::move(header)), rest_(rest), checksum_(checksum) {}
+      : header_(std::move(header)), rest_(rest), checksum_(checksum), allowance_(rest.size()) {}
 
   // Returns the kind and body of the next message, or nullopt if it is truncated or corrupt.
   [[nodiscard]] std::optional<std::string_view> next_bytes();
@@ -92,6 +93,7 @@ class FrameReader {
   FrameHeader header_;
   std::string_view rest_;
   std::uint64_t checksum_;
+  net::Allowance allowance_;  // for all messages, because they are delivered together
   bool corrupt_ = false;
 };
 

@@ -150,8 +150,10 @@ void LockService::tick() {
     leader_.propose(machine::Command(locks::EndLease{id, leader_.term}));
   }
   std::vector<locks::Request> due;
-  for (const auto& [request, waiter] : waiters_)
+  for (const auto& [request, waiter] : waiters_) {
     if (waiter.deadline_ms <= leader_.monotonic_ms() || waiter.done.is_cancelled()) due.push_back(request);
+    if (due.size() == max_waits_ended_per_tick) break;
+  }
   for (const locks::Request& request : due) notify_waiter(request);
 
   constexpr std::size_t slots_per_tick = 4'096;

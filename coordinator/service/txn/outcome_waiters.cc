@@ -53,7 +53,8 @@ void OutcomeWaiters::tick(std::uint64_t now_ms, const Lookup& lookup) {
   };
   std::vector<txn::Xid> due;
   waiters_.for_each([&](const txn::Xid& xid, const WaiterList& list) {
-    if (std::ranges::any_of(list.waiters, is_over)) due.push_back(xid);
+    if (due.size() < max_waits_ended_per_tick && std::ranges::any_of(list.waiters, is_over))
+      due.push_back(xid);
   });
   for (const txn::Xid& xid : due) {
     const txn::Response response = lookup(xid);

@@ -18,6 +18,9 @@ namespace vow::services {
 // The principal of every caller if authentication is disabled.
 inline constexpr const char* anonymous_principal = "anonymous";
 
+// Bounds a tick's work when many waits time out or are cancelled together. The others end at later ticks.
+inline constexpr std::size_t max_waits_ended_per_tick = 10'000;
+
 // The usage of one principal in the front ends of a node.
 struct PrincipalUsage {
   std::atomic<std::size_t> pending_bytes{0};  // charged to the CallBudget

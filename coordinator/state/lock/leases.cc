@@ -31,7 +31,7 @@ bool LeaseTracker::renew(const Lease& lease, std::uint64_t now_ms) {
 
 std::vector<LeaseId> LeaseTracker::take_expired(std::uint64_t now_ms) {
   std::vector<LeaseId> expired;
-  while (!expiry_queue_.empty() && expiry_queue_.begin()->first <= now_ms)
+  while (!expiry_queue_.empty() && expiry_queue_.begin()->first <= now_ms && expired.size() < max_expired)
     remove(expired.emplace_back(expiry_queue_.begin()->second));
   return expired;
 }

@@ -26,6 +26,8 @@ namespace vow::locks {
 
 class LeaseTracker {
  public:
+  static constexpr std::size_t max_expired = 4'096;
+
   // Starts every lease in `locks` with its full TTL.
   LeaseTracker(const LockTable& locks, std::uint64_t now_ms);
 
@@ -34,7 +36,7 @@ class LeaseTracker {
   bool remove(LeaseId lease);
   // Returns false if the lease has expired.
   [[nodiscard]] bool renew(const Lease& lease, std::uint64_t now_ms);
-  // Removes and returns the expired leases.
+  // Removes and returns the expired leases, but at most `max_expired`. The others can still be renewed.
   [[nodiscard]] std::vector<LeaseId> take_expired(std::uint64_t now_ms);
 
  private:

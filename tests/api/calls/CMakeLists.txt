@@ -1,1 +1,1 @@
-vow_test(calls IN api SOURCES calls_test.cc json_test.cc DEPENDS http_fakes LABELS asan)
+vow_test(calls IN api SOURCES batch_test.cc calls_test.cc json_test.cc DEPENDS http_fakes LABELS asan)

@@ -103,7 +103,7 @@ std::string via_thrift(const char* name, const Request& request, bool on_leader 
   Arguments arguments;
   arguments.request = request;
   arguments.write(&bytes);
-  return result_of(all_calls().at(name).from_thrift(bytes, false), on_leader);
+  return result_of(all_calls().at(name).from_thrift(bytes, 0, false), on_leader);
 }
 
 template <class Request>
@@ -213,7 +213,7 @@ TEST(Calls, RejectMissingRequiredThriftField) {
   bytes.writeFieldBegin("request", apache::thrift::protocol::T_STRUCT, 1);
   force.write(&bytes);
   bytes.writeFieldStop();
-  EXPECT_EQ(result_of(all_calls().at("force_branch").from_thrift(bytes, false)),
+  EXPECT_EQ(result_of(all_calls().at("force_branch").from_thrift(bytes, 0, false)),
             "committed: expected true or false");
 }
 
@@ -222,7 +222,7 @@ TEST(Calls, SagasOfDeniedCallerAreNotParsed) {
     apache::thrift::protocol::TBinaryProtocol bytes(
         std::make_shared<apache::thrift::transport::TMemoryBuffer>());
     arguments.write(&bytes);
-    const auto call = all_calls().at(method).from_thrift(bytes, is_denied);
+    const auto call = all_calls().at(method).from_thrift(bytes, 0, is_denied);
     return call->error() != nullptr ? to_string(call->error()->code) : "none";
   };
   wire::Coordinator_start_saga_args start;

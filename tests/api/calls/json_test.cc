@@ -32,6 +32,20 @@ TEST(Json, RoundTripsNestedStructs) {
   EXPECT_EQ(read<wire::ListTransactionsResponse>(to_json(list)), list);
 }
 
+TEST(Json, RejectsLongListBeforeConvertingIt) {
+  std::string zeros = "0";
+  for (std::size_t i = 0; i < max_request_children; ++i) zeros += ",0";
+  const auto body = json::parse_object(R"({"xid": "x", "preparations": [)" + zeros + "]}", 1);
+
+  wire::CommitRequest request;
+  ValidationError error;
+  EXPECT_FALSE(from_json({}, *body, request, error));
+  EXPECT_EQ(error.text(),
+            "preparations: expected a list of at most 10000 elements, got 10001 elements, which exceeds the "
+            "limit of 10000");
+  EXPECT_FALSE(json::parse_object(R"({"a": 1, "b": 2})", 1, /*max_children=*/1).ok());
+}
+
 TEST(Json, OmitsUnsetOptionalFields) {
   wire::MemberInfo member;
   member.node = "1";

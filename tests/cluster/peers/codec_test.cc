@@ -54,6 +54,18 @@ TEST(PeerCodec, RoundTripsEveryMessageKind) {
   }
 }
 
+TEST(PeerCodec, MessagesOfFrameShareOneAllowance) {
+  raft::Append append;
+  for (std::uint64_t index = 1; index <= 4'096; ++index)
+    append.entries.push_back({Index(index), Term(1), raft::EntryKind::empty, {}});
+  const PeerMessage message = raft::Message{header.from, header.to, Term(1), append};
+
+  // The entries take ten times as much memory as they take in the frame.
+  const DecodedFrame frame = read(encode_frame(std::vector(30, message)));
+  EXPECT_TRUE(frame.corrupt);
+  EXPECT_GE(frame.messages.size() * encoded_size(message), peer_frame_bytes);
+}
+
 TEST(PeerCodec, PredictsEncodedSize) {
   Random random(2);
   for (std::size_t kind = 0; kind < message_kinds; ++kind) {

@@ -11,7 +11,7 @@
 namespace vow::sim::coordinator {
 
 void AccessChecker::applying(storage::LogPosition at, std::string_view command) {
-  // The first replica applies all commands of an entry within one event.
+  // The first replica announces all commands of an entry within one event.
   if (at.index > applied_) applied_in_event_ = world_.clock.executed();
   applied_ = std::max(applied_, at.index);
   if (at.index < applied_ || applied_in_event_ != world_.clock.executed()) return;

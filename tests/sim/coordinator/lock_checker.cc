@@ -17,7 +17,7 @@ std::string describe_request(const locks::Request& request) {
 
 void LockChecker::applying(storage::LogPosition at, std::string_view command) {
   term_ = std::max(term_, at.term);
-  // The first replica applies all commands of an entry within one event.
+  // The first replica announces all commands of an entry within one event.
   if (at.index > applied_) applied_in_event_ = world_.clock.executed();
   applied_ = std::max(applied_, at.index);
   if (at.index < applied_ || applied_in_event_ != world_.clock.executed()) return;

@@ -15,7 +15,8 @@ bool CoordinatorProgram::run_iteration(node::Node& node) {
   http_.deliver();
   const bool more = coordinator_.turn();
   if (more) world_.record_event(Rare::resume_took_iterations);
-  access_checker_.check(node.self(), replica_.machine().applied().index, *published_);
+  if (!node.is_within_entry())
+    access_checker_.check(node.self(), replica_.machine().applied().index, *published_);
   const services::Leader* leader = coordinator_.leader_state();
   if (leader != nullptr) check_leader(*leader, node.self());
   check_memory(node.self());
