@@ -10,8 +10,8 @@
 //   min, max     range of a number, or of a string's length in bytes; for a list, of each element.
 //                Numbers are never negative
 //   count        maximum length of a list
-//   check        format of a string: xid, saga, branch, step_branch, node, address, name, identifier, state,
-//                principal, role, pattern or label (CHECKS in interface.py)
+//   check        format of a string: xid, saga, cursor, branch, step_branch, node, address, name, identifier,
+//                state, principal, role, pattern or label (CHECKS in interface.py)
 //   as_string    the number is a string in JSON because it may exceed 2^53
 //   json         the string contains JSON, which HTTP embeds unquoted. The value is "true" for any JSON, or
 //                names a schema in saga_schemas.py
@@ -754,8 +754,8 @@ struct ListTransactionsRequest {
   3: i32 limit = 100 (min = "1", max = "10000"),
   /** Omits finished transactions. */
   4: bool unfinished = false,
-  /** Pagination cursor: returns only unfinished transactions that began after this one. */
-  5: optional string after (check = "xid"),
+  /** Pagination cursor: `next_cursor` of the previous page, or the ID of an unfinished transaction. */
+  5: optional string after (check = "cursor"),
   /** Returns only transactions with this label, such as "order=4711". */
   6: optional string label (check = "label", max = "128"),
 }
@@ -774,6 +774,7 @@ struct BranchInfo {
   4: string state,
   /** Number of phase-two commands sent for the branch. */
   5: i64 attempts,
+  /** Error of the last attempt, if it failed. Shortened once the errors of a transaction exceed 64 KiB. */
   6: string last_error,
   7: i64 next_attempt_in_ms,
   /** Time of the vote; 0 if the branch has not voted or this node was not the leader then. */
@@ -837,8 +838,8 @@ struct ListSagasRequest {
   3: i32 limit = 100 (min = "1", max = "10000"),
   /** Omits finished sagas. */
   4: bool unfinished = false,
-  /** Pagination cursor: returns only unfinished sagas that began after this one. */
-  5: optional string after (check = "saga"),
+  /** Pagination cursor: `next_cursor` of the previous page, or the ID of an unfinished saga. */
+  5: optional string after (check = "cursor"),
   /** Returns only sagas with this label, such as "order=4711". */
   6: optional string label (check = "label", max = "128"),
   /** Returns only sagas with this idempotency key. */
@@ -883,12 +884,16 @@ struct StepInfo {
   17: string output_error = "",
   /** True if the service rejected the last attempt although the saga can no longer abort. */
   18: bool rejected = false,
+  /** True if `output` is empty because the large outputs and signals of the saga exceed 512 KiB. */
+  19: optional bool output_omitted,
 }
 
 /** Signal that a saga has accepted. */
 struct SignalInfo {
   1: string name,
   2: string body (json = "true"),
+  /** True if `body` is empty because the large outputs and signals of the saga exceed 512 KiB. */
+  3: optional bool body_omitted,
 }
 
 /** Admin action applied to a saga. */
@@ -1107,6 +1112,8 @@ struct ListSagasResponse {
   /** Only the leader reports attempts. */
   2: bool is_leader,
   3: list<SagaInfo> sagas,
+  /** Value of `after` for the next page; absent if the list is complete. A page may be shorter than the limit. */
+  4: optional string next_cursor,
 }
 
 /** Admin action on a saga. */
@@ -1186,7 +1193,7 @@ struct SearchHistoryResponse {
   /** Start of the retained rollbacks and sagas; 0 if there are none. */
   2: i64 since_ms,
   /**
-   * Time at which the scan stopped because of the limit or its time budget; pass it as until_ms to continue.
+   * Time at which the scan stopped because of the limit, its size or its time budget; pass it as until_ms to continue.
    * 0 if the scan is complete.
    */
   3: i64 scanned_to_ms,
@@ -1204,6 +1211,8 @@ struct ListTransactionsResponse {
   /** Only the leader knows open transactions. */
   2: bool is_leader,
   3: list<TransactionInfo> transactions,
+  /** Value of `after` for the next page; absent if the list is complete. A page may be shorter than the limit. */
+  4: optional string next_cursor,
 }
 
 /** Status of a session. */
@@ -1508,6 +1517,8 @@ struct ListLocksRequest {
   /** Returns only locks whose names start with this prefix. For row locks, it applies to the resource or the rows. */
   1: string prefix = "" (max = "200"),
   2: i32 limit = 100 (min = "1", max = "1000"),
+  /** Pagination cursor: `next_cursor` of the previous page. Only the first page has row locks. */
+  3: optional string after (max = "200"),
 }
 
 /** Status of a named lock. */
@@ -1542,6 +1553,8 @@ struct ListLocksResponse {
   1: string node,
   2: bool is_leader,
   3: list<LockInfo> locks,
+  /** Value of `after` for the next page; absent if the list is complete. A page may be shorter than the limit. */
+  4: optional string next_cursor,
   /** Global row locks whose resource or row summary starts with the prefix, oldest transaction first. */
   50: list<RowLockInfo> row_locks = [],
 }

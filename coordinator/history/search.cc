@@ -13,8 +13,10 @@ namespace {
 
 // The clocks of leaders differ slightly.
 constexpr std::uint64_t tolerance_ms = 60'000;
-// Limit on the size of the matching entries from one series.
-constexpr std::size_t max_result_bytes = 4u << 20;
+// Limit on the encoded results from one series.
+constexpr std::size_t max_result_bytes = services::max_page_bytes / 2;
+// A client continues with the millisecond in which the previous search ended, and can only skip the rest of it.
+constexpr std::size_t max_first_ms_bytes = 3 * max_result_bytes;
 
 template <class T>
 void move_if_empty(T& into, T& from) {
@@ -172,15 +174,14 @@ bool Search::scan(std::string_view entries) {
     auto info = decode_entry(*entry);
     if (!info || !std::visit([this](const auto& value) { return matches(value); }, *info)) continue;
 
-    // A result is computed, and can be much larger than its entry.
-    if (const auto* saga = std::get_if<wire::SagaInfo>(&*info)) bytes_ += saga->result.size();
+    bytes_ += std::visit([](const auto& value) { return services::encoded_bytes(value); }, *info);
     std::visit([this](auto& value) { results_.add(std::move(value)); }, *info);
-    bytes_ += entry->bytes.size();
 
     // A search by id ignores the limit, because the entries of its one result must all be merged.
     const bool is_enough =
         !xid_ && results_.size() - earlier_results_ >= static_cast<std::size_t>(request_.limit);
-    if (is_enough || bytes_ >= max_result_bytes) return false;
+    const std::size_t max_bytes = reached_ms_ == span_.until_ms ? max_first_ms_bytes : max_result_bytes;
+    if (is_enough || bytes_ >= max_bytes) return false;
   }
   return true;
 }

@@ -1,6 +1,6 @@
 # Request and response types, for targets that do not need the services.
 vow_library(service_types
-  SOURCES types/call_budget.cc types/recent_transactions.cc
+  SOURCES types/call_budget.cc types/page.cc types/recent_transactions.cc
   PRECOMPILED services
   DEPENDS machine node
   LINKS vow_thrift_client)

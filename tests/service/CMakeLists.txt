@@ -11,7 +11,7 @@ vow_test(delivery_injected IN injected
 vow_test(coordinator IN service
   SOURCES
     txn/deadlock_detector_test.cc types/recent_transactions_test.cc leader/leader_test.cc types/limits_test.cc node_coordinator_test.cc records_test.cc context/replica_test.cc saga/saga_service_test.cc saga/http_steps_test.cc
-    saga/saga_runs_test.cc txn/txn_view_test.cc status/status_test.cc status/registered_status_test.cc status/saga_status_test.cc time_test.cc lock/lock_service_test.cc txn/outcome_waiters_test.cc access/access_service_test.cc access/quota_test.cc cancellation_test.cc status/memory_test.cc
+    saga/saga_runs_test.cc txn/txn_view_test.cc status/status_test.cc status/registered_status_test.cc status/pages_test.cc status/saga_status_test.cc time_test.cc lock/lock_service_test.cc txn/outcome_waiters_test.cc access/access_service_test.cc access/quota_test.cc cancellation_test.cc status/memory_test.cc
     saga/http_step_queue_test.cc saga/saga_starter_test.cc txn/trace_quota_test.cc
     registered/phase_two_test.cc registered/registered_service_test.cc registered/row_waits_test.cc
     quota/ledger_test.cc

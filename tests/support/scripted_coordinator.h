@@ -127,7 +127,7 @@ class ScriptedCoordinator : public services::Coordinator,
   void revoke_lock(const wire::RevokeLockRequest&, services::Callback<wire::Empty> done) override {
     done(wire::Empty());
   }
-  std::vector<wire::LockInfo> list_locks(const wire::ListLocksRequest&) const override { return {}; }
+  services::Page<wire::LockInfo> list_locks(const wire::ListLocksRequest&) const override { return {}; }
   std::vector<wire::RowLockInfo> list_row_locks(const wire::ListLocksRequest&) const override { return {}; }
   Result<services::BeginResponse, Problem> begin(std::uint32_t timeout_s, const std::string&) override {
     return on_begin(timeout_s);
@@ -172,12 +172,12 @@ class ScriptedCoordinator : public services::Coordinator,
   services::MemberAddresses leader() const override { return leader_addresses; }
 
   // Inspection and admin calls. Subclasses override them as needed.
-  std::vector<services::TransactionInfo> list_transactions(
+  services::Page<services::TransactionInfo> list_transactions(
       const services::TransactionFilter&) const override {
     return {};
   }
   std::optional<services::TransactionInfo> show(const txn::Xid&) const override { return {}; }
-  std::vector<services::SagaInfo> list_sagas(const services::SagaFilter&) const override { return {}; }
+  services::Page<services::SagaInfo> list_sagas(const services::SagaFilter&) const override { return {}; }
   std::optional<services::SagaInfo> show(const sagas::SagaId& saga) const override {
     services::SagaInfo info;
     info.saga = to_string(saga);

@@ -36,6 +36,14 @@ List make_list(const Coordinator& coordinator, std::vector<Item> List::* field, 
   return list;
 }
 
+template <class List, class Item>
+List make_page(const Coordinator& coordinator, std::vector<Item> List::* field, Page<Item> page) {
+  const std::string next = page.next;
+  List list = make_list<List, Item>(coordinator, field, std::move(page));
+  if (!next.empty()) list.__set_next_cursor(next);
+  return list;
+}
+
 wire::GrantInfo to_grant_info(const access::Grant& grant, access::Roles roles) {
   wire::GrantInfo info;
   info.principal = grant.principal;
@@ -163,14 +171,16 @@ void await_saga(SagaApi& service, const wire::AwaitSagaRequest& request, Callbac
   service.await_saga(to_saga_id(request.saga), static_cast<std::uint32_t>(request.wait_ms), std::move(done));
 }
 auto list_sagas(Coordinator& coordinator, const wire::ListSagasRequest& request) {
-  return make_list(coordinator, &wire::ListSagasResponse::sagas,
+  const Cursor cursor = parse_cursor(request.after);
+  return make_page(coordinator, &wire::ListSagasResponse::sagas,
                    coordinator.status().list_sagas({.state = request.state,
                                                     .name = request.name,
                                                     .limit = static_cast<std::size_t>(request.limit),
                                                     .unfinished = request.unfinished,
-                                                    .after = to_saga_id(request.after),
+                                                    .after = to_saga_id(cursor.id),
                                                     .label = request.label,
-                                                    .key = request.key}));
+                                                    .key = request.key,
+                                                    .section = cursor.section}));
 }
 Result<wire::SagaInfo, Error> show_saga(StatusApi& service, const wire::ShowSagaRequest& request) {
   if (auto info = service.show(to_saga_id(request.saga))) return *std::move(info);
@@ -200,8 +210,8 @@ constexpr auto release_lock = &LockApi::release_lock;
 constexpr auto revoke_lock = &LockApi::revoke_lock;
 auto list_locks(Coordinator& coordinator, const wire::ListLocksRequest& request) {
   auto list =
-      make_list(coordinator, &wire::ListLocksResponse::locks, coordinator.status().list_locks(request));
-  list.row_locks = coordinator.status().list_row_locks(request);
+      make_page(coordinator, &wire::ListLocksResponse::locks, coordinator.status().list_locks(request));
+  if (request.after.empty()) list.row_locks = coordinator.status().list_row_locks(request);
   return list;
 }
 
@@ -223,14 +233,16 @@ void search_history(Coordinator& coordinator, const wire::SearchHistoryRequest& 
 
 auto list_transactions(Coordinator& coordinator, const wire::ListTransactionsRequest& request) {
   const txn::Xid first_attempt = to_xid(std::string(first_attempt_xid(request.label)));
-  return make_list(coordinator, &wire::ListTransactionsResponse::transactions,
+  const Cursor cursor = parse_cursor(request.after);
+  return make_page(coordinator, &wire::ListTransactionsResponse::transactions,
                    coordinator.status().list_transactions({.state = request.state,
                                                            .resource = request.resource,
                                                            .limit = static_cast<std::size_t>(request.limit),
                                                            .unfinished = request.unfinished,
-                                                           .after = to_xid(request.after),
+                                                           .after = to_saga_id(cursor.id).xid,
                                                            .label = request.label,
-                                                           .first_attempt = first_attempt}));
+                                                           .first_attempt = first_attempt,
+                                                           .section = cursor.section}));
 }
 Result<wire::TransactionInfo, Error> show_transaction(Coordinator& coordinator,
                                                       const wire::ShowTransactionRequest& request) {

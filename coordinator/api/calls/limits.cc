@@ -8,6 +8,7 @@
 #include "common/base/strings.h"
 #include "common/types/labels.h"
 #include "common/types/verdict.h"
+#include "coordinator/service/types/page.h"
 #include "coordinator/state/saga/definition.h"
 #include "coordinator/state/saga/records.h"
 #include "coordinator/state/txn/open_transactions.h"
@@ -16,6 +17,7 @@ namespace vow::api {
 
 bool is_xid(const std::string& text) { return txn::parse_xid(text).has_value(); }
 bool is_saga(const std::string& text) { return sagas::parse_saga_id(text).has_value(); }
+bool is_cursor(const std::string& text) { return is_saga(services::parse_cursor(text).id); }
 bool is_branch(const std::string& text) { return txn::BranchName::parse(text).has_value(); }
 bool is_node(const std::string& text) { return parse_number(text).value_or(0) != 0; }
 bool is_address(const std::string& text) { return parse_endpoint(text).has_value(); }

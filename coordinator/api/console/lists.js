@@ -52,6 +52,7 @@ function activeList(spec, path, query) {
   const wanted = Object.fromEntries(Object.keys(spec.openFields).map((name) => [name, query[name]]));
   const isFiltered = query.after || Object.values(wanted).some(Boolean);
   let rows;
+  let cursor;
   return {
     fields: spec.openFields,
     columns: {
@@ -62,12 +63,14 @@ function activeList(spec, path, query) {
     },
     emptyText: `No ${isFiltered ? "matching " : ""}active ${spec.kind}s. See History for finished ones.`,
     async load() {
-      rows = (await callLeader(path, { ...wanted, unfinished: true, after: query.after, limit }))[path];
+      const page = await callLeader(path, { ...wanted, unfinished: true, after: query.after, limit });
+      rows = page[path];
+      cursor = page.next_cursor;
     },
     result: () => ({
       rows,
       warnings: spec === transactions && store.status.transactions > 200e3 ? ["This list may be incomplete."] : [],
-      next: rows?.length === limit && ["Newer", { after: idOf(rows.at(-1)) }],
+      next: cursor && ["Newer", { after: cursor }],
     }),
   };
 }

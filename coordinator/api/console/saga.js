@@ -169,9 +169,15 @@ function details(saga) {
         : tag(state(row.state)),
     Action: stepAction,
     "#Next attempt in": (row) => row.next_attempt_in_ms > 0 && duration(row.next_attempt_in_ms),
-    Output: (row) => (row.output_error ? ["unusable: ", untrusted(row.output_error)] : json("Show", row.output)),
+    Output: (row) => {
+      if (row.output_error) return ["unusable: ", untrusted(row.output_error)];
+      return row.output_omitted ? "too large to show" : json("Show", row.output);
+    },
   };
-  const signals = { Signal: (row) => untrusted(row.name), Body: (row) => json("Show", row.body) };
+  const signals = {
+    Signal: (row) => untrusted(row.name),
+    Body: (row) => (row.body_omitted ? "too large to show" : json("Show", row.body)),
+  };
   const attempts = {
     Time: (row) => h("time", time(row.at_ms)),
     Step: (row) => h("span", row.compensation && "compensate ", untrusted(row.step)),

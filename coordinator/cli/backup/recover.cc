@@ -36,9 +36,9 @@ std::vector<std::string> frozen_transactions(const Client& client) {
   request.limit = 1'000;
   while (true) {
     const auto page = client.call_leader("cannot list transactions", calls::list_transactions, request);
-    if (page->transactions.empty()) return frozen;
     for (const wire::TransactionInfo& transaction : page->transactions) frozen.push_back(transaction.xid);
-    request.__set_after(frozen.back());
+    if (!page->__isset.next_cursor) return frozen;
+    request.__set_after(page->next_cursor);
   }
 }
 
@@ -157,9 +157,9 @@ std::vector<wire::SagaInfo> suspended_sagas(const Client& client) {
   request.limit = 1'000;
   while (true) {
     const auto page = client.call_leader("cannot list sagas", calls::list_sagas, request);
-    if (page->sagas.empty()) return suspended;
     std::ranges::copy_if(page->sagas, std::back_inserter(suspended), &wire::SagaInfo::suspended);
-    request.__set_after(page->sagas.back().saga);
+    if (!page->__isset.next_cursor) return suspended;
+    request.__set_after(page->next_cursor);
   }
 }
 

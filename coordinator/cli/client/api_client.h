@@ -65,6 +65,28 @@ class Client {
                               const Request& request = {}) const {
     return call_nodes({}, error_prefix, api_call, request, "leader");
   }
+  // Calls the leader for the pages of a list, until it is complete or has `request.limit` entries.
+  template <class Request, class Response, class Entry>
+  Reply<Response> list(const std::string& error_prefix, ApiCall<Request, Response> api_call, Request request,
+                       std::vector<Entry> Response::* member) const {
+    Reply<Response> reply = call_leader(error_prefix, api_call, request);
+    std::vector<Entry>& entries = reply.body.*member;
+    const std::int32_t limit = request.limit;
+    const auto needs_more = [&] { return reply->__isset.next_cursor && std::ssize(entries) < limit; };
+    if (!needs_more()) return reply;
+
+    while (needs_more()) {
+      request.__set_after(reply->next_cursor);
+      request.limit = limit - static_cast<std::int32_t>(entries.size());
+      const Response page = call_leader(error_prefix, api_call, request).body;
+      entries.insert(entries.end(), (page.*member).begin(), (page.*member).end());
+      reply.body.next_cursor = page.next_cursor;
+      reply.body.__isset.next_cursor = page.__isset.next_cursor;
+    }
+
+    reply.json = *json::parse_object(api::to_json(reply.body));
+    return reply;
+  }
   // Tries these HTTP addresses, or the endpoints if `nodes` is empty. `member` is the Vow-Member header.
   template <class Request, class Response>
   Reply<Response> call_nodes(const std::vector<Endpoint>& nodes, const std::string& error_prefix,

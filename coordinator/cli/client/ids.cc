@@ -69,15 +69,15 @@ bool search_suffix(const Context& cluster, const IdSources<Request, List, Info>&
 
   Request request;
   request.limit = search_limit;
-  collect(client.call_leader(error_prefix, list, request).body.*listed);
+  collect(client.list(error_prefix, list, request, listed).body.*listed);
   request.unfinished = true;
   bool is_exhaustive = false;
   for (int page = 0; page < max_pages; ++page) {
-    const List response = client.call_leader(error_prefix, list, request).body;
+    const List response = client.list(error_prefix, list, request, listed).body;
     collect(response.*listed);
-    is_exhaustive = response.is_leader && (response.*listed).empty();
+    is_exhaustive = response.is_leader && !response.__isset.next_cursor;
     if (!response.is_leader || is_exhaustive) break;
-    request.__set_after(id_of((response.*listed).back()));
+    request.__set_after(response.next_cursor);
   }
   try {
     wire::SearchHistoryRequest search;

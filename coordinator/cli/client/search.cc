@@ -45,7 +45,8 @@ Reply<wire::ListTransactionsResponse> transactions_with_history(const Client& cl
                                                                 const wire::ListTransactionsRequest& request,
                                                                 wire::SearchHistoryRequest query,
                                                                 std::vector<std::string>& warnings) {
-  auto reply = client.call_leader("cannot list transactions", calls::list_transactions, request);
+  auto reply = client.list("cannot list transactions", calls::list_transactions, request,
+                           &wire::ListTransactionsResponse::transactions);
   query.__set_kind(wire::HistoryKind::transaction);
   query.__set_label(request.label);
   if (request.__isset.state) query.__set_state(request.state);
@@ -62,7 +63,7 @@ Reply<wire::ListTransactionsResponse> transactions_with_history(const Client& cl
 Reply<wire::ListSagasResponse> search_sagas(const Client& client, const wire::ListSagasRequest& request,
                                             std::vector<std::string>& warnings) {
   // The list comes first, so a saga that finishes between the two requests is not missed.
-  auto reply = client.call_leader("cannot list sagas", calls::list_sagas, request);
+  auto reply = client.list("cannot list sagas", calls::list_sagas, request, &wire::ListSagasResponse::sagas);
   wire::SearchHistoryRequest query;
   query.__set_kind(wire::HistoryKind::saga);
   if (request.__isset.key) query.__set_key(request.key);

@@ -48,7 +48,8 @@ Listing list_locks(const Context& context, const LockFlags& flags) {
   wire::ListLocksRequest request;
   request.prefix = flags.name;
   request.limit = flags.limit;
-  const auto reply = context.client().call_leader("cannot list locks", calls::list_locks, request);
+  const auto reply =
+      context.client().list("cannot list locks", calls::list_locks, request, &wire::ListLocksResponse::locks);
   Table table({"LOCK", "STATE", "OWNER", "REQUESTED", "TOKEN", "NOTE"});
   for (const wire::LockInfo& lock : reply->locks) {
     for (const wire::LockRequestInfo& entry : lock.queue) table.row(lock_row(lock.name, entry));

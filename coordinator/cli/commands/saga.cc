@@ -38,7 +38,8 @@ Listing list(const Context& context, const SagaFlags& flags) {
   if (!flags.label.empty()) request.__set_label(flags.label);
   std::vector<std::string> warnings;
   const auto reply = flags.key.empty() && flags.label.empty()
-                         ? context.client().call_leader("cannot list sagas", calls::list_sagas, request)
+                         ? context.client().list("cannot list sagas", calls::list_sagas, request,
+                                                 &wire::ListSagasResponse::sagas)
                          : search_sagas(context.client(), request, warnings);
   Table table({"SAGA", "NAME", "STATE", "STARTED", "WAITING FOR"});
   for (const wire::SagaInfo& saga : reply->sagas)

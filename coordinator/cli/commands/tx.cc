@@ -43,9 +43,9 @@ Listing list(const Context& context, const TransactionFlags& flags) {
   if (!flags.label.empty()) request.__set_label(flags.label);
   const Client client = context.client();
   std::vector<std::string> warnings;
-  auto reply = flags.label.empty()
-                   ? client.call_leader("cannot list transactions", calls::list_transactions, request)
-                   : search_transactions(client, request, warnings);
+  auto reply = flags.label.empty() ? client.list("cannot list transactions", calls::list_transactions,
+                                                 request, &wire::ListTransactionsResponse::transactions)
+                                   : search_transactions(client, request, warnings);
   add_names(client, reply.node, reply.body.transactions);
   for (unsigned i = 0; i < reply->transactions.size(); ++i) {
     if (const std::string& found = reply->transactions[i].name; !found.empty())

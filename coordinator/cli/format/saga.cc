@@ -86,7 +86,8 @@ std::string format_saga_properties(const wire::SagaInfo& saga) {
   line("Abort reason", saga.reason);
   line("Waiting for", saga.blocked_on);
   line("Last run failed", saga.run_error);
-  for (const wire::SignalInfo& received : saga.signals) line("Signal " + received.name, received.body);
+  for (const wire::SignalInfo& received : saga.signals)
+    line("Signal " + received.name, received.body_omitted ? "(too large to show)" : received.body);
   for (const wire::StepInfo& step : saga.steps) line("Unusable output of " + step.name, step.output_error);
   line("Result", saga.result);
   line("Unusable result", saga.result_error);

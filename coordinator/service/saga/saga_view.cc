@@ -12,6 +12,22 @@ namespace {
 
 using Progress = sagas::StepScheduler::Progress;
 
+// Bounds the outputs and signal bodies of one view. Each step of a saga may have 64 KiB of both.
+class ValueBudget {
+ public:
+  // Returns false if the value must be omitted. Small values are always included.
+  [[nodiscard]] bool admit(const std::string& value) {
+    if (value.size() <= small_value_bytes) return true;
+    if (value.size() > remaining_bytes_) return false;
+    remaining_bytes_ -= value.size();
+    return true;
+  }
+
+ private:
+  static constexpr std::size_t small_value_bytes = 256;
+  std::size_t remaining_bytes_ = 512u << 10;
+};
+
 // Returns the step's state from the replicated state alone.
 std::string step_state_name(const sagas::Saga& saga, std::size_t step) {
   const bool is_aborted = saga.abort_reason().has_value();
@@ -94,7 +110,7 @@ wire::AdminActionInfo to_action_info(const sagas::AdminAction& action, const sag
   return info;
 }
 
-wire::StepInfo to_step_info(const sagas::Saga& saga, std::size_t index) {
+wire::StepInfo to_step_info(const sagas::Saga& saga, std::size_t index, ValueBudget& budget) {
   const sagas::Step& step = saga.definition().steps[index];
   const sagas::Saga::StepStatus& status = saga.steps()[index];
   wire::StepInfo info;
@@ -112,8 +128,10 @@ wire::StepInfo to_step_info(const sagas::Saga& saga, std::size_t index) {
     if (info.state == "blocked") info.last_error = status.output.text;
   } else if (status.output.is_unusable) {
     info.output_error = status.output.text;
-  } else {
+  } else if (budget.admit(status.output.text)) {
     info.output = status.output.text;
+  } else {
+    info.__set_output_omitted(true);
   }
   return info;
 }
@@ -195,11 +213,16 @@ SagaInfo to_info(const sagas::SagaId& id, const sagas::Saga& saga, const SagaSer
   } else if (!result.text.empty()) {
     info.__set_result(result.text);
   }
-  for (std::size_t i = 0; i < saga.steps().size(); ++i) info.steps.push_back(to_step_info(saga, i));
+  ValueBudget budget;
+  for (std::size_t i = 0; i < saga.steps().size(); ++i) info.steps.push_back(to_step_info(saga, i, budget));
   for (const sagas::Signal& signal : saga.signals()) {
     wire::SignalInfo& entry = info.signals.emplace_back();
     entry.name = signal.name;
-    entry.body = signal.body.empty() ? "null" : signal.body;
+    if (budget.admit(signal.body)) {
+      entry.body = signal.body.empty() ? "null" : signal.body;
+    } else {
+      entry.__set_body_omitted(true);
+    }
   }
   for (const sagas::AdminAction& item : saga.actions()) info.actions.push_back(to_action_info(item, saga));
   if (saga.is_finished() || service == nullptr) return info;

@@ -12,12 +12,8 @@
 namespace vow::services {
 namespace {
 
-// The part of `max_list_cost` for formatting a transaction or branch. A registered one has long strings.
-constexpr std::size_t format_cost = 10;
-constexpr std::size_t registered_format_cost = 100;
-
-// Maximum total size of the sagas in one list.
-constexpr std::size_t max_listed_saga_bytes = 16u << 20;
+// The part of `max_list_cost` for scanning a saga, whose definition is rarely in the CPU's cache.
+constexpr std::size_t saga_scan_cost = 5;
 
 // Maximum number of holders and waiters listed for one lock.
 constexpr std::size_t max_listed_requests = 10;
@@ -34,14 +30,17 @@ bool has_wanted_label(const txn::Xid& xid, const Labels& labels, const Transacti
   return matches_label(labels, filter.label) || xid == filter.first_attempt;
 }
 
-// Returns the oldest matching transactions, including those in `others`, with abort tombstones last. If
+// A transaction's position in a list.
+using ListPosition = std::pair<ListSection, txn::Xid>;
+
+// Returns the oldest matching transactions, including those in `result`, with abort tombstones last. If
 // the budget runs out, the result covers only part of the table.
-std::vector<txn::Xid> find_oldest(const TxnService& service, const TransactionFilter& filter,
-                                  const std::vector<txn::Xid>& others) {
+std::vector<ListPosition> find_oldest(const TxnService& service, const TransactionFilter& filter,
+                                      std::vector<ListPosition> result) {
   const txn::OpenTransactions& table = service.open();
-  if (filter.unfinished && table.size() == table.count(txn::State::rolled_back)) return others;
-  std::vector<std::pair<bool, txn::Xid>> result;
-  for (const txn::Xid& xid : others) result.emplace_back(false, xid);
+  if (filter.unfinished && table.size() == table.count(txn::State::rolled_back)) return result;
+
+  const ListPosition after{filter.section, filter.after};
   const auto keep_oldest = [&] {
     if (result.size() <= filter.limit) return;
     std::nth_element(result.begin(), result.begin() + number(filter.limit), result.end());
@@ -53,54 +52,93 @@ std::vector<txn::Xid> find_oldest(const TxnService& service, const TransactionFi
       const bool is_tombstone = transaction.state == txn::State::rolled_back;
       if (is_tombstone && filter.unfinished) return;
       cost += 1 + (filter.resource.empty() ? 0 : transaction.branches.size());
-      if (xid > filter.after && matches(name(transaction.state), transaction.branches, filter) &&
+      const ListPosition position{is_tombstone ? ListSection::tombstones : ListSection::unfinished, xid};
+      if (position > after && matches(name(transaction.state), transaction.branches, filter) &&
           (filter.label.empty() || has_wanted_label(xid, service.labels(xid), filter)))
-        result.emplace_back(is_tombstone, xid);
+        result.push_back(position);
     });
     if (result.size() >= 4 * filter.limit) keep_oldest();
   }
   keep_oldest();
   std::sort(result.begin(), result.end());
-  std::vector<txn::Xid> xids;
-  xids.reserve(result.size());
-  for (const auto& [is_tombstone, xid] : result) xids.push_back(xid);
-  return xids;
+  return result;
+}
+
+bool matches(const RecentTransactions::Entry& ended, const TransactionFilter& filter) {
+  const std::string_view state = name(ended.response.verdict);
+  const bool has_wanted_branches = ended.details ? matches(state, ended.details->branches, filter)
+                                                 : matches(state, ended.branches, filter);
+  return has_wanted_branches && has_wanted_label(ended.xid, ended.labels, filter);
+}
+
+bool matches(const sagas::Saga& saga, const SagaFilter& filter) {
+  const sagas::Definition& definition = saga.definition();
+  return (filter.state.empty() || filter.state == name(saga.state())) &&
+         (filter.name.empty() || filter.name == definition.name) &&
+         (filter.key.empty() || (definition.key && definition.key->text == filter.key)) &&
+         matches_label(definition.labels, filter.label);
+}
+
+// Thousands of branches can each have a long error.
+void shorten_errors(TransactionInfo& info) {
+  constexpr std::size_t max_error_bytes = 64u << 10;
+  std::size_t bytes = 0;
+  for (BranchInfo& branch : info.branches) {
+    bytes += branch.last_error.size();
+    if (bytes > max_error_bytes && !branch.last_error.empty())
+      std::string("(omitted)").swap(branch.last_error);
+  }
 }
 
 }  // namespace
 
-std::vector<TransactionInfo> StatusService::list_transactions(const TransactionFilter& filter) const {
-  std::vector<TransactionInfo> found;
+Page<TransactionInfo> StatusService::list_transactions(const TransactionFilter& filter) const {
+  std::vector<ListPosition> oldest;
+  if (filter.section == ListSection::unfinished) {
+    for (const txn::Xid& xid : find_oldest_registered(filter))
+      oldest.emplace_back(ListSection::unfinished, xid);
+  }
+  if (leader_ && filter.section != ListSection::finished)
+    oldest = find_oldest(leader_->transactions(), filter, std::move(oldest));
+
+  PageBuilder<TransactionInfo> page(filter.limit, filter.max_bytes);
+  for (const auto& [section, xid] : oldest) {
+    page.add(show(xid).value(), cursor_text({section, to_string(xid)}));
+    if (page.has_ended()) return page.take();
+  }
+
+  if (!filter.unfinished) add_finished(page, filter);
+  return page.take();
+}
+
+// Adds finished transactions, newest first.
+void StatusService::add_finished(PageBuilder<TransactionInfo>& page, const TransactionFilter& filter) const {
+  const RecentTransactions& recent = local_.recent_transactions;
+  // If the cursor's entry has been evicted, so have all older ones.
+  const std::size_t first = filter.section == ListSection::finished ? recent.index_of(filter.after) + 1 : 0;
+
   std::size_t cost = 0;
-  const auto is_full = [&] { return found.size() >= filter.limit || cost >= max_list_cost; };
-  std::vector<txn::Xid> oldest = find_oldest_registered(filter);
-  if (leader_) oldest = find_oldest(leader_->transactions(), filter, oldest);
-  for (const txn::Xid& xid : oldest) {
-    if (is_full()) break;
-    found.push_back(show(xid).value());
-    cost += (1 + found.back().branches.size()) * (xid.is_registered() ? registered_format_cost : format_cost);
+  for (std::size_t index = first; index < recent.size() && !page.has_ended(); ++index) {
+    const RecentTransactions::Entry& ended = recent.latest(index);
+    if (recent.index_of(ended.xid) != index) continue;  // a cursor would lead back to its newer duplicate
+
+    const auto cursor = [&] { return cursor_text({ListSection::finished, to_string(ended.xid)}); };
+    const bool is_in_table = leader_ && leader_->transactions().open().find(ended.xid) != nullptr;
+    if (!is_in_table && matches(ended, filter))
+      page.add(ended.details ? to_info(*ended.details, ended.at_ms) : to_info(ended), cursor());
+
+    cost += 1 + (ended.details ? ended.details->branches.size() : ended.branches.size());
+    if (cost >= max_list_cost && !page.has_ended()) page.end_at(cursor());
   }
-  if (filter.unfinished) return found;
-  // Append finished transactions, newest first.
-  for (std::size_t index = 0; index < local_.recent_transactions.size() && !is_full(); ++index) {
-    const RecentTransactions::Entry& ended = local_.recent_transactions.latest(index);
-    const std::size_t scan_cost =
-        1 + (ended.details ? ended.details->branches.size() : ended.branches.size());
-    cost += scan_cost;
-    if (leader_ && leader_->transactions().open().find(ended.xid) != nullptr) continue;
-    const std::string_view state = name(ended.response.verdict);
-    if (ended.details ? !matches(state, ended.details->branches, filter)
-                      : !matches(state, ended.branches, filter))
-      continue;
-    if (!has_wanted_label(ended.xid, ended.labels, filter)) continue;
-    found.push_back(ended.details ? to_info(*ended.details, ended.at_ms) : to_info(ended));
-    cost += scan_cost * (ended.details ? registered_format_cost : format_cost);
-  }
-  return found;
 }
 
 std::optional<TransactionInfo> StatusService::show(const txn::Xid& xid) const {
-  if (xid.is_registered()) return show_registered(xid);
+  std::optional<TransactionInfo> info = xid.is_registered() ? show_registered(xid) : show_native(xid);
+  if (info) shorten_errors(*info);
+  return info;
+}
+
+std::optional<TransactionInfo> StatusService::show_native(const txn::Xid& xid) const {
   TransactionInfo info;
   const txn::Transaction* transaction = leader_ ? leader_->transactions().open().find(xid) : nullptr;
   if (transaction != nullptr) {
@@ -141,28 +179,30 @@ std::optional<TransactionInfo> StatusService::show(const txn::Xid& xid) const {
   return info;
 }
 
-std::vector<SagaInfo> StatusService::list_sagas(const SagaFilter& filter) const {
-  std::vector<SagaInfo> result;
-  std::size_t bytes = 0;
-  const auto is_full = [&] { return result.size() >= filter.limit || bytes >= max_listed_saga_bytes; };
-  const auto should_list = [&](const sagas::Saga& saga) {
-    const sagas::Definition& definition = saga.definition();
-    const bool is_listed = !is_full() && (filter.state.empty() || filter.state == name(saga.state())) &&
-                           (filter.name.empty() || filter.name == definition.name) &&
-                           (filter.key.empty() || (definition.key && definition.key->text == filter.key)) &&
-                           matches_label(definition.labels, filter.label);
-    if (is_listed) bytes += saga.bytes();
-    return is_listed;
-  };
-  machine().sagas().for_each_after(filter.after, [&](const sagas::SagaTable::Entry& entry) {
-    if (should_list(entry.saga)) result.push_back(to_info(entry.id, entry.saga, saga_service()));
-    return !is_full();
-  });
-  if (filter.unfinished) return result;
-  for (const auto& ended : local_.recent_sagas.all()) {
-    if (should_list(ended.saga)) result.push_back(to_info(ended));
+Page<SagaInfo> StatusService::list_sagas(const SagaFilter& filter) const {
+  PageBuilder<SagaInfo> page(filter.limit);
+
+  if (filter.section == ListSection::unfinished) {
+    std::size_t cost = 0;
+    machine().sagas().for_each_after(filter.after, [&](const sagas::SagaTable::Entry& entry) {
+      if (matches(entry.saga, filter))
+        page.add(to_info(entry.id, entry.saga, saga_service()), to_string(entry.id));
+      cost += saga_scan_cost;
+      if (cost >= max_list_cost && !page.has_ended()) page.end_at(to_string(entry.id));
+      return !page.has_ended();
+    });
   }
-  return result;
+  if (filter.unfinished) return page.take();
+
+  // Finished sagas follow, newest first. If the cursor's entry has been evicted, so have all older ones.
+  bool is_past_cursor = filter.section != ListSection::finished;
+  for (const auto& ended : local_.recent_sagas.all()) {
+    if (page.has_ended()) break;
+    if (is_past_cursor && matches(ended.saga, filter))
+      page.add(to_info(ended), cursor_text({ListSection::finished, to_string(ended.id)}));
+    if (ended.id == filter.after) is_past_cursor = true;
+  }
+  return page.take();
 }
 
 std::optional<SagaInfo> StatusService::show(const sagas::SagaId& id) const {
@@ -173,22 +213,24 @@ std::optional<SagaInfo> StatusService::show(const sagas::SagaId& id) const {
   return std::nullopt;
 }
 
-std::vector<wire::LockInfo> StatusService::list_locks(const wire::ListLocksRequest& request) const {
-  const locks::LockTable& result = machine().locks();
-  std::vector<wire::LockInfo> found;
-  for (auto it = result.queues().lower_bound(request.prefix);
-       it != result.queues().end() && it->first.starts_with(request.prefix) &&
-       std::ssize(found) < request.limit;
-       ++it) {
-    wire::LockInfo& lock = found.emplace_back();
+Page<wire::LockInfo> StatusService::list_locks(const wire::ListLocksRequest& request) const {
+  const locks::LockTable& table = machine().locks();
+  const auto& queues = table.queues();
+  auto it =
+      request.after < request.prefix ? queues.lower_bound(request.prefix) : queues.upper_bound(request.after);
+
+  PageBuilder<wire::LockInfo> page(static_cast<std::size_t>(request.limit));
+  for (; it != queues.end() && it->first.starts_with(request.prefix) && !page.has_ended(); ++it) {
+    wire::LockInfo lock;
     lock.name = it->first;
     for (const auto& [position, slot] : it->second) {
       if (lock.queue.size() == max_listed_requests) break;
-      lock.queue.push_back(to_info(*result.entries().at(slot), result));
+      lock.queue.push_back(to_info(*table.entries().at(slot), table));
     }
     lock.omitted = number(it->second.size() - lock.queue.size());
+    page.add(std::move(lock), it->first);
   }
-  return found;
+  return page.take();
 }
 
 std::vector<SessionInfo> StatusService::list_sessions() const {

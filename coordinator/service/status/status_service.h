@@ -26,11 +26,11 @@ class StatusService final : public StatusApi {
   StatusService(const NodeContext& local, const std::unique_ptr<Leader>& leader)
       : local_(local), leader_(leader) {}
 
-  std::vector<TransactionInfo> list_transactions(const TransactionFilter& filter) const override;
+  Page<TransactionInfo> list_transactions(const TransactionFilter& filter) const override;
   std::optional<TransactionInfo> show(const txn::Xid& xid) const override;
-  std::vector<SagaInfo> list_sagas(const SagaFilter& filter) const override;
+  Page<SagaInfo> list_sagas(const SagaFilter& filter) const override;
   std::optional<SagaInfo> show(const sagas::SagaId& id) const override;
-  std::vector<wire::LockInfo> list_locks(const wire::ListLocksRequest& request) const override;
+  Page<wire::LockInfo> list_locks(const wire::ListLocksRequest& request) const override;
   std::vector<wire::RowLockInfo> list_row_locks(const wire::ListLocksRequest& request) const override;
   std::vector<SessionInfo> list_sessions() const override;
   std::vector<ResourceInfo> list_resources() const override;
@@ -88,6 +88,8 @@ class StatusService final : public StatusApi {
 
  private:
   [[nodiscard]] const SagaService* saga_service() const { return leader_ ? &leader_->sagas() : nullptr; }
+  void add_finished(PageBuilder<TransactionInfo>& page, const TransactionFilter& filter) const;
+  [[nodiscard]] std::optional<TransactionInfo> show_native(const txn::Xid& xid) const;
   // Returns the oldest matching registered transactions that are unfinished (registered_status.cc).
   [[nodiscard]] std::vector<txn::Xid> find_oldest_registered(const TransactionFilter& filter) const;
   [[nodiscard]] std::optional<TransactionInfo> show_registered(const txn::Xid& xid) const;

@@ -178,15 +178,13 @@ class AccessApi {
 class StatusApi {
  public:
   virtual ~StatusApi() = default;
-  [[nodiscard]] virtual std::vector<TransactionInfo> list_transactions(
-      const TransactionFilter& filter) const = 0;
+  [[nodiscard]] virtual Page<TransactionInfo> list_transactions(const TransactionFilter& filter) const = 0;
   [[nodiscard]] virtual std::optional<TransactionInfo> show(const txn::Xid& xid) const = 0;
-  [[nodiscard]] virtual std::vector<SagaInfo> list_sagas(const SagaFilter& filter) const = 0;
+  [[nodiscard]] virtual Page<SagaInfo> list_sagas(const SagaFilter& filter) const = 0;
   [[nodiscard]] virtual std::optional<SagaInfo> show(const sagas::SagaId& saga) const = 0;
   [[nodiscard]] virtual std::vector<wire::RowLockInfo> list_row_locks(
       const wire::ListLocksRequest& request) const = 0;
-  [[nodiscard]] virtual std::vector<wire::LockInfo> list_locks(
-      const wire::ListLocksRequest& request) const = 0;
+  [[nodiscard]] virtual Page<wire::LockInfo> list_locks(const wire::ListLocksRequest& request) const = 0;
   [[nodiscard]] virtual std::vector<SessionInfo> list_sessions() const = 0;
   [[nodiscard]] virtual std::vector<ResourceInfo> list_resources() const = 0;
   // Searches the history on this node's disk.

@@ -56,6 +56,12 @@ const RecentTransactions::Entry* RecentTransactions::find(const txn::Xid& xid) c
   return slot == SlotIndex::no_slot ? nullptr : &at(slot);
 }
 
+std::size_t RecentTransactions::index_of(const txn::Xid& xid) const {
+  const SlotIndex::Slot slot = find_slot(xid);
+  if (slot == SlotIndex::no_slot) return size();
+  return size() - 1 - ((slot - first_slot_) & slot_mask);
+}
+
 std::optional<bool> RecentTransactions::committed_with(const txn::Xid& xid,
                                                        const txn::Preparation& preparation) const {
   const Entry* entry = find(xid);

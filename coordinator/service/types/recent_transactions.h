@@ -49,6 +49,8 @@ class RecentTransactions {
   [[nodiscard]] std::size_t size() const { return entries_.size(); }
   // Returns the entry at `index`, where 0 is the newest.
   [[nodiscard]] const Entry& latest(std::size_t index) const { return entries_[entries_.size() - 1 - index]; }
+  // Returns the index of the transaction for latest(), or size() if it is not cached.
+  [[nodiscard]] std::size_t index_of(const txn::Xid& xid) const;
 
  private:
   // Slots number the entries in order of arrival, and wrap around.

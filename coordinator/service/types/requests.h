@@ -15,6 +15,7 @@
 #include "common/base/result.h"
 #include "common/types/labels.h"
 #include "common/types/verdict.h"
+#include "coordinator/service/types/page.h"
 #include "coordinator/service/types/request_context.h"
 #include "coordinator/service/types/work_key.h"
 #include "coordinator/state/machine/members.h"
@@ -209,8 +210,9 @@ struct SagaFilter {
   std::size_t limit = 100;
   bool unfinished = false;
   sagas::SagaId after{};
-  std::string label{};  // empty matches all
-  std::string key{};    // empty matches all
+  std::string label{};                            // empty matches all
+  std::string key{};                              // empty matches all
+  ListSection section = ListSection::unfinished;  // of `after`
 };
 
 struct TransactionFilter {
@@ -219,8 +221,10 @@ struct TransactionFilter {
   std::size_t limit = 100;
   bool unfinished = false;
   txn::Xid after{};
-  std::string label{};       // empty matches all
-  txn::Xid first_attempt{};  // matches even without the label
+  std::string label{};                            // empty matches all
+  txn::Xid first_attempt{};                       // matches even without the label
+  ListSection section = ListSection::unfinished;  // of `after`
+  std::size_t max_bytes = max_page_bytes;
 };
 
 // A metric sample. The `buckets` of a histogram are upper bounds with cumulative counts.

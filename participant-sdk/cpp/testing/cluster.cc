@@ -234,7 +234,8 @@ void cluster::settle(std::chrono::milliseconds timeout) {
 
 std::vector<transaction_status> cluster::transactions() const {
   const auto info = impl_->query([](const services::NodeCoordinator& coordinator) {
-    return coordinator.status().list_transactions({.state = {}, .resource = {}, .limit = max_listed});
+    return coordinator.status().list_transactions(
+        {.state = {}, .resource = {}, .limit = max_listed, .max_bytes = ~std::size_t{0}});
   });
   std::vector<transaction_status> result;
   for (const services::TransactionInfo& item : info) result.push_back(to_status(item));

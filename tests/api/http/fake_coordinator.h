@@ -41,9 +41,9 @@ class FakeCoordinator final : public testing::ScriptedCoordinator {
 
   FakeCoordinator();
 
-  std::vector<services::TransactionInfo> list_transactions(
+  services::Page<services::TransactionInfo> list_transactions(
       const services::TransactionFilter& filter) const override {
-    return on_list(filter);
+    return {on_list(filter)};
   }
   std::optional<services::TransactionInfo> show(const Xid& xid) const override { return on_show(xid); }
   std::vector<services::SessionInfo> list_sessions() const override { return session_list; }

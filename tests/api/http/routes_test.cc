@@ -124,7 +124,7 @@ const std::map<std::string, Example>& examples() {
         R"({"name":"a/b","shared":true,"queue":false,"wait_ms":1,"holding":[1],"xid":")" + xid +
             R"(","owner":"o","note":"n"})"}},
       {"DELETE /v1/leases/{lease}/locks/{number}", {"/v1/leases/1/locks/2", ""}},
-      {"GET /v1/locks", {"/v1/locks?prefix=a&limit=3", ""}},
+      {"GET /v1/locks", {"/v1/locks?prefix=a&limit=3&after=ab", ""}},
       {"POST /v1/locks/revoke", {"/v1/locks/revoke", R"({"name":"a/b","token":7,)" + audit_fields + "}"}},
       {"GET /v1/status", {"/v1/status?after=1f&wait_ms=1", ""}},
       {"GET /v1/samples", {"/v1/samples?since_ms=1", ""}},

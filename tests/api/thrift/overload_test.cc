@@ -101,9 +101,9 @@ TEST(PausedConnection, CancelsItsCallsWhenClientDisconnects) {
 
 // Responds to list_locks with a list of a given size.
 struct LockLister final : testing::ScriptedCoordinator {
-  std::vector<wire::LockInfo> list_locks(const wire::ListLocksRequest& request) const override {
+  services::Page<wire::LockInfo> list_locks(const wire::ListLocksRequest& request) const override {
     ++calls;
-    return std::vector<wire::LockInfo>(static_cast<std::size_t>(request.limit));
+    return {std::vector<wire::LockInfo>(static_cast<std::size_t>(request.limit))};
   }
   const node::Node& node() const override { return single_node.node(); }
 

@@ -13,12 +13,13 @@ class Abbreviations : public Subcommands {
   Abbreviations() {
     wire::ListTransactionsResponse list;
     list.is_leader = true;
-    node_.set_response("GET", "/v1/transactions?limit=10000&unfinished=true&after=" + open_xid,
+    node_.set_response("GET", "/v1/transactions?limit=9999&unfinished=true&after=" + open_xid,
                        api::to_json(list));
     wire::TransactionInfo& open = list.transactions.emplace_back();
     open.xid = open_xid;
     open.state = "open";
     node_.set_response("GET", "/v1/transactions?limit=10000", api::to_json(list));
+    list.__set_next_cursor(open_xid);
     node_.set_response("GET", "/v1/transactions?limit=10000&unfinished=true", api::to_json(list));
     node_.set_response("GET", "/v1/transactions/" + open_xid, api::to_json(open));
     node_.set_response("POST", "/v1/transactions/" + open_xid + "/retry", "{}");

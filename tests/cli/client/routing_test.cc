@@ -30,7 +30,6 @@ class TwoClusters : public ::testing::Test {
   static void serve_transaction(ScriptedNode& node, const std::string& id) {
     wire::ListTransactionsResponse list;
     list.is_leader = true;
-    node.set_response("GET", "/v1/transactions?limit=10000&unfinished=true&after=" + id, api::to_json(list));
     wire::TransactionInfo& open = list.transactions.emplace_back();
     open.xid = id;
     open.state = "open";
