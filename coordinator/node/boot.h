@@ -31,8 +31,8 @@ struct Replayed {
   std::uint64_t skipped = 0;          // entries that are not known to be committed
 };
 
-// Loads the latest snapshot into `machine`, and applies the entries that are known to be committed. A later leader may
-// have replaced the others, and reported their transactions as rolled back. Changes neither store.
+// Loads the latest snapshot into `machine`, and applies the entries that are known to be committed. A later
+// leader may have replaced the others, and reported their transactions as rolled back. Changes neither store.
 [[nodiscard]] storage::Result<Replayed> replay_committed(storage::LogStore& log,
                                                          storage::SnapshotStore& snapshots,
                                                          StateMachine& machine);

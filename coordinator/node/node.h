@@ -102,8 +102,8 @@ class Node {
   void raise_version(CommandCallback done);
   [[nodiscard]] Result<void, raft::RejectReason> transfer_leadership(NodeId to);
 
-  // Reads a chunk of a snapshot file for a backup. Without an id, first takes a snapshot of the applied state. The node
-  // retains the snapshot while the reads continue.
+  // Reads a chunk of a snapshot file for a backup. Without an id, first takes a snapshot of the applied
+  // state. The node retains the snapshot while the reads continue.
   using ExportCallback = std::function<void(const SnapshotRead&)>;
   void export_snapshot(std::optional<storage::SnapshotId> id, std::uint64_t offset, ExportCallback done);
 

@@ -41,7 +41,8 @@ class Runner {
       node.process();
       return false;
     };
-    // Called after `process`. Returns the delay after which an iteration is needed even without an event or a tick.
+    // Called after `process`. Returns the delay after which an iteration is needed even without an event or a
+    // tick.
     std::function<std::optional<std::uint64_t>()> timer_delay_ms = [] { return std::nullopt; };
   };
 

@@ -26,7 +26,8 @@ struct AuditEntry {
 };
 
 struct AuditLogOptions {
-  // Receives each line, without a newline. It is called on any thread, including the loop, and must not block.
+  // Receives each line, without a newline. It is called on any thread, including the loop, and must not
+  // block.
   std::function<void(const std::string&)> write = [](const std::string&) {};
   // Further rejections of a principal in the same minute are only counted.
   std::size_t max_rejections_per_minute = 100;
@@ -42,7 +43,8 @@ class AuditLog {
   // `requests` is the number of rejected requests in a batch, which `entry` represents by the first.
   void record_rejection(const services::Caller& caller, AuditEntry entry, const services::Error& error,
                         std::size_t requests = 1);
-  // Writes the number of suppressed rejections of each principal, if the minute has ended or `is_final` is set.
+  // Writes the number of suppressed rejections of each principal, if the minute has ended or `is_final` is
+  // set.
   void flush(bool is_final = false);
   [[nodiscard]] std::vector<services::Metric> metrics() const;
 

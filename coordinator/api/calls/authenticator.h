@@ -1,5 +1,6 @@
-// Turns credentials into a Caller, and checks roles. Both front ends do this on their own threads, with the latest copy
-// of the grants and tokens that the loop has published, so a rejected call costs no time on the loop.
+// Turns credentials into a Caller, and checks roles. Both front ends do this on their own threads, with the
+// latest copy of the grants and tokens that the loop has published, so a rejected call costs no time on the
+// loop.
 #pragma once
 
 #include <atomic>
@@ -20,7 +21,8 @@
 
 namespace vow::api {
 
-// The result of authentication. If `error` is set, the caller has no rights and serves only to describe the attempt.
+// The result of authentication. If `error` is set, the caller has no rights and serves only to describe the
+// attempt.
 struct Identity {
   std::shared_ptr<const services::Caller> caller;
   std::optional<services::Error> error{};
@@ -28,10 +30,11 @@ struct Identity {
 
   // Returns the identity of a client if authentication is disabled.
   [[nodiscard]] static Identity anonymous(const net::Peer& peer);
-  // Returns the identity of a Seata client if the cluster has no TLS. Only a gateway principal gets a grant then.
+  // Returns the identity of a Seata client if the cluster has no TLS. Only a gateway principal gets a grant
+  // then.
   [[nodiscard]] static Identity unverified(services::Caller caller);
-  // Returns an error unless the caller is authenticated and has one of `roles`; 0 requires none. `action` names the
-  // call in the message.
+  // Returns an error unless the caller is authenticated and has one of `roles`; 0 requires none. `action`
+  // names the call in the message.
   [[nodiscard]] std::optional<services::Error> check(access::Roles roles, std::string_view action) const;
 
   // Returns the principal whose quotas apply, or an empty string if the caller has no role.
@@ -56,7 +59,8 @@ class Authenticator {
   explicit Authenticator(AuthenticatorOptions options = {}) : options_(std::move(options)) {}
 
   void publish(std::shared_ptr<const access::AccessTable> table);
-  // While the table is stale, rejections become `not_ready`. A restarted node has only its snapshot until it finds a leader.
+  // While the table is stale, rejections become `not_ready`. A restarted node has only its snapshot until it
+  // finds a leader.
   void set_stale(bool is_stale);
   // Returns a number that changes whenever refresh() may give another result, except through expiry.
   [[nodiscard]] std::uint64_t version() const { return version_.load(); }
@@ -66,7 +70,8 @@ class Authenticator {
   [[nodiscard]] Identity authenticate(const net::Peer& peer, std::optional<std::string_view> token) const;
   // Accepts the identity that another member has authenticated. Checks its token and grant again.
   [[nodiscard]] Identity accept_forwarded(const net::Peer& peer, services::Caller asserted) const;
-  // Checks a caller that was authenticated earlier against the current tokens and time, and attaches its current grant.
+  // Checks a caller that was authenticated earlier against the current tokens and time, and attaches its
+  // current grant.
   [[nodiscard]] Identity refresh(services::Caller caller) const;
 
  private:
@@ -91,7 +96,8 @@ struct NewToken {
 // Generates a token with a cryptographic random number generator.
 [[nodiscard]] NewToken generate_token(std::string_view name);
 
-// Returns the remedy for a missing right, such as: an admin can allow it with `vow grant add cert:a --uses db`
+// Returns the remedy for a missing right, such as: an admin can allow it with `vow grant add cert:a --uses
+// db`
 [[nodiscard]] std::string grant_remedy(std::string_view principal, std::string_view flag,
                                        std::string_view value);
 

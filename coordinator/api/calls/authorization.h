@@ -1,10 +1,12 @@
-// The rules that depend on names and owners (docs/security/access-control.md). The caller's role is already checked.
+// The rules that depend on names and owners (docs/security/access-control.md). The caller's role is already
+// checked.
 //
-// authorize() runs on the leader's loop immediately before the handler, and only if authentication is enabled. It may
-// change the request, to record its principal or to remove a part that the caller has no right to. Other nodes need no
-// check, because these calls have no effect there.
+// authorize() runs on the leader's loop immediately before the handler, and only if authentication is
+// enabled. It may change the request, to record its principal or to remove a part that the caller has no
+// right to. Other nodes need no check, because these calls have no effect there.
 //
-// Every call that a participant or initiator can make without being a viewer needs an overload, or it does not compile.
+// Every call that a participant or initiator can make without being a viewer needs an overload, or it does
+// not compile.
 #pragma once
 
 #include <optional>

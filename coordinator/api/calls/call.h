@@ -37,7 +37,8 @@ class Call : public std::enable_shared_from_this<Call> {
   // Sets the caller, and rejects the call unless the caller has a required role. `audit` receives the call's
   // rejection, or its result if it is an admin action.
   void set_caller(const Identity& identity, const std::shared_ptr<AuditLog>& audit);
-  // Charges the call to the budget until it is destroyed. An overloaded budget rejects the call or cancels its wait.
+  // Charges the call to the budget until it is destroyed. An overloaded budget rejects the call or cancels
+  // its wait.
   void admit(const std::shared_ptr<services::CallBudget>& budget);
   // Makes the call wait no longer than the next tick.
   void cancel_wait();
@@ -83,7 +84,8 @@ class Call : public std::enable_shared_from_this<Call> {
   virtual void describe_response(AuditEntry& entry) const = 0;
   void complete(const services::Coordinator& coordinator, std::size_t index, const services::Error* failure);
   void reject(std::size_t index, wire::ErrorCode::type code, const std::string& message);
-  // Charges a response to the budget. If it does not fit, completes the request with an error and returns false.
+  // Charges a response to the budget. If it does not fit, completes the request with an error and returns
+  // false.
   [[nodiscard]] bool admit_response(const services::Coordinator& coordinator, std::size_t index,
                                     std::size_t bytes);
   // Builds the response of a call that reports errors as verdicts.

@@ -26,8 +26,8 @@ struct Unquoted {
 // counts in the IDL bound the resulting structs, so this limit bounds the memory of decoding.
 inline constexpr std::size_t max_request_children = 10'000;
 
-// Requests are read strictly. A response may come from a newer server, so a lenient reader skips unknown fields,
-// keeps the default for an unknown enumerator, and accepts lists of any length.
+// Requests are read strictly. A response may come from a newer server, so a lenient reader skips unknown
+// fields, keeps the default for an unknown enumerator, and accepts lists of any length.
 enum class ParseMode : std::uint8_t { strict, lenient };
 
 // Decodes any value that fits `to`; limits are checked separately. Pass Field() for a top-level struct.

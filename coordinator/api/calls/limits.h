@@ -22,7 +22,8 @@ class ValidationError {
   [[nodiscard]] std::string text() const;
 
  private:
-  std::string path_, message_;
+  std::string path_;
+  std::string message_;
 };
 
 bool is_number_within_limits(const Field& field, std::int64_t number, ValidationError& error);
@@ -38,14 +39,18 @@ bool is_within_limits(const Field& field, const T& value, ValidationError& error
   } else if constexpr (is_list<T>) {
     if (value.size() > field.count)
       return error.expected(field.expected, std::to_string(value.size()) + " elements");
-    for (std::size_t i = 0; i < value.size(); ++i)
+
+    for (std::size_t i = 0; i < value.size(); ++i) {
       if (!is_within_limits(field, value[i], error)) return error.in_element(i);
+    }
     return true;
   } else {
     return visit_fields(value, [&](const Field& member, const auto& inner, bool is_set) {
-      const bool is_valid =
-          is_set ? is_within_limits(member, inner, error) : !member.is_required || error.missing(member);
-      return is_valid || error.in_field(member);
+      if (is_set) return is_within_limits(member, inner, error) || error.in_field(member);
+      if (!member.is_required) return true;
+
+      error.missing(member);
+      return error.in_field(member);
     });
   }
 }

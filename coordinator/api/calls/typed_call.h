@@ -14,7 +14,8 @@
 
 namespace vow::api {
 
-// Returns the IDs and names in a request, such as "xid=0p3k... branch=2". It omits free text, which may contain secrets.
+// Returns the IDs and names in a request, such as "xid=0p3k... branch=2". It omits free text, which may
+// contain secrets.
 template <class Request>
 std::string describe_target(const Request& request) {
   std::vector<std::string> parts;

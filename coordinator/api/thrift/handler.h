@@ -6,12 +6,14 @@
 //    I/O thread   writes the responses
 //
 // If the loop rejects a burst, each of its calls fails with `overloaded`. Each I/O thread has one `expensive`
-// call in flight, and queues the others by client. It pauses them after a large response, whose encoding delays other calls. When a connection closes, its calls are cancelled and the
-// sessions that polled over it are reported as disconnected. Calls may outlive their connection and this object;
-// their responses are then dropped.
+// call in flight, and queues the others by client. It pauses them after a large response, whose encoding
+// delays other calls. When a connection closes, its calls are cancelled and the sessions that polled over it
+// are reported as disconnected. Calls may outlive their connection and this object; their responses are then
+// dropped.
 //
-// The calls of a connection share one identity: its certificate, or the token of its last `authenticate` call, or the
-// principal that a member asserts in that call. A connection is closed about a second after that identity has become invalid or was rejected.
+// The calls of a connection share one identity: its certificate, or the token of its last `authenticate`
+// call, or the principal that a member asserts in that call. A connection is closed about a second after that
+// identity has become invalid or was rejected.
 #pragma once
 
 #include <memory>
