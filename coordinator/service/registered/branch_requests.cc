@@ -30,6 +30,18 @@ std::vector<registered::RowHash> to_rows(const std::string& bytes) {
   return rows;
 }
 
+registered::Protocol to_protocol(wire::BranchProtocol::type protocol) {
+  if (protocol == wire::BranchProtocol::at) return registered::Protocol::at;
+  if (protocol == wire::BranchProtocol::tcc) return registered::Protocol::tcc;
+  return registered::Protocol::xa;
+}
+
+registered::Withdrawal to_withdrawal(wire::PhaseOne::type phase_one) {
+  if (phase_one == wire::PhaseOne::failed) return registered::Withdrawal::failed;
+  if (phase_one == wire::PhaseOne::read_only) return registered::Withdrawal::read_only;
+  return registered::Withdrawal::none;
+}
+
 // Moves the conflicting row to the front, so that checking a waiting request again is cheap.
 std::optional<registered::Holder> find_first_conflict(const registered::Table& table,
                                                       registered::Register& record) {
@@ -59,26 +71,30 @@ Failure<Error> rows_unknown() {
 
 void RegisteredService::register_branch(const wire::RegisterBranchRequest& request,
                                         Callback<wire::BranchResponse> done) {
-  if (auto error = request.rows.empty() ? std::nullopt : leader_.check_home("global row locks"))
-    return done(Failure{*std::move(error)});
-  registered::Register record{
-      .xid = *txn::parse_xid(request.xid),
-      .branch_id = static_cast<std::uint64_t>(request.branch_id),
-      .protocol = request.protocol == wire::BranchProtocol::at    ? registered::Protocol::at
-                  : request.protocol == wire::BranchProtocol::tcc ? registered::Protocol::tcc
-                                                                  : registered::Protocol::xa,
-      .resource = request.resource,
-      .application = request.application,
-      .connection_id = static_cast<std::uint64_t>(request.connection_id),
-      .data = request.data,
-      .row_hashes = to_rows(request.rows),
-      .row_summary = request.row_summary};
+  if (!request.rows.empty()) {
+    if (auto error = leader_.check_home("global row locks")) return done(Failure{*std::move(error)});
+  }
+
+  registered::Register record{.xid = *txn::parse_xid(request.xid),
+                              .branch_id = static_cast<std::uint64_t>(request.branch_id),
+                              .protocol = to_protocol(request.protocol),
+                              .resource = request.resource,
+                              .application = request.application,
+                              .connection_id = static_cast<std::uint64_t>(request.connection_id),
+                              .data = request.data,
+                              .row_hashes = to_rows(request.rows),
+                              .row_summary = request.row_summary};
+
+  // Only a new branch with many rows is paced. The rows of a registered branch are ignored, and its retry
+  // must not fail.
   const std::size_t rows = record.row_hashes.size();
   const registered::Transaction* const entry =
       rows > RowPacer::max_unpaced_rows ? table().find(record.xid) : nullptr;
-  // The rows of a registered branch are ignored, and its retry must not fail.
-  if (entry == nullptr || entry->find(record.branch_id) != nullptr)
-    return admit(std::move(record), request.may_wait, std::move(done));
+  if (entry == nullptr || entry->find(record.branch_id) != nullptr) {
+    admit(std::move(record), request.may_wait, std::move(done));
+    return;
+  }
+
   auto run = [this, record = std::move(record),
               may_wait = request.may_wait](Callback<wire::BranchResponse> respond) mutable {
     admit(std::move(record), may_wait, std::move(respond));
@@ -94,13 +110,15 @@ std::optional<Error> RegisteredService::check_limits(const registered::Transacti
   if (record.data.size() > options_.max_data_bytes)
     return limit_exceeded("the size of the branch data is", record.data.size(), options_.max_data_bytes,
                           "seata.max_branch_data");
+
+  // Pending branches count as registered. A retry that needs no more than its pending request is admitted.
   const std::size_t bytes = registered::memory_bytes(record);
   std::size_t branches = entry.branches.size() + 1;
   if (const auto pending = pending_branches_.find(entry.xid); pending != pending_branches_.end()) {
     const auto earlier = pending->second.find(record.branch_id);
-    if (earlier != pending->second.end() && bytes <= earlier->second.bytes.amount() &&
-        record.row_hashes.size() <= earlier->second.rows.amount())
-      return std::nullopt;
+    const bool is_charged = earlier != pending->second.end() && bytes <= earlier->second.bytes.amount() &&
+                            record.row_hashes.size() <= earlier->second.rows.amount();
+    if (is_charged) return std::nullopt;
     branches += pending->second.size() - pending->second.count(record.branch_id);
   }
   if (branches > options_.max_branches)
@@ -160,7 +178,9 @@ Callback<wire::BranchResponse> RegisteredService::track_pending(const registered
   return with_context(context, [this, xid = record.xid, branch_id = record.branch_id,
                                 done = std::move(done)](BranchResult result) {
     std::map<std::uint64_t, PendingBranch>& branches = pending_branches_.at(xid);
-    if (--branches.at(branch_id).requests == 0) branches.erase(branch_id);
+    std::size_t& requests = branches.at(branch_id).requests;
+    --requests;
+    if (requests == 0) branches.erase(branch_id);
     if (branches.empty()) pending_branches_.erase(xid);
 
     done(std::move(result));
@@ -174,12 +194,16 @@ bool RegisteredService::try_register(Registration request) {
     request.done(not_open(request.record.xid));
     return false;
   }
-  if (const auto holder = is_known ? std::nullopt : find_first_conflict(table(), request.record)) {
+
+  const auto holder = is_known ? std::nullopt : find_first_conflict(table(), request.record);
+  if (holder) {
     wait_or_reject(std::move(request), *holder);
     return false;
   }
+
   if (VOW_INJECTED_BUG(registered_responds_before_apply))
     std::exchange(request.done, [](const BranchResult&) {})(branch_response(wire::BranchResult::ok));
+
   request.record.timestamp_ms = leader_.clock_ms();
   registered::Record record(std::move(request.record));
   proposals_.propose(std::move(record),
@@ -200,11 +224,14 @@ void RegisteredService::on_registered(Registration request, registered::Result r
     return request.done(
         branch_response(wire::BranchResult::not_open, "another branch has the same id or name"));
   if (result != registered::Result::conflict) return request.done(not_open(request.record.xid));
+
+  // A record ahead of this one in the log has locked one of the rows.
   const auto holder = find_first_conflict(table(), request.record);
   wait_or_reject(std::move(request), holder.value_or(table().effect().holder));
 }
 
-// The client waits while it holds the database's own lock on the row, which a holder that is rolling back needs.
+// The client waits while it holds the database's own lock on the row, which a holder that is rolling back
+// needs.
 void RegisteredService::wait_or_reject(Registration request, const registered::Holder& holder) {
   const bool is_rolling_back = table().find(holder.xid)->state == registered::State::rolling_back;
   const bool is_deadlock = !is_rolling_back && waits_.closes_cycle(request.record.xid, holder.xid);
@@ -212,7 +239,9 @@ void RegisteredService::wait_or_reject(Registration request, const registered::H
     ++counters_.lock_conflicts;
     return request.done(conflict(holder, is_deadlock));
   }
-  if (!std::exchange(request.has_waited, true)) ++counters_.lock_waits;
+
+  if (!request.has_waited) ++counters_.lock_waits;
+  request.has_waited = true;
   waits_.add(std::move(request), holder.xid);
 }
 
@@ -221,31 +250,42 @@ void RegisteredService::wake(const txn::Xid& holder) {
 }
 
 void RegisteredService::resume_requests() {
-  if (!changed_holders_.empty())
+  if (!changed_holders_.empty()) {
     for (const txn::Xid& holder : std::exchange(changed_holders_, {})) retry_waiters(holder);
+  }
   pacer_.run_due(leader_.monotonic_ms());
 }
 
-// Only the oldest request for a row is proposed. The others would waste a record each, so they wait for its result.
+// Only the oldest request for a row is proposed. The others would waste a record each, so they wait for its
+// result.
 void RegisteredService::retry_waiters(const txn::Xid& holder) {
   std::map<registered::RowHash, txn::Xid> claimed;
   for (Registration& request : waits_.take(holder)) {
     const registered::RowHash row = request.record.row_hashes.front();
     const txn::Xid xid = request.record.xid;
-    if (const auto claim = claimed.find(row); claim != claimed.end() && claim->second != xid)
+    const auto claim = claimed.find(row);
+    if (claim != claimed.end() && claim->second != xid) {
       waits_.add(std::move(request), claim->second);
-    else if (try_register(std::move(request)))
-      claimed.emplace(row, xid);
+      continue;
+    }
+
+    const bool is_proposed = try_register(std::move(request));
+    if (is_proposed) claimed.emplace(row, xid);
   }
 }
 
 wire::BranchResponse RegisteredService::conflict(const registered::Holder& holder, bool is_deadlock) const {
   const registered::Transaction& entry = *table().find(holder.xid);
   const registered::Branch& branch = *entry.find(holder.branch_id);
+
   wire::BranchResponse response;
-  response.result = is_deadlock                                      ? wire::BranchResult::deadlock
-                    : entry.state == registered::State::rolling_back ? wire::BranchResult::holder_rolling_back
-                                                                     : wire::BranchResult::locked;
+  if (is_deadlock)
+    response.result = wire::BranchResult::deadlock;
+  else if (entry.state == registered::State::rolling_back)
+    response.result = wire::BranchResult::holder_rolling_back;
+  else
+    response.result = wire::BranchResult::locked;
+
   response.holder = to_string(holder.xid);
   response.message =
       fmt::format("{}: a row is locked by transaction {} ({}, {}), whose branch in {} holds {}",
@@ -261,16 +301,20 @@ RegisteredService::BranchResult RegisteredService::not_open(const txn::Xid& xid)
   if (!xid.is_registered())
     return describe(wire::BranchResult::not_found,
                     "was begun by Vow's SDK, and accepts no AT, TCC or XA branches");
+
   const txn::Response response = outcome(xid);
   if (response.verdict == txn::Verdict::not_leader) return Failure{to_status(xid, response).error()};
   if (response.verdict == txn::Verdict::open)
     return describe(wire::BranchResult::not_open, "has passed its deadline");
   if (response.verdict == txn::Verdict::committed)
     return describe(wire::BranchResult::not_open, "is already committed");
+
   const std::string reason =
       response.reason == txn::Reason::none ? "" : fmt::format(" ({})", txn::name(response.reason));
   if (response.verdict == txn::Verdict::rolled_back)
     return describe(wire::BranchResult::not_open, "is rolled back" + reason);
+
+  // An entry with none of these outcomes was open in a backup.
   if (table().find(xid) != nullptr)
     return describe(wire::BranchResult::not_open,
                     "is in doubt, because the cluster was restored from a backup");
@@ -283,67 +327,77 @@ void RegisteredService::register_vote(const txn::Vote& vote, OutcomeCallback don
   if (preparation.branch.is_saga_step())
     return done({txn::Verdict::invalid, txn::Reason::reserved_branch_name});
   if (vote.enlistment != 0) return done(not_for_registered);
+
+  // Only a prepared vote for an open transaction adds a branch.
   const txn::Response current = replicated_outcome(vote.xid, preparation);
   if (current.verdict != txn::Verdict::open) return done(current);
   if (vote.vote_kind == txn::VoteKind::refused)
     return refuse(vote, txn::Reason::vote_refused, std::move(done));
   if (vote.vote_kind == txn::VoteKind::read_only) return done({txn::Verdict::accepted});
+
   // A repeated vote has the same id, which exempts it from the limits.
   constexpr int nonce_bits = std::popcount(txn::max_nonce);
   const std::uint64_t name_bits = checksum(preparation.branch.view()) >> (nonce_bits + 1);
+  registered::Register record{.xid = vote.xid,
+                              .branch_id = name_bits << nonce_bits | preparation.nonce.value(),
+                              .protocol = registered::Protocol::vow,
+                              .resource = vote.resource,
+                              .connection_id = vote.session.value(),
+                              .preparation = preparation};
+
   const RequestContext* const context = done.context();
-  admit({.xid = vote.xid,
-         .branch_id = name_bits << nonce_bits | preparation.nonce.value(),
-         .protocol = registered::Protocol::vow,
-         .resource = vote.resource,
-         .connection_id = vote.session.value(),
-         .preparation = preparation},
-        false, with_context(context, [this, vote, done = std::move(done)](const BranchResult& result) {
-          on_vote_registered(vote, result, done);
-        }));
+  auto respond = [this, vote, done = std::move(done)](const BranchResult& result) {
+    on_vote_registered(vote, result, done);
+  };
+  admit(std::move(record), /*may_wait=*/false, with_context(context, std::move(respond)));
 }
 
-// No commit request lists the branches, so a vote that can never be registered must roll the transaction back.
+// No commit request lists the branches, so a vote that can never be registered must roll the transaction
+// back.
 void RegisteredService::on_vote_registered(const txn::Vote& vote, const BranchResult& result,
                                            const OutcomeCallback& done) {
   if (!result && result.error().code == Code::overloaded)
     return done({txn::Verdict::overloaded, txn::Reason::state_quota_full});
   if (!result && result.error().code != Code::invalid) return done({txn::Verdict::unknown});
+
   const txn::Response current = replicated_outcome(vote.xid, vote.preparation);
   if (current.verdict != txn::Verdict::open) return done(current);
   if (!result) return refuse(vote, txn::Reason::too_many_branches, done);
   if (result->result == wire::BranchResult::ok) return done({txn::Verdict::accepted});
+
   const bool is_expired = leader_.machine.decisions().is_expired(vote.xid);
   refuse(vote, is_expired ? txn::Reason::deadline_exceeded : txn::Reason::vote_mismatch, done);
 }
 
 void RegisteredService::refuse(const txn::Vote& vote, txn::Reason reason, OutcomeCallback done) {
   const RequestContext* const context = done.context();
-  request_conclusion(
-      {.xid = vote.xid,
-       .reason = reason,
-       .message = fmt::format("branch {} of {}", vote.preparation.branch.view(), vote.resource)},
-      0, with_context(context, [this, vote, done = std::move(done)](const txn::Response& response) {
-        // A commit may have won, with or without this preparation.
-        done(response.verdict == txn::Verdict::committed ? replicated_outcome(vote.xid, vote.preparation)
-                                                         : response);
-      }));
+  auto respond = [this, vote, done = std::move(done)](const txn::Response& response) {
+    // A commit may have won, with or without this preparation.
+    const bool has_committed = response.verdict == txn::Verdict::committed;
+    done(has_committed ? replicated_outcome(vote.xid, vote.preparation) : response);
+  };
+
+  registered::Conclude record{
+      .xid = vote.xid,
+      .reason = reason,
+      .message = fmt::format("branch {} of {}", vote.preparation.branch.view(), vote.resource)};
+  request_conclusion(std::move(record), /*wait_finished_ms=*/0, with_context(context, std::move(respond)));
 }
 
 void RegisteredService::update_branch(const wire::UpdateBranchRequest& request,
                                       Callback<wire::BranchResponse> done) {
-  registered::UpdateBranch record{
-      .timestamp_ms = leader_.clock_ms(),
-      .xid = *txn::parse_xid(request.xid),
-      .branch_id = static_cast<std::uint64_t>(request.branch_id),
-      .withdrawal = request.phase_one == wire::PhaseOne::failed      ? registered::Withdrawal::failed
-                    : request.phase_one == wire::PhaseOne::read_only ? registered::Withdrawal::read_only
-                                                                     : registered::Withdrawal::none};
+  registered::UpdateBranch record{.timestamp_ms = leader_.clock_ms(),
+                                  .xid = *txn::parse_xid(request.xid),
+                                  .branch_id = static_cast<std::uint64_t>(request.branch_id),
+                                  .withdrawal = to_withdrawal(request.phase_one)};
+
   const registered::Transaction* const entry = table().find(record.xid);
   const registered::Branch* const branch = entry != nullptr ? entry->find(record.branch_id) : nullptr;
   // A newer leader may have registered the branch.
   if (branch == nullptr)
     return read_confirmed(std::move(done), [this, record] { return unknown_branch(record); });
+
+  // Only an XA branch can be withdrawn, and an update without any effect needs no record.
   if (branch->protocol != registered::Protocol::xa) record.withdrawal = registered::Withdrawal::none;
   if (request.__isset.data) record.data = request.data;
   if (!record.data && record.withdrawal == registered::Withdrawal::none)
@@ -373,11 +427,17 @@ RegisteredService::BranchResult RegisteredService::on_updated(const registered::
   const registered::Transaction* const entry = table().find(update.xid);
   const registered::Branch* const branch = entry != nullptr ? entry->find(update.branch_id) : nullptr;
   if (branch == nullptr) return unknown_branch(update);
-  if (branch->failed_after_commit)
-    phase_two_.add_incident(
-        {BranchProblem::Kind::failed_after_commit, update.xid, update.branch_id, branch->resource, {}, true});
-  else if (result == registered::Result::concluded)
+
+  if (branch->failed_after_commit) {
+    phase_two_.add_incident({.kind = BranchProblem::Kind::failed_after_commit,
+                             .xid = update.xid,
+                             .branch_id = update.branch_id,
+                             .resource = branch->resource,
+                             .is_commit = true});
+  } else if (result == registered::Result::concluded) {
     phase_two_.on_late_withdrawal(*entry, update.branch_id);
+  }
+
   const bool is_stored = result == registered::Result::applied || result == registered::Result::duplicate;
   return is_stored ? BranchResult(branch_response(wire::BranchResult::ok)) : not_open(update.xid);
 }
@@ -390,11 +450,18 @@ RegisteredService::BranchResult RegisteredService::unknown_branch(const register
         wire::BranchResult::not_found,
         fmt::format("transaction {} has no branch {}", to_string(update.xid), update.branch_id));
   }
+
+  // A failure can arrive even after the transaction has finished.
   const std::optional<registered::Finished> finished = table().finished().find(update.xid);
-  if (finished && finished->committed && update.withdrawal == registered::Withdrawal::failed &&
-      std::ranges::count(finished->branch_ids, update.branch_id) > 0)
-    phase_two_.add_incident(
-        {BranchProblem::Kind::failed_after_commit, update.xid, update.branch_id, {}, {}, true});
+  const bool failed_after_commit = finished && finished->committed &&
+                                   update.withdrawal == registered::Withdrawal::failed &&
+                                   std::ranges::count(finished->branch_ids, update.branch_id) > 0;
+  if (failed_after_commit) {
+    phase_two_.add_incident({.kind = BranchProblem::Kind::failed_after_commit,
+                             .xid = update.xid,
+                             .branch_id = update.branch_id,
+                             .is_commit = true});
+  }
   return not_open(update.xid);
 }
 
@@ -402,6 +469,7 @@ RegisteredService::BranchResult RegisteredService::unknown_branch(const register
 void RegisteredService::query_rows(const wire::QueryRowsRequest& request,
                                    Callback<wire::BranchResponse> done) {
   if (auto error = leader_.check_home("global row locks")) return done(Failure{*std::move(error)});
+
   auto read = [this, xid = txn::parse_xid(request.xid).value_or(txn::Xid()),
                rows = to_rows(request.rows)]() -> BranchResult {
     if (leader_.machine.restore_info().is_recovering) return rows_unknown();
@@ -409,8 +477,13 @@ void RegisteredService::query_rows(const wire::QueryRowsRequest& request,
     return holder ? conflict(*holder) : branch_response(wire::BranchResult::ok);
   };
   if (VOW_INJECTED_BUG(lock_query_not_linearizable)) return done(read());
+
   const std::size_t count = request.rows.size() / sizeof(registered::RowHash);
-  if (count <= RowPacer::max_unpaced_rows) return read_confirmed(std::move(done), std::move(read));
+  if (count <= RowPacer::max_unpaced_rows) {
+    read_confirmed(std::move(done), std::move(read));
+    return;
+  }
+
   auto run = [this, read = std::move(read)](Callback<wire::BranchResponse> respond) mutable {
     read_confirmed(std::move(respond), std::move(read));
   };

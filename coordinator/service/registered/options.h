@@ -9,7 +9,8 @@ namespace vow::services {
 struct RegisteredOptions {
   // Maximum time for which a branch waits for a locked row.
   std::uint64_t lock_wait_ms = 100;
-  // An XA branch that its database does not know is retried for the minimum, and until the window past its deadline.
+  // An XA branch that its database does not know is retried for the minimum, and until the window past its
+  // deadline.
   std::uint64_t xa_retry_min_ms = 60'000;
   std::uint64_t xa_retry_window_ms = 12 * 3'600'000;
   // Time for which a rollback keeps its rows for other branches, after its AT branches have confirmed.
@@ -25,7 +26,8 @@ struct RegisteredOptions {
   // With the largest values that thrift/client.thrift accepts, a branch still fits one log entry.
   std::size_t max_rows = 50'000;
   std::size_t max_data_bytes = 64u << 10;
-  // In the whole cluster. A few records can release all rows, which stalls every node for up to a microsecond per row.
+  // In the whole cluster. A few records can release all rows, which stalls every node for up to a microsecond
+  // per row.
   std::size_t max_locked_rows = 1'000'000;
 };
 

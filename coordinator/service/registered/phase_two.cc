@@ -44,12 +44,23 @@ std::optional<std::string_view> rollback_group(const registered::Branch& branch)
   return std::nullopt;
 }
 
+wire::BranchProtocol::type to_wire_protocol(registered::Protocol protocol) {
+  if (protocol == registered::Protocol::at) return wire::BranchProtocol::at;
+  if (protocol == registered::Protocol::tcc) return wire::BranchProtocol::tcc;
+  return wire::BranchProtocol::xa;
+}
+
+BranchProblem::Kind to_problem_kind(const registered::Branch& branch, wire::BranchFailure::type failure) {
+  // The database cannot know a branch that has failed, so "unknown" does not suggest that it has committed.
+  if (branch.failed_after_commit) return BranchProblem::Kind::failed_after_commit;
+  if (failure == wire::BranchFailure::permanent) return BranchProblem::Kind::blocked;
+  return BranchProblem::Kind::xa_unknown;
+}
+
 wire::BranchTask to_task(const registered::Branch& branch) {
   wire::BranchTask task;
   task.branch_id = number(branch.branch_id);
-  task.protocol = branch.protocol == registered::Protocol::at    ? wire::BranchProtocol::at
-                  : branch.protocol == registered::Protocol::tcc ? wire::BranchProtocol::tcc
-                                                                 : wire::BranchProtocol::xa;
+  task.protocol = to_wire_protocol(branch.protocol);
   task.data = branch.data;
   return task;
 }
@@ -78,28 +89,40 @@ std::size_t PhaseTwo::progress_bytes(const Progress& progress) {
 void PhaseTwo::start(const registered::Transaction& entry) {
   const auto [it, is_new] = running_.try_emplace(entry.xid);
   if (!is_new) return;
+
   Progress& progress = it->second;
   const auto count = static_cast<std::uint32_t>(entry.branches.size());
   progress.branches.resize(count);
   progress.charge = leader_.ledger.charge(Limit::registered, nullptr, progress_bytes(progress));
+
   for (const registered::Force& force : entry.conclusion.forced) {
     if (const auto target = find(entry.xid, RegisteredKey{force.branch_id}))
       progress.branches[target->index].state = BranchProgress::State::done;
   }
+
+  // Chain the branches of each rollback group. The first of each chain, and every branch without a group, is
+  // ready immediately.
   const bool is_commit = entry.state == registered::State::committing;
   std::map<std::string_view, std::uint32_t> last_of_group;
   std::vector<std::uint32_t> first;
   for (std::uint32_t n = 0; n < count; ++n) {
     const std::uint32_t index = is_commit || VOW_INJECTED_BUG(rollback_in_forward_order) ? n : count - 1 - n;
     const registered::Branch& branch = entry.branches[index];
-    if (branch.failed_after_commit)
-      add_incident(
-          {BranchProblem::Kind::failed_after_commit, entry.xid, branch.branch_id, branch.resource, {}, true});
+    if (branch.failed_after_commit) {
+      add_incident({.kind = BranchProblem::Kind::failed_after_commit,
+                    .xid = entry.xid,
+                    .branch_id = branch.branch_id,
+                    .resource = branch.resource,
+                    .is_commit = true});
+    }
+
     if (branch.withdrawal == registered::Withdrawal::read_only)
       progress.branches[index].state = BranchProgress::State::done;
     if (progress.branches[index].state == BranchProgress::State::done) continue;
+
     ++progress.remaining;
     if (branch.protocol == registered::Protocol::at) ++progress.remaining_at;
+
     const std::optional<std::string_view> group = is_commit ? std::nullopt : rollback_group(branch);
     if (group && last_of_group.contains(*group))
       progress.branches[last_of_group[*group]].next = index;
@@ -107,7 +130,12 @@ void PhaseTwo::start(const registered::Transaction& entry) {
       first.push_back(index);
     if (group) last_of_group[*group] = index;
   }
-  if (progress.remaining == 0) return on_complete(entry);
+
+  if (progress.remaining == 0) {
+    on_complete(entry);
+    return;
+  }
+
   ready_.push_back({entry.xid, std::move(first)});
   reroute_timers_.push_back({leader_.monotonic_ms() + options_.reroute_interval_ms, entry.xid});
   if (progress.remaining_at == 0 && entry.locked_rows() > 0)
@@ -153,12 +181,15 @@ std::size_t PhaseTwo::send(const registered::Transaction& entry, Progress& progr
   while (index != no_branch && progress.branches[index].state == BranchProgress::State::done)
     index = progress.branches[index].next;
   if (index == no_branch) return 1;
+
   progress.branches[index].state = BranchProgress::State::sent;
   const registered::Branch& branch = entry.branches[index];
   Delivery& delivery = leader_.delivery;
   std::string route = first_route(branch);
+
   // Clients choose the names, so the routes without sessions share one queue beyond the limit.
   if (delivery.resource_count() >= max_routes_ && delivery.instance_count(route) == 0) route = overflow_route;
+
   const txn::Action action = is_committed(entry, branch) ? txn::Action::commit : txn::Action::rollback;
   delivery.enqueue(entry.xid, command_key(branch), action, route, leader_.monotonic_ms(),
                    preferred_session(branch));
@@ -167,32 +198,44 @@ std::size_t PhaseTwo::send(const registered::Transaction& entry, Progress& progr
 
 void PhaseTwo::on_report(txn::SessionNumber session, const Report& report) {
   if (report.completed) return;
+
+  // As in Delivery, only the session that holds the command can report a failure.
   const auto command = leader_.delivery.find_progress(report.xid, report.key);
   const bool is_current = command && command->state == CommandState::in_flight &&
                           command->session == session && command->action == report.action;
   const std::optional<Target> target = is_current ? find(report.xid, report.key) : std::nullopt;
   if (!target) return;
+
   const bool is_xa = target->entry.branches[target->index].protocol == registered::Protocol::xa;
   if (report.failure == wire::BranchFailure::unknown_branch && !is_xa) return;
   target->progress.branches[target->index].failure = report.failure;
   if (report.failure == wire::BranchFailure::retryable) return;
+
   failing_.insert(report.xid);
-  report.failure == wire::BranchFailure::permanent ? on_settled_(report.xid)
-                                                   : on_unknown_branch(*target, report.error);
+  if (report.failure == wire::BranchFailure::permanent)
+    on_settled_(report.xid);
+  else
+    on_unknown_branch(*target, report.error);
 }
 
-// An unknown branch may be finished, lost, not yet prepared, or prepared and still owned by another connection. Only a
-// branch that has reported its own failure is known not to be prepared later.
+// An unknown branch may be finished, lost, not yet prepared, or prepared and still owned by another
+// connection. Only a branch that has reported its own failure is known not to be prepared later.
 void PhaseTwo::on_unknown_branch(const Target& target, const std::string& error) {
   const registered::Branch& branch = target.entry.branches[target.index];
   BranchProgress& progress = target.progress.branches[target.index];
-  if (branch.withdrawal == registered::Withdrawal::failed || progress.has_ended) return complete(target);
+  if (branch.withdrawal == registered::Withdrawal::failed || progress.has_ended) {
+    complete(target);
+    return;
+  }
+
   if (!progress.unknown_since_ms) progress.unknown_since_ms = leader_.monotonic_ms();
   const std::uint64_t expiry_ms = leader_.machine.decisions().expiry_time_ms(branch.xid);
-  if (progress.is_abandoned ||
-      leader_.monotonic_ms() < *progress.unknown_since_ms + options_.xa_retry_min_ms ||
-      leader_.clock_ms() < expiry_ms + options_.xa_retry_window_ms)
-    return;
+  const bool is_within_minimum =
+      leader_.monotonic_ms() < *progress.unknown_since_ms + options_.xa_retry_min_ms;
+  const bool is_within_window = leader_.clock_ms() < expiry_ms + options_.xa_retry_window_ms;
+  if (progress.is_abandoned || is_within_minimum || is_within_window) return;
+
+  // The retries are over. The branch is done once this record is applied.
   progress.is_abandoned = true;
   const registered::Force unconfirmed{
       .timestamp_ms = leader_.clock_ms(),
@@ -216,12 +259,19 @@ void PhaseTwo::on_confirmed(const Delivery::Confirmed& confirmed) {
 void PhaseTwo::on_forced(const registered::Force& force) {
   const auto target = find(force.xid, RegisteredKey{force.branch_id});
   if (!target) return;
+
   const registered::Branch& branch = target->entry.branches[target->index];
-  if (is_unconfirmed(force))
-    add_incident({branch.failed_after_commit ? BranchProblem::Kind::failed_after_commit
-                                             : BranchProblem::Kind::unconfirmed,
-                  force.xid, force.branch_id, branch.resource, force.reason,
-                  target->entry.state == registered::State::committing});
+  if (is_unconfirmed(force)) {
+    const BranchProblem::Kind kind = branch.failed_after_commit ? BranchProblem::Kind::failed_after_commit
+                                                                : BranchProblem::Kind::unconfirmed;
+    add_incident({.kind = kind,
+                  .xid = force.xid,
+                  .branch_id = force.branch_id,
+                  .resource = branch.resource,
+                  .error = force.reason,
+                  .is_commit = target->entry.state == registered::State::committing});
+  }
+
   complete(*target);
 }
 
@@ -230,22 +280,33 @@ void PhaseTwo::complete(const Target& target) {
   const registered::Branch& branch = target.entry.branches[target.index];
   const BranchProgress::State previous = std::exchange(progress.state, BranchProgress::State::done);
   if (previous == BranchProgress::State::done) return;
+
   progress.failure = wire::BranchFailure::retryable;
   leader_.delivery.cancel(branch.xid, command_key(branch));
   if (previous == BranchProgress::State::sent && progress.next != no_branch)
     ready_.push_back({branch.xid, {progress.next}});
-  const bool is_last_at = branch.protocol == registered::Protocol::at && --target.progress.remaining_at == 0;
-  if (--target.progress.remaining == 0) return on_complete(target.entry);
+
+  const bool is_at = branch.protocol == registered::Protocol::at;
+  if (is_at) --target.progress.remaining_at;
+  --target.progress.remaining;
+  if (target.progress.remaining == 0) {
+    on_complete(target.entry);
+    return;
+  }
+
+  // Only AT branches need the rows, so the other branches must not keep them locked for long.
+  const bool is_last_at = is_at && target.progress.remaining_at == 0;
   if (is_last_at && target.entry.locked_rows() > 0)
     release_timers_.push_back({leader_.monotonic_ms() + options_.release_rows_after_ms, branch.xid});
 }
 
-// A repeated AT commit only deletes undo records again. Any other repeat may run application code or look like a lost
-// branch, and a rollback holds its rows until Finish.
+// A repeated AT commit only deletes undo records again. Any other repeat may run application code or look
+// like a lost branch, and a rollback holds its rows until Finish.
 void PhaseTwo::on_complete(const registered::Transaction& entry) {
   const bool is_commit = entry.state == registered::State::committing;
   if (complete_.empty()) finish_due_ms_ = leader_.monotonic_ms() + options_.finish_delay_ms;
   if (!is_commit || !has_only_at_branches(entry)) finish_due_ms_ = 0;
+
   complete_.push_back(entry.xid);
   failing_.erase(entry.xid);
   if (is_commit) on_settled_(entry.xid);
@@ -276,21 +337,26 @@ void PhaseTwo::on_finished(const txn::Xid& xid) {
 
 void PhaseTwo::attach_tasks(std::vector<Command>& commands) {
   if (running_.empty()) return;
-  constexpr std::size_t max_bytes = 256u << 10, command_bytes = 200;
+
+  constexpr std::size_t max_bytes = 256u << 10;
+  constexpr std::size_t command_bytes = 200;
   std::size_t bytes = 0;
   for (Command& command : commands) {
     if (!command.xid.is_registered()) continue;
+
     const std::optional<Target> target = bytes < max_bytes ? find(command.xid, command.key) : std::nullopt;
     if (!target) {
       leader_.delivery.requeue(command);
-      command.resource.clear();
+      command.resource.clear();  // marks the command for removal
       continue;
     }
+
     const registered::Branch& branch = target->entry.branches[target->index];
     command.resource = branch.resource;
     if (!branch.preparation) command.branch = to_task(branch);
     bytes += command_bytes + branch.resource.size() + branch.data.size();
   }
+
   std::erase_if(commands, [](const Command& command) { return command.resource.empty(); });
 }
 
@@ -301,7 +367,9 @@ void PhaseTwo::tick() {
     if (running_.contains(xid))
       leader_.propose(machine::Command(registered::Record(registered::ReleaseRows{leader_.clock_ms(), xid})));
   }
+
   reroute_due();
+
   constexpr std::uint64_t incident_ms = 3'600'000;
   while (!incidents_.empty() && incidents_.front().at_ms + incident_ms <= now_ms) incidents_.pop_front();
 }
@@ -337,7 +405,8 @@ void PhaseTwo::reroute(const registered::Branch& branch) {
   const auto command = leader_.delivery.find_progress(branch.xid, key);
   if (!command) return;
 
-  // If the application's own sessions keep failing, every fourth attempt goes to any that serves the resource.
+  // If the application's own sessions keep failing, every fourth attempt goes to any that serves the
+  // resource.
   if (command->state == CommandState::backing_off && command->attempts % 4 == 3 &&
       branch.protocol == registered::Protocol::at)
     leader_.delivery.redirect(branch.xid, key, route_name(any_route, branch.resource));
@@ -354,6 +423,7 @@ void PhaseTwo::add_incident(BranchProblem problem) {
            known.problem.branch_id == problem.branch_id;
   };
   if (std::ranges::any_of(incidents_, is_same)) return;
+
   if (incidents_.size() == max_incidents) incidents_.pop_front();
   incidents_.push_back({std::move(problem), leader_.monotonic_ms()});
 }
@@ -374,17 +444,20 @@ bool PhaseTwo::needs_operator(const txn::Xid& xid) const {
 void PhaseTwo::describe(const registered::Transaction& entry, TransactionInfo& info) const {
   const auto it = running_.find(entry.xid);
   if (it == running_.end()) return;
+
   info.blocked_on = it->second.remaining == 0 ? "a majority of the nodes to persist its end" : "";
   for (std::size_t index = 0; index < entry.branches.size(); ++index) {
     const registered::Branch& branch = entry.branches[index];
     BranchInfo& shown = info.branches[index];
     if (it->second.branches[index].state == BranchProgress::State::done && shown.state == "prepared")
       shown.state = "finished";
+
     const auto command = leader_.delivery.find_progress(entry.xid, command_key(branch));
     if (!command) continue;
     shown.attempts = command->attempts;
     if (!command->last_error.empty()) shown.last_error = command->last_error;
     shown.next_attempt_in_ms = number(command->next_attempt_in_ms);
+
     // Prefer a failing branch.
     if (info.blocked_on.empty() || !shown.last_error.empty())
       info.blocked_on = describe_blocking_branch(shown, is_committed(entry, branch) ? "commit" : "roll back",
@@ -393,34 +466,40 @@ void PhaseTwo::describe(const registered::Transaction& entry, TransactionInfo& i
 }
 
 std::vector<BranchProblem> PhaseTwo::problems() const {
-  constexpr std::size_t max_problems = 1'000, max_scanned = 100'000;
+  constexpr std::size_t max_problems = 1'000;
+  constexpr std::size_t max_scanned = 100'000;
   std::vector<BranchProblem> found;
   for (const Incident& incident : incidents_) found.push_back(incident.problem);
+
   std::size_t scanned = 0;
   for (const txn::Xid& xid : failing_) {
     const registered::Transaction* const entry = leader_.machine.registered().find(xid);
     const Progress& progress = running_.at(xid);
     for (std::size_t index = 0; entry != nullptr && index < entry->branches.size(); ++index) {
-      if (found.size() >= max_problems || ++scanned > max_scanned) return found;
+      ++scanned;
+      if (found.size() >= max_problems || scanned > max_scanned) return found;
       const wire::BranchFailure::type failure = progress.branches[index].failure;
       if (failure == wire::BranchFailure::retryable) continue;
+
+      // A branch that is still failing replaces its incident.
       const registered::Branch& branch = entry->branches[index];
-      const auto command = leader_.delivery.find_progress(xid, command_key(branch));
-      // The database cannot know a branch that has failed, so "unknown" does not suggest that it has committed.
-      const BranchProblem::Kind kind = branch.failed_after_commit ? BranchProblem::Kind::failed_after_commit
-                                       : failure == wire::BranchFailure::permanent
-                                           ? BranchProblem::Kind::blocked
-                                           : BranchProblem::Kind::xa_unknown;
-      if (branch.failed_after_commit)
+      if (branch.failed_after_commit) {
         std::erase_if(found, [&](const BranchProblem& incident) {
           return incident.xid == xid && incident.branch_id == branch.branch_id;
         });
+      }
+
+      const auto command = leader_.delivery.find_progress(xid, command_key(branch));
       const bool is_served = std::ranges::any_of(all_routes(branch), [&](const std::string& route) {
         return leader_.delivery.instance_count(route) > 0;
       });
-      found.push_back({kind, xid, branch.branch_id, branch.resource,
-                       command ? command->last_error : std::string(),
-                       entry->state == registered::State::committing, is_served});
+      found.push_back({.kind = to_problem_kind(branch, failure),
+                       .xid = xid,
+                       .branch_id = branch.branch_id,
+                       .resource = branch.resource,
+                       .error = command ? command->last_error : std::string(),
+                       .is_commit = entry->state == registered::State::committing,
+                       .is_retried = is_served});
     }
   }
   return found;

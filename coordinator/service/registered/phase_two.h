@@ -1,7 +1,9 @@
-// Sends the commands of concluded transactions through Delivery, and proposes Finish when all branches have confirmed.
+// Sends the commands of concluded transactions through Delivery, and proposes Finish when all branches have
+// confirmed.
 //
-// Commits are sent in parallel. A rollback runs in reverse registration order among the AT branches of each resource, and
-// among the TCC branches. The progress is not replicated, so a new leader repeats the whole sequence.
+// Commits are sent in parallel. A rollback runs in reverse registration order among the AT branches of each
+// resource, and among the TCC branches. The progress is not replicated, so a new leader repeats the whole
+// sequence.
 //
 // The commands that are ready wait in a queue, from which each loop iteration passes a bounded number to
 // Delivery. The transactions take turns, so that large ones do not delay a small one.
@@ -50,7 +52,8 @@ struct BranchProblem {
 
 class PhaseTwo {
  public:
-  // Called when a transaction's callers should stop waiting: a commit is complete, or a branch needs an operator.
+  // Called when a transaction's callers should stop waiting: a commit is complete, or a branch needs an
+  // operator.
   using SettledCallback = std::function<void(const txn::Xid&)>;
   PhaseTwo(const RegisteredOptions& options, std::size_t max_routes, LeaderContext& leader,
            SettledCallback on_settled)
@@ -76,7 +79,8 @@ class PhaseTwo {
   void propose_finish();
   void tick();
 
-  // Returns the number of branches that have not confirmed. A rollback has at least one until Finish is applied.
+  // Returns the number of branches that have not confirmed. A rollback has at least one until Finish is
+  // applied.
   [[nodiscard]] std::uint32_t unfinished(const registered::Transaction& entry) const;
   // Requires start().
   [[nodiscard]] bool is_done(const registered::Transaction& entry, const registered::Branch& branch) const {

@@ -34,12 +34,14 @@ RegisteredService::RegisteredService(const RegisteredOptions& options, LeaderCon
       transactions_(transactions),
       proposals_(leader),
       phase_two_(options, transactions.options().open.max_resources, leader,
-                 [this](const txn::Xid& xid) { notify(xid, true); }) {}
+                 [this](const txn::Xid& xid) { notify(xid, /*is_final=*/true); }) {}
 
 // Consecutive numbers keep the bitmap of the commits dense.
 txn::Xid RegisteredService::next_xid(std::uint32_t timeout_s) {
   constexpr std::uint64_t sequences = txn::Xid::max_sequence;
-  const std::uint64_t issued = xids_issued_++;
+  const std::uint64_t issued = xids_issued_;
+  ++xids_issued_;
+
   return {.cluster_id = leader_.machine.decisions().cluster_id(),
           .epoch = leader_.machine.decisions().epochs().latest(),
           .term = static_cast<std::uint32_t>(leader_.term.value()),
@@ -52,6 +54,7 @@ txn::Xid RegisteredService::next_xid(std::uint32_t timeout_s) {
 void RegisteredService::begin_registered(const wire::BeginRegisteredRequest& request,
                                          Callback<wire::BeginResponse> done) {
   if (leader_.local.draining) return done(Failure{leader_.local.not_leader_error()});
+
   const TxnServiceOptions& native = transactions_.options();
   const std::uint32_t timeout_s = request.timeout_ms == 0
                                       ? std::min(native.default_timeout_s, native.open.max_timeout_s)
@@ -61,11 +64,13 @@ void RegisteredService::begin_registered(const wire::BeginRegisteredRequest& req
         Code::invalid,
         fmt::format("the transaction timeout must be at most {} s (transactions.max_timeout), got {} s",
                     native.open.max_timeout_s, timeout_s)));
+
   registered::Open record{.timestamp_ms = leader_.clock_ms(),
                           .name = request.name,
                           .principal = done.owner(),
                           .application = request.application};
-  // This principal is shared by all clients without credentials, so their quotas are per application and per host.
+  // This principal is shared by all clients without credentials, so their quotas are per application and per
+  // host.
   if (record.principal == access::network_principal) record.principal.clear();
   const RequestContext* const origin = done.context();
   if (record.principal.empty() && origin != nullptr && origin->caller)
@@ -118,6 +123,7 @@ Result<wire::RegisteredStatus, Error> RegisteredService::to_status(const txn::Xi
   if (response.verdict == txn::Verdict::not_leader)
     return reject(Code::not_ready,
                   "the transaction is from a later term than this leader; retry the request");
+
   wire::RegisteredStatus status;
   status.verdict = static_cast<wire::Verdict::type>(response.verdict);
   status.reason = static_cast<wire::Reason::type>(response.reason);
@@ -136,14 +142,14 @@ void RegisteredService::conclude(const wire::ConcludeRequest& request,
                                  Callback<wire::RegisteredStatus> done) {
   const txn::Xid xid = *txn::parse_xid(request.xid);
   const RequestContext* const context = done.context();
-  request_conclusion(
-      {.xid = xid,
-       .commit = request.commit,
-       .reason = request.commit ? txn::Reason::none : txn::Reason::requested},
-      static_cast<std::uint32_t>(request.wait_finished_ms),
-      with_context(context, [this, xid, done = std::move(done)](const txn::Response& response) {
-        done(to_status(xid, response));
-      }));
+  auto respond = [this, xid, done = std::move(done)](const txn::Response& response) {
+    done(to_status(xid, response));
+  };
+
+  const txn::Reason reason = request.commit ? txn::Reason::none : txn::Reason::requested;
+  request_conclusion({.xid = xid, .commit = request.commit, .reason = reason},
+                     static_cast<std::uint32_t>(request.wait_finished_ms),
+                     with_context(context, std::move(respond)));
 }
 
 void RegisteredService::commit(const CommitRequest& commit, OutcomeCallback done) {
@@ -170,6 +176,8 @@ void RegisteredService::request_conclusion(registered::Conclude record, std::uin
   const bool is_commit = record.commit;
   const registered::Transaction* const entry = table().find(xid);
   if (entry == nullptr || entry->state == registered::State::in_doubt) return done(outcome(xid));
+
+  // The first conclusion is final, so a later request can only wait for phase two.
   if (entry->is_concluded()) {
     phase_two_.start(*entry);  // ahead of the scan
     const bool is_too_late = is_commit && entry->state == registered::State::rolling_back;
@@ -179,10 +187,13 @@ void RegisteredService::request_conclusion(registered::Conclude record, std::uin
     propose_conclusion(std::move(record));
     if (!is_commit && VOW_INJECTED_BUG(registered_aborts_in_memory)) return done(aborted);
   }
-  if (wait_finished_ms == 0)
-    return waiters_.add(xid, OutcomeWaiters::Until::decided, std::nullopt, std::move(done));
-  waiters_.add(xid, is_commit ? OutcomeWaiters::Until::committed : OutcomeWaiters::Until::finished,
-               leader_.monotonic_ms() + wait_finished_ms, std::move(done));
+
+  if (wait_finished_ms == 0) {
+    waiters_.add(xid, OutcomeWaiters::Until::decided, std::nullopt, std::move(done));
+  } else {
+    const auto until = is_commit ? OutcomeWaiters::Until::committed : OutcomeWaiters::Until::finished;
+    waiters_.add(xid, until, leader_.monotonic_ms() + wait_finished_ms, std::move(done));
+  }
 }
 
 // A second record would have no effect, because the first is never withdrawn.
@@ -199,14 +210,14 @@ void RegisteredService::notify(const txn::Xid& xid, bool is_final) {
 
 void RegisteredService::on_applied(const machine::Command& command) {
   if (const auto* record = std::get_if<registered::Record>(&command)) on_record(*record);
-  if (const auto* force = std::get_if<txn::ForceOutcome>(&command);
-      force != nullptr && force->xid.is_registered())
-    on_concluded(force->xid);
+  const auto* const force = std::get_if<txn::ForceOutcome>(&command);
+  if (force != nullptr && force->xid.is_registered()) on_concluded(force->xid);
+
   for (const registered::Transaction& entry : table().effect().finished) {
     phase_two_.on_finished(entry.xid);
     leader_.local.recent_transactions.add(entry, leader_.clock_ms());
     wake(entry.xid);
-    notify(entry.xid, true);
+    notify(entry.xid, /*is_final=*/true);
   }
 }
 
@@ -214,18 +225,24 @@ void RegisteredService::on_record(const registered::Record& record) {
   const registered::Result result = table().effect().result;
   const txn::Xid xid = std::visit([](const auto& alternative) { return alternative.xid; }, record);
   const bool is_applied = result == registered::Result::applied;
+
   if (std::holds_alternative<registered::Open>(record) && is_applied) resume(*table().find(xid));
   if (std::holds_alternative<registered::Conclude>(record)) {
     concluding_.erase(xid);
-    if (is_applied)
-      ++(leader_.resolve_registered(xid).is_commit() ? counters_.committed : counters_.rolled_back);
+    if (is_applied) {
+      const bool is_commit = leader_.resolve_registered(xid).is_commit();
+      std::uint64_t& counter = is_commit ? counters_.committed : counters_.rolled_back;
+      ++counter;
+    }
     on_concluded(xid);
   }
   if (const auto* force = std::get_if<registered::Force>(&record); force != nullptr && is_applied) {
     if (is_unconfirmed(*force)) ++counters_.unconfirmed;
     phase_two_.on_forced(*force);
   }
+
   proposals_.on_applied(record, result);
+
   // Requests also wait for a Register in flight, which may have failed.
   if (std::holds_alternative<registered::ReleaseRows>(record) ||
       std::holds_alternative<registered::Register>(record))
@@ -241,14 +258,18 @@ void RegisteredService::on_concluded(const txn::Xid& xid) {
 }
 
 void RegisteredService::resume(const registered::Transaction& entry) {
-  if (entry.is_concluded()) return phase_two_.start(entry);
-  if (entry.state == registered::State::open)
+  if (entry.is_concluded())
+    phase_two_.start(entry);
+  else if (entry.state == registered::State::open)
     deadlines_.emplace(leader_.machine.decisions().expiry_time_ms(entry.xid), entry.xid);
 }
 
 void RegisteredService::resume_batch() {
   if (!resumed_to_) return;
-  const txn::Xid from = *std::exchange(resumed_to_, std::nullopt);
+
+  // The scan is complete unless the batch fills up.
+  const txn::Xid from = *resumed_to_;
+  resumed_to_.reset();
   std::size_t cost = 0;
   table().for_each_after(from, [&](const registered::Transaction& entry) {
     resume(entry);
@@ -271,6 +292,7 @@ std::optional<std::uint64_t> RegisteredService::timer_delay_ms() const {
 
 void RegisteredService::tick() {
   pacer_.tick(leader_.monotonic_ms());
+
   // Mass expiry must leave room in the log for other records.
   constexpr std::size_t max_concluding = 4'096;
   while (!deadlines_.empty() && deadlines_.begin()->first <= leader_.clock_ms() &&
@@ -278,14 +300,18 @@ void RegisteredService::tick() {
     const txn::Xid xid = deadlines_.extract(deadlines_.begin()).value().second;
     propose_conclusion({.xid = xid, .reason = txn::Reason::deadline_exceeded});
   }
+
+  // A cancelled request gets one last attempt, without a wait.
   for (Registration& request : waits_.take_cancelled()) {
     request.wait_until_ms = 0;
     try_register(std::move(request));
   }
+
   waiters_.tick(leader_.monotonic_ms(), [this](const txn::Xid& xid) {
     const txn::Response response = outcome(xid);
     return response.verdict == txn::Verdict::open ? txn::Response{txn::Verdict::unknown} : response;
   });
+
   phase_two_.tick();
 }
 
@@ -293,6 +319,8 @@ void RegisteredService::shutdown() {
   pacer_.shutdown(leadership_lost());
   for (const Registration& request : waits_.take_expired(~std::uint64_t{0})) request.done(leadership_lost());
   proposals_.shutdown();
+
+  // The next leader may or may not apply a proposed conclusion.
   waiters_.shutdown([this](const txn::Xid& xid) {
     const txn::Response response = outcome(xid);
     const bool is_final =
@@ -301,8 +329,9 @@ void RegisteredService::shutdown() {
   });
 }
 
-// Participants delete all undo records of a certain age, and resource ids can share a table, so one overdue branch stops
-// the deletion everywhere. A scan that is a minute old suffices, because that age is days beyond `undo_overdue_ms`.
+// Participants delete all undo records of a certain age, and resource ids can share a table, so one overdue
+// branch stops the deletion everywhere. A scan that is a minute old suffices, because that age is days beyond
+// `undo_overdue_ms`.
 void RegisteredService::undo_retention(const wire::Empty&, Callback<wire::UndoRetention> done) {
   read_confirmed(std::move(done), [this] {
     if (leader_.monotonic_ms() >= next_undo_scan_ms_) {
@@ -315,6 +344,7 @@ void RegisteredService::undo_retention(const wire::Empty&, Callback<wire::UndoRe
         return !has_overdue_undo_;
       });
     }
+
     wire::UndoRetention retention;
     retention.may_delete = !has_overdue_undo_ && !leader_.machine.restore_info().is_recovering;
     return retention;
@@ -328,19 +358,26 @@ void RegisteredService::force_branch(const wire::ForceBranchRequest& request, Ca
         Code::not_found,
         fmt::format("{} is undecided or already finished: only a branch that cannot finish can be forced",
                     request.xid)));
+
   phase_two_.start(*entry);
   const auto not_found = reject(Code::not_found, fmt::format("{} has no unfinished branch {}", request.xid,
                                                              vow::quoted(request.branch)));
   const registered::Branch* const branch = find_named_branch(*entry, request.branch);
   if (branch == nullptr || phase_two_.is_done(*entry, *branch)) return done(not_found);
-  proposals_.propose(registered::Force{leader_.clock_ms(), entry->xid, branch->branch_id, request.committed,
-                                       request.operator_name, request.reason},
-                     [not_found, done = std::move(done)](const registered::Record&,
-                                                         std::optional<registered::Result> result) {
-                       if (!result) return done(leadership_lost());
-                       if (*result != registered::Result::applied) return done(not_found);
-                       done(Result<void, Error>());
-                     });
+
+  auto on_forced = [not_found, done = std::move(done)](const registered::Record&,
+                                                       std::optional<registered::Result> result) {
+    if (!result) return done(leadership_lost());
+    if (*result != registered::Result::applied) return done(not_found);
+    done(Result<void, Error>());
+  };
+  proposals_.propose(registered::Force{.timestamp_ms = leader_.clock_ms(),
+                                       .xid = entry->xid,
+                                       .branch_id = branch->branch_id,
+                                       .committed = request.committed,
+                                       .operator_name = request.operator_name,
+                                       .reason = request.reason},
+                     std::move(on_forced));
 }
 
 std::optional<TransactionInfo> RegisteredService::show(const txn::Xid& xid) const {
@@ -349,6 +386,7 @@ std::optional<TransactionInfo> RegisteredService::show(const txn::Xid& xid) cons
   if (recent != nullptr && recent->details) return to_info(*recent->details, recent->at_ms);
   if (found.finished) return to_info(*found.finished);
   if (found.transaction == nullptr) return std::nullopt;
+
   TransactionInfo info = to_info(*found.transaction);
   phase_two_.describe(*found.transaction, info);
   if (found.transaction->state == registered::State::open)

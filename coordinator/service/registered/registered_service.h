@@ -1,5 +1,6 @@
-// Serves registered transactions on the leader. The log holds the whole transaction, so the memory of this service decides
-// nothing: it only selects the records to propose, and the calls to complete when a record is applied.
+// Serves registered transactions on the leader. The log holds the whole transaction, so the memory of this
+// service decides nothing: it only selects the records to propose, and the calls to complete when a record is
+// applied.
 #pragma once
 
 #include <cstdint>
@@ -125,8 +126,8 @@ class RegisteredService final : public RegisteredApi {
   bool try_register(Registration request);
   void wait_or_reject(Registration request, const registered::Holder& holder);
   void on_registered(Registration request, registered::Result result);
-  // Makes resume_requests() retry the requests that wait for this transaction. Retrying them after each record would
-  // multiply the cost of a batch of records by the number of their rows.
+  // Makes resume_requests() retry the requests that wait for this transaction. Retrying them after each
+  // record would multiply the cost of a batch of records by the number of their rows.
   void wake(const txn::Xid& holder);
   void retry_waiters(const txn::Xid& holder);
   void on_vote_registered(const txn::Vote& vote, const BranchResult& result, const OutcomeCallback& done);

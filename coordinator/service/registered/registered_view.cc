@@ -20,11 +20,20 @@ std::string shown_branch_name(const registered::Branch& branch) {
                             : std::to_string(branch.branch_id);
 }
 
+// Returns what an unfinished transaction waits for, as far as the replicated state shows.
+std::string_view awaited_by(registered::State state) {
+  if (state == registered::State::open) return "its initiator to commit or roll back";
+  if (state == registered::State::in_doubt)
+    return "an admin to decide it with `vow recover`, because it was open in a restored backup";
+  return "all branches to confirm; query the leader for details";
+}
+
 // `info` must already list the branches. `entry` is null if only their ids remain.
 void add_conclusion(const registered::Conclusion& conclusion, const registered::Transaction* entry,
                     TransactionInfo& info) {
   info.decided_ms = number(conclusion.time_ms);
   info.message = conclusion.message;
+
   std::map<std::string, const char*> states;
   for (const registered::Force& force : conclusion.forced) {
     wire::ForcedBranchInfo& shown = info.forced.emplace_back();
@@ -36,6 +45,7 @@ void add_conclusion(const registered::Conclusion& conclusion, const registered::
     shown.reason = force.reason;
     states[shown.branch] = is_unconfirmed(force) ? "unconfirmed" : "forced";
   }
+
   for (BranchInfo& branch : info.branches) {
     // `vow doctor --orphans` must see a withdrawal, also of a forced branch.
     const auto it = states.find(branch.branch);
@@ -57,14 +67,16 @@ TransactionInfo to_info(const registered::Transaction& entry, std::uint64_t end_
                                        entry.conclusion.reason});
   info.name = entry.name;
   info.end_time_ms = number(end_ms);
+
   for (const registered::Branch& branch : entry.branches) {
     BranchInfo& shown = info.branches.emplace_back();
     shown.branch = shown_branch_name(branch);
     shown.nonce = branch.preparation ? number(branch.preparation->nonce.value()) : 0;
     shown.resource = display_resource(branch.resource);
-    shown.state = branch.withdrawal != registered::Withdrawal::none ? "withdrawn"
-                  : end_ms != 0                                     ? "finished"
-                                                                    : "prepared";
+    if (branch.withdrawal != registered::Withdrawal::none)
+      shown.state = "withdrawn";
+    else
+      shown.state = end_ms != 0 ? "finished" : "prepared";
     if (branch.failed_after_commit) shown.last_error = "the branch failed after the decision to commit";
     shown.voted_ms = number(branch.timestamp_ms);
     shown.protocol = protocol_name(branch.protocol);
@@ -72,13 +84,12 @@ TransactionInfo to_info(const registered::Transaction& entry, std::uint64_t end_
     shown.locked_rows = number(branch.row_hashes.size());
     shown.row_summary = branch.row_summary;
   }
+
   add_conclusion(entry.conclusion, &entry, info);
   if (end_ms != 0) return info;
+
   info.state = state_name(entry.state);
-  info.blocked_on = entry.state == registered::State::open ? "its initiator to commit or roll back"
-                    : entry.state == registered::State::in_doubt
-                        ? "an admin to decide it with `vow recover`, because it was open in a restored backup"
-                        : "all branches to confirm; query the leader for details";
+  info.blocked_on = awaited_by(entry.state);
   return info;
 }
 

@@ -21,14 +21,18 @@ void RowPacer::add(Job job, std::uint64_t pause_us, std::uint64_t now_ms) {
   const RequestContext* const origin = job.done.context();
   std::uint64_t& until_us = paused_until_us_[origin != nullptr ? origin->client() : std::string()];
   until_us = std::max(until_us, now_ms * 1'000);
+
   const std::uint64_t backlog_ms = until_us / 1'000 - now_ms;
   const bool must_wait = backlog_ms > row_burst_ms;
   // An overloaded budget admits a call only with its wait cancelled.
   if (must_wait && (backlog_ms > max_row_backlog_ms || job.done.is_cancelled()))
     return job.done(too_many_row_requests());
+
   until_us += pause_us;
-  if (!must_wait) return job.run(std::move(job.done));
-  queued_.emplace(now_ms + backlog_ms - row_burst_ms, std::move(job));
+  if (must_wait)
+    queued_.emplace(now_ms + backlog_ms - row_burst_ms, std::move(job));
+  else
+    job.run(std::move(job.done));
 }
 
 void RowPacer::run_due(std::uint64_t now_ms) {
@@ -40,9 +44,12 @@ void RowPacer::run_due(std::uint64_t now_ms) {
 
 void RowPacer::tick(std::uint64_t now_ms) {
   std::erase_if(paused_until_us_, [&](const auto& entry) { return entry.second <= now_ms * 1'000; });
+
   for (auto it = queued_.begin(); it != queued_.end();) {
     const auto current = it++;
-    if (current->second.done.is_cancelled()) queued_.extract(current).mapped().done(too_many_row_requests());
+    if (!current->second.done.is_cancelled()) continue;
+    const auto cancelled = queued_.extract(current);
+    cancelled.mapped().done(too_many_row_requests());
   }
 }
 

@@ -1,6 +1,8 @@
-// Paces the large lock queries and registrations of each client, so that they occupy the loop for at most half of the time.
+// Paces the large lock queries and registrations of each client, so that they occupy the loop for at most
+// half of the time.
 //
-// A request makes its client's next one wait for twice its worst-case CPU time. Other clients never wait for it.
+// A request makes its client's next one wait for twice its worst-case CPU time. Other clients never wait for
+// it.
 #pragma once
 
 #include <cstddef>

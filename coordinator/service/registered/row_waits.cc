@@ -50,12 +50,17 @@ std::optional<std::uint64_t> RowWaits::remaining_ms(std::uint64_t now_ms) const 
 
 bool RowWaits::closes_cycle(const txn::Xid& waiter, const txn::Xid& holder) const {
   constexpr std::size_t max_edges = 256;
+
+  // Search breadth-first for a path from the holder back to the waiter.
   std::vector<txn::Xid> reached{holder};
   for (std::size_t next = 0; next < reached.size(); ++next) {
     const txn::Xid from = reached[next];
     for (auto it = by_waiter_.lower_bound({from, 0}); it != by_waiter_.end() && it->first == from; ++it) {
       if (reached.size() > max_edges) return false;
-      if (reached.emplace_back(waits_.at(it->second).holder) == waiter) return true;
+
+      const txn::Xid& awaited = waits_.at(it->second).holder;
+      if (awaited == waiter) return true;
+      reached.push_back(awaited);
     }
   }
   return false;

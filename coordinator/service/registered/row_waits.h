@@ -33,8 +33,8 @@ class RowWaits {
   [[nodiscard]] std::vector<Registration> take_cancelled();
   // Returns the time until the first wait ends, if there is one.
   [[nodiscard]] std::optional<std::uint64_t> remaining_ms(std::uint64_t now_ms) const;
-  // Returns true if `holder` waits for `waiter`, directly or not. A search that grows too large gives up, which leaves
-  // the deadlock to the timeout.
+  // Returns true if `holder` waits for `waiter`, directly or not. A search that grows too large gives up,
+  // which leaves the deadlock to the timeout.
   [[nodiscard]] bool closes_cycle(const txn::Xid& waiter, const txn::Xid& holder) const;
   [[nodiscard]] std::size_t size() const { return waits_.size(); }
 
