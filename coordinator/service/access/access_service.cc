@@ -22,11 +22,14 @@ Owner AccessService::transaction_owner(const txn::Xid& xid) const {
     // RegisteredService stores this principal as the empty one.
     return entry->principal.empty() ? access::network_principal : std::string_view(entry->principal);
   }
+
+  // A native transaction belongs to the principal of the session in its xid, in the term of that session.
   if (xid.deciding_term() != leader_.term || !leader_.machine.decisions().is_local(xid)) return std::nullopt;
   if (const Account* account = leader_.ledger.owner_of(xid.session)) return account->name;
   // The table rejects the xids of sessions that were not opened yet.
   if (xid.session > leader_.sessions_opened()) return std::nullopt;
   if (!transactions_.open().is_retired(xid.session)) return no_principal;
+
   // A transaction of a retired session could still commit until the next sweep aborts it.
   const txn::Transaction* const transaction = transactions_.open().find(xid);
   const bool is_undecided = transaction != nullptr && (transaction->state == txn::State::open ||
@@ -97,6 +100,7 @@ bool AccessService::may_keep_session(const Caller& caller) const {
   if (caller.is_expired(leader_.local.now.wall_ms)) return false;
   if (!caller.token_id.empty() && table().find_token(caller.token_id) == nullptr) return false;
   if (access::is_gateway_principal(caller.principal)) return true;
+
   const auto grant = table().find_grant(caller.principal);
   if (grant == nullptr) return access::Grant().keeps_sessions_of(*caller.grant);
   return grant == caller.grant || grant->keeps_sessions_of(*caller.grant);
@@ -113,6 +117,7 @@ void AccessService::check_sessions() {
     leader_.delivery.close(txn::SessionNumber(session), now_ms);
     leader_.owners.close(session, now_ms);
   }
+
   // After this time, every transaction that began while the session was open has passed its deadline.
   const txn::TransactionLimits& limits = transactions_.options().open;
   const std::uint64_t retention_ms = limits.max_timeout_s * std::uint64_t{1'000} + limits.max_clock_skew_ms;

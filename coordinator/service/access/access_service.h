@@ -1,5 +1,5 @@
-// Reports the owners of sessions, transactions, leases and sagas on the leader, and ends the sessions whose credentials
-// or rights have ended. The rules that use the owners are in api/calls/authorization.cc.
+// Reports the owners of sessions, transactions, leases and sagas on the leader, and ends the sessions whose
+// credentials or rights have ended. The rules that use the owners are in api/calls/authorization.cc.
 #pragma once
 
 #include "coordinator/service/router/txn_router.h"

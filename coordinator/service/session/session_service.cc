@@ -10,13 +10,14 @@
 namespace vow::services {
 namespace {
 
-// Rejects a client that has seen more of this incarnation than this leader has. The claim could be forged, so it affects
-// only that client.
+// Rejects a client that has seen more of this incarnation than this leader has. The claim could be forged, so
+// it affects only that client.
 std::optional<Error> check_history(const wire::KnownEpoch& known, const txn::Decisions& decisions) {
   const Term term(static_cast<std::uint64_t>(known.term));
-  if (static_cast<std::uint32_t>(known.incarnation) != decisions.incarnation() ||
-      decisions.epochs().history(term, static_cast<std::uint32_t>(known.epoch)) != txn::History::missing)
-    return std::nullopt;
+  if (static_cast<std::uint32_t>(known.incarnation) != decisions.incarnation()) return std::nullopt;
+  const txn::History history = decisions.epochs().history(term, static_cast<std::uint32_t>(known.epoch));
+  if (history != txn::History::missing) return std::nullopt;
+
   const bool may_be_deposed = term > decisions.epochs().latest_term();
   return Error{
       may_be_deposed ? Code::not_ready : Code::invalid,
@@ -67,8 +68,8 @@ std::optional<Error> SessionService::check_share(const OpenSessionRequest& reque
   }
   if (!request.participant_id) return ledger.admit(usage, {}, 0);
 
-  // A participant without credentials has the quota of its host. There may be many hosts, so the last quarter of
-  // the limit stays reserved for other clients.
+  // A participant without credentials has the quota of its host. There may be many hosts, so the last quarter
+  // of the limit stays reserved for other clients.
   const Delivery::HostUsage host = leader_.delivery.host_usage(request.host);
   const std::size_t own = limit == Limit::sessions ? host.session_weight : host.served_names;
   usage.max -= usage.max / 4;
@@ -82,6 +83,7 @@ Result<OpenSessionResponse, Error> SessionService::open_session(const OpenSessio
     if (auto error = check_history(*request.known_epoch, decisions)) return Failure{*std::move(error)};
   }
   if (auto error = check_limits(request)) return Failure{*std::move(error)};
+
   const txn::SessionNumber session = leader_.next_session();
   transactions_.on_session_opened(session);
   leader_.delivery.open(session, request, leader_.monotonic_ms());
@@ -129,6 +131,7 @@ void SessionService::poll(const PollRequest& poll, PollCallback done) {
   last_poll_ = last_poll_.next();
   PollRequest local_poll = poll;
   local_poll.session = leader_.local_session(poll.session);
+
   const bool may_wait = !done.is_cancelled();
   polls_.emplace_hint(polls_.end(), last_poll_,
                       Poll{local_poll.session, std::move(done), may_wait, poll.drained});
@@ -138,10 +141,14 @@ void SessionService::poll(const PollRequest& poll, PollCallback done) {
 void SessionService::tick() {
   recovery_.tick();
   deadlocks_.expire(leader_.monotonic_ms());
+
   for (const auto& [token, poll] : polls_) {
     const bool is_cancelled = poll.done.is_cancelled();
-    if (is_cancelled || poll.drained == !leader_.machine.placement().drained)
-      leader_.delivery.end_poll(poll.session, token, is_cancelled && poll.may_wait, leader_.monotonic_ms());
+    const bool is_outdated = poll.drained && *poll.drained != leader_.machine.placement().drained;
+    if (!is_cancelled && !is_outdated) continue;
+
+    const bool is_abandoned = is_cancelled && poll.may_wait;
+    leader_.delivery.end_poll(poll.session, token, is_abandoned, leader_.monotonic_ms());
   }
 }
 
@@ -163,17 +170,19 @@ Result<wire::FindDeadlocksResponse, Error> SessionService::find_deadlocks(txn::S
                                                                           std::vector<wire::LockWait> waits) {
   if (!leader_.delivery.has_session(leader_.local_session(session)))
     return reject(Code::no_session, "the session is not open; open a new session");
+
   for (wire::LockWait& wait : waits) {
     const auto xid = txn::parse_xid(wait.xid);
-    if (const registered::Transaction* const entry =
-            xid ? leader_.machine.registered().find(*xid) : nullptr) {
+    if (!xid) continue;
+
+    if (const registered::Transaction* const entry = leader_.machine.registered().find(*xid)) {
       for (const registered::Branch& branch : entry->branches)
         if (branch.preparation) wait.held_resources.push_back(branch.resource);
     }
-    const txn::Transaction* transaction = xid ? transactions_.open().find(*xid) : nullptr;
-    if (transaction == nullptr) continue;
-    for (const txn::OpenBranch& branch : transaction->branches)
-      if (branch.has_work()) wait.held_resources.push_back(branch.resource);
+    if (const txn::Transaction* const transaction = transactions_.open().find(*xid)) {
+      for (const txn::OpenBranch& branch : transaction->branches)
+        if (branch.has_work()) wait.held_resources.push_back(branch.resource);
+    }
   }
 
   Account* const account = leader_.ledger.owner_of(txn::session_index(session));
@@ -198,6 +207,7 @@ void SessionService::deliver() {
     VOW_CHECK(!waiting.empty(), "poll {} was completed twice", result.token.value());
     waiting.mapped().done(make_response(std::move(result)));
   }
+
   for (const Delivery::Confirmed& confirmed : output.confirmed) router_.on_confirmed(confirmed);
   for (const Report& report : output.steps) sagas_.on_report(report);
 }
@@ -208,10 +218,14 @@ Result<PollResponse, Error> SessionService::make_response(Delivery::PollResult p
   if (poll.status == Status::no_session)
     return reject(Code::no_session,
                   "the session has expired or was not opened in this term; open a new session");
+
   sagas_.session_executor().attach_inputs(poll.commands);
   router_.attach_details(poll.commands);
-  return PollResponse{leader_.clock_ms(), leader_.term, std::move(poll.commands),
-                      leader_.machine.decisions().epochs().latest(), leader_.machine.placement().drained};
+  return PollResponse{.clock_ms = leader_.clock_ms(),
+                      .term = leader_.term,
+                      .commands = std::move(poll.commands),
+                      .epoch = leader_.machine.decisions().epochs().latest(),
+                      .drained = leader_.machine.placement().drained};
 }
 
 }  // namespace vow::services

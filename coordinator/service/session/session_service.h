@@ -1,5 +1,5 @@
-// Serves participant sessions on the leader. It passes their polls and reports to Delivery, and routes the output of
-// Delivery to the waiting polls and to the transaction and saga services.
+// Serves participant sessions on the leader. It passes their polls and reports to Delivery, and routes the
+// output of Delivery to the waiting polls and to the transaction and saga services.
 #pragma once
 
 #include <map>
@@ -42,8 +42,8 @@ class SessionService final : public SessionApi {
     std::optional<bool> drained;  // as the client knows it
   };
   [[nodiscard]] std::optional<Error> check_limits(const OpenSessionRequest& request);
-  // Checks that the client is within its share of a limit before it takes the last unit of `amount`. `added` is
-  // the part of the amount by which the total grows.
+  // Checks that the client is within its share of a limit before it takes the last unit of `amount`. `added`
+  // is the part of the amount by which the total grows.
   [[nodiscard]] std::optional<Error> check_share(const OpenSessionRequest& request, Limit limit,
                                                  std::size_t amount, std::size_t added);
   [[nodiscard]] Result<PollResponse, Error> make_response(Delivery::PollResult poll);
