@@ -29,16 +29,21 @@ const CLI::App* innermost_subcommand(const CLI::App& app, std::string& name) {
   return deepest;
 }
 
-std::vector<std::string> candidate_names(const CLI::App& app, bool flags) {
+// Returns the long flags of a subcommand and of its parents.
+std::vector<std::string> long_flag_names(const CLI::App& app) {
   std::vector<std::string> names;
-  if (flags) {
-    for (const CLI::App* level = &app; level != nullptr; level = level->get_parent()) {
-      for (const CLI::Option* option : level->get_options())
-        for (const std::string& name : option->get_lnames()) names.push_back("--" + name);
+  for (const CLI::App* level = &app; level != nullptr; level = level->get_parent()) {
+    for (const CLI::Option* option : level->get_options()) {
+      for (const std::string& name : option->get_lnames()) names.push_back("--" + name);
     }
-  } else {
-    for (const CLI::App* subcommand : app.get_subcommands([](const CLI::App*) { return true; }))
-      names.push_back(subcommand->get_name());
+  }
+  return names;
+}
+
+std::vector<std::string> subcommand_names(const CLI::App& app) {
+  std::vector<std::string> names;
+  for (const CLI::App* subcommand : app.get_subcommands([](const CLI::App*) { return true; })) {
+    names.push_back(subcommand->get_name());
   }
   return names;
 }
@@ -48,19 +53,25 @@ Diagnostic usage_error(const CLI::App& app, const CLI::ParseError& error) {
   const CLI::App* deepest = innermost_subcommand(app, name);
   const auto unparsed = app.remaining(/*recurse=*/true);
   const std::string help = fmt::format("See `{} --help`.", name);
+
   if (unparsed.empty()) {
     // CLI11's own message for a missing subcommand does not list the choices.
-    const auto subcommands = candidate_names(*deepest, false);
-    if (!subcommands.empty())
+    const auto subcommands = subcommand_names(*deepest);
+    if (!subcommands.empty()) {
       return {"missing subcommand", name, "",
               fmt::format("Available subcommands: {}. {}", fmt::join(subcommands, ", "), help), "VOW-4005"};
+    }
     return {error.what(), name, "", help, "VOW-4005"};
   }
-  const bool is_flag = unparsed.front().substr(0, 1) == "-";
-  const auto suggestion = vow::closest_match(unparsed.front().substr(0, unparsed.front().find('=')),
-                                             candidate_names(*deepest, is_flag));
+
+  const std::string& argument = unparsed.front();
+  const bool is_flag = argument.starts_with('-');
+  const auto candidates = is_flag ? long_flag_names(*deepest) : subcommand_names(*deepest);
+  const auto suggestion = vow::closest_match(argument.substr(0, argument.find('=')), candidates);
+
+  // Never suggest an admin action, which the user might then run without having meant it.
   const bool is_safe = suggestion && (is_flag || !is_admin_action(*deepest->get_subcommand(*suggestion)));
-  return {fmt::format("unrecognized argument '{}'", unparsed.front()), name, "",
+  return {fmt::format("unrecognized argument '{}'", argument), name, "",
           is_safe ? fmt::format("Did you mean {}? {}", *suggestion, help) : help, "VOW-4005"};
 }
 
@@ -70,6 +81,7 @@ const CLI::Option* add_global_flags(CLI::App& app, Context& context) {
   app.fallthrough();
   app.set_help_flag("-h,--help", "Show help");
   app.set_version_flag("--version", "", "Show the version");
+
   app.add_option("--endpoints", context.endpoints,
                  "Comma-separated node addresses: HOST, HOST:PORT, http://HOST:PORT or vow://HOST:PORT; "
                  "several clusters as 'a=LIST;b=LIST' (default: VOW_ENDPOINTS or 127.0.0.1)")
@@ -78,6 +90,7 @@ const CLI::Option* add_global_flags(CLI::App& app, Context& context) {
   app.add_option("--cluster", context.cluster, "Use only this one of several clusters in the endpoints")
       ->option_text("NAME")
       ->check([](const std::string& name) { return name.empty() ? "must not be empty" : ""; });
+
   app.add_option("--ca-file", context.tls_files.ca_file,
                  "Authorities that issued the nodes' certificates (default: VOW_CA_FILE)")
       ->option_text("FILE");
@@ -87,6 +100,7 @@ const CLI::Option* add_global_flags(CLI::App& app, Context& context) {
   app.add_option("--key-file", context.tls_files.key_file,
                  "Key of the client certificate (default: VOW_KEY_FILE)")
       ->option_text("FILE");
+
   return app.add_option("-o,--output", "Output format: table or json (default: table)")
       ->option_text("FORMAT")
       ->take_last()
@@ -141,8 +155,10 @@ void parse_arguments(CLI::App& app, std::vector<std::string> arguments, Context&
     context.command.assign(dashes + 1, arguments.end());
     arguments.erase(dashes, arguments.end());
   }
+
   std::ranges::replace(arguments, std::string("-o=json"), std::string("-ojson"));  // as kubectl accepts it
-  std::ranges::reverse(arguments);
+  std::ranges::reverse(arguments);  // CLI11 takes them from the back
+
   try {
     app.parse(std::move(arguments));
   } catch (const CLI::CallForVersion&) {
@@ -150,11 +166,12 @@ void parse_arguments(CLI::App& app, std::vector<std::string> arguments, Context&
   } catch (const CLI::CallForHelp& help) {
     std::string name;
     const CLI::App* subcommand = innermost_subcommand(app, name);
-    const bool is_group = !candidate_names(*subcommand, false).empty();
+    const bool is_group = !subcommand_names(*subcommand).empty();
     if (is_group && app.remaining_size(/*recurse=*/true) > 0) throw CommandFailed(usage_error(app, help));
+
     const std::size_t last = name.rfind(' ');
-    context.selected = [&context,
-                        text = subcommand->help(last == std::string::npos ? "" : name.substr(0, last))] {
+    const std::string parent_name = last == std::string::npos ? "" : name.substr(0, last);
+    context.selected = [&context, text = subcommand->help(parent_name)] {
       context.out << text;
       return Exit::ok;
     };
@@ -190,6 +207,8 @@ Exit run(std::vector<std::string> arguments, Context& context, const ServeFuncti
 
 bool serves_with_json_log(const std::vector<std::string>& arguments, const Context& context) {
   if (arguments.empty() || arguments.front() != "serve") return false;
+
+  // This runs before the arguments are parsed, so that even a usage error is logged as JSON.
   const auto setting = [&](const std::string& flag, const char* variable) {
     for (std::size_t i = 1; i < arguments.size(); ++i) {
       if (arguments[i - 1] == flag) return arguments[i];
@@ -197,12 +216,15 @@ bool serves_with_json_log(const std::vector<std::string>& arguments, const Conte
     }
     return context.variable(variable);
   };
-  if (const std::string format = setting("--log.format", "VOW_LOG_FORMAT"); !format.empty())
-    return format == "json";
+  const std::string format = setting("--log.format", "VOW_LOG_FORMAT");
+  if (!format.empty()) return format == "json";
+
+  const auto selects_json = [](const config::RawSetting& raw) {
+    return raw.key == "log.format" && raw.value == "json";
+  };
   try {
-    return std::ranges::any_of(
-        read_config_file(setting("--config", "VOW_CONFIG")).settings,
-        [](const config::RawSetting& raw) { return raw.key == "log.format" && raw.value == "json"; });
+    const auto file = read_config_file(setting("--config", "VOW_CONFIG"));
+    return std::ranges::any_of(file.settings, selects_json);
   } catch (const CommandFailed&) {
     return false;
   }

@@ -38,8 +38,8 @@ struct InDoubt {
   [[nodiscard]] std::string commit_evidence() const;
   // Describes the proof of a rollback, or returns an empty string.
   [[nodiscard]] std::string rollback_evidence() const;
-  // Returns the preparations to name in a forced commit, which never include Seata's branches. `chosen` overrides
-  // the evidence for its branches. Throws CommandFailed if a branch has several candidates.
+  // Returns the preparations to name in a forced commit, which never include Seata's branches. `chosen`
+  // overrides the evidence for its branches. Throws CommandFailed if a branch has several candidates.
   [[nodiscard]] std::vector<preparation> preparations_to_commit(const std::vector<preparation>& chosen) const;
 };
 

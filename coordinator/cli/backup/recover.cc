@@ -34,6 +34,7 @@ std::vector<std::string> frozen_transactions(const Client& client) {
   request.__set_state("in_doubt");
   request.unfinished = true;
   request.limit = 1'000;
+
   while (true) {
     const auto page = client.call_leader("cannot list transactions", calls::list_transactions, request);
     for (const wire::TransactionInfo& transaction : page->transactions) frozen.push_back(transaction.xid);
@@ -47,10 +48,12 @@ Evidence find_evidence(const Context& context, const RecoverFlags& flags) {
   const Client client = context.client();
   OutcomeQuerier cluster(client.client_addresses("cannot query the cluster"), client.credentials());
   Evidence evidence = collect_evidence(databases, flags.histories, frozen_transactions(client), cluster);
+
   // The rows that were not read may belong to further transactions in doubt.
   evidence.is_truncated = report_truncated_tables(context, databases);
-  for (const std::string& gap : evidence.gaps)
+  for (const std::string& gap : evidence.gaps) {
     context.report({"the evidence is incomplete", "", gap, "", "VOW-4034"});
+  }
   return evidence;
 }
 
@@ -60,36 +63,45 @@ Exit show_recovery(const Context& context, const RecoverFlags&) {
     context.print(info.json, "This cluster was never restored.\n");
     return Exit::ok;
   }
+
   std::string text = fmt::format(
       "Restored {} by {}: {}\nThe restored state is from {}; later decisions were lost.\n"
       "Forced outcomes: {}. Suspended sagas: {}.\n",
       ago(info->restored_ms), sanitize(info->operator_name), sanitize(info->reason),
       info->backup_ms == 0 ? "before the first transaction" : ago(info->backup_ms), info->forced_outcomes,
       info->suspended_sagas);
-  if (info->recovering)
+
+  if (info->recovering) {
+    std::string when;
+    if (info->leases_expire_in_ms != 0) {
+      when = fmt::format(" in {}, when the old leases have expired",
+                         humanize_duration(static_cast<std::uint64_t>(info->leases_expire_in_ms)));
+    }
     text += fmt::format(
         "\nThe cluster is in recovery mode: new transactions commit, but no lock is granted. Next:\n"
         "  1. Restart all participant processes. A paused one may still hold a commit command.\n"
         "  2. Run `vow recover list --db URL...` with every participant database.\n"
         "  3. Resolve each transaction in doubt, and resume each suspended saga.\n"
         "  4. Run `vow recover finish --db URL...`{}.\n",
-        info->leases_expire_in_ms == 0
-            ? ""
-            : fmt::format(" in {}, when the old leases have expired",
-                          humanize_duration(static_cast<std::uint64_t>(info->leases_expire_in_ms))));
+        when);
+  }
+
   context.print(info.json, text);
   return info->recovering || info->suspended_sagas > 0 ? Exit::degraded : Exit::ok;
 }
 
-// Returns the lines by which an operator finds a saga in its services, and the signals that it still waits for.
+// Returns the lines by which an operator finds a saga in its services, and the signals that it still waits
+// for.
 std::string identify_saga(const wire::SagaInfo& saga) {
   std::string text;
   if (!saga.key.empty() && !saga.generated_key) text += fmt::format("  Key: {}\n", sanitize(saga.key));
   for (const std::string& label : saga.labels) text += fmt::format("  Label: {}\n", sanitize(label));
-  for (const wire::StepInfo& step : saga.steps)
-    if (step.state == "awaiting_signal")
+  for (const wire::StepInfo& step : saga.steps) {
+    if (step.state == "awaiting_signal") {
       text += fmt::format("  Waits for the signal {}. If it was sent after the backup, send it again.\n",
                           sanitize(step.signal));
+    }
+  }
   return text;
 }
 
@@ -111,35 +123,43 @@ struct RecoveryListing {
   void add_transaction(const std::string& xid, const InDoubt& transaction) {
     const bool commits = !transaction.commit_evidence().empty();
     const std::string proof = commits ? transaction.commit_evidence() : transaction.rollback_evidence();
+
     text += fmt::format("Transaction {}, begun {}\n", xid,
                         ago(static_cast<std::int64_t>(txn::parse_xid(xid)->begin_ms)));
-    if (transaction.is_frozen)
+    if (transaction.is_frozen) {
       text += "  It was open in the backup. `vow tx show` lists its branches at that time.\n";
+    }
     const auto rows = add_rows(transaction.branches, branch_label);
-    text += proof.empty()
-                ? "  No proof of a commit. Make sure that --db lists every database before you roll "
-                  "back (docs/runbooks/restore.md).\n\n"
-                : fmt::format("  {}: {}.\n\n", commits ? "Commit it" : "Roll it back", proof);
-    transactions.add(json_object({{"xid", xid},
-                                  {"conclusion", std::string(proof.empty() ? "no_proof"
-                                                             : commits     ? "commit"
-                                                                           : "rollback")},
-                                  {"evidence", proof},
-                                  {"branches", rows}}));
+
+    std::string conclusion;
+    if (proof.empty()) {
+      conclusion = "no_proof";
+      text +=
+          "  No proof of a commit. Make sure that --db lists every database before you roll "
+          "back (docs/runbooks/restore.md).\n\n";
+    } else {
+      conclusion = commits ? "commit" : "rollback";
+      text += fmt::format("  {}: {}.\n\n", commits ? "Commit it" : "Roll it back", proof);
+    }
+    transactions.add(
+        json_object({{"xid", xid}, {"conclusion", conclusion}, {"evidence", proof}, {"branches", rows}}));
   }
 
   // `info` is null for a saga that the cluster has lost.
   void add_saga(const std::string& saga, const wire::SagaInfo* info, const std::vector<FoundBranch>& steps) {
-    text += fmt::format("Saga {}{}\n", saga,
-                        info != nullptr
-                            ? fmt::format(" ({}), {} at the backup", sanitize(info->name), info->state)
-                            : ", started after the backup");
-    if (info != nullptr) text += identify_saga(*info);
+    if (info != nullptr) {
+      text += fmt::format("Saga {} ({}), {} at the backup\n", saga, sanitize(info->name), info->state);
+      text += identify_saga(*info);
+    } else {
+      text += fmt::format("Saga {}, started after the backup\n", saga);
+    }
+
     const auto rows = add_rows(steps, [&](const preparation& id) {
       const std::size_t step = sagas::parse_step_name(*txn::BranchName::parse(id.branch)).step;
       return info != nullptr && step < info->steps.size() ? info->steps[step].name
                                                           : fmt::format("step {}", step);
     });
+
     text += info != nullptr
                 ? "  Skip the steps that have completed since (`vow saga skip`), then run `vow saga resume`. "
                   "Only steps with rows are shown. A saga that is written as code may have added steps "
@@ -155,6 +175,7 @@ std::vector<wire::SagaInfo> suspended_sagas(const Client& client) {
   wire::ListSagasRequest request;
   request.unfinished = true;
   request.limit = 1'000;
+
   while (true) {
     const auto page = client.call_leader("cannot list sagas", calls::list_sagas, request);
     std::ranges::copy_if(page->sagas, std::back_inserter(suspended), &wire::SagaInfo::suspended);
@@ -166,19 +187,25 @@ std::vector<wire::SagaInfo> suspended_sagas(const Client& client) {
 Exit list_in_doubt(const Context& context, const RecoverFlags& flags) {
   Evidence evidence = find_evidence(context, flags);
   const std::vector<wire::SagaInfo> suspended = suspended_sagas(context.client());
+
   RecoveryListing listing;
   for (const auto& [xid, transaction] : evidence.transactions) listing.add_transaction(xid, transaction);
-  for (const wire::SagaInfo& saga : suspended)
+  for (const wire::SagaInfo& saga : suspended) {
     listing.add_saga(saga.saga, &saga, evidence.saga_steps[saga.saga]);
-  for (const std::string& saga : evidence.lost_sagas)
+  }
+  for (const std::string& saga : evidence.lost_sagas) {
     listing.add_saga(saga, nullptr, evidence.saga_steps[saga]);
+  }
+
   listing.text += fmt::format("Transactions in doubt: {}. Suspended sagas: {}. Lost sagas: {}.\n",
                               evidence.transactions.size(), suspended.size(), evidence.lost_sagas.size());
-  if (!evidence.transactions.empty())
+  if (!evidence.transactions.empty()) {
     listing.text +=
         "Resolve each with: vow recover force-outcome XID --commit|--rollback --db URL... --reason TEXT\n";
+  }
   context.print(json_object({{"transactions", listing.transactions}, {"sagas", listing.sagas}}),
                 listing.text);
+
   const bool is_clear =
       evidence.transactions.empty() && suspended.empty() && !evidence.is_truncated && evidence.gaps.empty();
   return is_clear ? Exit::ok : Exit::degraded;
@@ -187,57 +214,80 @@ Exit list_in_doubt(const Context& context, const RecoverFlags& flags) {
 std::vector<preparation> chosen_preparations(const RecoverFlags& flags) {
   std::vector<preparation> chosen;
   for (const std::string& text : flags.preparations) {
-    if (!preparation::parse(text, chosen.emplace_back()) || chosen.back().xid != flags.xid)
+    preparation& id = chosen.emplace_back();
+    const bool is_parsed = preparation::parse(text, id);
+    if (!is_parsed || id.xid != flags.xid) {
       throw CommandFailed({fmt::format("invalid preparation '{}'", text), "--preparation",
                            "expected a name of this transaction, as `vow recover list` shows it", "",
                            "VOW-4005"});
+    }
   }
   for (const std::string& branch : flags.excluded) chosen.push_back({flags.xid, branch, 0});
   return chosen;
 }
 
+// Throws CommandFailed if the evidence contradicts the requested outcome. Proof of a commit takes precedence.
+void require_consistent_outcome(const InDoubt& transaction, bool commit, const std::string& error_prefix) {
+  const std::string commit_proof = transaction.commit_evidence();
+  if (!commit && !commit_proof.empty()) {
+    throw CommandFailed({error_prefix, "", "it must not be rolled back, because " + commit_proof,
+                         "Resolve it with --commit.", "VOW-4034"});
+  }
+
+  const std::string rollback_proof = transaction.rollback_evidence();
+  if (commit && commit_proof.empty() && !rollback_proof.empty()) {
+    throw CommandFailed({error_prefix, "", "it must not be committed, because " + rollback_proof,
+                         "Resolve it with --rollback.", "VOW-4034"});
+  }
+}
+
+std::string describe_forced_outcome(const std::string& xid, bool commit,
+                                    const std::vector<preparation>& named) {
+  std::string text = fmt::format("Transaction {} is {}.\n", xid, commit ? "committed" : "rolled back");
+  for (const preparation& id : named) {
+    text += id.nonce == 0 ? fmt::format("  excluded  branch {}\n", id.branch)
+                          : fmt::format("  commits   {}\n", id.name());
+  }
+  if (commit) text += "Branches in other databases stay in doubt until you repeat this command with them.\n";
+
+  const bool is_registered = txn::parse_xid(xid).value_or(txn::Xid()).is_registered();
+  if (!is_registered) return text + "Participants finish their branches at their next recovery scan.\n";
+  return text +
+         "Vow finishes the branches that were registered in the backup. Finish later branches of "
+         "Seata clients manually; `vow doctor --orphans` lists them.\n";
+}
+
 Exit resolve_in_doubt(const Context& context, const RecoverFlags& flags) {
-  if (flags.commit == flags.rollback)
+  if (flags.commit == flags.rollback) {
     throw CommandFailed({"pass either --commit or --rollback", "", "", "", "VOW-4005"});
+  }
   auto request = context.admin_request<wire::ForceOutcomeRequest>("force an outcome");
   const std::string error_prefix = fmt::format("cannot resolve {}", flags.xid);
   const std::vector<preparation> chosen = chosen_preparations(flags);
+
   // An admin who names the preparations needs no access to the databases.
   const bool is_manual =
       !chosen.empty() && flags.databases.urls.empty() && context.variable("VOW_DB").empty();
   const InDoubt transaction = is_manual ? InDoubt() : find_evidence(context, flags).transactions[flags.xid];
-  if (transaction.branches.empty() && chosen.empty() && !transaction.is_frozen)
+  if (transaction.branches.empty() && chosen.empty() && !transaction.is_frozen) {
     throw CommandFailed({error_prefix, "", "the databases hold no branch of it that is in doubt",
                          "See `vow recover list` and `vow tx show`.", "VOW-4034"});
-  if (flags.rollback && !transaction.commit_evidence().empty())
-    throw CommandFailed({error_prefix, "",
-                         "it must not be rolled back, because " + transaction.commit_evidence(),
-                         "Resolve it with --commit.", "VOW-4034"});
-  if (flags.commit && transaction.commit_evidence().empty() && !transaction.rollback_evidence().empty())
-    throw CommandFailed({error_prefix, "",
-                         "it must not be committed, because " + transaction.rollback_evidence(),
-                         "Resolve it with --rollback.", "VOW-4034"});
+  }
+  require_consistent_outcome(transaction, flags.commit, error_prefix);
 
   request.xid = flags.xid;
   request.committed = flags.commit;
-  std::string text =
-      fmt::format("Transaction {} is {}.\n", flags.xid, flags.commit ? "committed" : "rolled back");
-  for (const preparation& id :
-       flags.commit ? transaction.preparations_to_commit(chosen) : std::vector<preparation>()) {
+  std::vector<preparation> to_commit;
+  if (flags.commit) to_commit = transaction.preparations_to_commit(chosen);
+  for (const preparation& id : to_commit) {
     wire::Preparation& named = request.preparations.emplace_back();
     named.branch = id.branch;
     named.nonce = static_cast<std::int64_t>(id.nonce);
-    text += id.nonce == 0 ? fmt::format("  excluded  branch {}\n", id.branch)
-                          : fmt::format("  commits   {}\n", id.name());
   }
-  if (flags.commit)
-    text += "Branches in other databases stay in doubt until you repeat this command with them.\n";
-  text += txn::parse_xid(flags.xid).value_or(txn::Xid()).is_registered()
-              ? "Vow finishes the branches that were registered in the backup. Finish later branches of "
-                "Seata clients "
-                "manually; `vow doctor --orphans` lists them.\n"
-              : "Participants finish their branches at their next recovery scan.\n";
-  context.print(context.client().call(error_prefix, calls::force_outcome, request).json, text);
+
+  const std::string text = describe_forced_outcome(flags.xid, flags.commit, to_commit);
+  const auto reply = context.client().call(error_prefix, calls::force_outcome, request);
+  context.print(reply.json, text);
   return Exit::ok;
 }
 
@@ -245,13 +295,18 @@ Exit finish_recovery(const Context& context, const RecoverFlags& flags) {
   auto request = context.admin_request<wire::FinishRecoveryRequest>("leave recovery mode");
   request.holders_stopped = flags.holders_stopped;
   const std::string error_prefix = "cannot leave recovery mode";
+
   const Evidence evidence = find_evidence(context, flags);
-  if (const std::size_t count = evidence.transactions.size(); count > 0)
+  const std::size_t count = evidence.transactions.size();
+  if (count > 0) {
     throw CommandFailed({error_prefix, "", fmt::format("transactions are still in doubt: {}", count),
                          "See `vow recover list`.", "VOW-4034"});
-  if (evidence.is_truncated)
+  }
+  if (evidence.is_truncated) {
     throw CommandFailed({error_prefix, "", "the rows that were not read may belong to transactions in doubt",
                          "Finish or delete the table's obsolete prepared rows, and retry.", "VOW-4034"});
+  }
+
   // The restore has dropped the named locks that such a transaction holds until its branches have committed.
   const std::int64_t restored_ms = context.client().call(error_prefix, calls::show_recovery)->restored_ms;
   const auto require_finished = [&](const std::vector<preparation>& ids, const char* outcome) {
@@ -265,11 +320,34 @@ Exit finish_recovery(const Context& context, const RecoverFlags& flags) {
     }
   };
   require_finished(evidence.committing, "commit");
-  // An AT branch that was registered after the backup has lost its row locks, and still needs its rows unchanged.
+  // An AT branch that was registered after the backup has lost its row locks, and still needs its rows
+  // unchanged.
   require_finished(evidence.rolling_back, "roll back");
-  context.print(context.client().call(error_prefix, calls::finish_recovery, request).json,
+
+  const auto reply = context.client().call(error_prefix, calls::finish_recovery, request);
+  context.print(reply.json,
                 "The cluster has left recovery mode and grants locks again. Check it with `vow audit`.\n");
   return Exit::ok;
+}
+
+void add_outcome_flags(CLI::App& subcommand, RecoverFlags& flags) {
+  subcommand.add_option("xid", flags.xid, "Transaction ID")->required()->option_text("XID");
+  CLI::Option* commit =
+      subcommand.add_flag("--commit", flags.commit, "Commit its branches in the given databases");
+  subcommand.add_flag("--rollback", flags.rollback, "Roll back all of its branches");
+
+  subcommand
+      .add_option("--preparation", flags.preparations,
+                  "Commit this preparation, and no other of its branch; repeatable")
+      ->allow_extra_args(false)
+      ->needs(commit)
+      ->option_text("NAME");
+  subcommand
+      .add_option("--exclude", flags.excluded,
+                  "Roll back this branch although the transaction commits; repeatable")
+      ->allow_extra_args(false)
+      ->needs(commit)
+      ->option_text("BRANCH");
 }
 
 }  // namespace
@@ -278,6 +356,7 @@ void add_recover(CLI::App& app, Context& context) {
   CLI::App* group = add_group(app, "recover", "Resolve the work whose history a restore has lost");
   const auto flags = std::make_shared<RecoverFlags>();
   const auto add_command = subcommand_adder(*group, context, flags);
+
   add_command("status", "Show the latest restore and the remaining steps (exit 2 if there are any)",
               "vow recover status", show_recovery);
   CLI::App* list = add_command(
@@ -290,22 +369,7 @@ void add_recover(CLI::App& app, Context& context) {
                   "postgresql://vow@db.example/orders --reason 'the payment has committed'",
                   resolve_in_doubt),
       context);
-  resolve->add_option("xid", flags->xid, "Transaction ID")->required()->option_text("XID");
-  CLI::Option* commit =
-      resolve->add_flag("--commit", flags->commit, "Commit its branches in the given databases");
-  resolve->add_flag("--rollback", flags->rollback, "Roll back all of its branches");
-  resolve
-      ->add_option("--preparation", flags->preparations,
-                   "Commit this preparation, and no other of its branch; repeatable")
-      ->allow_extra_args(false)
-      ->needs(commit)
-      ->option_text("NAME");
-  resolve
-      ->add_option("--exclude", flags->excluded,
-                   "Roll back this branch although the transaction commits; repeatable")
-      ->allow_extra_args(false)
-      ->needs(commit)
-      ->option_text("BRANCH");
+  add_outcome_flags(*resolve, *flags);
 
   CLI::App* finish = as_admin_action(
       add_command("finish", "Leave recovery mode, so that locks are granted again",
@@ -317,12 +381,13 @@ void add_recover(CLI::App& app, Context& context) {
       "Confirm that all processes that held locks have stopped, instead of waiting for their leases");
 
   for (CLI::App* subcommand : {list, resolve, finish}) add_database_flags(*subcommand, flags->databases);
-  for (CLI::App* subcommand : {list, resolve})
+  for (CLI::App* subcommand : {list, resolve}) {
     subcommand
         ->add_option("--history", flags->histories,
                      "Data directory of an old member to search for commits; repeatable")
         ->allow_extra_args(false)
         ->option_text("DIRECTORY");
+  }
 }
 
 }  // namespace vow::cli

@@ -39,17 +39,20 @@ struct SnapshotFlags {
 template <class T>
 T value_or_fail(storage::Result<T> result, const std::string& action, const std::string& path,
                 const char* remedy, const char* code) {
-  if (!result)
+  if (!result) {
     throw CommandFailed({"cannot " + action, path, sanitize(result.error().message), remedy, code});
+  }
   if constexpr (!std::is_void_v<T>) return *std::move(result);
 }
 
 Backup checked_backup(storage::Result<Backup> loaded, const SnapshotFlags& flags) {
-  if (!loaded && loaded.error().fault == storage::Fault::wrong_version)
+  if (!loaded && loaded.error().fault == storage::Fault::wrong_version) {
     throw CommandFailed({"cannot use the backup", flags.path, sanitize(loaded.error().message),
                          "Nothing was changed. Use the release that wrote it.", "VOW-1009"});
+  }
   Backup backup = value_or_fail(std::move(loaded), "use the backup", flags.path,
                                 "Nothing was changed. Use another backup.", "VOW-4030");
+
   const std::uint32_t found = backup.state().decisions().cluster_id();
   if (flags.cluster_id == 0 || flags.cluster_id == found) return backup;
   throw CommandFailed({"cannot use the backup", flags.path,
@@ -75,8 +78,8 @@ std::string describe_backup(const machine::Machine& state) {
       state_time_ms(state) == 0 ? "from before its first transaction" : "as of " + ago(state_time_ms(state)));
 }
 
-// A file that is removed unless it has been given its final name. A backup contains the hashes of tokens and the inputs
-// of sagas, so only its owner may read it.
+// A file that is removed unless it has been given its final name. A backup contains the hashes of tokens and
+// the inputs of sagas, so only its owner may read it.
 class Download {
  public:
   explicit Download(const fs::path& directory)
@@ -97,9 +100,12 @@ class Download {
   }
   void install(const fs::path& target) {
     check(file_->sync());
-    if (std::error_code ignored; fs::exists(target, ignored))
-      check(storage::posix_failure("create", target, EEXIST));
+
+    std::error_code ignored;
+    if (fs::exists(target, ignored)) check(storage::posix_failure("create", target, EEXIST));
     if (::rename(path_.c_str(), target.c_str()) != 0) check(storage::posix_failure("create", target, errno));
+
+    // The new name is durable only after the directory is synced.
     const int descriptor = ::open(directory_.c_str(), O_RDONLY | O_CLOEXEC);
     if (descriptor < 0) check(storage::posix_failure("open", directory_, errno));
     check(storage::PosixFile(descriptor, directory_).sync());
@@ -123,15 +129,20 @@ void download_snapshot(const Context& context, bool local, Download& file) {
   wire::SaveSnapshotRequest save;
   save.operator_name = operator_identity();
   const auto saved = client.call_nodes({}, error_prefix, calls::save_snapshot, save, local ? "self" : "");
+
+  // The snapshot exists only on the member that saved it, so every part is read from there.
   wire::ReadSnapshotRequest read;
   read.snapshot = saved->snapshot;
-  while ((read.offset = file.size()) < saved->size_bytes) {
-    std::istringstream encoded(
-        client.call_nodes({saved.node}, error_prefix, calls::read_snapshot, read, saved->node)->data);
+  while (file.size() < saved->size_bytes) {
+    read.offset = file.size();
+    const auto part = client.call_nodes({saved.node}, error_prefix, calls::read_snapshot, read, saved->node);
+
+    std::istringstream encoded(part->data);
     Poco::Base64Decoder decoder(encoded);
     const std::string bytes(std::istreambuf_iterator<char>(decoder), {});
-    if (bytes.empty())
+    if (bytes.empty()) {
       throw CommandFailed({error_prefix, to_string(saved.node), "the node sent no data", "", "VOW-4004"});
+    }
     file.append(bytes);
   }
 }
@@ -144,18 +155,25 @@ std::size_t prune_backups(const fs::path& directory, const std::string& prefix, 
     const std::string file_name = entry.path().filename();
     if (file_name.starts_with(prefix) && file_name.ends_with(backup_suffix)) backups.push_back(entry.path());
   }
+
+  // The names contain the time, so they sort by age.
   std::ranges::sort(backups, std::greater());
   std::size_t removed = 0;
-  for (std::size_t i = keep; i < backups.size(); ++i) removed += fs::remove(backups[i], error) ? 1 : 0;
+  for (std::size_t i = keep; i < backups.size(); ++i) {
+    const bool is_removed = fs::remove(backups[i], error);
+    if (is_removed) ++removed;
+  }
   return removed;
 }
 
 Exit save_backup(const Context& context, const SnapshotFlags& flags) {
   std::error_code ignored;
   const bool is_directory = fs::is_directory(flags.path, ignored);
-  if (flags.keep > 0 && !is_directory)
+  if (flags.keep > 0 && !is_directory) {
     throw CommandFailed(
         {"--keep needs a directory", flags.path, "", "Create the directory first.", "VOW-4005"});
+  }
+
   Download file(is_directory ? fs::path(flags.path) : fs::absolute(flags.path).parent_path());
   download_snapshot(context, flags.local, file);
   const Backup backup = checked_backup(Backup::load_header(file.path()), flags);
@@ -163,18 +181,22 @@ Exit save_backup(const Context& context, const SnapshotFlags& flags) {
 
   const std::string prefix = fmt::format("vow-{}-", state.decisions().cluster_id());
   const std::int64_t saved_ms = now_ms();
-  const fs::path target =
-      is_directory
-          ? fs::path(flags.path) / fmt::format("{}{:%Y%m%dT%H%M%S}.{:03}Z{}", prefix,
-                                               fmt::gmtime(saved_ms / 1'000), saved_ms % 1'000, backup_suffix)
-          : fs::path(flags.path);
+  fs::path target = flags.path;
+  if (is_directory) {
+    target /= fmt::format("{}{:%Y%m%dT%H%M%S}.{:03}Z{}", prefix, fmt::gmtime(saved_ms / 1'000),
+                          saved_ms % 1'000, backup_suffix);
+  }
   file.install(target);
   std::string text =
       fmt::format("Saved {} ({} bytes): {}.\n", target.string(), file.size(), describe_backup(state));
+
+  // A stale backup must not displace older ones, which may be more recent in their contents.
   const bool is_stale = state_time_ms(state) != 0 && saved_ms - state_time_ms(state) > stale_after_ms;
-  if (const std::size_t removed =
-          flags.keep > 0 && !is_stale ? prune_backups(flags.path, prefix, flags.keep) : 0)
-    text += fmt::format("Older backups removed: {}.\n", removed);
+  if (flags.keep > 0 && !is_stale) {
+    const std::size_t removed = prune_backups(flags.path, prefix, flags.keep);
+    if (removed > 0) text += fmt::format("Older backups removed: {}.\n", removed);
+  }
+
   context.print(backup_json(target, state), text);
   if (!is_stale) return Exit::ok;
   context.report({"the backup is stale", target, "its node has been without a leader, or a clock is wrong",
@@ -185,6 +207,7 @@ Exit save_backup(const Context& context, const SnapshotFlags& flags) {
 Exit verify_backup(const Context& context, const SnapshotFlags& flags) {
   const Backup backup = checked_backup(Backup::load(flags.path), flags);
   const machine::Machine& state = backup.state();
+
   JsonObject json = backup_json(flags.path, state);
   json.set("decisions", state.decisions().size());
   json.set("sagas", state.sagas().size());
@@ -192,6 +215,7 @@ Exit verify_backup(const Context& context, const SnapshotFlags& flags) {
     json.set("digest", fmt::format("{:016x}", *digest));
     json.set("reencoded_digest", fmt::format("{:016x}", backup.reencoded_digest()));
   }
+
   context.print(json, fmt::format("{} is intact: {}.\nDecisions: {} ({} unfinished). Running sagas: {}.\n",
                                   flags.path, describe_backup(state), state.decisions().size(),
                                   state.decisions().unfinished(), state.sagas().size()));
@@ -201,9 +225,11 @@ Exit verify_backup(const Context& context, const SnapshotFlags& flags) {
 Exit restore_backup(const Context& context, const SnapshotFlags& flags) {
   context.require_reason("restore a backup");
   const server::ServeConfig config = effective_config(context, flags.config).config;
-  if (config.node.data.empty())
+  if (config.node.data.empty()) {
     throw CommandFailed({"node.data is not set", "", "a restore needs an empty data directory",
                          "Pass the configuration with which the restored node will start.", "VOW-1005"});
+  }
+
   Backup backup = checked_backup(Backup::load(flags.path), flags);
   JsonObject json = backup_json(flags.path, backup.state());
   std::string text = fmt::format("Restored {}.\n", describe_backup(backup.state()));
@@ -217,11 +243,13 @@ Exit restore_backup(const Context& context, const SnapshotFlags& flags) {
   const NodeId node =
       value_or_fail(backup.restore_to(config.node.data, std::move(restore)), "restore to the data directory",
                     config.node.data, "Stop its node, and restore to an empty directory.", "VOW-4033");
+
   json.set("node", to_string(node));
   json.set("skipped_entries", backup.skipped_entries());
-  if (backup.skipped_entries() > 0)
+  if (backup.skipped_entries() > 0) {
     text += fmt::format("Log entries left out because they are not known to be committed: {}.\n",
                         backup.skipped_entries());
+  }
   context.print(json,
                 text + fmt::format("{} now holds node {}, the only voter. Next:\n"
                                    "  1. Make sure that no old member can ever start again.\n"
@@ -269,10 +297,11 @@ void add_snapshot(CLI::App& app, Context& context) {
       ->option_text("TOKEN");
   add_config_flags(*restore, flags->config);
 
-  for (CLI::App* subcommand : {save, verify, restore})
+  for (CLI::App* subcommand : {save, verify, restore}) {
     subcommand
         ->add_option("--cluster-id", flags->cluster_id, "Fail unless the backup belongs to this cluster")
         ->option_text("ID");
+  }
 }
 
 }  // namespace vow::cli

@@ -1,8 +1,8 @@
 // Typed client for the HTTP API of a cluster.
 //
-// Endpoints are tried in order, and the node that accepts a request forwards it to the leader if necessary. A request
-// that changes state is never resent once it may have arrived: the outcome is then unknown, and the command exits
-// with 3.
+// Endpoints are tried in order, and the node that accepts a request forwards it to the leader if necessary. A
+// request that changes state is never resent once it may have arrived: the outcome is then unknown, and the
+// command exits with 3.
 #pragma once
 
 #include <chrono>
@@ -97,9 +97,10 @@ class Client {
     const auto [object, node] = send(nodes, error_prefix, encoded);
     Reply<Response> reply{{}, object, node};
     if (api::ValidationError parse_error;
-        !api::from_json<api::ParseMode::lenient>({}, object, reply.body, parse_error))
+        !api::from_json<api::ParseMode::lenient>({}, object, reply.body, parse_error)) {
       throw CommandFailed({error_prefix, to_string(node), parse_error.text(),
                            "Check that this binary and the server have compatible versions.", "VOW-4004"});
+    }
     return reply;
   }
 
@@ -133,7 +134,8 @@ class Client {
                                                        const std::string& error_prefix,
                                                        const HttpRequest& request) const;
   [[nodiscard]] std::string url(const Endpoint& node) const;
-  // Determines the protocol of a `host:port` without a scheme. It stays unspecified if the node is unreachable.
+  // Determines the protocol of a `host:port` without a scheme. It stays unspecified if the node is
+  // unreachable.
   void detect_protocol(NodeAddress& address) const;
   // Returns the node's HTTP address, or the reason why it is unknown.
   [[nodiscard]] Result<Endpoint, std::string> resolve_http(NodeAddress& address) const;

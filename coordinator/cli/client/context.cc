@@ -27,13 +27,36 @@ std::vector<ClusterEndpoints> selected_endpoints(const Context& context) {
   const auto all = split_clusters(text.empty() ? "127.0.0.1" : text);
   if (!all) throw invalid_endpoints(context, all.error());
   if (context.cluster.empty()) return *all;
+
   const auto named = std::ranges::find(*all, context.cluster, &ClusterEndpoints::name);
   if (named != all->end()) return {*named};
+
+  const std::string remedy = all->front().name.empty()
+                                 ? "Name the clusters: --endpoints 'a=HOST,HOST;b=HOST,HOST'."
+                                 : fmt::format("Use one of: {}.", cluster_names(*all));
   throw CommandFailed({fmt::format("the endpoints have no cluster named '{}'", context.cluster), "--cluster",
-                       "",
-                       all->front().name.empty() ? "Name the clusters: --endpoints 'a=HOST,HOST;b=HOST,HOST'."
-                                                 : fmt::format("Use one of: {}.", cluster_names(*all)),
-                       "VOW-4005"});
+                       "", remedy, "VOW-4005"});
+}
+
+// Loads the credentials from the flags, or else from the environment.
+rpc::Credentials load_client_credentials(const Context& context, bool requires_tls) {
+  const auto setting = [&](const std::string& flag, const char* name) {
+    return flag.empty() ? context.variable(name) : flag;
+  };
+  const tls::Options& flags = context.tls_files;
+  const tls::Options files{.ca_file = setting(flags.ca_file, "VOW_CA_FILE"),
+                           .cert_file = setting(flags.cert_file, "VOW_CERT_FILE"),
+                           .key_file = setting(flags.key_file, "VOW_KEY_FILE")};
+  // The server prefers a token, so one from the environment would override an explicit certificate.
+  const std::string token = flags.cert_file.empty() ? context.variable("VOW_TOKEN") : "";
+
+  const auto credentials = rpc::Credentials::load(files, token, requires_tls);
+  if (!credentials) {
+    throw CommandFailed({"cannot load the credentials", "", credentials.error(),
+                         "Check VOW_CA_FILE, VOW_CERT_FILE, VOW_KEY_FILE and VOW_TOKEN, or their flags.",
+                         "VOW-1015"});
+  }
+  return *credentials;
 }
 
 }  // namespace
@@ -50,24 +73,14 @@ Client Context::client() const {
                          fmt::format("Add --cluster NAME, with one of: {}.", cluster_names(listed)),
                          "VOW-4005"});
   }
+
   const std::string& endpoint_list = listed.front().addresses;
+  const bool requires_tls = endpoint_list.find("https://") != std::string::npos;
+  const rpc::Credentials credentials = load_client_credentials(*this, requires_tls);
+
   const auto addresses = parse_node_addresses(endpoint_list);
-  const auto setting = [this](const std::string& flag, const char* name) {
-    return flag.empty() ? variable(name) : flag;
-  };
-  // The server prefers a token, so one from the environment would override an explicit certificate.
-  const std::string token = tls_files.cert_file.empty() ? variable("VOW_TOKEN") : "";
-  const auto credentials = rpc::Credentials::load(
-      {setting(tls_files.ca_file, "VOW_CA_FILE"), setting(tls_files.cert_file, "VOW_CERT_FILE"),
-       setting(tls_files.key_file, "VOW_KEY_FILE")},
-      token, endpoint_list.find("https://") != std::string::npos);
-  if (!credentials) {
-    throw CommandFailed({"cannot load the credentials", "", credentials.error(),
-                         "Check VOW_CA_FILE, VOW_CERT_FILE, VOW_KEY_FILE and VOW_TOKEN, or their flags.",
-                         "VOW-1015"});
-  }
-  if (addresses) return Client({.endpoints = *addresses, .credentials = *credentials});
-  throw invalid_endpoints(*this, addresses.error());
+  if (!addresses) throw invalid_endpoints(*this, addresses.error());
+  return Client({.endpoints = *addresses, .credentials = credentials});
 }
 
 std::vector<Context> Context::clusters() const {

@@ -41,8 +41,8 @@ struct Context {
 
   // Returns the value of an environment variable, or an empty string.
   [[nodiscard]] std::string variable(const std::string& name) const;
-  // Returns a client for --endpoints, else VOW_ENDPOINTS, else this machine. Throws CommandFailed if they list several
-  // clusters and `cluster` names none of them.
+  // Returns a client for --endpoints, else VOW_ENDPOINTS, else this machine. Throws CommandFailed if they
+  // list several clusters and `cluster` names none of them.
   [[nodiscard]] Client client() const;
   // Returns one context for each cluster in the endpoints, or only for `cluster` if that is set.
   [[nodiscard]] std::vector<Context> clusters() const;

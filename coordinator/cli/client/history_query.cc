@@ -37,13 +37,16 @@ wire::SearchHistoryResponse query_member(const Client& client, const Endpoint& e
     result.since_ms = found.since_ms;
     result.commits_since_ms = found.commits_since_ms;
     result.gaps.insert(result.gaps.end(), found.gaps.begin(), found.gaps.end());
+
     const bool is_enough =
         contiguous >= query.limit && merged.size() >= static_cast<std::size_t>(query.limit);
     if (found.scanned_to_ms == 0 || is_enough) break;
+
     // Rescan the boundary millisecond, unless the previous request made no progress.
     const bool made_progress = query.until_ms == 0 || found.scanned_to_ms < query.until_ms;
     query.until_ms = made_progress ? found.scanned_to_ms : query.until_ms - 1;
   }
+
   merged.move_to(result, static_cast<std::size_t>(query.limit));
   return result;
 }
@@ -60,6 +63,7 @@ void warn_about_gaps(const std::vector<wire::SearchHistoryResponse>& responses, 
            std::ranges::none_of(response.gaps,
                                 [&](const wire::HistoryGap& other_gap) { return overlap(gap, other_gap); });
   };
+
   for (const wire::SearchHistoryResponse& response : responses) {
     for (const wire::HistoryGap& gap : response.gaps) {
       const bool is_covered =
@@ -76,8 +80,10 @@ void warn_about_gaps(const std::vector<wire::SearchHistoryResponse>& responses, 
 std::int64_t earliest(const std::vector<wire::SearchHistoryResponse>& responses,
                       std::int64_t wire::SearchHistoryResponse::* field) {
   std::int64_t first = 0;
-  for (const wire::SearchHistoryResponse& entry : responses)
-    if (entry.*field != 0 && (first == 0 || entry.*field < first)) first = entry.*field;
+  for (const wire::SearchHistoryResponse& response : responses) {
+    const std::int64_t time_ms = response.*field;
+    if (time_ms != 0 && (first == 0 || time_ms < first)) first = time_ms;
+  }
   return first;
 }
 
@@ -87,6 +93,8 @@ Reply<Info> find_with_history(const Context& context, ApiCall<Request, Info> sho
                               const std::string& id, wire::HistoryKind::type kind,
                               std::vector<Info> wire::SearchHistoryResponse::* list, Predicate is_complete) {
   const Client client = context.client();
+
+  // The leader may have forgotten an entry that the history still has.
   std::optional<Reply<Info>> found;
   std::exception_ptr not_found;
   try {
@@ -96,23 +104,26 @@ Reply<Info> find_with_history(const Context& context, ApiCall<Request, Info> sho
     if (failed.diagnostic().code != not_found_code) throw;
     not_found = std::current_exception();
   }
+
   try {
     wire::SearchHistoryRequest search;
     search.__set_id(id);
     search.__set_kind(kind);
     HistoryResult result = query_history(client, fmt::format("cannot search the history for {}", id), search);
     for (const std::string& entry : result.warnings) context.report({entry});
+
     std::vector<Info>& entries = result.entries.*list;
     if (!entries.empty()) {
       history::ResultMerger merged;
       for (Info& entry : entries) merged.add(std::move(entry));
       if (found) merged.add(found->body);
-      merged.move_to(result.entries, 1);
+      merged.move_to(result.entries, /*limit=*/1);
       return {entries.front(), parse_json(api::to_json(entries.front())), {}};
     }
   } catch (const CommandFailed& failed) {
     context.report({failed.diagnostic().cause});  // The leader's response is still shown.
   }
+
   if (!found) std::rethrow_exception(not_found);
   return *std::move(found);
 }
@@ -124,6 +135,8 @@ HistoryResult query_history(const Client& client, const std::string& error_prefi
   HistoryResult result;
   history::ResultMerger merged;
   std::vector<wire::SearchHistoryResponse> responses;
+
+  // A member that does not respond causes only a warning, unless none responds.
   const auto cluster = client.call(error_prefix, calls::show_cluster);
   for (const wire::MemberInfo& member : cluster->members) {
     const auto endpoint = http_address(cluster, member);
@@ -140,10 +153,13 @@ HistoryResult query_history(const Client& client, const std::string& error_prefi
     for (auto& entry : responses.back().transactions) merged.add(std::move(entry));
     for (auto& entry : responses.back().sagas) merged.add(std::move(entry));
   }
-  if (responses.empty())
+
+  if (responses.empty()) {
     throw CommandFailed({error_prefix, "",
                          result.warnings.empty() ? "the cluster has no members" : result.warnings.front(),
                          "See `vow cluster status`.", "VOW-4001"});
+  }
+
   warn_about_gaps(responses, result);
   result.entries.since_ms = earliest(responses, &wire::SearchHistoryResponse::since_ms);
   result.entries.commits_since_ms = earliest(responses, &wire::SearchHistoryResponse::commits_since_ms);
@@ -161,6 +177,7 @@ void add_names(const Client& client, const Endpoint& node, std::span<wire::Trans
     search.since_ms = std::min(search.since_ms, entry.start_time_ms);
   }
   if (unnamed.empty()) return;
+
   if (unnamed.size() == 1) search.__set_id(unnamed.begin()->first);
   search.__set_kind(wire::HistoryKind::transaction);
   search.limit = std::max(1'000, static_cast<std::int32_t>(unnamed.size()));

@@ -20,11 +20,12 @@ struct HistoryResult {
 [[nodiscard]] HistoryResult query_history(const Client& client, const std::string& error_prefix,
                                           const wire::SearchHistoryRequest& query);
 
-// Fills in the names and labels of committed transactions, which the leader does not keep, from one node's history.
-// Best effort.
+// Fills in the names and labels of committed transactions, which the leader does not keep, from one node's
+// history. Best effort.
 void add_names(const Client& client, const Endpoint& node, std::span<wire::TransactionInfo> transactions);
 
-// Merges the leader's view of a transaction or saga with its history. Throws CommandFailed if neither knows it.
+// Merges the leader's view of a transaction or saga with its history. Throws CommandFailed if neither knows
+// it.
 [[nodiscard]] Reply<wire::TransactionInfo> find_transaction(const Context& context, const std::string& xid);
 [[nodiscard]] Reply<wire::SagaInfo> find_saga(const Context& context, const std::string& id);
 

@@ -23,8 +23,10 @@ const std::string& id_of(const wire::SagaInfo& saga) { return saga.saga; }
 
 // Returns the abbreviation without its ellipsis, or an empty string if it cannot be the end of an ID.
 std::string parse_suffix(std::string_view input) {
-  for (const std::string_view ellipsis : {"…", "..."})
+  for (const std::string_view ellipsis : {"…", "..."}) {
     if (input.starts_with(ellipsis)) input.remove_prefix(ellipsis.size());
+  }
+
   const bool is_valid =
       input.size() >= min_suffix_size &&
       input.find_first_not_of("0123456789abcdefghijklmnopqrstuv.") == std::string_view::npos;
@@ -67,9 +69,11 @@ bool search_suffix(const Context& cluster, const IdSources<Request, List, Info>&
     }
   };
 
+  // Search the leader's default list, all of its unfinished entries, and then the history.
   Request request;
   request.limit = search_limit;
   collect(client.list(error_prefix, list, request, listed).body.*listed);
+
   request.unfinished = true;
   bool is_exhaustive = false;
   for (int page = 0; page < max_pages; ++page) {
@@ -79,6 +83,7 @@ bool search_suffix(const Context& cluster, const IdSources<Request, List, Info>&
     if (!response.is_leader || is_exhaustive) break;
     request.__set_after(response.next_cursor);
   }
+
   try {
     wire::SearchHistoryRequest search;
     search.__set_kind(kind);
@@ -103,13 +108,15 @@ ResolvedId resolve_suffix(const Context& context, const std::string& input, IdUs
          fmt::format("`vow {} list` shows the IDs.", kind == wire::HistoryKind::saga ? "saga" : "tx"),
          "VOW-4005"});
   }
+
   const std::string error_prefix = fmt::format("cannot resolve the abbreviation '{}'", input);
   const std::vector<Context> clusters = context.clusters();
   SuffixMatches matches;
   bool is_exhaustive = true;
   for (const Context& cluster : clusters) {
     try {
-      if (!search_suffix(cluster, sources, suffix, error_prefix, matches)) is_exhaustive = false;
+      const bool is_complete = search_suffix(cluster, sources, suffix, error_prefix, matches);
+      if (!is_complete) is_exhaustive = false;
     } catch (const CommandFailed& failed) {
       if (clusters.size() == 1) throw;
       cluster.report(failed.diagnostic());
@@ -125,6 +132,8 @@ ResolvedId resolve_suffix(const Context& context, const std::string& input, IdUs
                          fmt::format("no recent {} has an ID that ends with it", to_string(kind)),
                          "Use the full ID.", not_found_code});
   }
+
+  // An incomplete search may have missed the entry that the operator meant.
   if (use == IdUse::admin_action && !is_exhaustive) {
     throw CommandFailed({error_prefix, "",
                          fmt::format("it matches {}, but the search was incomplete", candidates.front()),
@@ -155,14 +164,17 @@ ResolvedId resolve_saga_id(const Context& context, const std::string& input, IdU
 wire::MemberInfo resolve_member(const Client& client, const std::string& input) {
   const auto cluster =
       client.call_leader(fmt::format("cannot look up node '{}'", input), calls::show_cluster);
+
   wire::MemberInfo found;
   found.node = input;
   std::vector<std::string> candidates;
   for (const wire::MemberInfo& member : cluster->members) {
-    if (member.node != input && (input.empty() || member.name != input)) continue;
+    const bool has_name = !input.empty() && member.name == input;
+    if (member.node != input && !has_name) continue;
     found = member;
     candidates.push_back(display_name(member));
   }
+
   if (candidates.size() > 1) throw ambiguous(input, candidates);
   if (api::is_node(found.node)) return found;
   throw CommandFailed({fmt::format("no member has the ID or name '{}'", input), "", "",

@@ -1,8 +1,8 @@
 // Resolves the IDs and names on a command line to full IDs.
 //
-// The console shows a transaction or saga ID as an ellipsis and its last characters. Such a suffix is accepted with or
-// without the ellipsis. The suffix repeats across terms, so the leader's lists and the history are both searched,
-// on every cluster.
+// The console shows a transaction or saga ID as an ellipsis and its last characters. Such a suffix is
+// accepted with or without the ellipsis. The suffix repeats across terms, so the leader's lists and the
+// history are both searched, on every cluster.
 #pragma once
 
 #include <cstdint>

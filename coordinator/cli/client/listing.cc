@@ -25,18 +25,22 @@ void append_listing(Listing& combined, const std::string& cluster, Listing part)
   if (!has_tables) part.tables.push_back(Table({"STATUS"}));
   for (const std::string_view line : split_at(part.notes, '\n')) {
     if (line.empty()) continue;
-    if (has_tables)
+    if (has_tables) {
       combined.notes += fmt::format("Cluster {}: {}\n", cluster, line);
-    else
+    } else {
       part.tables.front().row({std::string(line)});
+    }
   }
+
   for (std::size_t i = 0; i < part.tables.size(); ++i) {
     part.tables[i].prepend_column("CLUSTER", cluster);
-    if (i < combined.tables.size())
+    if (i < combined.tables.size()) {
       combined.tables[i].append(part.tables[i]);
-    else
+    } else {
       combined.tables.push_back(std::move(part.tables[i]));
+    }
   }
+
   combined.if_empty = part.if_empty;
   if (part.exit != Exit::ok) combined.exit = part.exit;
 }
@@ -50,6 +54,7 @@ Exit print_listing(const Context& context, const std::function<Listing(const Con
     context.print(listing.json, listing_text(listing, context.color));
     return listing.exit;
   }
+
   Listing combined;
   Poco::JSON::Array entries;
   std::size_t failures = 0;
@@ -65,6 +70,7 @@ Exit print_listing(const Context& context, const std::function<Listing(const Con
       ++failures;
     }
   }
+
   context.print(json_object({{"partial", failures > 0}, {"clusters", entries}}),
                 listing_text(combined, context.color));
   if (failures == 0) return combined.exit;

@@ -13,7 +13,8 @@
 namespace vow::cli {
 namespace {
 
-// Queries the clusters in order and returns the first that satisfies `matches`. Describes the others in `skipped`.
+// Queries the clusters in order and returns the first that satisfies `matches`. Describes the others in
+// `skipped`.
 template <class Predicate>
 std::optional<Context> first_cluster(const Context& context, std::vector<std::string>& skipped,
                                      const Predicate& matches) {
@@ -27,6 +28,7 @@ std::optional<Context> first_cluster(const Context& context, std::vector<std::st
       skipped.push_back(fmt::format("the ID of {} is unknown ({})", label, failed.diagnostic().cause));
       continue;
     }
+
     if (matches(info)) return cluster;
     skipped.push_back(fmt::format("{} has the ID {}", label, info.cluster_id));
   }
@@ -48,13 +50,15 @@ Context find_home(const Context& context, std::int64_t home_id) {
 std::uint32_t configured_home_id(const Context& context) {
   const std::string text = context.variable("VOW_CLUSTER_ID");
   if (text.empty()) return 0;
-  if (const auto id = parse_number(text); id && *id <= UINT32_MAX) return static_cast<std::uint32_t>(*id);
+
+  const auto id = parse_number(text);
+  if (id && *id <= UINT32_MAX) return static_cast<std::uint32_t>(*id);
   throw CommandFailed({fmt::format("'{}' is not a cluster ID", text), "VOW_CLUSTER_ID", "",
                        "Use the ID that `vow cluster status` shows for the home cluster.", "VOW-4005"});
 }
 
-// Returns the home on which all clusters agree. A cluster that does not respond may be a second home, which grants the
-// same locks to other clients.
+// Returns the home on which all clusters agree. A cluster that does not respond may be a second home, which
+// grants the same locks to other clients.
 std::int64_t agreed_home_id(const Context& context) {
   std::int64_t home_id = 0;
   for (const Context& cluster : context.clusters()) {
@@ -69,6 +73,7 @@ std::int64_t agreed_home_id(const Context& context) {
       throw CommandFailed({"cannot confirm that all clusters have the same home", "", skipped.front(),
                            "Set VOW_CLUSTER_ID to the ID of the home cluster.", "VOW-4007"});
     }
+
     if (home_id != 0 && home_id != reported) {
       throw CommandFailed({"the clusters disagree about their home", "",
                            fmt::format("cluster {} has the home {}, but another has the home {}",
@@ -113,15 +118,19 @@ Context route_by_key(const Context& context, const std::string& key) {
 
 Placement place_new_work(const Context& context) {
   if (!has_named_clusters(context)) return {context};
+
   const bool has_several = context.clusters().size() > 1;
   std::vector<std::string> skipped;
-  std::int64_t cluster_id = 0, home_id = 0;
+  std::int64_t cluster_id = 0;
+  std::int64_t home_id = 0;
   const auto active = first_cluster(context, skipped, [&](const wire::ClusterInfo& info) {
     cluster_id = info.cluster_id;
     if (info.is_leader) home_id = info.home_cluster_id;
     return !has_several || (info.is_leader && !info.drained);
   });
   if (active) return {*active, static_cast<std::uint32_t>(cluster_id)};
+
+  // Every cluster is drained or has no leader.
   if (home_id == 0) throw routing_error("cannot choose a cluster, because no leader responded", skipped);
   return {find_home(context, home_id), static_cast<std::uint32_t>(home_id)};
 }

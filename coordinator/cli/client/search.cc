@@ -25,8 +25,8 @@ wire::SearchHistoryResponse history_matches(const Client& client, const wire::Se
   }
 }
 
-// Appends the entries of `stored` whose id is not listed yet, up to `limit` in total. The leader does not keep the names
-// of committed transactions, so those come from `stored` too.
+// Appends the entries of `stored` whose id is not listed yet, up to `limit` in total. The leader does not
+// keep the names of committed transactions, so those come from `stored` too.
 template <class Info>
 void append_unlisted(std::vector<Info>& listed, const std::vector<Info>& stored, std::string Info::* id,
                      std::int32_t limit) {
@@ -47,13 +47,15 @@ Reply<wire::ListTransactionsResponse> transactions_with_history(const Client& cl
                                                                 std::vector<std::string>& warnings) {
   auto reply = client.list("cannot list transactions", calls::list_transactions, request,
                            &wire::ListTransactionsResponse::transactions);
+
   query.__set_kind(wire::HistoryKind::transaction);
   query.__set_label(request.label);
   if (request.__isset.state) query.__set_state(request.state);
   if (request.__isset.resource) query.__set_resource(request.resource);
   query.limit = request.limit;
-  append_unlisted(reply.body.transactions, history_matches(client, query, warnings).transactions,
-                  &wire::TransactionInfo::xid, request.limit);
+  const wire::SearchHistoryResponse stored = history_matches(client, query, warnings);
+
+  append_unlisted(reply.body.transactions, stored.transactions, &wire::TransactionInfo::xid, request.limit);
   reply.json = parse_json(api::to_json(reply.body));
   return reply;
 }
@@ -64,6 +66,7 @@ Reply<wire::ListSagasResponse> search_sagas(const Client& client, const wire::Li
                                             std::vector<std::string>& warnings) {
   // The list comes first, so a saga that finishes between the two requests is not missed.
   auto reply = client.list("cannot list sagas", calls::list_sagas, request, &wire::ListSagasResponse::sagas);
+
   wire::SearchHistoryRequest query;
   query.__set_kind(wire::HistoryKind::saga);
   if (request.__isset.key) query.__set_key(request.key);
@@ -71,8 +74,9 @@ Reply<wire::ListSagasResponse> search_sagas(const Client& client, const wire::Li
   if (request.__isset.name) query.__set_name(request.name);
   if (request.__isset.state) query.__set_state(request.state);
   query.limit = request.limit;
-  append_unlisted(reply.body.sagas, history_matches(client, query, warnings).sagas, &wire::SagaInfo::saga,
-                  request.limit);
+  const wire::SearchHistoryResponse stored = history_matches(client, query, warnings);
+
+  append_unlisted(reply.body.sagas, stored.sagas, &wire::SagaInfo::saga, request.limit);
   reply.json = parse_json(api::to_json(reply.body));
   return reply;
 }
@@ -87,14 +91,19 @@ std::vector<wire::TransactionInfo> find_attempts(const Context& context,
                                                  const wire::TransactionInfo& transaction) {
   // The first attempt has no retry label, and was retried only if it rolled back.
   wire::ListTransactionsRequest request;
-  if (transaction.state == "rolled_back" || transaction.state == "rolling_back")
+  if (transaction.state == "rolled_back" || transaction.state == "rolling_back") {
     request.__set_label(std::string(retry_label_prefix) + transaction.xid);
-  for (const std::string& label : transaction.labels)
+  }
+  for (const std::string& label : transaction.labels) {
     if (label.starts_with(retry_label_prefix)) request.__set_label(label);
+  }
   if (!request.__isset.label) return {};
+
   wire::SearchHistoryRequest window;
   window.since_ms = std::max<std::int64_t>(transaction.start_time_ms - attempts_window_ms, 0);
   window.until_ms = transaction.deadline_ms + attempts_window_ms;
+
+  // A retry may have been placed on another cluster.
   std::vector<std::string> ignored;
   std::vector<wire::TransactionInfo> attempts;
   for (const Context& cluster : context.clusters()) {
@@ -105,6 +114,7 @@ std::vector<wire::TransactionInfo> find_attempts(const Context& context,
       continue;
     }
   }
+
   std::ranges::sort(attempts, {}, &wire::TransactionInfo::start_time_ms);
   return attempts;
 }

@@ -1,4 +1,5 @@
-// Finds running and finished transactions and sagas by label or key, in the leader's lists and in the history.
+// Finds running and finished transactions and sagas by label or key, in the leader's lists and in the
+// history.
 #pragma once
 
 #include <string>
@@ -9,15 +10,16 @@
 
 namespace vow::cli {
 
-// These return the leader's list followed by the further matches in the history, and append a description of each
-// possible gap to `warnings`.
+// These return the leader's list followed by the further matches in the history, and append a description of
+// each possible gap to `warnings`.
 [[nodiscard]] Reply<wire::ListSagasResponse> search_sagas(const Client& client,
                                                           const wire::ListSagasRequest& request,
                                                           std::vector<std::string>& warnings);
 [[nodiscard]] Reply<wire::ListTransactionsResponse> search_transactions(
     const Client& client, const wire::ListTransactionsRequest& request, std::vector<std::string>& warnings);
 
-// Returns the attempts of the run() to which the transaction belongs, oldest first, from all clusters. Best effort.
+// Returns the attempts of the run() to which the transaction belongs, oldest first, from all clusters. Best
+// effort.
 [[nodiscard]] std::vector<wire::TransactionInfo> find_attempts(const Context& context,
                                                                const wire::TransactionInfo& transaction);
 

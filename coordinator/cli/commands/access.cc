@@ -14,7 +14,9 @@ namespace {
 
 struct AccessFlags {
   std::string target;  // the principal, or the token's name or ID
-  std::vector<std::string> roles, serves, uses;
+  std::vector<std::string> roles;
+  std::vector<std::string> serves;
+  std::vector<std::string> uses;
   std::string ttl;
 };
 
@@ -31,8 +33,9 @@ std::string grants_table(const Context& context, const std::vector<wire::GrantIn
     return fmt::format("{}", fmt::join(names, ","));
   };
   Table table({"PRINCIPAL", "ROLES", "SERVES", "USES"});
-  for (const wire::GrantInfo& grant : grants)
+  for (const wire::GrantInfo& grant : grants) {
     table.row({grant.principal, list(grant.roles), list(grant.serves), list(grant.uses)});
+  }
   return table.is_empty() ? "No grants found.\n" : table.text(context.color);
 }
 
@@ -63,6 +66,7 @@ Exit set_grant(const Context& context, const AccessFlags& flags) {
   request.roles = flags.roles;
   request.serves = flags.serves;
   request.uses = flags.uses;
+
   const auto reply = context.client().call("cannot set the grant", calls::set_grant, request);
   context.print(reply.json, fmt::format("Updated the grant of {}.\n", sanitize(flags.target)));
   warn_of_open_hosts(context, flags.target, flags.uses);
@@ -71,9 +75,11 @@ Exit set_grant(const Context& context, const AccessFlags& flags) {
 
 Exit add_to_grant(const Context& context, const AccessFlags& flags) {
   const auto merge = [](std::vector<std::string>& names, const std::vector<std::string>& existing) {
-    for (const std::string& name : existing)
+    for (const std::string& name : existing) {
       if (std::ranges::count(names, name) == 0) names.push_back(name);
+    }
   };
+
   AccessFlags merged = flags;
   const auto current = context.client().call("cannot read the grant", calls::list_grants);
   for (const wire::GrantInfo& grant : current->grants) {
@@ -116,14 +122,16 @@ Exit create_token(const Context& context, const AccessFlags& flags) {
     request.ttl_s = static_cast<std::int32_t>(
         std::clamp<std::int64_t>(ttl.count(), 1, std::numeric_limits<std::int32_t>::max()));
   }
+
   const auto reply = context.client().call("cannot create the token", calls::create_token, request);
   context.print(reply.json, sanitize(reply->secret) + "\n");
+
+  // Standard output has only the secret, so that a script can capture it.
   if (!context.as_json()) {
-    context.err
-        << sanitize(fmt::format(
-               "Created token {0} for {1}. It is shown only once; `vow grant set {1}` gives it rights.",
-               reply->token.id, reply->token.principal))
-        << "\n";
+    const std::string note =
+        fmt::format("Created token {0} for {1}. It is shown only once; `vow grant set {1}` gives it rights.",
+                    reply->token.id, reply->token.principal);
+    context.err << sanitize(note) << "\n";
   }
   return Exit::ok;
 }
@@ -136,15 +144,18 @@ Exit revoke_token(const Context& context, const AccessFlags& flags) {
   return Exit::ok;
 }
 
+std::string token_expiry_text(std::int64_t expiry_ms, std::int64_t now) {
+  if (expiry_ms == 0) return "never";
+  if (expiry_ms <= now) return ago(expiry_ms);
+  return "in " + humanize_duration(expiry_ms - now);
+}
+
 Exit list_tokens(const Context& context, const AccessFlags&) {
   const auto reply = context.client().call("cannot list the tokens", calls::list_tokens);
   const std::int64_t now = now_ms();
   Table table({"ID", "PRINCIPAL", "CREATED", "EXPIRES"});
   for (const wire::TokenInfo& token : reply->tokens) {
-    table.row({token.id, token.principal, ago(token.created_ms),
-               token.expiry_ms == 0     ? "never"
-               : token.expiry_ms <= now ? ago(token.expiry_ms)
-                                        : "in " + humanize_duration(token.expiry_ms - now)});
+    table.row({token.id, token.principal, ago(token.created_ms), token_expiry_text(token.expiry_ms, now)});
   }
   context.print(reply.json, table.is_empty() ? "No tokens found.\n" : table.text(context.color));
   return Exit::ok;
@@ -158,46 +169,68 @@ Exit show_own_rights(const Context& context) {
   return Exit::ok;
 }
 
+// Adds the argument that names the target of an admin action.
+CLI::App* with_access_target(CLI::App* subcommand, Context& context, AccessFlags& flags, const char* name,
+                             const char* help) {
+  subcommand->add_option(name, flags.target, help)->required();
+  return as_admin_action(subcommand, context);
+}
+
+void add_rights_flags(CLI::App& subcommand, AccessFlags& flags) {
+  const auto add_list = [&](const char* name, std::vector<std::string>& values, const char* help) {
+    subcommand.add_option(name, values, help)->delimiter(',')->allow_extra_args(false)->option_text("LIST");
+  };
+  add_list("--role", flags.roles, "Roles: participant, initiator, viewer, operator or admin");
+  add_list("--serves", flags.serves, "Resources and saga steps that it serves; * ends a prefix");
+  add_list("--uses", flags.uses, "Resources, sagas, steps, URLs and locks that it uses; * ends a prefix");
+}
+
+void add_grant_commands(CLI::App& app, Context& context, const std::shared_ptr<AccessFlags>& flags) {
+  CLI::App* const group = add_group(app, "grant", "Manage the rights of principals");
+  const auto add_command = subcommand_adder(*group, context, flags);
+  const char* const principal_help = "cert:NAME or token:NAME";
+
+  CLI::App* const set_command = add_command(
+      "set", "Replace a principal's rights",
+      "vow grant set cert:orders --role initiator,participant --serves orders-db --uses 'stock-*'",
+      set_grant);
+  with_access_target(set_command, context, *flags, "principal", principal_help);
+  add_rights_flags(*set_command, *flags);
+
+  CLI::App* const extend_command = add_command("add", "Add to a principal's rights",
+                                               "vow grant add cert:orders --uses payments-db", add_to_grant);
+  with_access_target(extend_command, context, *flags, "principal", principal_help);
+  add_rights_flags(*extend_command, *flags);
+
+  CLI::App* const remove_command =
+      add_command("remove", "Remove all rights of a principal", "vow grant remove cert:orders", remove_grant);
+  with_access_target(remove_command, context, *flags, "principal", principal_help);
+
+  add_command("list", "List the grants", "vow grant list", list_grants);
+}
+
+void add_token_commands(CLI::App& app, Context& context, const std::shared_ptr<AccessFlags>& flags) {
+  CLI::App* const group = add_group(app, "token", "Manage access tokens");
+  const auto add_command = subcommand_adder(*group, context, flags);
+
+  CLI::App* const create_command = add_command("create", "Create a token and print it",
+                                               "vow token create prometheus --ttl 90d", create_token);
+  with_access_target(create_command, context, *flags, "name", "The principal is token:NAME");
+  create_command->add_option("--ttl", flags->ttl, "Lifetime (default: unlimited)")->option_text("DURATION");
+
+  CLI::App* const revoke_command =
+      add_command("revoke", "Revoke a token", "vow token revoke 9f2c41d07be35a68", revoke_token);
+  with_access_target(revoke_command, context, *flags, "id", "ID from `vow token list`");
+
+  add_command("list", "List the tokens, without their secrets", "vow token list", list_tokens);
+}
+
 }  // namespace
 
 void add_access_control(CLI::App& app, Context& context) {
   const auto flags = std::make_shared<AccessFlags>();
-  const auto on = [&](CLI::App* subcommand, const char* name, const char* help) {
-    subcommand->add_option(name, flags->target, help)->required();
-    return as_admin_action(subcommand, context);
-  };
-  const char* const principal_help = "cert:NAME or token:NAME";
-  const auto grant =
-      subcommand_adder(*add_group(app, "grant", "Manage the rights of principals"), context, flags);
-  for (CLI::App* const subcommand :
-       {grant("set", "Replace a principal's rights",
-              "vow grant set cert:orders --role initiator,participant --serves orders-db --uses 'stock-*'",
-              set_grant),
-        grant("add", "Add to a principal's rights", "vow grant add cert:orders --uses payments-db",
-              add_to_grant)}) {
-    const auto add_list = [&](const char* name, std::vector<std::string>& values, const char* help) {
-      subcommand->add_option(name, values, help)
-          ->delimiter(',')
-          ->allow_extra_args(false)
-          ->option_text("LIST");
-    };
-    on(subcommand, "principal", principal_help);
-    add_list("--role", flags->roles, "Roles: participant, initiator, viewer, operator or admin");
-    add_list("--serves", flags->serves, "Resources and saga steps that it serves; * ends a prefix");
-    add_list("--uses", flags->uses, "Resources, sagas, steps, URLs and locks that it uses; * ends a prefix");
-  }
-  on(grant("remove", "Remove all rights of a principal", "vow grant remove cert:orders", remove_grant),
-     "principal", principal_help);
-  grant("list", "List the grants", "vow grant list", list_grants);
-
-  const auto token = subcommand_adder(*add_group(app, "token", "Manage access tokens"), context, flags);
-  on(token("create", "Create a token and print it", "vow token create prometheus --ttl 90d", create_token),
-     "name", "The principal is token:NAME")
-      ->add_option("--ttl", flags->ttl, "Lifetime (default: unlimited)")
-      ->option_text("DURATION");
-  on(token("revoke", "Revoke a token", "vow token revoke 9f2c41d07be35a68", revoke_token), "id",
-     "ID from `vow token list`");
-  token("list", "List the tokens, without their secrets", "vow token list", list_tokens);
+  add_grant_commands(app, context, flags);
+  add_token_commands(app, context, flags);
 
   add_subcommand(app, context, "whoami", "Show the principal and rights of the current credentials",
                  "vow whoami", [&context] { return show_own_rights(context); });

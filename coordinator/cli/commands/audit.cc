@@ -39,8 +39,9 @@ template <class Branch>
 std::vector<Outcome> select_and_query(std::vector<Branch>& branches, OutcomeRouter& clusters) {
   std::erase_if(branches, [&](const Branch& branch) { return !clusters.is_selected(branch.id); });
   std::vector<Outcome> outcomes;
-  for (const std::optional<Outcome> outcome : clusters.outcomes(preparation_ids(branches)))
+  for (const std::optional<Outcome> outcome : clusters.outcomes(preparation_ids(branches))) {
     outcomes.push_back(outcome.value_or(Outcome::undetermined));
+  }
   return outcomes;
 }
 
@@ -69,11 +70,13 @@ std::vector<DatabaseSnapshot> take_snapshots(const Databases& databases, Outcome
           .prepared_outcomes = {},
           .finished_outcomes = {}};
       for (PreparedBranch& branch : database->prepared()) {
-        if (seen.insert(branch.id.name()).second) snapshot.prepared.push_back(std::move(branch));
+        const bool is_new = seen.insert(branch.id.name()).second;
+        if (is_new) snapshot.prepared.push_back(std::move(branch));
       }
       snapshots.push_back(std::move(snapshot));
     });
   }
+
   for (DatabaseSnapshot& snapshot : snapshots) {
     snapshot.prepared_outcomes = select_and_query(snapshot.prepared, clusters);
     snapshot.finished_outcomes = select_and_query(snapshot.finished, clusters);
@@ -110,13 +113,16 @@ void print_json(const Context& context, const AuditResult& result, const LostWor
                                           {"unknown", result.counts.unknown},
                                           {"from_history", lost.checked},
                                           {"resources", to_json_array(lost.resources)}});
+
   Poco::JSON::Array violations;
   for (const Violation& violation : result.violations) {
     JsonObject entry = to_json_object(violation);
-    if (clusters.has_several())
+    if (clusters.has_several()) {
       entry.set("cluster", violation.id.xid.empty() ? "" : clusters.owner_name(violation.id));
+    }
     violations.add(entry);
   }
+
   JsonObject report = json_object({{"passed", passed},
                                    {"cluster_id", clusters.only_cluster_id()},
                                    {"checked", checked},
@@ -126,56 +132,75 @@ void print_json(const Context& context, const AuditResult& result, const LostWor
   context.out << pretty(report);
 }
 
-void print_text(const Context& context, const AuditResult& result, const LostWork& lost,
-                const OutcomeRouter& clusters, const std::vector<preparation>& branches, bool passed) {
-  if (clusters.has_several()) context.out << clusters.summary_table(branches).text(context.color) << "\n";
-  for (const Violation& violation : result.violations) {
-    std::string branch_name = violation.id.xid.empty() ? std::string() : " " + branch_label(violation.id);
-    if (!branch_name.empty() && clusters.has_several())
-      branch_name += " of cluster " + clusters.owner_name(violation.id);
-    fmt::print(context.out, "FAIL {}{} in {}: {}\n      {} (vow explain {})\n", name(violation.kind),
-               branch_name, sanitize(violation.database), sanitize(violation.message), violation.remedy,
-               error_code(violation.kind));
+void print_violation(const Context& context, const Violation& violation, const OutcomeRouter& clusters) {
+  std::string branch_name;
+  if (!violation.id.xid.empty()) {
+    branch_name = " " + branch_label(violation.id);
+    if (clusters.has_several()) branch_name += " of cluster " + clusters.owner_name(violation.id);
   }
-  const AuditCounts& counts = result.counts;
+  fmt::print(context.out, "FAIL {}{} in {}: {}\n      {} (vow explain {})\n", name(violation.kind),
+             branch_name, sanitize(violation.database), sanitize(violation.message), violation.remedy,
+             error_code(violation.kind));
+}
+
+void print_audit_counts(const Context& context, const AuditCounts& counts) {
   fmt::print(
       context.out,
       "Checked: databases {}, transactions {}, prepared branches {} (in flight {}), finished branches {}.\n",
       counts.databases, counts.transactions, counts.prepared, counts.in_flight, counts.finished);
-  if (counts.compacted > 0)
+
+  if (counts.compacted > 0) {
     fmt::print(context.out,
                "Finished branches checked only against their transaction's outcome, because the decision was "
                "compacted: {} (vow explain VOW-2113).\n",
                counts.compacted);
-  if (counts.unknown > 0)
+  }
+  if (counts.unknown > 0) {
     fmt::print(context.out, "Branches with an unknown outcome: {} (vow explain VOW-2004).\n", counts.unknown);
-  if (counts.lost > 0)
+  }
+  if (counts.lost > 0) {
     fmt::print(context.out,
                "Finished branches that cannot be checked, because a restore lost their history: {}.\n",
                counts.lost);
-  if (counts.is_empty() && result.violations.empty()) context.out << "No branch is left prepared.\n";
+  }
+}
 
-  if (lost.checked > 0)
+void print_text(const Context& context, const AuditResult& result, const LostWork& lost,
+                const OutcomeRouter& clusters, const std::vector<preparation>& branches, bool passed) {
+  if (clusters.has_several()) context.out << clusters.summary_table(branches).text(context.color) << "\n";
+  for (const Violation& violation : result.violations) print_violation(context, violation, clusters);
+  print_audit_counts(context, result.counts);
+  if (result.counts.is_empty() && result.violations.empty()) context.out << "No branch is left prepared.\n";
+
+  if (lost.checked > 0) {
     fmt::print(context.out, "Checked for loss: {} branches and steps in {}; the oldest finished {}.\n",
                lost.checked, sanitize(fmt::to_string(fmt::join(lost.resources, ", "))), ago(lost.oldest_ms));
-  for (const std::string& unchecked : lost.unchecked)
+  }
+  for (const std::string& unchecked : lost.unchecked) {
     fmt::print(context.out, "Not checked: {}.\n", sanitize(unchecked));
+  }
 
-  if (result.violations.empty()) context.out << (passed ? "Audit passed.\n" : "The audit is inconclusive.\n");
-  if (!result.violations.empty()) fmt::print(context.out, "Violations: {}.\n", result.violations.size());
+  if (result.violations.empty()) {
+    context.out << (passed ? "Audit passed.\n" : "The audit is inconclusive.\n");
+  } else {
+    fmt::print(context.out, "Violations: {}.\n", result.violations.size());
+  }
 }
 
 Exit audit(const Context& context, const AuditFlags& flags) {
   const auto grace_period = parse_duration_flag("--grace-period", flags.grace_period);
   const std::int64_t since_ms =
       flags.since.empty() ? 0 : now_ms() - parse_duration_flag("--since", flags.since).count();
+
   const Databases databases = open_databases(context, flags.databases);
   OutcomeRouter clusters(context, "cannot audit");
   std::vector<DatabaseSnapshot> snapshots = take_snapshots(databases, clusters, flags.rows);
   AuditResult result = evaluate(snapshots, now_ms());
+
   // A mismatch may be a transaction in flight. It is a violation only if it lasts for the whole grace period.
   const auto deadline = std::chrono::steady_clock::now() + grace_period;
-  for (bool expired = false; !result.violations.empty() && !expired;) {
+  bool expired = false;
+  while (!result.violations.empty() && !expired) {
     std::this_thread::sleep_for(grace_period / 8);
     expired = std::chrono::steady_clock::now() >= deadline;
     snapshots = take_snapshots(databases, clusters, flags.rows);
@@ -190,9 +215,14 @@ Exit audit(const Context& context, const AuditFlags& flags) {
   const bool is_truncated = report_truncated_tables(context, databases);
   const bool passed = result.violations.empty() && result.counts.unknown == 0 && !is_truncated &&
                       !clusters.is_partial() && lost.is_conclusive;
+
   const std::vector<preparation> branches = audited_branches(snapshots);
-  context.as_json() ? print_json(context, result, lost, clusters, branches, passed)
-                    : print_text(context, result, lost, clusters, branches, passed);
+  if (context.as_json()) {
+    print_json(context, result, lost, clusters, branches, passed);
+  } else {
+    print_text(context, result, lost, clusters, branches, passed);
+  }
+
   if (!result.violations.empty()) return Exit::error;
   return passed ? Exit::ok : Exit::degraded;
 }
@@ -201,13 +231,13 @@ Exit audit(const Context& context, const AuditFlags& flags) {
 
 void add_audit(CLI::App& app, Context& context) {
   const auto flags = std::make_shared<AuditFlags>();
-  CLI::App* subcommand = add_subcommand(
-      app, context, "audit",
-      "Check participant databases against the cluster's decisions (exit 1 on violations, 2 if "
-      "inconclusive)",
-      "vow audit --db orders-db=postgresql://vow@db.example/orders --db "
-      "stock-db=sqlite:/var/lib/shop/stock.db",
-      [&context, flags] { return audit(context, *flags); });
+  CLI::App* subcommand = add_subcommand(app, context, "audit",
+                                        "Check participant databases against the cluster's decisions "
+                                        "(exit 1 on violations, 2 if inconclusive)",
+                                        "vow audit --db orders-db=postgresql://vow@db.example/orders "
+                                        "--db stock-db=sqlite:/var/lib/shop/stock.db",
+                                        [&context, flags] { return audit(context, *flags); });
+
   add_database_flags(*subcommand, flags->databases);
   subcommand
       ->add_option("--grace-period", flags->grace_period,

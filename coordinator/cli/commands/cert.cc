@@ -36,9 +36,10 @@ struct CertFlags {
 
 std::string read_pem(const std::string& path) {
   const std::ifstream file(path);
-  if (!file)
+  if (!file) {
     fail_cert("cannot read a file", path, std::strerror(errno),
               "Check --dir, or run `vow cert create-ca` first.");
+  }
   return (std::ostringstream() << file.rdbuf()).str();
 }
 
@@ -46,39 +47,52 @@ std::string read_pem(const std::string& path) {
 void write_pem(const std::string& path, const std::string& contents, mode_t mode) {
   const std::string temporary = path + ".new";
   ::unlink(temporary.c_str());
-  const net::Socket file(::open(temporary.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode));
-  if (!file.is_open() || ::write(file.get(), contents.data(), contents.size()) != std::ssize(contents) ||
-      ::fsync(file.get()) != 0 || ::rename(temporary.c_str(), path.c_str()) != 0)
+
+  const auto fail = [&] {
     fail_cert("cannot write a file", path, std::strerror(errno), "Check --dir and its permissions.");
+  };
+  const net::Socket file(::open(temporary.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode));
+  if (!file.is_open()) fail();
+  if (::write(file.get(), contents.data(), contents.size()) != std::ssize(contents)) fail();
+  if (::fsync(file.get()) != 0) fail();
+  if (::rename(temporary.c_str(), path.c_str()) != 0) fail();
 }
 
-// Writes STEM.crt and STEM.key. `next_steps` may refer to them as {0} and {1}, and to the authority's file as {2}.
+// Writes STEM.crt and STEM.key. `next_steps` may refer to them as {0} and {1}, and to the authority's file as
+// {2}.
 Exit create_pair(const Context& context, const CertFlags& flags, const std::string& stem,
                  tls::CertificateRequest request, const std::string& next_steps) {
   const bool is_authority = request.kind == CertificateKind::authority;
   const std::string cert_file = flags.path(stem + ".crt");
   const std::string key_file = flags.path(stem + ".key");
   const std::string ca_file = flags.path("ca.crt");
-  if (!is_authority && (stem == "ca" || stem.find('/') != std::string::npos))
+
+  if (!is_authority && (stem == "ca" || stem.find('/') != std::string::npos)) {
     fail_cert(fmt::format("invalid name '{}'", stem), "", "a name must not be 'ca' or contain '/'",
               "Choose another name.");
+  }
   const bool exists = std::filesystem::exists(cert_file) || std::filesystem::exists(key_file);
   if (exists && !flags.overwrite) {
     fail_cert("the certificate already exists", cert_file, "",
               is_authority ? "To replace the authority, add --rotate." : "To replace it, add --overwrite.");
   }
-  request.lifetime = std::chrono::days(flags.days != 0 ? flags.days : is_authority ? 3650 : 365);
-  auto pair =
-      tls::issue(request, is_authority ? tls::KeyPair()
-                                       : tls::KeyPair{read_pem(ca_file), read_pem(flags.path("ca.key"))});
-  if (!pair)
+
+  const unsigned default_days = is_authority ? 3650 : 365;
+  request.lifetime = std::chrono::days(flags.days != 0 ? flags.days : default_days);
+  tls::KeyPair issuer;  // an authority signs itself
+  if (!is_authority) issuer = {read_pem(ca_file), read_pem(flags.path("ca.key"))};
+  auto pair = tls::issue(request, issuer);
+  if (!pair) {
     fail_cert("cannot create the certificate", cert_file, pair.error(), "Check the name and the hosts.");
+  }
+  // During a rotation, the previous authorities remain trusted.
   if (is_authority && exists) pair->certificate += read_pem(ca_file);
 
   std::error_code ignored;  // write_pem() reports the cause
   std::filesystem::create_directories(flags.dir, ignored);
   write_pem(key_file, pair->key, 0600);
   write_pem(cert_file, pair->certificate, 0644);
+
   context.print(
       json_object({{"cert_file", cert_file}, {"key_file", key_file}, {"ca_file", ca_file}}),
       fmt::format(fmt::runtime("Created {0} and {1}.\n" + next_steps), cert_file, key_file, ca_file));
@@ -100,6 +114,7 @@ Exit retire_ca(const Context& context, const CertFlags& flags) {
   const std::string ca_file = flags.path("ca.crt");
   const auto authorities = tls::parse_certificates(read_pem(ca_file));
   if (authorities.empty()) fail_cert("invalid file", ca_file, "it contains no certificate", "Check --dir.");
+
   write_pem(ca_file, tls::to_pem(*authorities.front()), 0644);
   context.print(
       json_object({{"ca_file", ca_file}, {"removed", authorities.size() - 1}}),
@@ -116,9 +131,10 @@ Exit create_node(const Context& context, const CertFlags& flags) {
 }
 
 Exit create_client(const Context& context, const CertFlags& flags) {
-  if (flags.name == tls::default_node_name)
+  if (flags.name == tls::default_node_name) {
     fail_cert(fmt::format("invalid name '{}'", flags.name), "", "it is reserved for nodes",
               "Choose another name.");
+  }
   return create_pair(context, flags, flags.name, {.kind = CertificateKind::client, .name = flags.name},
                      "The command line and the SDK use them after:\n  export VOW_CA_FILE={2} "
                      "VOW_CERT_FILE={0} VOW_KEY_FILE={1}\n");
@@ -143,8 +159,10 @@ void add_certificates(CLI::App& app, Context& context) {
         ->option_text("N");
     return subcommand;
   };
+
   add("create-ca", "Create a certificate authority", "vow cert create-ca", create_ca, "3650")
       ->add_flag("--rotate", flags->overwrite, "Replace the authority, and keep trusting the previous ones");
+
   CLI::App* const node =
       add("create-node", "Create the certificate of a node",
           "vow cert create-node vow-1.example.com 10.0.0.1 --name vow-1", create_node, "365");
@@ -153,11 +171,14 @@ void add_certificates(CLI::App& app, Context& context) {
       ->required()
       ->option_text("HOST...");
   node->add_option("--name", flags->name, "Name of the files (default: node)")->option_text("NAME");
+
   CLI::App* const client = add("create-client", "Create the certificate of a service or an operator",
                                "vow cert create-client orders", create_client, "365");
   client->add_option("name", flags->name, "The principal is cert:NAME")->required()->option_text("NAME");
-  for (CLI::App* const subcommand : {node, client})
+  for (CLI::App* const subcommand : {node, client}) {
     subcommand->add_flag("--overwrite", flags->overwrite, "Replace existing files");
+  }
+
   add("retire-ca", "Remove the previous authorities from ca.crt, to finish a rotation", "vow cert retire-ca",
       retire_ca, nullptr);
 }

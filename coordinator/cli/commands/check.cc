@@ -38,12 +38,14 @@ void print_json(const Context& context, const PerfResults& results) {
                                    {"sync", to_json_object(results.sync)},
                                    {"loopback", to_json_object(results.loopback)}});
   if (results.node) object.set("node", to_json_object(*results.node));
+
   Poco::JSON::Array estimate_lines;
   for (const std::string& line : estimates(results)) estimate_lines.add(line);
   object.set("estimates", estimate_lines);
   Poco::JSON::Array warning_lines;
   for (const std::string& line : warnings(results)) warning_lines.add(line);
   object.set("warnings", warning_lines);
+
   context.out << pretty(object);
 }
 
@@ -54,16 +56,19 @@ void print_table(const Context& context, const PerfResults& results, const std::
     table.row({name, fmt::format("{:.0f}", latency.p50_us), fmt::format("{:.0f}", latency.p99_us),
                fmt::format("{:.0f}", latency.per_s)});
   };
+
   row(fmt::format("write and sync 4 KiB in {}", directory), results.sync);
   row("round trip over loopback", results.loopback);
   if (results.node) row(fmt::format("round trip to the node at {}", to_string(*node)), *results.node);
   context.out << table.text(context.color);
+
   fmt::print(context.out, "CPUs: {}; clock source: {}, {}\n\n", results.machine.cores,
              results.machine.clock_source.empty() ? "unknown" : results.machine.clock_source,
              results.machine.clock_is_synchronized ? "synchronized" : "not known to be synchronized");
-  if (!node)
+  if (!node) {
     fmt::print(context.out, "Only this machine was measured, because no node is reachable: {}\n",
                sanitize(node.error()));
+  }
   for (const std::string& line : estimates(results)) context.out << line << "\n";
   for (const std::string& line : warnings(results)) context.out << "Warning: " << line << "\n";
 }
@@ -84,13 +89,16 @@ Result<Endpoint, std::string> measure_first_node(const Client& client, std::chro
 
 Exit check_perf(const Context& context, const CheckFlags& flags) {
   const auto length = parse_duration_ms(flags.duration);
-  if (!length || *length == 0 || *length > 60'000)
+  if (!length || *length == 0 || *length > 60'000) {
     throw CommandFailed({fmt::format("invalid duration '{}'", flags.duration), "--duration",
                          "expected 1ms to 60s", "", "VOW-4005"});
+  }
+
   std::string directory = flags.data.empty() ? context.variable("VOW_NODE_DATA") : flags.data;
   if (directory.empty()) directory = ".";
   const Client client = context.client();
-  const std::chrono::milliseconds sync_duration(*length), network_duration(*length / 4 + 1);
+  const std::chrono::milliseconds sync_duration(*length);
+  const std::chrono::milliseconds network_duration(*length / 4 + 1);
 
   PerfResults results;
   results.machine = inspect_machine(directory);
@@ -100,10 +108,11 @@ Exit check_perf(const Context& context, const CheckFlags& flags) {
       value_or_fail(measure_loopback(network_duration), "cannot measure the network", "127.0.0.1", "");
   const auto node = measure_first_node(client, network_duration, results);
 
-  if (context.as_json())
+  if (context.as_json()) {
     print_json(context, results);
-  else
+  } else {
     print_table(context, results, directory, node);
+  }
   return warnings(results).empty() ? Exit::ok : Exit::degraded;
 }
 

@@ -30,32 +30,38 @@ struct ClusterFlags {
   bool force = false;
 };
 
-// Calls `blocked_on` until it returns an empty string, and prints each new reason for waiting. Retries after errors
-// that go away while a cluster starts or elects a leader.
+// Returns true for the errors that go away while a cluster starts or elects a leader.
+bool is_transient_at_startup(const Diagnostic& error) {
+  return error.code == "VOW-4001" || error.code == "VOW-4003" ||
+         error.code == find_explanation("not_ready")->code ||
+         error.code == find_explanation("not_leader")->code;
+}
+
+// Calls `blocked_on` until it returns an empty string, and prints each new reason for waiting. Retries after
+// transient errors.
 void wait_until_unblocked(const Context& context, std::chrono::milliseconds timeout,
                           const std::string& error_prefix, const std::function<std::string()>& blocked_on) {
   const auto deadline = std::chrono::steady_clock::now() + timeout;
-  for (std::string previous;; std::this_thread::sleep_for(std::chrono::milliseconds(200))) {
+  std::string previous;
+  while (true) {
     std::string reason;
     try {
       reason = blocked_on();
     } catch (const CommandFailed& failed) {
-      const Diagnostic& error = failed.diagnostic();
-      const bool is_transient = error.code == "VOW-4001" || error.code == "VOW-4003" ||
-                                error.code == find_explanation("not_ready")->code ||
-                                error.code == find_explanation("not_leader")->code;
-      if (!is_transient) throw;
-      reason = error.cause;
+      if (!is_transient_at_startup(failed.diagnostic())) throw;
+      reason = failed.diagnostic().cause;
     }
     if (reason.empty()) return;
+
     if (std::chrono::steady_clock::now() >= deadline) {
       throw CommandFailed(
           {error_prefix, "", "timed out: " + reason,
            "Fix the cause, then repeat the command. See `vow cluster members` and the nodes' /readyz.",
            "VOW-1019"});
     }
-    if (std::exchange(previous, reason) != reason && !context.as_json())
-      fmt::print(context.err, "Waiting: {}\n", sanitize(reason));
+    if (reason != previous && !context.as_json()) fmt::print(context.err, "Waiting: {}\n", sanitize(reason));
+    previous = reason;
+    std::this_thread::sleep_for(std::chrono::milliseconds(200));
   }
 }
 
@@ -72,19 +78,20 @@ Exit init(const Context& context, const ClusterFlags& flags) {
   const std::string error_prefix = "cannot initialize the cluster";
   const auto request = deployment_request<wire::AdminRequest>(context, "initialize the cluster");
   const Client client = context.client();
+
   bool is_accepted = false;
-  wait_until_unblocked(
-      context, parse_duration_flag("--timeout", flags.timeout), error_prefix, [&]() -> std::string {
-        if (!is_accepted) (void)client.call(error_prefix, calls::init_cluster, request);
-        is_accepted = true;
-        const auto cluster = client.call_leader(error_prefix, calls::show_cluster);
-        if (!cluster->is_leader)
-          return fmt::format("cluster {} exists, but has no leader", cluster->cluster_id);
-        context.print(cluster.json,
-                      fmt::format("Cluster {} is initialized and has a leader.\n{}", cluster->cluster_id,
-                                  members_table(cluster.body, context.color)));
-        return {};
-      });
+  const auto blocked_on = [&]() -> std::string {
+    if (!is_accepted) (void)client.call(error_prefix, calls::init_cluster, request);
+    is_accepted = true;
+
+    const auto cluster = client.call_leader(error_prefix, calls::show_cluster);
+    if (!cluster->is_leader) return fmt::format("cluster {} exists, but has no leader", cluster->cluster_id);
+    context.print(cluster.json, fmt::format("Cluster {} is initialized and has a leader.\n{}",
+                                            cluster->cluster_id, members_table(cluster.body, context.color)));
+    return {};
+  };
+
+  wait_until_unblocked(context, parse_duration_flag("--timeout", flags.timeout), error_prefix, blocked_on);
   return Exit::ok;
 }
 
@@ -104,6 +111,7 @@ Exit status(const Context& context, const ClusterFlags&) {
                         leader == cluster->members.end() ? cluster->leader : display_name(*leader),
                         cluster->term, cluster->commit_index, cluster->snapshot_index);
   }
+
   const std::string warnings = cluster_warnings(cluster.body);
   context.print(cluster.json, text + warnings);
   return warnings.empty() ? Exit::ok : Exit::degraded;
@@ -116,11 +124,13 @@ std::string upgrade_state(std::int64_t cluster_version, std::int64_t lowest, std
                ? "Some members have not responded to the leader."
                : "No finalization is pending. A release that supports only older versions cannot run.";
   }
-  return fmt::format(
-      "Rollback to a release that supports version {} is still possible. {}", cluster_version,
+
+  const std::string next_step =
       lowest == highest
           ? fmt::format("Finalization is pending: `vow cluster finalize` raises the version to {}.", highest)
-          : "Upgrade and start all members before you finalize.");
+          : "Upgrade and start all members before you finalize.";
+  return fmt::format("Rollback to a release that supports version {} is still possible. {}", cluster_version,
+                     next_step);
 }
 
 // Exits with 2 while the members' versions differ.
@@ -128,10 +138,10 @@ Exit versions(const Context& context, const ClusterFlags&) {
   const Client client = context.client();
   const std::string error_prefix = "cannot show the members' versions";
   const auto response = client.call_leader(error_prefix, calls::show_versions);
+  const auto cluster = client.call(error_prefix, calls::show_cluster);
   std::map<std::string, std::string> names;
-  for (const auto cluster = client.call(error_prefix, calls::show_cluster);
-       const wire::MemberInfo& member : cluster->members)
-    names[member.node] = member.name;
+  for (const wire::MemberInfo& member : cluster->members) names[member.node] = member.name;
+
   std::int64_t lowest = INT64_MAX;
   std::int64_t highest = 0;
   Table table({"NODE", "NAME", "SUPPORTED VERSION"});
@@ -141,6 +151,7 @@ Exit versions(const Context& context, const ClusterFlags&) {
     table.row({member.node, names[member.node],
                member.supported_version == 0 ? "unknown" : std::to_string(member.supported_version)});
   }
+
   context.print(response.json, fmt::format("{}The cluster version is {}.\n{}\n", table.text(context.color),
                                            response->cluster_version,
                                            upgrade_state(response->cluster_version, lowest, highest)));
@@ -152,6 +163,7 @@ Exit finalize(const Context& context, const ClusterFlags&) {
       context.admin_request<wire::AdminRequest>("finalize an upgrade, which cannot be undone");
   const Client client = context.client();
   (void)client.call("cannot finalize the upgrade", calls::finalize_cluster, request);
+
   const auto response = client.call_leader("finalized, but cannot show the version", calls::show_versions);
   context.print(
       response.json,
@@ -170,8 +182,9 @@ std::string checked_address(const char* flag, const std::string& address) {
 std::vector<std::string> checked_addresses(const char* flag, const std::string& list) {
   std::vector<std::string> addresses;
   if (list.empty()) return addresses;
-  for (const std::string_view address : split_at(list, ','))
+  for (const std::string_view address : split_at(list, ',')) {
     addresses.push_back(checked_address(flag, std::string(trim_blanks(address))));
+  }
   return addresses;
 }
 
@@ -179,12 +192,13 @@ std::vector<std::string> checked_addresses(const char* flag, const std::string& 
 std::string pending_removal(const wire::ClusterInfo& cluster) {
   if (!cluster.is_leader) return "the cluster has no leader";
   if (cluster.declared.is_changing) return "a membership change is not committed yet";
+
   for (const wire::MemberInfo& member : cluster.members) {
-    const bool is_declared = std::ranges::count(cluster.declared.voters, member.peer) +
-                                 std::ranges::count(cluster.declared.standbys, member.peer) >
-                             0;
-    if (!is_declared)
+    const bool is_voter = std::ranges::count(cluster.declared.voters, member.peer) > 0;
+    const bool is_standby = std::ranges::count(cluster.declared.standbys, member.peer) > 0;
+    if (!is_voter && !is_standby) {
       return fmt::format("node {} at {} has not been removed yet", display_name(member), member.peer);
+    }
   }
   return {};
 }
@@ -195,6 +209,7 @@ Exit set_members(const Context& context, const ClusterFlags& flags) {
   request.standbys = checked_addresses("--standbys", flags.standbys);
   const auto wait =
       flags.wait.empty() ? std::nullopt : std::optional(parse_duration_flag("--wait", flags.wait));
+
   const Client client = context.client();
   const auto response = client.call("cannot set the members", calls::set_members, request);
   if (wait) {
@@ -203,6 +218,7 @@ Exit set_members(const Context& context, const ClusterFlags& flags) {
       return pending_removal(client.call_leader(error_prefix, calls::show_cluster).body);
     });
   }
+
   context.print(response.json,
                 fmt::format("Declared voters: {}. Declared standbys: {}. {}See: vow cluster members\n",
                             request.voters.size(), request.standbys.size(),
@@ -216,11 +232,14 @@ Exit add(const Context& context, const ClusterFlags& flags) {
                          "expected the number that the node generated for its data directory",
                          "An empty node shows its ID in its log and at /readyz.", "VOW-4005"});
   }
+
   auto request = context.admin_request<wire::AddMemberRequest>("add a member");
   request.node = flags.node;
   request.peer = checked_address("--peer", flags.peer);
+
+  const auto reply = context.client().call("cannot add node " + flags.node, calls::add_member, request);
   context.print(
-      context.client().call("cannot add node " + flags.node, calls::add_member, request).json,
+      reply.json,
       fmt::format(
           "Node {} admitted. It takes its declared role when it has caught up. See: vow cluster members\n",
           flags.node));
@@ -232,10 +251,12 @@ Exit transfer(const Context& context, const ClusterFlags& flags) {
   const Client client = context.client();
   const wire::MemberInfo member = resolve_member(client, flags.node);
   request.node = member.node;
+
   const std::string name = display_name(member);
-  context.print(
-      client.call("cannot transfer leadership to node " + name, calls::transfer_leadership, request).json,
-      fmt::format("Node {} was requested to take over as leader. See: vow cluster status\n", name));
+  const auto reply =
+      client.call("cannot transfer leadership to node " + name, calls::transfer_leadership, request);
+  context.print(reply.json,
+                fmt::format("Node {} was requested to take over as leader. See: vow cluster status\n", name));
   return Exit::ok;
 }
 
@@ -245,10 +266,12 @@ void add_members(CLI::App& cluster, Context& context, const std::shared_ptr<Clus
   CLI::App* set = subcommand_adder(*members, context, flags)(
       "set", "Declare the peer addresses of all members; the leader adds and removes nodes to match",
       "vow cluster members set --voters a:7401,b:7401,d:7401 --wait 2m", set_members);
+
   // This callback runs after that of `set`, and must not replace its selection.
   members->callback([&context, flags, set] {
     if (!set->parsed()) context.selected = [&context, flags] { return list_members(context, *flags); };
   });
+
   as_admin_action(set, context)->get_option("--reason")->description("Reason for the audit log");
   set->add_option("--voters", flags->voters, "Comma-separated peer addresses of the voters")
       ->required()
@@ -261,17 +284,19 @@ void add_members(CLI::App& cluster, Context& context, const std::shared_ptr<Clus
 }
 
 void add_placement(CLI::App& cluster, Context& context, const std::shared_ptr<ClusterFlags>& flags) {
-  as_admin_action(
+  CLI::App* drain =
       add_subcommand(cluster, context, "drain", "Stop placing new work on one of several clusters",
                      "vow cluster drain --cluster b --reason 'to be removed'",
-                     [&context] { return run_drain_command(context); }),
-      context);
-  as_admin_action(add_subcommand(cluster, context, "activate", "Start placing new work on a drained cluster",
-                                 "vow cluster activate --cluster b --reason 'more capacity'",
-                                 [&context, flags] { return run_activate_command(context, flags->force); }),
-                  context)
-      ->add_flag("--force", flags->force,
-                 "Skip the check that the home's resources and steps are served on this cluster");
+                     [&context] { return run_drain_command(context); });
+  as_admin_action(drain, context);
+
+  CLI::App* activate =
+      add_subcommand(cluster, context, "activate", "Start placing new work on a drained cluster",
+                     "vow cluster activate --cluster b --reason 'more capacity'",
+                     [&context, flags] { return run_activate_command(context, flags->force); });
+  as_admin_action(activate, context);
+  activate->add_flag("--force", flags->force,
+                     "Skip the check that the home's resources and steps are served on this cluster");
 }
 
 }  // namespace
@@ -292,20 +317,24 @@ void add_cluster(CLI::App& app, Context& context) {
   initialize
       ->add_option("--timeout", flags->timeout, "Time to wait for the nodes and for a leader (default: 60s)")
       ->option_text("DURATION");
+
   add_members(*cluster, context, flags);
   add_placement(*cluster, context, flags);
   add_command("status", "Show the leader and member health (exit 2 if degraded)",
               "vow cluster status --endpoints node-a,node-b", status);
+
   add_command("versions",
               "Show the cluster version and the state of an upgrade (exit 2 if the members differ)",
               "vow cluster versions", versions);
   as_admin_action(add_command("finalize", "Raise the cluster version after an upgrade; this cannot be undone",
                               "vow cluster finalize --reason 'ran for a week'", finalize),
                   context);
+
   CLI::App* added =
       with_node(add_command("add", "Admit an empty node at a declared address; needed only without TLS",
                             "vow cluster add 7315293829 --peer d:7401 --reason 'replaces c'", add));
   added->add_option("--peer", flags->peer, "Advertised peer address")->required()->option_text("HOST:PORT");
+
   with_node(add_command("transfer-leadership", "Transfer leadership to a member",
                         "vow cluster transfer-leadership node-b --reason 'maintenance of a'", transfer));
 }

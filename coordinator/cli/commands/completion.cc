@@ -18,16 +18,18 @@ void add_cases(const CLI::App& app, const std::string& path, std::string& cases)
     add_cases(*subcommand, path.empty() ? subcommand->get_name() : path + " " + subcommand->get_name(),
               nested_cases);
   }
+
   for (const CLI::Option* option : app.get_options()) {
     for (const std::string& name : option->get_lnames()) words += "--" + name + " ";
   }
-  words += path.empty() ? "" : "--output --endpoints --cluster ";
+  if (!path.empty()) words += "--output --endpoints --cluster ";
   words.pop_back();
+
   cases += fmt::format("    '{}') words='{}' ;;\n{}", path, words, nested_cases);
 }
 
-// The subcommand path consists of the words before the cursor, up to the first non-global flag. zsh can run bash's
-// completions, but it has no mapfile.
+// The subcommand path consists of the words before the cursor, up to the first non-global flag. zsh can run
+// bash's completions, but it has no mapfile.
 std::string completion_script(const CLI::App& app, bool zsh) {
   const std::string preamble = zsh ? "#compdef vow\nautoload -U +X bashcompinit && bashcompinit\n" : "";
   const std::string matches = R"(compgen -W "$words" -- "${COMP_WORDS[COMP_CWORD]}")";
@@ -35,6 +37,7 @@ std::string completion_script(const CLI::App& app, bool zsh) {
       zsh ? "COMPREPLY=($(" + matches + "))" : "mapfile -t COMPREPLY < <(" + matches + ")";
   std::string cases;
   add_cases(app, "", cases);
+
   return preamble +
          "_vow() {\n"
          "  local words='' path='' word skip=''\n"
@@ -61,6 +64,7 @@ void add_completion(CLI::App& app, Context& context) {
                                           context.out << completion_script(app, *shell == "zsh");
                                           return Exit::ok;
                                         });
+
   subcommand->add_option("shell", *shell, "bash or zsh")
       ->required()
       ->check([](const std::string& name) {

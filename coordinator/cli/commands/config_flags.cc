@@ -14,10 +14,12 @@ namespace {
 std::vector<config::RawSetting> settings_from_flags(const ConfigFlags& flags) {
   std::vector<config::RawSetting> settings;
   for (const auto& [key, value] : flags.values) {
-    if (flags.subcommand->count(config::flag_name(key)) > 0)
+    if (flags.subcommand->count(config::flag_name(key)) > 0) {
       settings.push_back({key, value, config::flag_name(key)});
+    }
   }
   if (flags.insecure) settings.push_back({"node.insecure", "true", "--insecure"});
+
   for (const std::string& policy : flags.policies) {
     const std::size_t equals = policy.rfind('=');
     if (equals == std::string::npos) {
@@ -28,6 +30,7 @@ std::vector<config::RawSetting> settings_from_flags(const ConfigFlags& flags) {
     settings.push_back(
         {"delivery.policy." + policy.substr(0, equals), policy.substr(equals + 1), "--delivery.policy"});
   }
+
   for (const std::string& setting : flags.service_settings) {
     const std::size_t equals = setting.find('=');
     if (equals == std::string::npos) {
@@ -48,6 +51,7 @@ void add_config_flags(CLI::App& app, ConfigFlags& flags) {
   app.add_flag("--dev", flags.dev, "Run a single development node with its data in ./.vow-dev");
   app.add_flag("--insecure", flags.insecure,
                "Allow listening beyond loopback without TLS and authentication");
+
   for (const config::Key& key : config::config_keys()) {
     const std::string default_note =
         key.default_value.empty() ? "" : fmt::format(" (default: {})", key.default_value);
@@ -55,6 +59,8 @@ void add_config_flags(CLI::App& app, ConfigFlags& flags) {
     option->description(std::string(key.help) + default_note)->option_text(" ");
     option->group(std::string(key.name.substr(0, key.name.find('.'))));
   }
+
+  // The names of these settings contain a resource or a service, so they have no flags of their own.
   app.add_option("--delivery.policy", flags.policies, "Load-balancing policy for one resource; repeatable")
       ->allow_extra_args(false)
       ->option_text("RESOURCE=POLICY")
@@ -68,7 +74,8 @@ void add_config_flags(CLI::App& app, ConfigFlags& flags) {
 
 config::ParsedSettings read_config_file(const std::string& path) {
   std::ifstream file(path);
-  if (std::error_code ignored; !file || std::filesystem::is_directory(path, ignored)) {
+  std::error_code ignored;
+  if (!file || std::filesystem::is_directory(path, ignored)) {
     throw CommandFailed({"cannot read the configuration file", path, "it is not a readable file",
                          "Check --config and VOW_CONFIG.", "VOW-1001"});
   }
@@ -80,6 +87,8 @@ config::EffectiveConfig resolve_or_fail(const Context& context, config::ParsedSe
   const auto effective = config::resolve(parsed.settings);
   if (!effective) errors.insert(errors.end(), effective.error().begin(), effective.error().end());
   if (errors.empty()) return *effective;
+
+  // Report every error. The caller reports the last one.
   for (std::size_t i = 0; i + 1 < errors.size(); ++i) context.report(errors[i]);
   throw CommandFailed(errors.back());
 }
@@ -91,6 +100,8 @@ config::EffectiveConfig effective_config(const Context& context, const ConfigFla
     merged.settings.insert(merged.settings.end(), overrides.settings.begin(), overrides.settings.end());
     merged.errors.insert(merged.errors.end(), overrides.errors.begin(), overrides.errors.end());
   };
+
+  // Later settings take precedence: the default of --dev, the file, the environment, and the flags.
   if (flags.dev) merged.settings.insert(merged.settings.begin(), {"node.data", ".vow-dev", "--dev"});
   override_with(config::settings_from_environment(context.environment));
   override_with({settings_from_flags(flags), {}});

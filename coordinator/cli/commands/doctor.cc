@@ -35,8 +35,10 @@ struct DatabaseReport {
 
 finding to_finding(const std::exception& exception) {
   const auto* vow_error = dynamic_cast<const error*>(&exception);
-  return {severity::error, vow_error != nullptr ? vow_error->code() : std::string(), error_message(exception),
-          vow_error != nullptr ? vow_error->remedy() : std::string("see the error from the database")};
+  if (vow_error == nullptr) {
+    return {severity::error, std::string(), error_message(exception), "see the error from the database"};
+  }
+  return {severity::error, vow_error->code(), error_message(exception), vow_error->remedy()};
 }
 
 // Creates the missing tables and examines the database again. Each failure becomes an error finding.
@@ -50,6 +52,7 @@ void fix(ParticipantDatabase& database, DatabaseReport& report) {
       report.fixes.push_back(fmt::format("table {} already exists", schema->name));
       continue;
     }
+
     try {
       database.create_table(*schema);
       report.fixes.push_back(fmt::format("created table {}", schema->name));
@@ -59,12 +62,14 @@ void fix(ParticipantDatabase& database, DatabaseReport& report) {
                           "run --fix as a user that may create tables, or apply the output of --print-sql"});
     }
   }
+
   report.findings = database.examine();
   report.findings.insert(report.findings.begin(), failures.begin(), failures.end());
 }
 
 DatabaseReport examine(ParticipantDatabase& database, bool apply_fix) {
-  DatabaseReport result{&database, false, {}, {}};
+  DatabaseReport result;
+  result.database = &database;
   try {
     result.findings = database.examine();
     result.reachable = true;
@@ -77,7 +82,8 @@ DatabaseReport examine(ParticipantDatabase& database, bool apply_fix) {
 }
 
 const char* severity_label(severity level) {
-  return level == severity::error ? "FAIL" : level == severity::warning ? "warn" : "info";
+  if (level == severity::error) return "FAIL";
+  return level == severity::warning ? "warn" : "info";
 }
 
 void print_text(const Context& context, const DatabaseReport& report) {
@@ -85,9 +91,14 @@ void print_text(const Context& context, const DatabaseReport& report) {
     fmt::print(context.out, "  {}  {} ({})\n        {}\n", severity_label(item.level), sanitize(item.message),
                item.code, sanitize(item.remedy));
   };
+
   fmt::print(context.out, "{}\n", sanitize(report.database->redacted_url()));
   for (const std::string& item : report.fixes) fmt::print(context.out, "  fix   {}\n", item);
-  if (!report.reachable) return line(report.findings.front());
+  if (!report.reachable) {
+    line(report.findings.front());
+    return;
+  }
+
   for (const Check& check : checklist(report.database->kind(), report.findings)) {
     if (check.findings.empty()) fmt::print(context.out, "  ok    {}\n", check.title);
     for (const finding& item : check.findings) line(item);
@@ -100,12 +111,16 @@ JsonObject to_json_object(const DatabaseReport& report) {
     checks.add(json_object(
         {{"code", code}, {"result", result}, {"message", item.message}, {"remedy", item.remedy}}));
   };
-  if (!report.reachable) add(report.findings.front().code, "error", report.findings.front());
-  for (const Check& check :
-       report.reachable ? checklist(report.database->kind(), report.findings) : std::vector<Check>()) {
-    if (check.findings.empty()) add(check.code, "ok", {severity::info, check.code, check.title, ""});
-    for (const finding& item : check.findings) add(item.code, std::string(name(item.level)), item);
+
+  if (report.reachable) {
+    for (const Check& check : checklist(report.database->kind(), report.findings)) {
+      if (check.findings.empty()) add(check.code, "ok", {severity::info, check.code, check.title, ""});
+      for (const finding& item : check.findings) add(item.code, std::string(name(item.level)), item);
+    }
+  } else {
+    add(report.findings.front().code, "error", report.findings.front());
   }
+
   return json_object({{"database", report.database->redacted_url()},
                       {"reachable", report.reachable},
                       {"fixed", fmt::format("{}", fmt::join(report.fixes, "; "))},
@@ -114,8 +129,9 @@ JsonObject to_json_object(const DatabaseReport& report) {
 
 std::size_t count(const std::vector<DatabaseReport>& reports, severity level) {
   std::size_t number = 0;
-  for (const DatabaseReport& report : reports)
+  for (const DatabaseReport& report : reports) {
     number += std::ranges::count(report.findings, level, &finding::level);
+  }
   return number;
 }
 
@@ -125,6 +141,7 @@ Exit examine_all(const Context& context, const DoctorFlags& flags) {
   for (const auto& database : databases) reports.push_back(examine(*database, flags.fix));
   const std::size_t error_count = count(reports, severity::error);
   const std::size_t warning_count = count(reports, severity::warning);
+
   if (context.as_json()) {
     Poco::JSON::Array list;
     for (const DatabaseReport& report : reports) list.add(to_json_object(report));
@@ -132,39 +149,43 @@ Exit examine_all(const Context& context, const DoctorFlags& flags) {
         json_object({{"errors", error_count}, {"warnings", warning_count}, {"databases", list}}));
   } else {
     for (const DatabaseReport& report : reports) print_text(context, report);
-    fmt::print(context.out, "{}: {} FAIL, {} warn.{}\n",
-               databases.size() == 1 ? "1 database" : fmt::format("{} databases", databases.size()),
-               error_count, warning_count,
-               error_count + warning_count > 0 && flags.fix
-                   ? " --fix does not change server settings; apply the remedies above."
-                   : "");
+    const std::string subject =
+        databases.size() == 1 ? "1 database" : fmt::format("{} databases", databases.size());
+    const bool remains_after_fix = flags.fix && error_count + warning_count > 0;
+    fmt::print(context.out, "{}: {} FAIL, {} warn.{}\n", subject, error_count, warning_count,
+               remains_after_fix ? " --fix does not change server settings; apply the remedies above." : "");
   }
-  return error_count > 0 ? Exit::error : warning_count > 0 ? Exit::degraded : Exit::ok;
+
+  if (error_count > 0) return Exit::error;
+  return warning_count > 0 ? Exit::degraded : Exit::ok;
 }
 
 Exit print_sql(const Context& context, const std::string& dialect) {
   for (const sql::TableSchema* schema : sql::table_schemas) {
-    if (dialect == "sqlite" && schema->sqlite.empty()) continue;
-    if (dialect != "sqlite")
-      fmt::print(context.out, "-- Grant {} on {} to the application's user.\n", schema->privileges,
-                 schema->name);
-    fmt::print(context.out, "{};\n",
-               dialect == "postgresql" ? schema->postgres
-               : dialect == "sqlite"   ? schema->sqlite
-                                       : schema->mysql);
+    if (dialect == "sqlite") {
+      if (!schema->sqlite.empty()) fmt::print(context.out, "{};\n", schema->sqlite);
+      continue;
+    }
+    fmt::print(context.out, "-- Grant {} on {} to the application's user.\n", schema->privileges,
+               schema->name);
+    fmt::print(context.out, "{};\n", dialect == "postgresql" ? schema->postgres : schema->mysql);
   }
   return Exit::ok;
 }
 
 Exit doctor(const Context& context, const DoctorFlags& flags) {
   if (!flags.sql_dialect.empty()) return print_sql(context, flags.sql_dialect);
-  if (!flags.cluster_id.empty() && !flags.orphans)
+
+  if (!flags.cluster_id.empty() && !flags.orphans) {
     throw CommandFailed({"--cluster-id requires --orphans", "--cluster-id", "", "", "VOW-4005"});
-  if (flags.orphans && flags.fix)
+  }
+  if (flags.orphans && flags.fix) {
     throw CommandFailed(
         {"--fix and --orphans are mutually exclusive", "--fix", "", "Run them separately.", "VOW-4005"});
-  return flags.orphans ? run_orphans_command(context, flags.databases, flags.cluster_id, flags.offline)
-                       : examine_all(context, flags);
+  }
+
+  if (flags.orphans) return run_orphans_command(context, flags.databases, flags.cluster_id, flags.offline);
+  return examine_all(context, flags);
 }
 
 }  // namespace
@@ -177,6 +198,7 @@ void add_doctor(CLI::App& app, Context& context) {
       "vow doctor --db postgresql://vow@db.example/orders --db sqlite:/var/lib/shop/stock.db --fix\n"
       "  vow doctor --db postgresql://vow@db.example/orders --orphans --cluster-id 7 --reason 'cluster lost'",
       [&context, flags] { return doctor(context, *flags); });
+
   add_database_flags(*subcommand, flags->databases);
   subcommand->add_flag("--fix", flags->fix, "Create Vow's tables if they are missing");
   subcommand->add_flag("--orphans", flags->orphans,
@@ -188,6 +210,7 @@ void add_doctor(CLI::App& app, Context& context) {
       ->check(CLI::IsMember({"postgresql", "mysql", "mariadb", "sqlite"}))
       ->excludes("--fix", "--orphans")
       ->option_text("DIALECT");
+
   subcommand->add_flag("--offline", flags->offline, "With --orphans, do not contact a cluster");
   subcommand
       ->add_option("--cluster-id", flags->cluster_id,

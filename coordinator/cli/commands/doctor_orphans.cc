@@ -20,18 +20,21 @@ namespace {
 
 std::uint32_t parse_cluster_id(const std::string& text) {
   const auto number = parse_number(text);
-  if (number && *number > 0 && *number <= std::numeric_limits<std::uint32_t>::max())
+  if (number && *number > 0 && *number <= std::numeric_limits<std::uint32_t>::max()) {
     return static_cast<std::uint32_t>(*number);
+  }
   throw CommandFailed({fmt::format("invalid cluster ID '{}'", text), "--cluster-id",
                        "expected a positive integer",
                        "`vow doctor --orphans` shows the cluster ID of each branch.", "VOW-4005"});
 }
 
-// Connects to the clusters. If none is reachable, a listing of all branches continues without them, but a rollback
-// fails: the operator must confirm with --offline that no cluster is left.
+// Connects to the clusters. If none is reachable, a listing of all branches continues without them, but a
+// rollback fails: the operator must confirm with --offline that no cluster is left.
 std::optional<OutcomeRouter> connect_to_clusters(const Context& context, bool rolling_back) {
-  for (const Context& cluster : context.clusters())
+  for (const Context& cluster : context.clusters()) {
     (void)cluster.client();  // invalid flags are always an error
+  }
+
   try {
     return OutcomeRouter(context, "cannot query the cluster");
   } catch (const CommandFailed& failed) {
@@ -40,9 +43,10 @@ std::optional<OutcomeRouter> connect_to_clusters(const Context& context, bool ro
       context.report(failed.diagnostic());
       return std::nullopt;
     }
+
     Diagnostic error_info = failed.diagnostic();
-    if (error_info.code == "VOW-3008" || error_info.code == "VOW-3009")
-      throw;  // a running cluster denied access
+    const bool is_denied = error_info.code == "VOW-3008" || error_info.code == "VOW-3009";
+    if (is_denied) throw;  // the cluster is running
     error_info.remedy =
         "The cluster that owns these branches may still be running. Set --endpoints to a running cluster, or "
         "pass --offline if none is left.";
@@ -53,14 +57,18 @@ std::optional<OutcomeRouter> connect_to_clusters(const Context& context, bool ro
 // The commit of a transaction excludes its withdrawn XA branches, which only the transaction's details name.
 void check_withdrawals(const Context& context, std::vector<PreparedBranchInfo>& orphans) {
   for (PreparedBranchInfo& orphan : orphans) {
-    if (orphan.outcome != Outcome::committed || !is_seata_branch(orphan.branch.id) || orphan.branch.is_record)
+    if (orphan.outcome != Outcome::committed || !is_seata_branch(orphan.branch.id) ||
+        orphan.branch.is_record) {
       continue;
+    }
+
     wire::TransactionInfo details;
     try {
       details = find_transaction(route_by_id(context, orphan.branch.id.xid), orphan.branch.id.xid).body;
     } catch (const CommandFailed& failed) {
       context.report(failed.diagnostic());
     }
+
     const Outcome of_branch = xa_branch_outcome(details, orphan.branch.id.branch);
     if (of_branch == Outcome::rolled_back || orphan.is_orphaned) orphan.outcome = of_branch;
   }
@@ -97,6 +105,7 @@ void print_json(const Context& context, const std::vector<PreparedBranchInfo>& o
     if (has_several) entry.set("cluster", clusters->owner_name(orphan.branch.id));
     list.add(entry);
   }
+
   JsonObject result =
       json_object({{"cluster_id", clusters != nullptr ? clusters->only_cluster_id() : json::Value()},
                    {"prepared", list}});
@@ -106,22 +115,26 @@ void print_json(const Context& context, const std::vector<PreparedBranchInfo>& o
 
 void print_text(const Context& context, const std::vector<PreparedBranchInfo>& orphans,
                 const OutcomeRouter* clusters, std::uint64_t now_ms) {
-  if (clusters != nullptr && clusters->has_several())
+  if (clusters != nullptr && clusters->has_several()) {
     context.out << clusters->summary_table(branch_ids(orphans)).text(context.color) << "\n";
-  else if (clusters != nullptr)
+  } else if (clusters != nullptr) {
     fmt::print(context.out, "Connected to cluster {}.\n", clusters->only_cluster_id().toString());
+  }
+
   Table table({"NAME", "CLUSTER", "AGE", "MODE", "STATUS", "DATABASE"});
-  for (const PreparedBranchInfo& orphan : orphans)
-    table.row(
-        {branch_label(orphan.branch.id),
-         clusters != nullptr ? clusters->owner_name(orphan.branch.id) : std::to_string(orphan.cluster_id),
-         format_age(orphan.branch, now_ms), orphan.branch.mode, status_text(orphan),
-         orphan.database->redacted_url()});
+  for (const PreparedBranchInfo& orphan : orphans) {
+    const std::string owner =
+        clusters != nullptr ? clusters->owner_name(orphan.branch.id) : std::to_string(orphan.cluster_id);
+    table.row({branch_label(orphan.branch.id), owner, format_age(orphan.branch, now_ms), orphan.branch.mode,
+               status_text(orphan), orphan.database->redacted_url()});
+  }
   context.out << (table.is_empty() ? "No prepared branches found.\n" : table.text(context.color));
+
   std::string statements;
   for (const PreparedBranchInfo& orphan : orphans) {
-    if (const std::string statement = manual_statement(orphan); !statement.empty())
-      statements += fmt::format("  {};  -- in {}\n", statement, sanitize(orphan.database->redacted_url()));
+    const std::string statement = manual_statement(orphan);
+    if (statement.empty()) continue;
+    statements += fmt::format("  {};  -- in {}\n", statement, sanitize(orphan.database->redacted_url()));
   }
   if (statements.empty()) return;
   context.out
@@ -140,6 +153,7 @@ Exit run_orphans_command(const Context& context, const DatabaseFlags& flags, con
                          "it selects a running cluster", "", "VOW-4005"});
   }
   if (rolling_back) context.require_reason("roll back orphaned branches");
+
   const Databases databases = open_databases(context, flags);
   std::optional<OutcomeRouter> router = offline ? std::nullopt : connect_to_clusters(context, rolling_back);
   OutcomeRouter* const clusters = router ? &*router : nullptr;
@@ -149,7 +163,13 @@ Exit run_orphans_command(const Context& context, const DatabaseFlags& flags, con
   const bool is_truncated = report_truncated_tables(context, databases);
   check_withdrawals(context, orphans);
   if (rolling_back) roll_back_orphans(lost_cluster_id, clusters, orphans, now_ms);
-  context.as_json() ? print_json(context, orphans, clusters) : print_text(context, orphans, clusters, now_ms);
+
+  if (context.as_json()) {
+    print_json(context, orphans, clusters);
+  } else {
+    print_text(context, orphans, clusters, now_ms);
+  }
+
   if (rolling_back) {
     context.report({fmt::format("rollback of the branches of cluster {} requested by {}: {}", lost_cluster_id,
                                 operator_identity(), context.reason)});
@@ -158,9 +178,11 @@ Exit run_orphans_command(const Context& context, const DatabaseFlags& flags, con
     };
     return std::ranges::any_of(orphans, remains) ? Exit::error : Exit::ok;
   }
+
+  // Without a cluster, the result is conclusive only if there is no branch or the operator chose --offline.
   const bool has_orphans = std::ranges::any_of(orphans, &PreparedBranchInfo::is_orphaned);
-  const bool is_conclusive =
-      !is_truncated && (clusters != nullptr ? !clusters->is_partial() : orphans.empty() || offline);
+  const bool has_outcomes = clusters != nullptr ? !clusters->is_partial() : orphans.empty() || offline;
+  const bool is_conclusive = !is_truncated && has_outcomes;
   return has_orphans || !is_conclusive ? Exit::degraded : Exit::ok;
 }
 

@@ -22,6 +22,7 @@ JsonObject to_json_object(const Explanation& entry) {
 
 const Explanation& find_or_fail(const std::string& code) {
   if (const Explanation* entry = find_explanation(code)) return *entry;
+
   std::vector<std::string> codes;
   for (const Explanation& item : explanations()) {
     codes.emplace_back(item.code);
@@ -45,6 +46,7 @@ Exit explain_all(const Context& context) {
 
 Exit explain(const Context& context, const std::string& code) {
   if (code.empty()) return explain_all(context);
+
   const Explanation& first = find_or_fail(code);
   Poco::JSON::Array list;
   std::string text;
@@ -54,6 +56,7 @@ Exit explain(const Context& context, const std::string& code) {
     text += fmt::format("{}{} {}\n{}\n\nCause: {}\n\nRemedy: {}\n", text.empty() ? "" : "\n", entry.code,
                         entry.name, entry.summary, entry.cause, entry.remedy);
   }
+
   context.print(list.size() == 1 ? to_json_object(first) : json_object({{"codes", list}}), text);
   return Exit::ok;
 }

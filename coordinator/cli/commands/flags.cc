@@ -30,9 +30,10 @@ CLI::App* add_group(CLI::App& parent, const std::string& name, const std::string
 
 std::chrono::milliseconds parse_duration_flag(const char* flag, const std::string& text) {
   const auto ms = parse_duration_ms(text);
-  if (!ms)
+  if (!ms) {
     throw CommandFailed({fmt::format("invalid {} value '{}'", flag, text), flag,
                          "expected a duration such as 10s", "", "VOW-4005"});
+  }
   return std::chrono::milliseconds(*ms);
 }
 

@@ -17,18 +17,19 @@ namespace vow::cli {
 // Adds a subcommand that executes `run`. Its help shows `example`.
 CLI::App* add_subcommand(CLI::App& parent, Context& context, const std::string& name, const std::string& help,
                          const std::string& example, std::function<Exit()> run);
-// Returns a function (name, help, example, run) that adds a subcommand to `group`. All of them share `flags`. If `run`
-// returns a Listing, it runs on every cluster.
+// Returns a function (name, help, example, run) that adds a subcommand to `group`. All of them share `flags`.
+// If `run` returns a Listing, it runs on every cluster.
 template <class Flags>
 auto subcommand_adder(CLI::App& group, Context& context, const std::shared_ptr<Flags>& flags) {
   return
       [&group, &context, flags]<class Output>(const char* name, const char* help, const std::string& example,
                                               Output (*run)(const Context&, const Flags&)) {
         return add_subcommand(group, context, name, help, example, [&context, flags, run] {
-          if constexpr (std::is_same_v<Output, Listing>)
+          if constexpr (std::is_same_v<Output, Listing>) {
             return print_listing(context, [&](const Context& cluster) { return run(cluster, *flags); });
-          else
+          } else {
             return run(context, *flags);
+          }
         });
       };
 }

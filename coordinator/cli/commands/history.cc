@@ -45,8 +45,9 @@ wire::SearchHistoryRequest make_query(const HistoryFlags& flags) {
   if (!flags.label.empty()) query.__set_label(flags.label);
   if (!flags.since.empty()) query.since_ms = timestamp_ago("--since", flags.since);
   if (!flags.until.empty()) query.until_ms = timestamp_ago("--until", flags.until);
-  if (flags.only_sagas != flags.only_transactions)
+  if (flags.only_sagas != flags.only_transactions) {
     query.__set_kind(flags.only_sagas ? wire::HistoryKind::saga : wire::HistoryKind::transaction);
+  }
   return query;
 }
 
@@ -70,9 +71,10 @@ Table history_table(const wire::SearchHistoryResponse& entries) {
   auto transaction = entries.transactions.begin();
   auto saga = entries.sagas.begin();
   while (transaction != entries.transactions.end() || saga != entries.sagas.end()) {
-    const bool is_saga = transaction == entries.transactions.end() ||
-                         (saga != entries.sagas.end() &&
-                          (saga->end_time_ms == 0 || saga->end_time_ms > transaction->end_time_ms));
+    // A saga that has only attempts has not ended, and comes first.
+    const bool has_both = transaction != entries.transactions.end() && saga != entries.sagas.end();
+    const bool is_saga = has_both ? saga->end_time_ms == 0 || saga->end_time_ms > transaction->end_time_ms
+                                  : saga != entries.sagas.end();
     if (is_saga) {
       table.row({saga->end_time_ms == 0 ? "" : ago(saga->end_time_ms), "saga", saga->saga, saga->name,
                  saga->state, reason_text(*saga)});
@@ -89,13 +91,16 @@ Table history_table(const wire::SearchHistoryResponse& entries) {
 Listing search(const Context& context, const HistoryFlags& flags) {
   const HistoryResult result =
       query_history(context.client(), "cannot search the history", make_query(flags));
+
   std::string notes;
   if (result.entries.since_ms != 0) {
     notes = "History of rollbacks and sagas starts " + ago(result.entries.since_ms);
-    if (result.entries.commits_since_ms != 0)
+    if (result.entries.commits_since_ms != 0) {
       notes += "; history of commits starts " + ago(result.entries.commits_since_ms);
+    }
     notes += ".\n";
   }
+
   return {parse_json(api::to_json(result.entries)),
           {history_table(result.entries)},
           "No history entries found.\n",
@@ -117,13 +122,17 @@ wire::SearchHistoryResponse find_term(const Client& client, const SearchFlags& f
   by_key.__set_key(flags.term);
   found.sagas = search_sagas(client, by_key, warnings).body.sagas;
   if (!is_valid_label(flags.term)) return found;
+
   wire::ListSagasRequest by_label;
   by_label.limit = flags.limit;
   by_label.__set_label(flags.term);
   const auto labeled = search_sagas(client, by_label, warnings);
-  for (const wire::SagaInfo& saga : labeled->sagas)
-    if (std::ranges::find(found.sagas, saga.saga, &wire::SagaInfo::saga) == found.sagas.end())
+  for (const wire::SagaInfo& saga : labeled->sagas) {
+    if (std::ranges::find(found.sagas, saga.saga, &wire::SagaInfo::saga) == found.sagas.end()) {
       found.sagas.push_back(saga);
+    }
+  }
+
   wire::ListTransactionsRequest transactions;
   transactions.limit = flags.limit;
   transactions.__set_label(flags.term);
@@ -134,13 +143,17 @@ wire::SearchHistoryResponse find_term(const Client& client, const SearchFlags& f
 Listing search_term(const Context& context, const SearchFlags& flags) {
   std::vector<std::string> warnings;
   const wire::SearchHistoryResponse found = find_term(context.client(), flags, warnings);
+
   Table table({"STARTED", "KIND", "ID", "NAME", "STATE", "DETAILS"});
-  for (const wire::TransactionInfo& entry : found.transactions)
+  for (const wire::TransactionInfo& entry : found.transactions) {
     table.row({ago(entry.start_time_ms), "transaction", entry.xid, entry.name, entry.state,
                entry.blocked_on.empty() ? reason_text(entry) : "waiting for " + entry.blocked_on});
-  for (const wire::SagaInfo& entry : found.sagas)
+  }
+  for (const wire::SagaInfo& entry : found.sagas) {
     table.row({ago(entry.start_time_ms), "saga", entry.saga, entry.name, display_state(entry),
                entry.blocked_on.empty() ? entry.reason : "waiting for " + entry.blocked_on});
+  }
+
   return {parse_json(fmt::format(R"({{"transactions":{},"sagas":{}}})", api::to_json(found.transactions),
                                  api::to_json(found.sagas))),
           {table},
@@ -167,6 +180,7 @@ void add_history(CLI::App& app, Context& context) {
   CLI::App* subcommand = subcommand_adder(app, context, flags)(
       "history", "Search finished transactions and sagas on all members",
       "vow history --name order --state rolled_back --since 24h", search);
+
   subcommand->add_option("--name", flags->name, "Filter by name");
   subcommand->add_option(
       "--state", flags->state,
@@ -175,6 +189,7 @@ void add_history(CLI::App& app, Context& context) {
   subcommand->add_option("--text", flags->text, "Filter by text in an error, input or output");
   subcommand->add_option("--key", flags->key, "Filter by the idempotency key of a saga");
   subcommand->add_option("--label", flags->label, "Filter by a label such as order=4711");
+
   subcommand->add_option("--since", flags->since, "Show entries newer than this duration, such as 24h");
   subcommand->add_option("--until", flags->until, "Show entries older than this duration");
   subcommand->add_option("--limit", flags->limit, "Maximum number of entries (default: 100)");

@@ -35,6 +35,7 @@ std::vector<std::string> lock_row(const std::string& name, const wire::LockReque
   std::string note = request.note;
   if (!request.xid.empty()) note = "transaction " + request.xid + " " + note;
   if (!request.revoked.empty()) note = "revoked by " + request.revoked;
+
   return {name,
           fmt::format("{}{}", is_held ? "held" : "waiting", request.shared ? ", shared" : ""),
           (request.owner.empty() ? "" : request.owner + " in ") + request.process,
@@ -50,15 +51,19 @@ Listing list_locks(const Context& context, const LockFlags& flags) {
   request.limit = flags.limit;
   const auto reply =
       context.client().list("cannot list locks", calls::list_locks, request, &wire::ListLocksResponse::locks);
+
   Table table({"LOCK", "STATE", "OWNER", "REQUESTED", "TOKEN", "NOTE"});
   for (const wire::LockInfo& lock : reply->locks) {
     for (const wire::LockRequestInfo& entry : lock.queue) table.row(lock_row(lock.name, entry));
     if (lock.omitted != 0) table.row({lock.name, "", fmt::format("and {} more", lock.omitted), "", "", ""});
   }
+
   Table rows({"RESOURCE", "ROWS", "COUNT", "HELD BY", "NAME", "APPLICATION", "STATE", "STARTED"});
-  for (const wire::RowLockInfo& lock : reply->row_locks)
+  for (const wire::RowLockInfo& lock : reply->row_locks) {
     rows.row({lock.resource, lock.row_summary, std::to_string(lock.locked_rows), lock.xid, lock.name,
               lock.application, lock.state, ago(lock.start_time_ms)});
+  }
+
   const bool is_full = std::ssize(reply->locks) == flags.limit || std::ssize(reply->row_locks) == flags.limit;
   return {reply.json,
           {table, rows},
@@ -70,8 +75,10 @@ Exit revoke_lock(const Context& context, const LockFlags& flags) {
   auto request = context.admin_request<wire::RevokeLockRequest>("revoke a lock");
   request.name = flags.name;
   request.token = flags.token;
+
   const Client home = route_to_home(context).client();
-  context.print(home.call("cannot revoke lock " + flags.name, calls::revoke_lock, request).json,
+  const auto reply = home.call("cannot revoke lock " + flags.name, calls::revoke_lock, request);
+  context.print(reply.json,
                 "Lock revoked. It becomes available when the holder releases it or its lease expires.\n");
   return Exit::ok;
 }
@@ -79,11 +86,13 @@ Exit revoke_lock(const Context& context, const LockFlags& flags) {
 // Returns the members' client addresses. Waits for a leader, because a node that has just started may not
 // know them yet.
 std::vector<std::string> client_addresses(const Context& context, const std::string& error_prefix) {
-  for (int attempt = 0; attempt < 200; ++attempt) {
+  constexpr int max_attempts = 200;
+  for (int attempt = 0; attempt < max_attempts; ++attempt) {
     std::vector<std::string> addresses;
     const wire::ClusterInfo cluster = context.client().call(error_prefix, calls::show_cluster).body;
-    for (const wire::MemberInfo& member : cluster.members)
+    for (const wire::MemberInfo& member : cluster.members) {
       if (!member.client.empty()) addresses.push_back(member.client);
+    }
     if (!addresses.empty() && !cluster.leader.empty()) return addresses;
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
   }
@@ -91,38 +100,50 @@ std::vector<std::string> client_addresses(const Context& context, const std::str
       {error_prefix, "", "the cluster has no leader", "See `vow cluster status`.", "VOW-3002"});
 }
 
+// Returns the options of an SDK client for the home cluster, with the credentials of the command line.
+client_options lock_client_options(const Context& context, const LockFlags& flags,
+                                   const std::string& error_prefix) {
+  client_options options;
+  options.lease_ttl = parse_duration_flag("--lease", flags.lease);
+  const Context home = route_to_home(context);
+  options.endpoints = client_addresses(home, error_prefix);
+
+  const rpc::Credentials credentials = home.client().credentials();
+  options.ca_file = credentials.files.ca_file;
+  options.cert_file = credentials.files.cert_file;
+  options.key_file = credentials.files.key_file;
+  options.token = credentials.token;
+  return options;
+}
+
 Exit run_with_lock(const Context& context, const LockFlags& flags) {
-  if (context.command.empty())
+  if (context.command.empty()) {
     throw CommandFailed(
         {"missing command", "vow lock run", "", "Usage: vow lock run NAME -- COMMAND", "VOW-4005"});
+  }
+
   const std::string error_prefix = "cannot acquire lock " + flags.name;
   lock_options acquire_options{.wait = flags.wait.empty() ? std::chrono::milliseconds::max()
                                                           : parse_duration_flag("--wait", flags.wait),
                                .shared = flags.shared,
                                .owner = context.command.front().substr(0, 128),
                                .note = flags.note};
-  client_options options;
-  options.lease_ttl = parse_duration_flag("--lease", flags.lease);
-  const Context home = route_to_home(context);
-  options.endpoints = client_addresses(home, error_prefix);
-  const rpc::Credentials credentials = home.client().credentials();
-  options.ca_file = credentials.files.ca_file;
-  options.cert_file = credentials.files.cert_file;
-  options.key_file = credentials.files.key_file;
-  options.token = credentials.token;
+  const client_options options = lock_client_options(context, flags, error_prefix);
+
   try {
     client sdk_client(options);
     const lock held = sdk_client.lock(flags.name, acquire_options);
     // Another client can acquire the lock a tenth of the lease TTL after it is lost here.
-    if (const auto status =
-            run_while_held(held, context.command, context.environment, options.lease_ttl / 20))
-      return static_cast<Exit>(*status);
+    const auto grace = options.lease_ttl / 20;
+    const std::optional<int> status = run_while_held(held, context.command, context.environment, grace);
+    if (status) return static_cast<Exit>(*status);
   } catch (const error& failure) {
     const bool is_busy = dynamic_cast<const lock_timeout*>(&failure) != nullptr;
     throw CommandFailed(
         {error_prefix, "", sanitize(failure.info().message), failure.remedy(), failure.code()},
         is_busy ? exit_lock_busy : Exit::error);
   }
+
   throw CommandFailed(
       {fmt::format("lock {} was lost and {} was terminated", flags.name, context.command.front()), "",
        "the lease was not renewed in time, or an operator revoked the lock",

@@ -20,6 +20,7 @@ namespace vow::cli {
 namespace {
 
 CommandFailed cannot_run(const std::string& program, int error_number) {
+  // As in a shell, 127 means that the program was not found, and 126 that it cannot be executed.
   return CommandFailed({"cannot run " + program, "", std::strerror(error_number), "", "VOW-4005"},
                        static_cast<Exit>(error_number == ENOENT ? 127 : 126));
 }
@@ -33,9 +34,12 @@ class Watchdog {
   };
 
   Watchdog() {
-    if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sockets_.data()) != 0 ||
-        (pid_ = ::fork()) < 0)
+    if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sockets_.data()) != 0) {
       throw cannot_run("a command", errno);
+    }
+    pid_ = ::fork();
+    if (pid_ < 0) throw cannot_run("a command", errno);
+
     if (pid_ == 0) watch();
     ::setpgid(pid_, pid_);
   }
@@ -59,6 +63,9 @@ class Watchdog {
     sigfillset(&signals);
     ::sigprocmask(SIG_BLOCK, &signals, nullptr);
     ::close(sockets_[1]);
+
+    // The loop ends when a deadline passes without a newer one, or when the parent dies and closes its
+    // socket.
     Deadline deadline;
     pollfd next{sockets_[0], POLLIN, 0};
     while (::read(sockets_[0], &deadline, sizeof deadline) > 0) {
@@ -66,6 +73,7 @@ class Watchdog {
           std::chrono::ceil<std::chrono::milliseconds>(deadline.kill_at - std::chrono::steady_clock::now());
       if (::poll(&next, 1, std::max(0, static_cast<int>(remaining.count()))) == 0) break;
     }
+
     if (deadline.group != 0) ::kill(-deadline.group, SIGKILL);
     ::_exit(0);
   }
@@ -84,17 +92,18 @@ class ProcessGroup {
     std::signal(SIGCHLD, SIG_DFL);  // ignoring SIGCHLD would discard the exit status
     const std::vector<char*> arguments = to_argv(command);
     const std::vector<char*> envp = to_argv(variables);
+
     std::array<int, 2> sockets{};
-    if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sockets.data()) != 0 || (id = ::fork()) < 0)
+    if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sockets.data()) != 0) {
       throw cannot_run(command.front(), errno);
+    }
+    id = ::fork();
+    if (id < 0) throw cannot_run(command.front(), errno);
     if (id == 0) {
       ::close(sockets[0]);
-      if (char go = 0; ::read(sockets[1], &go, 1) == 1)
-        ::execvpe(arguments[0], arguments.data(), envp.data());
-      const int error_number = errno;
-      ::send(sockets[1], &error_number, sizeof error_number, MSG_NOSIGNAL);
-      ::_exit(127);
+      run_child(sockets[1], arguments, envp);
     }
+
     ::close(sockets[1]);
     to_child_ = sockets[0];
     ::setpgid(id, id);
@@ -111,8 +120,11 @@ class ProcessGroup {
 
   void begin(const std::string& program) const {
     ::send(to_child_, "", 1, MSG_NOSIGNAL);
-    if (int error_number = 0; ::read(to_child_, &error_number, sizeof error_number) > 0)
-      throw cannot_run(program, error_number);
+
+    // A successful exec closes the child's socket without a message.
+    int error_number = 0;
+    const ssize_t received = ::read(to_child_, &error_number, sizeof error_number);
+    if (received > 0) throw cannot_run(program, error_number);
   }
   // Signals the group. SIGCONT follows because a command that reads from the terminal is stopped and would
   // not handle the signal.
@@ -130,10 +142,22 @@ class ProcessGroup {
   static inline std::atomic<pid_t> id{0};
 
  private:
+  // Executes the command once begin() has sent a byte. Sends errno to the parent if that fails.
+  [[noreturn]] static void run_child(int to_parent, const std::vector<char*>& arguments,
+                                     const std::vector<char*>& envp) {
+    char go = 0;
+    if (::read(to_parent, &go, 1) == 1) ::execvpe(arguments[0], arguments.data(), envp.data());
+
+    const int error_number = errno;
+    ::send(to_parent, &error_number, sizeof error_number, MSG_NOSIGNAL);
+    ::_exit(127);
+  }
   // Installs `handler`. Ignored signals stay ignored, as nohup requires.
   static void handle_signals(void (*handler)(int)) {
-    for (const int signal_number : {SIGINT, SIGTERM, SIGHUP})
-      if (std::signal(signal_number, handler) == SIG_IGN) std::signal(signal_number, SIG_IGN);
+    for (const int signal_number : {SIGINT, SIGTERM, SIGHUP}) {
+      const auto previous = std::signal(signal_number, handler);
+      if (previous == SIG_IGN) std::signal(signal_number, SIG_IGN);
+    }
   }
   static std::vector<char*> to_argv(std::vector<std::string>& strings) {
     std::vector<char*> pointers(strings.size() + 1);
@@ -150,6 +174,8 @@ std::optional<int> run_while_held(const lock& held, std::vector<std::string> com
                                   std::chrono::milliseconds grace) {
   environment["VOW_LOCK"] = held.name();
   environment["VOW_LOCK_TOKEN"] = std::to_string(held.token());
+
+  // The command begins only after the watchdog has its deadline.
   Watchdog watchdog;
   const ProcessGroup group(command, environment);
   const auto extend = [&] {
@@ -169,13 +195,20 @@ std::optional<int> run_while_held(const lock& held, std::vector<std::string> com
     status = exit_code;
     changed.notify_all();
   });
+
+  // Move the watchdog's deadline along with the lease, until the command exits or the lock is lost.
   std::unique_lock guard(mutex);
   const auto has_exited = [&] { return status.has_value(); };
-  while (!changed.wait_for(guard, held.lost(), grace / 2, has_exited) && held.is_held()) extend();
+  while (true) {
+    const bool exited = changed.wait_for(guard, held.lost(), grace / 2, has_exited);
+    if (exited || !held.is_held()) break;
+    extend();
+  }
   if (held.is_held()) return status;
+
+  // Wait even if the command has exited, because its children may still be cleaning up.
   ProcessGroup::send(SIGTERM);
-  std::this_thread::sleep_for(
-      grace);  // even if the command has exited, its children may still be cleaning up
+  std::this_thread::sleep_for(grace);
   ProcessGroup::send(SIGKILL);
   return std::nullopt;
 }

@@ -25,10 +25,10 @@ Table sessions_table(const std::vector<wire::SessionInfo>& sessions) {
               "No sessions found.\n");
   for (const wire::SessionInfo& session : sessions) {
     std::string names;
-    for (const wire::ServedResource& served : session.resources)
+    for (const wire::ServedResource& served : session.resources) {
       names += (names.empty() ? "" : " ") + served.resource;
-    if (const auto omitted = session.resources_omitted; omitted > 0)
-      names += fmt::format(" and {} more", omitted);
+    }
+    if (session.resources_omitted > 0) names += fmt::format(" and {} more", session.resources_omitted);
     table.row({std::to_string(session.session), session.process, names, session.polling ? "yes" : "no",
                humanize_duration(session.idle_ms), std::to_string(session.in_flight),
                std::to_string(session.queued)});
@@ -40,13 +40,15 @@ std::string resource_warnings(const std::vector<wire::ResourceInfo>& resources) 
   std::string warning_text;
   for (const wire::ResourceInfo& resource : resources) {
     const std::string name = sanitize(resource.resource);
-    if (resource.backlog > 0 && resource.instances == 0)
+    if (resource.backlog > 0 && resource.instances == 0) {
       warning_text +=
           fmt::format("{} commands are queued for {}, but no process serves it.\n", resource.backlog, name);
-    if (resource.failing > 0)
+    }
+    if (resource.failing > 0) {
       warning_text +=
           fmt::format("{} commands for {} failed and are being retried. See `vow tx list --resource {}`.\n",
                       resource.failing, name, name);
+    }
   }
   return warning_text;
 }
@@ -55,6 +57,7 @@ Listing participants(const Context& context) {
   const Client client = context.client();
   const auto resources = client.call_leader("cannot show resources", calls::list_resources);
   const auto sessions = client.call_leader("cannot show sessions", calls::list_sessions);
+
   const std::string warning_text = resource_warnings(resources->resources);
   JsonObject merged = *resources.json;
   for (const auto& [key, value] : *sessions.json) merged.set(key, value);

@@ -36,14 +36,18 @@ Listing list(const Context& context, const SagaFlags& flags) {
   if (!flags.name.empty()) request.__set_name(flags.name);
   if (!flags.key.empty()) request.__set_key(flags.key);
   if (!flags.label.empty()) request.__set_label(flags.label);
+
+  // A search by key or label also covers the history.
   std::vector<std::string> warnings;
   const auto reply = flags.key.empty() && flags.label.empty()
                          ? context.client().list("cannot list sagas", calls::list_sagas, request,
                                                  &wire::ListSagasResponse::sagas)
                          : search_sagas(context.client(), request, warnings);
+
   Table table({"SAGA", "NAME", "STATE", "STARTED", "WAITING FOR"});
-  for (const wire::SagaInfo& saga : reply->sagas)
+  for (const wire::SagaInfo& saga : reply->sagas) {
     table.row({saga.saga, saga.name, display_state(saga), ago(saga.start_time_ms), saga.blocked_on});
+  }
   return {reply.json, {table}, "No sagas found.\n", "", report_warnings(context, warnings)};
 }
 
@@ -61,11 +65,12 @@ Exit run_admin_action(const Context& context, const SagaFlags& flags, const std:
   if (!flags.step.empty()) request.__set_step(flags.step);
   if (!flags.output.empty()) request.__set_output(checked_json("--step-output", flags.output));
   request.compensated = flags.compensated;
+
   const auto [id, owner] = resolve_saga_id(context, flags.saga, IdUse::admin_action);
   request.saga = id;
   const std::string error_prefix = fmt::format("cannot {} saga {}", subcommand, request.saga);
-  context.print(owner.client().call(error_prefix, calls::manage_saga, request).json,
-                fmt::format("{} See: vow saga show {}\n", confirmation, request.saga));
+  const auto reply = owner.client().call(error_prefix, calls::manage_saga, request);
+  context.print(reply.json, fmt::format("{} See: vow saga show {}\n", confirmation, request.saga));
   return Exit::ok;
 }
 
@@ -103,6 +108,7 @@ void add_sagas(CLI::App& app, Context& context) {
   };
   add_action("pause", wire::SagaAction::pause, "Pause a saga; its deadline still applies", "Saga paused.");
   add_action("resume", wire::SagaAction::resume, "Resume a paused saga", "Saga resumed.");
+
   CLI::App* retry_command =
       add_action("retry", wire::SagaAction::retry_now, "Retry failed steps or a failed function immediately",
                  "Retry scheduled.");
@@ -110,9 +116,11 @@ void add_sagas(CLI::App& app, Context& context) {
                                                  "Use a new idempotency key for a step that was rejected "
                                                  "after the pivot; verify first that it had no effect");
   retry_command->add_option("--step", flags->step, "Rejected step, if there are several")->needs(new_key);
+
   add_action("abort", wire::SagaAction::abort,
              "Abort a saga that has not reached its pivot and compensate its steps", "Saga aborted.");
   add_action("force", wire::SagaAction::force, "Terminate a saga without compensation", "Saga terminated.");
+
   CLI::App* skip_command =
       add_action("skip", wire::SagaAction::skip, "Mark a step as completed after performing it manually",
                  "Step skipped.");

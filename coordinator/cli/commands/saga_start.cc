@@ -49,6 +49,7 @@ struct SignalFlags {
 
 std::string read_definition(const std::string& file) {
   if (file == standard_input) return {std::istreambuf_iterator<char>(std::cin), {}};
+
   std::ifstream stream(file);
   std::stringstream text;
   text << stream.rdbuf();
@@ -70,8 +71,17 @@ Exit validate_definition(const Context& context, const StartFlags& flags) {
   return Exit::ok;
 }
 
-// Repeats an idempotent call until `deadline` while it fails transiently, and reports the first failure. An unreachable
-// cluster is a final error, unless `may_have_effect`: an earlier request may have started the saga.
+bool is_transient_saga_failure(const CommandFailed& failed, bool may_have_effect) {
+  if (failed.exit() == Exit::unknown) return true;
+
+  const std::string& code = failed.diagnostic().code;
+  if (code == "VOW-4001") return may_have_effect;  // no node is reachable
+  return code == "VOW-3001" || code == "VOW-3002" || code == "VOW-3003";
+}
+
+// Repeats an idempotent call until `deadline` while it fails transiently, and reports the first failure. An
+// unreachable cluster is a final error, unless `may_have_effect`: an earlier request may have started the
+// saga.
 template <class Call>
 auto retry_saga_call(const Context& context, std::chrono::steady_clock::time_point deadline,
                      bool may_have_effect, const std::string& remedy, const Call& call) {
@@ -82,9 +92,7 @@ auto retry_saga_call(const Context& context, std::chrono::steady_clock::time_poi
     } catch (const CommandFailed& failed) {
       Diagnostic diagnostic = failed.diagnostic();
       may_have_effect = may_have_effect || failed.exit() == Exit::unknown;
-      const bool is_transient = failed.exit() == Exit::unknown || diagnostic.code == "VOW-3001" ||
-                                diagnostic.code == "VOW-3002" || diagnostic.code == "VOW-3003" ||
-                                (may_have_effect && diagnostic.code == "VOW-4001");
+      const bool is_transient = is_transient_saga_failure(failed, may_have_effect);
       if (!is_transient || std::chrono::steady_clock::now() + backoff > deadline) {
         if (!may_have_effect) throw;
         diagnostic.remedy = remedy;
@@ -100,6 +108,7 @@ auto retry_saga_call(const Context& context, std::chrono::steady_clock::time_poi
 wire::SagaInfo saga_details(const Client& client, const wire::SagaStatus& status) {
   wire::ShowSagaRequest request;
   request.saga = status.saga;
+
   try {
     return client.call_leader("cannot show the saga", calls::show_saga, request).body;
   } catch (const CommandFailed&) {
@@ -124,9 +133,12 @@ Exit wait_for_saga(const Context& context, const Client& client, wire::SagaStatu
     poll.wait_ms = static_cast<std::int32_t>(std::clamp<std::int64_t>(remaining.count(), 0, 10'000));
     return client.call_leader("cannot query saga " + poll.saga, calls::await_saga, poll).body;
   };
-  while (is_unfinished_saga(status.state) && std::chrono::steady_clock::now() < deadline)
-    status = retry_saga_call(context, deadline, true, "The saga has started. See: vow saga show " + poll.saga,
-                             poll_once);
+
+  const std::string remedy = "The saga has started. See: vow saga show " + poll.saga;
+  while (is_unfinished_saga(status.state) && std::chrono::steady_clock::now() < deadline) {
+    status = retry_saga_call(context, deadline, /*may_have_effect=*/true, remedy, poll_once);
+  }
+
   status.saga = poll.saga;
   const wire::SagaInfo saga = saga_details(client, status);
   context.print(parse_json(api::to_json(saga)), describe_saga(saga, now_ms(), context.color));
@@ -140,28 +152,41 @@ std::string generate_start_key(std::uint32_t cluster_id) {
   return format_generated_key(cluster_id, bits(random), bits(random));
 }
 
-Exit start_saga(const Context& context, const StartFlags& flags) {
+// Returns the request without its key.
+wire::StartSagaRequest make_start_request(const StartFlags& flags) {
   wire::StartSagaRequest request;
   const bool is_name = flags.saga != standard_input && sagas::is_valid_name(flags.saga);
   request.saga = is_name ? json::quote(flags.saga) : checked_json("the file", read_definition(flags.saga));
+
   if (!flags.input.empty()) request.__set_input(checked_json("--input", flags.input));
   request.labels = flags.labels;
-  if (!flags.timeout.empty())
+  if (!flags.timeout.empty()) {
     request.__set_timeout_ms(parse_duration_flag("--timeout", flags.timeout).count());
+  }
+  return request;
+}
+
+Exit start_saga(const Context& context, const StartFlags& flags) {
+  wire::StartSagaRequest request = make_start_request(flags);
   const auto retry_time =
       std::min(parse_duration_flag("--retry-timeout", flags.retry_timeout), max_start_retry_time);
   std::optional<std::chrono::milliseconds> wait_time;
   if (!flags.wait_timeout.empty()) wait_time = parse_duration_flag("--wait", flags.wait_timeout);
 
+  // Every start has a key, which makes its retries idempotent.
   request.generated_key = flags.key.empty();
   const Placement placed =
       request.generated_key ? place_new_work(context) : Placement{route_by_key(context, flags.key)};
   request.__set_key(request.generated_key ? generate_start_key(placed.cluster_id) : flags.key);
+
   const Client client = placed.cluster.client();
-  const auto started = retry_saga_call(
-      context, std::chrono::steady_clock::now() + retry_time, false,
-      "The saga may have started. See: vow saga list --key " + sanitize(request.key),
-      [&] { return client.call("cannot start the saga " + flags.saga, calls::start_saga, request); });
+  const auto start = [&] {
+    return client.call("cannot start the saga " + flags.saga, calls::start_saga, request);
+  };
+  const std::string remedy = "The saga may have started. See: vow saga list --key " + sanitize(request.key);
+  const auto deadline = std::chrono::steady_clock::now() + retry_time;
+  const auto started = retry_saga_call(context, deadline, /*may_have_effect=*/false, remedy, start);
+
   // With a generated key, the duplicate is a retry of this command.
   const bool is_repeated = started->duplicate && !request.generated_key;
   const std::string repeated = fmt::format("Saga {} was already started with this key", started->saga);
@@ -169,10 +194,9 @@ Exit start_saga(const Context& context, const StartFlags& flags) {
     if (is_repeated && !context.as_json()) context.out << repeated << ".\n";
     return wait_for_saga(context, client, started.body, *wait_time);
   }
-  context.print(started.json, fmt::format("{}. See: vow saga show {}\n",
-                                          is_repeated ? repeated + ", and is " + sanitize(started->state)
-                                                      : "Saga " + started->saga + " started",
-                                          started->saga));
+  const std::string outcome =
+      is_repeated ? repeated + ", and is " + sanitize(started->state) : "Saga " + started->saga + " started";
+  context.print(started.json, fmt::format("{}. See: vow saga show {}\n", outcome, started->saga));
   return Exit::ok;
 }
 
@@ -183,12 +207,14 @@ Reply<wire::SignalResponse> send_signal(const Context& context, const SignalFlag
     if (!flags.body.empty()) request.__set_body(checked_json("--body", flags.body));
     return cluster.client().call(error_prefix, call, request);
   };
+
   if (flags.key.empty()) {
     const auto [id, owner] = resolve_saga_id(context, flags.saga, IdUse::admin_action);
     wire::SignalSagaRequest by_id;
     by_id.saga = id;
     return send(owner, calls::signal_saga, by_id);
   }
+
   wire::SignalSagaByKeyRequest by_key;
   by_key.saga_name = flags.saga;
   by_key.key = flags.key;
@@ -222,11 +248,13 @@ void add_signal_subcommand(CLI::App& group, Context& context) {
   CLI::App* command = subcommand_adder(group, context, flags)(
       "signal", "Send a signal to a saga (exit 2 if it is a duplicate or too late)",
       "vow saga signal approval decision --key o-17 --body '{\"approved\": true}'", signal_saga);
+
   command->add_option("saga", flags->saga, "Saga ID or a unique suffix; with --key, the saga's name")
       ->required()
       ->option_text("SAGA");
   command->add_option("signal", flags->signal, "Signal name")->required()->option_text("SIGNAL");
   command->add_option("--body", flags->body, "JSON output of the step that waits for the signal");
+
   CLI::Option* key =
       command->add_option("--key", flags->key, "Idempotency key with which the saga was started");
   command
@@ -240,6 +268,7 @@ void add_signal_subcommand(CLI::App& group, Context& context) {
 void add_saga_starts(CLI::App& group, Context& context) {
   const auto flags = std::make_shared<StartFlags>();
   const auto add_command = subcommand_adder(group, context, flags);
+
   CLI::App* start =
       add_command("start", "Start a saga (see docs/guide/sagas.md)",
                   "vow saga start trip.json --key t-17 --input '{\"city\": \"Oslo\"}'", start_saga);

@@ -25,18 +25,23 @@ void print_finding(std::ostream& out, const wire::Finding& finding) {
 Listing show_findings(const Context& context) {
   const auto status = context.client().call_leader("cannot show the status", calls::show_status);
   const bool is_healthy = status->findings.empty() && status->is_leader;
+
   std::ostringstream out;
   for (const wire::Finding& finding : status->findings) print_finding(out, finding);
   if (status->has_more) out << "More findings were omitted.\n";
-  if (status->is_leader)
+
+  if (status->is_leader) {
     fmt::print(out, "{}Unfinished transactions: {}. Running sagas: {}.\n",
                is_healthy ? "No problems found. " : "", status->transactions, status->sagas);
-  else
+  } else {
     out << "No leader responded; the state of transactions and participants is unknown.\n";
-  if (status->state_quota_bytes > 0)
+  }
+  if (status->state_quota_bytes > 0) {
     fmt::print(out, "Memory budget: {} MiB. The state uses {} of its {} MiB ({} %).\n",
                status->memory_budget_bytes >> 20, status->state_bytes >> 20, status->state_quota_bytes >> 20,
                status->state_bytes * 100 / status->state_quota_bytes);
+  }
+
   return {.json = status.json, .notes = out.str(), .exit = is_healthy ? Exit::ok : Exit::degraded};
 }
 

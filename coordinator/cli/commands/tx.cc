@@ -41,20 +41,26 @@ Listing list(const Context& context, const TransactionFlags& flags) {
   if (!flags.state.empty()) request.__set_state(flags.state);
   if (!flags.resource.empty()) request.__set_resource(flags.resource);
   if (!flags.label.empty()) request.__set_label(flags.label);
+
   const Client client = context.client();
   std::vector<std::string> warnings;
   auto reply = flags.label.empty() ? client.list("cannot list transactions", calls::list_transactions,
                                                  request, &wire::ListTransactionsResponse::transactions)
                                    : search_transactions(client, request, warnings);
+
+  // The leader does not keep the names of committed transactions.
   add_names(client, reply.node, reply.body.transactions);
   for (unsigned i = 0; i < reply->transactions.size(); ++i) {
-    if (const std::string& found = reply->transactions[i].name; !found.empty())
-      reply.json->getArray("transactions")->getObject(i)->set("name", found);
+    const std::string& found = reply->transactions[i].name;
+    if (!found.empty()) reply.json->getArray("transactions")->getObject(i)->set("name", found);
   }
+
   Table table({"XID", "NAME", "STATE", "STARTED", "BRANCHES", "BLOCKED ON"});
-  for (const wire::TransactionInfo& transaction : reply->transactions)
+  for (const wire::TransactionInfo& transaction : reply->transactions) {
     table.row({transaction.xid, transaction.name, transaction.state, ago(transaction.start_time_ms),
                std::to_string(transaction.branches.size()), transaction.blocked_on});
+  }
+
   if (!reply->is_leader) {
     warnings.push_back(
         fmt::format("partial list: the node at {} is not the leader and does not see open transactions",
@@ -67,8 +73,9 @@ Exit show(const Context& context, const TransactionFlags& flags) {
   const auto [xid, owner] = resolve_xid(context, flags.xid, IdUse::query);
   const auto transaction = find_transaction(owner, xid);
   std::string text = describe(transaction.body, now_ms(), context.color);
-  if (!context.as_json())
+  if (!context.as_json()) {
     text += describe_attempts(find_attempts(context, transaction.body), now_ms(), context.color);
+  }
   context.print(transaction.json, text);
   return transaction->state == "unknown" ? Exit::unknown : Exit::ok;
 }
@@ -76,8 +83,9 @@ Exit show(const Context& context, const TransactionFlags& flags) {
 // Returns the fields whose change `watch` reports. Times are excluded because they always change.
 std::string watched_fields(const wire::TransactionInfo& transaction) {
   std::string fields = transaction.state;
-  for (const wire::BranchInfo& branch : transaction.branches)
+  for (const wire::BranchInfo& branch : transaction.branches) {
     fields += fmt::format("\n{} {} {}", branch.state, branch.attempts, branch.last_error);
+  }
   return fields;
 }
 
@@ -89,16 +97,20 @@ Exit watch(const Context& context, const TransactionFlags& flags) {
   const Client client = owner.client();
   const auto deadline = std::chrono::steady_clock::now() + parse_duration_flag("--timeout", flags.timeout);
   const milliseconds interval = parse_duration_flag("--interval", flags.interval);
+
   std::string last;
   while (true) {
     const auto reply =
         client.call_leader("cannot watch transaction " + request.xid, calls::show_transaction, request);
-    if (const std::string fields = watched_fields(reply.body); std::exchange(last, fields) != fields) {
+    const std::string fields = watched_fields(reply.body);
+    if (fields != last) {
+      last = fields;
       const std::string waiting =
           reply->blocked_on.empty() ? "" : ": waiting for " + sanitize(reply->blocked_on);
       context.print(reply.json, reply->state + waiting + "\n");
       context.out.flush();
     }
+
     if (is_finished(reply.body)) return Exit::ok;
     if (std::chrono::steady_clock::now() + interval > deadline) {
       context.report({fmt::format("transaction {} has not finished after {}", request.xid, flags.timeout)});
@@ -112,18 +124,21 @@ Exit retry(const Context& context, const TransactionFlags& flags) {
   auto request = context.admin_request<wire::RetryRequest>("retry a transaction's branches");
   const auto [xid, owner] = resolve_xid(context, flags.xid, IdUse::admin_action);
   request.xid = xid;
-  context.print(
-      owner.client().call("cannot retry transaction " + request.xid, calls::retry_branches, request).json,
-      fmt::format("Retry scheduled. See: vow tx watch {}\n", request.xid));
+
+  const auto reply =
+      owner.client().call("cannot retry transaction " + request.xid, calls::retry_branches, request);
+  context.print(reply.json, fmt::format("Retry scheduled. See: vow tx watch {}\n", request.xid));
   return Exit::ok;
 }
 
 CommandFailed rollback_error(const std::string& error_prefix, const std::string& xid,
                              const wire::TransactionResponse& response) {
   const std::string remedy = "See: vow tx show " + xid;
-  if (response.reason == wire::Reason::history_lost)
+  if (response.reason == wire::Reason::history_lost) {
     return CommandFailed(
         {error_prefix, "", "a restore has lost its outcome", "See: vow recover list", "VOW-2117"});
+  }
+
   switch (response.verdict) {
     case wire::Verdict::committed:
       return CommandFailed({error_prefix, "", "it is already committed", remedy, "VOW-3004"});
@@ -149,6 +164,7 @@ Exit roll_back(const Context& context, const TransactionFlags& flags) {
   query.xid = xid;
   const std::string error_prefix = "cannot roll back transaction " + query.xid;
   const Client client = owner.client();
+
   // A rollback is idempotent, so only a prior query shows whether the transaction was already rolled back.
   auto reply = client.call(error_prefix, calls::outcome, query);
   const bool was_open = reply->verdict == wire::Verdict::open;
@@ -157,10 +173,12 @@ Exit roll_back(const Context& context, const TransactionFlags& flags) {
     reply = client.call(error_prefix, calls::admin_rollback, request);
   }
   if (reply->verdict != wire::Verdict::rolled_back) throw rollback_error(error_prefix, query.xid, reply.body);
+
   std::string text =
       fmt::format("Transaction {} {} rolled back.\n", query.xid, was_open ? "is" : "was already");
-  if (reply->unfinished > 0)
+  if (reply->unfinished > 0) {
     text += fmt::format("Unconfirmed branches: {}. See: vow tx watch {}\n", reply->unfinished, query.xid);
+  }
   context.print(reply.json, text);
   return Exit::ok;
 }
@@ -172,14 +190,17 @@ Exit resolve_branch(const Context& context, const TransactionFlags& flags) {
                          "Check the branch's database first; this command only records the outcome.",
                          "VOW-4005"});
   }
+
   auto request = context.admin_request<wire::ForceBranchRequest>("resolve a branch");
   const auto [xid, owner] = resolve_xid(context, flags.xid, IdUse::admin_action);
   request.xid = xid;
   request.branch = flags.branch;
   request.committed = flags.committed;
+
   const std::string error_prefix =
       fmt::format("cannot resolve branch {} of transaction {}", flags.branch, request.xid);
-  context.print(owner.client().call(error_prefix, calls::force_branch, request).json,
+  const auto reply = owner.client().call(error_prefix, calls::force_branch, request);
+  context.print(reply.json,
                 fmt::format("Branch {} of {} is recorded as {}, forced by {}.\n", flags.branch, request.xid,
                             flags.committed ? "committed" : "rolled back", request.operator_name));
   return Exit::ok;

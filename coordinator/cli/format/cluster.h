@@ -14,7 +14,8 @@ namespace vow::cli {
 [[nodiscard]] std::string cluster_warnings(const wire::ClusterInfo& cluster);
 // Describes the declared members and their differences from the actual ones.
 [[nodiscard]] std::string declared_members(const wire::ClusterInfo& cluster);
-// Returns sentences about another home and about draining; an empty string for an active cluster that is its own home.
+// Returns sentences about another home and about draining; an empty string for an active cluster that is its
+// own home.
 [[nodiscard]] std::string describe_placement(const wire::ClusterInfo& cluster);
 
 }  // namespace vow::cli

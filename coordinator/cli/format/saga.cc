@@ -26,11 +26,9 @@ std::string format_saga_state(const std::string& state) {
 std::string format_saga_times(const wire::SagaInfo& saga, std::int64_t now_ms) {
   std::string text = "Started " + ago(saga.start_time_ms, now_ms);
   if (saga.end_time_ms != 0) return text + ", ended " + ago(saga.end_time_ms, now_ms) + ".";
-  const std::int64_t deadline = saga.deadline_ms;
-  return text + (deadline > now_ms
-                     ? fmt::format("; aborts in {} unless it completes or passes its pivot first.",
-                                   humanize_duration(deadline - now_ms))
-                     : "; deadline passed " + ago(saga.deadline_ms, now_ms) + ".");
+  if (saga.deadline_ms <= now_ms) return text + "; deadline passed " + ago(saga.deadline_ms, now_ms) + ".";
+  return text + fmt::format("; aborts in {} unless it completes or passes its pivot first.",
+                            humanize_duration(saga.deadline_ms - now_ms));
 }
 
 // Returns a one-character status symbol.
@@ -38,8 +36,9 @@ std::string step_symbol(const wire::StepInfo& step) {
   static const std::map<std::string, std::string> symbols{
       {"completed", "+"}, {"running", ">"}, {"compensating", "<"}, {"compensated", "-"},    {"refused", "x"},
       {"in_doubt", "?"},  {"skipped", "."}, {"sleeping", "~"},     {"awaiting_signal", "~"}};
+  if (!step.last_error.empty()) return "!";
   const auto found = symbols.find(step.state);
-  return step.last_error.empty() ? (found == symbols.end() ? "" : found->second) : "!";
+  return found == symbols.end() ? "" : found->second;
 }
 
 std::string step_label(const wire::StepInfo& step) { return step.name + (step.pivot ? " (pivot)" : ""); }
@@ -49,9 +48,10 @@ std::string step_action(const wire::StepInfo& step, std::int64_t now_ms) {
   std::string text = step.kind == "call" ? step.call : step.kind;
   if (!step.signal.empty()) text += " " + step.signal;
   if (!step.process.empty()) text += " at " + step.process;
-  if (step.due_ms != 0)
+  if (step.due_ms != 0) {
     text += fmt::format(", {} in {}", step.kind == "sleep" ? "ends" : "times out",
                         humanize_duration(std::max<std::int64_t>(step.due_ms - now_ms, 0)));
+  }
   if (step.timed_out) text += ", timed out";
   if (!step.condition.empty()) text += ", when " + step.condition;
   return text;
@@ -60,10 +60,12 @@ std::string step_action(const wire::StepInfo& step, std::int64_t now_ms) {
 std::string format_steps(const wire::SagaInfo& saga, std::int64_t now_ms, bool color) {
   if (saga.end_time_ms != 0) {
     Table table({"", "STEP", "STATE", "CALL"});
-    for (const wire::StepInfo& step : saga.steps)
+    for (const wire::StepInfo& step : saga.steps) {
       table.row({step_symbol(step), step_label(step), step.state, step_action(step, now_ms)});
+    }
     return table.text(color);
   }
+
   Table table({"", "STEP", "STATE", "ATTEMPTS", "RETRY IN", "LAST ERROR", "CALL"});
   for (const wire::StepInfo& step : saga.steps) {
     const std::int64_t attempts = step.attempts;
@@ -80,6 +82,7 @@ std::string format_saga_properties(const wire::SagaInfo& saga) {
   const auto line = [&](const std::string& name, const std::string& value) {
     if (!value.empty()) text += sanitize(name + ": " + value) + "\n";
   };
+
   if (!saga.generated_key) line("Key", saga.key);
   line("Labels", fmt::format("{}", fmt::join(saga.labels, ", ")));
   line("Started by", saga.principal);
@@ -91,9 +94,10 @@ std::string format_saga_properties(const wire::SagaInfo& saga) {
   for (const wire::StepInfo& step : saga.steps) line("Unusable output of " + step.name, step.output_error);
   line("Result", saga.result);
   line("Unusable result", saga.result_error);
-  if (!saga.on_end.empty())
+  if (!saga.on_end.empty()) {
     line("On end",
          saga.end_time_ms == 0 ? "called when the saga finishes" : "see vow saga show " + saga.on_end);
+  }
   return text;
 }
 
@@ -102,9 +106,11 @@ std::string format_attempts(const wire::SagaInfo& saga, std::int64_t now_ms, boo
   const auto& attempts = saga.attempts;
   const auto succeeded = [](const wire::AttemptInfo& attempt) { return attempt.result == "completed"; };
   if (std::ranges::all_of(attempts, succeeded)) return {};
+
   constexpr std::size_t max_rows = 20;
   Table table({"TIME", "ATTEMPT", "RESULT", "DURATION", "ERROR"});
-  for (std::size_t i = attempts.size() - std::min(attempts.size(), max_rows); i < attempts.size(); ++i) {
+  const std::size_t first = attempts.size() - std::min(attempts.size(), max_rows);
+  for (std::size_t i = first; i < attempts.size(); ++i) {
     const wire::AttemptInfo& attempt = attempts[i];
     table.row({ago(attempt.at_ms, now_ms),
                fmt::format("{} {}, {}", attempt.compensation ? "compensate" : "execute", attempt.step,
@@ -128,9 +134,11 @@ std::string step_remedy(const wire::SagaInfo& saga, const wire::StepInfo& step, 
   const bool compensating = saga.state == "compensating";
   const std::string skip = fmt::format("manually, then run: vow saga skip {} {}{} --reason ...\n", id,
                                        sanitize(step.name), compensating ? " --compensated" : "");
-  if (step.state == "blocked")
+  if (step.state == "blocked") {
     return fmt::format("\nA retry cannot succeed. {} the step {}", compensating ? "Compensate" : "Perform",
                        skip);
+  }
+
   const std::string retry =
       step.rejected
           ? fmt::format(
@@ -145,19 +153,27 @@ std::string step_remedy(const wire::SagaInfo& saga, const wire::StepInfo& step, 
 }
 
 std::string saga_remedy(const wire::SagaInfo& saga, const std::string& id) {
-  if (saga.paused)
+  if (saga.paused) {
     return fmt::format("\nThe saga is paused. To resume it: vow saga resume {} --reason ...\n", id);
-  for (const wire::StepInfo& step : saga.steps)
+  }
+
+  for (const wire::StepInfo& step : saga.steps) {
     if (!step.last_error.empty()) return step_remedy(saga, step, id);
-  if (!saga.run_error.empty())
+  }
+  if (!saga.run_error.empty()) {
     return "\nThe function is retried automatically. Run a process whose code matches the recorded steps and "
            "succeeds.\n";
-  if (saga.activity == "unassigned")
+  }
+
+  if (saga.activity == "unassigned") {
     return "\nThe saga resumes as soon as a process that defines it connects.\n";
-  for (const wire::StepInfo& step : saga.steps)
-    if (step.state == "awaiting_signal")
+  }
+  for (const wire::StepInfo& step : saga.steps) {
+    if (step.state == "awaiting_signal") {
       return fmt::format("\nTo send the signal: vow saga signal {} {} --body JSON\n", id,
                          sanitize(step.signal));
+    }
+  }
   return {};
 }
 
@@ -169,9 +185,12 @@ std::string describe_saga(const wire::SagaInfo& saga, std::int64_t now_ms, bool 
                                  saga.is_code ? " (as code)" : "", format_saga_state(saga.state));
   if (saga.start_time_ms != 0) text += format_saga_times(saga, now_ms) + "\n";
   text += format_saga_properties(saga);
+
   if (!saga.steps.empty()) text += "\n" + format_steps(saga, now_ms, color);
-  text += format_attempts(saga, now_ms, color) + format_actions(saga, now_ms);
-  return saga.end_time_ms != 0 ? text : text + saga_remedy(saga, id);
+  text += format_attempts(saga, now_ms, color);
+  text += format_actions(saga, now_ms);
+  if (saga.end_time_ms == 0) text += saga_remedy(saga, id);
+  return text;
 }
 
 }  // namespace vow::cli

@@ -28,6 +28,7 @@ std::string Table::text(bool color) const {
   for (const auto& row : rows_) {
     for (std::size_t i = 0; i < widths.size(); ++i) widths[i] = std::max(widths[i], display_width(row[i]));
   }
+
   std::string text;
   for (const auto& row : rows_) {
     std::string line;
@@ -36,6 +37,7 @@ std::string Table::text(bool color) const {
       line.append(widths[i] - display_width(row[i]) + 2, ' ');
     }
     line.erase(line.find_last_not_of(' ') + 1);
+
     const bool is_header = color && &row == &rows_.front();
     text += (is_header ? "\x1b[1m" + line + "\x1b[0m" : line) + "\n";
   }

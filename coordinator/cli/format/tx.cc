@@ -54,20 +54,26 @@ std::string format_registered_branches(const wire::TransactionInfo& transaction,
     const std::int64_t next = branch.next_attempt_in_ms;
     table.row({branch.branch, branch.protocol, branch.application, branch.state,
                std::to_string(branch.attempts), next == 0 ? "" : humanize_duration(next), branch.resource});
+
     const std::string subject = "Branch " + sanitize(branch.branch);
     if (branch.nonce != 0) details += fmt::format("{} has the nonce {}\n", subject, branch.nonce);
-    if (branch.locked_rows > 0)
+    if (branch.locked_rows > 0) {
       details += fmt::format("{} locks {} {}: {}\n", subject, branch.locked_rows,
                              branch.locked_rows == 1 ? "row" : "rows", sanitize(branch.row_summary));
-    if (!branch.last_error.empty())
+    }
+    if (!branch.last_error.empty()) {
       details += fmt::format("{} failed: {}\n", subject, sanitize(branch.last_error));
+    }
   }
   return "\n" + table.text(color) + (details.empty() ? "" : "\n") + details;
 }
 
 std::string format_branches(const wire::TransactionInfo& transaction, bool color) {
-  if (std::ranges::any_of(transaction.branches, [](const auto& branch) { return !branch.protocol.empty(); }))
+  if (std::ranges::any_of(transaction.branches,
+                          [](const auto& branch) { return !branch.protocol.empty(); })) {
     return format_registered_branches(transaction, color);
+  }
+
   Table table({"BRANCH", "RESOURCE", "STATE", "ATTEMPTS", "RETRY IN", "LAST ERROR", "NONCE"});
   for (const wire::BranchInfo& branch : transaction.branches) {
     const std::int64_t next = branch.next_attempt_in_ms;
@@ -91,8 +97,10 @@ std::string format_forced_branches(const wire::TransactionInfo& transaction, std
 std::string transaction_remedy(const wire::TransactionInfo& transaction, const std::string& xid) {
   const std::string state = transaction.state;
   if (!is_decided(state)) return {};
+
   for (const wire::BranchInfo& branch : transaction.branches) {
     if (branch.last_error.empty() || branch.state != "prepared") continue;
+
     const bool committed = state == "committing" || state == "committed";
     const char* const changed_row =
         branch.protocol == "at" && !committed
@@ -125,12 +133,16 @@ std::string describe(const wire::TransactionInfo& transaction, std::int64_t now_
   const std::string name = transaction.name.empty() ? "" : ": " + sanitize(transaction.name);
   std::string text = fmt::format("Transaction {}{}\n{}\n{}\n", xid, name, format_state(transaction.state),
                                  format_times(transaction, now_ms));
-  if (!transaction.blocked_on.empty())
+
+  if (!transaction.blocked_on.empty()) {
     text += fmt::format("Blocked on: {}\n", sanitize(transaction.blocked_on));
-  if (!transaction.labels.empty())
+  }
+  if (!transaction.labels.empty()) {
     text += sanitize(fmt::format("Labels: {}", fmt::join(transaction.labels, ", "))) + "\n";
+  }
   text += format_reason(transaction);
   if (!transaction.message.empty()) text += fmt::format("Message: {}\n", sanitize(transaction.message));
+
   text += format_branches(transaction, color);
   text += format_forced_branches(transaction, now_ms);
   text += transaction_remedy(transaction, xid);
@@ -141,9 +153,11 @@ std::string describe_attempts(const std::vector<wire::TransactionInfo>& attempts
                               bool color) {
   if (attempts.size() < 2) return {};
   Table table({"STARTED", "XID", "STATE", "REASON"});
-  for (const wire::TransactionInfo& attempt : attempts)
-    table.row({ago(attempt.start_time_ms, now_ms), attempt.xid, attempt.state,
-               attempt.message.empty() && attempt.reason != "none" ? attempt.reason : attempt.message});
+  for (const wire::TransactionInfo& attempt : attempts) {
+    const bool has_only_reason = attempt.message.empty() && attempt.reason != "none";
+    const std::string& reason = has_only_reason ? attempt.reason : attempt.message;
+    table.row({ago(attempt.start_time_ms, now_ms), attempt.xid, attempt.state, reason});
+  }
   return "\nAttempts of the same run():\n" + table.text(color);
 }
 

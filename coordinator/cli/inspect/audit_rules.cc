@@ -29,13 +29,14 @@ std::optional<Violation> check_prepared(const DatabaseSnapshot& snapshot, const 
                       .id = branch.id,
                       .message = {},
                       .remedy = {}};
+
   const bool is_expired = xid && xid->deadline_ms() + clock_slack_ms < now_ms;
   if (outcome == Outcome::wrong_cluster && is_expired) {
     violation.message =
         fmt::format("prepared by cluster {}, which is not the audited cluster", xid->cluster_id);
     violation.remedy =
-        "audit that cluster with --endpoints; if it is permanently lost, see `vow doctor --orphans "
-        "--cluster-id`";
+        "audit that cluster with --endpoints; "
+        "if it is permanently lost, see `vow doctor --orphans --cluster-id`";
     return violation;
   }
   if (outcome == Outcome::history_lost) {
@@ -49,14 +50,17 @@ std::optional<Violation> check_prepared(const DatabaseSnapshot& snapshot, const 
         "compare with the other databases and finish the branch manually (vow explain VOW-2113)";
     return violation;
   }
+
   if (outcome != Outcome::committed && outcome != Outcome::rolled_back) return std::nullopt;
   if (outcome == Outcome::committed && branch.is_undo_record()) return std::nullopt;
+
   violation.message = fmt::format("still prepared, but the transaction is {}", name(outcome));
   violation.remedy = "start a process that serves this database's resource; see `vow participants`";
-  if (is_seata_branch(branch.id))
+  if (is_seata_branch(branch.id)) {
     violation.remedy =
         "see `vow tx show`; if the transaction has finished, finish the branch manually "
         "(docs/runbooks/seata.md)";
+  }
   if (outcome == Outcome::committed && committed.contains(branch.id.xid)) {
     violation.kind = Violation::Kind::partial_commit;
     violation.message += " and another branch has committed";
@@ -72,6 +76,7 @@ std::optional<Violation> check_finished(const DatabaseSnapshot& snapshot, const 
       branch.committed && !is_one_phase && (outcome == Outcome::rolled_back || outcome == Outcome::open);
   const bool wrongly_cancelled = !branch.committed && outcome == Outcome::committed;
   if (!wrongly_committed && !wrongly_cancelled) return std::nullopt;
+
   return Violation{.kind = Violation::Kind::outcome_mismatch,
                    .database = snapshot.database,
                    .id = branch.id,
@@ -101,6 +106,77 @@ CommittedXids committed_xids(const std::vector<DatabaseSnapshot>& snapshots) {
   return xids;
 }
 
+// Accumulates the counts and the violations of several databases.
+class AuditEvaluation {
+ public:
+  AuditEvaluation(CommittedXids committed, std::uint64_t now_ms)
+      : committed_(std::move(committed)), now_ms_(now_ms) {}
+
+  void add(const DatabaseSnapshot& snapshot) {
+    VOW_CHECK(snapshot.prepared_outcomes.size() == snapshot.prepared.size() &&
+                  snapshot.finished_outcomes.size() == snapshot.finished.size(),
+              "{}: a branch has no outcome", snapshot.database);
+    ++result_.counts.databases;
+
+    for (std::size_t i = 0; i < snapshot.prepared.size(); ++i) {
+      add_prepared(snapshot, snapshot.prepared[i], snapshot.prepared_outcomes[i]);
+    }
+    for (std::size_t i = 0; i < snapshot.finished.size(); ++i) {
+      add_finished(snapshot, snapshot.finished[i], snapshot.finished_outcomes[i]);
+    }
+    for (const std::string& lock : snapshot.leaked_locks) {
+      result_.violations.push_back(
+          {.kind = Violation::Kind::leaked_lock,
+           .database = snapshot.database,
+           .id = {},
+           .message = lock,
+           .remedy = "drop the triggers once `vow doctor --orphans` lists no branches in this database"});
+    }
+  }
+
+  [[nodiscard]] AuditResult finish() {
+    result_.counts.transactions = xids_.size();
+    return std::move(result_);
+  }
+
+ private:
+  void add_prepared(const DatabaseSnapshot& snapshot, const PreparedBranch& branch, Outcome outcome) {
+    xids_.insert(branch.id.xid);
+    ++result_.counts.prepared;
+    if (outcome == Outcome::open) ++result_.counts.in_flight;
+    if (is_unknown(outcome)) ++result_.counts.unknown;
+
+    auto violation = check_prepared(snapshot, branch, outcome, committed_, now_ms_);
+    if (violation) result_.violations.push_back(*std::move(violation));
+  }
+
+  void add_finished(const DatabaseSnapshot& snapshot, const FinishedBranch& branch, Outcome outcome) {
+    // Only its own cluster knows the outcome.
+    if (outcome == Outcome::wrong_cluster && branch.mode != "onephase") return;
+    if (outcome == Outcome::transaction_committed) {
+      outcome = infer_compacted_outcome(snapshot, branch);
+      if (outcome != Outcome::unknown) ++result_.counts.compacted;
+    }
+
+    xids_.insert(branch.id.xid);
+    if (is_unknown(outcome)) {
+      ++result_.counts.unknown;
+    } else if (outcome == Outcome::history_lost) {
+      ++result_.counts.lost;
+    } else {
+      ++result_.counts.finished;
+    }
+
+    auto violation = check_finished(snapshot, branch, outcome);
+    if (violation) result_.violations.push_back(*std::move(violation));
+  }
+
+  const CommittedXids committed_;
+  const std::uint64_t now_ms_;
+  std::set<std::string> xids_;
+  AuditResult result_;
+};
+
 }  // namespace
 
 const char* name(Violation::Kind kind) {
@@ -124,50 +200,9 @@ std::string error_code(Violation::Kind kind) {
 }
 
 AuditResult evaluate(const std::vector<DatabaseSnapshot>& snapshots, std::uint64_t now_ms) {
-  AuditResult result;
-  const CommittedXids committed = committed_xids(snapshots);
-  std::set<std::string> xids;
-  const auto add_violation = [&](std::optional<Violation> violation) {
-    if (violation) result.violations.push_back(*std::move(violation));
-  };
-  for (const DatabaseSnapshot& snapshot : snapshots) {
-    VOW_CHECK(snapshot.prepared_outcomes.size() == snapshot.prepared.size() &&
-                  snapshot.finished_outcomes.size() == snapshot.finished.size(),
-              "{}: a branch has no outcome", snapshot.database);
-    ++result.counts.databases;
-    for (std::size_t i = 0; i < snapshot.prepared.size(); ++i) {
-      const Outcome outcome = snapshot.prepared_outcomes[i];
-      xids.insert(snapshot.prepared[i].id.xid);
-      ++result.counts.prepared;
-      result.counts.in_flight += outcome == Outcome::open ? 1 : 0;
-      result.counts.unknown += is_unknown(outcome) ? 1 : 0;
-      add_violation(check_prepared(snapshot, snapshot.prepared[i], outcome, committed, now_ms));
-    }
-    for (std::size_t i = 0; i < snapshot.finished.size(); ++i) {
-      Outcome outcome = snapshot.finished_outcomes[i];
-      const bool is_one_phase = snapshot.finished[i].mode == "onephase";
-      if (outcome == Outcome::wrong_cluster && !is_one_phase)
-        continue;  // only its own cluster knows the outcome
-      if (outcome == Outcome::transaction_committed) {
-        outcome = infer_compacted_outcome(snapshot, snapshot.finished[i]);
-        result.counts.compacted += outcome == Outcome::unknown ? 0 : 1;
-      }
-      xids.insert(snapshot.finished[i].id.xid);
-      result.counts.finished += is_unknown(outcome) || outcome == Outcome::history_lost ? 0 : 1;
-      result.counts.lost += outcome == Outcome::history_lost ? 1 : 0;
-      result.counts.unknown += is_unknown(outcome) ? 1 : 0;
-      add_violation(check_finished(snapshot, snapshot.finished[i], outcome));
-    }
-    for (const std::string& lock : snapshot.leaked_locks)
-      add_violation(Violation{
-          .kind = Violation::Kind::leaked_lock,
-          .database = snapshot.database,
-          .id = {},
-          .message = lock,
-          .remedy = "drop the triggers once `vow doctor --orphans` lists no branches in this database"});
-  }
-  result.counts.transactions = xids.size();
-  return result;
+  AuditEvaluation evaluation(committed_xids(snapshots), now_ms);
+  for (const DatabaseSnapshot& snapshot : snapshots) evaluation.add(snapshot);
+  return evaluation.finish();
 }
 
 std::vector<Violation> persistent_violations(const std::vector<Violation>& first,

@@ -3,7 +3,7 @@
 //
 //    State in the database            Outcome                  Result
 //    prepared                         open                     in flight
-//    prepared                         committed, rolled back   orphan; partial_commit if another branch committed
+//    prepared                         committed, rolled back   orphan; partial_commit if another committed
 //    undo record                      committed                consistent; the client deletes it later
 //    prepared                         history lost             orphan
 //    finished record                  history lost             counted, but cannot be checked

@@ -26,9 +26,8 @@ void add_database_flags(CLI::App& app, DatabaseFlags& flags) {
   app.add_option(
          "--db", flags.urls,
          "postgresql://user@host/database, mysql://user@host/database or sqlite:PATH, optionally after "
-         "RESOURCE=; repeatable "
-         "(default: VOW_DB, space-separated). Passwords are read from PGPASSWORD or .pgpass, and from "
-         "VOW_DB_PASSWORD for MySQL")
+         "RESOURCE=; repeatable (default: VOW_DB, space-separated). Passwords are read from PGPASSWORD "
+         "or .pgpass, and from VOW_DB_PASSWORD for MySQL")
       ->allow_extra_args(false)
       ->option_text("URL");
 }
@@ -50,9 +49,10 @@ Databases open_databases(const Context& context, const DatabaseFlags& flags) {
     const auto [resource, url] = split_resource(argument);
     auto parsed = parse_database_url(url);
     // The URL is not printed because it may contain a password anywhere.
-    if (!parsed)
+    if (!parsed) {
       throw CommandFailed(
           {"invalid database URL", from_flag ? "--db" : "VOW_DB", parsed.error(), "", "VOW-4005"});
+    }
 
     if (!opened.contains(url)) {
       databases.push_back(participant_database(*std::move(parsed), context.variable("VOW_DB_PASSWORD")));

@@ -15,6 +15,7 @@ constexpr const char* unknown_scheme_message =
 std::string without_password(const std::string& text) {
   const std::size_t authority = text.find("://");
   if (authority == std::string::npos) return text;
+
   const std::size_t end = std::min(text.find_first_of("/?", authority + 3), text.size());
   const std::size_t at = text.rfind('@', end - 1);
   const std::size_t colon = text.find(':', authority + 3);
@@ -44,6 +45,7 @@ Result<DatabaseUrl, std::string> parse_mysql(const std::string& text, DatabaseUr
     const std::size_t colon = user_info.find(':');
     url.user = percent_decode(user_info.substr(0, colon));
     if (colon != std::string::npos) url.password = percent_decode(user_info.substr(colon + 1));
+
     url.host = uri.getHost().empty() ? "127.0.0.1" : uri.getHost();
     if (uri.getPort() != 0) url.port = uri.getPort();
     if (uri.getPath().size() > 1) url.database = uri.getPath().substr(1);
@@ -54,10 +56,13 @@ Result<DatabaseUrl, std::string> parse_mysql(const std::string& text, DatabaseUr
   } catch (const Poco::Exception&) {
     return Failure{std::string("malformed URL; expected mysql://user@host:port/database")};
   }
-  if (url.user.empty())
+
+  if (url.user.empty()) {
     return Failure{std::string("no user specified; expected mysql://user@host:port/database")};
-  if (url.database.empty())
+  }
+  if (url.database.empty()) {
     return Failure{std::string("no database specified; expected mysql://user@host:port/database")};
+  }
   return url;
 }
 
@@ -66,6 +71,7 @@ Result<DatabaseUrl, std::string> parse_mysql(const std::string& text, DatabaseUr
 Result<DatabaseUrl, std::string> parse_database_url(const std::string& text) {
   DatabaseUrl url;
   url.redacted = without_password_parameter(without_password(text));
+
   if (text.starts_with("postgresql://") || text.starts_with("postgres://")) {
     url.kind = DatabaseUrl::Kind::postgres;
     url.connection_uri = text;
@@ -77,7 +83,8 @@ Result<DatabaseUrl, std::string> parse_database_url(const std::string& text) {
   }
   if (text.starts_with("sqlite:")) {
     url.kind = DatabaseUrl::Kind::sqlite;
-    url.path = text.substr(text.starts_with("sqlite://") ? 9 : 7);
+    const std::string_view scheme = text.starts_with("sqlite://") ? "sqlite://" : "sqlite:";
+    url.path = text.substr(scheme.size());
     if (url.path.empty()) return Failure{std::string("no file specified; expected sqlite:PATH")};
     return url;
   }

@@ -58,10 +58,11 @@ RowStates look_up_rows(ParticipantDatabase& database, std::span<const ExpectedRo
   };
   read(fmt::format("select xid, branch, nonce, state from vow_branch where xid in ('{}')",
                    fmt::join(xids, "','")));
-  for (const std::int64_t scope : scopes)
+  for (const std::int64_t scope : scopes) {
     read(fmt::format(
         "select xid, branch, nonce, 'committed' from vow_xa where scope = {} and deadline in ({})", scope,
         fmt::join(deadlines, ",")));
+  }
   return states;
 }
 
@@ -141,17 +142,23 @@ class LostWorkFinder {
   void check_page(const Page& page);
   void confirm_losses(const Subject& subject);
   void conclude(const std::string& name, const Subject& subject);
+  using Locations = std::map<std::string, ParticipantDatabase*>;  // by resource
+  // Concludes the subjects whose database is known, and returns the databases of their resources.
+  Locations conclude_located();
+  // Reports the subjects without any row. Returns the resources that are in none of the databases.
+  std::set<std::string> report_unlocated(const Locations& located);
+  void report_limitations(const std::set<std::string>& other_resources);
   void add_doubt(std::string description);
 
   const Databases& databases_;
   const LostWorkOptions& options_;
-  const std::int64_t
-      required_since_ms_;  // a gap in the history after this time makes the result inconclusive
+  // A gap in the history after this time makes the result inconclusive.
+  const std::int64_t required_since_ms_;
   std::int64_t since_ms_;
   std::map<const ParticipantDatabase*, StoredBounds> initial_bounds_;
   std::map<std::string, Subject> subjects_;
-  std::set<std::pair<std::string, std::string>>
-      forced_;                   // the xids and branches that an operator has resolved
+  // The xids and branches that an operator has resolved.
+  std::set<std::pair<std::string, std::string>> forced_;
   std::int64_t gap_end_ms_ = 0;  // of the latest gap in the history
   std::uint64_t seata_branches_ = 0;
   LostWork result_;
@@ -174,13 +181,16 @@ LostWorkFinder::LostWorkFinder(const Databases& databases, const LostWorkOptions
 void LostWorkFinder::check_cluster(const Context& cluster) {
   const Client client = cluster.client();
   read_history(client, "forced", [&](const Page& page) {
-    for (const wire::TransactionInfo& transaction : page.transactions)
-      for (const wire::ForcedBranchInfo& forced : transaction.forced)
+    for (const wire::TransactionInfo& transaction : page.transactions) {
+      for (const wire::ForcedBranchInfo& forced : transaction.forced) {
         forced_.emplace(transaction.xid, forced.branch);
+      }
+    }
   });
 
-  for (const char* state : {"committed", "completed", "compensated"})
+  for (const char* state : {"committed", "completed", "compensated"}) {
     read_history(client, state, [&](const Page& page) { check_page(page); });
+  }
 }
 
 void LostWorkFinder::read_history(const Client& client, const char* state,
@@ -195,12 +205,16 @@ void LostWorkFinder::read_history(const Client& client, const char* state,
     try {
       found = query_history(client, "cannot read the history", request);
     } catch (const CommandFailed& failed) {
-      return add_doubt("lost work, because the history is unavailable: " + failed.diagnostic().cause);
+      add_doubt("lost work, because the history is unavailable: " + failed.diagnostic().cause);
+      return;
     }
     for (const wire::HistoryGap& gap : found.entries.gaps) gap_end_ms_ = std::max(gap_end_ms_, gap.to_ms);
 
     Page& page = found.entries;
-    if (std::ssize(page.transactions) + std::ssize(page.sagas) < request.limit) return visit(page);
+    if (std::ssize(page.transactions) + std::ssize(page.sagas) < request.limit) {
+      visit(page);
+      return;
+    }
 
     // A full page may end within a millisecond, so that millisecond is left to the next page.
     const std::int64_t last_ms =
@@ -270,50 +284,58 @@ void LostWorkFinder::check_page(const Page& page) {
   if (expected.empty()) return;
 
   std::map<ParticipantDatabase*, RowStates> states;
-  for (const auto& database : databases_)
+  for (const auto& database : databases_) {
     states[database.get()] =
         with_database("audit a database", *database, [&] { return look_up_rows(*database, expected); });
+  }
 
   for (ExpectedRow& row : expected) {
     Subject& subject = subjects_[row.subject];
     subject.is_step = row.id.is_saga_step();
-    for (const auto& database : databases_)
-      if (subject.database == nullptr && states[database.get()].contains(row.id.name()))
+    for (const auto& database : databases_) {
+      if (subject.database == nullptr && states[database.get()].contains(row.id.name())) {
         subject.database = database.get();
+      }
+    }
 
     if (subject.database != nullptr && initial_bounds_.at(subject.database).may_have_expired(row)) continue;
 
     subject.oldest_ms = std::min(subject.oldest_ms, row.end_ms);
     ++subject.count;
-    if (is_lost(row, states[subject.database]) && subject.missing.size() < options_.max_violations)
+    if (is_lost(row, states[subject.database]) && subject.missing.size() < options_.max_violations) {
       subject.missing.push_back(std::move(row));
+    }
   }
 }
 
-// A branch is prepared, then has its row, and then falls below the expiry bound. Reading in the same order cannot miss it.
+// A branch is prepared, then has its row, and then falls below the expiry bound. Reading in the same order
+// cannot miss it.
 void LostWorkFinder::confirm_losses(const Subject& subject) {
   ParticipantDatabase& database = *subject.database;
   std::set<std::string> prepared;
   for (const PreparedBranch& branch : database.prepared()) prepared.insert(branch.id.name());
 
-  for (std::span rest(subject.missing); !rest.empty();) {
+  std::span rest(subject.missing);
+  while (!rest.empty()) {
     const auto batch = rest.first(std::min<std::size_t>(rest.size(), history_page_size));
     rest = rest.subspan(batch.size());
 
     const RowStates states = look_up_rows(database, batch);
     const StoredBounds bounds(database);
     for (const ExpectedRow& row : batch) {
-      if (!prepared.contains(row.id.name()) && is_lost(row, states) && !bounds.may_have_expired(row))
+      if (!prepared.contains(row.id.name()) && is_lost(row, states) && !bounds.may_have_expired(row)) {
         result_.violations.push_back(describe_loss(row, database));
+      }
     }
   }
 }
 
 void LostWorkFinder::conclude(const std::string& name, const Subject& subject) {
   ParticipantDatabase& database = *subject.database;
-  if (may_be_replica(database))
-    return add_doubt(
-        fmt::format("lost work in {}, which is read-only; audit the primary", database.redacted_url()));
+  if (may_be_replica(database)) {
+    add_doubt(fmt::format("lost work in {}, which is read-only; audit the primary", database.redacted_url()));
+    return;
+  }
 
   result_.resources.insert(subject.is_step ? resource_of_step(name) : name);
   result_.oldest_ms =
@@ -321,18 +343,27 @@ void LostWorkFinder::conclude(const std::string& name, const Subject& subject) {
   result_.checked += subject.count;
 
   if (!subject.missing.empty()) confirm_losses(subject);
-  if (subject.missing.size() >= options_.max_violations)
+  if (subject.missing.size() >= options_.max_violations) {
     add_doubt(fmt::format("further losses in {}; raise --max-rows", name));
+  }
 }
 
 LostWork LostWorkFinder::finish() {
-  std::map<std::string, ParticipantDatabase*> located;  // by resource
+  const Locations located = conclude_located();
+  const std::set<std::string> other_resources = report_unlocated(located);
+  report_limitations(other_resources);
+  return std::move(result_);
+}
+
+LostWorkFinder::Locations LostWorkFinder::conclude_located() {
+  Locations located;
   for (const auto& entry : subjects_) {
     const Subject& subject = entry.second;
     if (subject.database == nullptr) continue;
     located[subject.is_step ? resource_of_step(entry.first) : entry.first] = subject.database;
-    if (subject.count > 0)
+    if (subject.count > 0) {
       with_database("audit a database", *subject.database, [&] { conclude(entry.first, subject); });
+    }
   }
 
   // A misspelled name looks like an idle resource.
@@ -341,22 +372,28 @@ LostWork LostWorkFinder::finish() {
     result_.unchecked.push_back(
         fmt::format("any work of {}; if there was some in this period, check the name", resource));
   }
+  return located;
+}
 
+std::set<std::string> LostWorkFinder::report_unlocated(const Locations& located) {
   // A step without any row either uses no database, or has lost them all.
   std::set<std::string> other_resources;
   for (const auto& [name, subject] : subjects_) {
     if (subject.database != nullptr || subject.missing.empty()) continue;
+
     const std::string resource = subject.is_step ? resource_of_step(name) : name;
     const auto home = located.find(resource);
     if (home == located.end()) {
       other_resources.insert(resource);
-    } else if (!initial_bounds_.at(home->second).may_have_expired(subject.missing.front())) {
+      continue;
+    }
+    if (initial_bounds_.at(home->second).may_have_expired(subject.missing.front())) continue;
+
+    if (subject.is_step) {
       add_doubt(fmt::format(
-          fmt::runtime(
-              subject.is_step
-                  ? "the step {0}, whose rows are all missing; if it writes none, pass --ignore-step {0}"
-                  : "the branches of {0}, whose rows are all missing; pass --db {0}=URL"),
-          name));
+          "the step {0}, whose rows are all missing; if it writes none, pass --ignore-step {0}", name));
+    } else {
+      add_doubt(fmt::format("the branches of {0}, whose rows are all missing; pass --db {0}=URL", name));
     }
   }
 
@@ -368,29 +405,36 @@ LostWork LostWorkFinder::finish() {
     add_doubt(fmt::format("lost work in {}, whose resource is unknown; pass --db RESOURCE=URL",
                           database->redacted_url()));
   }
+  return other_resources;
+}
 
-  if (gap_end_ms_ > 0)
+void LostWorkFinder::report_limitations(const std::set<std::string>& other_resources) {
+  if (gap_end_ms_ > 0) {
     result_.unchecked.push_back(
         fmt::format("work in a gap of the history that ended {}; shorten the period with --since, or let the "
                     "nodes keep more history",
                     ago(gap_end_ms_)));
-  result_.is_conclusive &= gap_end_ms_ < required_since_ms_;
-  if (!other_resources.empty())
+  }
+  if (gap_end_ms_ >= required_since_ms_) result_.is_conclusive = false;
+
+  if (!other_resources.empty()) {
     result_.unchecked.push_back(
         fmt::format("resources in other databases: {}", fmt::join(other_resources, ", ")));
-  if (seata_branches_ > 0)
+  }
+  if (seata_branches_ > 0) {
     result_.unchecked.push_back(
         fmt::format("the loss of {} committed Seata branches, which leave no marker", seata_branches_));
+  }
   result_.unchecked.emplace_back(
-      "the loss of one-phase commits, of steps of running or forced sagas, and of work whose rows have "
-      "expired");
-  return std::move(result_);
+      "the loss of one-phase commits, of steps of running or forced sagas, "
+      "and of work whose rows have expired");
 }
 
 void LostWorkFinder::add_doubt(std::string description) {
   result_.is_conclusive = false;
-  if (std::ranges::count(result_.unchecked, description) == 0)
+  if (std::ranges::count(result_.unchecked, description) == 0) {
     result_.unchecked.push_back(std::move(description));
+  }
 }
 
 }  // namespace

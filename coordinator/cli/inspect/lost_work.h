@@ -1,8 +1,9 @@
-// Finds the work that a database has lost after confirming it, as in a failover to an asynchronous replica. Every branch of
-// a commit in the cluster's history must be prepared or have its row, until that row expires.
+// Finds the work that a database has lost after confirming it, as in a failover to an asynchronous replica.
+// Every branch of a commit in the cluster's history must be prepared or have its row, until that row expires.
 //
-// The history names resources, not databases. A resource belongs to the database that --db names, or else to the one that
-// has any of its rows. Saga steps always need such a row, because the history does not show which steps use a database.
+// The history names resources, not databases. A resource belongs to the database that --db names, or else to
+// the one that has any of its rows. Saga steps always need such a row, because the history does not show
+// which steps use a database.
 #pragma once
 
 #include <cstdint>

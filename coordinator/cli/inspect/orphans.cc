@@ -32,10 +32,12 @@ std::vector<PreparedBranchInfo> find_orphans(const Databases& databases, Outcome
   std::vector<PreparedBranchInfo> orphans;
   std::set<std::string> seen;  // a server lists the branches of all its databases
   for (const auto& database : databases) {
-    for (PreparedBranch& branch :
-         with_database("list prepared branches", *database, [&] { return database->prepared(); })) {
+    auto prepared = with_database("list prepared branches", *database, [&] { return database->prepared(); });
+    for (PreparedBranch& branch : prepared) {
       const auto xid = txn::parse_xid(branch.id.xid);
-      if (!xid || !seen.insert(branch.id.name()).second) continue;
+      if (!xid) continue;
+      const bool is_new = seen.insert(branch.id.name()).second;
+      if (!is_new) continue;
       if (clusters != nullptr && !clusters->is_selected(branch.id)) continue;
       orphans.push_back({.database = database.get(),
                          .branch = std::move(branch),
@@ -44,6 +46,7 @@ std::vector<PreparedBranchInfo> find_orphans(const Databases& databases, Outcome
     }
   }
   if (clusters == nullptr || orphans.empty()) return orphans;
+
   std::vector<preparation> ids;
   for (const PreparedBranchInfo& orphan : orphans) ids.push_back(orphan.branch.id);
   const std::vector<std::optional<Outcome>> outcomes = clusters->outcomes(ids);
@@ -51,6 +54,8 @@ std::vector<PreparedBranchInfo> find_orphans(const Databases& databases, Outcome
     orphans[i].outcome = outcomes[i];
     orphans[i].is_orphaned = is_left_behind(orphans[i], now_ms);
   }
+
+  // The undo record of a committed transaction leaves no work.
   std::erase_if(orphans, [](const PreparedBranchInfo& orphan) {
     return orphan.branch.is_undo_record() && orphan.outcome == Outcome::committed;
   });
@@ -60,8 +65,9 @@ std::vector<PreparedBranchInfo> find_orphans(const Databases& databases, Outcome
 Outcome xa_branch_outcome(const wire::TransactionInfo& details, const std::string& branch_id) {
   for (const wire::BranchInfo& listed : details.branches) {
     if (listed.protocol.empty()) return Outcome::transaction_committed;  // only the ids are retained
-    if (listed.branch == branch_id)
+    if (listed.branch == branch_id) {
       return listed.state == "withdrawn" ? Outcome::rolled_back : Outcome::committed;
+    }
   }
   // A forced commit also covers the branches that were registered after the backup.
   return details.reason == txn::name(txn::Reason::forced) ? Outcome::committed
@@ -70,14 +76,16 @@ Outcome xa_branch_outcome(const wire::TransactionInfo& details, const std::strin
 
 std::string manual_statement(const PreparedBranchInfo& orphan) {
   const bool is_final = orphan.outcome == Outcome::committed || orphan.outcome == Outcome::rolled_back;
-  if (!orphan.is_orphaned || !is_final || !is_seata_branch(orphan.branch.id) || orphan.branch.is_record)
+  if (!orphan.is_orphaned || !is_final || !is_seata_branch(orphan.branch.id) || orphan.branch.is_record) {
     return {};
+  }
   return seata_xa_statement(orphan.database->kind(), orphan.branch.id, orphan.outcome == Outcome::committed);
 }
 
 std::string status_text(const PreparedBranchInfo& orphan) {
   if (!orphan.rollback_result.empty()) return orphan.rollback_result;
   if (!orphan.outcome) return "outcome not queried";
+
   const std::string owner = fmt::format("belongs to cluster {}", orphan.cluster_id);
   switch (*orphan.outcome) {
     case Outcome::open:
@@ -85,8 +93,9 @@ std::string status_text(const PreparedBranchInfo& orphan) {
     case Outcome::wrong_cluster:
       return orphan.is_orphaned ? owner + ": orphaned" : owner;
     case Outcome::transaction_committed:
-      if (is_seata_branch(orphan.branch.id))
+      if (is_seata_branch(orphan.branch.id)) {
         return "transaction committed, but the branch may be withdrawn (docs/runbooks/seata.md)";
+      }
       return "transaction committed, but its list of branches was compacted (VOW-2113)";
     case Outcome::history_lost:
       return "in doubt: see `vow recover list` (VOW-2117)";
@@ -112,6 +121,7 @@ void roll_back_orphans(std::uint32_t lost_cluster_id, const OutcomeRouter* clust
                          "--cluster-id", "a cluster in the endpoints did not respond, and may be that one",
                          "If it is permanently lost, remove it from the endpoints.", "VOW-4006"});
   }
+
   for (PreparedBranchInfo& orphan : orphans) {
     if (orphan.cluster_id != lost_cluster_id) continue;
     if (orphan.branch.is_record) {

@@ -33,8 +33,8 @@ struct PreparedBranchInfo {
 // Returns all prepared branches without duplicates. `clusters` is null if there is no cluster to query.
 [[nodiscard]] std::vector<PreparedBranchInfo> find_orphans(const Databases& databases,
                                                            OutcomeRouter* clusters, std::uint64_t now_ms);
-// Returns the outcome of a Seata client's XA branch in a committed transaction. It is `transaction_committed` if the
-// details do not show whether the branch was withdrawn.
+// Returns the outcome of a Seata client's XA branch in a committed transaction. It is `transaction_committed`
+// if the details do not show whether the branch was withdrawn.
 [[nodiscard]] Outcome xa_branch_outcome(const wire::TransactionInfo& details, const std::string& branch_id);
 // Returns the statement that finishes an orphaned XA branch of a Seata client, which has no recovery scan.
 // Returns an empty string for all other branches.

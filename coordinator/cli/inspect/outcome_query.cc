@@ -1,6 +1,7 @@
 #include "coordinator/cli/inspect/outcome_query.h"
 
 #include <algorithm>
+#include <span>
 #include <thread>
 
 #include <fmt/format.h>
@@ -82,6 +83,8 @@ bool OutcomeQuerier::try_leader(const Endpoint& endpoint, std::string& hint) {
   net::EventLoop loop;
   rpc::Channel channel(loop, credentials_.channel_to(endpoint));
   rpc::Client client(channel);
+
+  // Only the leader opens a session.
   wire::OpenSessionRequest request;
   request.process = "vow";
   const auto opened = client.open_session(request, call_timeout);
@@ -89,14 +92,18 @@ bool OutcomeQuerier::try_leader(const Endpoint& endpoint, std::string& hint) {
     last_error_ = fmt::format("{}: {}", to_string(endpoint), sanitize(opened.error().message()));
     const wire::Error* const rejection = opened.error().server_error();
     if (rejection == nullptr) return false;
-    if (rejection->code == wire::ErrorCode::unauthenticated || rejection->code == wire::ErrorCode::forbidden)
+    if (rejection->code == wire::ErrorCode::unauthenticated ||
+        rejection->code == wire::ErrorCode::forbidden) {
       throw access_denied(endpoint, rejection->message,
                           std::string(find_explanation(to_string(rejection->code))->code));
+    }
     hint = rejection->leader;
     return false;
   }
+
   leader_ = endpoint;
   cluster_id_ = static_cast<std::uint32_t>(opened->cluster_id);
+
   wire::CloseSessionRequest close_request;
   close_request.session = opened->session;
   (void)client.close_session(close_request, call_timeout);  // else it expires
@@ -126,10 +133,9 @@ CommandFailed OutcomeQuerier::unavailable_error() const {
 std::vector<Outcome> OutcomeQuerier::outcomes(const std::vector<preparation>& preparations) {
   std::vector<Outcome> results;
   for (std::size_t from = 0; from < preparations.size(); from += max_batch_size) {
-    const auto begin = preparations.begin() + static_cast<std::ptrdiff_t>(from);
-    const auto end = preparations.begin() +
-                     static_cast<std::ptrdiff_t>(std::min(preparations.size(), from + max_batch_size));
-    for (const Outcome item : query_batch({begin, end})) results.push_back(item);
+    const std::size_t count = std::min(preparations.size() - from, max_batch_size);
+    const auto batch = std::span(preparations).subspan(from, count);
+    for (const Outcome item : query_batch({batch.begin(), batch.end()})) results.push_back(item);
   }
   return results;
 }
@@ -143,23 +149,30 @@ std::vector<Outcome> OutcomeQuerier::query_batch(const std::vector<preparation>&
     request.__set_branch(id.branch);
     request.__set_nonce(static_cast<std::int64_t>(id.nonce));
   }
+
   const auto deadline = Clock::now() + timeout_;
   net::EventLoop loop;
   while (true) {
     rpc::Channel channel(loop, credentials_.channel_to(leader_));
     const auto responses = rpc::Client(channel).outcomes(requests, call_timeout);
-    if (responses && !responses->empty() && responses->front().verdict == wire::Verdict::denied)
+    if (responses && !responses->empty() && responses->front().verdict == wire::Verdict::denied) {
       throw access_denied(leader_, responses->front().message, error_code(txn::Verdict::denied));
+    }
+
+    // After the deadline, the responses of a former leader are used, and count as undetermined.
     const bool timed_out = Clock::now() >= deadline;
     const bool is_complete = responses && responses->size() == batch.size();
-    if (is_complete && (timed_out || std::ranges::count(*responses, wire::Verdict::not_leader,
-                                                        &wire::TransactionResponse::verdict) == 0)) {
+    const bool is_from_leader = is_complete && std::ranges::count(*responses, wire::Verdict::not_leader,
+                                                                  &wire::TransactionResponse::verdict) == 0;
+    if (is_from_leader || (is_complete && timed_out)) {
       std::vector<Outcome> results;
       for (const wire::TransactionResponse& item : *responses) results.push_back(to_outcome(item));
       return results;
     }
-    if (!responses)
+
+    if (!responses) {
       last_error_ = fmt::format("{}: {}", to_string(leader_), sanitize(responses.error().message()));
+    }
     if (timed_out) throw unavailable_error();
     std::this_thread::sleep_for(retry_interval);
     find_leader(deadline);

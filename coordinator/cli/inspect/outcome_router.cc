@@ -24,10 +24,11 @@ OutcomeRouter::OutcomeRouter(const Context& context, const std::string& error_pr
     Cluster& cluster = clusters_.back();
     try {
       const Client client = entry.client();
-      cluster.id =
-          cluster.querier.emplace(client.client_addresses(error_prefix), client.credentials()).cluster_id();
+      cluster.querier.emplace(client.client_addresses(error_prefix), client.credentials());
+      cluster.id = cluster.querier->cluster_id();
       has_response = true;
     } catch (const CommandFailed& failed) {
+      // The command continues if any cluster responds.
       if (!has_response && clusters_.size() == contexts.size()) throw;
       entry.report(failed.diagnostic());
     }
@@ -39,9 +40,11 @@ std::vector<std::optional<Outcome>> OutcomeRouter::outcomes(const std::vector<pr
   const bool knows_all_ids =
       std::ranges::all_of(clusters_, [](const Cluster& cluster) { return cluster.id.has_value(); });
   const Cluster* const fallback = knows_all_ids ? &clusters_.front() : nullptr;
+
   std::vector<std::optional<Outcome>> results(preparations.size());
   for (Cluster& cluster : clusters_) {
     if (!cluster.querier) continue;
+
     std::vector<std::size_t> positions;
     std::vector<preparation> batch;
     for (std::size_t i = 0; i < preparations.size(); ++i) {
@@ -50,6 +53,7 @@ std::vector<std::optional<Outcome>> OutcomeRouter::outcomes(const std::vector<pr
       positions.push_back(i);
       batch.push_back(preparations[i]);
     }
+
     try {
       const std::vector<Outcome> found = cluster.querier->outcomes(batch);
       for (std::size_t i = 0; i < found.size(); ++i) results[positions[i]] = found[i];

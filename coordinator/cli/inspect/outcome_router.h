@@ -1,7 +1,7 @@
 // Sends each outcome query to the cluster that owns the transaction.
 //
-// The ID of a cluster that does not respond is unknown. It may own any branch that no other cluster owns, so such a
-// branch gets no outcome, rather than `wrong_cluster`.
+// The ID of a cluster that does not respond is unknown. It may own any branch that no other cluster owns, so
+// such a branch gets no outcome, rather than `wrong_cluster`.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +20,8 @@ class OutcomeRouter {
   // Connects to the clusters. Throws CommandFailed if none responds, and otherwise reports those that do not.
   OutcomeRouter(const Context& context, const std::string& error_prefix);
 
-  // Returns the outcomes in order. A failure of one of several clusters is reported, and makes the result partial.
+  // Returns the outcomes in order. A failure of one of several clusters is reported, and makes the result
+  // partial.
   [[nodiscard]] std::vector<std::optional<Outcome>> outcomes(const std::vector<preparation>& preparations);
   // Returns false for the branches of other clusters than the one in --cluster.
   [[nodiscard]] bool is_selected(const preparation& id) const;
@@ -34,7 +35,8 @@ class OutcomeRouter {
   // Returns the name of the branch's cluster in the endpoints, or else its ID.
   [[nodiscard]] std::string owner_name(const preparation& id) const;
 
-  // These show the number of `branches` that each cluster owns. The second adds the members `partial` and `clusters`.
+  // These show the number of `branches` that each cluster owns. The second adds the members `partial` and
+  // `clusters`.
   [[nodiscard]] Table summary_table(const std::vector<preparation>& branches) const;
   void add_summary(JsonObject& object, const std::vector<preparation>& branches) const;
 

@@ -39,15 +39,22 @@ class ServerDatabase final : public ParticipantDatabase {
   std::vector<PreparedBranch> prepared() override {
     const bool reports_age = kind() != DatabaseUrl::Kind::mysql;
     std::vector<PreparedBranch> branches;
-    for (auto& row : adapter_->list_prepared())
-      branches.push_back(
-          {std::move(row.id), "xa", reports_age ? std::optional(row.age) : std::nullopt, false});
+    for (auto& row : adapter_->list_prepared()) {
+      const auto age = reports_age ? std::optional(row.age) : std::nullopt;
+      branches.push_back({.id = std::move(row.id), .mode = "xa", .age = age, .is_record = false});
+    }
+
     std::vector<record::store::row_summary> rows;
     if (has_branch_table()) rows = adapter_->records()->list(max_listed_branches, std::nullopt);
     if (rows.size() >= max_listed_branches) truncated_tables_.emplace("vow_branch");
-    for (auto& row : rows) branches.push_back({std::move(row.id), std::move(row.kind), row.age, true});
-    for (auto& branch : prepared_seata_branches(connection(), kind(), truncated_tables_))
+    for (auto& row : rows) {
+      branches.push_back(
+          {.id = std::move(row.id), .mode = std::move(row.kind), .age = row.age, .is_record = true});
+    }
+
+    for (auto& branch : prepared_seata_branches(connection(), kind(), truncated_tables_)) {
       branches.push_back(std::move(branch));
+    }
     return branches;
   }
 
@@ -77,9 +84,9 @@ class ServerDatabase final : public ParticipantDatabase {
 
   void roll_back(const preparation& id) override {
     if (is_seata_branch(id)) {
-      connection().run(seata_xa_statement(kind(), id, false));
+      connection().run(seata_xa_statement(kind(), id, /*commit=*/false));
     } else {
-      adapter_->finish_listed(id, false);
+      adapter_->finish_listed(id, /*is_commit=*/false);
     }
   }
 
@@ -87,9 +94,10 @@ class ServerDatabase final : public ParticipantDatabase {
   // Returns a connection that works for the next minute. Listings can take longer than the adapter's timeout.
   [[nodiscard]] sql::connection& connection() {
     if (session_) session_->clear_deadline();
-    if (!session_ || !session_->is_reusable())
+    if (!session_ || !session_->is_reusable()) {
       session_.emplace(watchdog_.connect(connect_), watchdog_, sql::Role::control,
                        std::chrono::milliseconds(0));
+    }
     session_->set_deadline(std::chrono::steady_clock::now() + std::chrono::minutes(1));
     return session_->driver();
   }
@@ -109,8 +117,9 @@ class ServerDatabase final : public ParticipantDatabase {
 
 std::vector<FinishedBranch> to_finished(std::vector<record::store::row_summary> rows) {
   std::vector<FinishedBranch> branches;
-  for (auto& row : rows)
+  for (auto& row : rows) {
     branches.push_back({std::move(row.id), std::move(row.kind), row.state == record::state::committed});
+  }
   return branches;
 }
 

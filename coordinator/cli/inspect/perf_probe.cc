@@ -86,18 +86,21 @@ Latency summarize_latency(std::vector<double> microseconds) {
 Result<Latency, std::string> measure_sync(const std::string& directory, std::chrono::milliseconds duration) {
   const ScratchFile file(directory);
   if (file.fd() < 0) return Failure{error_text()};
+
   const std::vector<char> block(block_bytes, 'v');
   // The blocks are written before the measurement, as in a log that is overwritten in place.
   for (std::size_t i = 0; i < file_blocks; ++i) {
-    if (::pwrite(file.fd(), block.data(), block_bytes, static_cast<off_t>(i * block_bytes)) < 0)
+    if (::pwrite(file.fd(), block.data(), block_bytes, static_cast<off_t>(i * block_bytes)) < 0) {
       return Failure{error_text()};
+    }
   }
   if (::fsync(file.fd()) != 0) return Failure{error_text()};
 
   std::size_t next_block = 0;
   std::string failure;
   const Latency latency = repeat(duration, [&] {
-    const auto offset = static_cast<off_t>(next_block++ % file_blocks * block_bytes);
+    const auto offset = static_cast<off_t>(next_block * block_bytes);
+    next_block = (next_block + 1) % file_blocks;
     const bool written =
         ::pwrite(file.fd(), block.data(), block_bytes, offset) == static_cast<ssize_t>(block_bytes);
     if (!written || ::fdatasync(file.fd()) != 0) failure = error_text();
@@ -112,11 +115,13 @@ Result<Latency, std::string> measure_loopback(std::chrono::milliseconds duration
     Poco::Net::StreamSocket client_socket(listener.address());
     std::jthread echo_thread(echo, listener.acceptConnection());
     client_socket.setNoDelay(true);
+
     std::array<char, 64> message{};
     const Latency latency = repeat(duration, [&] {
       client_socket.sendBytes(message.data(), message.size());
-      for (int received = 0; received < static_cast<int>(message.size());)
-        received += client_socket.receiveBytes(message.data(), static_cast<int>(message.size()) - received);
+      const auto size = static_cast<int>(message.size());
+      int received = 0;
+      while (received < size) received += client_socket.receiveBytes(message.data(), size - received);
     });
     client_socket.close();
     return latency;
@@ -130,13 +135,16 @@ Result<Latency, std::string> measure_node(const Endpoint& endpoint, const rpc::C
   net::EventLoop loop;
   rpc::Channel channel(loop, credentials.channel_to(endpoint));
   rpc::Client client(channel);
+
   std::optional<std::string> failure;
   const auto ping = [&] {
-    if (const auto response = client.ping({}, std::chrono::milliseconds(2'000)); !response)
-      failure = response.error().message();
+    const auto response = client.ping({}, std::chrono::milliseconds(2'000));
+    if (!response) failure = response.error().message();
   };
+
   ping();  // connects
-  const Latency latency = failure ? Latency() : repeat(duration, ping);
+  if (failure) return Failure{*failure};
+  const Latency latency = repeat(duration, ping);
   if (failure) return Failure{*failure};
   return latency;
 }
@@ -145,9 +153,11 @@ Machine inspect_machine(const std::string& directory) {
   Machine machine;
   machine.cores = std::thread::hardware_concurrency();
   std::ifstream("/sys/devices/system/clocksource/clocksource0/current_clocksource") >> machine.clock_source;
+
   timex clock{};
   const int state = ::adjtimex(&clock);
   machine.clock_is_synchronized = state >= 0 && state != TIME_ERROR;
+
   constexpr long tmpfs_magic = 0x01021994;
   struct statfs disk{};
   machine.disk_is_memory = ::statfs(directory.c_str(), &disk) == 0 && disk.f_type == tmpfs_magic;

@@ -72,13 +72,15 @@ std::vector<PreparedBranch> prepared_xa_branches(sql::connection& connection, Da
     }
     return branches;
   }
+
   const sql::query_result listed = connection.run(R"(
       select gid, greatest(0, extract(epoch from statement_timestamp() - prepared) * 1000)::bigint
         from pg_catalog.pg_prepared_xacts where database = current_database() order by prepared)");
   for (const auto& row : listed.rows) {
     const auto age_ms = static_cast<std::int64_t>(parse_number(row.at(1).value_or("")).value_or(0));
-    if (const auto id = parse_seata_gid(row.at(0).value_or("")))
+    if (const auto id = parse_seata_gid(row.at(0).value_or(""))) {
       branches.push_back({*id, "xa", std::chrono::milliseconds(age_ms)});
+    }
   }
   return branches;
 }
@@ -89,9 +91,10 @@ bool has_seata_table(sql::connection& connection, DatabaseUrl::Kind kind, const 
       kind == DatabaseUrl::Kind::postgres
           ? fmt::format("pg_catalog.pg_attribute where attrelid = to_regclass('{}') and attname", table.name)
           : fmt::format(
-                "information_schema.columns where table_schema = database() and table_name = '{}' and "
-                "column_name",
+                "information_schema.columns where table_schema = database() "
+                "and table_name = '{}' and column_name",
                 table.name);
+
   const sql::query_result found =
       connection.run(fmt::format("select count(*) from {} in ('xid', 'branch_id', '{}', '{}')", source,
                                  table.status_column, table.time_column));
@@ -104,15 +107,18 @@ std::vector<FinishedBranch> read_seata_rows(sql::connection& connection, Databas
   std::vector<FinishedBranch> branches;
   for (const SeataTable& table : seata_tables) {
     if (!has_seata_table(connection, kind, table)) continue;
+
     const sql::query_result listed = connection.run(
         fmt::format("select xid, branch_id, {0} from {1} where {0} {2} {3} and xid not like '%:%' and {4} "
                     "order by {5} desc limit {6}",
                     table.status_column, table.name, is_prepared ? "=" : "<>", table.prepared_status,
                     sql::xid_condition(query), table.time_column, query.limit));
     if (truncated != nullptr && listed.rows.size() >= query.limit) truncated->emplace(table.name);
+
     for (const auto& row : listed.rows) {
-      if (const auto id = make_seata_id(row.at(0).value_or(""), row.at(1).value_or("")))
+      if (const auto id = make_seata_id(row.at(0).value_or(""), row.at(1).value_or(""))) {
         branches.push_back({*id, std::string(table.mode), row.at(2).value_or("0") == table.committed_status});
+      }
     }
   }
   return branches;
@@ -135,8 +141,9 @@ std::optional<preparation> parse_seata_gid(std::string_view gid) {
 
 std::string seata_xa_statement(DatabaseUrl::Kind kind, const preparation& id, bool commit) {
   const char* const verb = commit ? "COMMIT" : "ROLLBACK";
-  if (kind == DatabaseUrl::Kind::mysql)
+  if (kind == DatabaseUrl::Kind::mysql) {
     return fmt::format("XA {} '{}','-{}',{}", verb, id.xid, id.branch, seata_format_id);
+  }
   return fmt::format("{} PREPARED '{}_{}_{}'", verb, seata_format_id, encode_gid_part(id.xid),
                      encode_gid_part("-" + id.branch));
 }
@@ -144,15 +151,16 @@ std::string seata_xa_statement(DatabaseUrl::Kind kind, const preparation& id, bo
 std::vector<PreparedBranch> prepared_seata_branches(sql::connection& connection, DatabaseUrl::Kind kind,
                                                     std::set<std::string>& truncated) {
   std::vector<PreparedBranch> branches = prepared_xa_branches(connection, kind);
-  for (FinishedBranch& row :
-       read_seata_rows(connection, kind, true, {.limit = max_listed_branches}, &truncated))
-    branches.push_back({std::move(row.id), std::move(row.mode), std::nullopt, true});
+  const FinishedQuery query{.limit = max_listed_branches};
+  for (FinishedBranch& row : read_seata_rows(connection, kind, /*is_prepared=*/true, query, &truncated)) {
+    branches.push_back({.id = std::move(row.id), .mode = std::move(row.mode), .is_record = true});
+  }
   return branches;
 }
 
 std::vector<FinishedBranch> finished_seata_branches(sql::connection& connection, DatabaseUrl::Kind kind,
                                                     const FinishedQuery& query) {
-  return read_seata_rows(connection, kind, false, query);
+  return read_seata_rows(connection, kind, /*is_prepared=*/false, query);
 }
 
 }  // namespace vow::cli

@@ -34,8 +34,8 @@ namespace vow::cli {
 // Returns the statement that commits or rolls back a prepared XA branch.
 [[nodiscard]] std::string seata_xa_statement(DatabaseUrl::Kind kind, const preparation& id, bool commit);
 
-// Both throw sql::failure. A database without Seata's tables yields no rows from them. The first reads the newest
-// max_listed_branches rows of each table, and adds the tables that may have more to `truncated`.
+// Both throw sql::failure. A database without Seata's tables yields no rows from them. The first reads the
+// newest max_listed_branches rows of each table, and adds the tables that may have more to `truncated`.
 [[nodiscard]] std::vector<PreparedBranch> prepared_seata_branches(sql::connection& connection,
                                                                   DatabaseUrl::Kind kind,
                                                                   std::set<std::string>& truncated);

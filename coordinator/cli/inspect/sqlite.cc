@@ -25,6 +25,7 @@ class Connection {
       engine_.emplace(handle_);
       return;
     }
+
     const std::string message = sqlite3_errmsg(handle_);
     sqlite3_close(handle_);
     throw error({.code = "VOW-5151",
@@ -60,8 +61,9 @@ class SqliteDatabase final : public ParticipantDatabase {
 
   std::vector<PreparedBranch> prepared() override {
     std::vector<PreparedBranch> branches;
-    for (auto& row : sqlite::records::list(open_read_only().get(), false, max_listed_branches))
+    for (auto& row : sqlite::records::list(open_read_only().get(), /*finished=*/false, max_listed_branches)) {
       branches.push_back({std::move(row.id), row.kind, row.age, row.kind != "xa"});
+    }
     if (branches.size() >= max_listed_branches) truncated_tables_.emplace("vow_branch");
     return branches;
   }
@@ -69,7 +71,8 @@ class SqliteDatabase final : public ParticipantDatabase {
   std::vector<FinishedBranch> finished(const FinishedQuery& query) override {
     const std::string condition =
         sql::xid_condition(query) + (query.saga_steps ? " and kind = 'step'" : " and kind <> 'step'");
-    return to_finished(sqlite::records::list(open_read_only().get(), true, query.limit, condition));
+    return to_finished(
+        sqlite::records::list(open_read_only().get(), /*finished=*/true, query.limit, condition));
   }
 
   sql::query_result query(const std::string& statement) override {
