@@ -56,8 +56,8 @@ inline constexpr std::size_t max_document_depth = max_text_depth + 16;
 inline constexpr std::size_t any_size = ~std::size_t{0};
 
 // Parses a JSON object, or returns an error message. Blank input is an empty object. Arrays and objects below
-// `levels` stay Raw. Duplicate keys are rejected in the other objects. A converted value takes about a hundred
-// bytes, so an array or object with more than `max_children` is rejected before it is converted.
+// `levels` stay Raw. Duplicate keys are rejected in the other objects. A converted value takes about a
+// hundred bytes, so an array or object with more than `max_children` is rejected before it is converted.
 [[nodiscard]] Result<Object, std::string> parse_object(std::string_view text,
                                                        std::size_t levels = max_document_depth,
                                                        std::size_t max_children = any_size);

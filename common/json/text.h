@@ -35,7 +35,8 @@ class Text {
   // Returns the decoded content of a string, and compact() for other types.
   [[nodiscard]] std::string to_string() const;
 
-  // Returns an object's member of this name, or an array's element at this decimal index. The last duplicate wins.
+  // Returns an object's member of this name, or an array's element at this decimal index. The last duplicate
+  // wins.
   [[nodiscard]] std::optional<Text> find(std::string_view key) const;
   // Each returns an empty list for a value of another type.
   [[nodiscard]] std::vector<std::pair<std::string, Text>> members() const;
@@ -53,18 +54,20 @@ class Text {
   std::string_view text_ = "null";
 };
 
-// Compares numbers by their exact decimal value, and strings by code point. Two nulls, and two equal booleans, are
-// equivalent. All other pairs are unordered.
+// Compares numbers by their exact decimal value, and strings by code point. Two nulls, and two equal
+// booleans, are equivalent. All other pairs are unordered.
 [[nodiscard]] std::partial_ordering compare(const Text& a, const Text& b);
 
-// Returns `text`, which must be JSON, with some string values replaced by other JSON. Member names are not visited.
+// Returns `text`, which must be JSON, with some string values replaced by other JSON. Member names are not
+// visited.
 std::string replace_strings(std::string_view text,
                             const std::function<std::optional<std::string>(const Text&)>& replace);
 
 // Returns the JSON string with this content. Invalid UTF-8 is replaced.
 [[nodiscard]] std::string quote(std::string_view content);
 
-// Returns `text` in compact form if it is JSON, null if it is empty, and otherwise a JSON string that contains it.
+// Returns `text` in compact form if it is JSON, null if it is empty, and otherwise a JSON string that
+// contains it.
 [[nodiscard]] std::string value_or_string(std::string_view text);
 
 // Appends a member to `object`, which is empty or the result of earlier calls. `value` must be JSON.

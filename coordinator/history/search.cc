@@ -15,7 +15,8 @@ namespace {
 constexpr std::uint64_t tolerance_ms = 60'000;
 // Limit on the encoded results from one series.
 constexpr std::size_t max_result_bytes = services::max_page_bytes / 2;
-// A client continues with the millisecond in which the previous search ended, and can only skip the rest of it.
+// A client continues with the millisecond in which the previous search ended, and can only skip the rest of
+// it.
 constexpr std::size_t max_first_ms_bytes = 3 * max_result_bytes;
 
 template <class T>

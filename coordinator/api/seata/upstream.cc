@@ -30,12 +30,18 @@ void LocalCalls::add(const rpc::CallFrame& frame, const api::Identity& identity,
   CallDecoder decoder{api::all_calls().at(frame.method()), frame.bytes().size()};
   const std::string error = reader_.read(decoder);
   VOW_CHECK(error.empty(), "cannot decode the listener's own call {}: {}", frame.method(), error);
+
   Job job{std::move(decoder.call), std::move(done)};
   job.call->set_caller(identity, options_.audit);
   job.call->context.cancellation = std::move(cancellation);
   if (!job.call->is_complete()) job.call->admit(options_.budget);
-  if (job.call->is_complete()) return respond(job);
-  burst_.push_back(std::move(job));
+
+  // A call that is complete already was rejected, and need not go to the loop.
+  if (job.call->is_complete()) {
+    respond(job);
+  } else {
+    burst_.push_back(std::move(job));
+  }
 }
 
 void LocalCalls::post_calls() {
@@ -47,8 +53,9 @@ void LocalCalls::post_calls() {
       completed_.push_back({call->shared_from_this(), std::move(done)});
     };
   };
-  for (const Job& rejected : api::post_burst(loop_, std::exchange(burst_, {}), make_callback))
+  for (const Job& rejected : api::post_burst(loop_, std::exchange(burst_, {}), make_callback)) {
     respond(rejected);
+  }
 }
 
 void LocalCalls::post_responses(net::Mailbox& listener) {
@@ -63,7 +70,7 @@ void LocalCalls::respond(const Job& job) {
   buffer_.clear();
   writer_.write(buffer_, apache::thrift::protocol::T_REPLY, job.call->method.name, 0, *job.call);
   (void)reader_.begin(byte_span(buffer_));
-  job.done({&reader_, nullptr});
+  job.done({.response = &reader_});
 }
 
 void Upstream::set_identity(api::Identity identity) {
@@ -82,6 +89,7 @@ void Upstream::reconnect() {
   channel_.reset();
   const auto endpoint = parse_endpoint(leader_);
   if (!endpoint || !identity_.caller) return;
+
   wire::AuthenticateRequest assertion;
   assertion.__set_principal(identity_.caller->principal);
   assertion.__set_client_address(identity_.caller->address);
@@ -96,14 +104,17 @@ void Upstream::reconnect() {
 }
 
 void Upstream::call(rpc::CallFrame& frame, rpc::CallTimeout timeout, rpc::CallCallback done) {
-  if (channel_) return channel_->call(frame, timeout, std::move(done));
-  local_.add(frame, identity_, cancellation_.get_token(), std::move(done));
+  if (channel_) {
+    channel_->call(frame, timeout, std::move(done));
+  } else {
+    local_.add(frame, identity_, cancellation_.get_token(), std::move(done));
+  }
 }
 
 void Upstream::call_and_wait(rpc::CallFrame& frame, rpc::CallTimeout, const rpc::CallCallback& done) {
   const rpc::CallFailure failure{rpc::CallFailure::Kind::unsent,
                                  fmt::format("{} would block the listener's thread", frame.method())};
-  done({nullptr, &failure});
+  done({.failure = &failure});
 }
 
 }  // namespace vow::seata

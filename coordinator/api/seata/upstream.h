@@ -1,7 +1,8 @@
 // The path from a Seata connection to the leader.
 //
-// On the leader, calls are posted to the loop. On any other node they travel over a Thrift connection of their own, whose
-// first call asserts the client's identity. Both paths pass the same validation, authorization, budget and audit log.
+// On the leader, calls are posted to the loop. On any other node they travel over a Thrift connection of
+// their own, whose first call asserts the client's identity. Both paths pass the same validation,
+// authorization, budget and audit log.
 #pragma once
 
 #include <memory>
@@ -47,8 +48,8 @@ class LocalCalls {
   std::string buffer_;
 };
 
-// Used on the listener's thread. Local calls have no timeout, because the services complete every call when the node loses
-// its leadership.
+// Used on the listener's thread. Local calls have no timeout, because the services complete every call when
+// the node loses its leadership.
 class Upstream final : public rpc::Caller {
  public:
   Upstream(const Options& options, net::EventLoop& loop, LocalCalls& local)
@@ -56,8 +57,8 @@ class Upstream final : public rpc::Caller {
   ~Upstream() override { cancellation_.request_stop(); }
 
   [[nodiscard]] const api::Identity& identity() const { return identity_; }
-  // These two functions fail the forwarded calls in flight if the principal or the address changes. They must not be
-  // called from a callback. An empty address selects this node.
+  // These two functions fail the forwarded calls in flight if the principal or the address changes. They must
+  // not be called from a callback. An empty address selects this node.
   void set_identity(api::Identity identity);
   void set_leader(const std::string& client_address);
 
