@@ -2,6 +2,7 @@
 // corruption, so a failed check prints a message and aborts.
 #pragma once
 
+#include <functional>
 #include <stdexcept>
 #include <string>
 
@@ -17,6 +18,22 @@ class CheckFailed : public std::logic_error {
 
 // Makes failed checks throw CheckFailed instead of aborting, process-wide. For tests and simulators only.
 void make_checks_throw();
+
+// A description of the thread's current work, which a failed check appends to its message. The function is
+// called only then, so it costs nothing while all checks hold. The innermost context applies.
+class CheckContext {
+ public:
+  explicit CheckContext(std::function<std::string()> description);
+  ~CheckContext();
+  CheckContext(const CheckContext&) = delete;
+  CheckContext& operator=(const CheckContext&) = delete;
+
+  [[nodiscard]] std::string describe() const { return description_(); }
+
+ private:
+  const std::function<std::string()> description_;
+  const CheckContext* const outer_;
+};
 
 [[noreturn]] void check_failed(const char* file, int line, const char* condition, const std::string& detail);
 

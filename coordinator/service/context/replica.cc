@@ -90,6 +90,11 @@ std::string Replica::apply(storage::LogPosition position, std::string_view bytes
             position.index.value());
   ++stats_.records;
   stats_.bytes += bytes.size();
+
+  // A check that fails here fails on every replica, and again after a restart, so it must name its cause.
+  const CheckContext context([&position, &command] {
+    return fmt::format("applying entry {} to {}", position.index.value(), machine::describe_object(*command));
+  });
   const machine::Effect effect = machine_.apply(position, *command);
   if (on_applied_) on_applied_({position, *command, bytes, effect});
   return effect == machine::Effect::applied ? std::string() : std::string(no_effect);

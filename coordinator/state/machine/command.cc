@@ -135,7 +135,37 @@ std::string encode_alternative(const T& command) {
   }
 }
 
+template <class T>
+std::string describe_alternative([[maybe_unused]] const T& command) {
+  if constexpr (Is<T, locks::Record> || Is<T, access::Record> || Is<T, registered::Record>) {
+    return std::visit([](const auto& record) { return describe_alternative(record); }, command);
+  } else if constexpr (requires { command.saga; }) {
+    return "saga " + to_string(command.saga);
+  } else if constexpr (requires { command.request; }) {
+    return fmt::format("request {} of lease {}", command.request.request_id,
+                       command.request.lease_id.value());
+  } else if constexpr (requires { command.xid; }) {
+    return "transaction " + to_string(command.xid);
+  } else if constexpr (Is<T, locks::EndLease>) {
+    return fmt::format("lease {}", command.lease_id.value());
+  } else if constexpr (Is<T, locks::RevokeLock>) {
+    return "lock " + command.name;
+  } else if constexpr (requires { command.id; }) {
+    return "token " + command.id;
+  } else if constexpr (requires { command.principal; }) {
+    return "principal " + command.principal;
+  } else if constexpr (requires { command.node_id; }) {
+    return "node " + to_string(command.node_id);
+  } else {
+    return "the cluster";
+  }
+}
+
 }  // namespace
+
+std::string describe_object(const Command& command) {
+  return std::visit([](const auto& alternative) { return describe_alternative(alternative); }, command);
+}
 
 std::string encode(const Command& command) {
   return std::visit([](const auto& alternative) { return encode_alternative(alternative); }, command);

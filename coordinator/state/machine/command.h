@@ -69,6 +69,8 @@ using Command =
 [[nodiscard]] std::string encode(const Command& command);
 // Returns nothing if the bytes are malformed, or use a command or field that this binary does not know.
 [[nodiscard]] std::optional<Command> decode(std::string_view bytes);
+// Returns the object that the command changes, for error messages: "saga ID", "transaction XID" and so on.
+[[nodiscard]] std::string describe_object(const Command& command);
 // Returns whether the bytes encode an UpdateMember, without decoding them.
 [[nodiscard]] bool is_update_member(std::string_view bytes);
 

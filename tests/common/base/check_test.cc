@@ -12,6 +12,15 @@ TEST(Check, AbortsWithMessage) {
   EXPECT_DEATH(VOW_CHECK(1 + 1 == 3, "the sum was {}", 1 + 1), "check failed: 1 \\+ 1 == 3: the sum was 2");
 }
 
+TEST(Check, NamesTheInnermostContext) {
+  const CheckContext outer([] { return std::string("applying entry 7"); });
+  {
+    const CheckContext inner([] { return std::string("reading"); });
+    EXPECT_DEATH(VOW_CHECK(false, "broken"), "broken \\(while reading\\)");
+  }
+  EXPECT_DEATH(VOW_CHECK(false, "broken"), "broken \\(while applying entry 7\\)");
+}
+
 TEST(Check, ThrowsWhenConfigured) {
   EXPECT_EXIT(
       {

@@ -2,6 +2,7 @@
 
 #include <gmock/gmock.h>
 
+#include "common/base/check.h"
 #include "coordinator/node/batch.h"
 
 namespace vow::services {
@@ -73,6 +74,18 @@ TEST(Replica, RejectsSnapshotBeyondItsQuotaAndNamesTheRequiredBudget) {
   };
   EXPECT_EQ(load(3u << 20), "");
   EXPECT_THAT(load(1u << 20), ::testing::ContainsRegex("VOW-1027.* takes 4 MiB.* at least 12MiB"));
+}
+
+TEST(Replica, FailedCheckNamesTheEntryAndTheObject) {
+  Replica replica;
+  replica.on_applied([](const Replica::Change&) { VOW_CHECK(false, "broken"); });
+  const sagas::SagaId id{{7, 1, 1, 60, 1, 1, 1}, 2};
+  const auto apply = [&] {
+    (void)replica.apply({Index(42), Term(1)}, machine::encode(sagas::FireTimer{id}));
+  };
+  make_checks_throw();
+  EXPECT_THAT(apply, ::testing::ThrowsMessage<CheckFailed>(
+                         ::testing::HasSubstr("while applying entry 42 to saga " + to_string(id))));
 }
 
 }  // namespace
