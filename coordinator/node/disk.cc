@@ -1,8 +1,10 @@
 #include "coordinator/node/disk.h"
 
+#include <exception>
 #include <utility>
 
 #include "common/base/bug_injection.h"
+#include "common/base/check.h"
 #include "common/base/limits.h"
 
 namespace vow::node {
@@ -15,14 +17,31 @@ bool is_empty(const storage::LogWrite& write) {
          !write.compact_to;
 }
 
+// A state that cannot be encoded, for example for lack of memory, would stop every member alike. Nothing on
+// the disk has changed, so the failure is reported as transient.
+storage::Result<std::optional<std::string>> encode_next_chunk(StateMachine::Frozen& state) {
+  try {
+    return state.next_chunk();
+  } catch (const CheckFailed&) {
+    throw;
+  } catch (const std::exception& error) {
+    return storage::failure(Fault::no_space, fmt::format("cannot encode the state: {}", error.what()));
+  }
+}
+
 DiskEvent run(SaveSnapshot job, storage::SnapshotStore& store) {
   store.retain(job.in_transfer);
   auto writer = store.begin(job.position, job.configuration);
   if (!writer) return SnapshotSaved{Failure{writer.error()}};
-  while (const auto chunk = job.frozen->next_chunk()) {
-    if (auto written = (*writer)->append(*chunk); !written) return SnapshotSaved{Failure{written.error()}};
+
+  while (true) {
+    const auto chunk = encode_next_chunk(*job.frozen);
+    if (!chunk) return SnapshotSaved{Failure{chunk.error()}};
+    if (!chunk->has_value()) return SnapshotSaved{(*writer)->finish()};
+
+    const auto written = (*writer)->append(**chunk);
+    if (!written) return SnapshotSaved{Failure{written.error()}};
   }
-  return SnapshotSaved{(*writer)->finish()};
 }
 
 DiskEvent run(LoadSnapshot job, storage::SnapshotStore& store) {

@@ -37,7 +37,7 @@ bool Node::should_yield() {
 void Node::process() {
   while (!stopped_) {
     // Unless a snapshot or a backlog of commands is pending, only further entries can lead to compaction.
-    const bool can_wait = saving_ || pending_loads_ > 0 || is_behind();
+    const bool can_wait = saving_ || snapshot_retry_ticks_ > 0 || pending_loads_ > 0 || is_behind();
     raft_.set_max_log_bytes(can_wait ? options_.max_log_bytes : ~std::size_t{0});
     propose_waiting();
 
@@ -187,7 +187,7 @@ void Node::tick() {
   raft_.tick();
   transfer_snapshots(snapshot_sender_.tick());
   if (++ticks_since_clock_ >= clock_interval_ticks) broadcast_clock();
-  if (snapshot_retry_ticks_ > 0) --snapshot_retry_ticks_;
+  if (snapshot_retry_ticks_ > 0 && --snapshot_retry_ticks_ == 0) maybe_snapshot();
   if (export_ticks_ > 0 && --export_ticks_ == 0) exported_.reset();
   if (load_retry_ticks_ > 0 && --load_retry_ticks_ == 0)
     deps_.disk.submit(LoadSnapshot{deps_.machine.begin_load()});

@@ -36,10 +36,19 @@ FileSnapshotWriter::~FileSnapshotWriter() {
 }
 
 Result<void> FileSnapshotWriter::append(std::string_view chunk) {
-  auto written = write(format::encode_chunk(chunk, checksum_));
+  while (chunk.size() > format::max_content_bytes) {
+    auto written = append_record(format::RecordKind::fragment, chunk.substr(0, format::max_content_bytes));
+    if (!written.ok()) return written;
+    chunk.remove_prefix(format::max_content_bytes);
+  }
+  return append_record(format::RecordKind::chunk, chunk);
+}
+
+Result<void> FileSnapshotWriter::append_record(format::RecordKind kind, std::string_view content) {
+  auto written = write(format::encode_chunk(content, checksum_, kind));
   if (!written.ok()) return written;
   ++totals_.chunks;
-  totals_.bytes += chunk.size();
+  totals_.bytes += content.size();
   return maybe_sync();
 }
 

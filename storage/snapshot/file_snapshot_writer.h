@@ -28,6 +28,7 @@ class FileSnapshotWriter final : public SnapshotWriter {
  private:
   FileSnapshotWriter(FileSnapshotStore& store, std::unique_ptr<File> file, LogPosition position,
                      std::string_view configuration);
+  [[nodiscard]] Result<void> append_record(snapshot_format::RecordKind kind, std::string_view content);
   [[nodiscard]] Result<void> write(const std::string& record);
   [[nodiscard]] Result<void> maybe_sync();
 

@@ -41,10 +41,10 @@ std::string encode_header(LogPosition position, std::string_view configuration) 
   return preamble + with_checksum(header.take(), preamble_seed(preamble));
 }
 
-std::string encode_chunk(std::string_view content, std::uint64_t seed) {
-  VOW_CHECK(content.size() <= max_chunk_bytes, "snapshot chunk too large: {} bytes", content.size());
+std::string encode_chunk(std::string_view content, std::uint64_t seed, RecordKind kind) {
+  VOW_CHECK(content.size() <= max_content_bytes, "snapshot record too large: {} bytes", content.size());
   ByteWriter chunk;
-  chunk.u8(static_cast<std::uint8_t>(RecordKind::chunk));
+  chunk.u8(static_cast<std::uint8_t>(kind));
   chunk.bytes(content);
   return with_checksum(chunk.take(), seed);
 }

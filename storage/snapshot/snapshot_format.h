@@ -19,20 +19,25 @@ inline constexpr std::size_t checksum_bytes = 8;
 inline constexpr std::size_t footer_bytes = 25;
 // Larger lengths indicate corruption and are rejected before memory is allocated.
 inline constexpr std::size_t max_configuration_bytes = 1u << 20;
-inline constexpr std::size_t max_chunk_bytes = 16u << 20;
+inline constexpr std::size_t max_content_bytes = 16u << 20;  // of one record; a larger chunk has fragments
 
 // These values are persisted and must never be reused.
-enum class RecordKind : std::uint8_t { chunk = 1, footer = 2 };
+enum class RecordKind : std::uint8_t {
+  chunk = 1,
+  footer = 2,
+  fragment = 3,  // a part of a chunk, which continues in the next record
+};
 
 struct Totals {
-  std::uint64_t chunks = 0;
-  std::uint64_t bytes = 0;  // total size of the chunk contents
+  std::uint64_t chunks = 0;  // including fragments
+  std::uint64_t bytes = 0;   // total size of the chunk contents
   bool operator==(const Totals&) const = default;
 };
 
 // Each record ends with a checksum that is seeded with the previous record's checksum.
 [[nodiscard]] std::string encode_header(LogPosition position, std::string_view configuration);
-[[nodiscard]] std::string encode_chunk(std::string_view content, std::uint64_t seed);
+[[nodiscard]] std::string encode_chunk(std::string_view content, std::uint64_t seed,
+                                       RecordKind kind = RecordKind::chunk);
 [[nodiscard]] std::string encode_footer(const Totals& totals, std::uint64_t seed);
 
 // Returns the checksum at the end of a record.

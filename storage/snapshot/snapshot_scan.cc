@@ -69,25 +69,30 @@ Result<void> SnapshotScan::read_header() {
 }
 
 Result<std::optional<std::string>> SnapshotScan::next() {
-  const auto frame = peek(format::frame_bytes);
-  if (!frame.ok()) return Failure{frame.error()};
+  std::string chunk;
+  while (true) {
+    const auto frame = peek(format::frame_bytes);
+    if (!frame.ok()) return Failure{frame.error()};
 
-  switch (static_cast<format::RecordKind>(frame->front())) {
-    case format::RecordKind::chunk: {
-      auto content = read_chunk(*frame);
-      if (!content.ok()) return Failure{content.error()};
-      return std::optional(std::move(content).value());
-    }
-    case format::RecordKind::footer:
+    const auto kind = static_cast<format::RecordKind>(frame->front());
+    if (kind == format::RecordKind::footer) {
+      if (!chunk.empty()) return corruption_here("the last chunk is incomplete");
       if (auto footer = read_footer(); !footer.ok()) return Failure{footer.error()};
       return std::optional<std::string>();
+    }
+    if (kind != format::RecordKind::chunk && kind != format::RecordKind::fragment)
+      return corruption_here("unknown record kind");
+
+    const auto content = read_chunk(*frame);
+    if (!content.ok()) return Failure{content.error()};
+    chunk += *content;
+    if (kind == format::RecordKind::chunk) return std::optional(std::move(chunk));
   }
-  return corruption_here("unknown record kind");
 }
 
 Result<std::string> SnapshotScan::read_chunk(const std::string& frame) {
   const std::uint32_t length = ByteReader(std::string_view(frame).substr(1)).u32();
-  if (length > format::max_chunk_bytes) return corruption_here("a chunk is too long");
+  if (length > format::max_content_bytes) return corruption_here("a chunk is too long");
   const auto record = peek(format::frame_bytes + length + format::checksum_bytes);
   if (!record.ok()) return Failure{record.error()};
   if (!format::is_intact(*record, checksum_)) return corruption_here("chunk checksum mismatch");

@@ -41,6 +41,7 @@ struct SnapshotMeta {
 class SnapshotWriter {
  public:
   virtual ~SnapshotWriter() = default;
+  // Appends a chunk of any size.
   [[nodiscard]] virtual Result<void> append(std::string_view chunk) = 0;
   // Syncs the snapshot, installs it atomically, and removes older snapshots.
   [[nodiscard]] virtual Result<SnapshotMeta> finish() = 0;

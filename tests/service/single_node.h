@@ -2,6 +2,7 @@
 #pragma once
 
 #include <memory>
+#include <new>
 #include <optional>
 #include <vector>
 
@@ -95,6 +96,8 @@ class SingleNode final : private node::Transport, private node::Disk {
     for (node::SnapshotJob& job : std::exchange(held_snapshots_, {})) submit(std::move(job));
     turn();
   }
+  // Makes the encoding of the next snapshot run out of memory.
+  void fail_next_snapshot() { fails_next_snapshot_ = true; }
   // Declares an unreachable member. Messages to it are dropped.
   void set_absent(NodeId node) { absent_ = node; }
   void drop_peer_messages() { drops_peer_messages_ = true; }
@@ -110,6 +113,10 @@ class SingleNode final : private node::Transport, private node::Disk {
   static constexpr std::uint64_t step_ms = 50;
   static constexpr NodeId id{1};
   static constexpr txn::DecisionOptions decisions{.grace_period_ms = 1'000};
+
+  struct UnencodableState final : node::StateMachine::Frozen {
+    std::optional<std::string> next_chunk() override { throw std::bad_alloc(); }
+  };
 
   void start() {
     replica_ = std::make_unique<Replica>(decisions);
@@ -136,6 +143,9 @@ class SingleNode final : private node::Transport, private node::Disk {
   }
   void submit(node::SnapshotJob job) override {
     if (snapshots_hang_) return held_snapshots_.push_back(std::move(job));
+    auto* const save = std::get_if<node::SaveSnapshot>(&job);
+    if (save != nullptr && std::exchange(fails_next_snapshot_, false))
+      save->frozen = std::make_unique<UnencodableState>();
     events_.push_back(node::execute(std::move(job), *snapshots_));
   }
   void retry_log() override {}
@@ -154,6 +164,7 @@ class SingleNode final : private node::Transport, private node::Disk {
   std::uint64_t starts_ = 0;
   bool disk_available_ = true;
   bool snapshots_hang_ = false;
+  bool fails_next_snapshot_ = false;
   bool drops_peer_messages_ = false;
   std::optional<NodeId> absent_;
 };

@@ -87,6 +87,22 @@ void diagnose_disk(const StatusService& service, Findings& findings) {
       .__set_node(to_string(service.node().self()));
 }
 
+// While the log is writable, a write error belongs to a snapshot.
+void diagnose_snapshots(const StatusService& service, Findings& findings) {
+  const node::Node& local = service.node();
+  if (local.write_error().empty() || !local.raft().is_writable()) return;
+
+  wire::Finding& finding =
+      add_finding(findings, "snapshot_failing", Severity::warning,
+                  fmt::format("Node {} cannot complete a snapshot, so its log keeps growing.",
+                              node_label(service, local.self())),
+                  "The node retries automatically, but accepts no entries once its log is full. Free disk "
+                  "space or memory, "
+                  "as the error indicates.");
+  finding.__set_error(local.write_error());
+  finding.__set_node(to_string(local.self()));
+}
+
 void diagnose_members(const StatusService& service, const Trends& trends, Findings& findings) {
   const raft::Status status = service.node().raft().status();
   for (const raft::FollowerStatus& entry : status.followers) {
@@ -320,6 +336,7 @@ std::vector<wire::Finding> diagnose(const StatusService& status, const Trends& t
   diagnose_readiness(status, findings);
   diagnose_overload(status, findings);
   diagnose_certificates(status, findings);
+  diagnose_snapshots(status, findings);
   if (const Leader* const leader = status.leader_state()) {
     diagnose_disk(status, findings);
     diagnose_members(status, trends, findings);

@@ -1,4 +1,5 @@
 // Tests the views, metrics and readiness checks of a coordinator.
+#include "coordinator/service/status/diagnostics.h"
 #include "tests/service/coordinator_fixture.h"
 
 namespace vow::services {
@@ -118,6 +119,22 @@ TEST_F(NodeCoordinatorTest, StaysReadyForAMinuteWhileItsFullLogWaitsForASnapshot
   node.advance(10'000);
   EXPECT_FALSE(disk().ok);
   EXPECT_THAT(disk().detail, HasSubstr("the log is full"));
+}
+
+TEST_F(NodeCoordinatorTest, FailedSnapshotIsReportedAndRetried) {
+  const auto is_reported = [this] {
+    const auto findings = diagnose(coordinator().status(), {});
+    return std::ranges::count(findings, "snapshot_failing", &wire::Finding::kind) == 1;
+  };
+  node.fail_next_snapshot();
+  node.node().export_snapshot(std::nullopt, 0, [](const node::SnapshotRead&) {});
+  node.turn();
+  EXPECT_TRUE(coordinator().is_leader());
+  EXPECT_TRUE(is_reported());
+
+  node.advance(1'000);
+  EXPECT_FALSE(is_reported());
+  EXPECT_EQ(node.node().snapshot(), node.node().applied());
 }
 
 TEST_F(NodeCoordinatorTest, ReportsAFullLogUntilItsSnapshotCompletes) {

@@ -4,6 +4,7 @@
 
 #include "storage/disk/memory_disk.h"
 #include "storage/disk/posix_disk.h"
+#include "storage/snapshot/snapshot_format.h"
 #include "storage/snapshot/snapshot_names.h"
 #include "tests/storage/snapshot/snapshot_contract.h"
 #include "tests/storage/snapshot/snapshot_crashes.h"
@@ -45,6 +46,17 @@ INSTANTIATE_TEST_SUITE_P(
                       SnapshotDiskFactory{"Posix", [] { return std::make_unique<TemporaryDisk>(); }},
                       SnapshotDiskFactory{"Faulty", [] { return std::make_unique<FaultyDisk>(Random(1)); }}),
     disk_name);
+
+TEST(SnapshotStore, ChunkMaySpanRecords) {
+  std::string large(snapshot_format::max_content_bytes, 'x');
+  large += "end";
+  const SampleSnapshot snapshot{{Index(1), Term(1)}, "", {"first", large, "last"}};
+  MemoryDisk disk;
+  const auto store = open_store(disk);
+
+  const SnapshotMeta meta = must_install(*store, snapshot);
+  EXPECT_TRUE(read_back(*store, meta.id).value() == snapshot);
+}
 
 // Outcomes per crash point: kill -9, loss of all unsynced data, and random partial losses.
 constexpr std::uint64_t outcomes = 100;
