@@ -169,12 +169,21 @@ bool Search::scan(std::string_view entries) {
       continue;
     }
 
+    // Attempts are stored in the order of the leader's clock, so no earlier entry belongs to the saga.
+    // Searching on would keep this thread from writing, and the outcomes of other sagas would be dropped.
+    if (entry->kind == Kind::attempt && entry->timestamp_ms < saga_start_ms_) {
+      reached_ms_ = 0;
+      return false;
+    }
+
     if (entry->timestamp_ms < span_.since_ms || entry->timestamp_ms > span_.until_ms) continue;
     reached_ms_ = entry->timestamp_ms;
     if (!may_match(*entry)) continue;
     auto info = decode_entry(*entry);
     if (!info || !std::visit([this](const auto& value) { return matches(value); }, *info)) continue;
 
+    if (wants_one_saga() && entry->kind == Kind::saga)
+      saga_start_ms_ = static_cast<std::uint64_t>(std::get<wire::SagaInfo>(*info).start_time_ms);
     bytes_ += std::visit([](const auto& value) { return services::encoded_bytes(value); }, *info);
     std::visit([this](auto& value) { results_.add(std::move(value)); }, *info);
 

@@ -43,12 +43,15 @@ class Search {
   // Adds a gap if the request explicitly begins before `first_ms`, up to which the series has been removed.
   void note_trimmed(std::int64_t first_ms);
   // Scans a block, newest entry first. Returns false once this series has yielded enough results;
-  // reached_ms() then gives the time at which the scan stopped.
+  // reached_ms() then gives the time at which the scan stopped, or 0 if no older entry can match.
   [[nodiscard]] bool scan(std::string_view entries);
   [[nodiscard]] std::uint64_t reached_ms() const { return reached_ms_; }
   void move_to(wire::SearchHistoryResponse& history);
 
  private:
+  [[nodiscard]] bool wants_one_saga() const {
+    return xid_ && request_.__isset.kind && request_.kind == wire::HistoryKind::saga;
+  }
   [[nodiscard]] bool may_match(const Entry& entry) const;
   [[nodiscard]] bool matches(const wire::TransactionInfo& transaction) const;
   [[nodiscard]] bool matches(const wire::SagaInfo& saga) const;
@@ -61,6 +64,7 @@ class Search {
   std::size_t earlier_results_ = 0;  // results from earlier series
   std::size_t bytes_ = 0;            // size of the results from this series
   std::uint64_t reached_ms_ = 0;
+  std::uint64_t saga_start_ms_ = 0;  // of the saga with the requested id, once its end has been found
   ResultMerger results_;
   std::vector<wire::HistoryGap> gaps_;
 };

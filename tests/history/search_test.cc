@@ -41,14 +41,14 @@ class HistorySearch : public ::testing::Test {
            {Kind::attempt, base_time_ms + sequence, encode_entry({make_xid(sequence), 0}, "trip", attempt)});
   }
   // Adds a saga that has completed, or else was forced.
-  void saga_ended(std::uint32_t sequence, bool is_completed) {
+  void saga_ended(std::uint32_t sequence, bool is_completed, std::uint64_t start_ms = base_time_ms) {
     sagas::Definition trip;
     trip.name = "trip";
     trip.labels = {"order=" + std::to_string(sequence)};
     trip.key = sagas::StartKey{"k" + std::to_string(sequence)};
     trip.steps.emplace_back().name = "hotel";
     trip.steps.back().call = "hotels/book";
-    sagas::Saga saga(trip, base_time_ms);
+    sagas::Saga saga(trip, start_ms);
     EXPECT_TRUE(is_completed ? saga.complete_step(0, "7")
                              : saga.apply_action({.kind = sagas::AdminAction::Kind::force}));
     const std::uint64_t at_ms = base_time_ms + sequence + 10;
@@ -175,6 +175,21 @@ TEST_F(HistorySearch, DeduplicatesResultsFromSeveralNodes) {
   EXPECT_EQ(result.transactions[0].branches.size(), 1u);
   ASSERT_EQ(result.sagas.size(), 1u);
   EXPECT_EQ(result.sagas[0].attempts.size(), 1u);
+}
+
+TEST_F(HistorySearch, SearchForASagaEndsAtItsStart) {
+  attempted(1, "of an earlier saga");
+  attempted(5, "timeout");
+  saga_ended(5, true, base_time_ms + 5);
+  wire::SearchHistoryRequest request;
+  request.__set_id(to_string(make_xid(5)));
+  request.__set_kind(wire::HistoryKind::saga);
+
+  Search search(request);
+  (void)search.begin(Series::others);
+  EXPECT_FALSE(search.scan(others_));
+  EXPECT_EQ(search.reached_ms(), 0u) << "the result is complete";
+  EXPECT_EQ(find(request).sagas.at(0).attempts.size(), 1u);
 }
 
 }  // namespace
