@@ -64,9 +64,14 @@ class Validator {
     position_ += expected.size();
     return true;
   }
-  bool token(std::string_view expected) {
+  bool character(char expected) {
+    if (peek() != expected) return false;
+    ++position_;
+    return true;
+  }
+  bool token(char expected) {
     position_ = skip_space(text_, position_);
-    return word(expected);
+    return character(expected);
   }
   bool digits() {
     const std::size_t start = position_;
@@ -74,11 +79,11 @@ class Validator {
     return position_ > start;
   }
   bool number() {
-    word("-");
-    if (!word("0") && !digits()) return false;
-    if (word(".") && !digits()) return false;
-    if (!word("e") && !word("E")) return true;
-    if (!word("+")) word("-");
+    character('-');
+    if (!character('0') && !digits()) return false;
+    if (character('.') && !digits()) return false;
+    if (!character('e') && !character('E')) return true;
+    if (!character('+')) character('-');
     return digits();
   }
   bool string() {
@@ -97,21 +102,21 @@ class Validator {
     }
     const std::string_view content = text_.substr(start, position_ - start);
     if (!is_ascii && sanitize_utf8(content) != content) return fail("invalid UTF-8 in the string that ends");
-    return word("\"");
+    return character('"');
   }
   bool container(std::size_t depth_left) {
     const bool is_object = text_[position_++] == '{';
-    const std::string_view close = is_object ? "}" : "]";
+    const char close = is_object ? '}' : ']';
     if (token(close)) return true;
     do {
       if (is_object) {
         position_ = skip_space(text_, position_);
         if (peek() != '"') return fail("expected a member name in double quotes");
         if (!string()) return false;
-        if (!token(":")) return fail("expected ':'");
+        if (!token(':')) return fail("expected ':'");
       }
       if (!value(depth_left)) return false;
-    } while (token(","));
+    } while (token(','));
     return token(close) || fail(is_object ? "expected ',' or '}'" : "expected ',' or ']'");
   }
 
@@ -122,15 +127,22 @@ class Validator {
 
 // The next two functions return the position after the token or value at `position` of valid JSON.
 std::size_t string_end(std::string_view text, std::size_t position) {
-  for (++position; text[position] != '"'; ++position) {
-    if (text[position] == '\\') ++position;
+  while (true) {
+    position = text.find('"', position + 1);
+    // The quotation mark is escaped if an odd number of backslashes precedes it.
+    const std::size_t backslashes = position - 1 - text.find_last_not_of('\\', position - 1);
+    if (backslashes % 2 == 0) return position + 1;
   }
-  return position + 1;
 }
 
 std::size_t value_end(std::string_view text, std::size_t position) {
-  if (text[position] != '"' && text[position] != '{' && text[position] != '[')
-    return text.find_first_of(",]} \n\r\t", position);  // a scalar inside a container
+  if (text[position] != '"' && text[position] != '{' && text[position] != '[') {
+    // The scalar is inside a container, so a delimiter follows.
+    const auto is_delimiter = [](char c) { return c == ',' || c == ']' || c == '}' || is_space(c); };
+    while (!is_delimiter(text[position])) ++position;
+    return position;
+  }
+
   std::size_t depth = 0;
   do {
     const char c = text[position];
@@ -238,15 +250,22 @@ Text::Type Text::type() const {
 
 std::string Text::compact() const {
   std::string out;
-  out.reserve(text_.size());
+  std::size_t run_start = 0;  // of the text since the last whitespace
   for (std::size_t position = 0; position < text_.size();) {
     if (text_[position] == '"') {
-      const std::size_t start = std::exchange(position, string_end(text_, position));
-      out += text_.substr(start, position - start);
-    } else if (const char c = text_[position++]; !is_space(c)) {
-      out += c;
+      position = string_end(text_, position);
+    } else if (is_space(text_[position])) {
+      out += text_.substr(run_start, position - run_start);
+      position = skip_space(text_, position);
+      run_start = position;
+    } else {
+      ++position;
     }
   }
+  out += text_.substr(run_start);
+
+  // Callers keep the result, and account only for its size.
+  out.shrink_to_fit();
   return out;
 }
 

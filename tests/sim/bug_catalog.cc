@@ -189,6 +189,8 @@ constexpr std::array all = {
                 "a function completes a saga that has a step which it has not seen"},
     InjectedBug{"saga_drops_early_signal", transactions,
                 "a signal that precedes its step is accepted and lost"},
+    InjectedBug{"saga_growth_not_charged", transactions, "the outputs of a running saga are not charged"},
+    InjectedBug{"saga_outgrows_its_limit", other_tests, "a saga stores outputs beyond its maximum size"},
     InjectedBug{"saga_ignores_retry_after", other_tests,
                 "a step is retried before the time that Retry-After requests"},
     InjectedBug{"saga_in_doubt_not_repeated", transactions,

@@ -195,7 +195,7 @@ constexpr Explanation all_explanations[] = {
      "Decisions, transactions, sagas and locks use 90 % of the state quota, or this principal or session uses as much as remains free, in which case only it is rejected. A decision is retained until its deadline plus transactions.grace_period, so usually the timeouts are far longer than the transactions. If the message names memory.budget, the leader's measured heap has reached 75 % of the budget.",
      "Retry later; admission resumes automatically. Lower run_options::timeout or transactions.default_timeout, or raise memory.budget on all nodes. A decision with two branches uses about 100 bytes."},
     {"VOW-2136", "too_many_sagas", "The limit budget.sagas is reached, in total or for one service or client.",
-     "Sagas are accumulating because a service is down or slow, or they have large inputs.",
+     "Sagas are accumulating because a service is down or slow, or they have large inputs. Or the references in the sagas of one principal need more than its share of the leader's CPU time (saga_work).",
      "Retry later. The leader's log names the service, and the metric vow_sagas_waiting_bytes shows its backlog. Pass large data by reference."},
     {"VOW-2137", "members_too_old", "A member runs a version that does not support this request.",
      "The cluster is being upgraded.",

@@ -47,8 +47,7 @@ Owner AccessService::lease_owner(std::int64_t lease) const {
 Owner AccessService::saga_owner(const sagas::SagaId& saga) const {
   if (const sagas::Saga* running = leader_.machine.sagas().find(saga)) return running->definition().principal;
   if (const sagas::KeyTable::Entry* keyed = leader_.machine.keys().find(saga)) return keyed->principal;
-  for (const RecentSagas::Finished& finished : leader_.local.recent_sagas.all())
-    if (finished.id == saga) return finished.saga.definition().principal;
+  if (const auto* const outcome = leader_.local.recent_sagas.find_outcome(saga)) return outcome->principal;
   return std::nullopt;
 }
 

@@ -93,11 +93,10 @@ void AdminService::manage_saga(const sagas::SagaId& id, sagas::AdminAction actio
     if (action.compensation && !is_aborted)
       return fail(fmt::format("saga {} is not aborted, so step {} cannot be marked as compensated",
                               to_string(id), step));
-    if (!saga->can_store_output(action))
+    if (!action.compensation && !saga->can_receive(action.output.size()))
       return fail(
-          fmt::format("the outputs of a saga's skipped wait_for steps may have {} bytes in total; "
-                      "use a smaller output, or send the signal instead",
-                      sagas::Saga::max_skipped_wait_bytes));
+          fmt::format("the outputs and signals of a saga may have {} bytes in total; use a smaller output",
+                      sagas::Saga::max_received_bytes));
   }
   action.timestamp_ms = leader_.clock_ms();
   if (action.kind == sagas::AdminAction::Kind::new_key) {

@@ -59,6 +59,7 @@ Ledger::Ledger(const Amounts& max, CallBudget& overloads)
   max_[Limit::pending_sagas] = max[Limit::sagas] / 4;
 
   max_[Limit::session_numbers] = txn::Xid::max_native_session;
+  max_[Limit::saga_work] = sagas::WorkPacer::max_debt;
   max_[Limit::lock_waits] = 20'000;
   max_[Limit::scan_reports] = 4'096;
 }
@@ -229,6 +230,12 @@ std::optional<Error> Ledger::admit_registered(const Account& account, std::size_
   const Account* const exhausted = find_exhausted(tighter, account, Limit::registered, bytes);
   if (exhausted == nullptr) return std::nullopt;
   return reject(tighter, client_name(exhausted));
+}
+
+std::optional<Error> Ledger::admit_saga_work(const std::string& principal) {
+  const LimitUsage work{Limit::saga_work, pacer_->debt(principal), max_[Limit::saga_work]};
+  if (work.used < work.max) return std::nullopt;
+  return reject(work, principal);
 }
 
 std::optional<Error> Ledger::admit_output(const sagas::SagaId& id, std::size_t bytes) {

@@ -26,6 +26,7 @@
 #include "coordinator/service/types/requests.h"
 #include "coordinator/state/machine/machine.h"
 #include "coordinator/state/saga/quota.h"
+#include "coordinator/state/saga/work_pacer.h"
 
 namespace vow::services {
 
@@ -45,6 +46,8 @@ class Ledger final : public txn::SharedQuotas {
   Ledger(const Amounts& max, CallBudget& overloads);
   // Must precede the use of any limit that a table contributes to.
   void attach(const Tables& tables) { tables_ = tables; }
+  // Must precede admit_saga_work().
+  void attach_pacer(const sagas::WorkPacer& pacer) { pacer_ = &pacer; }
 
   // Returns the account of a principal, which exists until the term ends, or null if the name is empty.
   [[nodiscard]] Account* account(const std::string& principal);
@@ -70,6 +73,10 @@ class Ledger final : public txn::SharedQuotas {
   [[nodiscard]] std::optional<Error> admit_registered(const Account& account, std::size_t bytes);
   // Returns an error, and counts it, unless the saga may store an output of this size.
   [[nodiscard]] std::optional<Error> admit_output(const sagas::SagaId& id, std::size_t bytes);
+
+  // Returns an error, and counts it, if the principal's sagas have done too much work to get new sagas or
+  // signals.
+  [[nodiscard]] std::optional<Error> admit_saga_work(const std::string& principal);
 
   // Charges unconditionally, because admitted work must be able to finish.
   [[nodiscard]] Charge charge(Limit limit, Account* account, std::size_t amount);
@@ -118,6 +125,7 @@ class Ledger final : public txn::SharedQuotas {
   Amounts max_;
   CallBudget& overloads_;
   Tables tables_;
+  const sagas::WorkPacer* pacer_ = nullptr;
   const std::shared_ptr<Account> total_ = std::make_shared<Account>();
   std::map<std::string, std::shared_ptr<Account>> accounts_;
   std::unordered_map<std::uint32_t, Account*> owners_;

@@ -20,6 +20,8 @@ constexpr std::array<std::pair<Limit, LimitInfo>, limit_count> limit_table{{
     {Limit::labels, {"budget.labels", "bytes of labels", raise_budget}},
     {Limit::registered, {"budget.registered", "bytes of registered transactions", raise_budget}},
     {Limit::committed_bits, {"budget.committed_bits", "bytes of committed bits", raise_budget}},
+    {Limit::saga_work,
+     {"saga_work", "bytes of scans by saga references", "retry later, or refer to smaller values"}},
     {Limit::open, {"budget.open", "open transactions", raise_budget}},
     {Limit::undelivered, {"budget.undelivered", "undelivered transactions", raise_budget}},
     {Limit::tombstones, {"budget.tombstones", "abort tombstones", raise_budget}},

@@ -21,6 +21,7 @@ enum class Limit : std::uint8_t {
   labels,
   registered,
   committed_bits,
+  saga_work,  // the scans of one principal's sagas beyond its share of the CPU time
 
   // In the weights of native transactions.
   open,

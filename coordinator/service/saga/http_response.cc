@@ -52,7 +52,9 @@ sagas::AttemptResult classify_response(const sagas::Step& step, bool is_compensa
   if (!is_accepted && (status == 202 || status == 425)) return {pending, {}, response.retry_after_ms};
   if (is_accepted || (status >= 200 && status < 300)) {
     if (is_compensation) return {completed, {}};
-    return classify_success(step, response);
+    sagas::AttemptResult result = classify_success(step, response);
+    result.scanned_bytes = sagas::body_scans(step) * response.body.size();
+    return result;
   }
   const std::string reason = reason_in_body(response.body);
   // By default 409 is an error: the service may still be executing an earlier request with this key.

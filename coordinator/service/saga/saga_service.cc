@@ -7,8 +7,9 @@
 namespace vow::services {
 namespace {
 
-// Number of sagas that a new leader resumes in one loop iteration.
+// Limits on the sagas, and on their steps, that a new leader resumes in one batch.
 constexpr std::size_t resume_batch_size = 200;
+constexpr std::size_t resume_batch_steps = 4'000;
 
 // Returns whether the history omits this attempt, so that stuck sagas cannot evict all other entries. It keeps the first
 // four failures of a task, those up to the 16th whose error has changed, and then attempts 16, 64, 256 and so on.
@@ -30,14 +31,19 @@ SagaService::SagaService(LeaderContext& leader, TxnService& transactions, HttpSt
       transactions_(transactions),
       scheduler_(leader.machine.sagas(), leader.term, random),
       session_executor_(leader, scheduler_, std::bind_front(&SagaService::on_result, this)),
-      http_executor_(leader, http, std::bind_front(&SagaService::on_result, this)) {}
+      http_executor_(leader, http, std::bind_front(&SagaService::on_result, this)) {
+  leader.ledger.attach_pacer(scheduler_.pacer());
+}
 
 void SagaService::resume_batch() {
   const sagas::SagaTable& table = leader_.machine.sagas();
-  for (std::size_t n = 0; n < resume_batch_size && is_resuming(); ++n, ++resume_slot_) {
+  std::size_t steps = 0;
+  for (std::size_t n = 0; n < resume_batch_size && steps < resume_batch_steps && is_resuming();
+       ++n, ++resume_slot_) {
     const auto* const running = table.at(resume_slot_);
     if (running == nullptr) continue;
     if (!can_start(running->id)) continue;
+    steps += running->saga.steps().size();
     scheduler_.schedule(running->id, leader_.clock_ms());
     runs_.update(running->id);
   }
@@ -90,8 +96,9 @@ void SagaService::await_branches(const sagas::Attempt& attempt) {
 
 void SagaService::on_step_confirmed(const sagas::Attempt& attempt) {
   const sagas::Saga* const saga = leader_.machine.sagas().find(attempt.saga);
-  if (saga != nullptr)
-    on_result(attempt, {sagas::AttemptResult::Kind::completed, saga->step_output(attempt.task.step).text});
+  if (saga == nullptr) return;
+  const sagas::StepOutput& output = saga->step_output(attempt.task.step);
+  on_result(attempt, {.text = output.text, .is_unusable = output.is_unusable});
 }
 
 void SagaService::on_applied(const sagas::Record& record) {
@@ -100,7 +107,10 @@ void SagaService::on_applied(const sagas::Record& record) {
   const sagas::Saga* saga = leader_.machine.sagas().find(id);
   const auto& ended = leader_.machine.finished_saga();
   if (saga == nullptr && ended && ended->id == id) saga = &ended->saga;
-  if (saga != nullptr) notify_waiters(id, *saga);
+  if (saga != nullptr) {
+    scheduler_.pacer().add_debt(saga->definition().principal, saga->scanned_bytes());
+    notify_waiters(id, *saga);
+  }
   if (!can_start(id)) return;
   if (saga != nullptr && saga->definition().is_code)
     runs_.update(id, std::holds_alternative<sagas::AddStep>(record));
@@ -141,7 +151,9 @@ void SagaService::on_result(const sagas::Attempt& attempt, sagas::AttemptResult 
                          !stored->is_open() && std::ranges::count_if(stored->steps(), is_unfinished) == 1;
   if (has_new_output && !ends_saga && leader_.ledger.admit_output(attempt.saga, result.text.size())) {
     // The step is idempotent, so a later attempt returns the output again.
-    result = {sagas::AttemptResult::Kind::pending, "there is no memory for the output (budget.sagas)"};
+    result = {.kind = sagas::AttemptResult::Kind::pending,
+              .text = "there is no memory for the output (budget.sagas)",
+              .scanned_bytes = result.scanned_bytes};
   }
   const std::uint64_t now_ms = leader_.clock_ms();
   wire::AttemptInfo info;
@@ -191,6 +203,12 @@ void SagaService::process_output() {
 void SagaService::send(const sagas::Attempt& attempt) {
   if (attempt.awaited_xid) return await_branches(attempt);
   const sagas::Saga& saga = *leader_.machine.sagas().find(attempt.saga);
+  // In an executor's queue, many such attempts could accumulate, and then all fail in one iteration.
+  if (attempt.is_unresolved) {
+    if (auto error = sagas::check_attempt(saga, attempt).error)
+      return on_result(attempt, {sagas::AttemptResult::Kind::unresolved, *std::move(error)});
+  }
+
   const sagas::Step& step = saga.definition().steps[attempt.task.step];
   executor_for(step.call_of(attempt.task.compensation)).start(attempt, step);
 }

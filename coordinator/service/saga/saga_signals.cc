@@ -37,6 +37,12 @@ Result<wire::SignalResponse, Error> signal_response(const sagas::SagaId& id, con
       return reject(Code::overloaded,
                     fmt::format("saga {} already keeps {} signals for which no step waits yet; retry later",
                                 response.saga, sagas::Saga::max_early_signals));
+    case sagas::SignalResult::too_large:
+      return reject(
+          Code::invalid,
+          fmt::format(
+              "the outputs and signals of saga {} would exceed the limit of {} bytes; send a smaller body",
+              response.saga, sagas::Saga::max_received_bytes));
   }
   return response;
 }
@@ -69,11 +75,13 @@ void SagaStarter::signal_saga(SignalRequest request, Callback<wire::SignalRespon
   const sagas::Saga* const saga = leader_.machine.sagas().find(id);
   if (auto error = saga == nullptr ? sagas_.check_has_finished(id) : std::nullopt)
     return done(Failure{*std::move(error)});
-  const sagas::SignalResult expected =
-      saga != nullptr ? saga->check_signal(request.name) : sagas::SignalResult::saga_finished;
+  const sagas::SignalResult expected = saga != nullptr ? saga->check_signal(request.name, request.body.size())
+                                                       : sagas::SignalResult::saga_finished;
   if (expected != sagas::SignalResult::accepted) return done(signal_response(id, request.name, expected));
   if (const auto it = signals_.find({id, request.name}); it != signals_.end())
     return it->second.calls.push_back({false, std::move(done)});
+  if (auto error = leader_.ledger.admit_saga_work(saga->definition().principal))
+    return done(Failure{*std::move(error)});
   if (auto error = leader_.ledger.admit_output(id, request.body.size()))
     return done(Failure{*std::move(error)});
 

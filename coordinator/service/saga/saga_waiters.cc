@@ -36,16 +36,20 @@ std::optional<SagaStatus> retained_status(const LeaderContext& leader, const sag
       return make_status(id, keyed->outcome, "", sagas::unusable_output(keyed->detail));
     return make_status(id, keyed->outcome, "", keyed->detail);
   }
-  for (const RecentSagas::Finished& ended : leader.local.recent_sagas.all()) {
-    if (ended.id == id) return make_status(id, ended.saga);
-  }
+  if (const RecentSagas::Outcome* const recent = leader.local.recent_sagas.find_outcome(id))
+    return make_status(id, recent->state, recent->reason, recent->result);
   return std::nullopt;
 }
 
 // Converts a search of the history for the saga `id`. Only now is the saga's principal known, so this checks the caller.
 Result<SagaStatus, Error> archived_status(const std::string& id, const wire::SearchHistoryResponse& found,
                                           const RequestContext* context) {
-  if (found.sagas.empty() || found.sagas.front().state.empty())
+  const bool has_outcome = !found.sagas.empty() && !found.sagas.front().state.empty();
+  if (!has_outcome && found.scanned_to_ms != 0)
+    return reject(
+        Code::overloaded,
+        fmt::format("the search of the history for the outcome of saga {} timed out; retry later", id));
+  if (!has_outcome)
     return reject(Code::unknown,
                   fmt::format("saga {0} has finished or never existed: the leader's history lacks its "
                               "outcome; `vow saga show {0}` searches all nodes",

@@ -52,6 +52,7 @@ std::optional<txn::Response> CommitAdmission::check_new_sagas(const CommitReques
       return txn::Response{txn::Verdict::invalid, txn::Reason::unknown_destination};
   }
   if (ledger_.admit_new_work(account)) return no_state_quota;
+  if (ledger_.admit_saga_work(commit.sagas.front().principal)) return no_saga_quota;
 
   // The sagas of undecided commits will join the running ones.
   const LimitUsage running = ledger_.usage(Limit::sagas);

@@ -77,6 +77,8 @@ class Machine {
   void check_invariants() const {
     decisions_.check_invariants();
     registered_.check_invariants();
+    sagas_.check_invariants();
+    keys_.check_invariants();
   }
 
   // For snapshots (snapshot.h).

@@ -16,4 +16,5 @@ vow_library(saga
     parser/definition_parser.cc
     quota.cc saga.cc
     saga_table.cc
+    work_pacer.cc
   DEPENDS json_text txn)

@@ -18,16 +18,6 @@ bool waits_for_signal(const Step& step, std::string_view signal_name) {
   return step.kind == StepKind::wait_for && step.signal == signal_name;
 }
 
-// Returns an upper bound on the number of times that a wait_for scans the body of its signal.
-std::size_t signal_scans(const Step& wait) {
-  const auto dots = [](std::string_view path) {
-    return static_cast<std::size_t>(std::ranges::count(path, '.'));
-  };
-  std::size_t scans = 2 + (wait.reject_when ? 1 + dots(wait.reject_when->reference) : 0);
-  for (const std::string& path : wait.output) scans += 1 + dots(path);
-  return scans;
-}
-
 // Returns the bytes by which a derived value exceeds its text in the definition, where no text stands for null.
 std::size_t derived_growth(const StepOutput& value, std::string_view source) {
   const std::size_t own_bytes = std::max(source.size(), std::string_view("null").size());
@@ -50,16 +40,36 @@ const char* name(SignalResult result) {
       return "unexpected";
     case SignalResult::too_many:
       return "too_many";
+    case SignalResult::too_large:
+      return "too_large";
   }
   return "";
 }
 
+void Saga::settle(const Stamp& stamp) {
+  ValueIndex values(scan_limit());
+  settle(stamp, values);
+}
+
+void Saga::settle(const Stamp& stamp, ValueIndex& values) {
+  advance(stamp, values);
+
+  if (!definition_.result.empty() && final_state() == State::completed) {
+    StepOutput resolved = limit_derived(resolve_result(*this, values), definition_.result);
+    definition_.result = std::move(resolved.text);
+    is_result_unusable_ = resolved.is_unusable;
+  }
+  maybe_finish();
+  scanned_.bytes += values.scanned_bytes();
+}
+
 // The steps are sorted, so one pass also reaches the steps that become ready during it.
-void Saga::advance(const Stamp& stamp) {
-  ValueIndex values;
+void Saga::advance(const Stamp& stamp, ValueIndex& values) {
+  if (state_ != State::running) return;
+
   for (std::size_t i = 0; i < steps_.size(); ++i) {
     const Step& step = definition_.steps[i];
-    if (is_active(i) && !steps_[i].ready) enter(i, stamp, values);
+    if (steps_[i].state == StepState::waiting && !steps_[i].ready && is_ready(i)) enter(i, stamp, values);
     if (step.kind == StepKind::wait_for && is_active(i) && !is_paused_) {
       const auto kept = std::ranges::find(signals_, step.signal, &Signal::name);
       if (kept != signals_.end()) end_wait(i, kept->body, values);
@@ -92,7 +102,7 @@ void Saga::enter(std::size_t step, const Stamp& stamp, ValueIndex& values) {
 
 void Saga::end_wait(std::size_t step, std::string_view body, ValueIndex& values) {
   const Step& wait = definition_.steps[step];
-  if (!values.charge(body.size() * signal_scans(wait))) return block(step, ValueIndex::budget_error());
+  if (!values.charge(body.size() * body_scans(wait))) return block(step, values.budget_error());
   const auto rejected = is_rejected(wait, body);
   if (!rejected) return block(step, rejected.error());
   if (*rejected) return block(step, to_string(*wait.reject_when));
@@ -145,6 +155,8 @@ bool Saga::fire_timer(std::size_t step, const Stamp& stamp) {
   if (!is_due && !(VOW_INJECTED_BUG(saga_timeout_overrides_signal) && timer.kind == StepKind::wait_for &&
                    state_ == State::running && steps_[step].state == StepState::completed))
     return false;
+
+  ValueIndex values(scan_limit());
   steps_[step].timed_out = timer.kind == StepKind::wait_for;
   if (timer.kind == StepKind::sleep) {
     steps_[step].state = StepState::completed;
@@ -153,16 +165,14 @@ bool Saga::fire_timer(std::size_t step, const Stamp& stamp) {
                  .message = fmt::format("step {} timed out: signal {} did not arrive within {}", timer.name,
                                         timer.signal, humanize_duration(timer.duration_ms))});
   } else {
-    ValueIndex values;
     const auto fallback = resolve_value(*this, step, values);
     fallback ? end_wait(step, *fallback, values) : block(step, fallback.error());
   }
-  advance(stamp);
-  maybe_finish();
+  settle(stamp, values);
   return true;
 }
 
-SignalResult Saga::check_signal(std::string_view signal_name) const {
+SignalResult Saga::check_signal(std::string_view signal_name, std::size_t body_bytes) const {
   const auto has_name = [&](const Signal& kept) { return kept.name == signal_name; };
   if (std::ranges::any_of(signals_, has_name) && !VOW_INJECTED_BUG(saga_last_signal_wins))
     return SignalResult::duplicate;
@@ -177,8 +187,9 @@ SignalResult Saga::check_signal(std::string_view signal_name) const {
   }
   if (has_timed_out && !is_awaited) return SignalResult::timed_out;
   if (state_ != State::running) return SignalResult::saga_finished;
+  if (!has_step && !definition_.is_code) return SignalResult::unexpected;
+  if (!can_receive(body_bytes)) return SignalResult::too_large;
   if (has_step) return SignalResult::accepted;
-  if (!definition_.is_code) return SignalResult::unexpected;
   const auto is_early = [&](const Signal& kept) {
     return std::ranges::none_of(definition_.steps,
                                 [&](const Step& step) { return waits_for_signal(step, kept.name); });
@@ -188,14 +199,13 @@ SignalResult Saga::check_signal(std::string_view signal_name) const {
 }
 
 SignalResult Saga::signal(Signal received, const Stamp& stamp) {
-  const SignalResult verdict = check_signal(received.name);
+  const SignalResult verdict = check_signal(received.name, received.body.size());
   if (verdict != SignalResult::accepted) return verdict;
   if (VOW_INJECTED_BUG(saga_last_signal_wins))
     std::erase_if(signals_, [&](const Signal& kept) { return kept.name == received.name; });
   signals_.push_back(std::move(received));
-  advance(stamp);
+  settle(stamp);
   if (VOW_INJECTED_BUG(saga_drops_early_signal)) signals_.pop_back();
-  maybe_finish();
   return verdict;
 }
 

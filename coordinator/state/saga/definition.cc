@@ -61,6 +61,10 @@ const HttpOptions& Step::http_options(bool is_compensation) const {
   return options ? *options : defaults;
 }
 
+bool Step::is_evaluated() const {
+  return when || kind == StepKind::wait_for || (kind != StepKind::call && !input.empty());
+}
+
 std::size_t Step::bytes() const {
   constexpr std::size_t overhead_bytes = 64;  // allowance for the fixed-size fields
   std::size_t total = overhead_bytes + name.size() + call.size() + call_of(true).size() + input.size() +
@@ -81,13 +85,14 @@ std::size_t Definition::bytes() const {
 }
 
 std::size_t Definition::derived_allowance(std::size_t received_bytes) const {
-  return std::min(2 * (bytes() + received_bytes) + 1'024, std::size_t{1} << 20);
+  return std::min(2 * (bytes() + received_bytes) + 1'024, max_derived_allowance);
 }
 
 std::size_t Definition::reserved_bytes(std::size_t received_bytes) const {
   std::size_t text_bytes = result.size();
   bool can_grow = !result.empty();
   for (const Step& step : steps) {
+    if (step.is_evaluated()) text_bytes += max_output_error_bytes;
     if (step.kind != StepKind::value && step.kind != StepKind::wait_for) continue;
     text_bytes += step.input.size();
     can_grow = can_grow || step.kind == StepKind::wait_for || (!is_code && !step.input.empty());

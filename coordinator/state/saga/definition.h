@@ -102,6 +102,9 @@ struct Step {
   [[nodiscard]] std::string_view call_of(bool is_compensation) const;
   // Returns the options of that call, or the defaults.
   [[nodiscard]] const HttpOptions& http_options(bool is_compensation) const;
+  // Returns whether the record that makes the step ready, or that ends its wait, evaluates references or
+  // JSON.
+  [[nodiscard]] bool is_evaluated() const;
   [[nodiscard]] std::size_t bytes() const;  // approximate encoded size, including the boxed members
   bool operator==(const Step&) const = default;
 };
@@ -149,7 +152,8 @@ struct Definition {
   // them. Returns the total by which they may exceed their own text in the definition, given the size of the call outputs
   // and signals that the saga has received.
   [[nodiscard]] std::size_t derived_allowance(std::size_t received_bytes) const;
-  // Returns the memory that quotas must set aside for the derived values.
+  // Returns the memory that quotas must set aside for the derived values, and for the errors of blocked
+  // steps.
   [[nodiscard]] std::size_t reserved_bytes(std::size_t received_bytes) const;
   bool operator==(const Definition&) const = default;
 };
@@ -169,6 +173,7 @@ inline constexpr std::size_t max_steps = 200;
 // Limit on the size of a definition, including its inputs.
 inline constexpr std::size_t max_definition_bytes = std::size_t{256} * 1024;
 inline constexpr std::size_t max_input_bytes = std::size_t{64} * 1024;  // of Definition::input
+inline constexpr std::size_t max_derived_allowance = std::size_t{1} << 20;
 // Parsing and reference checks stop after this many errors.
 inline constexpr std::size_t max_errors = 20;
 

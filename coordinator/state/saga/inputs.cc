@@ -92,8 +92,7 @@ class Resolver {
     if (value->view().size() > remaining_bytes_)
       return Failure{fmt::format("the referenced values exceed {} bytes", max_referenced_bytes)};
     remaining_bytes_ -= value->view().size();
-    constexpr std::size_t scans_per_copy = 4;  // the copy is compacted, inserted and parsed again
-    if (!values_.charge(scans_per_copy * value->view().size())) return Failure{ValueIndex::budget_error()};
+    if (!values_.charge(scans_per_copy * value->view().size())) return Failure{values_.budget_error()};
     return value->compact();
   }
 
@@ -129,21 +128,8 @@ Result<std::string, std::string> request_body(const Saga& saga, const Task& task
   return body;
 }
 
-}  // namespace
-
-Result<std::string, std::string> resolve_input(const Saga& saga, std::size_t step, const CallIds& ids) {
-  ValueIndex values;
-  return Resolver(saga, step, values, ids).resolve(saga.definition().steps[step].input);
-}
-
-Result<std::string, std::string> resolve_value(const Saga& saga, std::size_t step, ValueIndex& values) {
-  return Resolver(saga, step, values).resolve(saga.definition().steps[step].input);
-}
-
-Result<ResolvedRequest, std::string> resolve_request(const Saga& saga, const Task& task, const CallIds& ids) {
+Result<ResolvedRequest, std::string> build_request(const Saga& saga, const Task& task, Resolver& resolver) {
   const Step& step = saga.definition().steps[task.step];
-  ValueIndex values;
-  Resolver resolver(saga, task.step, values, ids);
   auto call = expand_url(step.call_of(task.compensation), resolver.lookup());
   if (!call) return Failure{call.error()};
   auto body = request_body(saga, task, resolver);
@@ -159,6 +145,40 @@ Result<ResolvedRequest, std::string> resolve_request(const Saga& saga, const Tas
     request.headers.push_back({header.name, *std::move(value)});
   }
   return request;
+}
+
+}  // namespace
+
+Result<std::string, std::string> resolve_input(const Saga& saga, std::size_t step, const CallIds& ids) {
+  ValueIndex values;
+  return Resolver(saga, step, values, ids).resolve(saga.definition().steps[step].input);
+}
+
+Result<std::string, std::string> resolve_value(const Saga& saga, std::size_t step, ValueIndex& values) {
+  return Resolver(saga, step, values).resolve(saga.definition().steps[step].input);
+}
+
+Result<ResolvedRequest, std::string> resolve_request(const Saga& saga, const Task& task, const CallIds& ids) {
+  ValueIndex values;
+  Resolver resolver(saga, task.step, values, ids);
+  return build_request(saga, task, resolver);
+}
+
+RequestCheck check_request(const Saga& saga, const Task& task, const CallIds& ids) {
+  const Step& step = saga.definition().steps[task.step];
+  ValueIndex values;
+  Resolver resolver(saga, task.step, values, ids);
+
+  RequestCheck check;
+  if (is_http_call(step.call_of(task.compensation))) {
+    const auto request = build_request(saga, task, resolver);
+    if (!request) check.error = request.error();
+  } else {
+    const auto input = resolver.resolve(step.input);
+    if (!input) check.error = input.error();
+  }
+  check.scanned_bytes = values.scanned_bytes();
+  return check;
 }
 
 Result<bool, std::string> should_run(const Saga& saga, std::size_t step, ValueIndex& values) {
@@ -182,8 +202,7 @@ Result<std::uint64_t, std::string> resolve_sleep_ms(const Saga& saga, std::size_
   return parse_sleep_ms(*value, sleep_step.is_until);
 }
 
-StepOutput resolve_result(const Saga& saga) {
-  ValueIndex values;
+StepOutput resolve_result(const Saga& saga, ValueIndex& values) {
   const auto value = Resolver(saga, std::nullopt, values).resolve(saga.definition().result);
   if (!value) return unusable_output(value.error());
   if (value->size() > max_output_bytes)

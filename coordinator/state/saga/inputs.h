@@ -14,6 +14,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -46,6 +47,14 @@ struct ResolvedRequest {
 [[nodiscard]] Result<ResolvedRequest, std::string> resolve_request(const Saga& saga, const Task& task,
                                                                    const CallIds& ids);
 
+struct RequestCheck {
+  std::size_t scanned_bytes = 0;
+  std::optional<std::string> error{};
+};
+// Resolves the task's HTTP request or input, and returns only the cost and the error. The limit on the scans
+// of a request does not depend on the saga's size, so every leader reaches the same result at any time.
+[[nodiscard]] RequestCheck check_request(const Saga& saga, const Task& task, const CallIds& ids);
+
 // Evaluates Step::when, and returns true if the step has none. A comparison with the output of a skipped step is false.
 [[nodiscard]] Result<bool, std::string> should_run(const Saga& saga, std::size_t step, ValueIndex& values);
 
@@ -55,7 +64,7 @@ struct ResolvedRequest {
 
 // Returns the Definition::result of a saga that is about to complete, with its references replaced. A reference to a
 // skipped step yields null. If a reference fails, the result is an unusable output (outputs.h).
-[[nodiscard]] StepOutput resolve_result(const Saga& saga);
+[[nodiscard]] StepOutput resolve_result(const Saga& saga, ValueIndex& values);
 
 // Returns a saga whose only step is the Definition::on_end of a finished saga. The step's input is
 // {"saga", "name", "outcome", "result", "reason"}.

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "common/base/bug_injection.h"
+#include "common/base/check.h"
 
 namespace vow::sagas {
 namespace {
@@ -123,6 +124,22 @@ std::optional<ExpireKeys> KeyTable::next_expiry(std::uint64_t now_ms, std::size_
 std::size_t KeyTable::bytes() const {
   constexpr std::size_t map_node_bytes = 112;
   return entry_bytes_ + (queues_[0].size() + queues_[1].size() + by_principal_.size()) * map_node_bytes;
+}
+
+void KeyTable::check_invariants() const {
+  std::size_t total_bytes = 0;
+  std::map<std::string, std::size_t, std::less<>> principals;
+  for (std::size_t slot = 0; slot < entries_.slots(); ++slot) {
+    const Entry* const entry = entries_.at(slot);
+    if (entry == nullptr) continue;
+    VOW_CHECK(entry->detail.size() <= max_output_bytes, "the key of saga {} keeps {} bytes",
+              to_string(entry->saga), entry->detail.size());
+    total_bytes += key_entry_bytes(*entry);
+    principals[entry->principal] += key_entry_bytes(*entry);
+  }
+
+  VOW_CHECK(total_bytes == entry_bytes_ && principals == by_principal_,
+            "the keys take {} bytes, but {} are charged", total_bytes, entry_bytes_);
 }
 
 std::size_t KeyTable::principal_bytes(std::string_view principal) const {

@@ -71,6 +71,9 @@ class KeyTable {
   [[nodiscard]] std::size_t bytes() const;
   [[nodiscard]] std::size_t principal_bytes(std::string_view principal) const;
 
+  // Checks that no result exceeds its maximum size, and that the byte counts match the entries.
+  void check_invariants() const;
+
   // For snapshots.
   using Storage = PagedArray<Entry, 32>;
   [[nodiscard]] const Storage& entries() const { return entries_; }

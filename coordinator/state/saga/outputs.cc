@@ -1,5 +1,6 @@
 #include "coordinator/state/saga/outputs.h"
 
+#include <algorithm>
 #include <map>
 #include <vector>
 
@@ -43,7 +44,11 @@ std::string select_paths(const json::Text& value, const std::vector<std::string_
   for (const auto& [segment, rest] : by_first_segment) {
     if (const auto it = found.find(segment); it != found.end()) {
       json::add_member(object, segment, select_paths(it->second, rest));
-    } else if (const auto index = parse_number(segment); index && *index < elements.size()) {
+      continue;
+    }
+    // With leading zeros, many paths could select and scan the same element.
+    const auto index = parse_number(segment);
+    if (index && *index < elements.size() && segment == std::to_string(*index)) {
       json::add_member(object, segment, select_paths(elements[*index], rest));
     }
   }
@@ -53,7 +58,13 @@ std::string select_paths(const json::Text& value, const std::vector<std::string_
 }  // namespace
 
 StepOutput unusable_output(std::string_view reason) {
-  StepOutput output(sanitize_utf8(reason.substr(0, max_output_error_bytes)));
+  // The replacement of invalid bytes lengthens the text, so it is cut again, between two characters.
+  const std::string text = sanitize_utf8(reason.substr(0, max_output_error_bytes));
+  const auto is_continuation = [](char c) { return (static_cast<unsigned char>(c) & 0xc0) == 0x80; };
+  std::size_t size = std::min(text.size(), max_output_error_bytes);
+  while (size < text.size() && is_continuation(text[size])) --size;
+
+  StepOutput output(text.substr(0, size));
   output.is_unusable = true;
   return output;
 }
@@ -78,6 +89,18 @@ Result<bool, std::string> is_rejected(const Step& step, std::string_view body) {
   const auto value = parse_body(body);
   if (!value) return Failure{value.error()};
   return evaluate_condition(*step.reject_when, follow(*value, *reference));
+}
+
+// All paths of "output" share one scan for each level.
+std::size_t body_scans(const Step& step) {
+  const auto dots = [](std::string_view path) {
+    return static_cast<std::size_t>(std::ranges::count(path, '.'));
+  };
+  std::size_t levels = 0;
+  for (const std::string& path : step.output) levels = std::max(levels, 1 + dots(path));
+
+  const std::size_t condition_scans = step.reject_when ? 1 + dots(step.reject_when->reference) : 0;
+  return 2 + levels + condition_scans;
 }
 
 std::string to_string(const Condition& condition) {

@@ -12,7 +12,7 @@
 namespace vow::sagas {
 
 inline constexpr std::size_t max_output_bytes = std::size_t{64} * 1024;
-// One error can be copied into every step of a saga, and no quota can reject those copies.
+// One error can be copied into every step of a saga. No quota can reject the copies, so they are reserved.
 inline constexpr std::size_t max_output_error_bytes = 500;
 
 // A stored output, or the reason why there is none. A client's data converts only to a usable output.
@@ -38,6 +38,9 @@ struct StepOutput {
 // Evaluates Step::reject_when on the whole body, and returns false if the step has none. Fails if the body is not JSON
 // or lacks the compared value.
 [[nodiscard]] Result<bool, std::string> is_rejected(const Step& step, std::string_view body);
+
+// Returns an upper bound on the number of times that is_rejected() and select_output() together scan a body.
+[[nodiscard]] std::size_t body_scans(const Step& step);
 
 // Formats a condition for display: `$.output.ok equals false`.
 [[nodiscard]] std::string to_string(const Condition& condition);

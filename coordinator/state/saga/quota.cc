@@ -11,6 +11,7 @@ namespace {
 
 // Scanning this many takes about a millisecond.
 constexpr std::size_t sagas_per_scan = 4'096;
+constexpr std::size_t steps_per_scan = 16'384;
 // A scan starts when this fraction of the table has changed, or after this many calls if less has.
 constexpr std::size_t stale_divisor = 64;
 constexpr std::size_t max_idle_calls = 1'000;
@@ -47,9 +48,12 @@ void Quota::scan(const SagaTable& table) {
     idle_calls_ = 0;
     seen_changed_bytes_ = table.changed_bytes();
   }
-  for (std::size_t n = 0; n < sagas_per_scan && next_slot_ < table.slots(); ++n, ++next_slot_) {
+  std::size_t steps = 0;
+  for (std::size_t n = 0; n < sagas_per_scan && steps < steps_per_scan && next_slot_ < table.slots();
+       ++n, ++next_slot_) {
     const SagaTable::Entry* const running = table.at(next_slot_);
     if (running == nullptr) continue;
+    steps += running->saga.steps().size();
     const std::size_t bytes = running->saga.memory_bytes();
     pending_usage_.clients[{running->id.xid.term, running->id.xid.session}] += bytes;
     PrincipalUsage& principal = pending_usage_.principals[running->saga.definition().principal];
@@ -96,7 +100,7 @@ bool Quota::admit_output(const SagaId& id, std::size_t bytes, const SagaTable& t
     if (exempt.size() < max_exempt_sagas) exempt.insert(id);
     if (!exempt.contains(id)) return false;
   }
-  usage_.principals[principal].bytes += bytes;
+  usage_.principals[principal].bytes += saga->growth_bytes(bytes);
   return true;
 }
 

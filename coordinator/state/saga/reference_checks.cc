@@ -13,8 +13,11 @@ namespace {
 
 class ReferenceChecker {
  public:
-  ReferenceChecker(const Definition& definition, bool is_input_known)
-      : definition_(definition), is_input_known_(is_input_known) {}
+  // `added_bytes` is the size of a step that is not part of the definition yet.
+  ReferenceChecker(const Definition& definition, bool is_input_known, std::size_t added_bytes = 0)
+      : definition_(definition),
+        is_input_known_(is_input_known),
+        values_(scan_limit_for(definition.bytes() + added_bytes)) {}
 
   // `is_earlier` says, for each step of the definition, whether it has finished when `step` starts.
   void check_step(const Step& step, std::vector<bool> is_earlier) {
@@ -100,7 +103,7 @@ class ReferenceChecker {
       return Failure{fmt::format("the referenced values exceed {} bytes", max_referenced_bytes)};
     remaining_bytes_ -= value->view().size();
     if (!is_value_needed_) return std::string("1");
-    if (!values_.charge(value->view().size())) return Failure{ValueIndex::budget_error()};
+    if (!values_.charge(value->view().size())) return Failure{values_.budget_error()};
     return std::string(value->view());
   }
 
@@ -141,7 +144,7 @@ class ReferenceChecker {
     return fmt::format("refers to step {}, which is not a dependency", vow::quoted(reference.step));
   }
 
-  // The input is opened before anything is charged, and is far smaller than the budget.
+  // The input is opened before anything is charged, and the budget is a multiple of its size.
   json::Text input() { return *values_.open(definition_.input, true); }
 
   template <class T>
@@ -181,7 +184,7 @@ std::vector<std::string> check_references(const Definition& definition, const St
                                           std::size_t position) {
   std::vector<bool> is_earlier(position, true);
   is_earlier.resize(definition.steps.size(), false);
-  ReferenceChecker checker(definition, true);
+  ReferenceChecker checker(definition, true, step.bytes());
   checker.check_step(step, std::move(is_earlier));
   return checker.take_errors();
 }

@@ -155,14 +155,19 @@ Result<bool, std::string> evaluate_condition(const Condition& condition,
 }
 
 bool ValueIndex::charge(std::size_t bytes) {
-  if (bytes > remaining_bytes_) return false;
+  if (bytes > remaining_bytes_) {
+    ++failed_charges_;
+    return false;
+  }
   remaining_bytes_ -= bytes;
   return true;
 }
 
-std::string ValueIndex::budget_error() {
-  return fmt::format("the references scan more than {}; keep smaller outputs with \"output\"",
-                     format_size(max_scanned_bytes));
+std::string ValueIndex::budget_error() const {
+  return fmt::format(
+      "the references scan more than the limit of {} bytes; refer to fewer or smaller parts, or keep smaller "
+      "outputs with \"output\"",
+      limit_bytes_);
 }
 
 Result<json::Text, std::string> ValueIndex::open(std::string_view text, bool may_be_json) {
@@ -195,6 +200,10 @@ const ValueIndex::Children* ValueIndex::children_of(const json::Text& parent) {
 }
 
 Result<json::Text, std::string> ValueIndex::find(json::Text document, const Reference& reference) {
+  // Parsing and resolving a reference takes about as long as scanning this many bytes.
+  constexpr std::size_t reference_cost = 96;
+  if (!charge(reference_cost)) return Failure{budget_error()};
+
   for (const std::string_view segment : reference.path) {
     const Children* const children = children_of(document);
     if (children == nullptr) return Failure{budget_error()};
@@ -211,11 +220,13 @@ Result<json::Text, std::string> ValueIndex::find(json::Text document, const Refe
 
 Result<bool, std::string> ValueIndex::evaluate(const Condition& condition, const Reference& reference,
                                                json::Text document) {
+  const std::size_t earlier_failures = failed_charges_;
   const auto value = find(document, reference);
-  const bool is_compared = condition.op != Condition::Operator::present;
   // A value that the budget did not reach must not count as absent.
-  if (value ? is_compared && !charge(value->view().size()) : value.error() == budget_error())
-    return Failure{budget_error()};
+  if (failed_charges_ > earlier_failures) return Failure{budget_error()};
+
+  const bool is_compared = value.ok() && condition.op != Condition::Operator::present;
+  if (is_compared && !charge(value->view().size())) return Failure{budget_error()};
   return evaluate_condition(condition, value);
 }
 

@@ -1,6 +1,7 @@
 // The syntax of references, placeholders and conditions. inputs.h describes their meaning.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -22,8 +23,16 @@ inline constexpr std::size_t max_referenced_bytes = std::size_t{256} * 1024;
 inline constexpr std::size_t max_reference_segments = 2'000;
 // Limits the segments of one path below its input or output. Each segment scans its object or array again.
 inline constexpr std::size_t max_path_depth = 8;
+// The work of copying a value, as a multiple of its size: the copy is compacted, inserted and parsed again.
+inline constexpr std::size_t scans_per_copy = 4;
 // Limits the work of one ValueIndex.
-inline constexpr std::size_t max_scanned_bytes = std::size_t{8} << 20;
+inline constexpr std::size_t max_scanned_bytes = std::size_t{4} << 20;
+
+// Returns the limit for one command, or for the validation, of a saga of this size. Every replica executes a
+// command without pacing, so its cost must be proportional to the memory for which the saga is charged.
+[[nodiscard]] constexpr std::size_t scan_limit_for(std::size_t saga_bytes) {
+  return std::min(16 * (saga_bytes + 1'024), max_scanned_bytes);
+}
 
 // A parsed reference. It refers to the parsed text.
 struct Reference {
@@ -58,9 +67,12 @@ using Lookup = std::function<Result<std::string, std::string>(std::string_view r
                                                            const Result<json::Text, std::string>& value);
 
 // Looks up the references of one record, request, result or validation. It scans each document, and each object or array
-// on a path, only once, and fails after `max_scanned_bytes`. The documents must not change or move while it is in use.
+// on a path, only once, and fails beyond its limit. The documents must not change or move while it is in use.
 class ValueIndex {
  public:
+  explicit ValueIndex(std::size_t limit_bytes = max_scanned_bytes)
+      : limit_bytes_(limit_bytes), remaining_bytes_(limit_bytes) {}
+
   // Returns `text` as JSON: as a string unless it may be JSON and is, where empty text is null.
   [[nodiscard]] Result<json::Text, std::string> open(std::string_view text, bool may_be_json);
   // Each takes a result of open().
@@ -69,7 +81,8 @@ class ValueIndex {
                                                    json::Text document);
   // Counts scanned bytes. Returns false, without counting them, if they exceed the rest of the budget.
   [[nodiscard]] bool charge(std::size_t bytes);
-  [[nodiscard]] static std::string budget_error();
+  [[nodiscard]] std::string budget_error() const;
+  [[nodiscard]] std::size_t scanned_bytes() const { return limit_bytes_ - remaining_bytes_; }
 
  private:
   struct Document {
@@ -86,7 +99,9 @@ class ValueIndex {
   // Both by the address of the text.
   std::map<const char*, Document> documents_;
   std::map<const char*, Children> children_;
-  std::size_t remaining_bytes_ = max_scanned_bytes;
+  const std::size_t limit_bytes_;
+  std::size_t remaining_bytes_;
+  std::size_t failed_charges_ = 0;
 };
 
 // Interprets the value of a sleep, in milliseconds: a duration, or if `is_until` an RFC 3339 time or a number since 1970.

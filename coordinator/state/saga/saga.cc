@@ -3,9 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "common/base/bug_injection.h"
 #include "common/base/check.h"
+#include "common/base/units.h"
 #include "coordinator/state/saga/inputs.h"
+#include "coordinator/state/saga/references.h"
 
 namespace vow::sagas {
 const char* name(State state) {
@@ -64,7 +68,11 @@ Saga::Saga(Definition definition, std::uint64_t start_time_ms, Stored stored)
 Saga::Saga(Definition definition, std::uint64_t start_time_ms, Term term)
     : Saga(std::move(definition), start_time_ms, Stored()) {
   steps_.resize(definition_.steps.size());
-  advance({start_time_ms, term});
+
+  // A saga never finishes in the command that starts it, so it does not settle().
+  ValueIndex values(scan_limit());
+  advance({start_time_ms, term}, values);
+  scanned_.bytes = values.scanned_bytes();
 }
 
 std::optional<Saga> Saga::restore(Definition definition, std::uint64_t start_time_ms, Stored stored) {
@@ -86,7 +94,10 @@ std::size_t Saga::progress_bytes() const {
 
 std::size_t Saga::received_bytes() const {
   std::size_t total = 0;
-  for (std::size_t i = 0; i < steps_.size(); ++i) total += is_derived(i) ? 0 : steps_[i].output.text.size();
+  for (std::size_t i = 0; i < steps_.size(); ++i) {
+    const StepOutput& output = steps_[i].output;
+    if (!is_derived(i) && !output.is_unusable) total += output.text.size();
+  }
   for (const Signal& entry : signals_) total += entry.body.size();
   return total;
 }
@@ -94,10 +105,35 @@ std::size_t Saga::received_bytes() const {
 std::size_t Saga::memory_bytes() const {
   std::size_t unused = state_ == State::running ? definition_.reserved_bytes(received_bytes()) : 0;
   for (std::size_t i = 0; i < steps_.size() && unused > 0; ++i) {
-    if (is_derived(i)) unused -= std::min(unused, steps_[i].output.text.size());
+    const bool was_reserved = is_derived(i) || steps_[i].state == StepState::blocked;
+    if (was_reserved) unused -= std::min(unused, steps_[i].output.text.size());
   }
   return definition_.memory_bytes() + progress_bytes() + unused +
          2 * (actions_.size() * sizeof(AdminAction) + signals_.size() * sizeof(Signal));
+}
+
+std::size_t Saga::growth_bytes(std::size_t size) const {
+  const std::size_t received = received_bytes();
+  return size + definition_.reserved_bytes(received + size) - definition_.reserved_bytes(received);
+}
+
+std::size_t Saga::scan_limit() const { return scan_limit_for(bytes()); }
+
+void Saga::store_output(std::size_t step, StepOutput output) {
+  // The output of a transactional step is stored twice, and must count only once.
+  StepOutput& stored = steps_[step].output;
+  stored = {};
+
+  if (output.is_unusable) {
+    stored = unusable_output(output.text);
+  } else if (can_receive(output.text.size()) || VOW_INJECTED_BUG(saga_outgrows_its_limit)) {
+    stored = std::move(output);
+  } else {
+    stored = unusable_output(
+        fmt::format("the saga's outputs and signals would exceed {} in total; select fields with \"output\", "
+                    "or pass large data by reference",
+                    format_size(max_received_bytes)));
+  }
 }
 
 bool Saga::is_ready(std::size_t step) const {
@@ -107,7 +143,7 @@ bool Saga::is_ready(std::size_t step) const {
 }
 
 bool Saga::is_active(std::size_t step) const {
-  return state_ == State::running && steps_.at(step).state == StepState::waiting && is_ready(step);
+  return state_ == State::running && steps_.at(step).state == StepState::waiting && steps_[step].ready;
 }
 
 bool Saga::all_steps_done() const {
@@ -141,7 +177,7 @@ bool Saga::attach_transaction(const Task& task, const txn::Xid& xid, std::string
       is_http_call(definition_.steps[task.step].call_of(task.compensation)))
     return false;
   status.transaction = {xid, task.compensation};
-  if (!task.compensation) status.output = std::move(output);
+  if (!task.compensation) store_output(task.step, std::move(output));
   return true;
 }
 
@@ -155,29 +191,29 @@ bool Saga::complete_step(std::size_t step, StepOutput output, const Stamp& stamp
   StepStatus& status = steps_.at(step);
   if (!may_be_running(step) && status.state != StepState::in_doubt) return false;
   status.state = StepState::completed;
-  status.output = std::move(output);
+  store_output(step, std::move(output));
   status.transaction.reset();
-  advance(stamp);
-  maybe_finish();
+  settle(stamp);
   return true;
 }
 
 bool Saga::add_step(Step step, const Stamp& stamp) {
   // A second pivot would allow an abort after the first.
   if (!is_open() || is_suspended_ || (step.pivot && pivot_) || steps_.size() >= max_steps) return false;
+  if (definition_.bytes() + step.bytes() > max_definition_bytes) return false;
+
   step.dependencies.clear();
   if (!steps_.empty()) step.dependencies = {steps_.size() - 1};
   if (step.pivot) pivot_ = steps_.size();
   definition_.steps.push_back(std::move(step));
   steps_.emplace_back();
-  advance(stamp);
-  maybe_finish();
+  settle(stamp);
   return true;
 }
 
 bool Saga::close(std::size_t outputs_seen, std::string result_text) {
   if (needs_close()) {
-    maybe_finish();
+    settle({});  // no step is left that could need a stamp
     return true;
   }
   if (!is_open() || is_suspended_) return false;
@@ -229,7 +265,7 @@ bool Saga::compensate_step(std::size_t step) {
 
 bool Saga::apply_action(AdminAction action, Term term) {
   if (!execute_action(action, {action.timestamp_ms, term})) return false;
-  action.output.clear();  // the step holds the output
+  std::string().swap(action.output);  // the step holds the output; clear() would keep the capacity
   actions_.push_back(std::move(action));
   if (actions_.size() > max_actions) actions_.erase(actions_.begin());
   return true;
@@ -242,8 +278,7 @@ bool Saga::execute_action(const AdminAction& action, const Stamp& stamp) {
     case AdminAction::Kind::resume:
       if (!is_paused_) return false;
       is_paused_ = is_suspended_ = false;
-      advance(stamp);
-      maybe_finish();
+      settle(stamp);
       return true;
     case AdminAction::Kind::abort:
       return abort(
@@ -263,17 +298,6 @@ bool Saga::execute_action(const AdminAction& action, const Stamp& stamp) {
   return false;
 }
 
-bool Saga::can_store_output(const AdminAction& action) const {
-  const auto is_wait = [&](std::size_t step) { return definition_.steps[step].kind == StepKind::wait_for; };
-  if (!is_wait(action.step)) return true;
-
-  std::size_t total = action.output.size();
-  for (std::size_t i = 0; i < steps_.size(); ++i) {
-    if (is_wait(i) && steps_[i].manual) total += steps_[i].output.text.size();
-  }
-  return total <= max_skipped_wait_bytes;
-}
-
 bool Saga::skip(const AdminAction& action, const Stamp& stamp) {
   StepStatus& status = steps_[action.step];
   // The step's transaction has committed, and determines its result.
@@ -282,13 +306,12 @@ bool Saga::skip(const AdminAction& action, const Stamp& stamp) {
   if (action.compensation != (state_ == State::compensating)) return false;
   if (action.compensation) return compensate_step(action.step);
   if (!is_active(action.step) && status.state != StepState::blocked) return false;
-  if (!can_store_output(action)) return false;
+  if (!can_receive(action.output.size())) return false;
 
   status.state = StepState::completed;
   status.output = action.output;
   status.manual = true;
-  advance(stamp);
-  maybe_finish();
+  settle(stamp);
   return true;
 }
 
@@ -307,15 +330,7 @@ std::optional<State> Saga::final_state() const {
   return State::compensated;
 }
 
-void Saga::maybe_finish() {
-  const std::optional<State> end_state = final_state();
-  if (end_state == State::completed && !definition_.result.empty()) {
-    StepOutput resolved = limit_derived(resolve_result(*this), definition_.result);
-    definition_.result = std::move(resolved.text);
-    is_result_unusable_ = resolved.is_unusable;
-  }
-  state_ = end_state.value_or(state_);
-}
+void Saga::maybe_finish() { state_ = final_state().value_or(state_); }
 
 std::vector<Task> Saga::tasks() const {
   std::vector<Task> found;

@@ -30,6 +30,7 @@
 //   - A refused, skipped or blocked step has no effect.
 //   - Once the pivot may have started, it may have taken effect, so only its own refusal aborts the saga.
 //   - In an aborted saga, a step that is still waiting has had no effect.
+//   - A saga never exceeds Saga::max_bytes, and one command scans at most scan_limit().
 //   - A saga never finishes in the command that starts it, so one command finishes at most one saga.
 #pragma once
 
@@ -107,6 +108,7 @@ enum class SignalResult : std::uint8_t {
   saga_finished,  // the saga has aborted or finished, or does not exist
   unexpected,     // the saga has a fixed list of steps, and none waits for this name
   too_many,       // a saga as code already keeps Saga::max_early_signals for steps that it has not added
+  too_large,      // the body would exceed Saga::max_received_bytes
 };
 [[nodiscard]] const char* name(SignalResult result);
 
@@ -153,8 +155,14 @@ class Saga {
 
   static constexpr std::size_t max_actions = 50;
   static constexpr std::size_t max_early_signals = 16;
-  // A skipped wait_for step can hold a signal as well as its output, and the saga must fit in a snapshot chunk.
-  static constexpr std::size_t max_skipped_wait_bytes = std::size_t{256} * 1024;
+  // Limits the outputs of calls and of skipped steps, and the bodies of signals, in total. A call's output
+  // beyond it is unusable, which stops only the steps that refer to it. A signal or a skip is rejected.
+  static constexpr std::size_t max_received_bytes = std::size_t{4} << 20;
+  // The upper bound of bytes(). The definition counts twice, because value steps store their own text again.
+  // The last term covers the result, the errors of all steps, the actions, the names of signals and the
+  // labels.
+  static constexpr std::size_t max_bytes =
+      2 * max_definition_bytes + max_received_bytes + max_derived_allowance + (std::size_t{512} << 10);
 
   // Starts a saga in a log entry of `term`. The definition must have passed validate().
   Saga(Definition definition, std::uint64_t start_time_ms, Term term = {});
@@ -179,8 +187,10 @@ class Saga {
   // Aborts the saga. If it has already aborted, a refusal still records that the step has no effect.
   bool abort(AbortReason reason);
   bool apply_action(AdminAction action, Term term = {});
-  // Returns whether the outputs of the skipped wait_for steps stay within their limit after this skip.
-  [[nodiscard]] bool can_store_output(const AdminAction& action) const;
+  // Returns whether a further output or signal of this size stays within `max_received_bytes`.
+  [[nodiscard]] bool can_receive(std::size_t size) const {
+    return received_bytes() + size <= max_received_bytes;
+  }
 
   // Pauses a saga that was restored from a backup, and may have advanced since. Until it is resumed, only an operator can
   // abort it, its function can add no step, and no transaction can commit one of its steps.
@@ -221,7 +231,7 @@ class Saga {
   // Returns the time at which a ready sleep ends or a ready wait_for times out, or nullopt if the step has no running timer.
   [[nodiscard]] std::optional<std::uint64_t> timer_ms(std::size_t step) const;
   // Returns the result that signal() would have now.
-  [[nodiscard]] SignalResult check_signal(std::string_view signal_name) const;
+  [[nodiscard]] SignalResult check_signal(std::string_view signal_name, std::size_t body_bytes = 0) const;
   // Returns the result of a completed saga. Empty in any other state.
   [[nodiscard]] StepOutput result() const;
   [[nodiscard]] bool is_result_unusable() const { return is_result_unusable_; }
@@ -231,6 +241,13 @@ class Saga {
   [[nodiscard]] std::size_t bytes() const { return definition_.bytes() + progress_bytes(); }
   // Returns an upper estimate of the memory, for quotas. It includes the values that the saga may still derive.
   [[nodiscard]] std::size_t memory_bytes() const;
+  // Returns an upper estimate of the memory that a further output or signal of this size adds.
+  [[nodiscard]] std::size_t growth_bytes(std::size_t size) const;
+  // Returns the bytes that the references of the next command may scan.
+  [[nodiscard]] std::size_t scan_limit() const;
+  // Returns the bytes that commands have scanned since reset_scanned_bytes(). This count is not replicated.
+  [[nodiscard]] std::size_t scanned_bytes() const { return scanned_.bytes; }
+  void reset_scanned_bytes() { scanned_ = {}; }
   [[nodiscard]] std::uint64_t start_time_ms() const { return start_time_ms_; }
   [[nodiscard]] std::uint64_t deadline_ms() const { return start_time_ms_ + definition_.timeout_ms; }
   // Returns the latest time that reset_time() could clamp.
@@ -250,11 +267,18 @@ class Saga {
   bool operator==(const Saga&) const = default;
 
  private:
+  struct ScanCount {
+    std::size_t bytes = 0;
+    bool operator==(const ScanCount&) const { return true; }  // no part of the state
+  };
+
   Saga(Definition definition, std::uint64_t start_time_ms, Stored stored);
 
   [[nodiscard]] std::size_t progress_bytes() const;
-  // Returns the size of the signals, and of the outputs that are not derived.
+  // Returns the size of the signals, and of the usable outputs that are not derived.
   [[nodiscard]] std::size_t received_bytes() const;
+  // Stores the output of a call, or an unusable one if it exceeds a limit.
+  void store_output(std::size_t step, StepOutput output);
   [[nodiscard]] bool is_derived(std::size_t step) const {
     return definition_.steps[step].kind != StepKind::call && !steps_[step].manual;
   }
@@ -262,7 +286,8 @@ class Saga {
     return steps_[step].state == StepState::completed || steps_[step].state == StepState::skipped;
   }
   [[nodiscard]] bool is_ready(std::size_t step) const;
-  // Returns whether the saga is running, and the step is ready and waiting.
+  // Returns whether the saga is running, and the step is ready and waiting. It relies on advance(),
+  // which stamps every step in the command that makes it ready.
   [[nodiscard]] bool is_active(std::size_t step) const;
   [[nodiscard]] bool may_be_running(std::size_t step) const {
     return is_active(step) && definition_.steps[step].kind == StepKind::call;
@@ -277,8 +302,12 @@ class Saga {
   [[nodiscard]] bool execute_action(const AdminAction& action, const Stamp& stamp);
   [[nodiscard]] bool skip(const AdminAction& action, const Stamp& stamp);
 
+  // Ends a command: advances the saga, and finishes it if nothing is left to do. All references of the
+  // command share one ValueIndex.
+  void settle(const Stamp& stamp);
+  void settle(const Stamp& stamp, ValueIndex& values);
   // Stamps the steps that have become ready, and resolves those that need no further command.
-  void advance(const Stamp& stamp);
+  void advance(const Stamp& stamp, ValueIndex& values);
   void enter(std::size_t step, const Stamp& stamp, ValueIndex& values);
   void end_wait(std::size_t step, std::string_view body, ValueIndex& values);
   void complete_derived(std::size_t step, StepOutput output);
@@ -293,6 +322,7 @@ class Saga {
   std::optional<AbortReason> abort_reason_;  // set once the saga has aborted
   std::vector<AdminAction> actions_;
   std::vector<Signal> signals_;
+  ScanCount scanned_;
   State state_;
   bool is_paused_;
   bool is_suspended_;        // implies is_paused_

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/base/bug_injection.h"
+#include "common/base/check.h"
 #include "common/base/strings.h"
 #include "coordinator/state/saga/inputs.h"
 
@@ -161,9 +162,10 @@ SagaTable::Effect SagaTable::apply(const Record& record, Term entry_term) {
   bytes_ -= old_bytes;
   suspended_ -= saga.is_suspended() ? 1 : 0;
   const Stamp stamp{timestamp_of(record), entry_term};
+  saga.reset_scanned_bytes();
   effect.changed = std::visit(RecordApplier{saga, stamp, effect.signal}, record);
   const std::size_t new_bytes = saga.is_finished() ? 0 : saga.memory_bytes();
-  bytes_ += new_bytes;
+  bytes_ += VOW_INJECTED_BUG(saga_growth_not_charged) ? std::min(old_bytes, new_bytes) : new_bytes;
   if (effect.changed) changed_bytes_ += std::max(old_bytes, new_bytes);
   if (!saga.is_finished()) {
     suspended_ += saga.is_suspended() ? 1 : 0;
@@ -174,6 +176,21 @@ SagaTable::Effect SagaTable::apply(const Record& record, Term entry_term) {
   slots_.erase(it);
   start_follow_up(effect.saga, *effect.finished, stamp);
   return effect;
+}
+
+void SagaTable::check_invariants() const {
+  std::size_t total_bytes = 0;
+  std::size_t suspended_sagas = 0;
+  for (const auto& [id, slot] : slots_) {
+    const Saga& saga = at(slot)->saga;
+    VOW_CHECK(saga.bytes() <= Saga::max_bytes, "saga {} has {} bytes", to_string(id), saga.bytes());
+    total_bytes += saga.memory_bytes();
+    suspended_sagas += saga.is_suspended() ? 1 : 0;
+  }
+
+  VOW_CHECK(total_bytes == bytes_, "the sagas take {} bytes, but {} are charged", total_bytes, bytes_);
+  VOW_CHECK(suspended_sagas == suspended_, "{} sagas are suspended, but the counter is {}", suspended_sagas,
+            suspended_);
 }
 
 void SagaTable::start_follow_up(const SagaId& id, const Saga& finished, const Stamp& stamp) {

@@ -38,6 +38,9 @@ class SagaTable {
   // Returns the total memory of the sagas that were added or changed, counted once per change. It is not replicated.
   [[nodiscard]] std::uint64_t changed_bytes() const { return changed_bytes_; }
 
+  // Checks that no saga exceeds its maximum size, and that the counters match the sagas.
+  void check_invariants() const;
+
   struct Entry {
     SagaId id;
     Saga saga;

@@ -16,12 +16,10 @@ namespace {
 // change, so no leader has sent a step whose own references fail.
 bool may_have_been_sent(const Saga& saga, const Attempt& attempt) {
   if (attempt.was_completed) return true;
-  const std::size_t index = attempt.task.step;
-  const Step& step = saga.definition().steps[index];
-  const std::string id = to_string(attempt.saga);
-  const std::string key = idempotency_key(attempt, step, false);
-  if (is_http_call(step.call)) return static_cast<bool>(resolve_request(saga, {index, false}, {id, key}));
-  return static_cast<bool>(resolve_input(saga, index, {id, key}));
+
+  Attempt execution = attempt;
+  execution.task.compensation = false;
+  return !check_attempt(saga, execution).error;
 }
 
 }  // namespace
@@ -45,6 +43,8 @@ std::string_view name(AttemptResult::Kind kind) {
 std::optional<std::uint64_t> StepScheduler::on_result(const Attempt& attempt, AttemptResult result,
                                                       std::uint64_t now_ms) {
   const Saga* const saga = sagas_.find(attempt.saga);
+  if (saga != nullptr) pacer_.add_debt(saga->definition().principal, result.scanned_bytes);
+
   TaskState* const state = find_task(attempt.saga, attempt.task);
   // The step may have finished, or a later attempt may be in flight.
   if (saga == nullptr || state == nullptr || state->phase != Phase::running ||
@@ -62,8 +62,13 @@ std::optional<std::uint64_t> StepScheduler::on_result(const Attempt& attempt, At
   if (VOW_INJECTED_BUG(saga_treats_error_as_refusal) && result.kind == AttemptResult::Kind::error)
     result.kind = AttemptResult::Kind::refused;
   on_failure(*saga, attempt, *state, std::move(result), now_ms);
-  // If the saga has aborted, this replaces the step's task with its compensation.
-  schedule(attempt.saga, now_ms);
+  // If the saga has aborted, its compensation replaces the step's task. Otherwise only commands change the
+  // tasks.
+  if (saga->state() == State::running) {
+    run_due(attempt.saga, *saga, running_.at(attempt.saga), now_ms);
+  } else {
+    schedule(attempt.saga, now_ms);
+  }
   return start_time_ms;
 }
 

@@ -5,18 +5,64 @@
 #include <fmt/format.h>
 
 #include "common/base/bug_injection.h"
+#include "coordinator/state/saga/references.h"
 
 namespace vow::sagas {
 namespace {
 
-// Bounds the duration of a tick when many timers have the same time. The others follow at the next tick.
+// Bound the duration of a tick when many sagas are due together. The others follow at the next tick.
 constexpr std::size_t max_sagas_per_tick = 10'000;
-// The references of a task can scan its whole saga, so a task costs the saga's size. A saga that exceeds either limit moves
-// to the end of the queue. Large sagas therefore neither stall the loop nor starve the others.
-constexpr std::size_t max_bytes_per_tick = std::size_t{4} << 20;
-constexpr std::size_t max_bytes_per_turn = std::size_t{256} << 10;
+constexpr std::size_t max_steps_per_tick = 100'000;
+// A saga that exceeds this work moves to the end of its principal's queue, so that it cannot starve the
+// others.
+constexpr std::size_t max_work_per_turn = std::size_t{256} << 10;
+
+// Returns false only if the step's requests certainly have no references. JSON can escape a '$'.
+bool may_have_references(const Step& step) {
+  const auto has_dollar = [](std::string_view text) {
+    return text.find('$') != std::string_view::npos || text.find("\\u0024") != std::string_view::npos;
+  };
+  for (const bool is_compensation : {false, true}) {
+    const HttpOptions& options = step.http_options(is_compensation);
+    if (has_dollar(step.call_of(is_compensation)) || has_dollar(options.body)) return true;
+    if (std::ranges::any_of(options.headers, has_dollar, &Header::value)) return true;
+  }
+  return has_dollar(step.input);
+}
+
+// Returns the work of copying the task's own JSON into its request.
+std::size_t literal_work(const Saga& saga, const Task& task) {
+  const Step& step = saga.definition().steps[task.step];
+  std::size_t bytes = step.input.size();
+  if (task.compensation)
+    bytes += step.http_options(true).body.size() + saga.step_output(task.step).text.size();
+  return scans_per_copy * bytes;
+}
+
+// Returns whether the command that fires the timer of this step is likely to evaluate references.
+bool is_followed_by_evaluation(const Definition& definition, std::size_t timer) {
+  if (definition.steps[timer].kind == StepKind::wait_for && !definition.steps[timer].input.empty())
+    return true;
+
+  bool is_last = true;
+  for (const Step& step : definition.steps) {
+    if (std::ranges::count(step.dependencies, timer) == 0) continue;
+    if (step.is_evaluated()) return true;
+    is_last = false;
+  }
+  return is_last && !definition.result.empty();
+}
 
 }  // namespace
+
+RequestCheck check_attempt(const Saga& saga, const Attempt& attempt) {
+  const Step& step = saga.definition().steps[attempt.task.step];
+  if (!may_have_references(step)) return {};
+
+  const std::string id = to_string(attempt.saga);
+  const std::string key = idempotency_key(attempt, step, /*of_compensation=*/false);
+  return check_request(saga, attempt.task, {id, key});
+}
 
 std::string idempotency_key(const Attempt& attempt, const Step& step, bool of_compensation) {
   std::string key =
@@ -129,23 +175,45 @@ void StepScheduler::run_due(const SagaId& id, const Saga& saga, SagaState& runni
     abort(id, "deadline exceeded", now_ms);
   // A step that started now would only have to be compensated.
   const bool is_aborting = running.abort_proposed && saga.state() == State::running;
-  const std::size_t max_spent_bytes = std::min(spent_bytes_ + max_bytes_per_turn, max_bytes_per_tick);
+  const std::string& principal = saga.definition().principal;
+  std::size_t turn_work = 0;
   for (auto& [task, state] : running.task_states) {
     if (state.phase != Phase::scheduled) continue;
     // Waiting for the branches of a committed step starts no work, and an operator cannot skip such a step.
     if ((saga.is_paused() || is_aborting) && !saga.pending_transaction(task)) continue;
-    if (!is_due(state.due_ms) || (spent_bytes_ >= max_spent_bytes && !is_due(now_ms + 1))) continue;
-    spent_bytes_ += saga.bytes();
-    if (state.is_timer) {
-      state.phase = Phase::proposed;
-      output_.records.emplace_back(FireTimer{id, task.step, now_ms});
-    } else {
-      state.due_ms = now_ms;
-      ++state.attempt_number;
-      start_attempt(id, saga, task, state);
+    if (!is_due(state.due_ms)) continue;
+
+    if (turn_work >= max_work_per_turn || !pacer_.allows(principal)) {
+      if (!std::exchange(running.is_deferred, true)) pacer_.defer(principal, id);
+      break;  // the saga's next turn also finds its later tasks
     }
+    const std::size_t work = start_task(id, saga, task, state, now_ms);
+    pacer_.charge_task(principal, work);
+    turn_work += work;
   }
   reindex(id, running, next_due_ms);
+}
+
+// Every task costs at least the size of its saga, which covers the bookkeeping for its command.
+std::size_t StepScheduler::start_task(const SagaId& id, const Saga& saga, const Task& task, TaskState& state,
+                                      std::uint64_t now_ms) {
+  if (state.is_timer) {
+    state.phase = Phase::proposed;
+    output_.records.emplace_back(FireTimer{id, task.step, now_ms});
+    // The actual scans are known only when the command is applied, too late to hold back other timers.
+    return is_followed_by_evaluation(saga.definition(), task.step) ? saga.scan_limit() : saga.bytes();
+  }
+
+  state.due_ms = now_ms;
+  ++state.attempt_number;
+  start_attempt(id, saga, task, state);
+  Attempt& attempt = output_.attempts.back();
+  if (attempt.awaited_xid) return saga.bytes();
+
+  // The executor builds the request only when it can send it, so the cost is measured here.
+  const RequestCheck check = check_attempt(saga, attempt);
+  attempt.is_unresolved = check.error.has_value();
+  return saga.bytes() + literal_work(saga, task) + check.scanned_bytes;
 }
 
 void StepScheduler::reindex(const SagaId& id, SagaState& running, std::optional<std::uint64_t> due_ms) {
@@ -166,12 +234,25 @@ void StepScheduler::reindex(const SagaId& id, SagaState& running, std::optional<
 }
 
 void StepScheduler::tick(std::uint64_t now_ms) {
-  spent_bytes_ = 0;
-  for (std::size_t n = 0; n < max_sagas_per_tick && spent_bytes_ < max_bytes_per_tick; ++n) {
-    if (due_.empty() || due_.begin()->first > now_ms) break;
-    const SagaId id = due_.begin()->second;  // a copy, because schedule() removes the entry
-    schedule(id, now_ms);
+  pacer_.tick();
+
+  std::size_t visited_steps = 0;
+  for (std::size_t n = 0; n < max_sagas_per_tick && visited_steps < max_steps_per_tick; ++n) {
+    const std::optional<SagaId> id = take_due(now_ms);
+    if (!id) break;
+    if (const Saga* const saga = sagas_.find(*id)) visited_steps += saga->steps().size();
+    schedule(*id, now_ms);
   }
+}
+
+// Deferred sagas come first, because they have been due for longer.
+std::optional<SagaId> StepScheduler::take_due(std::uint64_t now_ms) {
+  if (const std::optional<SagaId> deferred = pacer_.take_deferred()) {
+    if (const auto it = running_.find(*deferred); it != running_.end()) it->second.is_deferred = false;
+    return deferred;
+  }
+  if (due_.empty() || due_.begin()->first > now_ms) return std::nullopt;
+  return due_.begin()->second;  // schedule() removes the entry
 }
 
 void StepScheduler::start_attempt(const SagaId& id, const Saga& saga, const Task& task, TaskState& state) {

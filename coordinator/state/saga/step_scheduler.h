@@ -27,7 +27,9 @@
 #include <vector>
 
 #include "common/base/random.h"
+#include "coordinator/state/saga/inputs.h"
 #include "coordinator/state/saga/saga_table.h"
+#include "coordinator/state/saga/work_pacer.h"
 
 namespace vow::sagas {
 
@@ -43,10 +45,14 @@ struct Attempt {
   // branches have confirmed.
   std::optional<txn::Xid> awaited_xid{};
   bool was_completed = false;  // for a compensation: the step is recorded as completed
+  bool is_unresolved = false;  // check_attempt() fails, so the attempt need not be queued
 };
 
 // Returns the idempotency key of the attempt's step, or of its compensation. Only an operator can change a key.
 [[nodiscard]] std::string idempotency_key(const Attempt& attempt, const Step& step, bool of_compensation);
+
+// Applies check_request() to the attempt.
+[[nodiscard]] RequestCheck check_attempt(const Saga& saga, const Attempt& attempt);
 
 struct AttemptResult {
   enum class Kind : std::uint8_t {
@@ -62,6 +68,7 @@ struct AttemptResult {
   std::string text;
   std::uint64_t retry_after_ms = 0;  // the minimum delay that the service requested
   bool is_unusable = false;
+  std::size_t scanned_bytes = 0;  // the work of interpreting the response
 };
 
 [[nodiscard]] std::string_view name(AttemptResult::Kind kind);
@@ -100,8 +107,10 @@ class StepScheduler {
   void tick(std::uint64_t now_ms);
   // Returns the time at which tick() next has work, if any.
   [[nodiscard]] std::optional<std::uint64_t> next_ms() const {
+    if (pacer_.has_deferred()) return 0;
     return due_.empty() ? std::nullopt : std::optional(due_.begin()->first);
   }
+  [[nodiscard]] WorkPacer& pacer() { return pacer_; }
   [[nodiscard]] Output take_output() { return std::exchange(output_, {}); }
   [[nodiscard]] bool has_output() const { return !output_.attempts.empty() || !output_.records.empty(); }
   // An attempt that awaits its result. If the saga has aborted or is paused, the attempt is no longer needed:
@@ -171,6 +180,7 @@ class StepScheduler {
     std::map<Task, std::uint32_t> last_attempt;
     bool abort_proposed = false;
     bool close_proposed = false;
+    bool is_deferred = false;               // the saga is in the queue of pacer_
     bool is_failing = false;                // the saga is in failing_
     std::optional<std::uint64_t> due_ms{};  // its key in due_
   };
@@ -179,6 +189,11 @@ class StepScheduler {
   void update_tasks(const Saga& saga, SagaState& running, std::uint64_t now_ms);
   // Starts the work that is due, and indexes the saga by the time of its remaining work.
   void run_due(const SagaId& id, const Saga& saga, SagaState& running, std::uint64_t now_ms);
+  // Fires the timer or starts the attempt, and returns the work that this causes.
+  std::size_t start_task(const SagaId& id, const Saga& saga, const Task& task, TaskState& state,
+                         std::uint64_t now_ms);
+  // Returns the next saga that tick() must serve.
+  [[nodiscard]] std::optional<SagaId> take_due(std::uint64_t now_ms);
   void reindex(const SagaId& id, SagaState& running, std::optional<std::uint64_t> due_ms);
   void start_attempt(const SagaId& id, const Saga& saga, const Task& task, TaskState& state);
   void abort(const SagaId& id, std::string reason, std::uint64_t now_ms);
@@ -198,7 +213,7 @@ class StepScheduler {
   std::map<SagaId, SagaState> running_;
   std::set<std::pair<std::uint64_t, SagaId>> due_;  // at most one entry per saga
   std::set<SagaId> failing_;                        // sagas with a task that has errors or is pending
-  std::size_t spent_bytes_ = 0;  // the cost of the tasks that have started since the last tick
+  WorkPacer pacer_;
   Output output_;
 };
 

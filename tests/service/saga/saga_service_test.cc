@@ -222,7 +222,6 @@ TEST_F(SagaServiceTest, UnresolvableInputRefusesStep) {
                                    {"name": "flight", "call": "flights/book", "input": "$.steps.hotel.room"})");
   const auto service = open_session({{"hotels/book"}, {"flights/book"}});
   report(service, poll(service).commands.at(0), done("{}"));
-  EXPECT_THAT(poll(service).commands, IsEmpty());
   EXPECT_THAT(describe(poll(service)), ElementsAre("undo hotel null"));
   EXPECT_EQ(show(id).reason, R"(step flight refused: cannot resolve "$.steps.hotel.room": "room" not found)");
 }
@@ -233,8 +232,12 @@ TEST_F(SagaServiceTest, SkipsCompensationOfStepWithUnresolvableInput) {
                                    {"name": "car", "call": "cars/book"},
                                    {"name": "flight", "call": "flights/book", "after": ["hotel"], "input": "$.steps.hotel.room"})");
   const auto service = open_session({{"hotels/book"}});
-  report(service, poll(service).commands.at(0), done("{}"));
+  const Command hotel = poll(service).commands.at(0);
+  // The pause keeps the leader from finding out that the input fails.
+  EXPECT_EQ(manage(id, sagas::AdminAction::Kind::pause), "done");
+  report(service, hotel, done("{}"));
   EXPECT_EQ(manage(id, sagas::AdminAction::Kind::abort), "done");
+  EXPECT_EQ(manage(id, sagas::AdminAction::Kind::resume), "done");
   const auto others = open_session({{"flights/book"}, {"cars/book"}, {"hotels/book"}});
   for (int i = 0; i < 6; ++i) {
     for (const Command& command : poll(others).commands) {
@@ -328,6 +331,44 @@ TEST_F(SagaServiceTest, RetryEndsBackoff) {
   EXPECT_THAT(poll(service).commands, IsEmpty());
   EXPECT_TRUE(coordinator().admin().retry(id).ok());
   EXPECT_EQ(poll(service).commands.size(), 1u);
+}
+
+TEST_F(SagaServiceTest, PrincipalWithTooMuchWorkStartsNoSagaUntilItHasRepaid) {
+  sagas::Definition costly{.name = "costly", .input = '"' + std::string(60'000, 'x') + '"'};
+  const sagas::Condition test{"$.input", sagas::Condition::Operator::not_equals, "0"};
+  costly.steps.assign(14, {.name = "wait", .kind = sagas::StepKind::wait_for, .signal = "go", .when = test});
+  const auto try_start = [&](const sagas::Definition& definition) {
+    coordinator().transactions().commit(
+        {begin(), {}, 0, {definition}},
+        [this](const txn::Response& response) { responses.push_back(response); });
+    node.turn();
+    return responses.back().verdict;
+  };
+
+  int started = 0;
+  while (started < 30 && try_start(costly) == Verdict::committed) ++started;
+  EXPECT_EQ(responses.back().verdict, Verdict::overloaded);
+  sagas::Definition of_another = costly;
+  of_another.principal = "cert:modest";
+  EXPECT_EQ(try_start(of_another), Verdict::committed);
+
+  node.advance(100);
+  EXPECT_EQ(try_start(costly), Verdict::committed);
+}
+
+TEST(RecentSagas, OutcomeOutlivesItsLargeSaga) {
+  RecentSagas recent(1u << 20);
+  const auto id = [](std::uint32_t sequence) { return sagas::SagaId{.xid = {.sequence = sequence}}; };
+  for (std::uint32_t i = 0; i < 100; ++i) {
+    sagas::Saga saga({.name = "order", .input = std::string(60'000, '1'), .is_code = true}, 0);
+    ASSERT_TRUE(saga.close(0, i < 90 ? "7" : std::string(60'000, '7')));
+    recent.add({id(i), std::move(saga)}, 0);
+    if (i < 90) {
+      ASSERT_NE(recent.find_outcome(id(0)), nullptr) << "after " << i << " sagas";
+    }
+  }
+  EXPECT_LT(recent.all().size(), 10u);
+  EXPECT_EQ(recent.find_outcome(id(0)), nullptr) << "large results evict it";
 }
 
 }  // namespace

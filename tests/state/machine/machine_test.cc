@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "common/base/limits.h"
 #include "common/base/random.h"
 #include "coordinator/state/machine/command.h"
 #include "coordinator/state/machine/snapshot.h"
@@ -288,6 +289,33 @@ TEST(MachineSnapshots, RejectInvalidChunks) {
   ASSERT_TRUE(second_reader.add_chunk(header));
   ASSERT_TRUE(second_reader.add_chunk(decisions));
   EXPECT_FALSE(second_reader.add_chunk(decisions)) << "the same decisions twice";
+}
+
+// The leader never withdraws a command, so one that exceeds an entry would be proposed forever. The sizes are
+// the largest that thrift/client.thrift and the configuration accept.
+TEST(MachineCommands, LargestOnesFitInAnEntry) {
+  const std::string principal(512, 'p');
+  const Labels labels(16, std::string(128, 'l'));
+  Decide decide = make_decide(make_xid(1));
+  decide.branches.assign(4'096, {make_preparation("0123456789", 1), std::string(64, 'r')});
+  decide.name.assign(64, 'n');
+  decide.labels = labels;
+  decide.step = sagas::TransactionalStep{
+      .saga = {}, .task = {}, .output = std::string(sagas::max_output_bytes, '1'), .xid = {}};
+  const sagas::Definition saga{.input = std::string((512u << 10) / sagas::max_sagas_per_transaction, '1'),
+                               .principal = principal,
+                               .traceparent = std::string(55, 't')};
+  decide.sagas.assign(sagas::max_sagas_per_transaction, {{}, saga, 0});
+
+  const registered::Register branch{.resource = std::string(512, 'r'),
+                                    .application = std::string(1'024, 'a'),
+                                    .data = std::string(128u << 10, 'd'),
+                                    .row_hashes = std::vector(50'000, registered::RowHash{1, 1}),
+                                    .row_summary = std::string(200, 's')};
+
+  constexpr std::size_t margin_bytes = 32u << 10;
+  EXPECT_LT(encode(decide).size() + margin_bytes, limits::max_entry_bytes);
+  EXPECT_LT(encode(registered::Record(branch)).size() + margin_bytes, limits::max_entry_bytes);
 }
 
 }  // namespace

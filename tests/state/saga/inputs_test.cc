@@ -187,7 +187,8 @@ TEST(SagaConditions, SkippedStepHasNoOutput) {
   EXPECT_EQ(condition_text(saga, 1), "false");
   EXPECT_EQ(condition_text(saga, 2), "true");
   EXPECT_THAT(value_or_error(resolve_input(saga, 1)), HasSubstr(R"(step "a" was skipped)"));
-  EXPECT_EQ(resolve_result(saga), "[null]");
+  ValueIndex values;
+  EXPECT_EQ(resolve_result(saga, values), "[null]");
 }
 
 TEST(SagaConditions, RejectWhenNeedsUsableBody) {

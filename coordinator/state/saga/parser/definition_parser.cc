@@ -1,6 +1,7 @@
 #include "coordinator/state/saga/parser/definition_parser.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include <fmt/format.h>
@@ -161,20 +162,25 @@ ParsedStep read_step(const json::Text& source, std::size_t index, bool is_code,
     reader.add_type_error("in_doubt", R"("compensate" or "repeat")");
   if (in_doubt == "repeat") step.in_doubt = InDoubt::repeat;
   step.reject_when = read_condition(reader, "reject_when");
-  if (auto paths = reader.get_strings("output", "a list of paths")) {
+  if (auto paths = reader.get_strings("output", "a list of paths", max_steps)) {
     if (paths->empty()) reader.add_error("\"output\" must list at least one path");
     step.output = *std::move(paths);
   }
   if (is_code) return parsed;
   step.when = read_condition(reader, "when");
-  parsed.after = reader.get_strings("after", "a list of names");
+  parsed.after = reader.get_strings("after", "a list of names", max_steps);
   return parsed;
 }
 
 std::vector<Step> resolve_dependencies(std::vector<ParsedStep> parsed_steps,
                                        std::vector<std::string>& errors) {
   std::vector<std::string> names;
-  for (const ParsedStep& entry : parsed_steps) names.push_back(entry.step.name);
+  std::map<std::string, std::size_t> indexes;
+  for (const ParsedStep& entry : parsed_steps) {
+    indexes.emplace(entry.step.name, names.size());
+    names.push_back(entry.step.name);
+  }
+
   std::vector<Step> steps;
   steps.reserve(parsed_steps.size());
   for (std::size_t i = 0; i < parsed_steps.size(); ++i) {
@@ -184,14 +190,15 @@ std::vector<Step> resolve_dependencies(std::vector<ParsedStep> parsed_steps,
       continue;
     }
     for (const std::string& dependency : *parsed_steps[i].after) {
-      const auto it = std::find(names.begin(), names.end(), dependency);
-      if (errors.size() >= max_errors) return steps;
-      if (it == names.end()) {
+      const auto it = indexes.find(dependency);
+      // Only the first unknown name is reported, because its message is compared with, and may list, all
+      // names.
+      if (it == indexes.end()) {
         errors.push_back(fmt::format("step {}: {}", vow::quoted(step.name),
                                      unknown_name_error("step", dependency, names)));
-      } else {
-        step.dependencies.push_back(static_cast<std::size_t>(it - names.begin()));
+        return steps;
       }
+      step.dependencies.push_back(it->second);
     }
   }
   return steps;
@@ -234,6 +241,13 @@ json::Text parse_document(std::string_view text, std::string_view subject, std::
   return {};
 }
 
+// Returns a copy, whose strings and lists allocate only their size. Quotas count sizes, and parsing may leave
+// any capacity behind.
+template <class T>
+T without_spare_capacity(const T& parsed) {
+  return parsed;
+}
+
 }  // namespace
 
 Result<Definition, std::vector<std::string>> parse_definition(std::string_view text,
@@ -261,7 +275,7 @@ Result<Definition, std::vector<std::string>> parse_definition(std::string_view t
     errors = check_references(definition, missing == MissingInput::reject || !definition.input.empty());
   if (errors.size() > max_errors) errors.resize(max_errors);
   if (!errors.empty()) return Failure{std::move(errors)};
-  return definition;
+  return without_spare_capacity(definition);
 }
 
 Result<Step, std::vector<std::string>> parse_step(std::string_view text, const Definition& definition,
@@ -272,7 +286,7 @@ Result<Step, std::vector<std::string>> parse_step(std::string_view text, const D
   Step step = read_step(source, position, true, errors).step;
   if (errors.empty()) errors = validate_step(step, definition, position);
   if (!errors.empty()) return Failure{std::move(errors)};
-  return step;
+  return without_spare_capacity(step);
 }
 
 }  // namespace vow::sagas

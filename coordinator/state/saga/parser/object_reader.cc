@@ -53,11 +53,18 @@ std::optional<std::string> ObjectReader::get_string(std::string_view name) {
 }
 
 std::optional<std::vector<std::string>> ObjectReader::get_strings(std::string_view name,
-                                                                  std::string_view expected) {
+                                                                  std::string_view expected,
+                                                                  std::size_t max_count) {
   const std::optional<json::Text> list = get(name, json::Text::Type::array, expected);
   if (!list) return std::nullopt;
+  const std::vector<json::Text> elements = list->elements();
+  if (elements.size() > max_count) {
+    add_error(fmt::format("\"{}\" has {} elements, but the limit is {}", name, elements.size(), max_count));
+    return std::nullopt;
+  }
+
   std::vector<std::string> strings;
-  for (const json::Text& element : list->elements()) {
+  for (const json::Text& element : elements) {
     if (element.type() != json::Text::Type::string) {
       add_type_error(name, expected);
       return std::nullopt;

@@ -1,6 +1,7 @@
 // Reads the members of a JSON object in a saga definition, and collects errors with their locations.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -30,7 +31,8 @@ class ObjectReader {
   std::optional<json::Text> get(std::string_view name, json::Text::Type type, std::string_view expected);
   std::optional<std::string> get_string(std::string_view name);
   // `expected` describes the list.
-  std::optional<std::vector<std::string>> get_strings(std::string_view name, std::string_view expected);
+  std::optional<std::vector<std::string>> get_strings(std::string_view name, std::string_view expected,
+                                                      std::size_t max_count);
   std::optional<std::uint64_t> get_duration_ms(std::string_view name);
   // Returns the member as compact JSON, or an empty string if it is absent.
   std::string get_json(std::string_view name);
