@@ -149,8 +149,9 @@ class Encoder {
   ByteWriter scratch_;  // reused, so that writing an xid does not allocate
 };
 
-// Reads a sequence of structs from untrusted bytes, which must outlive the decoder. Memory use is proportional
-// to the size of the input, whatever lengths it declares, and the schema bounds the depth of recursion.
+// Reads a sequence of structs from untrusted bytes, which must outlive the decoder. Memory use is
+// proportional to the size of the input, whatever lengths it declares, and the schema bounds the depth of
+// recursion.
 class Decoder {
  public:
   explicit Decoder(std::string_view bytes);
@@ -176,8 +177,9 @@ class Decoder {
       read_field_header();
     } else {
       require(!spec.is_required);
-      value = T{};
+      value = T{};  // the encoder omits zero values
     }
+
     if constexpr (std::is_enum_v<T>)
       require(spec.min <= static_cast<std::int32_t>(value) && static_cast<std::int32_t>(value) <= spec.max);
   }
@@ -202,7 +204,9 @@ class Decoder {
       value = static_cast<T>(read_u64());
     } else if constexpr (wire_type<T>() == protocol::T_LIST) {
       value.clear();  // a member may have default elements
-      for (std::uint32_t left = read_list_header(wire_type<typename T::value_type>()); left > 0; --left) {
+      // The declared size is untrusted, so the list grows only as its elements arrive.
+      const std::uint32_t size = read_list_header(wire_type<typename T::value_type>());
+      for (std::uint32_t i = 0; i < size; ++i) {
         typename T::value_type element{};
         read(element);
         value.push_back(std::move(element));

@@ -38,8 +38,8 @@ struct Bootstrap {
   bool operator==(const Bootstrap&) const = default;
 };
 
-// The role of this cluster among several (docs/scaling-out.md). As a command, it replaces the previous value, but it can
-// change the home only before the first epoch, when no client has had a session yet.
+// The role of this cluster among several (docs/scaling-out.md). As a command, it replaces the previous value,
+// but it can change the home only before the first epoch, when no client has had a session yet.
 struct Placement {
   std::uint32_t home_cluster_id = 0;  // 0 if this cluster is its own home
   bool drained = false;

@@ -1,5 +1,5 @@
-// The replicated state machine: cluster identity, member addresses, decisions, registered transactions, running
-// sagas, idempotency keys, locks and grants.
+// The replicated state machine: cluster identity, member addresses, decisions, registered transactions,
+// running sagas, idempotency keys, locks and grants.
 //
 // All replicas apply the same commands in the same order and reach the same state.
 #pragma once
@@ -21,8 +21,8 @@ namespace vow::machine {
 // The result of a command, for its proposer.
 enum class Effect : std::uint8_t {
   applied,
-  rejected,  // a decision for an obsolete saga step, or with a key that is taken; the transaction is rolled back
-  ignored,  // a duplicate, a decision of another term or cluster, or a command whose target does not exist
+  rejected,  // a decision for an obsolete saga step, or with a taken key; the transaction is rolled back
+  ignored,   // a duplicate, a decision of another term or cluster, or a command whose target does not exist
 };
 
 class Machine {
@@ -32,8 +32,8 @@ class Machine {
   Effect apply(storage::LogPosition position, const Command& command);
   // Records that all entries up to `position` are applied, including those without a command.
   void set_applied(storage::LogPosition position) { applied_ = position; }
-  // Turns the state of a backup into the first state of a new incarnation, in recovery mode. Afterwards applied() is the
-  // position at which the new log starts.
+  // Turns the state of a backup into the first state of a new incarnation, in recovery mode. Afterwards
+  // applied() is the position at which the new log starts.
   void restore_from_backup(const Restore& restore);
 
   [[nodiscard]] const txn::Decisions& decisions() const { return decisions_; }
@@ -52,7 +52,8 @@ class Machine {
   [[nodiscard]] const sagas::KeyTable& keys() const { return keys_; }
   // Returns the saga that the last command finished, if any. It is not part of the replicated state.
   [[nodiscard]] const std::optional<sagas::SagaTable::Entry>& finished_saga() const { return finished_saga_; }
-  // Returns the result of the last saga command, if that was a signal. It is not part of the replicated state.
+  // Returns the result of the last saga command, if that was a signal. It is not part of the replicated
+  // state.
   [[nodiscard]] sagas::SignalResult signal_result() const { return signal_result_; }
   [[nodiscard]] const RestoreInfo& restore_info() const { return restore_info_; }
   [[nodiscard]] const locks::LockTable& locks() const { return locks_; }

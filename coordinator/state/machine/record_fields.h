@@ -225,6 +225,7 @@ inline void map_fields(Decoder& codec, DecodedSaga& v) {
   schema::Saga(codec, id, definition, start_time_ms, stored.state, stored.steps, stored.abort_reason,
                stored.actions, stored.is_paused, stored.is_suspended, stored.was_restored, stored.signals,
                stored.is_result_unusable);
+
   auto saga = sagas::Saga::restore(std::move(definition), start_time_ms, std::move(stored));
   Decoder::require(saga.has_value());
   v.running = {id, *std::move(saga)};

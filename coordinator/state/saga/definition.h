@@ -54,9 +54,9 @@ struct HttpOptions {
   std::vector<Header> headers{};
   std::string body{};            // JSON, for a compensation only: the body of a step is its input
   std::uint64_t timeout_ms = 0;  // of one attempt; 0 selects the node's default
-  std::vector<std::uint16_t> reject_on{402,
-                                       422};  // the statuses that are rejections; ignored for a compensation
-  std::vector<std::uint16_t> accept_on{};     // the statuses that mean success, besides 2xx
+  // The statuses that are rejections. A compensation ignores them.
+  std::vector<std::uint16_t> reject_on{402, 422};
+  std::vector<std::uint16_t> accept_on{};  // the statuses that mean success, besides 2xx
 
   bool operator==(const HttpOptions&) const = default;
 };
@@ -77,7 +77,7 @@ enum class InDoubt : std::uint8_t {
 
 struct Step {
   std::string name{};
-  // "hotels/book", "POST http://flights/book" or "POST service://payments/accounts/{$.input.customer}/charges".
+  // "hotels/book", "POST http://flights/book" or "POST service://payments/accounts/{$.input.customer}".
   // Empty unless `kind` is `call`.
   std::string call{};
   // Empty: the step has no effect. nullopt: it is the pivot or follows it, and is never compensated.
@@ -93,8 +93,8 @@ struct Step {
   std::string signal{};            // for wait_for
   Boxed<Condition> when{};         // the step is skipped unless this holds
   Boxed<Condition> reject_when{};  // on the response of an HTTP call, or on the output of a wait_for
-  std::vector<std::string>
-      output{};               // the paths to keep of the output, such as "card.last4"; empty keeps everything
+  // The paths to keep of the output, such as "card.last4". An empty list keeps everything.
+  std::vector<std::string> output{};
   Boxed<HttpOptions> http{};  // absent if all options have their defaults
   Boxed<HttpOptions> compensation_http{};
 
@@ -133,7 +133,8 @@ struct Definition {
   std::string input{};  // JSON, or empty
   std::vector<Step> steps{};
   std::uint64_t timeout_ms = 24ull * 3'600 * 1'000;  // the saga then aborts, if it still can
-  // A saga as code starts without steps. A process that defines `name` adds them, and their inputs are literal.
+  // A saga as code starts without steps. A process that defines `name` adds them, and their inputs are
+  // literal.
   bool is_code = false;
   std::string principal{};  // the caller that started the saga; empty if authentication is disabled
   std::string result{};     // JSON with references, or empty; replaced by its value when the saga completes
@@ -143,14 +144,14 @@ struct Definition {
   std::string traceparent{};  // valid or empty; sent with every step
 
   [[nodiscard]] std::size_t bytes() const;  // approximate encoded size
-  // Returns an upper estimate of the memory of a saga that has just started, including the leader's data for its steps.
-  // It excludes reserved_bytes().
+  // Returns an upper estimate of the memory of a saga that has just started, including the leader's data for
+  // its steps. It excludes reserved_bytes().
   [[nodiscard]] std::size_t memory_bytes() const {
     return bytes() + (is_code ? 1'792 : 1'280) + 896 * steps.size();
   }
-  // The outputs of value and wait_for steps, and the result, are derived while a record is applied, so no quota can reject
-  // them. Returns the total by which they may exceed their own text in the definition, given the size of the call outputs
-  // and signals that the saga has received.
+  // The outputs of value and wait_for steps, and the result, are derived while a record is applied, so no
+  // quota can reject them. Returns the total by which they may exceed their own text in the definition, given
+  // the size of the call outputs and signals that the saga has received.
   [[nodiscard]] std::size_t derived_allowance(std::size_t received_bytes) const;
   // Returns the memory that quotas must set aside for the derived values, and for the errors of blocked
   // steps.
@@ -177,13 +178,13 @@ inline constexpr std::size_t max_derived_allowance = std::size_t{1} << 20;
 // Parsing and reference checks stop after this many errors.
 inline constexpr std::size_t max_errors = 20;
 
-// Validates the definition, except for its references, and returns one message per error. On success the steps are
-// sorted, and those before the pivot have their default compensation.
+// Validates the definition, except for its references, and returns one message per error. On success the
+// steps are sorted, and those before the pivot have their default compensation.
 [[nodiscard]] std::vector<std::string> validate(Definition& definition);
 
-// Validates a step for `position` in a saga as code, which must have at least that many steps. On success the step
-// has its dependency and its default compensation, so it equals the recorded step if the code is unchanged. If an earlier
-// step has the same name, "-<position>" is appended.
+// Validates a step for `position` in a saga as code, which must have at least that many steps. On success the
+// step has its dependency and its default compensation, so it equals the recorded step if the code is
+// unchanged. If an earlier step has the same name, "-<position>" is appended.
 [[nodiscard]] std::vector<std::string> validate_step(Step& step, const Definition& definition,
                                                      std::size_t position);
 

@@ -19,8 +19,8 @@ inline constexpr std::uint64_t max_http_timeout_ms = 600'000;
 
 // Returns whether the call has a supported method, and a URL with a supported scheme and a literal host.
 [[nodiscard]] bool is_valid_http_call(std::string_view call);
-// Returns the error in the path or the query of such a call, or in its options, or an empty string. The error does not
-// quote the URL or a header value, which may contain secrets.
+// Returns the error in the path or the query of such a call, or in its options, or an empty string. The error
+// does not quote the URL or a header value, which may contain secrets.
 [[nodiscard]] std::string http_call_error(std::string_view call, const HttpOptions& options);
 
 // Returns whether the path of a URL has a segment "." or "..", even for servers that first decode it twice.
@@ -28,12 +28,13 @@ inline constexpr std::uint64_t max_http_timeout_ms = 600'000;
 // Encodes every byte except for the unreserved characters of RFC 3986.
 [[nodiscard]] std::string percent_encode(std::string_view text);
 
-// Returns whether a value of the query or the headers has no placeholders, whatever it contains. A function builds such
-// values from untrusted text.
+// Returns whether a value of the query or the headers has no placeholders, whatever it contains. A function
+// builds such values from untrusted text.
 [[nodiscard]] inline bool is_literal_parameter(std::string_view value, bool is_code) {
   return is_code && value != "{$.step.key}";
 }
-// Replaces the placeholders in a call with percent-encoded values, which must be non-empty scalars that do not climb.
+// Replaces the placeholders in a call with percent-encoded values, which must be non-empty scalars that do
+// not climb.
 [[nodiscard]] Result<std::string, std::string> expand_url(std::string_view call, const Lookup& lookup);
 // Replaces the placeholders in a header value with scalars, which must not contain control characters.
 [[nodiscard]] Result<std::string, std::string> expand_header(std::string_view value, const Lookup& lookup);

@@ -3,7 +3,8 @@
 //              the saga starts            the saga finishes             ExpireKeys
 //    (absent) ────────────────▶ running ────────────────────▶ finished ────────────▶ (absent)
 //
-// A key is unique for its principal and saga name. The table stores only hashes of the key and of the request.
+// A key is unique for its principal and saga name. The table stores only hashes of the key and of the
+// request.
 #pragma once
 
 #include <array>
@@ -62,8 +63,9 @@ class KeyTable {
   // Adjusts the finish times after the replicated time was set back.
   void reset_time(std::uint64_t now_ms);
 
-  // Returns the command that removes the next batch of expired keys, if there are any. After `min_retention_ms`, a key
-  // expires if it is generated or if the table exceeds `target_bytes`. Otherwise it expires after `max_retention_ms`.
+  // Returns the command that removes the next batch of expired keys, if there are any. After
+  // `min_retention_ms`, a key expires if it is generated or if the table exceeds `target_bytes`. Otherwise it
+  // expires after `max_retention_ms`.
   [[nodiscard]] std::optional<ExpireKeys> next_expiry(std::uint64_t now_ms, std::size_t target_bytes) const;
 
   [[nodiscard]] std::size_t size() const { return entries_.size(); }
@@ -81,8 +83,8 @@ class KeyTable {
 
  private:
   using Slot = Storage::Slot;
-  using Queue =
-      std::map<std::uint64_t, std::vector<Slot>>;  // finished entries, by the second of their finish
+  // The finished entries, by the second of their finish.
+  using Queue = std::map<std::uint64_t, std::vector<Slot>>;
 
   [[nodiscard]] Slot slot_of(const SagaId& saga) const;
   // Add the entry to the byte counts and its queue, or subtract it from the byte counts.

@@ -27,16 +27,17 @@ struct StepOutput {
   bool operator==(const StepOutput&) const = default;
 };
 
-// Returns an output that cannot be used, for a reason such as "the response exceeds 1MiB". Truncates a long reason.
+// Returns an output that cannot be used, for a reason such as "the response exceeds 1MiB". Truncates a long
+// reason.
 [[nodiscard]] StepOutput unusable_output(std::string_view reason);
 
-// Returns the output to store for the body of a successful HTTP response or of a signal: the paths that Step::output
-// selects. The output is unusable if the body is not JSON, or if the selection exceeds
+// Returns the output to store for the body of a successful HTTP response or of a signal: the paths that
+// Step::output selects. The output is unusable if the body is not JSON, or if the selection exceeds
 // `max_output_bytes`. An empty body yields an empty output.
 [[nodiscard]] StepOutput select_output(const Step& step, std::string_view body);
 
-// Evaluates Step::reject_when on the whole body, and returns false if the step has none. Fails if the body is not JSON
-// or lacks the compared value.
+// Evaluates Step::reject_when on the whole body, and returns false if the step has none. Fails if the body is
+// not JSON or lacks the compared value.
 [[nodiscard]] Result<bool, std::string> is_rejected(const Step& step, std::string_view body);
 
 // Returns an upper bound on the number of times that is_rejected() and select_output() together scan a body.

@@ -1,8 +1,8 @@
 // Divides the memory for running sagas, so that a service that is down, or a client that starts too many
 // sagas, cannot exhaust it.
 //
-// Each principal, each session, and each service that sagas wait for, may use at most as much as remains free. Usage is
-// measured by scanning the sagas incrementally.
+// Each principal, each session, and each service that sagas wait for, may use at most as much as remains
+// free. Usage is measured by scanning the sagas incrementally.
 #pragma once
 
 #include <algorithm>
@@ -26,7 +26,8 @@ class Quota {
  public:
   explicit Quota(std::size_t max_bytes) : max_bytes_(max_bytes) {}
 
-  // Scans the next part of the table. Must be called periodically, and does nothing while the table hardly changes.
+  // Scans the next part of the table. Must be called periodically, and does nothing while the table hardly
+  // changes.
   void scan(const SagaTable& table);
   // Returns the memory of the principal's sagas, as of the last scan.
   [[nodiscard]] std::size_t principal_bytes(const std::string& principal) const;
@@ -38,9 +39,10 @@ class Quota {
     full,      // altogether, or for the saga's principal
     exceeded,  // so far that snapshots could become too large to load
   };
-  // Charges an output that the saga will store. Returns false if the saga's principal uses three times as much as remains
-  // free, if nothing remains free, or under pressure. Unless the state quota is exceeded, a few of the principal's sagas are
-  // exempt until they finish, are paused or wait for a timer or a signal, so that its sagas still make progress.
+  // Charges an output that the saga will store. Returns false if the saga's principal uses three times as
+  // much as remains free, if nothing remains free, or under pressure. Unless the state quota is exceeded, a
+  // few of the principal's sagas are exempt until they finish, are paused or wait for a timer or a signal, so
+  // that its sagas still make progress.
   static constexpr std::size_t max_exempt_sagas = 4;
   [[nodiscard]] bool admit_output(const SagaId& id, std::size_t bytes, const SagaTable& table,
                                   Pressure pressure = Pressure::none);

@@ -1,5 +1,5 @@
-// The replicated commands of sagas. They record results; none records that a step has started. `timestamp_ms` is the
-// leader's time, from which the timers of the steps that the command makes ready are counted.
+// The replicated commands of sagas. They record results; none records that a step has started. `timestamp_ms`
+// is the leader's time, from which the timers of the steps that the command makes ready are counted.
 #pragma once
 
 #include <compare>
@@ -19,8 +19,8 @@ namespace vow::sagas {
 
 inline constexpr std::uint32_t max_sagas_per_transaction = 16;
 
-// A saga starts with the commit decision of a transaction, which may start several. When a saga with an `on_end` call
-// finishes, the same command starts a follow-up saga that makes the call.
+// A saga starts with the commit decision of a transaction, which may start several. When a saga with an
+// `on_end` call finishes, the same command starts a follow-up saga that makes the call.
 struct SagaId {
   txn::Xid xid;
   std::uint32_t index = 0;
@@ -29,7 +29,8 @@ struct SagaId {
   [[nodiscard]] SagaId follow_up() const { return {xid, index + max_sagas_per_transaction}; }
   auto operator<=>(const SagaId&) const = default;
 };
-// Returns the xid for a transaction's first saga, and "<xid>.<index>" for the others. A follow-up saga appends ".end".
+// Returns the xid for a transaction's first saga, and "<xid>.<index>" for the others. A follow-up saga
+// appends ".end".
 [[nodiscard]] std::string to_string(const SagaId& id);
 [[nodiscard]] std::optional<SagaId> parse_saga_id(std::string_view text);
 
@@ -88,7 +89,8 @@ struct AbortSaga {
   bool operator==(const AbortSaga&) const = default;
 };
 
-// Ends a sleep, or times out a wait_for. It is ignored after the step's signal, so the order of the log decides a race.
+// Ends a sleep, or times out a wait_for. It is ignored after the step's signal, so the order of the log
+// decides a race.
 struct FireTimer {
   SagaId saga;
   std::size_t step = 0;
@@ -104,7 +106,8 @@ struct SignalSaga {
   bool operator==(const SignalSaga&) const = default;
 };
 
-// Appends a step to a saga as code. It is ignored unless the saga has exactly `index` steps, so the first writer wins.
+// Appends a step to a saga as code. It is ignored unless the saga has exactly `index` steps, so the first
+// writer wins.
 struct AddStep {
   SagaId saga;
   std::size_t index = 0;
@@ -112,8 +115,8 @@ struct AddStep {
   std::uint64_t timestamp_ms = 0;
   bool operator==(const AddStep&) const = default;
 };
-// Records that the function of a saga as code has returned, which completes the saga if Saga::has_seen_all(). The leader
-// also proposes it for a saga that has nothing to do (Saga::needs_close()).
+// Records that the function of a saga as code has returned, which completes the saga if Saga::has_seen_all().
+// The leader also proposes it for a saga that has nothing to do (Saga::needs_close()).
 struct CloseSaga {
   SagaId saga;
   std::size_t outputs_seen = 0;

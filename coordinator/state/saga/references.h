@@ -61,13 +61,14 @@ using Lookup = std::function<Result<std::string, std::string>(std::string_view r
 
 // Returns the member names of the operators, in the order of Condition::Operator.
 [[nodiscard]] const std::vector<std::string>& operator_names();
-// Evaluates the condition on the result of follow(). Fails if a compared value is missing, or cannot be ordered with the
-// literal. A value is present unless it is missing or null.
+// Evaluates the condition on the result of follow(). Fails if a compared value is missing, or cannot be
+// ordered with the literal. A value is present unless it is missing or null.
 [[nodiscard]] Result<bool, std::string> evaluate_condition(const Condition& condition,
                                                            const Result<json::Text, std::string>& value);
 
-// Looks up the references of one record, request, result or validation. It scans each document, and each object or array
-// on a path, only once, and fails beyond its limit. The documents must not change or move while it is in use.
+// Looks up the references of one record, request, result or validation. It scans each document, and each
+// object or array on a path, only once, and fails beyond its limit. The documents must not change or move
+// while it is in use.
 class ValueIndex {
  public:
   explicit ValueIndex(std::size_t limit_bytes = max_scanned_bytes)
@@ -104,13 +105,14 @@ class ValueIndex {
   std::size_t failed_charges_ = 0;
 };
 
-// Interprets the value of a sleep, in milliseconds: a duration, or if `is_until` an RFC 3339 time or a number since 1970.
+// Interprets the value of a sleep, in milliseconds: a duration, or if `is_until` an RFC 3339 time or a number
+// since 1970.
 [[nodiscard]] Result<std::uint64_t, std::string> parse_sleep_ms(std::string_view value, bool is_until);
 // Limits every duration in a definition, so that sums of times cannot overflow.
 inline constexpr std::uint64_t max_duration_ms = 3'650ull * 24 * 3'600 * 1'000;
 
-// Returns the errors in the references that can be detected in advance: a reference must resolve in the saga's input,
-// if that is known, or name a value that exists when it is evaluated. The steps must be sorted.
+// Returns the errors in the references that can be detected in advance: a reference must resolve in the
+// saga's input, if that is known, or name a value that exists when it is evaluated. The steps must be sorted.
 [[nodiscard]] std::vector<std::string> check_references(const Definition& definition, bool is_input_known);
 // The same for a step at `position` in a saga as code.
 [[nodiscard]] std::vector<std::string> check_references(const Definition& definition, const Step& step,

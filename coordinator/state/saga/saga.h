@@ -20,12 +20,12 @@
 //       │ abort() while it           │ complete_step()                 │
 //       └─ may be running ───────▶ in_doubt ───────────────────────────┘
 //
-// A step is ready once its dependencies have completed or were skipped. The command that makes it ready also evaluates
-// its `when`, and completes it if it is a value or its signal has arrived (control_flow.cc).
+// A step is ready once its dependencies have completed or were skipped. The command that makes it ready also
+// evaluates its `when`, and completes it if it is a value or its signal has arrived (control_flow.cc).
 //
 // Invariants:
-//   - No command records that a call has started. It may have started once it is ready, so an abort compensates such
-//     steps too.
+//   - No command records that a call has started. It may have started once it is ready, so an abort
+//     compensates such steps too.
 //   - A step is compensated only after all dependent steps that may have had an effect.
 //   - A refused, skipped or blocked step has no effect.
 //   - Once the pivot may have started, it may have taken effect, so only its own refusal aborts the saga.
@@ -192,10 +192,11 @@ class Saga {
     return received_bytes() + size <= max_received_bytes;
   }
 
-  // Pauses a saga that was restored from a backup, and may have advanced since. Until it is resumed, only an operator can
-  // abort it, its function can add no step, and no transaction can commit one of its steps.
+  // Pauses a saga that was restored from a backup, and may have advanced since. Until it is resumed, only an
+  // operator can abort it, its function can add no step, and no transaction can commit one of its steps.
   void suspend() { is_paused_ = is_suspended_ = was_restored_ = true; }
-  // Makes a refusal of the pivot an error, as it is for later steps. SagaTable calls this for an `on_end` call.
+  // Makes a refusal of the pivot an error, as it is for later steps. SagaTable calls this for an `on_end`
+  // call.
   void forbid_refusal() { is_refusable_ = false; }
   // Clamps the stamps after the replicated time was set back.
   void reset_time(std::uint64_t now_ms);
@@ -213,10 +214,11 @@ class Saga {
   [[nodiscard]] bool has_seen_all(std::size_t outputs) const {
     return outputs == steps_.size() && all_steps_done();
   }
-  // Returns whether the saga has had nothing to do since its start, for example because all steps were skipped.
+  // Returns whether the saga has had nothing to do since its start, for example because all steps were
+  // skipped.
   [[nodiscard]] bool needs_close() const { return !is_finished() && final_state().has_value(); }
-  // Returns the tasks that the leader must handle, ordered by step: calls that may be attempted now, which earlier
-  // leaders may have attempted, steps with a running timer, and blocked steps.
+  // Returns the tasks that the leader must handle, ordered by step: calls that may be attempted now, which
+  // earlier leaders may have attempted, steps with a running timer, and blocked steps.
   [[nodiscard]] std::vector<Task> tasks() const;
   // Returns whether abort() would take effect for a reason other than a refusal.
   [[nodiscard]] bool can_abort() const;
@@ -228,7 +230,8 @@ class Saga {
   [[nodiscard]] bool became_ready_in(std::size_t step, Term term) const {
     return !was_restored_ && steps_[step].ready && steps_[step].ready->term == term;
   }
-  // Returns the time at which a ready sleep ends or a ready wait_for times out, or nullopt if the step has no running timer.
+  // Returns the time at which a ready sleep ends or a ready wait_for times out, or nullopt if the step has no
+  // running timer.
   [[nodiscard]] std::optional<std::uint64_t> timer_ms(std::size_t step) const;
   // Returns the result that signal() would have now.
   [[nodiscard]] SignalResult check_signal(std::string_view signal_name, std::size_t body_bytes = 0) const;
@@ -239,7 +242,8 @@ class Saga {
   [[nodiscard]] const Definition& definition() const { return definition_; }
   // Returns the approximate encoded size.
   [[nodiscard]] std::size_t bytes() const { return definition_.bytes() + progress_bytes(); }
-  // Returns an upper estimate of the memory, for quotas. It includes the values that the saga may still derive.
+  // Returns an upper estimate of the memory, for quotas. It includes the values that the saga may still
+  // derive.
   [[nodiscard]] std::size_t memory_bytes() const;
   // Returns an upper estimate of the memory that a further output or signal of this size adds.
   [[nodiscard]] std::size_t growth_bytes(std::size_t size) const;
@@ -311,7 +315,8 @@ class Saga {
   void enter(std::size_t step, const Stamp& stamp, ValueIndex& values);
   void end_wait(std::size_t step, std::string_view body, ValueIndex& values);
   void complete_derived(std::size_t step, StepOutput output);
-  // Returns `value`, or an unusable output if it exceeds the allowance. `source` is its text in the definition.
+  // Returns `value`, or an unusable output if it exceeds the allowance. `source` is its text in the
+  // definition.
   [[nodiscard]] StepOutput limit_derived(StepOutput value, std::string_view source) const;
   void block(std::size_t step, std::string_view error);
 

@@ -35,7 +35,8 @@ class SagaTable {
   [[nodiscard]] std::size_t size() const { return entries_.size(); }
   [[nodiscard]] std::size_t suspended() const { return suspended_; }
   [[nodiscard]] std::size_t bytes() const { return bytes_; }  // sum of Saga::memory_bytes()
-  // Returns the total memory of the sagas that were added or changed, counted once per change. It is not replicated.
+  // Returns the total memory of the sagas that were added or changed, counted once per change. It is not
+  // replicated.
   [[nodiscard]] std::uint64_t changed_bytes() const { return changed_bytes_; }
 
   // Checks that no saga exceeds its maximum size, and that the counters match the sagas.
@@ -51,7 +52,9 @@ class SagaTable {
   // Visits the sagas with ids greater than `saga` in ascending order, until `visit` returns false.
   template <class Visitor>
   void for_each_after(const SagaId& saga, Visitor visit) const {
-    for (auto next = slots_.upper_bound(saga); next != slots_.end() && visit(*at(next->second));) ++next;
+    for (auto next = slots_.upper_bound(saga); next != slots_.end(); ++next) {
+      if (!visit(*at(next->second))) return;
+    }
   }
 
   // For snapshots. Pages are small because a page is copied if it changes while a snapshot is being written.

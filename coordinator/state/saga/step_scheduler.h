@@ -1,5 +1,6 @@
-// Schedules runnable saga steps on the leader, retries failures with backoff, fires timers, and proposes the results to
-// the log. The caller supplies time, randomness and results, and collects the work from take_output().
+// Schedules runnable saga steps on the leader, retries failures with backoff, fires timers, and proposes the
+// results to the log. The caller supplies time, randomness and results, and collects the work from
+// take_output().
 //
 //                  due              result: completed, refused
 //    (scheduled) ──────▶ running ───────────────────────────────▶ proposed ──▶ (removed once applied)
@@ -8,8 +9,9 @@
 //      ▼  │    result: error, pending; after a backoff
 //      held, while a new idempotency key is being replicated
 //
-// A timer goes from scheduled to proposed. This state is not replicated. A new leader starts again with the first
-// attempt, so a participant may receive a step that it has already executed, and must return the same result.
+// A timer goes from scheduled to proposed. This state is not replicated. A new leader starts again with the
+// first attempt, so a participant may receive a step that it has already executed, and must return the same
+// result.
 //
 // If a saga aborts while a step is running, the compensation waits for the result, because it may need the
 // output.
@@ -48,7 +50,8 @@ struct Attempt {
   bool is_unresolved = false;  // check_attempt() fails, so the attempt need not be queued
 };
 
-// Returns the idempotency key of the attempt's step, or of its compensation. Only an operator can change a key.
+// Returns the idempotency key of the attempt's step, or of its compensation. Only an operator can change a
+// key.
 [[nodiscard]] std::string idempotency_key(const Attempt& attempt, const Step& step, bool of_compensation);
 
 // Applies check_request() to the attempt.
@@ -57,8 +60,8 @@ struct Attempt {
 struct AttemptResult {
   enum class Kind : std::uint8_t {
     completed,  // `text` is the output, or the reason if `is_unusable`
-    // `text` is the reason. From an SDK step: no attempt has taken or will take effect. From an HTTP service: this
-    // attempt had no effect.
+    // `text` is the reason. From an SDK step: no attempt has taken or will take effect. From an HTTP service:
+    // this attempt had no effect.
     refused,
     pending,     // still in progress; retry later
     error,       // the step may have taken effect; `text` is the error
@@ -87,16 +90,16 @@ class StepScheduler {
   StepScheduler(const SagaTable& table, Term own_term, Random random)
       : sagas_(table), own_term_(own_term), random_(random) {}
 
-  // Starts or updates the scheduling of a saga, or of its follow-up saga once it has finished. A new leader calls it for
-  // every saga, in batches if there are many.
+  // Starts or updates the scheduling of a saga, or of its follow-up saga once it has finished. A new leader
+  // calls it for every saga, in batches if there are many.
   void schedule(const SagaId& id, std::uint64_t now_ms);
   // Must be called after each applied command.
   void applied(const Record& record, std::uint64_t now_ms);
   [[nodiscard]] bool contains(const SagaId& saga) const { return running_.contains(saga); }
   // Starts the calls that are in backoff immediately. Returns false if there are none.
   bool retry(const SagaId& id, std::uint64_t now_ms);
-  // Returns the command for a new_key action, and sends the old key no more, because both keys could take effect.
-  // Returns nullopt unless the step's last attempt was rejected and its next one has not started.
+  // Returns the command for a new_key action, and sends the old key no more, because both keys could take
+  // effect. Returns nullopt unless the step's last attempt was rejected and its next one has not started.
   [[nodiscard]] std::optional<AdministerSaga> hold_for_new_key(const SagaId& id, AdminAction action);
   // Resumes a step whose new_key command certainly did not enter the log.
   void release(const SagaId& id, std::size_t step, std::uint64_t now_ms);
@@ -141,7 +144,8 @@ class StepScheduler {
     return since_ms && now_ms >= *since_ms + 600'000;
   }
   static constexpr std::size_t max_listed_sagas = 1'000;
-  // Counts of the tasks whose last attempt failed or is pending, and the oldest of their sagas. Only those sagas are scanned.
+  // Counts of the tasks whose last attempt failed or is pending, and the oldest of their sagas. Only those
+  // sagas are scanned.
   struct FailureCounts {
     std::size_t steps = 0;
     std::size_t compensations = 0;

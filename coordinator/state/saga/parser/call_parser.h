@@ -18,8 +18,9 @@ struct ParsedCall {
   std::string body{};  // of a step; the body of a compensation is in its options
 };
 
-// Parses `source`, the member `name` of the parent: either a call as a string, or the long form of an HTTP request,
-// which is normalized to such a string. In a step of a saga as code, query and header values are literal.
+// Parses `source`, the member `name` of the parent: either a call as a string, or the long form of an HTTP
+// request, which is normalized to such a string. In a step of a saga as code, query and header values are
+// literal.
 [[nodiscard]] ParsedCall parse_call(const json::Text& source, ObjectReader& parent, std::string_view name,
                                     CallRole role, bool is_code);
 

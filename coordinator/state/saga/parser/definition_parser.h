@@ -17,8 +17,8 @@
 //     "result": "$.steps.receipt", "on_end": {"service": "shop", "path": "/trips/ended"} }
 //
 // A step depends on the previous one unless "after" lists other dependencies; [] means none. An SDK step such
-// as hotels/book is compensated by the function that its service registered. "compensate" takes the forms of "call"
-// and "http", and "none" declares that a step has no effect. "url" can replace "service" and "path".
+// as hotels/book is compensated by the function that its service registered. "compensate" takes the forms of
+// "call" and "http", and "none" declares that a step has no effect. "url" can replace "service" and "path".
 #pragma once
 
 #include <cstddef>
@@ -39,14 +39,14 @@ enum class MissingInput : std::uint8_t {
   allow,  // for offline validation: the input is given when the saga starts
 };
 
-// Returns the validated definition, or its errors with their locations. `input` replaces the member "input". An
-// object without "steps", or a JSON string with just the name, denotes a saga as code.
+// Returns the validated definition, or its errors with their locations. `input` replaces the member "input".
+// An object without "steps", or a JSON string with just the name, denotes a saga as code.
 [[nodiscard]] Result<Definition, std::vector<std::string>> parse_definition(
     std::string_view text, std::optional<std::string_view> input = std::nullopt,
     MissingInput missing = MissingInput::reject);
 
-// Parses a step for `position` in a saga as code, and applies validate_step(). The step has the same form as in a
-// definition, without "after" and "when".
+// Parses a step for `position` in a saga as code, and applies validate_step(). The step has the same form as
+// in a definition, without "after" and "when".
 [[nodiscard]] Result<Step, std::vector<std::string>> parse_step(std::string_view text,
                                                                 const Definition& definition,
                                                                 std::size_t position);
