@@ -171,7 +171,11 @@ class TypedCall final : public Call {
       add_request(request, index, {});
       // The size of a saga is known only after parsing, which has its own limits for each request.
       if constexpr (std::is_same_v<Request, services::CommitRequest>) {
-        for (const auto& saga : exchanges_[index].request.sagas) (void)allowance.charge(saga.bytes());
+        for (const sagas::Definition& saga : exchanges_[index].request.sagas) {
+          const std::size_t step_bytes = saga.steps.size() * sizeof(sagas::Step);  // far more than their JSON
+          request_bytes += step_bytes;
+          (void)allowance.charge(saga.bytes() + step_bytes);
+        }
       }
     }
 
