@@ -26,7 +26,8 @@ void ExpiryBounds::advance(const txn::Decisions& decisions, const registered::Ta
   }
 
   const std::size_t slots = std::max(decisions.slots(), transactions.slots());
-  for (const std::size_t end = std::min(slots, slot_ + slots_per_call); slot_ < end; ++slot_) {
+  const std::size_t end = std::min(slots, slot_ + slots_per_call);
+  for (; slot_ < end; ++slot_) {
     if (slot_ < decisions.slots()) visit(decisions);
     if (slot_ < transactions.slots()) visit(transactions);
   }

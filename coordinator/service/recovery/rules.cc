@@ -8,10 +8,11 @@
 namespace vow::services {
 namespace {
 
-// Returns true unless it is certain that no step of a saga that the transaction started will be sent again. This is
-// the only place that decides whether participants must keep the rows of saga steps.
+// Returns true unless it is certain that no step of a saga that the transaction started will be sent again.
+// This is the only place that decides whether participants must keep the rows of saga steps.
 bool saga_may_run(const txn::Xid& xid, const txn::Response& outcome, const RecoveryState& state) {
   if (state.has_sagas(xid) && !VOW_INJECTED_BUG(reconcile_deletes_running_saga)) return true;
+
   switch (outcome.verdict) {
     case txn::Verdict::committed:
     case txn::Verdict::rolled_back:
@@ -28,6 +29,7 @@ bool saga_may_run(const txn::Xid& xid, const txn::Response& outcome, const Recov
 Ruling rule_for_finished_rows(const wire::FoundBranch& found, RecoveryState& state) {
   const auto xid = txn::parse_xid(found.name);
   if (!xid) return {};
+
   Ruling ruling{.outcome = state.outcome(*xid, std::nullopt, txn::CallerRole::watcher), .xid = *xid};
   if (xid->deadline_ms() <= state.clock_ms() && !saga_may_run(*xid, ruling.outcome, state))
     ruling.action = wire::RecoveryAction::delete_rows;
@@ -38,6 +40,7 @@ Ruling rule_for_finished_rows(const wire::FoundBranch& found, RecoveryState& sta
 std::string_view operator_reason(const txn::Response& outcome, std::uint64_t expired_for_ms) {
   if (outcome.verdict == txn::Verdict::forgotten)
     return outcome.reason == txn::Reason::none ? name(outcome.verdict) : name(outcome.reason);
+
   const bool is_abandoned =
       outcome.verdict == txn::Verdict::wrong_cluster && expired_for_ms >= foreign_branch_grace_ms;
   return is_abandoned ? name(outcome.verdict) : std::string_view();
@@ -48,47 +51,62 @@ std::string_view operator_reason(const txn::Response& outcome, std::uint64_t exp
 Ruling reconcile_branch(const wire::FoundBranch& found, const ReconcileRequest& request,
                         RecoveryState& state) {
   if (found.state == wire::FoundState::finished) return rule_for_finished_rows(found, state);
+
   const auto parsed = txn::parse_prepared_name(found.name);
   // No decision lists a saga step, so a query would report it as rolled back.
   if (!parsed || parsed->preparation.branch.is_saga_step()) return {};
   const txn::Xid& xid = parsed->xid;
+
   const bool is_expired = xid.deadline_ms() <= state.clock_ms();
   const std::uint64_t expired_for_ms = is_expired ? state.clock_ms() - xid.deadline_ms() : 0;
-  // A branch is prepared before its deadline. That bounds the age if the database reports none, as MariaDB does.
+  // A branch is prepared before its deadline. That bounds the age if the database reports none, as
+  // MariaDB does.
   const std::uint64_t age_ms = std::max(static_cast<std::uint64_t>(found.age_ms), expired_for_ms);
   const bool is_due = found.state == wire::FoundState::prepared &&
                       age_ms >= static_cast<std::uint64_t>(request.scan.min_age_ms);
+
   // A barrier row exists from its try on, while its transaction may still be running in another process.
   const bool is_barrier = parsed->preparation.branch.view().starts_with('-');
   const bool may_abort = is_due && (!is_barrier || is_expired) && !request.protected_xids.contains(xid);
 
+  // A query in the role `involved` may roll back the transaction.
   const auto role = may_abort ? txn::CallerRole::involved : txn::CallerRole::watcher;
   Ruling ruling{.outcome = state.outcome(xid, parsed->preparation, role), .xid = xid, .age_ms = age_ms};
-  if (const std::string_view reason = operator_reason(ruling.outcome, expired_for_ms); !reason.empty()) {
+
+  const std::string_view reason = operator_reason(ruling.outcome, expired_for_ms);
+  if (!reason.empty()) {
     ruling.action = wire::RecoveryAction::needs_operator;
     ruling.stuck = StuckCause{StuckCause::Kind::needs_operator, reason};
     return ruling;
   }
 
-  // A foreign branch is never rolled back, because XA RECOVER also lists the branches of other services. An operator's
-  // forced outcome lists no resources.
+  // A foreign branch is never rolled back, because XA RECOVER also lists the branches of other services. An
+  // operator's forced outcome lists no resources.
   const txn::Verdict verdict = ruling.outcome.verdict;
-  if (verdict == txn::Verdict::committed && ruling.outcome.reason != txn::Reason::forced &&
-      request.foreign_branches.contains(found.name)) {
+  const bool lists_resources =
+      verdict == txn::Verdict::committed && ruling.outcome.reason != txn::Reason::forced;
+  if (lists_resources && request.foreign_branches.contains(found.name)) {
     if (is_expired && age_ms >= overdue_branch_ms) ruling.stuck = StuckCause{StuckCause::Kind::foreign};
     return ruling;
   }
 
   const bool is_open = verdict == txn::Verdict::open;
-  if (is_due && verdict == txn::Verdict::committed) ruling.action = wire::RecoveryAction::commit;
-  if (is_due &&
-      (verdict == txn::Verdict::rolled_back || (is_open && VOW_INJECTED_BUG(reconcile_rolls_back_open))))
-    ruling.action = wire::RecoveryAction::rollback;
+  if (is_due) {
+    const bool must_roll_back =
+        verdict == txn::Verdict::rolled_back || (is_open && VOW_INJECTED_BUG(reconcile_rolls_back_open));
+    if (verdict == txn::Verdict::committed) ruling.action = wire::RecoveryAction::commit;
+    if (must_roll_back) ruling.action = wire::RecoveryAction::rollback;
+  }
   if (is_open || verdict == txn::Verdict::wrong_cluster) return ruling;
-  if (!found.error.empty()) ruling.stuck = StuckCause{StuckCause::Kind::finish_failed};
-  // Before the deadline, a long transaction may have been decided just now.
-  else if (age_ms >= overdue_branch_ms && (is_expired || ruling.action == wire::RecoveryAction::rollback))
+
+  // Before the deadline, a long transaction may have been decided just now, so age alone proves nothing.
+  const bool is_overdue =
+      age_ms >= overdue_branch_ms && (is_expired || ruling.action == wire::RecoveryAction::rollback);
+  if (!found.error.empty()) {
+    ruling.stuck = StuckCause{StuckCause::Kind::finish_failed};
+  } else if (is_overdue) {
     ruling.stuck = StuckCause{StuckCause::Kind::overdue};
+  }
   return ruling;
 }
 

@@ -12,8 +12,10 @@ void add_stuck_branches(ScanReport::Groups& groups, const std::vector<wire::Foun
   for (std::size_t i = 0; i < rulings.size(); ++i) {
     if (!rulings[i].stuck) continue;
     StuckBranches& group = groups[*rulings[i].stuck];
-    if (++group.count == 1 || rulings[i].age_ms > group.age_ms(now_ms))
-      group = {group.count, branches[i].name, branches[i].error, rulings[i], now_ms};
+    ++group.count;
+
+    const bool is_oldest = group.count == 1 || rulings[i].age_ms > group.age_ms(now_ms);
+    if (is_oldest) group = {group.count, branches[i].name, branches[i].error, rulings[i], now_ms};
   }
 }
 
@@ -26,6 +28,21 @@ void record_health(ScanReport& report, const wire::ReconcileRequest& scan, std::
   if (scan.table_id < 0 || (report.table_id != 0 && report.table_id != scan.table_id))
     report.table_change = {scan.process, now_ms};
   report.table_id = scan.table_id;
+}
+
+// Adds the groups of an incomplete scan. Its branches may or may not be those that are already counted, so
+// the larger group of each cause is kept.
+void merge_partial_scan(ScanReport& report, ScanReport::Groups&& seen) {
+  for (auto& [cause, group] : seen) {
+    StuckBranches& known = report.stuck[cause];
+    if (group.count >= known.count) known = std::move(group);
+  }
+}
+
+// Returns a lower number for a report that is more urgent.
+int scan_report_rank(const ScanReport& report) {
+  if (!report.stuck.empty()) return 0;
+  return report.is_unhealthy() ? 1 : 2;
 }
 
 }  // namespace
@@ -50,7 +67,7 @@ ScanReport* ScanReports::find_or_add(const ReconcileRequest& request, bool has_p
 void ScanReports::expect(const std::string& resource, std::uint64_t now_ms) {
   ReconcileRequest request;
   request.scan.resource = resource;
-  ScanReport* const report = find_or_add(request, false, now_ms);
+  ScanReport* const report = find_or_add(request, /*has_problem=*/false, now_ms);
   if (report != nullptr && report->process.empty())
     report->interval_ms = static_cast<std::uint64_t>(request.scan.interval_ms);
 }
@@ -60,6 +77,7 @@ bool ScanReports::record(const ReconcileRequest& request, const std::vector<Ruli
   const wire::ReconcileRequest& scan = request.scan;
   ScanReport::Groups seen;
   add_stuck_branches(seen, scan.branches, rulings, now_ms);
+
   const bool has_problem =
       !seen.empty() || !scan.error.empty() || !scan.write_error.empty() || scan.table_id < 0;
   ScanReport* const report = find_or_add(request, has_problem, now_ms);
@@ -69,17 +87,21 @@ bool ScanReports::record(const ReconcileRequest& request, const std::vector<Ruli
     dropped_at_ms_ = now_ms;
     return false;
   }
+
+  // A report that expect() created has no principal until the first request.
   if (report->principal.empty() && !request.principal.empty()) {
     report->principal = request.principal;
     report->charge = ledger_.charge(Limit::scan_reports, ledger_.account(request.principal), 1);
   }
+
   report->process = scan.process;
   report->heard_at_ms = now_ms;
   report->interval_ms = std::min(static_cast<std::uint64_t>(scan.interval_ms), stuck_retention_ms);
   record_health(*report, scan, now_ms);
 
+  // A scan consists of the consecutive pages of one process. A first page replaces the scan in progress.
   auto& pending = report->pending;
-  if (scan.page == 1) pending = {{}, scan.process, 1};
+  if (scan.page == 1) pending = {.stuck = {}, .process = scan.process, .next_page = 1};
   const bool continues_scan =
       scan.page != 0 && scan.page == pending.next_page && scan.process == pending.process;
   if (continues_scan) {
@@ -87,6 +109,8 @@ bool ScanReports::record(const ReconcileRequest& request, const std::vector<Ruli
     add_stuck_branches(pending.stuck, scan.branches, rulings, now_ms);
     seen = pending.stuck;
   }
+
+  // Only a complete scan may lower a count or clear an error.
   if (continues_scan && (!scan.has_more || VOW_INJECTED_BUG(partial_scan_clears_findings))) {
     pending = {};
     report->stuck = std::move(seen);
@@ -95,30 +119,31 @@ bool ScanReports::record(const ReconcileRequest& request, const std::vector<Ruli
     report->is_stalled = false;
     return true;
   }
-  // The branches may or may not be those that are already counted.
-  for (auto& [cause, group] : seen) {
-    StuckBranches& known = report->stuck[cause];
-    if (group.count >= known.count) known = std::move(group);
-  }
+
+  merge_partial_scan(*report, std::move(seen));
   return true;
 }
 
 void ScanReports::sweep(std::uint64_t now_ms, const std::function<bool(const std::string&)>& is_served) {
   if (now_ms >= dropped_at_ms_ + retention_ms) dropped_resource_.clear();
+
   for (auto it = reports_.begin(); it != reports_.end();) {
     ScanReport& report = it->second;
     const bool served = is_served(it->first);
-    report.is_stalled = served && now_ms >= report.scanned_at_ms + 3 * report.interval_ms + stall_margin_ms;
-    if (now_ms >= report.writes.at_ms + 3 * report.interval_ms + write_error_margin_ms) report.writes = {};
+    const std::uint64_t three_intervals_ms = 3 * report.interval_ms;
+    report.is_stalled = served && now_ms >= report.scanned_at_ms + three_intervals_ms + stall_margin_ms;
+
+    if (now_ms >= report.writes.at_ms + three_intervals_ms + write_error_margin_ms) report.writes = {};
     if (report.table_change && now_ms >= report.table_change->at_ms + table_change_retention_ms)
       report.table_change.reset();
 
-    if (served || report.table_change ||
-        now_ms < report.heard_at_ms + (report.stuck.empty() ? retention_ms : stuck_retention_ms)) {
+    const std::uint64_t keep_for_ms = report.stuck.empty() ? retention_ms : stuck_retention_ms;
+    const bool is_recent = now_ms < report.heard_at_ms + keep_for_ms;
+    if (served || report.table_change || is_recent) {
       ++it;
-      continue;
+    } else {
+      it = reports_.erase(it);
     }
-    it = reports_.erase(it);
   }
 }
 
@@ -128,15 +153,22 @@ const ScanReport* ScanReports::find(const std::string& resource) const {
 }
 
 std::vector<std::pair<const std::string*, const ScanReport*>> ScanReports::worst(std::size_t limit) const {
-  std::vector<std::pair<const std::string*, const ScanReport*>> result;
-  std::map<std::pair<int, std::string_view>, std::size_t> turns;
-  std::multimap<std::pair<int, std::size_t>, std::pair<const std::string*, const ScanReport*>> ordered;
+  using RankedReport = std::pair<const std::string*, const ScanReport*>;
+
+  // Within a rank, the first report of every principal precedes the second report of any.
+  std::map<std::pair<int, std::string_view>, std::size_t> turns;     // by rank and principal
+  std::multimap<std::pair<int, std::size_t>, RankedReport> ordered;  // by rank and turn
   for (const auto& [resource, report] : reports_) {
-    const int rank = !report.stuck.empty() ? 0 : report.is_unhealthy() ? 1 : 2;
-    ordered.insert({{rank, turns[{rank, report.principal}]++}, {&resource, &report}});
+    const int rank = scan_report_rank(report);
+    std::size_t& turn = turns[{rank, report.principal}];
+    ordered.insert({{rank, turn}, {&resource, &report}});
+    ++turn;
   }
-  for (const auto& [order, entry] : ordered)
+
+  std::vector<RankedReport> result;
+  for (const auto& [order, entry] : ordered) {
     if (result.size() < limit) result.push_back(entry);
+  }
   return result;
 }
 

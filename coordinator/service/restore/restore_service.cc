@@ -12,8 +12,11 @@ namespace vow::services {
 void RestoreService::tick() {
   if (leader_.monotonic_ms() < epoch_started_ms_ + txn::Epochs::interval_ms) return;
   epoch_started_ms_ = leader_.monotonic_ms();
-  leader_.propose(machine::Command(
-      txn::BeginEpoch{leader_.clock_ms(), leader_.term, leader_.machine.decisions().epochs().next()}));
+
+  const txn::BeginEpoch begin{.timestamp_ms = leader_.clock_ms(),
+                              .term = leader_.term,
+                              .epoch = leader_.machine.decisions().epochs().next()};
+  leader_.propose(machine::Command(begin));
 }
 
 std::uint64_t RestoreService::remaining_lease_ms() const {
@@ -42,18 +45,26 @@ void RestoreService::force_outcome(const wire::ForceOutcomeRequest& request, Cal
                           .preparations = {},
                           .operator_name = request.operator_name,
                           .reason = request.reason};
-  for (const wire::Preparation& listed : request.preparations)
+  for (const wire::Preparation& listed : request.preparations) {
     force.preparations.push_back(
         {*txn::BranchName::parse(listed.branch), txn::Nonce(static_cast<std::uint64_t>(listed.nonce))});
+  }
+
+  // An operator must never override an outcome that the cluster has decided.
   const txn::Response current = transactions_.peek_outcome(force.xid);
-  if (current.verdict == txn::Verdict::not_leader)
-    return done(
-        reject(Code::not_ready, "the transaction is from a later term than this leader; retry the request"));
-  if (current.reason != txn::Reason::history_lost && current.reason != txn::Reason::forced)
-    return done(
+  if (current.verdict == txn::Verdict::not_leader) {
+    done(reject(Code::not_ready, "the transaction is from a later term than this leader; retry the request"));
+    return;
+  }
+  if (current.reason != txn::Reason::history_lost && current.reason != txn::Reason::forced) {
+    done(
         reject(Code::invalid,
                fmt::format("the outcome of {} is {}; only a transaction whose history was lost can be forced",
                            request.xid, txn::name(current.verdict))));
+    return;
+  }
+
+  // A conflict with an earlier forced outcome is detected when the command is applied.
   const auto conflict = reject(
       Code::invalid,
       fmt::format("the request contradicts the outcome that is already forced, or names a branch twice; see "
@@ -64,12 +75,16 @@ void RestoreService::force_outcome(const wire::ForceOutcomeRequest& request, Cal
 
 void RestoreService::finish_recovery(const wire::FinishRecoveryRequest& request, Callback<void> done) {
   if (!leader_.machine.restore_info().is_recovering) return done({});
-  if (remaining_lease_ms() > 0 && !request.holders_stopped)
-    return done(
-        reject(Code::invalid,
-               fmt::format("a process may hold a lock from before the restore for another {}; wait, or "
-                           "stop all lock holders and confirm it with --holders-stopped",
-                           humanize_duration(remaining_lease_ms()))));
+
+  // The restored state lacks the leases that were granted after the backup.
+  if (remaining_lease_ms() > 0 && !request.holders_stopped) {
+    done(reject(Code::invalid,
+                fmt::format("a process may hold a lock from before the restore for another {}; wait, or "
+                            "stop all lock holders and confirm it with --holders-stopped",
+                            humanize_duration(remaining_lease_ms()))));
+    return;
+  }
+
   leader_.node.submit(Payload(machine::encode(machine::FinishRecovery{leader_.clock_ms()})),
                       to_command_callback(std::move(done), NodeId()));
 }
