@@ -10,11 +10,16 @@ bool AccessTable::apply(const Record& record) {
     grants_[grant->principal] = std::make_shared<const Grant>(*grant);
     return true;
   }
-  if (const auto* token = std::get_if<Token>(&record))
-    return tokens_.size() < max_entries &&
-           tokens_.emplace(token->id, std::make_shared<const Token>(*token)).second;
+
+  if (const auto* token = std::get_if<Token>(&record)) {
+    if (tokens_.size() >= max_entries) return false;
+    return tokens_.emplace(token->id, std::make_shared<const Token>(*token)).second;
+  }
+
   if (const auto* removal = std::get_if<RemoveGrant>(&record)) return grants_.erase(removal->principal) > 0;
-  return VOW_INJECTED_BUG(revoked_token_kept) || tokens_.erase(std::get<RevokeToken>(record).id) > 0;
+
+  if (VOW_INJECTED_BUG(revoked_token_kept)) return true;
+  return tokens_.erase(std::get<RevokeToken>(record).id) > 0;
 }
 
 std::shared_ptr<const Grant> AccessTable::find_grant(std::string_view principal) const {

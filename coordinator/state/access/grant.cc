@@ -10,9 +10,12 @@ namespace {
 // `text` may itself be a pattern. The result is then true if `pattern` matches every name that `text` does.
 bool matches(std::string_view pattern, std::string_view text) {
   // A pattern for other names, such as "s*", must not grant these rights by accident.
-  for (const char* prefix : {"app:", "saga:", "signal:"})
+  for (const char* prefix : {"app:", "saga:", "signal:"}) {
     if (text.starts_with(prefix) && pattern != "*" && !pattern.starts_with(prefix)) return false;
-  return pattern.ends_with('*') ? text.starts_with(pattern.substr(0, pattern.size() - 1)) : pattern == text;
+  }
+
+  if (!pattern.ends_with('*')) return pattern == text;
+  return text.starts_with(pattern.substr(0, pattern.size() - 1));
 }
 
 bool any_matches(const std::vector<std::string>& patterns, std::string_view text) {
@@ -60,6 +63,8 @@ bool Grant::may_use(std::string_view used) const {
 bool Grant::may_call(std::string_view call) const {
   const std::size_t scheme_end = call.find("://");
   if (scheme_end == std::string_view::npos) return may_use(call);
+
+  // An HTTP request is a URL, which may follow a method and a space.
   const std::size_t method_end = call.rfind(' ', scheme_end);
   const std::string_view url = method_end == std::string_view::npos ? call : call.substr(method_end + 1);
   return std::any_of(uses.begin(), uses.end(), [&](const std::string& pattern) {
@@ -70,11 +75,13 @@ bool Grant::may_call(std::string_view call) const {
 }
 
 bool Grant::serves_any_of(const Grant& initiator) const {
+  if (!has(Role::participant)) return false;
+
+  // Two patterns have a name in common if either covers the other, so both directions are checked.
   const auto is_served = [&](const std::string& pattern) { return any_matches(serves, pattern); };
   const auto is_used = [&](const std::string& pattern) { return initiator.may_use(pattern); };
-  return has(Role::participant) && (std::any_of(serves.begin(), serves.end(), is_used) ||
-                                    std::any_of(initiator.uses.begin(), initiator.uses.end(), is_served) ||
-                                    std::any_of(initiator.serves.begin(), initiator.serves.end(), is_served));
+  return std::ranges::any_of(serves, is_used) || std::ranges::any_of(initiator.uses, is_served) ||
+         std::ranges::any_of(initiator.serves, is_served);
 }
 
 bool Grant::keeps_sessions_of(const Grant& earlier) const {
@@ -94,7 +101,10 @@ bool is_gateway_principal(std::string_view text) {
 }
 
 Grant gateway_grant(std::string_view principal) {
-  return {std::string(principal), bit(Role::initiator) | bit(Role::participant), {"*"}, {"*"}};
+  return {.principal = std::string(principal),
+          .roles = bit(Role::initiator) | bit(Role::participant),
+          .serves = {"*"},
+          .uses = {"*"}};
 }
 
 bool is_pattern(std::string_view text) {

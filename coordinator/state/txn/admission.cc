@@ -67,11 +67,15 @@ bool OpenTransactions::has_too_many_undecided(const SessionCounts& session) cons
 std::optional<Response> OpenTransactions::admit_branch(const Xid& xid, Transaction& transaction) {
   if (transaction.branches.size() >= options_.max_branches)
     return Response{Verdict::invalid, Reason::too_many_branches};
+
+  // The quotas apply only to a branch that increases the weight.
   if (transaction.branches.size() < transaction.weight * branches_per_weight) return std::nullopt;
   if (has_too_many_undecided(counts_of(xid))) return Response{Verdict::overloaded, Reason::too_many_open};
   if (is_exhausted()) return Response{Verdict::overloaded, Reason::state_quota_full};
+
   increment_counts(xid, transaction.state, transaction.weight + 1);
-  decrement_counts(xid, transaction.state, transaction.weight++);
+  decrement_counts(xid, transaction.state, transaction.weight);
+  ++transaction.weight;
   return std::nullopt;
 }
 
@@ -100,6 +104,7 @@ bool OpenTransactions::exceeds_resource_limit(const Transaction& transaction) co
   const ResourceNames& resources = decisions_.resources();
   const std::size_t used = resources.size() + pending_names_.size();
   if (used + transaction.branches.size() <= options_.max_resources) return false;
+
   const auto added = std::ranges::count_if(transaction.branches, [&](const OpenBranch& branch) {
     return !resources.contains(branch.resource) && !pending_names_.contains(branch.resource);
   });

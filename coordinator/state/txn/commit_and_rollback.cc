@@ -24,10 +24,12 @@ Reason compare_branches(const Transaction& transaction, const std::vector<Prepar
   if (VOW_INJECTED_BUG(compares_count_not_set)) {
     return listed.size() == branches.size() ? Reason::none : Reason::vote_missing;
   }
+
   for (const Preparation& entry : listed) {
     const auto matches = [&](const OpenBranch& branch) { return matches_preparation(branch, entry); };
     if (std::none_of(branches.begin(), branches.end(), matches)) return Reason::vote_missing;
   }
+
   for (const OpenBranch& branch : branches) {
     const auto matches = [&](const Preparation& entry) { return matches_preparation(branch, entry); };
     if (branch.has_work() && std::none_of(listed.begin(), listed.end(), matches))
@@ -39,28 +41,37 @@ Reason compare_branches(const Transaction& transaction, const std::vector<Prepar
 // Returns whether a decision that includes the transaction's branches may be applied soon.
 bool is_finalizing(State state) { return state == State::preparing || state == State::deciding; }
 
+// Returns whether the outcome is fixed and some branches have yet to confirm it.
+bool is_in_phase_two(State state) { return state == State::committing || state == State::rolling_back; }
+
 }  // namespace
 
 Response OpenTransactions::commit(const Xid& xid, const std::vector<Preparation>& listed,
                                   std::uint64_t now_ms, bool involves_saga) {
   if (const auto known = known_response(xid, std::nullopt)) return *known;
+
   Transaction* transaction = table_.find(xid);
   if (transaction == nullptr) {
     if (is_expired(xid, now_ms)) return {Verdict::rolled_back, Reason::deadline_exceeded};
     if (const auto rejection = this->check_admission(xid, now_ms)) return *rejection;
-    if (!listed.empty() || !involves_saga)
-      return add_tombstone(xid, listed.empty() ? Reason::all_read_only : Reason::vote_missing, now_ms);
+
+    // No branch has voted. The tombstone keeps a late vote and a second commit from changing the outcome.
+    if (!listed.empty()) return add_tombstone(xid, Reason::vote_missing, now_ms);
+    if (!involves_saga) return add_tombstone(xid, Reason::all_read_only, now_ms);
     transaction = &add(xid, State::open);
   }
   if (is_expired(xid, now_ms)) return abort(xid, *transaction, Reason::deadline_exceeded);
 
   const Reason mismatch = compare_branches(*transaction, listed);
   if (transaction->state == State::preparing) {
+    // An earlier commit has fixed the set of branches. Either list may be the intended one, so a
+    // request that differs changes nothing.
     if (mismatch != Reason::none) return {Verdict::invalid, Reason::commit_mismatch};
     return {Verdict::pending};
   }
   if (mismatch != Reason::none) return abort(xid, *transaction, mismatch);
   if (exceeds_resource_limit(*transaction)) return {Verdict::overloaded, Reason::too_many_resources};
+
   transaction->involves_saga = involves_saga;
   if (transaction->awaits_votes()) {
     prepare(xid, *transaction);
@@ -76,12 +87,18 @@ Response OpenTransactions::decide(const Xid& xid, Transaction& transaction, std:
     if (branch.state == BranchState::prepared)
       decide.branches.push_back({branch.preparation, branch.resource});
   }
+
+  // Without prepared branches or sagas, there is nothing to replicate. The transaction stays as a tombstone,
+  // so that a late vote cannot change the outcome.
   if (decide.branches.empty() && !transaction.involves_saga) {
     transaction.reason = Reason::all_read_only;
     set_state(xid, transaction, State::rolled_back);
     report_outcome(xid, transaction, {Verdict::nothing_to_commit}, transaction.branches);
     return {Verdict::nothing_to_commit};
   }
+
+  // From here on, neither the deadline nor a rollback request may abort the transaction, because the entry
+  // may be committed even by a later leader.
   set_state(xid, transaction, State::deciding);
   output_.proposals.push_back(std::move(decide));
   return {Verdict::pending};
@@ -100,10 +117,12 @@ void OpenTransactions::decided(const Xid& xid) {
   Transaction* transaction = table_.find(xid);
   VOW_CHECK(transaction != nullptr && transaction->state == State::deciding,
             "applied a decision for {} that this leader did not propose", to_string(xid));
+
   set_state(xid, *transaction, State::committing);
   if (PrincipalCounts* principal = counts_of(xid).principal)
     principal->decision_bytes += decisions_.decision_bytes(xid);
   transaction->decided = {xid, event_ms_};
+
   for (const OpenBranch& branch : transaction->branches) {
     if (branch.state == BranchState::prepared) instruct(Action::commit, xid, branch);
   }
@@ -115,16 +134,25 @@ void OpenTransactions::decision_rejected(const Xid& xid, Reason reason) {
   Transaction* transaction = table_.find(xid);
   VOW_CHECK(transaction != nullptr && transaction->state == State::deciding,
             "rejected a decision for {} that this leader did not propose", to_string(xid));
-  abort(xid, *transaction, decisions_.has_bit(xid) ? Reason::preparation_mismatch : reason);
+
+  // A bit means that the client has reused the sequence number of a compacted decision.
+  const Reason abort_reason = decisions_.has_bit(xid) ? Reason::preparation_mismatch : reason;
+  abort(xid, *transaction, abort_reason);
 }
 
 void OpenTransactions::resume(const Decision& decision) {
   if (decision.is_finished() || table_.find(decision.xid) != nullptr) return;
+
   Transaction& transaction = add(decision.xid, State::committing);
   transaction.decided = {decision.xid, decision.decided_ms};
+
+  // Replace the initial weight, which add() has counted, with that of the branches.
   const std::size_t weight = std::max<std::size_t>((decision.branches.size() + 1) / branches_per_weight, 1);
   increment_counts(decision.xid, State::committing, weight);
-  decrement_counts(decision.xid, State::committing, std::exchange(transaction.weight, weight));
+  decrement_counts(decision.xid, State::committing, transaction.weight);
+  transaction.weight = weight;
+
+  // Individual confirmations are not replicated, so every branch that was not forced is sent commit again.
   for (const DecidedBranch& branch : decision.branches) {
     transaction.branches.push_back({.preparation = branch.preparation,
                                     .resource = decisions_.resources().name(branch.resource_index),
@@ -140,10 +168,12 @@ Response OpenTransactions::rollback(const Xid& xid, std::uint64_t now_ms) {
   if (const auto known = known_response(xid, std::nullopt)) {
     Transaction* transaction = table_.find(xid);
     if (VOW_INJECTED_BUG(aborts_deciding_by_rollback) && transaction != nullptr &&
-        transaction->state == State::deciding)
+        transaction->state == State::deciding) {
       return abort(xid, *transaction, Reason::requested);
+    }
     return *known;
   }
+
   if (Transaction* transaction = table_.find(xid)) return abort(xid, *transaction, Reason::requested);
   return add_tombstone(xid, Reason::requested, now_ms);
 }
@@ -151,6 +181,8 @@ Response OpenTransactions::rollback(const Xid& xid, std::uint64_t now_ms) {
 Response OpenTransactions::outcome(const Xid& xid, const std::optional<Preparation>& preparation,
                                    CallerRole role, std::uint64_t now_ms) {
   if (const auto known = known_response(xid, preparation)) return *known;
+
+  // The query of an involved caller aborts an unseen or expired transaction. A watcher's has no effect.
   const bool may_decide = role == CallerRole::involved || VOW_INJECTED_BUG(watcher_creates_tombstone);
   Transaction* transaction = table_.find(xid);
   if (transaction == nullptr) {
@@ -158,49 +190,59 @@ Response OpenTransactions::outcome(const Xid& xid, const std::optional<Preparati
     if (is_expired(xid, now_ms)) return {Verdict::rolled_back, Reason::deadline_exceeded};
     return {Verdict::open};
   }
+
   if (may_decide && is_expired(xid, now_ms)) return abort(xid, *transaction, Reason::deadline_exceeded);
   return {Verdict::open};
 }
 
 Response OpenTransactions::abort(const Xid& xid, Transaction& transaction, Reason reason) {
+  // A transaction in deciding may abort only because the state machine has rejected its decision.
   VOW_CHECK(transaction.state == State::open || transaction.state == State::preparing ||
                 reason == Reason::step_obsolete || reason == Reason::duplicate_key ||
                 reason == Reason::preparation_mismatch || VOW_INJECTED_BUG(aborts_deciding_by_deadline) ||
                 VOW_INJECTED_BUG(aborts_deciding_by_rollback),
             "cannot abort {} in state {}", to_string(xid), name(transaction.state));
+
   transaction.reason = reason;
   transaction.decided = {xid, event_ms_};
   for (const OpenBranch& branch : transaction.branches) {
     if (branch.has_work()) instruct(Action::rollback, xid, branch);
   }
+
   const std::uint32_t unfinished = transaction.unfinished();
-  set_state(xid, transaction, unfinished == 0 ? State::rolled_back : State::rolling_back);
   const Response response{Verdict::rolled_back, reason, unfinished};
-  // A tombstone does not need its branches.
-  report_outcome(xid, transaction, response,
-                 unfinished == 0 ? std::optional(std::move(transaction.branches)) : std::nullopt);
+  if (unfinished > 0) {
+    set_state(xid, transaction, State::rolling_back);
+    report_outcome(xid, transaction, response);
+  } else {
+    set_state(xid, transaction, State::rolled_back);
+    // A tombstone does not need its branches.
+    report_outcome(xid, transaction, response, std::move(transaction.branches));
+  }
   return response;
 }
 
 void OpenTransactions::confirm(const Xid& xid, const Preparation& preparation, Action action) {
   Transaction* transaction = table_.find(xid);
   if (transaction == nullptr) return;
+
   const bool expected = (transaction->state == State::committing && action == Action::commit) ||
                         (transaction->state == State::rolling_back && action == Action::rollback);
   if (!expected) return;
+
   for (OpenBranch& branch : transaction->branches) {
     if (branch.preparation != preparation || !branch.has_work()) continue;
     branch.state = BranchState::finished;
     branch.confirmed = {xid, event_ms_};
-    return finish_if_done(xid, *transaction);
+    finish_if_done(xid, *transaction);
+    return;
   }
 }
 
 void OpenTransactions::force(const Xid& xid, const BranchName& name) {
   Transaction* transaction = table_.find(xid);
-  const bool in_phase_two = transaction != nullptr && (transaction->state == State::committing ||
-                                                       transaction->state == State::rolling_back);
-  if (!in_phase_two) return;
+  if (transaction == nullptr || !is_in_phase_two(transaction->state)) return;
+
   for (OpenBranch& branch : transaction->branches) {
     if (branch.preparation.branch == name && branch.has_work()) branch.state = BranchState::finished;
   }
@@ -209,44 +251,61 @@ void OpenTransactions::force(const Xid& xid, const BranchName& name) {
 
 void OpenTransactions::finish_if_done(const Xid& xid, Transaction& transaction) {
   if (transaction.unfinished() > 0 && !VOW_INJECTED_BUG(decision_finished_with_branch_open)) return;
+
+  // The replicated decision supplies the outcome of a commit, so the table needs no entry for it.
   if (transaction.state == State::committing) {
     output_.finished.push_back(xid);
-    if (PrincipalCounts* principal = counts_of(xid).principal)
-      retained_decisions_[{(xid.deadline_ms() + decisions_.grace_period_ms()) / 1'000 + 1, principal}] +=
-          decisions_.decision_bytes(xid);
+    if (PrincipalCounts* principal = counts_of(xid).principal) {
+      // The principal stays charged for the decision until it is due to be dropped.
+      const std::uint64_t drop_second = (xid.deadline_ms() + decisions_.grace_period_ms()) / 1'000 + 1;
+      retained_decisions_[{drop_second, principal}] += decisions_.decision_bytes(xid);
+    }
     report_outcome(xid, transaction, {Verdict::committed}, std::move(transaction.branches));
-    return erase(xid, transaction);
+    erase(xid, transaction);
+    return;
   }
+
+  // A rollback is not replicated, so it stays as a tombstone until the deadline.
   set_state(xid, transaction, State::rolled_back);
   report_outcome(xid, transaction, {Verdict::rolled_back, transaction.reason},
                  std::move(transaction.branches));
+
   // If tick() has already processed the deadline, it will not drop this tombstone.
   if (xid.deadline_ms() / bucket_ms + 1 <= last_bucket_) erase(xid, transaction);
 }
 
 void OpenTransactions::tick(std::uint64_t now_ms) {
   constexpr std::size_t max_weight_per_tick = 20'000;
+
+  // Process the due buckets in order. If the budget runs out within one, the next tick continues there.
   std::size_t processed = 0;
-  while (!deadline_buckets_.empty() && deadline_buckets_.begin()->first * bucket_ms <= now_ms &&
-         processed < max_weight_per_tick) {
+  while (!deadline_buckets_.empty() && processed < max_weight_per_tick) {
     auto& [bucket, due] = *deadline_buckets_.begin();
+    if (bucket * bucket_ms > now_ms) break;
     last_bucket_ = std::max(last_bucket_, bucket);
+
     auto next = due.begin();
     for (; next != due.end() && processed < max_weight_per_tick; ++next) {
+      // The slot may be empty by now, or hold a transaction with another deadline.
       const auto [xid, transaction] = table_.at(*next);
       const bool is_due = xid != nullptr && (xid->deadline_ms() / bucket_ms + 1 == bucket ||
                                              (bucket == 0 && VOW_INJECTED_BUG(drops_tombstones_early)));
       processed += is_due ? transaction->weight : 1;
       if (is_due) handle_deadline(Xid(*xid), *transaction);
     }
+
     bucket_entries_ -= static_cast<std::size_t>(next - due.begin());
     due.erase(due.begin(), next);
     if (due.empty()) deadline_buckets_.erase(deadline_buckets_.begin());
   }
+
   update_watermarks(now_ms);
+
+  // Release the principals' charges for the finished decisions that are due to be dropped.
   while (!retained_decisions_.empty() && retained_decisions_.begin()->first.first <= now_ms / 1'000) {
     const auto dropped = retained_decisions_.extract(retained_decisions_.begin());
-    dropped.key().second->decision_bytes -= dropped.mapped();
+    PrincipalCounts* const principal = dropped.key().second;
+    principal->decision_bytes -= dropped.mapped();
   }
 }
 
@@ -255,6 +314,8 @@ void OpenTransactions::handle_deadline(const Xid& xid, Transaction& transaction)
       transaction.state == State::open || transaction.state == State::preparing ||
       (transaction.state == State::deciding && VOW_INJECTED_BUG(aborts_deciding_by_deadline));
   if (is_undecided) abort(xid, transaction, Reason::deadline_exceeded);
+
+  // This includes a transaction that was just aborted, if it has no branch to roll back.
   if (transaction.state == State::rolled_back) erase(xid, transaction);
 }
 
@@ -272,14 +333,20 @@ void OpenTransactions::report_outcome(const Xid& xid, const Transaction& transac
 }
 
 void OpenTransactions::set_state(const Xid& xid, Transaction& transaction, State to) {
+  // The new resource names of a decision count toward the limit on names before the decision is applied.
   if (is_finalizing(to) != is_finalizing(transaction.state)) {
     for (OpenBranch& branch : transaction.branches) {
-      if (branch.has_pending_name && --pending_names_[branch.resource] == 0)
-        pending_names_.erase(branch.resource);
+      if (branch.has_pending_name) {
+        std::size_t& references = pending_names_[branch.resource];
+        --references;
+        if (references == 0) pending_names_.erase(branch.resource);
+      }
       branch.has_pending_name = is_finalizing(to) && !decisions_.resources().contains(branch.resource);
       if (branch.has_pending_name) ++pending_names_[branch.resource];
     }
   }
+
+  // Increment first, so that the session's counters are not erased in between.
   increment_counts(xid, to, transaction.weight);
   decrement_counts(xid, transaction.state, transaction.weight);
   transaction.state = to;
@@ -346,20 +413,27 @@ void OpenTransactions::check_invariants() const {
   std::unordered_map<std::string, std::size_t> pending_names;
   std::size_t weight = 0;
   table_.for_each([&](const Xid& xid, const Transaction& transaction) {
+    // Recompute the counters.
     ++counted[static_cast<std::size_t>(transaction.state)];
     weight += transaction.weight;
     const bool is_tombstone =
         transaction.state == State::rolling_back || transaction.state == State::rolled_back;
     if (xid.deciding_term() == own_term_) {
       SessionCounts& session = sessions[xid.session];
-      const bool is_committing = transaction.state == State::committing;
-      (is_tombstone    ? session.tombstones
-       : is_committing ? session.committing
-                       : session.undecided) += transaction.weight;
+      if (is_tombstone) {
+        session.tombstones += transaction.weight;
+      } else if (transaction.state == State::committing) {
+        session.committing += transaction.weight;
+      } else {
+        session.undecided += transaction.weight;
+      }
     }
-    for (const OpenBranch& branch : transaction.branches)
+    for (const OpenBranch& branch : transaction.branches) {
       if (branch.has_pending_name) ++pending_names[branch.resource];
-    // The bit may belong to another transaction with the same sequence number.
+    }
+
+    // Check the invariants of the state. A bit does not count as a decision here, because it may belong to
+    // another transaction with the same sequence number.
     const bool decided = decisions_.contains(xid);
     switch (transaction.state) {
       case State::open:
@@ -384,6 +458,7 @@ void OpenTransactions::check_invariants() const {
     VOW_CHECK(transaction.state != State::rolled_back || transaction.unfinished() == 0,
               "{} is rolled_back but has unfinished branches", to_string(xid));
   });
+
   VOW_CHECK(counted == counts_ && weight == total_.undecided + total_.tombstones + total_.committing,
             "state counters do not match the {} transactions", table_.size());
   VOW_CHECK(pending_names == pending_names_, "the {} pending resource names do not match the table",

@@ -7,6 +7,11 @@ namespace {
 
 std::uint32_t bit_index(const Xid& xid) { return xid.sequence % CommittedBits::chunk_bits; }
 
+// Returns the index of the word that holds the xid's bit within its chunk.
+std::uint32_t bit_word(const Xid& xid) { return bit_index(xid) / 64; }
+
+std::uint64_t bit_mask(const Xid& xid) { return std::uint64_t{1} << (bit_index(xid) % 64); }
+
 }  // namespace
 
 CommittedBits::Key CommittedBits::make_key(const Xid& xid) {
@@ -23,8 +28,11 @@ void CommittedBits::set(const Xid& xid, std::uint64_t expiry_ms) {
     chunk.index = xid.sequence / chunk_bits;
     it->second = chunks_.insert(chunk);
   }
+
   Chunk& chunk = chunks_.edit(it->second);
-  chunk.bits[bit_index(xid) / 64] |= std::uint64_t{1} << bit_index(xid) % 64;
+  chunk.bits[bit_word(xid)] |= bit_mask(xid);
+
+  // The histogram counts the chunk under the minute of its latest deadline.
   const std::uint64_t previous_ms = chunk.max_deadline_ms;
   chunk.max_deadline_ms = std::max(previous_ms, expiry_ms);
   if (!is_new && previous_ms / minute_ms == chunk.max_deadline_ms / minute_ms) return;
@@ -35,7 +43,8 @@ void CommittedBits::set(const Xid& xid, std::uint64_t expiry_ms) {
 bool CommittedBits::contains(const Xid& xid) const {
   const auto it = index_.find(make_key(xid));
   if (it == index_.end()) return false;
-  return (chunks_.at(it->second)->bits[bit_index(xid) / 64] >> bit_index(xid) % 64 & 1) != 0;
+  const Chunk& chunk = *chunks_.at(it->second);
+  return (chunk.bits[bit_word(xid)] & bit_mask(xid)) != 0;
 }
 
 void CommittedBits::cap_expiry(std::uint64_t ms) {
@@ -72,7 +81,8 @@ std::uint64_t CommittedBits::median_expiry_ms() const {
 
 void CommittedBits::remove_from_histogram(std::uint64_t max_deadline_ms) {
   const auto it = by_minute_.find(max_deadline_ms / minute_ms);
-  if (--it->second == 0) by_minute_.erase(it);
+  --it->second;
+  if (it->second == 0) by_minute_.erase(it);
 }
 
 void CommittedBits::restore(const Chunk& chunk) {

@@ -14,6 +14,11 @@ constexpr std::uint64_t min_horizon_age_ms = 3'600'000;
 // call for another command immediately.
 constexpr std::uint64_t horizon_step_ms = 60'000;
 
+// Returns the latest horizon that is permitted at this time.
+std::uint64_t latest_horizon_ms(std::uint64_t time_ms) {
+  return time_ms - std::min(time_ms, min_horizon_age_ms);
+}
+
 }  // namespace
 
 void Decisions::bootstrap(std::uint32_t cluster_id, std::uint32_t incarnation) {
@@ -54,38 +59,47 @@ std::uint64_t Decisions::drop_second(const Xid& xid) const {
 
 Decisions::DecideResult Decisions::check_decide(const Xid& xid, Term entry_term) const {
   if (!is_local(xid) || xid.is_registered()) return DecideResult::ignored;
+
+  // A later leader may already have reported the transaction as rolled back.
   if (xid.deciding_term() != entry_term && !VOW_INJECTED_BUG(leftover_decision_applied))
     return DecideResult::ignored;
-  return contains(xid) || bits_.contains(xid) ? DecideResult::duplicate : DecideResult::applied;
+
+  const bool is_decided = contains(xid) || bits_.contains(xid);
+  return is_decided ? DecideResult::duplicate : DecideResult::applied;
 }
 
 Decisions::DecideResult Decisions::decide(const Decide& decide, Term entry_term) {
   observe_time(decide.timestamp_ms);
-  if (const DecideResult result = check_decide(decide.xid, entry_term); result != DecideResult::applied)
-    return result;
+  const DecideResult result = check_decide(decide.xid, entry_term);
+  if (result != DecideResult::applied) return result;
 
   Decision decision;
   decision.xid = decide.xid;
   decision.decided_ms = time_ms_;
   decision.branches.reserve(decide.branches.size());
   for (const ProposedBranch& branch : decide.branches) {
-    decision.branches.push_back({branch.preparation, resources_.acquire(branch.resource), false});
+    const ResourceNumber resource = resources_.acquire(branch.resource);
+    decision.branches.push_back({branch.preparation, resource, /*forced=*/false});
   }
   insert(decision);
   return DecideResult::applied;
 }
 
 void Decisions::insert(const Decision& decision) {
-  const std::size_t added = slot_bytes(decisions_.insert(decision));
+  const Slot slot = decisions_.insert(decision);
+  const std::size_t added = slot_bytes(slot);
   decision_bytes_ += added;
   by_session_[session_of(decision.xid)] += added;
-  unfinished_ += decision.is_finished() ? 0 : 1;
+  if (!decision.is_finished()) ++unfinished_;
 }
 
 std::size_t Decisions::bytes() const {
   constexpr std::size_t chunk_bytes = sizeof(CommittedBits::Chunk) + 96;  // with its index entry
   // A session is charged in advance for the chunk that its decisions leave behind.
-  constexpr std::size_t per_session = chunk_bytes + 64, per_name = 320, per_forced = 1'536;
+  constexpr std::size_t per_session = chunk_bytes + 64;
+  constexpr std::size_t per_name = 320;
+  constexpr std::size_t per_forced = 1'536;
+
   return decision_bytes_ + bits_.chunks().size() * chunk_bytes + by_session_.size() * per_session +
          resources_.size() * per_name + forced_.size() * per_forced;
 }
@@ -103,23 +117,31 @@ void Decisions::finish(const Finish& finish) {
 
 void Decisions::advance(const AdvanceTime& advance) {
   observe_time(advance.timestamp_ms);
+
+  // The batch is limited so that one command cannot stall the event loop.
   for (std::size_t count = 0; count < DropQueue::max_drops_per_advance; ++count) {
     const std::optional<Slot> slot = drop_queue_.pop_due(time_ms_);
     if (!slot) break;
     drop(*slot);
   }
-  const std::uint64_t latest = time_ms_ - std::min(time_ms_, min_horizon_age_ms);
-  const std::uint64_t target = std::min(advance.horizon_ms, latest);
+
+  const std::uint64_t target = std::min(advance.horizon_ms, latest_horizon_ms(time_ms_));
   if (target <= horizon_ms_) return;
   horizon_ms_ = target;
   bits_.drop_before(horizon_ms_);
 }
 
 void Decisions::reset_time(const ResetTime& reset, Term entry_term) {
-  if (reset.timestamp_ms >= time_ms_) return observe_time(reset.timestamp_ms);
+  if (reset.timestamp_ms >= time_ms_) {
+    observe_time(reset.timestamp_ms);
+    return;
+  }
+
   resets_.add({.term = entry_term, .time_ms = reset.timestamp_ms, .previous_horizon_ms = horizon_ms_});
   time_ms_ = reset.timestamp_ms;
-  horizon_ms_ = std::min(horizon_ms_, time_ms_ - std::min(time_ms_, min_horizon_age_ms));
+  horizon_ms_ = std::min(horizon_ms_, latest_horizon_ms(time_ms_));
+
+  // The transactions of earlier terms count as expired from now on, whatever their deadlines.
   bits_.cap_expiry(time_ms_);
   rebuild_drop_queue();
 }
@@ -134,9 +156,13 @@ void Decisions::drop(Slot slot) {
   for (const DecidedBranch& branch : decision->branches) resources_.release(branch.resource_index);
   set_bit(xid);
   forced_.erase(xid);
+
+  const std::size_t removed = slot_bytes(slot);
+  decision_bytes_ -= removed;
   const auto session = by_session_.find(session_of(xid));
-  decision_bytes_ -= slot_bytes(slot);
-  if ((session->second -= slot_bytes(slot)) == 0) by_session_.erase(session);
+  session->second -= removed;
+  if (session->second == 0) by_session_.erase(session);
+
   decisions_.erase(slot, xid);
 }
 
@@ -145,12 +171,15 @@ bool Decisions::force(const ForceBranch& force) {
   const Slot slot = decisions_.find(force.xid);
   std::optional<Decision> decision = decisions_.at(slot);
   if (!decision) return false;
+
   for (DecidedBranch& branch : decision->branches) {
     if (branch.preparation.branch != force.branch) continue;
     if (branch.forced) return true;
+
     branch.forced = true;
     decisions_.update(slot, *decision);
-    forced_[force.xid].emplace_back(force).timestamp_ms = time_ms_;
+    ForceBranch& stored = forced_[force.xid].emplace_back(force);
+    stored.timestamp_ms = time_ms_;
     return true;
   }
   return false;
@@ -163,8 +192,7 @@ const std::vector<ForceBranch>* Decisions::forced(const Xid& xid) const {
 
 std::optional<std::uint64_t> Decisions::proposed_horizon(std::size_t budget_bytes) const {
   if (bits_.bytes() <= budget_bytes) return std::nullopt;
-  const std::uint64_t latest = time_ms_ - std::min(time_ms_, min_horizon_age_ms);
-  const std::uint64_t target = std::min(bits_.median_expiry_ms(), latest);
+  const std::uint64_t target = std::min(bits_.median_expiry_ms(), latest_horizon_ms(time_ms_));
   if (target < horizon_ms_ + horizon_step_ms) return std::nullopt;
   return target;
 }

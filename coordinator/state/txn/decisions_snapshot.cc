@@ -11,6 +11,7 @@ Decisions::Header Decisions::header() const {
   std::vector<ForceBranch> all_forced;
   for (const auto& [xid, branches] : forced_)
     all_forced.insert(all_forced.end(), branches.begin(), branches.end());
+
   return {.cluster_id = cluster_id_,
           .incarnations = incarnations_,
           .grace_period_ms = options_.grace_period_ms,
@@ -26,6 +27,7 @@ Decisions::Header Decisions::header() const {
 
 void Decisions::restore(Header header) {
   VOW_CHECK(decisions_.size() == 0, "cannot restore over {} existing decisions", decisions_.size());
+
   cluster_id_ = header.cluster_id;
   incarnations_ = std::move(header.incarnations);
   options_.grace_period_ms = header.grace_period_ms;
@@ -33,6 +35,7 @@ void Decisions::restore(Header header) {
   time_ms_ = header.time_ms;
   finished_count_ = header.finished_count;
   restoring_resources_ = std::move(header.resources);
+
   for (const ForceBranch& branch : header.forced) restore(branch);
   for (const TimeReset& reset : header.time_resets) resets_.add(reset);
   epochs_ = Epochs(std::move(header.epochs));
@@ -40,9 +43,12 @@ void Decisions::restore(Header header) {
 }
 
 void Decisions::restore(Decision decision) {
-  for (DecidedBranch& branch : decision.branches)
-    branch.resource_index =
-        resources_.acquire(restoring_resources_.at(static_cast<std::size_t>(branch.resource_index)));
+  // Translate the snapshot's resource numbers into those of this instance.
+  for (DecidedBranch& branch : decision.branches) {
+    const std::string& resource = restoring_resources_.at(static_cast<std::size_t>(branch.resource_index));
+    branch.resource_index = resources_.acquire(resource);
+  }
+
   VOW_CHECK(!contains(decision.xid), "duplicate decision for {}", to_string(decision.xid));
   insert(decision);
 }
@@ -53,7 +59,6 @@ void Decisions::finish_restore() {
 }
 
 void Decisions::rebuild_drop_queue() {
-  drop_queue_ = {};
   std::vector<std::pair<std::uint64_t, Slot>> finished;
   finished.reserve(size() - unfinished_);
   for (std::size_t slot = 0; slot < decisions_.slots(); ++slot) {
@@ -61,12 +66,17 @@ void Decisions::rebuild_drop_queue() {
     if (!decision || !decision->is_finished()) continue;
     finished.emplace_back(decision->finish_order, static_cast<Slot>(slot));
   }
+
+  // Slots may differ between replicas, but all replicas must drop decisions in the same order.
   std::sort(finished.begin(), finished.end());
-  for (const auto& [index, slot] : finished) drop_queue_.push(drop_second(decisions_.at(slot)->xid), slot);
+  drop_queue_ = {};
+  for (const auto& [order, slot] : finished) drop_queue_.push(drop_second(decisions_.at(slot)->xid), slot);
 }
 
 void Decisions::check_invariants() const {
   VOW_CHECK(horizon_ms_ <= time_ms_, "the horizon {} is after the time {}", horizon_ms_, time_ms_);
+
+  // Check each decision, and recompute the counters.
   std::size_t total_bytes = 0;
   std::size_t unfinished = 0;
   std::size_t finished = 0;
@@ -78,12 +88,18 @@ void Decisions::check_invariants() const {
     VOW_CHECK(decisions_.find(decision->xid) == slot, "{} is indexed under the wrong slot",
               to_string(decision->xid));
     VOW_CHECK(!bits_.contains(decision->xid), "{} has both a decision and a bit", to_string(decision->xid));
-    ++(decision->is_finished() ? finished : unfinished);
+
+    if (decision->is_finished()) {
+      ++finished;
+    } else {
+      ++unfinished;
+    }
     by_session[session_of(decision->xid)] += slot_bytes(static_cast<Slot>(slot));
     total_bytes += slot_bytes(static_cast<Slot>(slot));
     for (const DecidedBranch& branch : decision->branches)
       resources.insert(resources_.name(branch.resource_index));
   }
+
   VOW_CHECK(finished + unfinished == size() && total_bytes == decision_bytes_,
             "{} decisions take {} bytes, but the counters are {} and {}", finished + unfinished, total_bytes,
             size(), decision_bytes_);

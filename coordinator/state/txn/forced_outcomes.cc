@@ -17,6 +17,8 @@ Response ForcedOutcomes::response(const Xid& xid, const std::optional<Preparatio
   if (outcome == nullptr) return unknown;
   if (!outcome->committed) return {Verdict::rolled_back, Reason::forced};
   if (!preparation) return {Verdict::committed, Reason::forced};
+
+  // A branch that the admin did not name stays unknown, because the admin may have overlooked its database.
   const Preparation* const named = outcome->find(preparation->branch);
   if (named == nullptr && !VOW_INJECTED_BUG(unnamed_branch_rolls_back)) return unknown;
   if (named == nullptr || *named != *preparation) return {Verdict::rolled_back, Reason::preparation_mismatch};
@@ -24,6 +26,7 @@ Response ForcedOutcomes::response(const Xid& xid, const std::optional<Preparatio
 }
 
 bool ForcedOutcomes::add(const ForceOutcome& command) {
+  // Merge into a copy, so that a contradiction changes nothing.
   const ForceOutcome* const stored = find(command.xid);
   ForceOutcome merged = stored != nullptr ? *stored : command;
   if (merged.committed != command.committed) return false;
@@ -33,7 +36,9 @@ bool ForcedOutcomes::add(const ForceOutcome& command) {
     if (named != nullptr && *named != preparation) return false;
     if (named == nullptr) merged.preparations.push_back(preparation);
   }
-  if (merged.preparations.size() > (merged.committed ? max_preparations : 0)) return false;
+  const std::size_t preparation_limit = merged.committed ? max_preparations : 0;
+  if (merged.preparations.size() > preparation_limit) return false;
+
   if (stored == nullptr && outcomes_.size() >= max_outcomes) outcomes_.erase(outcomes_.begin());
   outcomes_[command.xid] = std::move(merged);
   return true;

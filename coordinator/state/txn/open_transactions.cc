@@ -50,6 +50,7 @@ Response OpenTransactions::vote(const Vote& vote, std::uint64_t now_ms) {
       return {Verdict::accepted};
     return *known;
   }
+
   if (is_expired(vote.xid, now_ms)) {
     if (Transaction* transaction = table_.find(vote.xid)) {
       return abort(vote.xid, *transaction, Reason::deadline_exceeded);
@@ -65,11 +66,15 @@ Response OpenTransactions::vote(const Vote& vote, std::uint64_t now_ms) {
     // The set of branches is already fixed, so this branch can never commit.
     if (transaction->state == State::preparing) return {Verdict::rolled_back, Reason::voted_after_commit};
   }
+
+  // A refusal aborts the transaction, so it needs no admission.
   if (vote.vote_kind == VoteKind::refused) {
     if (transaction == nullptr) return add_tombstone(vote.xid, Reason::vote_refused, now_ms);
     if (transaction->branches.size() < options_.max_branches) add_vote(vote, *transaction);
     return abort(vote.xid, *transaction, Reason::vote_refused);
   }
+
+  // The vote adds a branch, and opens the transaction if it is the first. A shared branch must enlist first.
   if (vote.enlistment != 0) return {Verdict::invalid, Reason::not_enlisted};
   if (const auto rejection = this->check_admission(vote.resource)) return *rejection;
   if (transaction == nullptr) {
@@ -92,18 +97,24 @@ void OpenTransactions::add_vote(const Vote& vote, Transaction& transaction) cons
 
 Response OpenTransactions::update_vote(const Vote& vote, Transaction& transaction, OpenBranch& branch,
                                        std::uint64_t now_ms) {
+  // Another enlistment number means that the branch was lost and recreated.
   if (branch.enlistment != vote.enlistment) return abort(vote.xid, transaction, Reason::enlistment_mismatch);
+
+  // A branch votes once. A duplicate has no effect, and any other vote aborts the transaction.
   if (!branch.awaits_vote()) {
     const bool repeated = branch.state == state_for_vote(vote.vote_kind) &&
                           (branch.preparation == vote.preparation || VOW_INJECTED_BUG(nonce_ignored));
     if (repeated) return {Verdict::accepted};
     return abort(vote.xid, transaction, Reason::vote_mismatch);
   }
+
   branch.preparation = vote.preparation;
   branch.session = vote.session;
   branch.state = state_for_vote(vote.vote_kind);
   branch.voted = {vote.xid, event_ms_};
   if (vote.vote_kind == VoteKind::refused) return abort(vote.xid, transaction, Reason::vote_refused);
+
+  // The last outstanding vote completes a commit that is waiting for it.
   const bool complete = !transaction.awaits_votes();
   if (transaction.state == State::preparing && complete) {
     decide(vote.xid, transaction, now_ms);
@@ -114,6 +125,7 @@ Response OpenTransactions::update_vote(const Vote& vote, Transaction& transactio
 Response OpenTransactions::enlist(const Enlistment& enlistment, std::uint64_t now_ms) {
   Transaction* transaction = table_.find(enlistment.xid);
   if (const auto known = known_response(enlistment.xid, std::nullopt)) {
+    // Once a decision is proposed, only an enlistment that it includes is accepted.
     const bool fixed = known->verdict == Verdict::pending || known->verdict == Verdict::committed;
     if (!fixed) return *known;
     const bool is_compacted = known->verdict == Verdict::committed && !decisions_.contains(enlistment.xid);
@@ -122,11 +134,14 @@ Response OpenTransactions::enlist(const Enlistment& enlistment, std::uint64_t no
     return is_in_decision(enlistment) ? Response{Verdict::accepted}
                                       : Response{Verdict::rolled_back, Reason::voted_after_commit};
   }
+
   if (is_expired(enlistment.xid, now_ms)) {
     if (transaction != nullptr) return abort(enlistment.xid, *transaction, Reason::deadline_exceeded);
     return {Verdict::rolled_back, Reason::deadline_exceeded};
   }
   if (enlistment.enlistment == 0) return {Verdict::invalid, Reason::not_enlisted};
+
+  // As for a vote, a duplicate has no effect, and no branch can join once the set is fixed.
   if (transaction != nullptr) {
     if (const OpenBranch* branch = find_branch(*transaction, enlistment.branch)) {
       if (branch->enlistment == enlistment.enlistment) return {Verdict::accepted};
@@ -134,6 +149,8 @@ Response OpenTransactions::enlist(const Enlistment& enlistment, std::uint64_t no
     }
     if (transaction->state == State::preparing) return {Verdict::rolled_back, Reason::voted_after_commit};
   }
+
+  // The enlistment adds a branch, and opens the transaction if it is the first.
   if (const auto rejection = this->check_admission(enlistment.resource)) return *rejection;
   if (transaction == nullptr) {
     if (const auto rejection = this->check_admission(enlistment.xid, now_ms)) return *rejection;
@@ -151,19 +168,18 @@ Response OpenTransactions::enlist(const Enlistment& enlistment, std::uint64_t no
 bool OpenTransactions::is_in_decision(const Enlistment& enlistment) const {
   if (enlistment.xid.deciding_term() == own_term_) {
     if (const Transaction* transaction = table_.find(enlistment.xid)) {
-      return std::any_of(transaction->branches.begin(), transaction->branches.end(),
-                         [&](const OpenBranch& branch) {
-                           return branch.preparation.branch == enlistment.branch &&
-                                  branch.enlistment == enlistment.enlistment;
-                         });
+      return std::ranges::any_of(transaction->branches, [&](const OpenBranch& branch) {
+        return branch.preparation.branch == enlistment.branch && branch.enlistment == enlistment.enlistment;
+      });
     }
   }
+
   // An applied decision does not record enlistment numbers.
   const std::optional<Decision> decision = decisions_.find(enlistment.xid);
-  return decision &&
-         std::any_of(decision->branches.begin(), decision->branches.end(), [&](const DecidedBranch& branch) {
-           return branch.preparation.branch == enlistment.branch;
-         });
+  if (!decision) return false;
+  return std::ranges::any_of(decision->branches, [&](const DecidedBranch& branch) {
+    return branch.preparation.branch == enlistment.branch;
+  });
 }
 
 std::optional<Response> OpenTransactions::reject_if_not_issued(const Xid& xid, std::uint64_t now_ms) const {
@@ -192,6 +208,7 @@ std::optional<Response> OpenTransactions::known_response(
     case Status::committed:
       return response_from_decision(xid, resolution.decision, preparation);
     case Status::deciding:
+      // A preparation outside the fixed set can never commit, whatever becomes of the decision.
       if (preparation && !table_.find(xid)->includes(*preparation))
         return Response{Verdict::rolled_back, Reason::preparation_mismatch};
       return Response{Verdict::pending};
@@ -219,9 +236,12 @@ Response OpenTransactions::response_from_decision(const Xid& xid, const std::opt
     return preparation ? Response{Verdict::forgotten, Reason::decision_compacted}
                        : Response{Verdict::committed};
   }
+
+  // A decision commits exactly the preparations that it lists.
   if (preparation && !decision->includes(*preparation) && !VOW_INJECTED_BUG(nonce_ignored)) {
     return {Verdict::rolled_back, Reason::preparation_mismatch};
   }
+
   const Transaction* transaction = table_.find(xid);
   return {Verdict::committed, Reason::none, transaction == nullptr ? 0 : transaction->unfinished()};
 }
@@ -232,23 +252,27 @@ Transaction& OpenTransactions::add(const Xid& xid, State state) {
   const auto [slot, transaction] = table_.insert(xid);
   transaction->state = state;
   increment_counts(xid, state, transaction->weight);
+
+  // The deadline does not affect a committed transaction, and sweep() handles distant deadlines.
   if (state != State::committing && xid.timeout_s <= max_bucketed_timeout_s) {
     const bool is_early = state == State::rolled_back && VOW_INJECTED_BUG(drops_tombstones_early);
-    deadline_buckets_[is_early ? 0 : xid.deadline_ms() / bucket_ms + 1].push_back(slot);
+    const std::uint64_t bucket = is_early ? 0 : xid.deadline_ms() / bucket_ms + 1;
+    deadline_buckets_[bucket].push_back(slot);
     ++bucket_entries_;
   }
   return *transaction;
 }
 
 Response OpenTransactions::add_tombstone(const Xid& xid, Reason reason, std::uint64_t now_ms) {
-  const Response response = reason == Reason::all_read_only ? Response{Verdict::nothing_to_commit}
-                                                            : Response{Verdict::rolled_back, reason};
   // An expired transaction cannot commit, so it needs no tombstone.
   if (is_expired(xid, now_ms)) return {Verdict::rolled_back, Reason::deadline_exceeded};
   // Neither can a transaction whose timeout exceeds the limit.
   if (xid.timeout_s > options_.max_timeout_s) return {Verdict::rolled_back, Reason::timeout_too_long};
   // An xid that was never issued (unknown session, future begin time) may be issued later: give no outcome.
   if (const auto rejection = reject_if_not_issued(xid, now_ms)) return *rejection;
+
+  const Response response = reason == Reason::all_read_only ? Response{Verdict::nothing_to_commit}
+                                                            : Response{Verdict::rolled_back, reason};
   if (needs_watermark(counts_of(xid))) {
     // The watermark must not cover transactions that have yet to begin.
     if (xid.begin_ms > now_ms) return {Verdict::unknown};
@@ -257,6 +281,7 @@ Response OpenTransactions::add_tombstone(const Xid& xid, Reason reason, std::uin
     report_outcome(xid, Transaction(), response, std::vector<OpenBranch>());
     return response;
   }
+
   Transaction& transaction = add(xid, State::rolled_back);
   transaction.reason = reason;
   report_outcome(xid, transaction, response, transaction.branches);
@@ -267,6 +292,7 @@ void OpenTransactions::increment_counts(const Xid& xid, State state, std::size_t
   ++counts_[static_cast<std::size_t>(state)];
   state_counter(state, total_) += weight;
   if (state == State::rolled_back) rolled_back_weight_ += weight;
+
   if (xid.deciding_term() != own_term_) return;  // the session belongs to an earlier term
   const auto [session, is_new] = sessions_.try_emplace(xid.session);
   if (is_new) session->second.principal = find_principal(xid.session);
@@ -278,6 +304,7 @@ void OpenTransactions::decrement_counts(const Xid& xid, State state, std::size_t
   --counts_[static_cast<std::size_t>(state)];
   state_counter(state, total_) -= weight;
   if (state == State::rolled_back) rolled_back_weight_ -= weight;
+
   if (xid.deciding_term() != own_term_) return;
   const auto session = sessions_.find(xid.session);
   state_counter(state, session->second) -= weight;
@@ -288,13 +315,15 @@ void OpenTransactions::decrement_counts(const Xid& xid, State state, std::size_t
 OpenTransactions::SessionCounts OpenTransactions::counts_of(const Xid& xid) const {
   if (xid.deciding_term() != own_term_) return {};
   const auto session = sessions_.find(xid.session);
-  return session == sessions_.end() ? SessionCounts{.principal = find_principal(xid.session)}
-                                    : session->second;
+  if (session == sessions_.end()) return SessionCounts{.principal = find_principal(xid.session)};
+  return session->second;
 }
 
 void OpenTransactions::update_watermarks(std::uint64_t now_ms) {
   // Minimum interval between increases of a session's watermark. The session may add tombstones meanwhile.
   constexpr std::uint64_t min_interval_ms = 1'000;
+
+  // Raise the watermark of each session that has too many tombstones. sweep() then removes them.
   const std::size_t max = max_session_tombstones();
   if (2 * total_.tombstones > max) {
     for (const auto& [session, counts] : sessions_) {
@@ -303,6 +332,7 @@ void OpenTransactions::update_watermarks(std::uint64_t now_ms) {
       if (watermark_ms + min_interval_ms <= now_ms) watermark_ms = now_ms;
     }
   }
+
   // A watermark can be dropped once every transaction that it covers has expired.
   const std::uint64_t max_timeout_ms = options_.max_timeout_s * std::uint64_t{1'000};
   std::erase_if(abort_watermarks_ms_,
@@ -325,6 +355,8 @@ void OpenTransactions::sweep(std::uint64_t now_ms, const IsReachable& is_reachab
   // Number of calls per full scan of the table, which takes a few seconds.
   constexpr std::size_t calls_per_scan = 64;
   if (table_.size() == 0) return;
+
+  // Collect first, because processing a transaction may erase it from the table.
   std::vector<Xid> due;
   for (std::size_t n = table_.page_count() / calls_per_scan + 1; n > 0; --n) {
     sweep_page_ = (sweep_page_ + 1) % table_.page_count();
@@ -332,20 +364,21 @@ void OpenTransactions::sweep(std::uint64_t now_ms, const IsReachable& is_reachab
       if (needs_sweep(xid, transaction, now_ms, is_reachable)) due.push_back(xid);
     });
   }
+
   for (const Xid& xid : due) {
     Transaction& transaction = *table_.find(xid);
     const bool is_undecided = transaction.state == State::open || transaction.state == State::preparing;
     if (is_undecided && !is_expired(xid, now_ms)) {
+      // Before its deadline, an undecided transaction is due only if its session is retired.
       abort(xid, transaction, Reason::session_retired);
-      continue;
-    }
-    if (transaction.state != State::rolling_back) {
+    } else if (transaction.state == State::rolling_back) {
+      // Stop waiting for confirmations. The deadline or the watermark now prevents a commit.
+      const Response response{Verdict::rolled_back, transaction.reason, transaction.unfinished()};
+      report_outcome(xid, transaction, response, std::move(transaction.branches));
+      erase(xid, transaction);
+    } else {
       handle_deadline(xid, transaction);
-      continue;
     }
-    const Response response{Verdict::rolled_back, transaction.reason, transaction.unfinished()};
-    report_outcome(xid, transaction, response, std::move(transaction.branches));
-    erase(xid, transaction);
   }
 }
 
@@ -355,6 +388,7 @@ bool OpenTransactions::needs_sweep(const Xid& xid, const Transaction& transactio
     return std::any_of(transaction.branches.begin(), transaction.branches.end(),
                        [&](const OpenBranch& branch) { return branch.has_work() && is_reachable(branch); });
   };
+
   switch (transaction.state) {
     case State::open:
     case State::preparing:

@@ -30,25 +30,33 @@ Resolution resolve(const Xid& xid, const Decisions& decisions, Term last_applied
   if (!decisions.is_local(xid) && !VOW_INJECTED_BUG(resolves_foreign_xid)) return {Status::wrong_cluster};
   // Presumed abort does not apply to a registered transaction, whose status is in state/registered/resolve.h.
   if (xid.is_registered()) return {Status::forgotten};
-  const bool leads_term = leader != nullptr && xid.deciding_term() == leader->own_term();
+
   // No other node can have decided a transaction that this leader has not. This check comes first because it
   // is the common case.
+  const bool leads_term = leader != nullptr && xid.deciding_term() == leader->own_term();
   const Transaction* transaction = leads_term ? leader->find(xid) : nullptr;
   if (transaction != nullptr && transaction->state != State::committing)
     return {to_status(transaction->state)};
 
+  // Look for a replicated outcome. A bit is not keyed by the epoch, so it counts only if the epoch belongs
+  // to this history.
   if (auto decision = decisions.find(xid)) return {Status::committed, std::move(decision)};
   VOW_CHECK(transaction == nullptr, "{} is committing without a decision", to_string(xid));
   if (decisions.forced_outcomes().find(xid) != nullptr) return {Status::history_lost};
   const History history = decisions.epochs().history(xid);
   const bool is_epoch_known = history == History::complete || history == History::truncated;
   if (is_epoch_known && decisions.has_bit(xid)) return {Status::committed};
+
+  // The absence of a decision proves nothing unless this node has the whole history of the xid's term.
   if (VOW_INJECTED_BUG(resolves_later_term) && xid.deciding_term() > last_applied)
     return {Status::rolled_back};
-  // A follower may not yet have applied the decision, the epoch, or the ResetTime command that lowers the horizon.
+  // A follower may not yet have applied the decision, the epoch, or the ResetTime command that lowers the
+  // horizon.
   if (!leads_term && xid.deciding_term() >= last_applied) return {Status::not_leader};
   if (history == History::missing || history == History::truncated) return {Status::history_lost};
   if (history == History::expired || decisions.is_beyond_horizon(xid)) return {Status::forgotten};
+
+  // Presumed abort: only the leader of the xid's own term can still decide it.
   if (!leads_term) return {Status::rolled_back};
   const bool below_watermark = leader->is_below_watermark(xid) && !VOW_INJECTED_BUG(ended_session_commits);
   return {below_watermark ? Status::below_watermark : Status::unseen};
