@@ -21,6 +21,15 @@ std::string host_of(std::string_view authority) {
   return to_lower(host);
 }
 
+services::Error not_allowed(
+    std::string_view cause, std::string_view value,
+    std::string_view remedy =
+        "add its host to http.allowed_hosts if it is a name of this node or of a proxy") {
+  return {services::Code::forbidden,
+          fmt::format("{} {} is not allowed; {}", cause, vow::quoted(value), remedy),
+          {}};
+}
+
 }  // namespace
 
 AllowedHosts::AllowedHosts(std::string_view configured) {
@@ -35,6 +44,7 @@ void AllowedHosts::set_node_addresses(const std::vector<std::string>& addresses)
   std::set<std::string> hosts;
   for (const std::string& address : addresses)
     if (!address.empty()) hosts.insert(host_of(address));
+
   const std::lock_guard lock(mutex_);
   node_hosts_ = std::move(hosts);
 }
@@ -46,27 +56,22 @@ bool AllowedHosts::is_known(const std::string& host) const {
 }
 
 std::optional<services::Error> AllowedHosts::check(const Request& request, bool requires_https) const {
-  const auto reject =
-      [](std::string_view cause, std::string_view value,
-         std::string_view remedy =
-             "add its host to http.allowed_hosts if it is a name of this node or of a proxy") {
-        return services::Error{services::Code::forbidden,
-                               fmt::format("{} {} is not allowed; {}", cause, vow::quoted(value), remedy),
-                               {}};
-      };
   // Browsers always send Host, and send Origin with every write.
   const std::string_view host = request.header("host");
-  if (!host.empty() && !is_known(host_of(host))) return reject("the Host header", host);
+  if (!host.empty() && !is_known(host_of(host))) return not_allowed("the Host header", host);
+
   const std::string origin = to_lower(request.header("origin"));
   if (origin.empty() || request.method == "GET" || request.method == "HEAD") return std::nullopt;
   if (requires_https && origin.starts_with("http://"))
-    return reject("a write from", origin, "open the page with https://");
+    return not_allowed("a write from", origin, "open the page with https://");
+
+  // The page must come from this node, or from a configured proxy.
   for (const std::string_view scheme : {"http://", "https://"}) {
     if (!origin.starts_with(scheme)) continue;
     const std::string authority = origin.substr(scheme.size());
     if (authority == to_lower(host) || configured_.contains(authority)) return std::nullopt;
   }
-  return reject("a cross-origin write from", origin);
+  return not_allowed("a cross-origin write from", origin);
 }
 
 }  // namespace vow::http

@@ -1,8 +1,8 @@
 // Protects a node from web pages in an operator's browser.
 //
-// A page can point its own DNS name at a node (DNS rebinding), so `Host` must be a name of the node. IP literals and
-// loopback names are safe, because no DNS server controls them. A page can also send writes to another origin, so
-// their `Origin` must be the node itself or a configured proxy.
+// A page can point its own DNS name at a node (DNS rebinding), so `Host` must be a name of the node. IP
+// literals and loopback names are safe, because no DNS server controls them. A page can also send writes to
+// another origin, so their `Origin` must be the node itself or a configured proxy.
 #pragma once
 
 #include <mutex>

@@ -19,6 +19,8 @@ Result<std::shared_ptr<api::Call>, std::string> read(const RouteContext& context
   const bool is_get = context.request.method == "GET" || context.request.method == "HEAD";
   auto fields = json::parse_object(context.request.body, /*levels=*/1, api::max_request_children);
   if (!fields) return Failure{fields.error()};
+
+  // The parameters join the fields of the body.
   for (const auto& [name, text] : context.parameters) {
     if ((*fields)->has(name)) return Failure{fmt::format("{}: specified more than once", vow::quoted(name))};
     const bool belongs_in_body = !is_get && method.path.find("{" + name + "}") == std::string::npos;
@@ -26,11 +28,14 @@ Result<std::shared_ptr<api::Call>, std::string> read(const RouteContext& context
       return Failure{fmt::format("{}: must be in the body, not in the query", vow::quoted(name))};
     (*fields)->set(name, api::Unquoted{text});
   }
+
   for (const api::Field& field : method.request_fields) {
-    if (is_get && field.is_post_only && (*fields)->has(std::string(field.name)))
+    if (is_get && field.is_post_only && (*fields)->has(std::string(field.name))) {
       return Failure{
           fmt::format("{}: may change state, so it must be in the body of a POST request", field.name)};
+    }
   }
+
   return context.call->from_json(*fields);
 }
 
@@ -46,19 +51,23 @@ Response response_to(const api::Call& call) {
   return {.body = call.response_json() + "\n"};
 }
 
-// Rejects the call if the node has no connection or memory for it. A call that finishes work loses its wait first.
+// Rejects the call if the node has no connection or memory for it. A call that finishes work loses its wait
+// first.
 void admit(const RouteContext& context, api::Call& call) {
   const Options& options = context.options;
   const std::size_t max =
       std::min(options.max_connections, static_cast<std::size_t>(options.max_descriptors));
+
   if (!has_connection_for(call, context.busy_connections, max)) {
     options.budget->count_overload("http.max_connections",
                                    fmt::format("{} HTTP calls are waiting", context.busy_connections));
     if (call.method.is_reserved && call.poll == nullptr) call.cancel_wait();
-    if (!has_connection_for(call, context.busy_connections, max))
-      return call.reject(wire::ErrorCode::overloaded,
-                         "too many waiting calls (http.max_connections); retry later");
+    if (!has_connection_for(call, context.busy_connections, max)) {
+      call.reject(wire::ErrorCode::overloaded, "too many waiting calls (http.max_connections); retry later");
+      return;
+    }
   }
+
   // The relay keeps a copy of the request, and so does each attempt to forward it.
   call.request_bytes += 2 * (context.request.target.size() + context.request.body.size());
   call.admit(options.budget);
@@ -76,12 +85,16 @@ DeferredResponse defer(const RouteContext& context, const std::shared_ptr<Exchan
                        std::chrono::milliseconds timeout) {
   const std::shared_ptr<services::PrincipalUsage> usage = context.identity.caller->usage;
   if (usage) ++usage->http_calls;
+
   const auto end = [&loop = context.loop, queue = context.expensive_calls, exchange, usage] {
-    if (exchange->ended.request_stop() && usage) --usage->http_calls;
+    const bool is_first_end = exchange->ended.request_stop();
+    if (is_first_end && usage) --usage->http_calls;
     if (!exchange->call->method.is_expensive) return;
+
     // If the loop's queue is full, the timeout of a queued call posts this task again.
     (void)loop.post([queue](auto& coordinator) { queue->resume(coordinator); });
   };
+
   const auto on_complete = [exchange, end] {
     end();
     if (exchange->response) return *std::move(exchange->response);
@@ -94,27 +107,25 @@ DeferredResponse defer(const RouteContext& context, const std::shared_ptr<Exchan
   return {timeout, on_complete, on_abort};
 }
 
-}  // namespace
-
-RouteResult execute_call(const RouteContext& context) {
-  const auto read_call = read(context);
-  if (!read_call) return error_response(Code::invalid, read_call.error());
-  const std::shared_ptr<api::Call>& call = *read_call;
-  if (call->is_complete()) return response_to(*call);
-  const auto exchange = std::make_shared<Exchange>();
+std::shared_ptr<Exchange> make_exchange(const RouteContext& context, const std::shared_ptr<api::Call>& call) {
+  auto exchange = std::make_shared<Exchange>();
   exchange->call = call;
   exchange->expensive_calls = context.expensive_calls;
   exchange->done = context.done;
+
   call->set_caller(context.identity, context.options.audit);
   call->context.trace = trace_context(context.request);
   call->context.cancellation = exchange->ended.get_token();
-  admit(context, *call);
-  if (!call->is_complete()) admit_during_startup(context.options, *call);
-  if (call->is_complete()) return response_to(*call);
+  return exchange;
+}
 
+// Posts an admitted call to the loop, which executes or forwards it.
+RouteResult submit_exchange(const RouteContext& context, const std::shared_ptr<Exchange>& exchange) {
+  const std::shared_ptr<api::Call>& call = exchange->call;
   const std::uint32_t timeout_ms =
       call->is_admin_action ? context.options.admin_timeout_ms : context.options.response_timeout_ms;
   auto timeout = std::chrono::milliseconds(timeout_ms) + call->wait;
+
   Relay* const relay = context.options.relay;
   std::shared_ptr<Relay::Job> job;
   if (relay != nullptr) {
@@ -123,13 +134,37 @@ RouteResult execute_call(const RouteContext& context) {
     job = *prepared;
     if (job) timeout += relay->extra_time();
   }
+
   const auto step = [exchange, relay, job, bytes = call->request_bytes](services::Coordinator& coordinator) {
-    job ? relay->route(coordinator, job) : exchange->execute_locally(coordinator);
+    if (job) {
+      relay->route(coordinator, job);
+    } else {
+      exchange->execute_locally(coordinator);
+    }
     return node::TaskProgress{.request_bytes = bytes};
   };
-  if (context.loop.post_steps(call->context.client(), step)) return defer(context, exchange, timeout);
+  const bool is_posted = context.loop.post_steps(call->context.client(), step);
+  if (is_posted) return defer(context, exchange, timeout);
   return error_response(Code::overloaded,
                         "too many pending requests; this request was not executed, retry later");
+}
+
+}  // namespace
+
+RouteResult execute_call(const RouteContext& context) {
+  const auto read_call = read(context);
+  if (!read_call) return error_response(Code::invalid, read_call.error());
+
+  // A call is complete as soon as one of these phases rejects it.
+  const std::shared_ptr<api::Call>& call = *read_call;
+  if (call->is_complete()) return response_to(*call);
+
+  const std::shared_ptr<Exchange> exchange = make_exchange(context, call);
+  admit(context, *call);
+  if (!call->is_complete()) admit_during_startup(context.options, *call);
+  if (call->is_complete()) return response_to(*call);
+
+  return submit_exchange(context, exchange);
 }
 
 }  // namespace vow::http

@@ -35,6 +35,8 @@ void use_certificates(CURL* handle, const tls::Pem& pem) {
     curl_blob blob{const_cast<char*>(contents->data()), contents->size(), CURL_BLOB_COPY};
     curl_easy_setopt(handle, option, &blob);
   }
+
+  // The given authorities replace those of the system.
   if (pem.ca.empty()) return;
   curl_easy_setopt(handle, CURLOPT_CAINFO, nullptr);
   curl_easy_setopt(handle, CURLOPT_CAPATH, nullptr);
@@ -63,6 +65,8 @@ struct Transfer {
 constexpr std::size_t max_header_bytes = 64u << 10;
 constexpr std::size_t small_response_bytes = 64u << 10;
 constexpr int lookup_poll_ms = 5;
+constexpr int repost_delay_ms = 10;
+constexpr int idle_poll_ms = 1'000;
 
 bool exceeds_limits(const Transfer& transfer) {
   // One chunk for each byte takes six times the size of the body.
@@ -90,21 +94,28 @@ std::size_t receive(const char* bytes, std::size_t, std::size_t count, void* use
   Transfer& transfer = *static_cast<Transfer*>(user_data);
   transfer.is_too_long = transfer.response.size() + count > transfer.request.max_response_bytes;
   if (transfer.is_too_long) return 0;
-  if (transfer.response.size() + count > small_response_bytes &&
-      *transfer.buffered_bytes + count > transfer.options->max_buffered_bytes) {
+
+  const bool is_large = transfer.response.size() + count > small_response_bytes;
+  if (is_large && *transfer.buffered_bytes + count > transfer.options->max_buffered_bytes) {
     transfer.error = "there is no memory for another large response";
     return 0;
   }
+
   *transfer.buffered_bytes += count;
   transfer.response.append(bytes, count);
   return count;
 }
 
-void limit_response(CURL* handle, Transfer* transfer) {
+void set_response_handling(CURL* handle, Transfer* transfer) {
+  curl_easy_setopt(handle, CURLOPT_WRITEFUNCTION, &receive);
+  curl_easy_setopt(handle, CURLOPT_WRITEDATA, transfer);
+  curl_easy_setopt(handle, CURLOPT_ERRORBUFFER, transfer->error_buffer);
+
   // HTTP/2 has frames that no callback sees.
   curl_easy_setopt(handle, CURLOPT_HTTP_VERSION, static_cast<long>(CURL_HTTP_VERSION_1_1));
   curl_easy_setopt(handle, CURLOPT_HEADERFUNCTION, &receive_header);
   curl_easy_setopt(handle, CURLOPT_HEADERDATA, transfer);
+
   curl_easy_setopt(handle, CURLOPT_DEBUGFUNCTION, &count_encoded);
   curl_easy_setopt(handle, CURLOPT_DEBUGDATA, transfer);
   curl_easy_setopt(handle, CURLOPT_VERBOSE, 1L);
@@ -116,17 +127,22 @@ void limit_response(CURL* handle, Transfer* transfer) {
 // Runs each time that libcurl is about to send the request.
 int check_connection(void* user_data, char*, char*, int, int) {
   Transfer& transfer = *static_cast<Transfer*>(user_data);
-  if (std::exchange(transfer.was_sent, true) && transfer.request.never_resends) {
+  const bool is_resend = std::exchange(transfer.was_sent, true);
+  if (is_resend && transfer.request.never_resends) {
     transfer.error = "the connection closed without a response";
     return CURL_PREREQFUNC_ABORT;
   }
+
   if (!transfer.options->tls) return CURL_PREREQFUNC_OK;
+
   // A shared authority may also have issued certificates for a member's host to others.
   curl_tlssessioninfo* session = nullptr;
   curl_easy_getinfo(transfer.handle.get(), CURLINFO_TLS_SSL_PTR, &session);
-  const bool is_node = session != nullptr && session->backend == CURLSSLBACKEND_OPENSSL &&
-                       session->internals != nullptr &&
-                       transfer.options->tls->identify(*static_cast<const SSL*>(session->internals)).is_node;
+  const bool has_session =
+      session != nullptr && session->backend == CURLSSLBACKEND_OPENSSL && session->internals != nullptr;
+  if (!has_session) return CURL_PREREQFUNC_ABORT;
+
+  const bool is_node = transfer.options->tls->identify(*static_cast<const SSL*>(session->internals)).is_node;
   return is_node ? CURL_PREREQFUNC_OK : CURL_PREREQFUNC_ABORT;
 }
 
@@ -151,11 +167,77 @@ long remaining_ms(const Transfer& transfer, std::chrono::milliseconds timeout) {
   return timeout.count() == 0 ? 0 : std::max(left, 1L);
 }
 
+void set_request(CURL* handle, Transfer& transfer) {
+  const Client::OutgoingRequest& request = transfer.request;
+  set_headers(handle, transfer);
+  curl_easy_setopt(handle, CURLOPT_URL, request.url.c_str());
+  if (request.method == "GET") return;
+
+  curl_easy_setopt(handle, CURLOPT_POSTFIELDSIZE, static_cast<long>(request.body.size()));
+  curl_easy_setopt(handle, CURLOPT_POSTFIELDS, request.body.c_str());
+  curl_easy_setopt(handle, CURLOPT_CUSTOMREQUEST, request.method.c_str());
+}
+
+void set_connection(CURL* handle, Transfer& transfer) {
+  const Client::OutgoingRequest& request = transfer.request;
+  curl_easy_setopt(handle, CURLOPT_RESOLVE, transfer.addresses.get());
+  curl_easy_setopt(handle, CURLOPT_PROTOCOLS_STR, "http,https");
+  curl_easy_setopt(handle, CURLOPT_PROXY, "");  // ignores the proxies of the environment
+  curl_easy_setopt(handle, CURLOPT_NOSIGNAL, 1L);
+
+  // The name lookup has used a part of the timeouts.
+  curl_easy_setopt(handle, CURLOPT_TIMEOUT_MS, remaining_ms(transfer, request.timeout));
+  curl_easy_setopt(handle, CURLOPT_CONNECTTIMEOUT_MS, remaining_ms(transfer, request.connect_timeout));
+
+  curl_easy_setopt(handle, CURLOPT_MAXAGE_CONN, 20L);  // seconds; below the idle timeout of a member
+  curl_easy_setopt(handle, CURLOPT_FRESH_CONNECT, request.may_resend ? 0L : 1L);
+  curl_easy_setopt(handle, CURLOPT_PREREQFUNCTION, &check_connection);
+  curl_easy_setopt(handle, CURLOPT_PREREQDATA, &transfer);
+
+  curl_easy_setopt(handle, CURLOPT_SSLVERSION, static_cast<long>(CURL_SSLVERSION_TLSv1_2));
+  if (transfer.options->tls) {
+    use_certificates(handle, transfer.options->tls->current()->pem);
+  } else if (request.certificates) {
+    use_certificates(handle, *request.certificates);
+  }
+}
+
+Client::ClientResponse take_response(Transfer& transfer) {
+  long status = 0;
+  curl_easy_getinfo(transfer.handle.get(), CURLINFO_RESPONSE_CODE, &status);
+
+  // Newer versions of libcurl apply this limit themselves.
+  constexpr curl_off_t max_retry_after_s = 6 * 3'600;
+  curl_off_t retry_after_s = 0;
+  curl_easy_getinfo(transfer.handle.get(), CURLINFO_RETRY_AFTER, &retry_after_s);
+  retry_after_s = std::clamp<curl_off_t>(retry_after_s, 0, max_retry_after_s);
+
+  return {.status = static_cast<int>(status),
+          .body = transfer.is_too_long ? "" : std::move(transfer.response),
+          .is_too_long = transfer.is_too_long,
+          .retry_after_ms = static_cast<std::uint64_t>(retry_after_s) * 1'000};
+}
+
+// libcurl does not know why a callback has aborted the transfer, so those causes come first.
+const char* failure_cause(const Transfer& transfer, CURLcode result) {
+  if (!transfer.error.empty()) return transfer.error.c_str();
+  if (exceeds_limits(transfer)) return "the response's headers, trailers or chunk extensions are too large";
+  return transfer.error_buffer[0] == 0 ? curl_easy_strerror(result) : transfer.error_buffer;
+}
+
+Client::TransportError transport_error(const Transfer& transfer, CURLcode result) {
+  long sent_bytes = 0;
+  curl_easy_getinfo(transfer.handle.get(), CURLINFO_REQUEST_SIZE, &sent_bytes);
+  return {.message = fmt::format("{}:{}: {}", transfer.host, transfer.port, failure_cause(transfer, result)),
+          .may_have_arrived = sent_bytes > 0};
+}
+
 }  // namespace
 
 std::pair<std::string, std::string> parse_host_and_port(const std::string& url) {
   const Url parsed(curl_url());
   if (curl_url_set(parsed.get(), CURLUPART_URL, url.c_str(), CURLU_DISALLOW_USER) != CURLUE_OK) return {};
+
   const auto part = [&](CURLUPart id) {
     char* text = nullptr;
     if (curl_url_get(parsed.get(), id, &text, CURLU_DEFAULT_PORT) != CURLUE_OK) return std::string();
@@ -163,6 +245,8 @@ std::pair<std::string, std::string> parse_host_and_port(const std::string& url) 
     curl_free(text);
     return copy;
   };
+
+  // libcurl normalizes the host, so the URL must spell it in the same way.
   std::string host = part(CURLUPART_HOST);
   if (url.find("://" + host) != url.find("://")) return {};
   return {std::move(host), part(CURLUPART_PORT)};
@@ -173,9 +257,11 @@ class Client::Worker {
   Worker(Options options, services::Loop& loop) : options_(std::move(options)), loop_(loop) {
     static const CURLcode ready = curl_global_init(CURL_GLOBAL_DEFAULT);
     VOW_CHECK(ready == CURLE_OK, "cannot initialize libcurl: {}", curl_easy_strerror(ready));
+
     multi_.reset(curl_multi_init());
     curl_multi_setopt(multi_.get(), CURLMOPT_MAX_TOTAL_CONNECTIONS,
                       static_cast<long>(options_.max_connections));
+
     thread_ = std::thread([this] { run(); });
     pthread_setname_np(thread_.native_handle(), options_.thread_name);
   }
@@ -186,6 +272,7 @@ class Client::Worker {
     }
     curl_multi_wakeup(multi_.get());
     thread_.join();
+
     for (auto& [handle, request] : in_flight_) curl_multi_remove_handle(multi_.get(), handle);
   }
   Worker(const Worker&) = delete;
@@ -206,14 +293,20 @@ class Client::Worker {
     while (start_queued()) {
       int running = 0;
       curl_multi_perform(multi_.get(), &running);
+
       int left = 0;
       while (const CURLMsg* const message = curl_multi_info_read(multi_.get(), &left))
         finish(message->easy_handle, message->data.result);
       post_completions();
-      // Retry soon if the loop's queue was full.
-      const int timeout_ms = !resolving_.empty() ? lookup_poll_ms : completed_.empty() ? 1'000 : 10;
-      curl_multi_poll(multi_.get(), nullptr, 0, timeout_ms, nullptr);
+
+      curl_multi_poll(multi_.get(), nullptr, 0, poll_timeout_ms(), nullptr);
     }
+  }
+
+  [[nodiscard]] int poll_timeout_ms() const {
+    if (!resolving_.empty()) return lookup_poll_ms;
+    // Completions remain only if the loop's queue was full.
+    return completed_.empty() ? idle_poll_ms : repost_delay_ms;
   }
 
   // Starts the queued transfers. Returns false if the worker must stop.
@@ -224,14 +317,17 @@ class Client::Worker {
       if (stopping_) return false;
       batch.swap(queued_);
     }
+
     const auto now = std::chrono::steady_clock::now();
     if (now >= next_lookup_poll_) {
       next_lookup_poll_ = now + std::chrono::milliseconds(lookup_poll_ms);
       for (auto& transfer : std::exchange(resolving_, {})) resolve_and_send(std::move(transfer));
     }
+
     for (auto& transfer : batch) {
       std::tie(transfer->host, transfer->port) = parse_host_and_port(transfer->request.url);
       transfer->start_time = now;
+
       if (!transfer->error.empty()) {
         reject(*transfer, transfer->error);
       } else if (transfer->host.empty()) {
@@ -251,16 +347,31 @@ class Client::Worker {
 
   void resolve_and_send(std::unique_ptr<Transfer> transfer) {
     const std::string& host = transfer->host;
-    if (host.starts_with('[') || net::is_ip_address(host)) return send(std::move(transfer));
-    const OutgoingRequest& request = transfer->request;
-    if (const auto found = resolver_.find(host)) {
-      if (!found->ok()) return reject(*transfer, found->error());
-      append_line(transfer->addresses, fmt::format("{}:{}:{}", host, transfer->port, **found));
-      return send(std::move(transfer));
+    if (host.starts_with('[') || net::is_ip_address(host)) {
+      send(std::move(transfer));
+      return;
     }
-    if (remaining_ms(*transfer, request.timeout) == 1 ||
-        remaining_ms(*transfer, request.connect_timeout) == 1 || request.cancellation.stop_requested())
-      return reject(*transfer, fmt::format("cannot resolve host {}: the lookup timed out", host));
+
+    const auto found = resolver_.find(host);
+    if (!found) {
+      await_lookup(std::move(transfer));
+    } else if (!found->ok()) {
+      reject(*transfer, found->error());
+    } else {
+      append_line(transfer->addresses, fmt::format("{}:{}:{}", host, transfer->port, **found));
+      send(std::move(transfer));
+    }
+  }
+
+  void await_lookup(std::unique_ptr<Transfer> transfer) {
+    const OutgoingRequest& request = transfer->request;
+    const bool has_timed_out = remaining_ms(*transfer, request.timeout) == 1 ||
+                               remaining_ms(*transfer, request.connect_timeout) == 1;
+    if (has_timed_out || request.cancellation.stop_requested()) {
+      reject(*transfer, fmt::format("cannot resolve host {}: the lookup timed out", transfer->host));
+      return;
+    }
+
     resolving_.push_back(std::move(transfer));
   }
 
@@ -268,37 +379,14 @@ class Client::Worker {
     if (free_.empty()) free_.emplace_back(curl_easy_init());
     transfer->handle = std::move(free_.back());
     free_.pop_back();
-    CURL* const handle = transfer->handle.get();
     transfer->options = &options_;
     transfer->buffered_bytes = &buffered_bytes_;
-    set_headers(handle, *transfer);
-    curl_easy_setopt(handle, CURLOPT_RESOLVE, transfer->addresses.get());
-    curl_easy_setopt(handle, CURLOPT_URL, transfer->request.url.c_str());
-    curl_easy_setopt(handle, CURLOPT_PROTOCOLS_STR, "http,https");
-    curl_easy_setopt(handle, CURLOPT_PROXY, "");
-    curl_easy_setopt(handle, CURLOPT_NOSIGNAL, 1L);
-    if (transfer->request.method != "GET") {
-      curl_easy_setopt(handle, CURLOPT_POSTFIELDSIZE, static_cast<long>(transfer->request.body.size()));
-      curl_easy_setopt(handle, CURLOPT_POSTFIELDS, transfer->request.body.c_str());
-      curl_easy_setopt(handle, CURLOPT_CUSTOMREQUEST, transfer->request.method.c_str());
-    }
-    curl_easy_setopt(handle, CURLOPT_TIMEOUT_MS, remaining_ms(*transfer, transfer->request.timeout));
-    curl_easy_setopt(handle, CURLOPT_CONNECTTIMEOUT_MS,
-                     remaining_ms(*transfer, transfer->request.connect_timeout));
-    curl_easy_setopt(handle, CURLOPT_MAXAGE_CONN, 20L);  // seconds; below the idle timeout of a member
-    curl_easy_setopt(handle, CURLOPT_FRESH_CONNECT, transfer->request.may_resend ? 0L : 1L);
-    curl_easy_setopt(handle, CURLOPT_WRITEFUNCTION, &receive);
-    curl_easy_setopt(handle, CURLOPT_WRITEDATA, transfer.get());
-    curl_easy_setopt(handle, CURLOPT_ERRORBUFFER, transfer->error_buffer);
-    curl_easy_setopt(handle, CURLOPT_SSLVERSION, static_cast<long>(CURL_SSLVERSION_TLSv1_2));
-    if (options_.tls) {
-      use_certificates(handle, options_.tls->current()->pem);
-    } else if (transfer->request.certificates) {
-      use_certificates(handle, *transfer->request.certificates);
-    }
-    curl_easy_setopt(handle, CURLOPT_PREREQFUNCTION, &check_connection);
-    curl_easy_setopt(handle, CURLOPT_PREREQDATA, transfer.get());
-    limit_response(handle, transfer.get());
+
+    CURL* const handle = transfer->handle.get();
+    set_request(handle, *transfer);
+    set_connection(handle, *transfer);
+    set_response_handling(handle, transfer.get());
+
     curl_multi_add_handle(multi_.get(), handle);
     in_flight_.emplace(handle, std::move(transfer));
   }
@@ -307,40 +395,21 @@ class Client::Worker {
     curl_multi_remove_handle(multi_.get(), handle);
     const std::unique_ptr<Transfer> transfer = std::move(in_flight_.extract(handle).mapped());
     buffered_bytes_ -= transfer->response.size();
+
+    // A transfer that was aborted because of its body still has a status.
     if (result == CURLE_OK || transfer->is_too_long) {
-      long status = 0;
-      curl_easy_getinfo(handle, CURLINFO_RESPONSE_CODE, &status);
-
-      // Newer versions of libcurl apply this limit themselves.
-      constexpr curl_off_t max_retry_after_s = 6 * 3'600;
-      curl_off_t retry_after_s = 0;
-      curl_easy_getinfo(handle, CURLINFO_RETRY_AFTER, &retry_after_s);
-      const auto retry_after_ms =
-          static_cast<std::uint64_t>(std::clamp<curl_off_t>(retry_after_s, 0, max_retry_after_s)) * 1'000;
-
-      completed_.emplace_back(
-          std::move(transfer->done),
-          ClientResponse{static_cast<int>(status), transfer->is_too_long ? "" : std::move(transfer->response),
-                         transfer->is_too_long, retry_after_ms});
+      completed_.emplace_back(std::move(transfer->done), take_response(*transfer));
     } else {
-      const char* message =
-          transfer->error_buffer[0] == 0 ? curl_easy_strerror(result) : transfer->error_buffer;
-      if (exceeds_limits(*transfer))
-        message = "the response's headers, trailers or chunk extensions are too large";
-      if (!transfer->error.empty()) message = transfer->error.c_str();
-      long sent_bytes = 0;
-      curl_easy_getinfo(handle, CURLINFO_REQUEST_SIZE, &sent_bytes);
-      completed_.emplace_back(
-          std::move(transfer->done),
-          Failure{TransportError{fmt::format("{}:{}: {}", transfer->host, transfer->port, message),
-                                 sent_bytes > 0}});
+      completed_.emplace_back(std::move(transfer->done), Failure{transport_error(*transfer, result)});
     }
+
     curl_easy_reset(handle);  // drops the pointers to the transfer, but keeps the connection
     free_.push_back(std::move(transfer->handle));
   }
 
   void post_completions() {
     if (completed_.empty()) return;
+
     const auto batch = std::make_shared<std::vector<Completed>>(std::move(completed_));
     completed_.clear();
 

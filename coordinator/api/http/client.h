@@ -18,8 +18,8 @@
 
 namespace vow::http {
 
-// Returns the host and port as libcurl parses them. Returns empty strings if the URL has credentials or spells the
-// host differently, such as 0x7f.1, because the caller may then have taken it for another host.
+// Returns the host and port as libcurl parses them. Returns empty strings if the URL has credentials or
+// spells the host differently, such as 0x7f.1, because the caller may then have taken it for another host.
 [[nodiscard]] std::pair<std::string, std::string> parse_host_and_port(const std::string& url);
 
 class Client {
@@ -31,7 +31,8 @@ class Client {
     const char* thread_name = "vow-sender";
     // Includes idle connections. A request fails if this many are in flight.
     std::size_t max_connections = 4'096;
-    // The certificate to present and the only authorities to trust. Without it, the client trusts those of the system.
+    // The certificate to present and the only authorities to trust. Without it, the client trusts those of
+    // the system.
     std::shared_ptr<const tls::Context> tls{};
     HostResolver::Lookup lookup = &net::resolve;
     // While all unfinished responses together exceed this size, one that grows beyond 64 KiB fails.
@@ -45,12 +46,14 @@ class Client {
     std::chrono::milliseconds timeout{0};
     std::size_t max_response_bytes = 0;            // a longer body is cut off and returned as empty
     std::chrono::milliseconds connect_timeout{0};  // 0 leaves it to `timeout`
-    // libcurl resends a request if a reused connection closes without a response. False opens a new connection.
+    // libcurl resends a request if a reused connection closes without a response. False opens a new
+    // connection.
     bool may_resend = true;
     // Fails the request instead of resending it, and still reuses connections.
     bool never_resends = false;
     std::stop_token cancellation{};  // aborts the request within a second
-    // The authorities to trust and the certificate to present, each unless it is empty. Ignored if Options::tls is set.
+    // The authorities to trust and the certificate to present, each unless it is empty. Ignored if
+    // Options::tls is set.
     std::shared_ptr<const tls::Pem> certificates{};
   };
   struct ClientResponse {

@@ -34,8 +34,8 @@ struct Completion {
   std::uint64_t request = 0;
 };
 
-// Eviction order: idle keep-alive connections first, then those still sending a request or receiving a response; oldest first within
-// each group.
+// Eviction order: idle keep-alive connections first, then those still sending a request or receiving a
+// response; oldest first within each group.
 using EvictionKey = std::pair<bool, std::uint64_t>;
 
 // State shared by a server's connections. Server thread only, except for the callbacks created by `done`.
@@ -70,12 +70,17 @@ class Connection final : private net::Stream::Handler {
   enum class Stage : std::uint8_t { idle, reading, processing, writing, draining, closed };
 
   void enter(Stage stage);
+  [[nodiscard]] std::uint64_t stage_timeout_ms() const;
+  // Frees the resources of a connection that has entered the stage `closed`.
+  void release();
   void on_data(std::span<const std::uint8_t> input) override;
   void on_sent() override;
-  void on_end(const std::string& error) override { error.empty() ? on_eof() : enter(Stage::closed); }
+  void on_end(const std::string& error) override;
   void on_eof();
   // Serves buffered requests until it would block.
   void proceed();
+  // Charges the buffered input to the connection's quota. Returns false if it does not fit.
+  [[nodiscard]] bool charge_partial_request();
   // Accounts for an incomplete request.
   void await_input();
   // Determines the request's caller, and assigns the connection to it.
@@ -86,6 +91,8 @@ class Connection final : private net::Stream::Handler {
   // Returns the result of `build`, or an internal error response if it throws.
   template <class Build>
   [[nodiscard]] static Response build_response(Build build);
+  // Abandons the deferred request, and returns the response that says so.
+  [[nodiscard]] Response abort_response(AbortReason reason);
   // Accounts for the unsent part of the response, or moves on if there is none.
   void after_write();
 

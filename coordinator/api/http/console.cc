@@ -8,24 +8,30 @@
 namespace vow::http {
 namespace {
 
-// Allows only this node's files, and no conversion of strings to markup. The last source is the liveness probe used in
-// failover, with the scheme of the page. It names no members, because the page is served without credentials.
+// Allows only this node's files, and no conversion of strings to markup. The last source is the liveness
+// probe used in failover, with the scheme of the page. It names no members, because the page is served
+// without credentials.
 constexpr const char* content_security_policy =
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; base-uri 'none'; "
     "form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'; "
     "connect-src 'self' *:*/livez";
 
+std::string media_type_of(std::string_view name) {
+  if (name.ends_with(".js")) return "text/javascript";
+  if (name.ends_with(".css")) return "text/css";
+  if (name.ends_with(".svg")) return "image/svg+xml";
+  return "text/html";
+}
+
 Response file_response(std::string_view name) {
   const auto file = console::files().find(name);
-  if (file == console::files().end())
+  if (file == console::files().end()) {
     return error_response(services::Error::Code::not_found,
                           fmt::format("the console has no file {}", vow::quoted(name)));
+  }
+
   Response response;
-  response.type = name.ends_with(".js")    ? "text/javascript"
-                  : name.ends_with(".css") ? "text/css"
-                  : name.ends_with(".svg") ? "image/svg+xml"
-                                           : "text/html";
-  response.type += "; charset=utf-8";
+  response.type = media_type_of(name) + "; charset=utf-8";
   response.body = file->second;
   response.headers.emplace_back("Content-Security-Policy", content_security_policy);
   return response;
@@ -49,10 +55,13 @@ RouteResult console_file(const RouteContext& context) {
 RouteResult console_login(const RouteContext& context) {
   // The router has verified the header if the caller has a token ID.
   const std::string_view credentials = context.request.header("authorization");
-  if (credentials.empty() || context.identity.caller->token_id.empty())
+  if (credentials.empty() || context.identity.caller->token_id.empty()) {
     return error_response(services::Error::Code::invalid,
                           "a login requires a node with TLS and the header Authorization: Bearer TOKEN");
-  return cookie_response(trim_blanks(credentials.substr(credentials.find(' ') + 1)));
+  }
+
+  const std::string_view token = trim_blanks(credentials.substr(credentials.find(' ') + 1));
+  return cookie_response(token);
 }
 
 RouteResult console_logout(const RouteContext&) { return cookie_response(""); }

@@ -43,9 +43,9 @@ class ExpensiveCalls {
   std::optional<std::stop_token> previous_;
 };
 
-// Returns true if a call may take one of `max` connections, of which `used` are taken. Long polls may have three
-// quarters, and the rest is kept for other calls, then for calls that finish work, and then for health checks.
-// A principal gets its share of each part.
+// Returns true if a call may take one of `max` connections, of which `used` are taken. Long polls may have
+// three quarters, and the rest is kept for other calls, then for calls that finish work, and then for health
+// checks. A principal gets its share of each part.
 [[nodiscard]] bool has_connection_for(const api::Call& call, std::size_t used, std::size_t max);
 
 }  // namespace vow::http

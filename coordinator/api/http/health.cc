@@ -19,6 +19,19 @@ Response loop_timeout_response() {
   return plain(503, fmt::format("the event loop did not respond within {} ms\n", loop_timeout.count()));
 }
 
+// Lists the failing checks, or all of them if `is_verbose`, to a caller that may see details.
+Response readiness_response(const std::vector<Check>& checks, bool has_details, bool is_verbose) {
+  bool is_ready = true;
+  std::string text;
+  for (const Check& check : checks) {
+    is_ready = is_ready && check.ok;
+    if (has_details && (is_verbose || !check.ok))
+      text += fmt::format("[{}] {}: {}\n", check.ok ? "ok" : "not ok", check.name, check.detail);
+  }
+
+  return plain(is_ready ? 200 : 503, text + (is_ready ? "ready\n" : "not ready\n"));
+}
+
 }  // namespace
 
 RouteResult livez(const RouteContext& context) {
@@ -32,27 +45,22 @@ RouteResult readyz(const RouteContext& context) {
   // A starting node has no grants with which it could recognize a viewer.
   if (const auto state = context.options.startup_state())
     return plain(503, fmt::format("[not ok] member: {}\nnot ready\n", *state));
+
   const bool is_verbose = std::any_of(
       context.parameters.begin(), context.parameters.end(),
       [](const auto& parameter) { return parameter.first == "verbose" && parameter.second != "false"; });
-  return query_loop(
-      context, [](Coordinator& coordinator) { return coordinator.status().checks(); },
-      [is_verbose, has_details = context.identity.caller->has_any(bit(access::Role::viewer))](
-          const std::vector<Check>& checks) {
-        bool is_ready = true;
-        std::string text;
-        for (const Check& check : checks) {
-          is_ready = is_ready && check.ok;
-          if (has_details && (is_verbose || !check.ok))
-            text += fmt::format("[{}] {}: {}\n", check.ok ? "ok" : "not ok", check.name, check.detail);
-        }
-        return plain(is_ready ? 200 : 503, text + (is_ready ? "ready\n" : "not ready\n"));
-      },
-      loop_timeout_response);
+  const bool has_details = context.identity.caller->has_any(bit(access::Role::viewer));
+
+  const auto query = [](Coordinator& coordinator) { return coordinator.status().checks(); };
+  const auto render = [has_details, is_verbose](const std::vector<Check>& checks) {
+    return readiness_response(checks, has_details, is_verbose);
+  };
+  return query_loop(context, query, render, loop_timeout_response);
 }
 
 RouteResult metrics(const RouteContext& context) {
   if (const auto state = context.options.startup_state()) return plain(503, *state + "\n");
+
   // The server's own metrics matter most while the loop is unresponsive.
   const auto render = [&options = context.options, own = context.own_metrics](std::vector<Metric> samples,
                                                                               bool is_responsive) {
@@ -62,19 +70,21 @@ RouteResult metrics(const RouteContext& context) {
                        .help = "1 if the event loop responded to this scrape in time.",
                        .labels = {},
                        .value = is_responsive ? 1.0 : 0.0});
+
     Response response = plain(200, metrics_text(samples) + own());
     response.type = "text/plain; version=0.0.4; charset=utf-8";
     return response;
   };
+
+  const auto query = [relay = context.options.relay](Coordinator& coordinator) {
+    std::vector<Metric> samples = coordinator.status().metrics();
+    if (relay != nullptr) std::ranges::move(relay->metrics(), std::back_inserter(samples));
+    return samples;
+  };
   return query_loop(
-      context,
-      [relay = context.options.relay](Coordinator& coordinator) {
-        std::vector<Metric> samples = coordinator.status().metrics();
-        if (relay != nullptr) std::ranges::move(relay->metrics(), std::back_inserter(samples));
-        return samples;
-      },
-      [render](const std::vector<Metric>& samples) { return render(samples, true); },
-      [render] { return render({}, false); });
+      context, query,
+      [render](const std::vector<Metric>& samples) { return render(samples, /*is_responsive=*/true); },
+      [render] { return render({}, /*is_responsive=*/false); });
 }
 
 }  // namespace vow::http

@@ -11,7 +11,8 @@ namespace vow::http {
 namespace {
 
 constexpr std::chrono::seconds lookup_retry_interval{1};
-// Addresses stay in use while they are being refreshed, but not for long, because they may pass to another host.
+// Addresses stay in use while they are being refreshed, but not for long, because they may pass to another
+// host.
 constexpr std::chrono::seconds address_refresh_interval{10};
 constexpr std::chrono::seconds address_lifetime{60};
 
@@ -21,6 +22,7 @@ std::string format_addresses(const std::vector<net::SocketAddress>& addresses) {
     char text[NI_MAXHOST] = {};
     ::getnameinfo(reinterpret_cast<const sockaddr*>(&address.storage), address.size, text, sizeof text,
                   nullptr, 0, NI_NUMERICHOST);
+
     std::string numeric(text);
     numeric = numeric.substr(0, numeric.find('%'));  // libcurl rejects a zone
     if (!list.empty()) list += ',';
@@ -44,11 +46,14 @@ struct HostResolver::State {
   void refresh(const std::string& host) {
     const net::ResolveResult found = lookup({host, 0});
     const TimePoint now = std::chrono::steady_clock::now();
+
     const std::lock_guard lock(mutex);
     Entry& entry = entries[host];
     entry.is_running = false;
     entry.error = found ? std::string() : found.error();
     entry.next_lookup = now + (found ? address_refresh_interval : lookup_retry_interval);
+
+    // After a failure, the previous addresses stay in use until they expire.
     if (!found) return;
     entry.addresses = format_addresses(*found);
     entry.expiry = now + address_lifetime;
@@ -66,11 +71,13 @@ HostResolver::HostResolver(Lookup lookup) : state_(std::make_shared<State>()) {
 std::optional<HostResolver::Addresses> HostResolver::find(const std::string& host) {
   const State::TimePoint now = std::chrono::steady_clock::now();
   const std::lock_guard lock(state_->mutex);
+
   State::Entry& entry = state_->entries[host];
   if (!entry.is_running && now >= entry.next_lookup) {
     entry.is_running = true;
     std::thread([state = state_, host] { state->refresh(host); }).detach();
   }
+
   if (now < entry.expiry) return Addresses(entry.addresses);
   if (entry.is_running) return std::nullopt;
   return Addresses(Failure{entry.error});

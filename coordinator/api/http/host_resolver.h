@@ -1,7 +1,7 @@
 // Resolves host names for the HTTP client, each on a short-lived thread, and caches the addresses.
 //
-// libcurl's own resolver starts a thread for every connection, and joins it when the request times out. One slow
-// lookup would then stall the requests to all other hosts.
+// libcurl's own resolver starts a thread for every connection, and joins it when the request times out. One
+// slow lookup would then stall the requests to all other hosts.
 #pragma once
 
 #include <functional>
@@ -20,8 +20,8 @@ class HostResolver {
 
   // `lookup` may still be running after the resolver has been destroyed.
   explicit HostResolver(Lookup lookup);
-  // Returns nothing until a lookup has finished, and never blocks. At most one lookup runs for each host. The caller
-  // must bound the number of hosts.
+  // Returns nothing until a lookup has finished, and never blocks. At most one lookup runs for each host. The
+  // caller must bound the number of hosts.
   [[nodiscard]] std::optional<Addresses> find(const std::string& host);
 
  private:

@@ -24,6 +24,14 @@ std::string decoded(std::string_view text, bool plus_is_space) {
   return out;
 }
 
+// Returns the name and the value, which is empty if the parameter has no '='. Throws like decoded().
+std::pair<std::string, std::string> parse_query_parameter(std::string_view parameter) {
+  const auto equals = parameter.find('=');
+  const std::string_view name = parameter.substr(0, equals);
+  const std::string_view value = equals == std::string_view::npos ? "" : parameter.substr(equals + 1);
+  return {decoded(name, /*plus_is_space=*/true), decoded(value, /*plus_is_space=*/true)};
+}
+
 int http_status(wire::ErrorCode::type code) {
   switch (code) {
     case wire::ErrorCode::not_leader:
@@ -74,6 +82,7 @@ std::string serialize(const Response& response, const std::string& version, bool
   head.set("Cache-Control", "no-store");
   head.set("X-Content-Type-Options", "nosniff");
   for (const auto& [name, value] : response.headers) head.add(name, value);
+
   std::ostringstream out;
   head.write(out);
   if (!head_only) out << response.body;
@@ -106,6 +115,7 @@ services::TraceContext trace_context(const Request& request) {
   constexpr std::size_t max_state_bytes = 512;
   const std::string parent = normalize_traceparent(request.header("traceparent"));
   if (parent.empty()) return {};
+
   const std::string state(request.header("tracestate"));
   const bool keeps_state = state.size() <= max_state_bytes && is_printable(state);
   return {parent, keeps_state ? state : ""};
@@ -115,19 +125,16 @@ Result<Target, std::string> parse_target(std::string_view target) {
   if (target.empty() || target.front() != '/') {
     return Failure{fmt::format("request target {} must start with /", quoted(target))};
   }
+
   Target parsed;
   const auto question = target.find('?');
   try {
-    for (const std::string_view segment : split_at(target.substr(1, question - 1), '/')) {
-      parsed.segments.push_back(decoded(segment, false));
-    }
+    for (const std::string_view segment : split_at(target.substr(1, question - 1), '/'))
+      parsed.segments.push_back(decoded(segment, /*plus_is_space=*/false));
     if (question == std::string_view::npos) return parsed;
+
     for (const std::string_view parameter : split_at(target.substr(question + 1), '&')) {
-      if (parameter.empty()) continue;
-      const auto equals = parameter.find('=');
-      const bool has_value = equals != std::string_view::npos;
-      parsed.query.emplace_back(decoded(parameter.substr(0, equals), true),
-                                has_value ? decoded(parameter.substr(equals + 1), true) : "");
+      if (!parameter.empty()) parsed.query.push_back(parse_query_parameter(parameter));
     }
   } catch (const Poco::Exception&) {
     return Failure{fmt::format("request target {} has invalid percent-encoding", quoted(target))};

@@ -30,6 +30,8 @@ prometheus::MetricType type_of(Metric::Kind kind) {
 prometheus::ClientMetric client_metric(const Metric& metric) {
   prometheus::ClientMetric out;
   for (const auto& [name, value] : metric.labels) out.label.push_back({name, sanitize_utf8(value)});
+
+  // The serializer reads only the member for the family's type.
   out.counter.value = metric.value;
   out.gauge.value = metric.value;
   out.histogram.sample_sum = metric.value;
@@ -60,6 +62,7 @@ std::string metrics_text(const std::vector<Metric>& metrics) {
     if (is_new) families.push_back({metric.name, metric.help, type_of(metric.kind), {}});
     families[it->second].metric.push_back(client_metric(metric));
   }
+
   std::ostringstream out;
   prometheus::TextSerializer().Serialize(out, families);
   return out.str();
@@ -85,6 +88,7 @@ void ServerMetrics::record_request(std::string_view method, std::string_view rou
                                    double seconds) {
   static const prometheus::Histogram::BucketBoundaries bounds{
       0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0, 60.0};
+
   const std::string method_label(method);
   const std::string route_label(route);
   families_->requests
@@ -98,6 +102,7 @@ std::string ServerMetrics::text(const ConnectionCounts& counts) const {
   const auto number = [](auto value) { return static_cast<double>(value); };
   const std::string dropped = "vow_http_connections_dropped_total";
   const std::string dropped_help = "Connections rejected or closed by the server.";
+
   const std::vector<Metric> metrics{
       make_metric(Type::gauge, "vow_http_connections", "Open connections.", number(counts.open)),
       make_metric(Type::gauge, "vow_http_requests_in_progress", "Requests waiting for a response.",
@@ -106,6 +111,7 @@ std::string ServerMetrics::text(const ConnectionCounts& counts) const {
       make_metric(Type::counter, dropped, dropped_help, number(counts.slow), {{"reason", "slow"}}),
       make_metric(Type::counter, dropped, dropped_help, number(counts.evicted), {{"reason", "evicted"}}),
   };
+
   std::ostringstream own;
   prometheus::TextSerializer().Serialize(own, families_->registry.Collect());
   return metrics_text(metrics) + own.str();

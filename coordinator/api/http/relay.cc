@@ -48,6 +48,8 @@ struct Relay::Job {
   NodeId member;                    // zero for the leader
   bool is_query = false;            // any node can answer the call
   RelayClock::time_point hold_until;
+
+  [[nodiscard]] bool is_for_leader() const { return member.is_zero(); }
 };
 
 Relay::Relay(const Options& options, services::Loop& loop, std::shared_ptr<services::CallBudget> budget)
@@ -64,9 +66,11 @@ Result<std::shared_ptr<Relay::Job>, std::string> Relay::prepare(const Request& r
   const std::string member(request.header("vow-member"));
   const bool needs_leader = call.method.is_leader_only || call.method.prefers_leader;
   if (member == "self" || (member.empty() && !needs_leader)) return std::shared_ptr<Job>();
-  if (!member.empty() && member != "leader" && !api::is_node(member))
+  if (!member.empty() && member != "leader" && !api::is_node(member)) {
     return Failure{
         fmt::format("Vow-Member: expected a node ID, \"leader\" or \"self\", got {}", vow::quoted(member))};
+  }
+
   auto job = std::make_shared<Job>();
   job->exchange = exchange;
   job->request = {.method = request.method == "HEAD" ? "GET" : request.method,
@@ -88,16 +92,24 @@ Result<std::shared_ptr<Relay::Job>, std::string> Relay::prepare(const Request& r
 void Relay::route(services::Coordinator& coordinator, const std::shared_ptr<Job>& job) {
   coordinator_ = &coordinator;
   const NodeId self = coordinator.node().self();
-  if (job->member.is_zero() ? coordinator.is_leader() : job->member == self)
-    return job->exchange->execute_locally(coordinator);
-  const NodeId target = job->member.is_zero() ? coordinator.node().raft().leadership().leader : job->member;
+  const bool is_for_this_node = job->is_for_leader() ? coordinator.is_leader() : job->member == self;
+  if (is_for_this_node) {
+    job->exchange->execute_locally(coordinator);
+    return;
+  }
+
+  const NodeId target = job->is_for_leader() ? coordinator.node().raft().leadership().leader : job->member;
   const std::string address = usable_address(coordinator, target);
-  if (!address.empty()) return send(job, address);
-  if (job->member.is_zero()) return hold(job);
-  job->exchange->respond(error_response(
-      services::Code::not_ready, fmt::format("no usable HTTP address for node {}: set http.advertise to an "
-                                             "address that the other members can reach",
-                                             to_string(target))));
+  if (!address.empty()) {
+    send(job, address);
+  } else if (job->is_for_leader()) {
+    hold(job);
+  } else {
+    job->exchange->respond(error_response(
+        services::Code::not_ready, fmt::format("no usable HTTP address for node {}: set http.advertise to an "
+                                               "address that the other members can reach",
+                                               to_string(target))));
+  }
 }
 
 void Relay::send(const std::shared_ptr<Job>& job, const std::string& address) {
@@ -107,40 +119,67 @@ void Relay::send(const std::shared_ptr<Job>& job, const std::string& address) {
   if (is_wait_denied || !has_connection_for(call, in_flight_, options_.client.max_connections)) {
     if (!is_wait_denied)
       budget_->count_overload("open_files", fmt::format("{} calls are being forwarded", in_flight_));
-    return job->exchange->respond(error_response(
+    job->exchange->respond(error_response(
         services::Code::overloaded, "too many calls are being forwarded; retry later, or call the leader"));
+    return;
   }
+
   Client::OutgoingRequest request = job->request;
   request.url = fmt::format("{}://{}{}", options_.client.tls ? "https" : "http", address, request.url);
   request.headers = forwarded_headers(call.context);
+
+  auto done = [this, job](Result<Client::ClientResponse, Client::TransportError> received) {
+    --in_flight_;
+    if (received) {
+      on_response(job, *std::move(received));
+    } else {
+      on_failure(job, received.error());
+    }
+  };
   ++in_flight_;
-  client_.send(std::move(request),
-               [this, job](Result<Client::ClientResponse, Client::TransportError> received) {
-                 --in_flight_;
-                 ++(received ? responded_ : received.error().may_have_arrived ? lost_ : not_sent_);
-                 received ? on_response(job, *std::move(received)) : on_failure(job, received.error());
-               });
+  client_.send(std::move(request), std::move(done));
 }
 
 void Relay::on_response(const std::shared_ptr<Job>& job, Client::ClientResponse received) {
-  Exchange& exchange = *job->exchange;
+  ++responded_;
+
+  // Both responses guarantee that the call had no effect, so the next leader may receive it.
   const bool has_lost_leadership =
       received.status == 421 ||
       (received.status == 503 && received.body.starts_with(R"({"code":"not_ready")"));
-  if (has_lost_leadership && job->member.is_zero() && (job->is_query || RelayClock::now() < job->hold_until))
-    return hold(job);
-  if (received.body.empty() || !exchange.call->charge_response(received.body.size())) {
-    return exchange.respond(
-        error_response(job->request.method == "GET" ? services::Code::overloaded : services::Code::unknown,
-                       "the response is too large to forward; lower the limit or call the member directly"));
+  if (has_lost_leadership && job->is_for_leader() && (job->is_query || RelayClock::now() < job->hold_until)) {
+    hold(job);
+    return;
   }
+
+  // The client drops a body that exceeds max_forwarded_response_bytes.
+  Exchange& exchange = *job->exchange;
+  if (received.body.empty() || !exchange.call->charge_response(received.body.size())) {
+    const services::Code code =
+        job->request.method == "GET" ? services::Code::overloaded : services::Code::unknown;
+    exchange.respond(error_response(
+        code, "the response is too large to forward; lower the limit or call the member directly"));
+    return;
+  }
+
   Response response{.status = received.status, .body = std::move(received.body)};
   if (response.status == 503) response.headers.emplace_back("Retry-After", "1");
   exchange.respond(std::move(response));
 }
 
 void Relay::on_failure(const std::shared_ptr<Job>& job, const Client::TransportError& error) {
-  if (job->member.is_zero() && (job->is_query || !error.may_have_arrived)) return hold(job);
+  if (error.may_have_arrived) {
+    ++lost_;
+  } else {
+    ++not_sent_;
+  }
+
+  const bool had_no_effect = job->is_query || !error.may_have_arrived;
+  if (job->is_for_leader() && had_no_effect) {
+    hold(job);
+    return;
+  }
+
   const bool is_unknown = error.may_have_arrived && !job->exchange->call->method.is_idempotent;
   job->exchange->respond(
       error_response(is_unknown ? services::Code::unknown : services::Code::not_ready,
@@ -150,14 +189,17 @@ void Relay::on_failure(const std::shared_ptr<Job>& job, const Client::TransportE
 
 void Relay::hold(const std::shared_ptr<Job>& job) {
   const bool is_cancelled = job->exchange->call->context.cancellation.stop_requested();
-  if (job->is_query || is_cancelled || RelayClock::now() >= job->hold_until)
-    return job->exchange->execute_locally(*coordinator_);
-  held_.push_back(job);
+  if (job->is_query || is_cancelled || RelayClock::now() >= job->hold_until) {
+    job->exchange->execute_locally(*coordinator_);
+  } else {
+    held_.push_back(job);
+  }
 }
 
 void Relay::route_held() {
   if (held_.empty() || RelayClock::now() < next_retry_) return;
   next_retry_ = RelayClock::now() + retry_interval;
+
   // The client of an ended call has disconnected, or was told that the outcome is unknown.
   for (const std::shared_ptr<Job>& job : std::exchange(held_, {}))
     if (!job->exchange->ended.stop_requested()) route(*coordinator_, job);
@@ -179,6 +221,7 @@ std::vector<services::Metric> Relay::metrics() const {
                             {{"state", state}},
                             static_cast<double>(count)};
   };
+
   return {total("responded", responded_), total("not_sent", not_sent_), total("lost", lost_),
           pending("in_flight", in_flight_), pending("held", held_.size())};
 }

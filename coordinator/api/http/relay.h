@@ -6,9 +6,9 @@
 //    self          this node. Every forwarded request has this value, so it is never forwarded again
 //    a node ID     that member
 //
-// A call for the leader is held while no leader accepts it, for at most `hold_time`; queries that any node can
-// answer are not held. This node then executes the call itself, and reports a final outcome or the missing leader.
-// A call is forwarded again only if it certainly had no effect.
+// A call for the leader is held while no leader accepts it, for at most `hold_time`; queries that any node
+// can answer are not held. This node then executes the call itself, and reports a final outcome or the
+// missing leader. A call is forwarded again only if it certainly had no effect.
 #pragma once
 
 #include <chrono>
@@ -33,8 +33,8 @@ class Relay {
   // Must be created before the loop starts, and outlive its thread.
   Relay(const Options& options, services::Loop& loop, std::shared_ptr<services::CallBudget> budget);
 
-  // Prepares the routing of a call, on any thread. `timeout` applies to each attempt. Returns null if the call is for
-  // this node, or an error if the header is invalid.
+  // Prepares the routing of a call, on any thread. `timeout` applies to each attempt. Returns null if the
+  // call is for this node, or an error if the header is invalid.
   [[nodiscard]] Result<std::shared_ptr<Job>, std::string> prepare(const Request& request,
                                                                   const std::shared_ptr<Exchange>& exchange,
                                                                   std::chrono::milliseconds timeout) const;

@@ -25,8 +25,8 @@ ParseResult rejected(std::string message, int status = 400) {
 
 }  // namespace
 
-// Collects one request. It is stricter than Beast wherever a proxy could disagree on where the request ends (request
-// smuggling).
+// Collects one request. It is stricter than Beast wherever a proxy could disagree on where the request ends
+// (request smuggling).
 class RequestParser::Message final : public beast::http::basic_parser<true> {
  public:
   Request request;
@@ -51,23 +51,35 @@ class RequestParser::Message final : public beast::http::basic_parser<true> {
   }
 
   void on_field_impl(beast::http::field field, View name, View value_view, Status& status) override {
-    using Field = beast::http::field;
     const std::string key = Poco::toLower(std::string(name));
     std::string value(value_view);
-    if (is_header_done()) return fail(status, "trailers are not supported");
-    if (request.headers.size() == max_headers)
-      return fail(status, fmt::format("more than {} headers", max_headers));
+    if (auto message = check_field(field, name, key, value)) {
+      fail(status, *std::move(message));
+      return;
+    }
+
+    if (field == beast::http::field::expect)
+      waits_for_continue = is_http_1_1 && beast::iequals(value, "100-continue");
+    request.headers.emplace_back(key, std::move(value));
+  }
+
+  // Returns an error message if the request may not have this field. `key` is its name in lower case.
+  std::optional<std::string> check_field(beast::http::field field, View name, const std::string& key,
+                                         const std::string& value) const {
+    using Field = beast::http::field;
+    if (is_header_done()) return "trailers are not supported";
+    if (request.headers.size() == max_headers) return fmt::format("more than {} headers", max_headers);
+
     const bool is_unique = field == Field::host || field == Field::content_length ||
                            field == Field::transfer_encoding || field == Field::authorization;
     if (is_unique && std::ranges::count(request.headers, key, &Headers::value_type::first) > 0)
-      return fail(status, fmt::format("header {}: specified more than once", std::string(name)));
+      return fmt::format("header {}: specified more than once", std::string(name));
+
     if (field == Field::transfer_encoding && !(is_http_1_1 && beast::iequals(value, "chunked")))
-      return fail(status,
-                  "header Transfer-Encoding: expected chunked in HTTP/1.1, got " + vow::quoted(value));
+      return "header Transfer-Encoding: expected chunked in HTTP/1.1, got " + vow::quoted(value);
     if (field == Field::content_length && !parse_number(value))
-      return fail(status, "header Content-Length: expected a number, got " + vow::quoted(value));
-    if (field == Field::expect) waits_for_continue = is_http_1_1 && beast::iequals(value, "100-continue");
-    request.headers.emplace_back(key, std::move(value));
+      return "header Content-Length: expected a number, got " + vow::quoted(value);
+    return std::nullopt;
   }
 
 #if BOOST_VERSION >= 109000  // earlier versions pass trailers to on_field_impl
@@ -102,29 +114,36 @@ std::optional<ParseResult> RequestParser::next() {
     message_->header_limit(max_head_bytes);
     message_->body_limit(max_body_bytes_);
   }
+
+  // Each call of put() consumes the head, or a part of the body.
   std::string_view rest = buffer_;
   beast::error_code status;
   while (!status && !rest.empty() && !message_->is_done()) {
     const bool is_head = !message_->is_header_done();
-    const std::string_view parsed =
-        rest.substr(0, message_->put(boost::asio::buffer(rest.data(), rest.size()), status));
+    const std::size_t consumed = message_->put(boost::asio::buffer(rest.data(), rest.size()), status);
+    const std::string_view parsed = rest.substr(0, consumed);
     rest.remove_prefix(parsed.size());
     if (!is_head) continue;
+
     message_->head_bytes += parsed.size();
     if (parsed.find("\n ") != std::string_view::npos || parsed.find("\n\t") != std::string_view::npos)
       return rejected("folded header lines are not supported");
   }
+
   if (status == beast::http::error::body_limit)
     return rejected(fmt::format("the request body exceeds the limit of {} bytes", max_body_bytes_), 413);
-  if (status && status != beast::http::error::need_more)
+  if (status && status != beast::http::error::need_more) {
     return rejected(message_->error.empty() ? "malformed HTTP request: " + status.message()
                                             : message_->error);
-  if (message_->head_bytes > max_head_bytes || (!message_->is_done() && rest.size() > max_head_bytes))
+  }
+  const bool has_endless_line = !message_->is_done() && rest.size() > max_head_bytes;
+  if (message_->head_bytes > max_head_bytes || has_endless_line)
     return rejected(fmt::format("the request headers exceed the limit of {} bytes", max_head_bytes));
 
   buffer_.erase(0, buffer_.size() - rest.size());
   if (buffer_.empty()) buffer_.shrink_to_fit();
   if (!message_->is_done()) return std::nullopt;
+
   const std::unique_ptr<Message> message = std::move(message_);
   // The connection closes after a chunked request, because a proxy might have framed it differently.
   return ParseResult{.request = std::move(message->request),

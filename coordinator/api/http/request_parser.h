@@ -1,5 +1,5 @@
-// Incremental HTTP request parser, based on Boost.Beast. Allocates memory only for received bytes; a declared body
-// length is only compared with the limit.
+// Incremental HTTP request parser, based on Boost.Beast. Allocates memory only for received bytes; a declared
+// body length is only compared with the limit.
 #pragma once
 
 #include <cstddef>

@@ -72,6 +72,7 @@ RouteResult query_loop(const RouteContext& context, Query query, const Render& r
         done();
       });
   if (!is_posted) return fallback();
+
   return DeferredResponse{.timeout = loop_timeout,
                           .on_complete = [value, render] { return render(*value); },
                           .on_abort = [fallback](AbortReason) { return fallback(); }};
@@ -82,7 +83,8 @@ RouteResult livez(const RouteContext& context);
 RouteResult readyz(const RouteContext& context);
 RouteResult metrics(const RouteContext& context);
 // console.cc
-// The cookie that holds the token of a console user. The prefix keeps other hosts of the domain from setting it.
+// The cookie that holds the token of a console user. The prefix keeps other hosts of the domain from setting
+// it.
 inline constexpr std::string_view token_cookie = "__Host-vow_token";
 RouteResult console_page(const RouteContext& context);
 RouteResult console_file(const RouteContext& context);

@@ -20,6 +20,9 @@ struct Route {
   RouteResult (*handler)(const RouteContext&) = nullptr;
   const api::Entry* call = nullptr;
   std::optional<access::Roles> roles{};  // as in api::Method; absent if the route is public
+
+  // Returns the name of the route in errors and in the audit log.
+  [[nodiscard]] std::string_view action() const { return call ? call->method.name : pattern; }
 };
 
 RouteResult openapi(const RouteContext&) { return Response{.body = std::string(api::openapi)}; }
@@ -33,6 +36,7 @@ std::vector<Route> all_routes() {
                             {"GET", "/readyz", readyz},
                             {"GET", "/v1/openapi.json", openapi},
                             {"GET", "/metrics", metrics, nullptr, bit(access::Role::viewer)}};
+
   for (const auto& [name, call] : api::all_calls()) {
     if (call.method.verb.empty()) continue;
     const auto roles = call.method.is_public ? std::nullopt : std::optional(call.method.roles);
@@ -50,6 +54,7 @@ std::optional<Parameters> match(std::string_view pattern, const std::vector<std:
     if (pattern.empty()) return std::nullopt;
     const std::string_view part = pattern.substr(1, pattern.find('/', 1) - 1);
     pattern.remove_prefix(1 + part.size());
+
     if (part.starts_with('{'))
       captured.emplace_back(part.substr(1, part.size() - 2), segment);
     else if (part != segment)
@@ -58,11 +63,12 @@ std::optional<Parameters> match(std::string_view pattern, const std::vector<std:
   return pattern.empty() ? std::optional(std::move(captured)) : std::nullopt;
 }
 
-// Returns the token in the console's cookie. A browser also adds cookies to the requests of other pages, so the cookie
-// counts for a write only together with an Origin header, which AllowedHosts checks.
+// Returns the token in the console's cookie. A browser also adds cookies to the requests of other pages, so
+// the cookie counts for a write only together with an Origin header, which AllowedHosts checks.
 std::optional<std::string_view> cookie_token(const Request& request) {
   if (request.method != "GET" && request.method != "HEAD" && request.header("origin").empty())
     return std::nullopt;
+
   for (const std::string_view cookie : split_at(request.header("cookie"), ';')) {
     const std::size_t equals = cookie.find('=');
     if (equals != std::string_view::npos && trim_blanks(cookie.substr(0, equals)) == token_cookie)
@@ -77,6 +83,7 @@ Response no_route_response(const Request& request, const std::set<std::string_vi
     return error_response(Code::not_found,
                           fmt::format("unknown path {}; see /v1/openapi.json", quoted(path)));
   }
+
   const std::string verbs = fmt::format("{}", fmt::join(allowed, ", "));
   Response response = error_response(
       Code::invalid,
@@ -86,25 +93,62 @@ Response no_route_response(const Request& request, const std::set<std::string_vi
   return response;
 }
 
+std::optional<services::Error> check_host_and_origin(const Options& options, const Request& request,
+                                                     const Target& target) {
+  // Load balancers probe with any Host, and the probes reveal only the node's health.
+  const bool is_probe = target.segments == std::vector<std::string>{"livez"} ||
+                        target.segments == std::vector<std::string>{"readyz"};
+  if (is_probe) return std::nullopt;
+  return options.allowed_hosts->check(request, /*requires_https=*/options.authenticator != nullptr);
+}
+
+// Returns an error unless the caller may use the route.
+std::optional<services::Error> check_route_role(const Options& options, const Route& route,
+                                                api::Identity& identity) {
+  // Waiting does not help a caller of a node that has no cluster, and therefore no grants.
+  const bool precedes_grants = route.action() == init_call && options.startup_state();
+  if (precedes_grants) identity.is_stale = false;
+  if (!route.roles) return std::nullopt;
+
+  auto error = identity.check(*route.roles, route.action());
+  if (error && precedes_grants) {
+    error->message =
+        "until this node has joined a cluster, it accepts only a client certificate named in auth.admins";
+  }
+  return error;
+}
+
+Response audited_rejection(const Options& options, const Request& request, const api::Identity& identity,
+                           std::string_view action, const services::Error& error) {
+  const std::string path = request.target.substr(0, request.target.find('?'));
+  options.audit->record_rejection(*identity.caller, {action, path}, error);
+  return error_response(error.code, error.message);
+}
+
 }  // namespace
 
 api::Identity Router::identify(const Request& request) const {
   const api::Authenticator* const authenticator = options_.authenticator.get();
   if (authenticator == nullptr) return api::Identity::anonymous(request.peer);
-  if (const std::string_view principal = request.header("vow-principal"); !principal.empty()) {
+
+  // A member that forwards a call states the identity of its client.
+  const std::string_view principal = request.header("vow-principal");
+  if (!principal.empty()) {
     return authenticator->accept_forwarded(request.peer,
                                            {.principal = std::string(principal),
                                             .token_id = std::string(request.header("vow-token-id")),
                                             .address = std::string(request.header("vow-client-address"))});
   }
+
   const std::string_view credentials = request.header("authorization");
   if (credentials.empty()) return authenticator->authenticate(request.peer, cookie_token(request));
+
   // Another scheme counts as an invalid token.
   constexpr std::string_view scheme = "bearer ";
   const bool is_bearer = credentials.size() > scheme.size() &&
                          ::strncasecmp(credentials.data(), scheme.data(), scheme.size()) == 0;
-  return authenticator->authenticate(request.peer,
-                                     is_bearer ? trim_blanks(credentials.substr(scheme.size())) : "");
+  const std::string_view token = is_bearer ? trim_blanks(credentials.substr(scheme.size())) : "";
+  return authenticator->authenticate(request.peer, token);
 }
 
 RouteResult Router::dispatch(const Request& request, api::Identity identity, std::function<void()> done,
@@ -112,17 +156,10 @@ RouteResult Router::dispatch(const Request& request, api::Identity identity, std
   auto target = parse_target(request.target);
   if (!target.ok()) return error_response(Code::invalid, target.error());
   if (options_.routes != nullptr) return options_.routes->dispatch(request, *target, std::move(done));
-  // Load balancers probe with any Host, and the probes reveal only the node's health.
-  const bool is_probe = target->segments == std::vector<std::string>{"livez"} ||
-                        target->segments == std::vector<std::string>{"readyz"};
-  const auto reject = [&](std::string_view action, const services::Error& error) {
-    options_.audit->record_rejection(*identity.caller,
-                                     {action, request.target.substr(0, request.target.find('?'))}, error);
-    return error_response(error.code, error.message);
-  };
-  if (const auto error =
-          is_probe ? std::nullopt : options_.allowed_hosts->check(request, options_.authenticator != nullptr))
-    return reject("http_request", *error);
+
+  if (const auto error = check_host_and_origin(options_, request, *target))
+    return audited_rejection(options_, request, identity, "http_request", *error);
+
   static const std::vector<Route> routes = all_routes();
   std::set<std::string_view> allowed;
   for (const Route& route : routes) {
@@ -131,17 +168,11 @@ RouteResult Router::dispatch(const Request& request, api::Identity identity, std
     allowed.insert(route.verb);
     // HEAD is served by the GET handler.
     if (route.verb != (request.method == "HEAD" ? "GET" : request.method)) continue;
+
     labels = {route.verb, route.pattern};
-    const std::string_view action = route.call ? route.call->method.name : route.pattern;
-    // Waiting does not help a caller of a node that has no cluster, and therefore no grants.
-    const bool precedes_grants = action == init_call && options_.startup_state();
-    if (precedes_grants) identity.is_stale = false;
-    if (auto error = route.roles ? identity.check(*route.roles, action) : std::nullopt) {
-      if (precedes_grants)
-        error->message =
-            "until this node has joined a cluster, it accepts only a client certificate named in auth.admins";
-      return reject(action, *error);
-    }
+    if (const auto error = check_route_role(options_, route, identity))
+      return audited_rejection(options_, request, identity, route.action(), *error);
+
     parameters->insert(parameters->end(), target->query.begin(), target->query.end());
     try {
       return route.handler({options_, loop_, request, std::move(identity), route.call, *std::move(parameters),
@@ -152,6 +183,7 @@ RouteResult Router::dispatch(const Request& request, api::Identity identity, std
                                                        error.what(), labels.verb, labels.pattern));
     }
   }
+
   return no_route_response(request, allowed);
 }
 

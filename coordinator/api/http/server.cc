@@ -29,14 +29,12 @@ class Server::Running {
  public:
   Running(const Options& options, services::Loop& loop, net::Socket socket)
       : router_(options, loop, counts_),
-        shared_{
-            .options = options,
-            .loop = loop_,
-            .router = router_,
-            .counts = counts_,
-            .done = [this](Completion completion) { return completion_callback(completion); },
-            .on_closed =
-                [this](std::uint64_t number) { loop_.post([this, number] { connections_.erase(number); }); }},
+        shared_{.options = options,
+                .loop = loop_,
+                .router = router_,
+                .counts = counts_,
+                .done = [this](Completion completion) { return completion_callback(completion); },
+                .on_closed = [this](std::uint64_t number) { destroy_later(number); }},
         acceptor_(
             options, std::move(socket),
             {.on_accept = std::bind_front(&Running::adopt, this), .evict = [this] { return evict(); }}) {
@@ -50,6 +48,7 @@ class Server::Running {
       shutdown_deadline_ms_ = net::steady_ms() + shutdown_timeout_ms;
       check_deadlines();
     });
+
     drained_.get_future().wait();
     loop_.stop();
     connections_.clear();
@@ -76,12 +75,20 @@ class Server::Running {
     });
   }
 
+  // The connection is still executing when it reports that it has closed.
+  void destroy_later(std::uint64_t number) {
+    loop_.post([this, number] { connections_.erase(number); });
+  }
+
   bool evict() {
     bool is_evicted = false;
     loop_.run_and_wait([&] {
       is_evicted = !shared_.evictable.empty();
-      if (is_evicted) shared_.evictable.begin()->second->evict();
-      if (!is_evicted) ++counts_.too_many;
+      if (is_evicted) {
+        shared_.evictable.begin()->second->evict();
+      } else {
+        ++counts_.too_many;
+      }
     });
     return is_evicted;
   }
@@ -94,7 +101,10 @@ class Server::Running {
       has_unsent = has_unsent || connection->has_unsent();
     }
     clock_.enable_after(deadline_check_interval_ms(shared_.options));
-    if (!shutdown_deadline_ms_ || (has_unsent && now_ms < *shutdown_deadline_ms_)) return;
+
+    // A shutdown ends when all responses are sent, or at its deadline.
+    if (!shutdown_deadline_ms_) return;
+    if (has_unsent && now_ms < *shutdown_deadline_ms_) return;
     clock_.disable();
     drained_.set_value();
   }
@@ -117,11 +127,13 @@ Server::~Server() { stop(); }
 
 Result<std::uint16_t, std::string> Server::start() {
   VOW_CHECK(running_ == nullptr, "the HTTP server was started twice");
+
   auto socket = net::listen_tcp(options_.address, options_.port);
   if (!socket) {
     return Failure{
         fmt::format("cannot listen for HTTP on {}:{}: {}", options_.address, options_.port, socket.error())};
   }
+
   const std::uint16_t port = net::local_port(*socket);
   running_ = std::make_unique<Running>(options_, loop_, std::move(*socket));
   return port;

@@ -40,10 +40,11 @@ struct Options : net::ListenOptions {
   Relay* relay = nullptr;    // with null, the node executes every call itself
   std::shared_ptr<const api::Authenticator> authenticator{};  // null disables authentication
   std::shared_ptr<api::AuditLog> audit = std::make_shared<api::AuditLog>();
-  // Returns the state of a node whose loop has not started, or nullopt. Such a node serves only its probes, its
-  // console files and init_cluster. Called on the server thread, as is the next function.
+  // Returns the state of a node whose loop has not started, or nullopt. Such a node serves only its probes,
+  // its console files and init_cluster. Called on the server thread, as is the next function.
   std::function<std::optional<std::string>()> startup_state = [] { return std::nullopt; };
-  // Passes an authorized init_cluster call to a starting node. Returns the reason if the node cannot bootstrap.
+  // Passes an authorized init_cluster call to a starting node. Returns the reason if the node cannot
+  // bootstrap.
   std::function<std::optional<std::string>()> request_init = [] { return std::nullopt; };
   // Returns process-wide metrics for /metrics. Called on the server thread.
   std::function<std::vector<services::Metric>()> process_metrics = [] {
