@@ -37,15 +37,19 @@ storage::Result<Backup> Backup::load(const std::string& path) {
   Backup backup;
   std::error_code ignored;
   const bool is_directory = std::filesystem::is_directory(path, ignored);
-  if (const auto read = is_directory ? backup.read_directory(path) : backup.read_file(path, false); !read)
-    return backup_error(read.error());
-  if (backup.state().decisions().cluster_id() != 0) return backup;
-  return storage::failure(storage::Fault::not_found, "its node never received the state of a cluster");
+  const auto read =
+      is_directory ? backup.read_directory(path) : backup.read_file(path, /*header_only=*/false);
+  if (!read) return backup_error(read.error());
+
+  if (backup.state().decisions().cluster_id() == 0)
+    return storage::failure(storage::Fault::not_found, "its node never received the state of a cluster");
+  return backup;
 }
 
 storage::Result<Backup> Backup::load_header(const std::string& path) {
   Backup backup;
-  if (const auto read = backup.read_file(path, true); !read) return backup_error(read.error());
+  if (const auto read = backup.read_file(path, /*header_only=*/true); !read)
+    return backup_error(read.error());
   return backup;
 }
 
@@ -53,11 +57,13 @@ storage::Result<void> Backup::read_file(const std::string& path, bool header_onl
   const int descriptor = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (descriptor < 0) return storage::posix_failure("open", path, errno);
   storage::PosixFile file(descriptor, path);
+
   auto scan = storage::SnapshotScan::begin(file, path);
   if (!scan) return Failure{scan.error()};
   const std::uint32_t version = node::version_of_configuration(scan->configuration());
   if (auto supported = node::check_version("the backup", version, supported_version()); !supported)
     return supported;
+
   const auto undecodable = storage::failure(
       storage::Fault::wrong_version,
       "its checksums are valid, but this version of Vow cannot decode it; use the version that wrote it");
@@ -68,10 +74,15 @@ storage::Result<void> Backup::read_file(const std::string& path, bool header_onl
     if (!chunk) return Failure{chunk.error()};
     if (!*chunk) break;
     digest_ = extend_digest(digest_.value_or(0), **chunk);
-    if ((chunks == 0 || !header_only) && !loader->add_chunk(**chunk)) return undecodable;
+
+    // The scan verifies the checksums of the chunks that are not decoded.
+    if (header_only && chunks > 0) continue;
+    if (!loader->add_chunk(**chunk)) return undecodable;
   }
+
   const auto configuration = raft::decode_configuration(scan->configuration());
   if (chunks == 0 || !configuration) return undecodable;
+
   source_ = {scan->log_position(), *configuration};
   replica_->adopt(std::move(loader));
   replica_->applied_to(source_.position);
@@ -82,11 +93,14 @@ storage::Result<void> Backup::read_directory(const std::string& path) {
   const auto not_a_member =
       storage::failure(storage::Fault::not_found, "it is not the data directory of a cluster member");
   // Opening any other directory would initialize it.
-  if (std::error_code ignored; !std::filesystem::exists(path + "/node", ignored)) return not_a_member;
+  std::error_code ignored;
+  if (!std::filesystem::exists(path + "/node", ignored)) return not_a_member;
+
   const auto store = NodeStore::open(path, unpredictable_random());
   if (!store) return Failure{store.error()};
   if (!(*store)->has_cluster()) return not_a_member;
   if (auto opened = (*store)->open_log(); !opened) return opened;
+
   const auto replayed = node::replay_committed((*store)->log(), (*store)->snapshots(), *replica_);
   if (!replayed) return Failure{replayed.error()};
   source_ = *replayed;
@@ -104,16 +118,21 @@ storage::Result<NodeId> Backup::restore_to(const std::string& directory, machine
   Random random = unpredictable_random();
   const auto store = NodeStore::open(directory, random.fork());
   if (!store) return Failure{store.error()};
-  if ((*store)->has_cluster())
+
+  if ((*store)->has_cluster()) {
     return storage::failure(
         storage::Fault::wrong_identity,
         fmt::format("it already holds node {} of cluster {}, and a restore never deletes data",
                     (*store)->identity().node.value(), (*store)->identity().cluster_id));
+  }
   const auto has_files = (*store)->has_files();
   if (!has_files) return Failure{has_files.error()};
-  if (*has_files)
+  if (*has_files) {
     return storage::failure(storage::Fault::wrong_identity,
                             "log/ or snapshots/ is not empty, and a restore never deletes data");
+  }
+
+  // The restored cluster has this node as its only voter, and an incarnation that it has never had.
   restore.node = (*store)->identity().node;
   do {
     restore.incarnation = static_cast<std::uint32_t>(random.between(1, machine::Restore::max_incarnation));

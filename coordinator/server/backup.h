@@ -1,7 +1,7 @@
 // Reads a backup and restores it to an empty data directory (docs/runbooks/restore.md).
 //
-// The source is a snapshot file from `vow snapshot save`, or the data directory of a stopped member or standby. All of
-// them may lack committed entries, so they are treated alike.
+// The source is a snapshot file from `vow snapshot save`, or the data directory of a stopped member or
+// standby. All of them may lack committed entries, so they are treated alike.
 #pragma once
 
 #include <cstdint>
@@ -18,11 +18,13 @@ class Backup {
  public:
   // Verifies the whole source and loads its state.
   [[nodiscard]] static storage::Result<Backup> load(const std::string& path);
-  // Verifies the checksums of a snapshot file, and loads only the cluster's identity and time. Uses little memory.
+  // Verifies the checksums of a snapshot file, and loads only the cluster's identity and time. Uses little
+  // memory.
   [[nodiscard]] static storage::Result<Backup> load_header(const std::string& path);
 
   [[nodiscard]] const machine::Machine& state() const { return replica_->machine(); }
-  // Returns the number of log entries of a data directory that are not known to be committed, and were left out.
+  // Returns the number of log entries of a data directory that are not known to be committed, and were left
+  // out.
   [[nodiscard]] std::uint64_t skipped_entries() const { return source_.skipped; }
   // Returns a digest of the encoded state in a snapshot file, or nullopt if the source is a data directory.
   [[nodiscard]] std::optional<std::uint64_t> digest() const { return digest_; }
@@ -30,8 +32,9 @@ class Backup {
   // this release wrote the file.
   [[nodiscard]] std::uint64_t reencoded_digest() const;
 
-  // Makes `directory` the only voter of a new incarnation of the cluster, and returns its node id. Chooses the node id
-  // and the incarnation in `restore`. Fails, and changes nothing, if the directory belongs to a cluster.
+  // Makes `directory` the only voter of a new incarnation of the cluster, and returns its node id. Chooses
+  // the node id and the incarnation in `restore`. Fails, and changes nothing, if the directory belongs to a
+  // cluster.
   [[nodiscard]] storage::Result<NodeId> restore_to(const std::string& directory, machine::Restore restore);
 
  private:

@@ -17,8 +17,11 @@ void CertificateWatcher::check() {
     const auto changed = files.reload();
     if (changed && *changed)
       log_(LogLevel::info, fmt::format("reloaded {}; open connections are not affected", files.subject));
+
     const std::string error = changed ? "" : changed.error();
-    files.failures = std::exchange(files.last_error, error) == error ? files.failures + 1 : 1;
+    files.failures = error == files.last_error ? files.failures + 1 : 1;
+    files.last_error = error;
+
     // The files are replaced one at a time, so a single failure is normal.
     if (!error.empty() && files.failures == 2) {
       log_(LogLevel::error, fmt::format("cannot reload {}, so the previous ones stay in use: {} ({})",

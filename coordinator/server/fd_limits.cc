@@ -28,9 +28,11 @@ std::size_t max_outgoing_connections(int max) {
 }
 
 FdThresholds fd_thresholds(int max, std::size_t reserved) {
-  const int rest =
-      max - static_cast<int>(reserved) -
+  // Saga steps and forwarded calls each have a client.
+  const int outgoing =
       2 * http::Client::descriptors_per_connection * static_cast<int>(max_outgoing_connections(max));
+  const int rest = max - static_cast<int>(reserved) - outgoing;
+
   // Clients get at least half, however low the limit is.
   return {.clients = rest - std::min(128, max / 4),
           .http = rest - std::min(64, max / 6),
@@ -45,6 +47,7 @@ std::vector<services::Metric> connection_metrics(const std::map<std::string, net
     metrics.push_back(
         {.name = name, .help = help, .kind = kind, .labels = labels, .value = static_cast<double>(value)});
   };
+
   add("process_max_fds", "Maximum number of open file descriptors, including connections", Kind::gauge,
       max_open_files(), {});
   for (const auto& [port, stats] : ports) {

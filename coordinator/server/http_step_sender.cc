@@ -33,6 +33,17 @@ bool lists_header(std::string_view list, std::string_view header) {
 
 std::string_view url_of_call(std::string_view call) { return call.substr(call.find(' ') + 1); }
 
+// Returns an error message unless `allowed_hosts` has the URL's host, with its port or without any.
+std::optional<std::string> check_allowed_host(const std::string& url,
+                                              const std::vector<std::string>& allowed_hosts) {
+  const auto [host, port] = http::parse_host_and_port(url);
+  const std::string address = host.empty() ? "(invalid URL)" : fmt::format("{}:{}", host, port);
+  for (const std::string& allowed : allowed_hosts) {
+    if (!host.empty() && (allowed == host || allowed == address)) return std::nullopt;
+  }
+  return fmt::format("host {} is not allowed for saga steps: add it to sagas.allowed_hosts", address);
+}
+
 services::StepResponse to_step_response(
     Result<http::Client::ClientResponse, http::Client::TransportError> received) {
   if (!received) return {.status = 0, .body = received.error().message};
@@ -66,22 +77,22 @@ Result<HttpStepSender::Destination, std::string> HttpStepSender::find_destinatio
     std::string_view step_call) const {
   const std::string url(url_of_call(step_call));
   if (!url.starts_with(sagas::service_scheme)) {
-    const auto [host, port] = http::parse_host_and_port(url);
-    const std::string address = host.empty() ? "(invalid URL)" : fmt::format("{}:{}", host, port);
-    for (const std::string& allowed : options_.hosts)
-      if (!host.empty() && (allowed == host || allowed == address)) return Destination{url};
-    return Failure{
-        fmt::format("host {} is not allowed for saga steps: add it to sagas.allowed_hosts", address)};
+    if (auto error = check_allowed_host(url, options_.hosts)) return Failure{*std::move(error)};
+    return Destination{url};
   }
+
   const std::string_view service_name = sagas::service_name(step_call);
   const NamedService* const service = find_service(step_call);
   if (service == nullptr) {
     return Failure{fmt::format("unknown service {0}: set services.{0}.url in the configuration of every node",
                                service_name.substr(0, 64))};
   }
-  auto resolved =
-      service->url_for(std::string_view(url).substr(sagas::service_scheme.size() + service_name.size()));
+
+  const std::string_view target =
+      std::string_view(url).substr(sagas::service_scheme.size() + service_name.size());
+  auto resolved = service->url_for(target);
   if (!resolved) return Failure{fmt::format("the path leaves the base URL of service {}", service_name)};
+
   auto credentials = service->credentials();
   if (!credentials) {
     return Failure{fmt::format(
@@ -133,7 +144,11 @@ void HttpStepSender::call(services::StepRequest request, std::function<void(serv
     if (credentials) credentials->redact(response.body);
     done(std::move(response));
   };
-  if (!destination) return sender_.fail(destination.error(), std::move(respond));
+  if (!destination) {
+    sender_.fail(destination.error(), std::move(respond));
+    return;
+  }
+
   if (credentials) credentials->add_headers(request.headers);
   const std::chrono::milliseconds timeout(request.timeout_ms);
   sender_.send({.method = request.call.substr(0, request.call.find(' ')),

@@ -1,8 +1,9 @@
 // Sends saga steps over HTTP, thousands concurrently, on a dedicated thread.
 //
-// Only named services and hosts on an allowlist are called, and redirects are not followed. Otherwise any client that
-// can start a saga could make the coordinator send requests, or a service's secrets, to arbitrary hosts.
-// Headers have an allowlist too, because proxies take the path, method or user of a request from some of them.
+// Only named services and hosts on an allowlist are called, and redirects are not followed. Otherwise any
+// client that can start a saga could make the coordinator send requests, or a service's secrets, to arbitrary
+// hosts. Headers have an allowlist too, because proxies take the path, method or user of a request from some
+// of them.
 #pragma once
 
 #include <chrono>

@@ -31,6 +31,7 @@ std::optional<NodeIdentity> parse(const std::string& text) {
   std::getline(in, skipped);
   in >> skipped >> node >> skipped >> identity.cluster_id >> identity.incarnation;
   identity.node = NodeId(node);
+
   if (serialize(identity) != text || identity.node.is_zero()) return std::nullopt;
   return identity;
 }
@@ -41,10 +42,12 @@ storage::Result<std::optional<NodeIdentity>> load_identity(Disk& disk) {
   const auto exists = disk.exists(file_name);
   if (!exists) return Failure{exists.error()};
   if (!*exists) return std::optional<NodeIdentity>();
+
   auto file = disk.open(file_name, Disk::OpenMode::existing);
   if (!file) return Failure{file.error()};
   const auto text = (*file)->read(0, max_file_bytes);
   if (!text) return Failure{text.error()};
+
   const auto identity = parse(*text);
   if (!identity) return storage::corruption("the identity file `node` in the data directory is corrupt");
   return identity;
@@ -53,10 +56,13 @@ storage::Result<std::optional<NodeIdentity>> load_identity(Disk& disk) {
 storage::Result<void> save_identity(Disk& disk, const NodeIdentity& identity) {
   auto file = disk.open(new_file_name, Disk::OpenMode::create);
   if (!file) return Failure{file.error()};
+
   const std::string text = serialize(identity);
   if (auto result = (*file)->truncate(0); !result) return result;
   if (auto result = (*file)->write(0, text); !result) return result;
   if (auto result = (*file)->sync(); !result) return result;
+
+  // The file is complete and durable before it gets its name.
   if (auto result = disk.rename(new_file_name, file_name); !result) return result;
   return disk.sync_directory();
 }

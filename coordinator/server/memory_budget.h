@@ -13,8 +13,8 @@ inline constexpr std::size_t min_memory_budget_bytes = std::size_t{512} << 20;
 
 // All values are in bytes.
 struct MemoryShares {
-  // The measured heap from which the leader rejects new work. The rest is for code, stacks, fragmentation and the
-  // work that is already admitted.
+  // The measured heap from which the leader rejects new work. The rest is for code, stacks, fragmentation and
+  // the work that is already admitted.
   std::size_t heap = 0;
 
   std::size_t state = 0;
@@ -55,6 +55,7 @@ struct MemoryShares {
   // The buffers take 100 parts in total, and those of the Seata listener 20 more.
   const std::size_t part = (third - fixed_bytes) / (has_seata ? 120 : 100);
   const std::size_t seata_part = has_seata ? part : 0;
+
   return {.heap = budget / 4 * 3,
           .state = third,
           .open = third / 8,

@@ -18,6 +18,7 @@ constexpr std::size_t max_secret_bytes = 16u << 10;
 // Returns the byte that `text` begins with in the form of `prefix` and two hexadecimal digits.
 std::optional<char> hex_escape(std::string_view text, std::string_view prefix) {
   if (text.size() < prefix.size() + 2 || !text.starts_with(prefix)) return std::nullopt;
+
   const char* const digits = text.data() + prefix.size();
   unsigned char byte = 0;
   if (std::from_chars(digits, digits + 2, byte, 16).ptr != digits + 2) return std::nullopt;
@@ -27,6 +28,7 @@ std::optional<char> hex_escape(std::string_view text, std::string_view prefix) {
 // Returns the length of the literal or escaped `secret` that `text` begins with, or 0.
 std::size_t match_secret(std::string_view text, std::string_view secret) {
   if (text.starts_with(secret)) return secret.size();
+
   std::size_t length = 0;
   for (const char c : secret) {
     const std::string_view rest = text.substr(length);
@@ -45,6 +47,23 @@ std::size_t match_secret(std::string_view text, std::string_view secret) {
   return length;
 }
 
+void redact_secret(std::string& text, const std::string& secret) {
+  std::string redacted;  // replaces the first `copied` bytes
+  std::size_t copied = 0;
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    const bool may_begin_secret = text[at] == secret.front() || text[at] == '\\' || text[at] == '%';
+    if (!may_begin_secret) continue;
+    const std::size_t length = match_secret(std::string_view(text).substr(at), secret);
+    if (length == 0) continue;
+
+    redacted.append(text, copied, at - copied).append("[redacted]");
+    copied = at + length;
+    at = copied - 1;
+  }
+
+  if (copied > 0) text.replace(0, copied, redacted);
+}
+
 // CGI and its descendants do not distinguish '-' from '_'.
 bool is_same_header(std::string_view a, std::string_view b) {
   const auto fold = [](char c) { return c == '_' ? '-' : c; };
@@ -56,6 +75,7 @@ std::optional<std::string> read_secret_file(const std::string& path) {
   std::string contents(max_secret_bytes + 1, '\0');
   file.read(contents.data(), static_cast<std::streamsize>(contents.size()));
   if (!file.is_open() || file.bad()) return std::nullopt;
+
   contents.resize(static_cast<std::size_t>(file.gcount()));
   return contents;
 }
@@ -71,19 +91,7 @@ void NamedService::Credentials::add_headers(Headers& step_headers) const {
 }
 
 void NamedService::Credentials::redact(std::string& text) const {
-  for (const std::string& secret : secrets) {
-    std::string redacted;
-    std::size_t copied = 0;
-    for (std::size_t at = 0; at < text.size(); ++at) {
-      if (text[at] != secret.front() && text[at] != '\\' && text[at] != '%') continue;
-      const std::size_t length = match_secret(std::string_view(text).substr(at), secret);
-      if (length == 0) continue;
-      redacted.append(text, copied, at - copied).append("[redacted]");
-      copied = at + length;
-      at = copied - 1;
-    }
-    if (copied > 0) text.replace(0, copied, redacted);
-  }
+  for (const std::string& secret : secrets) redact_secret(text, secret);
 }
 
 Result<void, std::string> NamedService::load_secrets(Credentials& loaded) const {
@@ -95,15 +103,18 @@ Result<void, std::string> NamedService::load_secrets(Credentials& loaded) const 
     values.emplace_back("header_env." + header,
                         value == nullptr ? std::nullopt : std::optional<std::string>(value));
   }
+
   for (const auto& [setting, text] : values) {
     if (!text)
       return Failure{fmt::format("cannot read the file or variable in services.{}.{}", name_, setting)};
-    const std::string_view value =
-        trim_blanks(std::string_view(*text).substr(0, text->find_last_not_of("\r\n ") + 1));
+
+    const std::size_t line_end = text->find_last_not_of("\r\n ") + 1;
+    const std::string_view value = trim_blanks(std::string_view(*text).substr(0, line_end));
     if (value.size() < min_secret_bytes || text->size() > max_secret_bytes || !is_printable(value)) {
       return Failure{fmt::format("the secret for services.{}.{} must be one line of {} to {} bytes", name_,
                                  setting, min_secret_bytes, max_secret_bytes)};
     }
+
     loaded.headers.emplace_back(setting.substr(setting.find('.') + 1), value);
     // A service may quote the token of "Bearer TOKEN" alone.
     const std::string_view token = value.substr(value.find(' ') + 1);
@@ -114,6 +125,7 @@ Result<void, std::string> NamedService::load_secrets(Credentials& loaded) const 
 
 Result<void, std::string> NamedService::load_certificates(Credentials& loaded) {
   if (config_.ca_file.empty() && config_.cert_file.empty()) return {};
+
   if (!tls_) {
     auto context = tls::Context::load({config_.ca_file, config_.cert_file, config_.key_file});
     if (!context) return Failure{context.error()};
@@ -121,6 +133,7 @@ Result<void, std::string> NamedService::load_certificates(Credentials& loaded) {
   } else if (const auto reloaded = tls_->reload(); !reloaded) {
     return Failure{reloaded.error()};
   }
+
   const auto current = tls_->current();
   loaded.certificates = std::shared_ptr<const tls::Pem>(current, &current->pem);
   return {};
@@ -131,17 +144,21 @@ Result<bool, std::string> NamedService::reload() {
   loaded.headers.assign(config_.headers.begin(), config_.headers.end());
   if (const auto result = load_secrets(loaded); !result) return Failure{result.error()};
   if (const auto result = load_certificates(loaded); !result) return Failure{result.error()};
+
   const std::lock_guard lock(mutex_);
-  if (credentials_ && credentials_->headers == loaded.headers &&
-      credentials_->certificates == loaded.certificates)
-    return false;
-  // A stored response that the service replays may quote the secret from before a rotation.
-  const std::size_t max_secrets = 4 * loaded.secrets.size();
-  for (std::size_t i = 0;
-       credentials_ && i < credentials_->secrets.size() && loaded.secrets.size() < max_secrets; ++i) {
-    const std::string& earlier = credentials_->secrets[i];
-    if (std::ranges::count(loaded.secrets, earlier) == 0) loaded.secrets.push_back(earlier);
+  if (credentials_) {
+    const bool is_unchanged =
+        credentials_->headers == loaded.headers && credentials_->certificates == loaded.certificates;
+    if (is_unchanged) return false;
+
+    // A stored response that the service replays may quote the secret from before a rotation.
+    const std::size_t max_secrets = 4 * loaded.secrets.size();
+    for (const std::string& earlier : credentials_->secrets) {
+      if (loaded.secrets.size() >= max_secrets) break;
+      if (std::ranges::count(loaded.secrets, earlier) == 0) loaded.secrets.push_back(earlier);
+    }
   }
+
   credentials_ = std::make_shared<const Credentials>(std::move(loaded));
   return true;
 }
@@ -156,6 +173,7 @@ std::optional<std::string> NamedService::url_for(std::string_view target) const 
   if (!path.empty() && !path.starts_with('/')) return std::nullopt;
   if (!is_printable(target) || target.find_first_of(" #") != std::string_view::npos || sagas::climbs(path))
     return std::nullopt;
+
   const bool has_two_slashes = !path.empty() && config_.url.ends_with('/');
   return config_.url + std::string(target.substr(has_two_slashes ? 1 : 0));
 }

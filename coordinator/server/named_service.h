@@ -1,7 +1,7 @@
 // A service that HTTP steps call by name, with its secrets. Thread-safe.
 //
-// The secrets stay in this node's memory. They are added to a request after the leader has built it, and are removed
-// from the response before the leader sees it, so no record, error or history entry can contain them.
+// The secrets stay in this node's memory. They are added to a request after the leader has built it, and are
+// removed from the response before the leader sees it, so no record, error or history entry can contain them.
 #pragma once
 
 #include <memory>
@@ -30,8 +30,8 @@ class NamedService {
     std::vector<std::string> secrets{};              // the secret values, without a scheme such as "Bearer"
     std::shared_ptr<const tls::Pem> certificates{};  // null if the service has no certificate files
 
-    // Adds `headers` to those of a step, whose names are in lower case. Removes the step's headers that the service
-    // could take for one of them.
+    // Adds `headers` to those of a step, whose names are in lower case. Removes the step's headers that the
+    // service could take for one of them.
     void add_headers(Headers& step_headers) const;
     // Replaces each secret with "[redacted]", also if it has JSON escapes or percent-encoding.
     void redact(std::string& text) const;
@@ -40,13 +40,14 @@ class NamedService {
   // The service is unusable until reload() has succeeded.
   NamedService(std::string name, ServiceConfig config) : name_(std::move(name)), config_(std::move(config)) {}
 
-  // Reads the files and variables, and returns true if they have changed. After an error, which names the setting but
-  // not its value, the previous credentials stay in use. Only one thread may call this at a time.
+  // Reads the files and variables, and returns true if they have changed. After an error, which names the
+  // setting but not its value, the previous credentials stay in use. Only one thread may call this at a time.
   Result<bool, std::string> reload();
   // Returns null if the credentials have never been loaded.
   [[nodiscard]] std::shared_ptr<const Credentials> credentials() const;
   [[nodiscard]] const ServiceConfig& config() const { return config_; }
-  // Appends a path and a query to the base URL. Returns nothing if a server might resolve the result to a path outside it.
+  // Appends a path and a query to the base URL. Returns nothing if a server might resolve the result to a
+  // path outside it.
   [[nodiscard]] std::optional<std::string> url_for(std::string_view target) const;
 
  private:

@@ -21,6 +21,7 @@ services::Policy parse_policy(const std::string& name) {
 std::vector<wire::ConsoleLink> console_links(const std::string& setting) {
   const auto urls = parse_console_links(setting);
   VOW_CHECK(urls.ok(), "invalid http.consoles in a validated configuration");
+
   std::vector<wire::ConsoleLink> links;
   for (const auto& [cluster_id, url] : *urls) {
     wire::ConsoleLink& link = links.emplace_back();
@@ -28,6 +29,48 @@ std::vector<wire::ConsoleLink> console_links(const std::string& setting) {
     link.url = url;
   }
   return links;
+}
+
+services::TxnServiceOptions transaction_options(const ServeConfig& config) {
+  const MemoryShares& shares = config.memory.shares;
+  services::TxnServiceOptions transactions;
+  transactions.default_timeout_s = static_cast<std::uint32_t>(config.transactions.default_timeout_ms / 1000);
+  transactions.committed_bits_bytes = shares.committed_bits;
+
+  transactions.open.max_open = shares.open / txn::weight_bytes;
+  transactions.open.max_tombstones = shares.tombstones / txn::rolled_back_weight_bytes;
+  transactions.open.max_undelivered = shares.undelivered / txn::weight_bytes;
+  transactions.open.max_branches = config.transactions.max_branches;
+  transactions.open.max_resources = config.transactions.max_resources;
+  transactions.open.max_timeout_s = static_cast<std::uint32_t>(config.transactions.max_timeout_ms / 1000);
+
+  transactions.max_saga_bytes = shares.sagas;
+  transactions.max_key_bytes = shares.keys;
+  return transactions;
+}
+
+services::RegisteredOptions registered_options(const ServeConfig& config) {
+  services::RegisteredOptions registered;
+  registered.lock_wait_ms = config.seata.lock_wait_ms;
+  registered.xa_retry_window_ms = config.seata.xa_retry_window_ms;
+  registered.max_branches = config.seata.max_branches;
+  registered.max_rows = config.seata.max_rows;
+  registered.max_data_bytes = config.seata.max_branch_data_bytes;
+  return registered;
+}
+
+services::DeliveryOptions delivery_options(const ServeConfig& config, std::size_t max_undelivered) {
+  services::DeliveryOptions delivery;
+  delivery.session_timeout_ms = config.sessions.timeout_ms;
+  delivery.report_timeout_ms = config.delivery.report_timeout_ms;
+  delivery.backoff.cap_ms = config.delivery.max_backoff_ms;
+  delivery.max_in_flight = config.delivery.max_in_flight;
+  delivery.max_backlog = max_undelivered / 2;
+
+  delivery.policy = parse_policy(config.delivery.default_policy);
+  for (const auto& [resource, policy] : config.delivery.resource_policies)
+    delivery.policies[resource] = parse_policy(policy);
+  return delivery;
 }
 
 }  // namespace
@@ -52,6 +95,7 @@ services::CoordinatorOptions coordinator_options(const ServeConfig& config,
   options.home_cluster_id = static_cast<std::uint32_t>(config.cluster.home);
   options.consoles = console_links(config.http.consoles);
   options.leader.admins = admin_names(config);
+
   const MemoryShares& shares = config.memory.shares;
   options.leader.max_heap_bytes = shares.heap;
   options.leader.max_state_bytes = shares.state;
@@ -59,40 +103,15 @@ services::CoordinatorOptions coordinator_options(const ServeConfig& config,
   // The recent lists always fill their share, and the history on disk serves older entries.
   options.max_recent_bytes = std::min<std::size_t>(shares.recent, 32u << 20);
 
-  services::TxnServiceOptions& transactions = options.leader.transactions;
-  transactions.default_timeout_s = static_cast<std::uint32_t>(config.transactions.default_timeout_ms / 1000);
-  transactions.committed_bits_bytes = shares.committed_bits;
-  transactions.open.max_open = shares.open / txn::weight_bytes;
-  transactions.open.max_tombstones = shares.tombstones / txn::rolled_back_weight_bytes;
-  transactions.open.max_undelivered = shares.undelivered / txn::weight_bytes;
-  transactions.open.max_branches = config.transactions.max_branches;
-  transactions.open.max_resources = config.transactions.max_resources;
-  transactions.open.max_timeout_s = static_cast<std::uint32_t>(config.transactions.max_timeout_ms / 1000);
-
-  transactions.max_saga_bytes = shares.sagas;
-  transactions.max_key_bytes = shares.keys;
-
-  services::RegisteredOptions& registered = options.leader.registered;
-  registered.lock_wait_ms = config.seata.lock_wait_ms;
-  registered.xa_retry_window_ms = config.seata.xa_retry_window_ms;
-  registered.max_branches = config.seata.max_branches;
-  registered.max_rows = config.seata.max_rows;
-  registered.max_data_bytes = config.seata.max_branch_data_bytes;
+  options.leader.transactions = transaction_options(config);
+  options.leader.registered = registered_options(config);
+  options.leader.delivery = delivery_options(config, options.leader.transactions.open.max_undelivered);
 
   options.leader.replace_after_ms = config.cluster.replace_after_ms;
   options.leader.max_sessions = config.sessions.max_sessions;
   options.leader.max_closed_sessions = std::min(options.leader.max_closed_sessions, shares.sessions / 256);
   options.leader.locks = {.max_requests = config.locks.max_requests, .max_leases = config.locks.max_leases};
   options.leader.max_concurrent_requests = config.sagas.max_concurrent_requests;
-  services::DeliveryOptions& delivery = options.leader.delivery;
-  delivery.session_timeout_ms = config.sessions.timeout_ms;
-  delivery.report_timeout_ms = config.delivery.report_timeout_ms;
-  delivery.backoff.cap_ms = config.delivery.max_backoff_ms;
-  delivery.max_in_flight = config.delivery.max_in_flight;
-  delivery.max_backlog = transactions.open.max_undelivered / 2;
-  delivery.policy = parse_policy(config.delivery.default_policy);
-  for (const auto& [resource, policy] : config.delivery.resource_policies)
-    delivery.policies[resource] = parse_policy(policy);
   return options;
 }
 
@@ -101,12 +120,14 @@ HttpStepSender::Options step_sender_options(const ServeConfig& config) {
   options.timeout = std::chrono::milliseconds(config.sagas.http_timeout_ms);
   options.max_connections = std::min(max_outgoing_connections(max_open_files()),
                                      config.memory.shares.step_connections / item_bytes::outgoing_connection);
+
   std::istringstream hosts(config.sagas.allowed_hosts);
   for (std::string host; std::getline(hosts >> std::ws, host, ',');) options.hosts.push_back(host);
+  if (config.dev) options.hosts.insert(options.hosts.end(), {"127.0.0.1", "localhost", "[::1]"});
   options.allowed_headers = config.sagas.allowed_headers;
+
   for (const auto& [name, service] : config.services)
     options.named_services[name] = std::make_shared<NamedService>(name, service);
-  if (config.dev) options.hosts.insert(options.hosts.end(), {"127.0.0.1", "localhost", "[::1]"});
   return options;
 }
 
@@ -117,6 +138,7 @@ node::Options node_options(const ServeConfig& config, NodeId self) {
   options.raft.election_ticks = static_cast<std::uint32_t>(config.raft.election_ticks);
   options.raft.heartbeat_ticks = static_cast<std::uint32_t>(config.raft.heartbeat_ticks);
   options.raft.write_timeout_ticks = static_cast<std::uint32_t>(config.raft.write_timeout_ticks);
+
   options.snapshot_entries = config.raft.snapshot_entries;
   options.snapshot_bytes = config.raft.snapshot_bytes;
   options.max_log_bytes = config.memory.shares.log;
@@ -168,15 +190,18 @@ seata::Options seata_options(const ServeConfig& config) {
   options.server.max_strangers = shares.seata_strangers / item_bytes::stranger;
   options.server.max_total_partial_bytes = shares.seata_requests;
   options.server.max_total_unsent_bytes = shares.seata_responses;
+
   if (config.seata.metadata_listen.is_set()) {
     // Its messages fit the buffer that every connection is guaranteed.
     net::ListenOptions metadata;
     metadata.address = config.seata.metadata_listen.host;
     metadata.port = config.seata.metadata_listen.port;
     metadata.max_connections = options.server.max_connections;
-    metadata.max_total_partial_bytes = metadata.max_total_unsent_bytes = 256u << 10;
+    metadata.max_total_partial_bytes = 256u << 10;
+    metadata.max_total_unsent_bytes = metadata.max_total_partial_bytes;
     options.metadata = metadata;
   }
+
   options.advertise = config.seata.advertise;
   options.metadata_advertise = config.seata.metadata_advertise;
   options.allowed = *net::parse_networks(config.seata.allow);

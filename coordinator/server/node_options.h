@@ -22,7 +22,8 @@ using machine::MemberAddresses;
 [[nodiscard]] tls::Options tls_options(const ServeConfig& config);
 [[nodiscard]] net::ServerOptions client_server_options(const ServeConfig& config);
 [[nodiscard]] http::Options http_server_options(const ServeConfig& config);
-// Returns 0 if the listener is disabled. Each of its connections may need a second descriptor, to reach the leader.
+// Returns 0 if the listener is disabled. Each of its connections may need a second descriptor, to reach the
+// leader.
 [[nodiscard]] std::size_t max_seata_connections(const ServeConfig& config);
 [[nodiscard]] seata::Options seata_options(const ServeConfig& config);
 

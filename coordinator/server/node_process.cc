@@ -79,11 +79,14 @@ struct NodeProcess::Impl {
   [[nodiscard]] MaybeError start_http_server();
   // Returns the metrics that do not need the loop. Thread-safe.
   [[nodiscard]] std::vector<services::Metric> process_metrics() const;
+  void create_relay();
   // Describes a node whose loop has not started. Thread-safe.
   [[nodiscard]] std::optional<std::string> startup_state() const;
   [[nodiscard]] MaybeError ensure_cluster(const std::atomic<bool>& stop);
   [[nodiscard]] MaybeError run(const std::atomic<bool>& stop);
   void start_history();
+  // Installs the callbacks that follow the membership, log changes of state, and time the iterations.
+  void install_loop_hooks(std::uint32_t cluster_version);
   void enable_debug_log();
   [[nodiscard]] MaybeError start_client_server();
   [[nodiscard]] MaybeError start_seata_listener();
@@ -138,16 +141,19 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::load_certificates() {
     tls = *std::move(loaded);
     watched.push_back({"the TLS certificates", "VOW-1015", std::bind_front(&tls::Context::reload, tls)});
   }
+
   if (config.seata.listen.is_set() && !config.seata.access_keys_file.empty()) {
     access_keys = std::make_shared<seata::AccessKeys>(config.seata.access_keys_file);
     if (const auto loaded = access_keys->reload(); !loaded) return with_code(loaded.error(), "VOW-1041");
     watched.push_back(
         {"the Seata access keys", "VOW-1041", std::bind_front(&seata::AccessKeys::reload, access_keys)});
   }
+
   step_options = step_sender_options(config);
   for (const auto& [name, service] : step_options.named_services) {
     watched.push_back(
         {"the credentials of service " + name, "VOW-1032", std::bind_front(&NamedService::reload, service)});
+
     // The node starts regardless: one service's expired certificate must not stop all transactions.
     const auto loaded = service->reload();
     if (loaded) continue;
@@ -156,6 +162,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::load_certificates() {
     watched.back().last_error = loaded.error();
     watched.back().failures = 2;  // already logged
   }
+
   if (!watched.empty()) certificate_watcher = std::make_unique<CertificateWatcher>(std::move(watched), log);
   return std::nullopt;
 }
@@ -184,8 +191,10 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_peer_server() {
       .server = options,
       .log = log,
       .on_members = [this](const machine::Members& members) { allow_member_hosts(members); }});
+
   const auto port = network->listen();
   if (!port) return with_code(port.error(), "VOW-1010");
+
   // Members are matched with the declared addresses by their canonical form.
   const auto address = peers::parse_peer_address(with_port(config.peer.advertise, *port));
   if (!address) return address.error();
@@ -197,24 +206,30 @@ void NodeProcess::Impl::create_coordinator() {
   own_addresses.name = config.node.name;
   own_addresses.client = to_string(config.client.advertise);
   own_addresses.http = to_string(config.http.advertise);
+
   replica = std::make_unique<services::Replica>(decision_options(config), config.memory.shares.state);
   coordinator = std::make_unique<services::NodeCoordinator>(coordinator_options(config, own_addresses),
                                                             *replica, random.fork());
   coordinator->on_warning(log_at(log, LogLevel::warning));
   coordinator->on_membership_change(log_at(log, LogLevel::info));
-  if (tls) enable_authentication();
-  if (tls) coordinator->status().set_certificates([this] { return certificate_status(*tls); });
+  if (tls) {
+    enable_authentication();
+    coordinator->status().set_certificates([this] { return certificate_status(*tls); });
+  }
+
   loop = std::make_unique<services::CoordinatorLoop>(
       node::Runner::Options{.tick = std::chrono::milliseconds(config.raft.tick_ms)}, *coordinator);
 }
 
 NodeProcess::Impl::MaybeError NodeProcess::Impl::start_discovery() {
   if (store->has_cluster()) return std::nullopt;
+
   std::vector<std::string> addresses;
   for (const Endpoint& endpoint : config.cluster.initial) addresses.push_back(to_string(endpoint));
   if (addresses.empty()) addresses.push_back(own_addresses.peer);
   auto initial = peers::parse_peer_list(addresses);
   if (!initial) return initial.error();
+
   peers::PeerList standbys;
   for (const Endpoint& endpoint : config.cluster.standbys) standbys.insert(to_string(endpoint));
   cluster_discovery = std::make_unique<discovery::ClusterDiscovery>(
@@ -232,7 +247,9 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_discovery() {
 
 std::optional<std::string> NodeProcess::Impl::startup_state() const {
   if (is_running) return std::nullopt;
-  if (auto blocked_on = cluster_discovery ? cluster_discovery->blocked_on() : std::nullopt) return blocked_on;
+  if (cluster_discovery) {
+    if (auto blocked_on = cluster_discovery->blocked_on()) return blocked_on;
+  }
   return fmt::format("node {} is starting", self.value());
 }
 
@@ -241,6 +258,8 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::ensure_cluster(const std::atomi
   const auto discovered = cluster_discovery->wait(stop);
   if (!discovered) return discovered.error();
   if (!*discovered) return "stopped before joining a cluster";
+
+  // A new member starts empty, and receives its state from the leader.
   const discovery::InitCluster& init = **discovered;
   const discovery::FormedCluster& cluster = init.cluster;
   services::Replica initial_replica(decision_options(config));
@@ -253,9 +272,11 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::ensure_cluster(const std::atomi
     }
     initial_replica.initialize({cluster.identity.cluster_id, cluster.identity.incarnation}, members);
   }
+
   const auto initialized = store->init_cluster(cluster.identity.cluster_id, cluster.identity.incarnation,
                                                initial_replica, configuration);
   if (!initialized) return with_code(initialized.error());
+
   set_log_identity(store->identity().cluster_id, store->identity().node.value());
   log(LogLevel::info,
       fmt::format("node {} joined cluster {} as {}", self.value(), cluster.identity.cluster_id,
@@ -273,37 +294,50 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::run(const std::atomic<bool>& st
   start_history();
   disk = std::make_unique<node::DiskThread>(
       store->log(), store->snapshots(), [this](node::DiskEvent event) { loop->report(std::move(event)); });
+
+  // The listeners determine the addresses that this node announces to its peers.
   if (auto error = start_client_server()) return error;
   if (auto error = start_seata_listener()) return error;
   coordinator->set_own_addresses(own_addresses);
   network->connect(store->identity(), own_addresses, *replica, *restored, random.next());
   if (auto error = network->await_old_address_vacated(stop)) return error;
+
   auto node = std::make_unique<node::Node>(node_options(config, self), *std::move(restored),
                                            node::Node::Dependencies{network->transport(), *disk, *replica},
                                            random.fork());
+  install_loop_hooks(node->raft().configuration().version);
+  loop->start(std::move(node));
+  network->start_delivery(*loop, *coordinator);
+  is_running = true;
+  return std::nullopt;
+}
+
+void NodeProcess::Impl::install_loop_hooks(std::uint32_t cluster_version) {
   loop->on_iteration_end([this] {
     network->refresh(*coordinator);
     if (authenticator)
       authenticator->set_stale(network->is_replaying() || coordinator->machine().applied().index == Index());
   });
+
   loop->on_iteration_end([this, elections = ElectionLog(self, log)]() mutable {
     elections.observe(coordinator->node().raft(), coordinator->machine().members());
   });
-  loop->on_iteration_end([this, logged = node->raft().configuration().version]() mutable {
+
+  loop->on_iteration_end([this, logged = cluster_version]() mutable {
     const std::uint32_t version = coordinator->node().raft().configuration().version;
-    if (version > std::exchange(logged, version))
+    if (version > logged) {
       log(LogLevel::info,
           fmt::format("the cluster version rises to {}; older releases can no longer run", version));
+    }
+    logged = version;
   });
+
   coordinator->status().on_disk_changed([log = log](const services::Check& check) {
     log(check.ok ? LogLevel::info : LogLevel::warning, check.detail);
   });
   if (is_logged(LogLevel::debug)) enable_debug_log();
+
   loop->on_iteration_end([this] { iteration_timer.end_iteration(); });
-  loop->start(std::move(node));
-  network->start_delivery(*loop, *coordinator);
-  is_running = true;
-  return std::nullopt;
 }
 
 void NodeProcess::Impl::enable_debug_log() {
@@ -311,7 +345,8 @@ void NodeProcess::Impl::enable_debug_log() {
 
   loop->on_iteration_end([this, logged = Index()]() mutable {
     const storage::LogPosition snapshot = coordinator->node().snapshot();
-    if (snapshot.index == std::exchange(logged, snapshot.index)) return;
+    if (snapshot.index == logged) return;
+    logged = snapshot.index;
     log(LogLevel::debug, fmt::format("the latest snapshot covers the log up to index {} of term {}",
                                      snapshot.index.value(), snapshot.term.value()));
   });
@@ -321,6 +356,8 @@ void NodeProcess::Impl::enable_authentication() {
   api::AuthenticatorOptions options;
   for (const std::string& name : admin_names(config)) options.admins.insert(name);
   authenticator = std::make_shared<api::Authenticator>(std::move(options));
+
+  // The grants are stale until the node has applied its log.
   authenticator->set_stale(true);
   coordinator->on_access_changed([this](const auto& table) { authenticator->publish(table); });
 }
@@ -328,7 +365,11 @@ void NodeProcess::Impl::enable_authentication() {
 void NodeProcess::Impl::start_history() {
   if (config.history.max_bytes == 0) return;
   auto opened = store->open_history();
-  if (!opened) return log(LogLevel::warning, "history is disabled: " + opened.error().message);
+  if (!opened) {
+    log(LogLevel::warning, "history is disabled: " + opened.error().message);
+    return;
+  }
+
   const history::StoreOptions options{.max_bytes = config.history.max_bytes,
                                       // One batch fills while another is encoded and written.
                                       .max_buffered_bytes = config.memory.shares.history / 3,
@@ -343,6 +384,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_client_server() {
   net::ServerOptions options = client_server_options(config);
   configure(options, descriptors.clients);
   options.requires_authentication = authenticator != nullptr;
+
   // The row hashes of a branch need at most 800,000 bytes.
   const rpc::HandlerOptions handler_options{.limits = {.max_string_bytes = 1u << 20},
                                             .budget = coordinator->call_budget(),
@@ -351,6 +393,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_client_server() {
                                             .audit = audit->audit_log()};
   client_server = std::make_unique<net::Server>(
       options, std::make_shared<rpc::Handler>(handler_options, *loop, options.io_threads));
+
   const auto client_port = client_server->start();
   if (!client_port) return with_code(client_port.error(), "VOW-1010");
   own_addresses.client = with_port(config.client.advertise, *client_port);
@@ -359,6 +402,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_client_server() {
 
 NodeProcess::Impl::MaybeError NodeProcess::Impl::start_seata_listener() {
   if (!config.seata.listen.is_set()) return std::nullopt;
+
   seata::Options options = seata_options(config);
   configure(options.server, descriptors.clients);
   if (!config.seata.tls) options.server.tls = nullptr;
@@ -366,12 +410,14 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_seata_listener() {
     configure(*options.metadata, descriptors.clients);
     options.metadata->tls = nullptr;
   }
+
   options.access_keys = access_keys;
   options.authenticator = authenticator;
   options.member_tls = tls;
   options.audit = audit->audit_log();
   options.budget = coordinator->call_budget();
   seata_listener = std::make_unique<seata::Listener>(std::move(options), *loop, *coordinator);
+
   const auto addresses = seata_listener->start(self);
   if (!addresses) return with_code(addresses.error(), "VOW-1010");
   own_addresses.seata = addresses->seata;
@@ -384,23 +430,22 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_http_server() {
   http::Options http_options = http_server_options(config);
   http_options.budget = coordinator->call_budget();
   configure(http_options, descriptors.http);
+
   http_options.process_metrics = [this] { return process_metrics(); };
   http_options.startup_state = [this] { return startup_state(); };
   http_options.request_init = [this] {
     return cluster_discovery ? cluster_discovery->request_init() : std::nullopt;
   };
+
   http_options.authenticator = authenticator;
   http_options.requires_authentication = authenticator != nullptr;
   http_options.audit = audit->audit_log();
-  http::Relay::Options relay_options;
-  relay_options.client.max_connections =
-      std::min(max_outgoing_connections(max_open_files()),
-               config.memory.shares.relay_connections / item_bytes::outgoing_connection);
-  relay_options.client.tls = tls;
-  relay = std::make_unique<http::Relay>(relay_options, *loop, coordinator->call_budget());
+
+  create_relay();
   http_options.relay = relay.get();
   http_options.allowed_hosts = allowed_hosts;
   allow_member_hosts({});
+
   http_server = std::make_unique<http::Server>(http_options, *loop);
   const auto http_port = http_server->start();
   if (!http_port) return with_code(http_port.error(), "VOW-1010");
@@ -425,6 +470,15 @@ std::vector<services::Metric> NodeProcess::Impl::process_metrics() const {
   return metrics;
 }
 
+void NodeProcess::Impl::create_relay() {
+  http::Relay::Options relay_options;
+  relay_options.client.max_connections =
+      std::min(max_outgoing_connections(max_open_files()),
+               config.memory.shares.relay_connections / item_bytes::outgoing_connection);
+  relay_options.client.tls = tls;
+  relay = std::make_unique<http::Relay>(relay_options, *loop, coordinator->call_budget());
+}
+
 void NodeProcess::Impl::allow_member_hosts(const machine::Members& members) const {
   std::vector<std::string> addresses{to_string(config.http.listen), own_addresses.http, own_addresses.client,
                                      own_addresses.peer};
@@ -437,18 +491,23 @@ Result<std::unique_ptr<NodeProcess>, std::string> NodeProcess::start(const Serve
                                                                      const std::atomic<bool>& stop) {
   auto impl = std::make_unique<Impl>(config, std::move(log));
   if (auto error = impl->load_certificates()) return Failure{*error};
+
   auto opened = NodeStore::open(config.node.data, impl->random.fork());
   if (!opened) return Failure{with_code(opened.error())};
   impl->store = *std::move(opened);
   set_log_identity(impl->store->identity().cluster_id, impl->store->identity().node.value());
   impl->self = impl->store->identity().node;
+
   auto audit = AuditWriter::start(config.audit.file, impl->log);
   if (!audit) return Failure{audit.error()};
   impl->audit = *std::move(audit);
+
+  // The peer and HTTP ports open first, because a node without a cluster needs them to find one.
   if (auto error = impl->start_peer_server()) return Failure{*error};
   impl->create_coordinator();
   if (auto error = impl->start_discovery()) return Failure{*error};
   if (auto error = impl->start_http_server()) return Failure{*error};
+
   if (auto error = impl->ensure_cluster(stop)) return Failure{*error};
   if (auto error = impl->run(stop)) return Failure{*error};
   return std::unique_ptr<NodeProcess>(new NodeProcess(std::move(impl)));
@@ -464,9 +523,13 @@ void NodeProcess::drain(std::chrono::milliseconds timeout) {
     auto future = promise->get_future();
     const bool posted = impl_->loop->post(
         [this, promise](services::Coordinator&) { promise->set_value(impl_->coordinator->drain()); });
-    if (posted && future.wait_until(deadline) == std::future_status::ready && !future.get()) break;
+
+    const bool has_responded = posted && future.wait_until(deadline) == std::future_status::ready;
+    const bool is_drained = has_responded && !future.get();
+    if (is_drained) break;
     std::this_thread::sleep_for(20ms);
   }
+
   if (impl_->seata_listener) impl_->seata_listener->drain(deadline);
 }
 

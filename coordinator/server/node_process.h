@@ -40,7 +40,8 @@ class NodeProcess {
   NodeProcess(const NodeProcess&) = delete;
   NodeProcess& operator=(const NodeProcess&) = delete;
 
-  // Stops accepting new work, transfers leadership, and waits up to `timeout` for pending decisions and Seata requests.
+  // Stops accepting new work, transfers leadership, and waits up to `timeout` for pending decisions and Seata
+  // requests.
   void drain(std::chrono::milliseconds timeout);
 
   // Reports the size of the heap, by which a leader decides whether to admit new work. Thread-safe.

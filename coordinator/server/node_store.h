@@ -29,7 +29,8 @@ class NodeStore {
 
   [[nodiscard]] const NodeIdentity& identity() const { return identity_; }
   [[nodiscard]] bool has_cluster() const { return identity_.cluster_id != 0; }
-  // Returns whether the directories of the log and the snapshots contain files, which init_cluster() would remove.
+  // Returns whether the directories of the log and the snapshots contain files, which init_cluster() would
+  // remove.
   [[nodiscard]] storage::Result<bool> has_files();
   // Makes the node a cluster member by durably writing an initial snapshot of `machine` and an empty log. If
   // this is interrupted, the node has no cluster.

@@ -22,6 +22,7 @@ void PeerNetwork::connect(const NodeIdentity& identity, const machine::MemberAdd
   replica_ = &replica;
   identity_ = identity;
   own_address_ = own_addresses.peer;
+
   const peers::PeerLinkOptions link_options{.tls = options_.server.tls};
   links_ = std::make_unique<peers::PeerLinks>(peers::PeerLinks::Options{
       .self = options_.self,
@@ -37,6 +38,8 @@ void PeerNetwork::connect(const NodeIdentity& identity, const machine::MemberAdd
       .link = link_options,
       .log = log_at(options_.log, LogLevel::info),
       .alarm = log_at(options_.log, LogLevel::error)});
+
+  // The addresses in the log may be newer than the applied ones, and may be needed to reach a majority.
   logged_members_ = replica.latest_members(recovered);
   if (!recovered.entries.empty()) logged_until_ = recovered.entries.back().index;
   apply_membership(recovered.configuration, logged_members_);
@@ -46,8 +49,10 @@ void PeerNetwork::connect(const NodeIdentity& identity, const machine::MemberAdd
 // still running and this one has a copied disk. A sole voter must check the old address itself.
 std::optional<std::string> PeerNetwork::await_old_address_vacated(const std::atomic<bool>& stop) const {
   const auto known = members_.find(options_.self);
-  if (known == members_.end() || known->second.peer.empty() || known->second.peer == own_address_)
-    return std::nullopt;
+  const bool has_moved =
+      known != members_.end() && !known->second.peer.empty() && known->second.peer != own_address_;
+  if (!has_moved) return std::nullopt;
+
   options_.log(
       LogLevel::warning,
       fmt::format(
@@ -55,6 +60,7 @@ std::optional<std::string> PeerNetwork::await_old_address_vacated(const std::ato
           "unresponsive for several seconds and a majority of the voters, not counting this node, agrees. If "
           "too many voters are down, start them first, or restart this node at its old address",
           known->second.peer, own_address_));
+
   const bool is_alone = configuration_.voters == std::set<NodeId>{options_.self} && !configuration_.joint();
   while (is_alone && !links_->is_old_address_vacated()) {
     if (stop) return "stopped while checking that this node is not also running at its old address";
@@ -70,8 +76,7 @@ std::string PeerNetwork::duplicate_error() const {
   return fmt::format(
       "VOW-1013: node {} is running twice, here at {} and at {}, because its data directory was copied. The "
       "other process remains the member. To add this node as a new member, restart it with an empty "
-      "directory "
-      "instead of {} (`vow explain VOW-1013`)",
+      "directory instead of {} (`vow explain VOW-1013`)",
       options_.self.value(), own_address_, *other, options_.data_directory);
 }
 
@@ -80,15 +85,20 @@ void PeerNetwork::start_delivery(services::CoordinatorLoop& loop, services::Node
   const auto deliver = [&loop](std::vector<node::PeerMessage> messages) {
     return loop.deliver(std::move(messages));
   };
+
   const auto join = [&loop, &coordinator](const Service::JoinRequest& request,
                                           const std::function<void(Service::JoinResult)>& done) {
     const bool is_posted = loop.post([&coordinator, request, done](services::Coordinator&) {
       const auto admitted = coordinator.on_join_request({request.node, request.address, request.is_verified});
-      done(admitted ? Service::JoinResult()
-                    : Service::JoinResult{admitted.error().message, !admitted.error().is_transient});
+      if (admitted) {
+        done(Service::JoinResult());
+      } else {
+        done({admitted.error().message, !admitted.error().is_transient});
+      }
     });
     if (!is_posted) done({"the leader is overloaded"});
   };
+
   service_->start_delivery(*links_, deliver, join);
 }
 
@@ -100,21 +110,29 @@ void PeerNetwork::stop() {
 void PeerNetwork::refresh(services::NodeCoordinator& coordinator) {
   const raft::Raft& raft = coordinator.node().raft();
   const machine::Machine& state = coordinator.machine();
+
   const bool was_replaying = is_replaying();
   // The log may have been truncated since startup.
   if (state.applied().index >= std::min(logged_until_, raft.log().last().index)) logged_until_ = Index();
   const machine::Members& members = is_replaying() ? logged_members_ : state.members();
   if (raft.configuration() != configuration_ || members != members_ || was_replaying != is_replaying())
     apply_membership(raft.configuration(), members);
-  if (const NodeId leader = raft.leadership().leader; std::exchange(leader_, leader) != leader)
+
+  const NodeId leader = raft.leadership().leader;
+  if (leader != leader_) {
+    leader_ = leader;
     announce_cluster();
+  }
 
   const auto now = std::chrono::steady_clock::now();
-  const bool has_same_role = std::exchange(was_leader_, coordinator.is_leader()) == coordinator.is_leader();
+  const bool has_same_role = coordinator.is_leader() == was_leader_;
+  was_leader_ = coordinator.is_leader();
   if (has_same_role && now < next_report_at_) return;
   next_report_at_ = now + std::chrono::milliseconds(500);
+
   links_->set_removed(state.roster().removed);
   coordinator.set_peer_health(health());
+
   // Only the leader replicates the addresses that members advertise.
   if (!coordinator.is_leader()) return;
   for (const auto& [node, addresses] : links_->advertised_addresses()) {
@@ -125,9 +143,9 @@ void PeerNetwork::refresh(services::NodeCoordinator& coordinator) {
 services::PeerHealth PeerNetwork::health() const {
   services::PeerHealth result{.is_removed = links_->is_removed()};
   for (const auto& [node, stats] : links_->stats()) {
-    if (stats.connected || stats.last_error.empty() || node == options_.self ||
-        !configuration_.is_member(node))
-      continue;
+    const bool is_failing = !stats.connected && !stats.last_error.empty();
+    if (!is_failing || node == options_.self || !configuration_.is_member(node)) continue;
+
     result.errors[node] = stats.last_error;
     if (stats.is_displaced) result.displaced.insert(node);
   }
@@ -139,6 +157,7 @@ void PeerNetwork::apply_membership(const raft::Configuration& configuration,
   configuration_ = configuration;
   members_ = members;
   options_.on_members(members);
+
   std::set<NodeId> voters = configuration.voters;
   voters.insert(configuration.voters_outgoing.begin(), configuration.voters_outgoing.end());
   links_->set_peers(peer_addresses(members), voters);

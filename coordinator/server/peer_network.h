@@ -1,4 +1,5 @@
-// A node's connections to the other members: the peer server and the links, which follow the replicated membership.
+// A node's connections to the other members: the peer server and the links, which follow the replicated
+// membership.
 #pragma once
 
 #include <atomic>
@@ -35,7 +36,8 @@ class PeerNetwork {
   [[nodiscard]] Result<std::uint16_t, std::string> listen() { return server_.start(); }
   void connect(const NodeIdentity& identity, const machine::MemberAddresses& own_addresses,
                const services::Replica& replica, const raft::RecoveredState& recovered, std::uint64_t seed);
-  // Blocks while this node may still be running at a previous address. Returns an error if it is, or `stop` is set.
+  // Blocks while this node may still be running at a previous address. Returns an error if it is, or `stop`
+  // is set.
   [[nodiscard]] std::optional<std::string> await_old_address_vacated(const std::atomic<bool>& stop) const;
   void start_delivery(services::CoordinatorLoop& loop, services::NodeCoordinator& coordinator);
   // Stops passing frames and requests to the loop.
@@ -66,7 +68,8 @@ class PeerNetwork {
   NodeIdentity identity_;
   std::string own_address_;
 
-  // The membership last passed to the links and to discovery. This and the following members are used on the loop.
+  // The membership last passed to the links and to discovery. This and the following members are used on the
+  // loop.
   raft::Configuration configuration_;
   machine::Members members_;
   NodeId leader_;

@@ -9,7 +9,8 @@
 namespace vow::server {
 
 std::size_t resident_bytes() {
-  std::size_t total_pages = 0, resident_pages = 0;
+  std::size_t total_pages = 0;
+  std::size_t resident_pages = 0;
   std::ifstream("/proc/self/statm") >> total_pages >> resident_pages;
   return resident_pages * static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
 }
@@ -40,7 +41,10 @@ void HeapMonitor::measure(std::size_t resident) {
   constexpr int max_skipped_ticks = 10;
   const bool is_large = resident >= budget_bytes_ / 2;
   const bool has_grown = resident >= resident_at_measurement_ + budget_bytes_ / 64;
-  if (is_large && !has_grown && ++ticks_since_measurement_ < max_skipped_ticks) return;
+  if (is_large && !has_grown) {
+    ++ticks_since_measurement_;
+    if (ticks_since_measurement_ < max_skipped_ticks) return;
+  }
 
   heap_bytes_ = is_large ? allocated_bytes() : resident;
   resident_at_measurement_ = resident;

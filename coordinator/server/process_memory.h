@@ -1,7 +1,7 @@
 // Measures the memory of the process, and keeps its resident memory close to the memory in use.
 //
-// glibc gives each thread an arena, and memory that is free in one arena cannot serve another. A state that the snapshot
-// thread has loaded would otherwise stay resident long after the loop has replaced it.
+// glibc gives each thread an arena, and memory that is free in one arena cannot serve another. A state that
+// the snapshot thread has loaded would otherwise stay resident long after the loop has replaced it.
 #pragma once
 
 #include <cstddef>
@@ -17,11 +17,11 @@ class HeapMonitor {
  public:
   // Configures the allocator, so it must be created before other threads.
   explicit HeapMonitor(std::size_t budget_bytes);
-  // Measures the heap. Returns free pages to the kernel if the process uses more than half of its budget and has
-  // grown since the last time. Must be called periodically.
+  // Measures the heap. Returns free pages to the kernel if the process uses more than half of its budget and
+  // has grown since the last time. Must be called periodically.
   void tick();
-  // Returns the allocated memory. Below half of the budget, it returns the resident memory, which is a cheaper
-  // upper bound.
+  // Returns the allocated memory. Below half of the budget, it returns the resident memory, which is a
+  // cheaper upper bound.
   [[nodiscard]] std::size_t heap_bytes() const { return heap_bytes_; }
 
  private:

@@ -43,12 +43,39 @@ void log_fd_limit(const ServeConfig& config) {
   const int max = max_open_files();
   const int client_limit = fd_thresholds(max, max_seata_connections(config)).clients;
   const std::string message = fmt::format("open file limit is {}, including connections", max);
-  if (config.client.max_connections <= static_cast<std::uint64_t>(client_limit))
-    return log(LogLevel::info, message);
+  if (config.client.max_connections <= static_cast<std::uint64_t>(client_limit)) {
+    log(LogLevel::info, message);
+    return;
+  }
+
   log(LogLevel::warning,
       fmt::format("{}: this allows about {} client connections, fewer than client.max_connections ({}); "
                   "raise the hard limit (LimitNOFILE, ulimit -Hn)",
                   message, client_limit, config.client.max_connections));
+}
+
+void log_budget_and_security(const ServeConfig& config) {
+  log(LogLevel::info,
+      fmt::format("memory budget is {} MiB: up to {} MiB of state, {} client connections and {} sessions",
+                  config.memory.budget_bytes >> 20, config.memory.shares.state >> 20,
+                  config.client.max_connections, config.sessions.max_sessions));
+  if (config.node.insecure) {
+    log(LogLevel::warning,
+        "running without TLS and authentication: anyone who reaches a port has all rights");
+  }
+}
+
+void log_listeners(const ServeConfig& config, const NodeProcess& node) {
+  const std::string name = config.node.name.empty() ? "" : fmt::format(" ({})", config.node.name);
+  log(LogLevel::info, fmt::format("node {}{} is serving clients on {}, peers on {} and {} on {}",
+                                  node.node().value(), name, node.client_address(), node.peer_address(),
+                                  config.tls.is_enabled() ? "HTTPS" : "HTTP", node.http_address()));
+  if (node.seata_address().empty()) return;
+
+  const std::string metadata = node.seata_metadata_address();
+  log(LogLevel::info,
+      fmt::format("accepting up to {} Seata connections on {}{}", max_seata_connections(config),
+                  node.seata_address(), metadata.empty() ? "" : ", with the raft registry on " + metadata));
 }
 
 void print_welcome(const NodeProcess& node, bool has_tls, LogFormat format) {
@@ -67,8 +94,12 @@ void print_welcome(const NodeProcess& node, bool has_tls, LogFormat format) {
       fmt::arg("curl", has_tls ? R"(--cacert "$VOW_CA_FILE" --cert "$VOW_CERT_FILE" --key "$VOW_KEY_FILE")"
                                : "-X POST"),
       fmt::arg("call", has_tls ? "caller" : R"(transactions -d '{"timeout_s": 60}')"));
-  if (format == LogFormat::json) return log(LogLevel::info, text);
-  std::cout << text << std::flush;
+
+  if (format == LogFormat::json) {
+    log(LogLevel::info, text);
+  } else {
+    std::cout << text << std::flush;
+  }
 }
 
 }  // namespace
@@ -80,37 +111,27 @@ int serve(const ServeConfig& config) {
   init_log(parse_log_level(config.log.level), config.log.dir, format);
   raise_fd_limit();
   log_fd_limit(config);
-  log(LogLevel::info,
-      fmt::format("memory budget is {} MiB: up to {} MiB of state, {} client connections and {} sessions",
-                  config.memory.budget_bytes >> 20, config.memory.shares.state >> 20,
-                  config.client.max_connections, config.sessions.max_sessions));
-  if (config.node.insecure)
-    log(LogLevel::warning,
-        "running without TLS and authentication: anyone who reaches a port has all rights");
+  log_budget_and_security(config);
+
   auto started = NodeProcess::start(config, log, stop_requested);
   if (!started) {
     log(LogLevel::error, "vow serve cannot start: " + started.error());
     flush_log();
     return 1;
   }
-  NodeProcess& node = **started;
-  const std::string name = config.node.name.empty() ? "" : fmt::format(" ({})", config.node.name);
-  const bool has_tls = !config.tls.cert_file.empty();
-  log(LogLevel::info, fmt::format("node {}{} is serving clients on {}, peers on {} and {} on {}",
-                                  node.node().value(), name, node.client_address(), node.peer_address(),
-                                  has_tls ? "HTTPS" : "HTTP", node.http_address()));
-  if (const std::string metadata = node.seata_metadata_address(); !node.seata_address().empty())
-    log(LogLevel::info,
-        fmt::format("accepting up to {} Seata connections on {}{}", max_seata_connections(config),
-                    node.seata_address(), metadata.empty() ? "" : ", with the raft registry on " + metadata));
-  if (config.dev) print_welcome(node, has_tls, format);
 
+  NodeProcess& node = **started;
+  log_listeners(config, node);
+  if (config.dev) print_welcome(node, config.tls.is_enabled(), format);
+
+  // The node runs on its own threads, until a signal arrives or it fails.
   while (!stop_requested && node.stop_reason().empty()) {
     log_suppressed_messages();
     heap.tick();
     node.set_heap_bytes(heap.heap_bytes());
     std::this_thread::sleep_for(50ms);
   }
+
   const std::string reason = node.stop_reason();
   if (reason.empty()) {
     log(LogLevel::info, "shutting down: transferring leadership and draining requests");

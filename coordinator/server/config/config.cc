@@ -23,6 +23,7 @@ namespace {
 bool is_from_kubernetes(std::string_view variable) {
   if (variable.find("_SERVICE_HOST") != std::string_view::npos) return true;
   if (variable.find("_SERVICE_PORT") != std::string_view::npos) return true;
+
   const std::size_t port = variable.find("_PORT");
   if (port == std::string_view::npos) return false;
   const std::string_view rest = variable.substr(port + 5);
@@ -63,25 +64,31 @@ void require_dialable(const char* section, const Endpoint& address, std::vector<
 
 void check_security(const server::ServeConfig& config, std::vector<Diagnostic>& errors) {
   const auto& tls = config.tls;
-  if (tls.is_enabled() == tls.ca_file.empty() || tls.is_enabled() == tls.key_file.empty()) {
-    return errors.push_back(conflict_error("the TLS settings are incomplete", "",
-                                           "Set all of tls.ca_file, tls.cert_file and tls.key_file."));
+  const bool is_incomplete =
+      tls.is_enabled() == tls.ca_file.empty() || tls.is_enabled() == tls.key_file.empty();
+  if (is_incomplete) {
+    errors.push_back(conflict_error("the TLS settings are incomplete", "",
+                                    "Set all of tls.ca_file, tls.cert_file and tls.key_file."));
+    return;
   }
   if (tls.is_enabled() && config.node.insecure) {
-    return errors.push_back(conflict_error("node.insecure and tls.cert_file are mutually exclusive",
-                                           "TLS always enables authentication", "Remove --insecure."));
+    errors.push_back(conflict_error("node.insecure and tls.cert_file are mutually exclusive",
+                                    "TLS always enables authentication", "Remove --insecure."));
   }
   if (tls.is_enabled() || config.node.insecure) return;
+
+  // All ports have the same remedy, so one error is enough.
   for (const auto& [key, listen] :
        {std::pair("client.listen", config.client.listen), std::pair("peer.listen", config.peer.listen),
         std::pair("http.listen", config.http.listen)}) {
     if (net::is_loopback(listen.host)) continue;
-    return errors.push_back({fmt::format("cannot listen on {} without TLS", to_string(listen)), key,
-                             "anyone who reaches the port could commit, roll back and resolve transactions",
-                             "Run `vow cert create-ca`, `vow cert create-node HOST...` and `vow cert "
-                             "create-client admin`, and add the "
-                             "flags that they print. On an isolated network, add --insecure instead.",
-                             "VOW-1014"});
+    errors.push_back({fmt::format("cannot listen on {} without TLS", to_string(listen)), key,
+                      "anyone who reaches the port could commit, roll back and resolve transactions",
+                      "Run `vow cert create-ca`, `vow cert create-node HOST...` and `vow cert create-client "
+                      "admin`, and add the flags that they print. On an isolated network, add --insecure "
+                      "instead.",
+                      "VOW-1014"});
+    return;
   }
 }
 
@@ -91,6 +98,7 @@ void check_seata(const server::ServeConfig& config, std::vector<Diagnostic>& err
     errors.push_back({fmt::format("invalid seata.allow value '{}'", seata.allow), "", networks.error(),
                       "List networks such as 10.0.0.0/8,fd00::/8.", "VOW-1003"});
   }
+
   if (seata.tls && !config.tls.is_enabled()) {
     errors.push_back(conflict_error("seata.tls needs the node's certificate", "",
                                     "Set tls.ca_file, tls.cert_file and tls.key_file."));
@@ -105,6 +113,7 @@ void check_seata(const server::ServeConfig& config, std::vector<Diagnostic>& err
                                     "Set it to at least 1MiB."));
   }
   if (seata.metadata_listen.is_set()) require_dialable("seata", seata.advertise, errors);
+
   const auto require_allow = [&](const char* key, const Endpoint& listen) {
     if (!listen.is_set() || !seata.allow.empty() || net::is_loopback(listen.host)) return;
     errors.push_back({fmt::format("cannot listen on {} without seata.allow", to_string(listen)), key,
@@ -121,6 +130,7 @@ void set_advertised_addresses(server::ServeConfig& config) {
   if (!config.client.advertise.is_set()) config.client.advertise = config.client.listen;
   if (!config.peer.advertise.is_set()) config.peer.advertise = config.peer.listen;
   if (!config.http.advertise.is_set()) config.http.advertise = config.http.listen;
+
   auto& seata = config.seata;
   if (!seata.advertise.is_set()) seata.advertise = seata.listen;
   if (!seata.metadata_advertise.is_set()) seata.metadata_advertise = seata.metadata_listen;
@@ -132,6 +142,7 @@ void apply_memory_budget(EffectiveConfig& effective, std::vector<Diagnostic>& er
   const auto setting = [&](std::string_view key) -> RawSetting& {
     return *std::ranges::find(effective.settings, key, &RawSetting::key);
   };
+
   auto& [budget, shares] = effective.config.memory;
   if (budget == 0) {
     const MemoryLimit limit = default_memory_budget();
@@ -139,14 +150,16 @@ void apply_memory_budget(EffectiveConfig& effective, std::vector<Diagnostic>& er
     setting("memory.budget") = {"memory.budget", format_size(budget), limit.origin};
   }
   if (budget < server::min_memory_budget_bytes) {
-    return errors.push_back(
-        {fmt::format("the memory budget of {} is too small", format_size(budget)),
-         setting("memory.budget").origin,
-         fmt::format("a node needs at least {}", format_size(server::min_memory_budget_bytes)),
-         "Raise the container's memory limit, or memory.budget if it is set.", "VOW-1026"});
+    errors.push_back({fmt::format("the memory budget of {} is too small", format_size(budget)),
+                      setting("memory.budget").origin,
+                      fmt::format("a node needs at least {}", format_size(server::min_memory_budget_bytes)),
+                      "Raise the container's memory limit, or memory.budget if it is set.", "VOW-1026"});
+    return;
   }
+
   const bool has_seata = effective.config.seata.listen.is_set();
   shares = server::divide_memory(budget, has_seata);
+
   namespace item = server::item_bytes;
   for (const auto& [name, max] :
        {std::pair("client.max_connections", shares.client_connections / item::connection),
@@ -158,6 +171,7 @@ void apply_memory_budget(EffectiveConfig& effective, std::vector<Diagnostic>& er
         std::pair("raft.snapshot_bytes", shares.log / 4 >> 20 << 20)}) {
     const Key& key = *find_key(name);
     std::uint64_t& value = *std::get<std::uint64_t*>(key.target(effective.config));
+
     if (value <= max) continue;
     value = max;
     setting(name) = {name, key.kind == Kind::size ? format_size(max) : std::to_string(max), "memory.budget"};
@@ -172,6 +186,7 @@ std::vector<Diagnostic> find_conflicts(const server::ServeConfig& config) {
                                     fmt::format("the limit is {} bytes", machine::max_member_name_bytes),
                                     "Choose a shorter name."));
   }
+
   if (config.raft.heartbeat_ticks * 2 >= config.raft.election_ticks) {
     errors.push_back(
         conflict_error(fmt::format("raft.heartbeat_ticks {} is too large for raft.election_ticks {}",
@@ -184,6 +199,8 @@ std::vector<Diagnostic> find_conflicts(const server::ServeConfig& config) {
                                     "every transaction that uses the default timeout would be rejected",
                                     "Raise the maximum or lower the default."));
   }
+
+  // A single node has no members that would connect to it.
   const auto& initial = config.cluster.initial;
   const auto is_other_node = [&](const Endpoint& endpoint) { return endpoint != config.peer.advertise; };
   if (std::ranges::any_of(initial, is_other_node)) {
@@ -191,14 +208,52 @@ std::vector<Diagnostic> find_conflicts(const server::ServeConfig& config) {
     require_dialable("peer", config.peer.advertise, errors);
     require_dialable("http", config.http.advertise, errors);
   }
+
   if (const auto links = server::parse_console_links(config.http.consoles); !links) {
     errors.push_back({"invalid http.consoles value", "", links.error(),
                       "List the consoles as in 17=https://vow-a.example.com,42=https://vow-b.example.com.",
                       "VOW-1003"});
   }
+
   check_security(config, errors);
   check_seata(config, errors);
   return errors;
+}
+
+using SettingsByKey = std::map<std::string, RawSetting>;
+
+// Assigns each key of config_keys() its setting or its default.
+void assign_fixed_keys(const SettingsByKey& by_key, EffectiveConfig& effective,
+                       std::vector<Diagnostic>& errors) {
+  for (const Key& key : config_keys()) {
+    const auto it = by_key.find(std::string(key.name));
+    const RawSetting chosen =
+        it != by_key.end() ? it->second
+                           : RawSetting{std::string(key.name), std::string(key.default_value), "default"};
+
+    const bool is_valid = assign(key, chosen.value, key.target(effective.config));
+    if (!is_valid) errors.push_back(invalid_value(key, chosen));
+    effective.settings.push_back(chosen);
+  }
+}
+
+// Assigns the settings whose keys contain the name of a service or a resource.
+void assign_named_keys(const SettingsByKey& by_key, EffectiveConfig& effective,
+                       std::vector<Diagnostic>& errors) {
+  for (const auto& [name, chosen] : by_key) {
+    if (is_service_key(name)) {
+      if (auto error = assign_service_setting(chosen, effective.config.services)) errors.push_back(*error);
+      effective.settings.push_back(chosen);
+    }
+
+    const std::string_view resource = policy_key_resource(name);
+    if (resource.empty()) continue;
+    const Key& key = *find_key("delivery.default_policy");
+    std::string& policy = effective.config.delivery.resource_policies[std::string(resource)];
+    const bool is_valid = assign(key, chosen.value, &policy);
+    if (!is_valid) errors.push_back(invalid_value(key, chosen));
+    effective.settings.push_back(chosen);
+  }
 }
 
 }  // namespace
@@ -217,6 +272,8 @@ ParsedSettings settings_from_environment(const Environment& environment) {
     }
     if (!variable.starts_with("VOW_") || is_from_kubernetes(variable)) continue;
     if (variable == "VOW_CLUSTER_ID") continue;  // an option of the SDK
+
+    // Other programs may use the prefix too, so only a likely misspelling is an error.
     const std::string suggestion = nearest(variable, variables);
     if (!has_section_prefix(variable) && edit_distance(variable, suggestion) > 2) continue;
     parsed.errors.push_back({fmt::format("unknown environment variable {}", variable), "environment", "",
@@ -227,38 +284,22 @@ ParsedSettings settings_from_environment(const Environment& environment) {
 
 Result<EffectiveConfig, std::vector<Diagnostic>> resolve(const std::vector<RawSetting>& settings) {
   std::vector<Diagnostic> errors;
-  std::map<std::string, RawSetting> by_key;  // later settings override earlier ones
+  SettingsByKey by_key;  // later settings override earlier ones
   for (const RawSetting& setting : settings) {
-    if (find_key(setting.key) == nullptr && policy_key_resource(setting.key).empty() &&
-        !is_service_key(setting.key))
-      errors.push_back(unknown_key(setting));
-    else
+    const bool is_known = find_key(setting.key) != nullptr || !policy_key_resource(setting.key).empty() ||
+                          is_service_key(setting.key);
+    if (is_known) {
       by_key.insert_or_assign(setting.key, setting);
+    } else {
+      errors.push_back(unknown_key(setting));
+    }
   }
 
   EffectiveConfig effective;
-  for (const Key& key : config_keys()) {
-    const auto it = by_key.find(std::string(key.name));
-    const RawSetting chosen =
-        it != by_key.end() ? it->second
-                           : RawSetting{std::string(key.name), std::string(key.default_value), "default"};
-    if (!assign(key, chosen.value, key.target(effective.config)))
-      errors.push_back(invalid_value(key, chosen));
-    effective.settings.push_back(chosen);
-  }
-  for (const auto& [name, chosen] : by_key) {
-    if (is_service_key(name)) {
-      if (auto error = assign_service_setting(chosen, effective.config.services)) errors.push_back(*error);
-      effective.settings.push_back(chosen);
-    }
-    const std::string_view resource = policy_key_resource(name);
-    if (resource.empty()) continue;
-    const Key& key = *find_key("delivery.default_policy");
-    if (!assign(key, chosen.value, &effective.config.delivery.resource_policies[std::string(resource)]))
-      errors.push_back(invalid_value(key, chosen));
-    effective.settings.push_back(chosen);
-  }
+  assign_fixed_keys(by_key, effective, errors);
+  assign_named_keys(by_key, effective, errors);
 
+  // Each later check assumes that the earlier ones have passed.
   server::ServeConfig& config = effective.config;
   set_advertised_addresses(config);
   if (errors.empty()) errors = find_conflicts(config);

@@ -242,8 +242,7 @@ const Key keys[] = {
 
     {"memory.budget", Kind::size, "0",
      "Memory that the node may use, at least 512MiB; 0 selects the container's memory limit, or else half of "
-     "the "
-     "physical memory",
+     "the physical memory",
      [](C& c) -> Target { return &c.memory.budget_bytes; }, 0, 16'384 * gib},
 };
 
@@ -260,7 +259,8 @@ bool store(const std::optional<T>& value, Target target) {
 }
 
 bool assign_number(const Key& key, std::optional<std::uint64_t> number, Target target) {
-  return number && *number >= key.min_value && *number <= key.max_value && store(number, target);
+  if (!number || *number < key.min_value || *number > key.max_value) return false;
+  return store(number, target);
 }
 
 }  // namespace

@@ -48,6 +48,7 @@ Expectation assign_header(server::ServiceConfig& service, std::string_view field
   if (service.headers.contains(header) || service.header_files.contains(header) ||
       service.header_env.contains(header))
     return "only one setting for this header";
+
   if (field == "header_files") {
     if (value.empty() || value.starts_with("Bearer "))
       return "the path of a file that contains the header's value";
@@ -64,17 +65,46 @@ Expectation assign_header(server::ServiceConfig& service, std::string_view field
   return {};
 }
 
+// Returns the member for a setting that takes any string, or null if `field` names no such setting.
+std::string* find_string_field(server::ServiceConfig& service, std::string_view field) {
+  if (field == "ca_file") return &service.ca_file;
+  if (field == "cert_file") return &service.cert_file;
+  if (field == "key_file") return &service.key_file;
+  if (field == "allowed_headers") return &service.allowed_headers;
+  return nullptr;
+}
+
+// Assigns a known setting other than a header.
+Expectation assign_service_field(server::ServiceConfig& service, std::string_view field,
+                                 const std::string& value) {
+  if (std::string* const target = find_string_field(service, field)) {
+    *target = value;
+    return {};
+  }
+
+  if (field == "url") {
+    service.url = value;
+    if (is_base_url(value)) return {};
+    return "an http or https URL without credentials, query or fragment";
+  }
+
+  const Key& key = *find_key("sagas.max_concurrent_requests");
+  if (assign(key, value, &service.max_concurrent_requests)) return {};
+  return allowed_values(key);
+}
+
 }  // namespace
 
 std::optional<Diagnostic> assign_service_setting(const RawSetting& setting, ServiceConfigs& configs) {
+  // The key is services.NAME.FIELD, or services.NAME.FIELD.HEADER.
   const std::vector<std::string_view> parts = split_at(setting.key, '.');
   const std::string_view field = parts.size() > 2 ? parts[2] : std::string_view();
   const bool is_header = field == "headers" || field == "header_files" || field == "header_env";
   const bool is_file = field == "ca_file" || field == "cert_file" || field == "key_file";
   const bool is_known = is_header || is_file || field == "url" || field == "max_concurrent_requests" ||
                         field == "allowed_headers";
-  if (!is_known || parts.size() != (is_header ? 4u : 3u) || !consists_of(parts[1], "-_") ||
-      parts[1].size() > 64) {
+  const bool has_valid_field = is_known && parts.size() == (is_header ? 4u : 3u);
+  if (!has_valid_field || !consists_of(parts[1], "-_") || parts[1].size() > 64) {
     return Diagnostic{
         fmt::format("unknown setting {}", setting.key), setting.origin,
         "a service has a name of up to 64 letters, digits, '-' or '_', and the settings url, ca_file, "
@@ -82,23 +112,10 @@ std::optional<Diagnostic> assign_service_setting(const RawSetting& setting, Serv
         "header_env.HEADER and headers.HEADER",
         "See docs/guide/services.md.", "VOW-1002"};
   }
+
   server::ServiceConfig& service = configs[std::string(parts[1])];
-  Expectation expected;
-  if (is_header) {
-    expected = assign_header(service, field, std::string(parts[3]), setting.value);
-  } else if (is_file) {
-    (field == "ca_file"     ? service.ca_file
-     : field == "cert_file" ? service.cert_file
-                            : service.key_file) = setting.value;
-  } else if (field == "url") {
-    service.url = setting.value;
-    if (!is_base_url(service.url)) expected = "an http or https URL without credentials, query or fragment";
-  } else if (field == "allowed_headers") {
-    service.allowed_headers = setting.value;
-  } else if (const Key& key = *find_key("sagas.max_concurrent_requests");
-             !assign(key, setting.value, &service.max_concurrent_requests)) {
-    expected = allowed_values(key);
-  }
+  const Expectation expected = is_header ? assign_header(service, field, std::string(parts[3]), setting.value)
+                                         : assign_service_field(service, field, setting.value);
   if (!expected) return std::nullopt;
   return Diagnostic{fmt::format("invalid setting {}", setting.key), setting.origin, "expected " + *expected,
                     "See docs/guide/services.md.", "VOW-1003"};
@@ -111,6 +128,7 @@ std::vector<Diagnostic> check_services(const ServiceConfigs& configs) {
     const auto add = [&](const char* message, const char* remedy) {
       errors.push_back({fmt::format("service {} {}", entry.first, message), "", "", remedy, "VOW-1004"});
     };
+
     if (service.url.empty()) {
       add("has no url", "Set its base URL, such as https://payments.example/v1.");
     } else if (service.cert_file.empty() != service.key_file.empty()) {

@@ -25,6 +25,7 @@ std::string append_to_file(const std::string& path, std::string_view text) {
     if (written < 0 && errno != EINTR) error = errno;
   }
   if (fd >= 0) ::close(fd);
+
   if (error == 0) return {};
   return fmt::format("cannot write the audit log {}: {}; check audit.file", path,
                      std::generic_category().message(error));
@@ -33,7 +34,10 @@ std::string append_to_file(const std::string& path, std::string_view text) {
 }  // namespace
 
 Result<std::unique_ptr<AuditWriter>, std::string> AuditWriter::start(std::string path, Log log) {
-  if (std::string error = path.empty() ? "" : append_to_file(path, ""); !error.empty()) return Failure{error};
+  if (!path.empty()) {
+    const std::string error = append_to_file(path, "");
+    if (!error.empty()) return Failure{error};
+  }
   return std::unique_ptr<AuditWriter>(new AuditWriter(std::move(path), std::move(log)));
 }
 
@@ -63,6 +67,7 @@ void AuditWriter::enqueue(const std::string& line) {
     ++dropped_;
     return;
   }
+
   queued_bytes_ += line.size();
   lines_.push_back(line);
   changed_.notify_one();
@@ -71,6 +76,7 @@ void AuditWriter::enqueue(const std::string& line) {
 void AuditWriter::run() {
   for (bool is_last = false; !is_last;) {
     audit_log_->flush();
+
     std::unique_lock lock(mutex_);
     changed_.wait_for(lock, std::chrono::seconds(1), [this] { return stopping_ || !lines_.empty(); });
     is_last = stopping_;
@@ -78,6 +84,7 @@ void AuditWriter::run() {
     const std::size_t dropped = std::exchange(dropped_, 0);
     queued_bytes_ = 0;
     lock.unlock();
+
     if (!lines.empty()) write(lines);
     if (dropped > 0)
       log_(LogLevel::error, fmt::format("the audit log lost {} lines because its disk is too slow", dropped));
@@ -92,8 +99,9 @@ void AuditWriter::write(const std::vector<std::string>& lines) const {
     if (error.empty()) return;
     log_(LogLevel::error, error);
   }
-  for (const std::string& line : lines)
-    log_(path_.empty() ? LogLevel::info : LogLevel::warning, std::string(audit_prefix) + line);
+
+  const LogLevel level = path_.empty() ? LogLevel::info : LogLevel::warning;
+  for (const std::string& line : lines) log_(level, std::string(audit_prefix) + line);
 }
 
 }  // namespace vow::server

@@ -1,4 +1,5 @@
-// Writes the audit log on the thread `vow-audit`, so that neither the loop nor an I/O thread waits for a disk.
+// Writes the audit log on the thread `vow-audit`, so that neither the loop nor an I/O thread waits for a
+// disk.
 #pragma once
 
 #include <condition_variable>
@@ -16,8 +17,9 @@ namespace vow::server {
 
 class AuditWriter {
  public:
-  // Appends to the file at `path`, which is opened for each batch so that it can be rotated. The server log receives the
-  // lines if `path` is empty or a write fails. Returns an error if the file cannot be opened now.
+  // Appends to the file at `path`, which is opened for each batch so that it can be rotated. The server log
+  // receives the lines if `path` is empty or a write fails. Returns an error if the file cannot be opened
+  // now.
   [[nodiscard]] static Result<std::unique_ptr<AuditWriter>, std::string> start(std::string path, Log log);
   // Writes the remaining lines. audit_log() must not be used afterwards.
   ~AuditWriter();

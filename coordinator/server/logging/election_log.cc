@@ -16,6 +16,7 @@ std::string describe_member(NodeId node, const machine::Members& members) {
 void ElectionLog::observe(const raft::Raft& raft, const machine::Members& members) {
   const raft::Leadership current = raft.leadership();
   if (current == previous_) return;
+
   if (!current.leader.is_zero()) {
     log_(LogLevel::info,
          fmt::format("{} is the leader of term {}: {}", describe_member(current.leader, members),
@@ -31,6 +32,7 @@ void ElectionLog::observe(const raft::Raft& raft, const machine::Members& member
     }
     has_timed_out_ = has_timed_out_ || is_lost || current.role == raft::Role::pre_candidate;
   }
+
   previous_ = current;
 }
 
@@ -42,6 +44,7 @@ std::string ElectionLog::election_cause(const raft::Leadership& current) const {
     return has_timed_out_ ? "it won the election after an election timeout"
                           : "it won an election or took over through a leadership transfer";
   }
+
   if (is_first) return "this node won its first election since startup";
   // Only a transfer skips the pre-vote.
   return has_timed_out_ ? "this node won the election after an election timeout"

@@ -56,18 +56,25 @@ bool write_line(int fd, std::string_view line) {
   return true;
 }
 
+// Opens the file for each line, so that it can be rotated.
+bool append_log_line(const std::string& path, std::string_view line) {
+  const int fd = ::open(path.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, log_file_mode);
+  if (fd < 0) return false;
+
+  const bool is_written = write_line(fd, line);
+  ::close(fd);
+  return is_written;
+}
+
 // Errors go to standard error even if there is a log file, as they do in glog.
 void write_json(LogLevel level, std::string_view message) {
   LogState& state = log_state();
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   const auto now_ms = static_cast<std::uint64_t>(now / std::chrono::milliseconds(1));
   const std::string line = json_log_line(now_ms, level, message, state.cluster_id, state.node) + '\n';
+
   const std::lock_guard lock(state.output_mutex);
-  const int fd = state.json_file.empty() ? -1
-                                         : ::open(state.json_file.c_str(),
-                                                  O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, log_file_mode);
-  const bool is_in_file = fd >= 0 && write_line(fd, line);
-  if (fd >= 0) ::close(fd);
+  const bool is_in_file = !state.json_file.empty() && append_log_line(state.json_file, line);
   if (!is_in_file || level == LogLevel::error) write_line(STDERR_FILENO, line);
 }
 
@@ -95,10 +102,12 @@ void init_log(LogLevel min_level, const std::string& directory, LogFormat format
   static bool started = false;
   if (started) return;
   started = true;
+
   const bool is_json = format == LogFormat::json;
   log_state().min_level = min_level;
   if (is_json && !directory.empty()) log_state().json_file = directory + "/vow.jsonl";
   if (is_json) convert_stderr_to_json();
+
   FLAGS_minloglevel = google::GLOG_INFO;  // log() applies the level
   FLAGS_v = min_level == LogLevel::debug ? debug_verbosity : 0;
   FLAGS_logtostderr = is_json || directory.empty();
@@ -109,10 +118,12 @@ void init_log(LogLevel min_level, const std::string& directory, LogFormat format
   google::InitGoogleLogging("vow");
 }
 
-// Replaces the stream instead of redirecting the descriptor to a pipe: a thread that reads a pipe would lose the
-// message that precedes abort().
+// Replaces the stream instead of redirecting the descriptor to a pipe: a thread that reads a pipe would lose
+// the message that precedes abort().
 void convert_stderr_to_json() {
-  if (std::exchange(log_state().format, LogFormat::json) == LogFormat::json) return;
+  if (log_state().format == LogFormat::json) return;
+  log_state().format = LogFormat::json;
+
   FILE* const stream = ::fopencookie(nullptr, "w", {nullptr, on_stderr_write, nullptr, nullptr});
   if (stream == nullptr) return;
   std::setvbuf(stream, nullptr, _IONBF, 0);

@@ -25,8 +25,8 @@ using Log = std::function<void(LogLevel, const LogLine&)>;
 
 // Initializes logging; call it before the first message. An empty `directory` selects standard error.
 void init_log(LogLevel min_level, const std::string& directory, LogFormat format = LogFormat::text);
-// Converts all later output to `stderr` and std::cerr into JSON log lines. This covers failed checks, uncaught
-// exceptions and libraries. Idempotent; call it before starting threads.
+// Converts all later output to `stderr` and std::cerr into JSON log lines. This covers failed checks,
+// uncaught exceptions and libraries. Idempotent; call it before starting threads.
 void convert_stderr_to_json();
 // Sets the ids that JSON lines carry. An id of 0 is unknown.
 void set_log_identity(std::uint32_t cluster_id, std::uint64_t node);

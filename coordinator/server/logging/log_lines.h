@@ -18,12 +18,13 @@ inline constexpr std::string_view audit_prefix = "audit: ";
 // Escapes newlines and terminal control characters, such as \n and \x1b.
 [[nodiscard]] std::string escape_control_chars(std::string_view text);
 
-// Returns a JSON object without a line break. The members `code`, `xid` and `principal` repeat the first error
-// code, xid and principal in the message. Ids of 0 are omitted.
+// Returns a JSON object without a line break. The members `code`, `xid` and `principal` repeat the first
+// error code, xid and principal in the message. Ids of 0 are omitted.
 [[nodiscard]] std::string json_log_line(std::uint64_t time_ms, LogLevel level, std::string_view message,
                                         std::uint32_t cluster_id, std::uint64_t node);
 
-// A limit on identical messages per minute. Audit entries are exempt, because the audit log has its own limits.
+// A limit on identical messages per minute. Audit entries are exempt, because the audit log has its own
+// limits.
 class RepeatLimiter {
  public:
   using Message = std::pair<LogLevel, std::string>;
