@@ -14,6 +14,7 @@ using storage::LogPosition;
 storage::Result<bool> log_contains(storage::LogStore& log, LogPosition position) {
   if (position == log.base()) return true;
   if (position.index <= log.base().index || position.index > log.last().index) return false;
+
   auto entries = log.read(position.index, 1);
   if (!entries) return Failure{entries.error()};
   return !entries->empty() && entries->front().position() == position;
@@ -27,6 +28,7 @@ storage::Result<std::vector<storage::Entry>> read_all(storage::LogStore& log) {
     if (!batch) return batch;
     VOW_CHECK(!batch->empty() && batch->front().index == next,
               "the log has no entry {} although it ends at {}", next.value(), log.last().index.value());
+
     next = batch->back().index.next();
     std::move(batch->begin(), batch->end(), std::back_inserter(all));
   }
@@ -38,10 +40,21 @@ storage::Result<Replayed> load_state(storage::SnapshotStore& snapshots, StateMac
   const auto snapshot = load_latest(snapshots, *loader);
   if (!snapshot) return Failure{snapshot.error()};
   machine.adopt(std::move(loader));
+
   auto configuration = raft::decode_configuration(snapshot->configuration);
   if (configuration) return Replayed{snapshot->id.position, *std::move(configuration)};
   return storage::failure(Fault::corrupt, fmt::format("the snapshot at index {} has an invalid configuration",
                                                       snapshot->id.position.index.value()));
+}
+
+// Discards the log, which then continues after the snapshot at `position`.
+storage::Result<void> restart_log(storage::LogStore& log, LogPosition position) {
+  storage::LogWrite restart;
+  restart.restart_at = position;
+  // The snapshot may have become durable before the term in which it was received. In that case this node
+  // cannot have sent a vote in that term.
+  if (log.hard_state().term < position.term) restart.hard_state = storage::HardState{position.term, NodeId()};
+  return log.write(std::span(&restart, 1));
 }
 
 }  // namespace
@@ -57,11 +70,13 @@ storage::Result<void> bootstrap(storage::SnapshotStore& snapshots, StateMachine&
                     "node; start that node, or use an empty directory for a new one",
                     (*latest)->id.position.index.value()));
   }
+
   // Initial members start after index 1, and no log contains that entry. A node that joins later with an
   // empty log therefore cannot catch up from entries alone and must receive a snapshot.
   if (configuration.members().empty()) start = {};
   auto writer = snapshots.begin(start, raft::encode(configuration));
   if (!writer) return Failure{writer.error()};
+
   const auto frozen = machine.freeze();
   while (const auto chunk = frozen->next_chunk()) {
     if (auto written = (*writer)->append(*chunk); !written) return written;
@@ -80,17 +95,14 @@ storage::Result<raft::RecoveredState> recover(storage::LogStore& log, storage::S
         "entries are missing: the log starts after index {} but the latest snapshot is at index {}",
         log.base().index.value(), position.index.value()));
   }
+
+  // A crash can come between installing a received snapshot and restarting the log at its position.
   const auto contained = log_contains(log, position);
   if (!contained) return Failure{contained.error()};
   if (!*contained && !VOW_INJECTED_BUG(log_not_restarted_after_snapshot)) {
-    storage::LogWrite restart;
-    restart.restart_at = position;
-    // The snapshot may have become durable before the term in which it was received. In that case this node
-    // cannot have sent a vote in that term.
-    if (log.hard_state().term < position.term)
-      restart.hard_state = storage::HardState{position.term, NodeId()};
-    if (auto written = log.write(std::span(&restart, 1)); !written) return Failure{written.error()};
+    if (auto restarted = restart_log(log, position); !restarted) return Failure{restarted.error()};
   }
+
   auto entries = read_all(log);
   if (!entries) return Failure{entries.error()};
   return raft::RecoveredState{log.hard_state(), position, std::move(loaded->configuration), log.base(),
@@ -102,10 +114,12 @@ storage::Result<Replayed> replay_committed(storage::LogStore& log, storage::Snap
   auto replayed = load_state(snapshots, machine);
   if (!replayed) return replayed;
   machine.applied_to(replayed->position);
+
   // A log that does not continue the snapshot adds nothing to it.
   const auto contained = log_contains(log, replayed->position);
   if (!contained) return Failure{contained.error()};
   if (!*contained) return replayed;
+
   const auto entries = read_all(log);
   if (!entries) return Failure{entries.error()};
   for (const storage::Entry& entry : *entries) {
@@ -114,6 +128,7 @@ storage::Result<Replayed> replay_committed(storage::LogStore& log, storage::Snap
       ++replayed->skipped;
       continue;
     }
+
     // The state may contain records of this version from here on, so a restore must keep the version.
     if (entry.kind == storage::EntryKind::configuration)
       replayed->configuration.version = version_of_configuration(entry.payload.view());
@@ -121,7 +136,8 @@ storage::Result<Replayed> replay_committed(storage::LogStore& log, storage::Snap
       for (const std::string_view command : unpack(entry.payload.view()))
         machine.apply(entry.position(), command);
     }
-    machine.applied_to(replayed->position = entry.position());
+    replayed->position = entry.position();
+    machine.applied_to(replayed->position);
   }
   return replayed;
 }

@@ -66,6 +66,7 @@ DiskEvent run(const ReadSnapshot& job, storage::SnapshotStore& store) {
     }
     event.id = (*latest)->id;
   }
+
   auto bytes = store.read_raw(event.id, job.offset, limits::snapshot_chunk_bytes);
   if (bytes) {
     event.bytes = Payload(*std::move(bytes));
@@ -91,13 +92,11 @@ storage::Result<storage::SnapshotMeta> load_latest(storage::SnapshotStore& store
     return storage::failure(Fault::not_found, "no snapshot found: the data directory was never bootstrapped");
   auto reader = store.open((*latest)->id);
   if (!reader) return Failure{reader.error()};
+
   while (true) {
     auto chunk = (*reader)->next();
     if (!chunk) return Failure{chunk.error()};
-    if (!*chunk) {
-      if (auto error = loader.error()) return storage::failure(Fault::failed, *std::move(error));
-      return **std::move(latest);
-    }
+    if (!*chunk) break;
     if (!loader.add_chunk(**chunk)) {
       return storage::failure(Fault::corrupt,
                               fmt::format("the snapshot at index {} has valid checksums but cannot be "
@@ -105,10 +104,14 @@ storage::Result<storage::SnapshotMeta> load_latest(storage::SnapshotStore& store
                                           (*latest)->id.position.index.value()));
     }
   }
+
+  if (auto error = loader.error()) return storage::failure(Fault::failed, *std::move(error));
+  return **std::move(latest);
 }
 
 DiskEvent execute(std::vector<LogJob>& jobs, storage::LogStore& store) {
   VOW_CHECK(!jobs.empty(), "no log jobs to execute");
+
   std::vector<storage::LogWrite> batch;
   batch.reserve(jobs.size());
   bool all_empty = true;
@@ -116,6 +119,7 @@ DiskEvent execute(std::vector<LogJob>& jobs, storage::LogStore& store) {
     all_empty = all_empty && is_empty(job.write);
     batch.push_back(std::move(job.write));
   }
+
   // Empty writes are barriers. The writes that they wait for are already durable.
   const storage::Result<void> written = all_empty ? storage::Result<void>() : store.write(batch);
   if (written || (VOW_INJECTED_BUG(failed_write_acknowledged) && written.error().fault == Fault::failed)) {
@@ -124,6 +128,8 @@ DiskEvent execute(std::vector<LogJob>& jobs, storage::LogStore& store) {
     return event;
   }
   if (written.error().fault != Fault::no_space) return DiskFailed{written.error()};
+
+  // A full disk has changed nothing, so the jobs get their writes back for a retry.
   for (std::size_t i = 0; i < jobs.size(); ++i) jobs[i].write = std::move(batch[i]);
   return LogFull{written.error().message};
 }

@@ -25,6 +25,7 @@ void Node::handle(const LogWritten& event) {
     for (raft::Message& message : held_replies_.front().messages) deps_.transport.send(std::move(message));
     held_replies_.pop_front();
   }
+
   raft_.persisted(event.seq);
   if (log_full_ticks_) {
     log_full_ticks_.reset();
@@ -52,6 +53,7 @@ void Node::maybe_snapshot() {
   saving_ = true;
   entries_since_snapshot_ = 0;
   bytes_since_snapshot_ = 0;
+
   auto retained = snapshot_sender_.in_transfer();
   if (exported_) retained.push_back(exported_);
   if (!exports_.empty()) retained.emplace_back();  // a read of the latest snapshot may be in flight
@@ -59,7 +61,8 @@ void Node::maybe_snapshot() {
                                  deps_.machine.freeze(), std::move(retained)});
 }
 
-// The snapshot lane runs its jobs in order, so the read finds the snapshot that is started here or already in flight.
+// The snapshot lane runs its jobs in order, so the read finds the snapshot that is started here or already in
+// flight.
 void Node::export_snapshot(std::optional<storage::SnapshotId> id, std::uint64_t offset, ExportCallback done) {
   if (stopped_) return done({{}, {}, {}, 0, Failure{*stopped_}});
   if (!id && is_within_entry()) return deferred_exports_.push_back({offset, std::move(done)});
@@ -88,6 +91,7 @@ void Node::handle(const SnapshotSaved& event) {
     entries_since_snapshot_ = options_.snapshot_entries;
     return;
   }
+
   snapshot_error_.clear();
   const storage::LogPosition position = event.result->id.position;
   if (position.index <= snapshot_.index) return;
@@ -97,8 +101,8 @@ void Node::handle(const SnapshotSaved& event) {
 
 // Returns the index up to which to compact. Some entries that the snapshot covers are always retained for
 // slow followers. A follower that is catching up keeps all the entries it needs, unless they are larger than
-// a new snapshot would be, or than their share of the memory. If more than a snapshot's size is appended during one transfer, the follower
-// cannot keep up with the cluster anyway.
+// a new snapshot would be, or than their share of the memory. If more than a snapshot's size is appended
+// during one transfer, the follower cannot keep up with the cluster anyway.
 Index Node::compaction_point(const storage::SnapshotId& saved) const {
   const raft::Log& log = raft_.log();
   const Index snapshot_index = saved.position.index;
@@ -106,6 +110,7 @@ Index Node::compaction_point(const storage::SnapshotId& saved) const {
       log.compaction_point(snapshot_index, options_.log_trailing_entries, options_.snapshot_bytes);
   const Index needed = needed_by_followers();
   if (needed >= default_point) return default_point;
+
   const std::size_t max_bytes =
       std::max(options_.snapshot_bytes, std::min<std::size_t>(saved.size, options_.max_log_bytes / 2));
   const Index retained_point = log.compaction_point(snapshot_index, snapshot_index - needed, max_bytes);
@@ -118,6 +123,7 @@ Index Node::needed_by_followers() const {
   for (const auto& id : snapshot_sender_.in_transfer()) {
     if (id) needed = std::min(needed, id->position.index);
   }
+
   for (const raft::FollowerStatus& follower : raft_.status().followers) {
     if (!follower.active || follower.state == raft::Progress::State::snapshot) continue;
     const bool is_probing = follower.state == raft::Progress::State::probe;
@@ -129,6 +135,8 @@ Index Node::needed_by_followers() const {
 void Node::handle(SnapshotLoaded event) {
   VOW_CHECK(pending_loads_ > 0, "a snapshot was loaded without a pending request");
   snapshot_error_ = event.result ? std::string() : event.result.error().message;
+
+  // The last load stays pending until it succeeds, because the log no longer continues the old state.
   if (!event.result && pending_loads_ == 1) {
     load_retry_ticks_ = options_.disk_retry_ticks;
     return;
@@ -136,6 +144,7 @@ void Node::handle(SnapshotLoaded event) {
   --pending_loads_;
   if (!event.result) return;  // another load of the same or a newer snapshot is pending
   const storage::LogPosition position = event.result->id.position;
+
   if (position.index > applied_.index) {
     deps_.machine.adopt(std::move(event.loader));
     applied_ = position;
@@ -153,6 +162,8 @@ void Node::handle(const SnapshotRead& event) {
       return stop(event.bytes.error());
   }
   if (!event.follower.is_zero()) return transfer_snapshots(snapshot_sender_.on_read(event));
+
+  // The read belongs to a backup. Its snapshot is retained for the next read.
   if (event.bytes) {
     exported_ = event.id;
     export_ticks_ = export_timeout_ticks;
@@ -170,6 +181,7 @@ void Node::handle(const SnapshotStored& event) {
     if (event.result.error().fault != storage::Fault::no_space) stop(event.result.error());
     return;
   }
+
   SnapshotAck ack{options_.raft.self, chunk.from, chunk.term, chunk.id, event.result->offset, false};
   if (const auto& installed = event.result->installed) {
     // A transfer that a newer binary began has bypassed the check of its first chunk.
@@ -182,6 +194,7 @@ void Node::handle(const SnapshotStored& event) {
                    fmt::format("the snapshot at index {} from node {} has an invalid configuration",
                                installed->id.position.index.value(), chunk.from.value())});
     }
+
     if (installed->id.position.index > snapshot_.index) snapshot_ = installed->id.position;
     raft_.snapshot_received(chunk.from, chunk.term, installed->id.position, *configuration);
     ack.installed = true;
@@ -193,11 +206,13 @@ void Node::receive(const SnapshotChunk& chunk) {
   const raft::Leadership current = raft_.leadership();
   if (chunk.term != current.term || chunk.from != current.leader || chunk.id.position.term > current.term)
     return;
+
   if (chunk.offset == 0) {
     const auto supported = check_version("the leader's snapshot", version_of_snapshot(chunk.bytes.view()),
                                          options_.raft.version);
     if (!supported) return stop(supported.error());
   }
+
   if (pending_chunks_ >= max_pending_chunks) return;
   ++pending_chunks_;
   deps_.disk.submit(ReceiveSnapshot{chunk});

@@ -24,6 +24,7 @@ DiskThread::~DiskThread() {
   }
   log_cv_.notify_one();
   snapshot_cv_.notify_one();
+
   log_lane_.join();
   snapshot_lane_.join();
 }
@@ -62,8 +63,11 @@ void DiskThread::run_log_lane() {
       std::move(log_jobs_.begin(), log_jobs_.end(), std::back_inserter(jobs));
       log_jobs_.clear();
     }
+
     DiskEvent event = node::execute(jobs, log_);
     log_syncs_.fetch_add(1, std::memory_order_relaxed);
+
+    // The flag is set before the report, so that it cannot override the retry that follows.
     const bool failed = std::holds_alternative<DiskFailed>(event);
     if (std::holds_alternative<LogFull>(event)) {
       const std::lock_guard lock(mutex_);
@@ -84,6 +88,7 @@ void DiskThread::run_snapshot_lane() {
       job = std::move(snapshot_jobs_.front());
       snapshot_jobs_.pop_front();
     }
+
     report_(node::execute(*std::move(job), snapshots_));
   }
 }

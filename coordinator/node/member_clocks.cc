@@ -28,6 +28,7 @@ std::optional<MemberClocks::Origin> MemberClocks::majority_origin(const std::set
   for (const NodeId voter : voters) {
     const auto candidate = origins_.find(voter);
     if (candidate == origins_.end()) continue;
+
     const auto agrees = [&](NodeId other) {
       const auto known = origins_.find(other);
       return known != origins_.end() && agree(known->second, candidate->second);

@@ -12,6 +12,17 @@ namespace vow::node {
 
 using raft::describe;
 
+namespace {
+
+// Advances a timer by one tick. Returns true if it has just expired.
+bool count_down(std::uint32_t& remaining_ticks) {
+  if (remaining_ticks == 0) return false;
+  --remaining_ticks;
+  return remaining_ticks == 0;
+}
+
+}  // namespace
+
 Node::Node(const Options& options, raft::RecoveredState restored, Dependencies dependencies, Random random)
     : options_(options),
       deps_(dependencies),
@@ -52,6 +63,7 @@ void Node::process() {
 void Node::process_output(raft::Output output) {
   for (raft::Message& message : output.send) deps_.transport.send(std::move(message));
   if (output.persist) persist(*std::move(output.persist));
+
   if (output.install) {
     // The snapshot covers these entries, including one that is partly applied.
     to_apply_.clear();
@@ -63,13 +75,17 @@ void Node::process_output(raft::Output output) {
   std::move(output.committed.begin(), output.committed.end(), std::back_inserter(to_apply_));
   apply_committed();
   if (output.leadership) leadership_changed(*output.leadership);
+
   for (const raft::ReadReady& ready : output.reads) {
     auto read = unconfirmed_reads_.extract(ready.id);
     confirmed_reads_.push_back({ready.index, std::move(read.mapped())});
   }
-  for (const raft::ReadId id : output.reads_failed)
-    unconfirmed_reads_.extract(id).mapped()(raft::RejectReason::not_leader);
+  for (const raft::ReadId id : output.reads_failed) {
+    const auto read = unconfirmed_reads_.extract(id);
+    read.mapped()(raft::RejectReason::not_leader);
+  }
   serve_reads();
+
   for (const NodeId follower : output.snapshot_needed) {
     transfer_snapshots(snapshot_sender_.start(follower, raft_.term()));
   }
@@ -173,8 +189,9 @@ void Node::serve_reads() {
 
 void Node::leadership_changed(const raft::Leadership& current) {
   if (current.role != raft::Role::leader) snapshot_sender_.drop_all();
-  if (!current.leader.is_zero())
-    broadcast_clock();  // a new leader needs a majority's clocks before it serves
+  // A new leader needs a majority's clocks before it serves.
+  if (!current.leader.is_zero()) broadcast_clock();
+
   // Proposals of an earlier term may or may not be committed by another leader, so their outcome is unknown.
   while (!proposals_.empty() &&
          (current.role != raft::Role::leader || proposals_.front().position.term != current.term)) {
@@ -186,12 +203,17 @@ void Node::tick() {
   if (stopped_) return;
   raft_.tick();
   transfer_snapshots(snapshot_sender_.tick());
-  if (++ticks_since_clock_ >= clock_interval_ticks) broadcast_clock();
-  if (snapshot_retry_ticks_ > 0 && --snapshot_retry_ticks_ == 0) maybe_snapshot();
-  if (export_ticks_ > 0 && --export_ticks_ == 0) exported_.reset();
-  if (load_retry_ticks_ > 0 && --load_retry_ticks_ == 0)
-    deps_.disk.submit(LoadSnapshot{deps_.machine.begin_load()});
-  if (log_full_ticks_ && ++*log_full_ticks_ >= options_.disk_retry_ticks) {
+
+  ++ticks_since_clock_;
+  if (ticks_since_clock_ >= clock_interval_ticks) broadcast_clock();
+  if (count_down(export_ticks_)) exported_.reset();
+
+  // Retry the disk operations that have failed for lack of space.
+  if (count_down(snapshot_retry_ticks_)) maybe_snapshot();
+  if (count_down(load_retry_ticks_)) deps_.disk.submit(LoadSnapshot{deps_.machine.begin_load()});
+  if (!log_full_ticks_) return;
+  ++*log_full_ticks_;
+  if (*log_full_ticks_ >= options_.disk_retry_ticks) {
     log_full_ticks_ = 0;
     deps_.disk.retry_log();
   }
@@ -205,13 +227,16 @@ void Node::receive(const PeerMessage& message) {
 void Node::receive(const raft::Message& message) {
   const auto* append = std::get_if<raft::Append>(&message.body);
   const auto error = raft_.step(message);
+
   // Raft rejects a configuration that it cannot decode, which may have the format of a newer version.
   const std::uint32_t version = append != nullptr && error == raft::MessageError::invalid_entries
                                     ? version_of_entries(append->entries)
                                     : raft_.configuration().version;
-  // Stopping discards Raft's output, so the node neither persists nor acknowledges an entry of a newer version.
-  if (const auto supported = check_version("the leader's log", version, options_.raft.version); !supported)
-    return stop(supported.error());
+  // Stopping discards Raft's output, so the node neither persists nor acknowledges an entry of a newer
+  // version.
+  const auto supported = check_version("the leader's log", version, options_.raft.version);
+  if (!supported) return stop(supported.error());
+
   if (error) return deps_.transport.on_rejected(message.from, *error);
   if (append != nullptr && message.term == raft_.term()) leader_commit_ = append->commit;
 }
@@ -236,12 +261,16 @@ void Node::stop(storage::Error error) {
   if (stopped_) return;
   stopped_ = std::move(error);
   held_replies_.clear();
-  for (const ExportCallback& done : std::exchange(exports_, {})) done({{}, {}, {}, 0, Failure{*stopped_}});
-  for (const DeferredExport& deferred : std::exchange(deferred_exports_, {}))
-    deferred.done({{}, {}, {}, 0, Failure{*stopped_}});
+
+  const SnapshotRead failed_read{{}, {}, {}, 0, Failure{*stopped_}};
+  for (const ExportCallback& done : std::exchange(exports_, {})) done(failed_read);
+  for (const DeferredExport& deferred : std::exchange(deferred_exports_, {})) deferred.done(failed_read);
+
+  // Other nodes may still commit the proposals. The waiting commands have not left this node.
   while (!proposals_.empty()) abandon_proposal({});
   const CommandResult rejection{Outcome::rejected, {}, {}, raft::RejectReason::not_leader};
   for (const WaitingCommand& lost : std::exchange(waiting_commands_, {})) lost.done(rejection);
+
   for (const auto& [id, done] : std::exchange(unconfirmed_reads_, {})) done(raft::RejectReason::not_leader);
   for (const ConfirmedRead& read : std::exchange(confirmed_reads_, {}))
     read.done(raft::RejectReason::not_leader);

@@ -18,6 +18,7 @@ void Node::submit(Payload command, CommandCallback done) {
   if (full) return done(make_rejection(raft::RejectReason::overloaded));
   if (packed_bytes(command) > limits::max_entry_bytes)
     return done(make_rejection(raft::RejectReason::invalid));
+
   waiting_commands_.push_back({std::move(command), std::move(done)});
 }
 
@@ -25,8 +26,9 @@ void Node::submit(Payload command, CommandCallback done) {
 void Node::propose_waiting() {
   if (waiting_commands_.empty()) return;
   std::vector<WaitingCommand> waiting = std::exchange(waiting_commands_, {});
+
   std::vector<Payload> entries;
-  std::vector<std::vector<CommandCallback>> done;
+  std::vector<std::vector<CommandCallback>> done;  // by entry
   std::vector<Payload> batch;
   std::size_t bytes = 0;
   const auto close_entry = [&] {
@@ -50,6 +52,7 @@ void Node::propose_waiting() {
     }
     return;
   }
+
   for (std::size_t i = 0; i < done.size(); ++i) {
     proposed_commands_ += done[i].size();
     proposals_.push_back({{first->index + i, first->term}, std::move(done[i])});

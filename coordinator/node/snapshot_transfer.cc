@@ -19,8 +19,9 @@ std::optional<storage::SnapshotId> SnapshotSender::choose_snapshot() const {
   for (const auto& [follower, transfer] : transfers_) {
     if (transfer.id) snapshots.emplace(transfer.id->position.index, *transfer.id);
   }
-  return snapshots.size() < max_snapshots_in_transfer ? std::nullopt
-                                                      : std::optional(snapshots.rbegin()->second);
+
+  if (snapshots.size() < max_snapshots_in_transfer) return std::nullopt;
+  return snapshots.rbegin()->second;
 }
 
 std::vector<std::optional<storage::SnapshotId>> SnapshotSender::in_transfer() const {
@@ -56,6 +57,7 @@ SnapshotSender::Actions SnapshotSender::on_read(const SnapshotRead& event) {
     }
     return actions;
   }
+
   transfer.reading = false;
   transfer.id = event.id;
   actions.send.push_back({self_, event.follower, transfer.term, event.id, event.offset, *event.bytes});
@@ -68,11 +70,13 @@ SnapshotSender::Actions SnapshotSender::on_ack(const SnapshotAck& ack) {
   if (found == transfers_.end()) return actions;
   Transfer& transfer = found->second;
   if (ack.term != transfer.term || ack.id != transfer.id) return actions;
+
   if (ack.installed) {
     transfers_.erase(found);
     actions.finished.push_back({ack.from, ack.id.position});
     return actions;
   }
+
   // An unchanged offset means a stale acknowledgement or a chunk that was not stored. Wait for the timeout.
   if (transfer.reading || ack.offset == transfer.offset) return actions;
   transfer.offset = ack.offset;
@@ -85,9 +89,15 @@ SnapshotSender::Actions SnapshotSender::tick() {
   Actions actions;
   for (auto it = transfers_.begin(); it != transfers_.end();) {
     auto& [follower, transfer] = *it;
-    if (transfer.reading || ++transfer.ticks < retry_ticks_) {
+    if (!transfer.reading) ++transfer.ticks;
+    if (transfer.reading || transfer.ticks < retry_ticks_) {
       ++it;
-    } else if (++transfer.attempts < max_chunk_attempts) {
+      continue;
+    }
+
+    // The chunk has not been acknowledged in time.
+    ++transfer.attempts;
+    if (transfer.attempts < max_chunk_attempts) {
       actions.on_read.push_back(start_read(follower, transfer));
       ++it;
     } else {
