@@ -13,6 +13,7 @@ void AuditLog::write(const services::Caller& caller, const AuditEntry& entry, st
   const std::uint64_t now_ms = options_.now_ms();
   std::string line = fmt::format(R"({{"time":"{:%Y-%m-%dT%H:%M:%S}.{:03}Z")",
                                  fmt::gmtime(static_cast<std::time_t>(now_ms / 1'000)), now_ms % 1'000);
+
   const std::pair<const char*, std::string_view> members[] = {
       {"principal", caller.principal}, {"token_id", caller.token_id},
       {"address", caller.address},     {"call", entry.call},
@@ -22,6 +23,7 @@ void AuditLog::write(const services::Caller& caller, const AuditEntry& entry, st
   for (const auto& [key, value] : members)
     if (!value.empty()) line += fmt::format(R"(,"{}":{})", key, encode_string({}, std::string(value)));
   if (count > 0) line += fmt::format(R"(,"count":{})", count);
+
   options_.write(line + '}');
 }
 
@@ -32,9 +34,11 @@ void AuditLog::record_action(const services::Caller& caller, const AuditEntry& e
 void AuditLog::record_rejection(const services::Caller& caller, AuditEntry entry,
                                 const services::Error& error, std::size_t requests) {
   // Both limits bound what a client can cause. Principals beyond the first limit share the name "*".
-  constexpr std::size_t max_principals = 1'000, max_target_bytes = 256;
+  constexpr std::size_t max_principals = 1'000;
+  constexpr std::size_t max_target_bytes = 256;
   entry.result = to_string(static_cast<wire::ErrorCode::type>(error.code));
   flush();
+
   {
     const std::lock_guard lock(mutex_);
     totals_[entry.result] += requests;
@@ -46,6 +50,7 @@ void AuditLog::record_rejection(const services::Caller& caller, AuditEntry entry
     }
     ++counts.written;
   }
+
   entry.target = entry.target.substr(0, max_target_bytes);
   entry.message = error.message;
   write(caller, entry, requests);
@@ -56,12 +61,15 @@ void AuditLog::flush(bool is_final) {
   {
     const std::lock_guard lock(mutex_);
     const std::uint64_t minute = options_.now_ms() / 60'000;
-    if (std::exchange(minute_, minute) == minute && !is_final) return;
+    if (minute_ == minute && !is_final) return;
+    minute_ = minute;
     ended.swap(counts_);
   }
-  for (const auto& [principal, counts] : ended)
-    if (counts.suppressed > 0)
-      write({.principal = principal}, {.call = {}, .result = "suppressed"}, counts.suppressed);
+
+  for (const auto& [principal, counts] : ended) {
+    if (counts.suppressed == 0) continue;
+    write({.principal = principal}, {.call = {}, .result = "suppressed"}, counts.suppressed);
+  }
 }
 
 std::vector<services::Metric> AuditLog::metrics() const {

@@ -18,7 +18,8 @@ namespace {
 using services::Caller;
 
 constexpr std::string_view secret_prefix = "vow_";
-constexpr std::size_t token_id_bytes = 8, token_secret_bytes = 32;
+constexpr std::size_t token_id_bytes = 8;
+constexpr std::size_t token_secret_bytes = 32;
 constexpr std::string_view certificate_kind = "cert:";
 
 std::string random_hex(std::size_t count) {
@@ -31,6 +32,13 @@ std::string random_hex(std::size_t count) {
 bool has_secret(const access::Token& token, std::string_view secret) {
   const std::string hash = sha256(secret);
   return hash.size() == token.hash.size() && CRYPTO_memcmp(hash.data(), token.hash.data(), hash.size()) == 0;
+}
+
+// Returns true if the principal is valid, and has a token ID exactly if it is the principal of a token.
+bool is_consistent_identity(const Caller& caller) {
+  if (access::is_gateway_principal(caller.principal)) return caller.token_id.empty();
+  return access::is_principal(caller.principal) &&
+         caller.principal.starts_with(certificate_kind) == caller.token_id.empty();
 }
 
 // Clients choose the names in a suggested command, which an admin may paste into a shell.
@@ -58,12 +66,15 @@ Identity Identity::unverified(Caller caller) {
 
 std::optional<services::Error> Identity::check(access::Roles roles, std::string_view action) const {
   if (!error && (roles == 0 || caller->has_any(roles))) return std::nullopt;
+
+  // A stale table may lack the grant or the token, so the rejection is not final.
   if (is_stale)
     return services::Error{
         services::Code::not_ready,
         "this node cannot check credentials until it has caught up; retry, or use another node",
         {}};
   if (error) return error;
+
   std::vector<std::string_view> names;
   for (const access::Role role : access::all_roles)
     if ((roles & access::bit(role)) != 0) names.push_back(name(role));
@@ -130,14 +141,10 @@ Identity Authenticator::authenticate(const net::Peer& peer, std::optional<std::s
 }
 
 Identity Authenticator::accept_forwarded(const net::Peer& peer, Caller asserted) const {
-  const bool is_consistent =
-      access::is_gateway_principal(asserted.principal)
-          ? asserted.token_id.empty()
-          : access::is_principal(asserted.principal) &&
-                asserted.principal.starts_with(certificate_kind) == asserted.token_id.empty();
   // The connection may be older than the expiry of its certificate.
   const bool is_node = peer.is_node && !Caller{.expiry_ms = peer.certificate_expiry_ms}.is_expired(now_ms());
-  if (is_node && is_consistent) return refresh(std::move(asserted));
+  if (is_node && is_consistent_identity(asserted)) return refresh(std::move(asserted));
+
   Caller sender{.address = peer.address};
   if (!peer.certificate_name.empty())
     sender.principal = std::string(certificate_kind) + peer.certificate_name;
@@ -149,6 +156,8 @@ Identity Authenticator::accept_forwarded(const net::Peer& peer, Caller asserted)
 Identity Authenticator::refresh(Caller caller) const {
   const bool is_stale = is_stale_;  // read first: the table is published before the flag is cleared
   const auto current = table();
+
+  // Credentials can end while their connection is open.
   const bool has_token = !caller.token_id.empty();
   if (has_token) {
     const auto token = current->find_token(caller.token_id);
@@ -163,6 +172,8 @@ Identity Authenticator::refresh(Caller caller) const {
                        ? "the token has expired; an admin can create a new one with `vow token create NAME`"
                        : "the client certificate has expired; renew it with `vow cert create-client`");
   }
+
+  // A null grant would mean all rights, so a principal without one gets an empty grant.
   caller.grant = access::is_gateway_principal(caller.principal)
                      ? std::make_shared<const access::Grant>(access::gateway_grant(caller.principal))
                      : current->find_grant(caller.principal);
@@ -173,11 +184,14 @@ Identity Authenticator::refresh(Caller caller) const {
     if (is_admin) grant.roles |= access::bit(access::Role::admin);
     caller.grant = std::make_shared<access::Grant>(std::move(grant));
   }
+
+  // Only principals with a role are tracked, so that strangers cannot grow the map.
   caller.usage = nullptr;
   if (caller.grant->roles != 0) {
     const std::lock_guard lock(mutex_);
     std::shared_ptr<services::PrincipalUsage>& usage = usage_[caller.principal];
-    caller.usage = usage ? usage : usage = std::make_shared<services::PrincipalUsage>();
+    if (!usage) usage = std::make_shared<services::PrincipalUsage>();
+    caller.usage = usage;
   }
   return {std::make_shared<Caller>(std::move(caller)), std::nullopt, is_stale};
 }

@@ -25,7 +25,10 @@ std::string origin_pattern(std::string_view call) {
   std::string_view authority =
       call.substr(authority_at, call.find_first_of("/?#", authority_at) - authority_at);
   authority.remove_prefix(authority.rfind('@') + 1);
-  return fmt::format("{}{}/*", call.substr(scheme_at, authority_at - scheme_at), authority.substr(0, 200));
+
+  constexpr std::size_t max_authority_bytes = 200;
+  return fmt::format("{}{}/*", call.substr(scheme_at, authority_at - scheme_at),
+                     authority.substr(0, max_authority_bytes));
 }
 
 }  // namespace
@@ -71,14 +74,18 @@ const access::Grant& Authorizer::grant_of(std::string_view owner) const {
 // Sessions
 
 Denial Authorizer::authorize(wire::OpenSessionRequest& request) const {
-  for (const wire::ServedResource& served : request.resources)
+  for (const wire::ServedResource& served : request.resources) {
     if (Denial denial = check_serves(served.resource)) return denial;
-  for (const std::string& step : request.steps)
+  }
+  for (const std::string& step : request.steps) {
     if (Denial denial = check_serves(step)) return denial;
-  for (const std::string& saga : request.sagas)
+  }
+  for (const std::string& saga : request.sagas) {
     if (Denial denial = check_serves(services::saga_resource(saga))) return denial;
-  for (const std::string& resource : request.participant.resources)
+  }
+  for (const std::string& resource : request.participant.resources) {
     if (Denial denial = check_serves(resource)) return denial;
+  }
   return {};
 }
 
@@ -92,13 +99,15 @@ Denial Authorizer::authorize(services::PollRequest& request) const { return chec
 Denial Authorizer::authorize(Reports& request) const {
   for (const services::Report& report : request.reports) {
     const std::string* const resource = state.command_resource(report.xid, report.key);
-    if (Denial denial = resource == nullptr ? Denial() : check_serves(*resource)) return denial;
+    if (resource == nullptr) continue;
+    if (Denial denial = check_serves(*resource)) return denial;
   }
   return check_session(request.session);
 }
 
-// A wait can make another transaction on the same resources a victim, so all its resources must be in the grant of its
-// transaction's owner. Other waits are dropped: one foreign transaction must not disable detection for a whole process.
+// A wait can make another transaction on the same resources a victim, so all its resources must be in the
+// grant of its transaction's owner. Other waits are dropped: one foreign transaction must not disable
+// detection for a whole process.
 Denial Authorizer::authorize(wire::FindDeadlocksRequest& request) const {
   std::erase_if(request.waits, [&](const wire::LockWait& wait) {
     const access::Grant& owner =
@@ -118,11 +127,14 @@ Denial Authorizer::check_branch(const txn::Xid& xid, const txn::BranchName& bran
                                 const std::string& resource, txn::SessionNumber session) const {
   if (Denial denial = check_serves(resource)) return denial;
   if (Denial denial = check_session(session)) return denial;
+
   const services::Owner owner = state.transaction_owner(xid);
   if (!owner) return {};
   if (owner->empty()) return "the session in the xid has no principal; begin a new transaction";
   if (!grant_of(*owner).may_use(resource))
     return "the initiator " + cannot_use(*owner, "resource", services::display_resource(resource));
+
+  // A request for an existing branch also needs the right to the resource that the branch already has.
   const std::string* const stored = state.branch_resource(xid, branch);
   if (stored == nullptr || *stored == resource || grant.may_serve(*stored)) return {};
   return fmt::format("branch {} belongs to a resource that {} does not serve", branch.view(),
@@ -139,15 +151,18 @@ Denial Authorizer::authorize(txn::Vote& request) const {
 
 Denial Authorizer::authorize(services::CommitRequest& request) const {
   if (Denial denial = check_owner(state.transaction_owner(request.xid), "transaction")) return denial;
-  for (txn::Vote& vote : request.votes)
+  for (txn::Vote& vote : request.votes) {
     if (Denial denial = authorize(vote)) return denial;
-  for (sagas::Definition& saga : request.sagas)
+  }
+  for (sagas::Definition& saga : request.sagas) {
     if (Denial denial = check_start(saga)) return denial;
+  }
+
   if (!request.step) return {};
   if (const std::string* resource = state.step_resource(request.step->saga, request.step->task.step))
     return check_serves(*resource);
-  // The saga has finished, or a record ahead of this decision is about to create the step. Name a step that never
-  // exists, so that the transaction is rolled back as obsolete unless it has already committed.
+  // The saga has finished, or a record ahead of this decision is about to create the step. Name a step that
+  // never exists, so that the transaction is rolled back as obsolete unless it has already committed.
   request.step->task.step = sagas::max_steps;
   return {};
 }
@@ -172,6 +187,7 @@ Denial Authorizer::authorize(OutcomeQuery& request) const {
 Denial Authorizer::authorize(services::ReconcileRequest& request) const {
   if (Denial denial = check_serves(request.scan.resource)) return denial;
   request.principal = grant.principal;
+
   for (const wire::FoundBranch& branch : request.scan.branches) {
     const auto parsed = txn::parse_prepared_name(branch.name);
     if (!parsed) continue;
@@ -192,7 +208,8 @@ Denial Authorizer::authorize(wire::RegisterBranchRequest& request) const {
   return check_branch(to_xid(request.xid), txn::BranchName(), request.resource, txn::SessionNumber());
 }
 
-// The handler proposes no change of a branch that is unknown now. The message omits the resource, which may be secret.
+// The handler proposes no change of a branch that is unknown now. The message omits the resource, which may
+// be secret.
 Denial Authorizer::authorize(wire::UpdateBranchRequest& request) const {
   const std::string* const resource = state.command_resource(
       to_xid(request.xid), services::RegisteredKey{static_cast<std::uint64_t>(request.branch_id)});
@@ -213,15 +230,17 @@ Denial Authorizer::authorize(wire::ConcludeRequest& request) const {
 Denial Authorizer::check_step(const sagas::Step& step) const {
   for (const bool is_compensation : {false, true}) {
     const std::string call(step.call_of(is_compensation));
-    if (Denial denial = call.empty() ? Denial() : check_call(call)) return denial;
+    if (call.empty()) continue;
+    if (Denial denial = check_call(call)) return denial;
   }
   return {};
 }
 
 Denial Authorizer::check_start(sagas::Definition& saga) const {
   if (!grant.may_use(saga.name)) return cannot_use(grant.principal, "saga", saga.name);
-  for (const sagas::Step& step : saga.steps)
+  for (const sagas::Step& step : saga.steps) {
     if (Denial denial = check_step(step)) return denial;
+  }
   saga.principal = grant.principal;
   return saga.on_end ? check_step(*saga.on_end) : Denial();
 }
@@ -230,23 +249,29 @@ Denial Authorizer::authorize(services::StartSagaRequest& request) const {
   return check_start(request.definition);
 }
 
-// A signal for a saga that is not running has no effect. The message omits the saga's name, because IDs are guessable.
-// The starter of a saga as code needs the right too, because the steps that a signal releases use another's grant.
+// A signal for a saga that is not running has no effect. The message omits the saga's name, because IDs are
+// guessable. The starter of a saga as code needs the right too, because the steps that a signal releases use
+// another's grant.
 Denial Authorizer::authorize(services::SignalRequest& request) const {
   if (request.principal.empty()) request.principal = grant.principal;
   const auto id = request.saga ? request.saga : state.keyed_saga(request.principal, request.key_hash);
   const sagas::Definition* const running = id ? state.saga_definition(*id) : nullptr;
-  if ((request.saga && running == nullptr) || grant.has(access::Role::operator_role)) return {};
+  if (request.saga && running == nullptr) return {};
+  if (grant.has(access::Role::operator_role)) return {};
+
   const auto right = [&](const std::string& saga_name) {
     return fmt::format("signal:{}/{}", saga_name, request.name);
   };
   const bool is_owner = (running != nullptr ? running->principal : request.principal) == grant.principal;
   const std::string& target = running != nullptr ? running->name : request.saga_name;
-  if ((is_owner && (running == nullptr || !running->is_code)) || grant.may_use(right(target))) return {};
-  return fmt::format(
-      "{} may not send this signal to {}; {}", grant.principal,
-      is_owner ? "a saga as code" : "the saga of another principal",
-      grant_remedy(grant.principal, "--uses", right(request.saga && !is_owner ? "NAME" : target)));
+  const bool is_code = running != nullptr && running->is_code;
+  if (is_owner && !is_code) return {};
+  if (grant.may_use(right(target))) return {};
+
+  const bool hides_name = request.saga && !is_owner;
+  return fmt::format("{} may not send this signal to {}; {}", grant.principal,
+                     is_owner ? "a saga as code" : "the saga of another principal",
+                     grant_remedy(grant.principal, "--uses", right(hides_name ? "NAME" : target)));
 }
 
 // The message omits the saga's name, because IDs are guessable. A request for a finished saga has no effect.
@@ -256,8 +281,8 @@ Denial Authorizer::check_defines(const sagas::Definition* saga) const {
                      grant_remedy(grant.principal, "--serves", services::saga_resource("NAME")));
 }
 
-// A new step needs the rights of the caller, not those of the principal that started the saga. The handler rejects a
-// step that is invalid or beyond the next position, and only compares one at an earlier position.
+// A new step needs the rights of the caller, not those of the principal that started the saga. The handler
+// rejects a step that is invalid or beyond the next position, and only compares one at an earlier position.
 Denial Authorizer::authorize(wire::AddStepRequest& request) const {
   const sagas::Definition* const saga = state.saga_definition(*sagas::parse_saga_id(request.saga));
   if (Denial denial = check_defines(saga)) return denial;
@@ -283,8 +308,8 @@ Denial Authorizer::authorize(wire::LeaseRequest& request) const {
 Denial Authorizer::authorize(wire::AcquireLockRequest& request) const {
   if (Denial denial = check_owner(state.lease_owner(request.lease), "lease")) return denial;
   if (!grant.may_use(request.name)) return cannot_use(grant.principal, "lock", request.name);
-  return request.xid.empty() ? Denial()
-                             : check_owner(state.transaction_owner(to_xid(request.xid)), "transaction");
+  if (request.xid.empty()) return {};
+  return check_owner(state.transaction_owner(to_xid(request.xid)), "transaction");
 }
 
 Denial Authorizer::authorize(wire::ReleaseLockRequest& request) const {

@@ -20,24 +20,37 @@ Call::~Call() {
 void Call::set_caller(const Identity& identity, const std::shared_ptr<AuditLog>& audit) {
   context.caller = identity.caller;
   if (identity.caller->grant || is_admin_action) audit_ = audit;
+
   // `authenticate` is public, but reports whether its token is valid.
   const bool needs_check = !method.is_public || credentials != nullptr;
-  if (const auto rejection = needs_check ? identity.check(method.roles, method.name) : std::nullopt) {
+  const auto rejection = needs_check ? identity.check(method.roles, method.name) : std::nullopt;
+  if (rejection) {
     const bool has_target = requests_ > 0 && !errors_.contains(0);
     audit->record_rejection(*identity.caller, has_target ? describe(0) : AuditEntry{method.name}, *rejection,
                             std::max<std::size_t>(requests_, 1));
+
+    // The denial replaces any validation errors.
     errors_.clear();
     pending_ = requests_;
-    return reject(static_cast<wire::ErrorCode::type>(rejection->code), rejection->message);
+    reject(static_cast<wire::ErrorCode::type>(rejection->code), rejection->message);
+    return;
   }
+
   if (is_admin_action) admin_entry_ = std::make_unique<AuditEntry>(describe(0));
 }
 
 void Call::record_admin_action() {
   const auto entry = std::move(admin_entry_);
-  entry->result = error() ? to_string(error()->code) : is_complete() ? "done" : "unknown";
-  if (error()) entry->message = error()->message;
-  if (!error() && is_complete()) describe_response(*entry);
+  if (const wire::Error* const failure = error()) {
+    entry->result = to_string(failure->code);
+    entry->message = failure->message;
+  } else if (is_complete()) {
+    entry->result = "done";
+    describe_response(*entry);
+  } else {
+    entry->result = "unknown";
+  }
+
   audit_->record_action(*context.caller, *entry);
 }
 
@@ -51,8 +64,14 @@ void Call::admit(const std::shared_ptr<services::CallBudget>& budget) {
   budget_ = budget;
   // The number of waiting polls needs no limit, because a session has only one.
   if (try_charge(request_bytes, poll != nullptr ? Share::reserved : Share::waiting)) return;
+
+  // Without capacity for waiting calls, the call may still run if it does not wait.
   budget_->count_overload(context.caller.get());
-  if (try_charge(request_bytes, method.is_reserved ? Share::reserved : Share::ordinary)) return cancel_wait();
+  if (try_charge(request_bytes, method.is_reserved ? Share::reserved : Share::ordinary)) {
+    cancel_wait();
+    return;
+  }
+
   reject(wire::ErrorCode::overloaded,
          fmt::format("too many pending requests ({}); retry later", services::CallBudget::setting));
 }
@@ -76,6 +95,8 @@ bool Call::charge_response(std::size_t bytes) {
 
 bool Call::admit_response(const services::Coordinator& coordinator, std::size_t index, std::size_t bytes) {
   if (charge_response(bytes)) return true;
+
+  // The handler has run, so only a read is certain to have had no effect.
   const services::Error failure{method.verb == "GET" ? Code::overloaded : Code::unknown,
                                 fmt::format("no memory for a response of {} bytes ({}); retry later", bytes,
                                             services::CallBudget::setting),
@@ -130,9 +151,13 @@ void Call::complete(const services::Coordinator& coordinator, std::size_t index,
     if (leader_may_help && !coordinator.leader().http.empty())
       response.__set_leader_http(coordinator.leader().http);
   }
-  if (--pending_ > 0) return;
+
+  --pending_;
+  if (pending_ > 0) return;
+
   if (admin_entry_) record_admin_action();
-  std::exchange(done_, nullptr)();
+  const std::function<void()> done = std::exchange(done_, nullptr);
+  done();
 }
 
 void Call::reject(std::size_t index, wire::ErrorCode::type code, const std::string& message) {
@@ -157,11 +182,15 @@ std::string Call::result_text() const {
 
 wire::TransactionResponse Call::verdict(std::size_t index, const txn::Response& result) const {
   wire::TransactionResponse response;  // the default verdict `unknown` makes the client retry
-  if (const wire::Error* failure = error(index); failure == nullptr) {
+  const wire::Error* const failure = error(index);
+  if (failure == nullptr) {
     response.verdict = static_cast<wire::Verdict::type>(result.verdict);
     response.reason = static_cast<wire::Reason::type>(result.reason);
     response.unfinished = static_cast<std::int32_t>(result.unfinished);
-  } else if (failure->code == wire::ErrorCode::overloaded) {
+    return response;
+  }
+
+  if (failure->code == wire::ErrorCode::overloaded) {
     response.verdict = wire::Verdict::overloaded;
     response.reason = static_cast<wire::Reason::type>(result.reason);
     response.__set_message(failure->message);

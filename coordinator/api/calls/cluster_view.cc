@@ -19,6 +19,7 @@ std::string role_of(NodeId node, const raft::Status& status) {
 wire::ClusterInfo view_cluster(const services::Coordinator& coordinator) {
   const NodeId self = coordinator.node().self();
   const raft::Status status = coordinator.node().raft().status();
+
   wire::ClusterInfo cluster;
   cluster.node = to_string(self);
   cluster.is_leader = coordinator.is_leader();
@@ -27,6 +28,7 @@ wire::ClusterInfo view_cluster(const services::Coordinator& coordinator) {
   cluster.commit_index = number(status.commit.value());
   cluster.applied_index = number(coordinator.node().applied().index.value());
   cluster.snapshot_index = number(coordinator.node().snapshot().index.value());
+
   const auto addresses = coordinator.members();
   for (const NodeId node : status.configuration.members()) {
     wire::MemberInfo& member = cluster.members.emplace_back();
@@ -38,28 +40,34 @@ wire::ClusterInfo view_cluster(const services::Coordinator& coordinator) {
       member.http = it->second.http;
       member.name = it->second.name;
     }
+
+    // Only the leader knows the progress of the members.
     const auto set_progress = [&](Index matched, bool active) {
       member.__set_match_index(number(matched.value()));
       member.__set_active(active);
     };
     for (const raft::FollowerStatus& follower : status.followers)
       if (follower.node == node) set_progress(follower.match, follower.active);
-    if (node == self && status.leadership.role == raft::Role::leader) set_progress(status.stable, true);
+    if (node == self && status.leadership.role == raft::Role::leader)
+      set_progress(status.stable, /*active=*/true);
   }
   return cluster;
 }
 
 Result<wire::VersionInfo, services::Error> view_versions(const services::Coordinator& coordinator) {
-  if (!coordinator.is_leader())
+  if (!coordinator.is_leader()) {
     return Failure{services::Error{.code = services::Error::Code::not_leader,
                                    .message = "only the leader knows the versions of the members",
                                    .leader = coordinator.leader().client}};
+  }
+
   wire::VersionInfo versions;
   const auto add = [&](NodeId node, std::uint32_t version) {
     wire::MemberVersion& member = versions.members.emplace_back();
     member.node = to_string(node);
     member.supported_version = version;
   };
+
   versions.cluster_version = coordinator.node().raft().configuration().version;
   add(coordinator.node().self(), coordinator.node().raft().supported_version());
   for (const raft::FollowerStatus& follower : coordinator.node().raft().status().followers)

@@ -23,6 +23,7 @@ std::string to_peer_address(const std::string& text) {
   for (char& c : address) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
   return address;
 }
+
 sagas::SagaId to_saga_id(const std::string& text) {
   return sagas::parse_saga_id(text).value_or(sagas::SagaId());
 }
@@ -70,9 +71,46 @@ void add_routes(const wire::RegisteredParticipant& participant, OpenSessionReque
     open.resources.push_back({.resource = route_name(participant.application, resource)});
     open.resources.push_back({.resource = route_name(any_route, resource)});
   }
+
   const std::string last_resort = route_name(participant.application, any_route);
   if (participant.is_last_resort && (!open.caller || open.caller->grant->may_serve(last_resort)))
     open.resources.push_back({.resource = last_resort});
+}
+
+// Steps, sagas as code and the routes of a registered participant are all served as resources.
+OpenSessionRequest to_open_request(const wire::OpenSessionRequest& request, const RequestContext& context) {
+  OpenSessionRequest open{request.process, {}};
+  if (context.caller && context.caller->grant) open.caller = context.caller;
+  if (request.__isset.known_epoch) open.known_epoch = request.known_epoch;
+
+  for (const wire::ServedResource& item : request.resources)
+    open.resources.push_back({item.resource, static_cast<std::uint32_t>(item.weight)});
+  for (const std::string& step : request.steps) open.resources.push_back({.resource = step});
+  for (const std::string& saga : request.sagas)
+    open.resources.push_back({.resource = services::saga_resource(saga)});
+
+  if (request.__isset.participant) {
+    add_routes(request.participant, open);
+    if (context.caller) open.host = context.caller->host();
+  }
+  return open;
+}
+
+wire::OpenSessionResponse to_open_response(const OpenSessionResponse& opened) {
+  wire::OpenSessionResponse response;
+  response.session = number(opened.session.value());
+  response.cluster_id = opened.cluster_id;
+  response.incarnation = static_cast<std::int32_t>(opened.incarnation);
+  response.term = number(opened.term.value());
+  response.clock_ms = number(opened.clock_ms);
+  response.expires_after_ms = opened.expires_after_ms;
+  response.max_timeout_s = opened.max_timeout_s;
+  response.epoch = static_cast<std::int32_t>(opened.epoch);
+  response.superseded_incarnations.assign(opened.superseded_incarnations.begin(),
+                                          opened.superseded_incarnations.end());
+  response.home_cluster_id = opened.home_cluster_id;
+  response.drained = opened.drained;
+  return response;
 }
 
 namespace handlers {
@@ -86,49 +124,29 @@ constexpr auto authenticate = nullptr;
 Result<wire::OpenSessionResponse, Error> open_session(SessionApi& service,
                                                       const wire::OpenSessionRequest& request,
                                                       const RequestContext& context) {
-  OpenSessionRequest open{request.process, {}};
-  if (context.caller && context.caller->grant) open.caller = context.caller;
-  for (const wire::ServedResource& item : request.resources)
-    open.resources.push_back({item.resource, static_cast<std::uint32_t>(item.weight)});
-  for (const std::string& step : request.steps) open.resources.push_back({.resource = step});
-  for (const std::string& saga : request.sagas)
-    open.resources.push_back({.resource = services::saga_resource(saga)});
-  if (request.__isset.participant) {
-    add_routes(request.participant, open);
-    if (context.caller) open.host = context.caller->address.substr(0, context.caller->address.rfind(':'));
-  }
-  if (request.__isset.known_epoch) open.known_epoch = request.known_epoch;
-  const auto opened = service.open_session(open);
+  const auto opened = service.open_session(to_open_request(request, context));
   if (!opened) return Failure{opened.error()};
-  wire::OpenSessionResponse response;
-  response.session = number(opened->session.value());
-  response.cluster_id = opened->cluster_id;
-  response.incarnation = static_cast<std::int32_t>(opened->incarnation);
-  response.term = number(opened->term.value());
-  response.clock_ms = number(opened->clock_ms);
-  response.expires_after_ms = opened->expires_after_ms;
-  response.max_timeout_s = opened->max_timeout_s;
-  response.epoch = static_cast<std::int32_t>(opened->epoch);
-  response.superseded_incarnations.assign(opened->superseded_incarnations.begin(),
-                                          opened->superseded_incarnations.end());
-  response.home_cluster_id = opened->home_cluster_id;
-  response.drained = opened->drained;
-  return response;
+  return to_open_response(*opened);
 }
+
 wire::Empty close_session(Coordinator& coordinator, const wire::CloseSessionRequest& request) {
   if (coordinator.is_leader()) coordinator.sessions().close_session(to_session(request.session));
   return {};
 }
+
 constexpr auto poll = &SessionApi::poll;
+
 wire::Empty report(Coordinator& coordinator, const Reports& request) {
   if (!coordinator.is_leader()) return {};
   SessionApi& sessions = coordinator.sessions();
   for (const Report& item : request.reports) sessions.report(request.session, item);
   return {};
 }
+
 auto find_deadlocks(SessionApi& service, wire::FindDeadlocksRequest request) {
   return service.find_deadlocks(to_session(request.session), std::move(request.waits));
 }
+
 constexpr auto reconcile = &SessionApi::reconcile;
 
 // Transactions
@@ -142,13 +160,16 @@ Result<wire::BeginResponse, Error> begin_transaction(TxnApi& service, const wire
   response.xid = to_string(begun->xid);
   return response;
 }
+
 constexpr auto enlist = &TxnApi::enlist, enlistments = enlist;
 constexpr auto vote = &TxnApi::vote, votes = vote;
 constexpr auto commit = &TxnApi::commit, commits = commit;
 constexpr auto rollback = &TxnApi::rollback, rollbacks = rollback;
+
 auto outcome(TxnApi& service, const OutcomeQuery& request) {
   return service.outcome(request.xid, request.preparation, request.caller);
 }
+
 constexpr auto outcomes = outcome;
 
 // Registered transactions
@@ -167,21 +188,24 @@ constexpr auto add_step = &SagaApi::add_step;
 constexpr auto end_saga = &SagaApi::end_saga;
 constexpr auto start_saga = &SagaStartApi::start_saga;
 constexpr auto signal_saga = &SagaStartApi::signal_saga, signal_saga_by_key = signal_saga;
+
 void await_saga(SagaApi& service, const wire::AwaitSagaRequest& request, Callback<wire::SagaStatus> done) {
   service.await_saga(to_saga_id(request.saga), static_cast<std::uint32_t>(request.wait_ms), std::move(done));
 }
+
 auto list_sagas(Coordinator& coordinator, const wire::ListSagasRequest& request) {
   const Cursor cursor = parse_cursor(request.after);
-  return make_page(coordinator, &wire::ListSagasResponse::sagas,
-                   coordinator.status().list_sagas({.state = request.state,
-                                                    .name = request.name,
-                                                    .limit = static_cast<std::size_t>(request.limit),
-                                                    .unfinished = request.unfinished,
-                                                    .after = to_saga_id(cursor.id),
-                                                    .label = request.label,
-                                                    .key = request.key,
-                                                    .section = cursor.section}));
+  const SagaFilter filter{.state = request.state,
+                          .name = request.name,
+                          .limit = static_cast<std::size_t>(request.limit),
+                          .unfinished = request.unfinished,
+                          .after = to_saga_id(cursor.id),
+                          .label = request.label,
+                          .key = request.key,
+                          .section = cursor.section};
+  return make_page(coordinator, &wire::ListSagasResponse::sagas, coordinator.status().list_sagas(filter));
 }
+
 Result<wire::SagaInfo, Error> show_saga(StatusApi& service, const wire::ShowSagaRequest& request) {
   if (auto info = service.show(to_saga_id(request.saga))) return *std::move(info);
   return reject(Code::not_found,
@@ -189,6 +213,7 @@ Result<wire::SagaInfo, Error> show_saga(StatusApi& service, const wire::ShowSaga
                             "before the node started",
                             request.saga));
 }
+
 void manage_saga(AdminApi& service, const wire::ManageSagaRequest& request, Callback<void> done) {
   if (request.action == wire::SagaAction::retry_now) return done(service.retry(to_saga_id(request.saga)));
   service.manage_saga(to_saga_id(request.saga),
@@ -208,6 +233,7 @@ constexpr auto close_lease = &LockApi::close_lease;
 constexpr auto acquire_lock = &LockApi::acquire_lock;
 constexpr auto release_lock = &LockApi::release_lock;
 constexpr auto revoke_lock = &LockApi::revoke_lock;
+
 auto list_locks(Coordinator& coordinator, const wire::ListLocksRequest& request) {
   auto list =
       make_page(coordinator, &wire::ListLocksResponse::locks, coordinator.status().list_locks(request));
@@ -219,6 +245,7 @@ auto list_locks(Coordinator& coordinator, const wire::ListLocksRequest& request)
 
 constexpr auto show_status = &StatusApi::await_status;
 constexpr auto list_samples = &StatusApi::samples;
+
 void search_history(Coordinator& coordinator, const wire::SearchHistoryRequest& request,
                     const Callback<wire::SearchHistoryResponse>& done) {
   const auto add_node = [node = to_string(coordinator.node().self()),
@@ -234,16 +261,18 @@ void search_history(Coordinator& coordinator, const wire::SearchHistoryRequest& 
 auto list_transactions(Coordinator& coordinator, const wire::ListTransactionsRequest& request) {
   const txn::Xid first_attempt = to_xid(std::string(first_attempt_xid(request.label)));
   const Cursor cursor = parse_cursor(request.after);
+  const TransactionFilter filter{.state = request.state,
+                                 .resource = request.resource,
+                                 .limit = static_cast<std::size_t>(request.limit),
+                                 .unfinished = request.unfinished,
+                                 .after = to_saga_id(cursor.id).xid,
+                                 .label = request.label,
+                                 .first_attempt = first_attempt,
+                                 .section = cursor.section};
   return make_page(coordinator, &wire::ListTransactionsResponse::transactions,
-                   coordinator.status().list_transactions({.state = request.state,
-                                                           .resource = request.resource,
-                                                           .limit = static_cast<std::size_t>(request.limit),
-                                                           .unfinished = request.unfinished,
-                                                           .after = to_saga_id(cursor.id).xid,
-                                                           .label = request.label,
-                                                           .first_attempt = first_attempt,
-                                                           .section = cursor.section}));
+                   coordinator.status().list_transactions(filter));
 }
+
 Result<wire::TransactionInfo, Error> show_transaction(Coordinator& coordinator,
                                                       const wire::ShowTransactionRequest& request) {
   if (auto info = coordinator.status().show(to_xid(request.xid))) return *std::move(info);
@@ -252,28 +281,34 @@ Result<wire::TransactionInfo, Error> show_transaction(Coordinator& coordinator,
   return reject(Code::not_found, fmt::format("no details for transaction {}: {}; query its outcome instead",
                                              request.xid, cause));
 }
+
 auto list_sessions(Coordinator& coordinator, const wire::Empty&) {
   return make_list(coordinator, &wire::ListSessionsResponse::sessions, coordinator.status().list_sessions());
 }
+
 auto list_resources(Coordinator& coordinator, const wire::Empty&) {
   return make_list(coordinator, &wire::ListResourcesResponse::resources,
                    coordinator.status().list_resources());
 }
+
 auto show_cluster(Coordinator& coordinator, const wire::Empty&) {
   wire::ClusterInfo cluster = view_cluster(coordinator);
   coordinator.status().describe_cluster(cluster);
   return cluster;
 }
+
 auto show_versions(Coordinator& coordinator, const wire::Empty&) { return view_versions(coordinator); }
 auto retry_branches(AdminApi& service, const wire::RetryRequest& request) {
   return service.retry(to_xid(request.xid));
 }
+
 void admin_rollback(TxnApi& service, const wire::AdminRollbackRequest& request, OutcomeCallback done) {
   constexpr std::size_t max_reason_bytes = 500;
   const std::string reason = fmt::format("operator {}: {}", request.operator_name, request.reason);
   service.rollback({.xid = to_xid(request.xid), .reason = reason.substr(0, max_reason_bytes)},
                    std::move(done));
 }
+
 constexpr auto force_branch = &TxnApi::force_branch;
 // The loop runs only once the node has a cluster. Before that, the HTTP server passes the call to discovery.
 wire::Empty init_cluster(Coordinator&, const wire::AdminRequest&) { return {}; }
@@ -283,18 +318,23 @@ void set_members(AdminApi& service, const wire::SetMembersRequest& request, Call
   for (const std::string& address : request.standbys) declared.standbys.push_back(to_peer_address(address));
   service.set_members(std::move(declared), std::move(done));
 }
+
 void add_member(AdminApi& service, const wire::AddMemberRequest& request, Callback<void> done) {
   service.add_member(to_node_id(request.node), to_peer_address(request.peer), std::move(done));
 }
+
 auto transfer_leadership(AdminApi& service, const wire::TransferLeadershipRequest& request) {
   return service.transfer_leadership(to_node_id(request.node));
 }
+
 void drain_cluster(AdminApi& service, const wire::AdminRequest&, Callback<void> done) {
   service.set_drained(true, std::move(done));
 }
+
 void activate_cluster(AdminApi& service, const wire::AdminRequest&, Callback<void> done) {
   service.set_drained(false, std::move(done));
 }
+
 void finalize_cluster(AdminApi& service, const wire::AdminRequest&, Callback<void> done) {
   service.finalize(std::move(done));
 }
@@ -319,14 +359,17 @@ wire::CallerInfo show_caller(Coordinator&, const wire::Empty&, const RequestCont
   info.expiry_ms = number(caller.expiry_ms);
   return info;
 }
+
 void set_grant(AdminApi& service, const wire::SetGrantRequest& request, Callback<void> done) {
   access::Grant grant{request.principal, 0, request.serves, request.uses};
   for (const std::string& role : request.roles) grant.roles |= bit(*access::parse_role(role));
   service.change_access(std::move(grant), std::move(done));
 }
+
 void remove_grant(AdminApi& service, const wire::RemoveGrantRequest& request, Callback<void> done) {
   service.change_access(access::RemoveGrant{request.principal}, std::move(done));
 }
+
 wire::ListGrantsResponse list_grants(const AccessApi& service, const wire::Empty&) {
   wire::ListGrantsResponse list;
   for (const auto& [principal, grant] : service.table().grants())
@@ -334,6 +377,7 @@ wire::ListGrantsResponse list_grants(const AccessApi& service, const wire::Empty
   for (const std::string& name : service.configured_admins()) list.admins.push_back("cert:" + name);
   return list;
 }
+
 void create_token(AdminApi& service, const wire::CreateTokenRequest& request,
                   Callback<wire::CreateTokenResponse> done) {
   NewToken created = generate_token(request.name);
@@ -341,17 +385,21 @@ void create_token(AdminApi& service, const wire::CreateTokenRequest& request,
   token.created_ms = wall_clock_ms();
   if (request.ttl_s > 0)
     token.expiry_ms = token.created_ms + 1'000 * static_cast<std::uint64_t>(request.ttl_s);
+
   wire::CreateTokenResponse response;
   response.token = to_token_info(token);
   response.secret = created.secret;
+
   service.change_access(token, [done = std::move(done), response](const Result<void, Error>& result) {
     if (result) return done(response);
     done(Failure{result.error()});
   });
 }
+
 void revoke_token(AdminApi& service, const wire::RevokeTokenRequest& request, Callback<void> done) {
   service.change_access(access::RevokeToken{request.id}, std::move(done));
 }
+
 wire::ListTokensResponse list_tokens(const AccessApi& service, const wire::Empty&) {
   wire::ListTokensResponse list;
   for (const auto& [id, token] : service.table().tokens()) list.tokens.push_back(to_token_info(*token));

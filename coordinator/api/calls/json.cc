@@ -19,8 +19,10 @@ bool read_value(const Field&, const json::Value& from, bool& to) {
     to = unquoted->text != "false";
     return !to || unquoted->text.empty() || unquoted->text == "true";
   }
-  to = get_if<bool>(from) != nullptr && *get_if<bool>(from);
-  return get_if<bool>(from) != nullptr;
+
+  const bool* const value = get_if<bool>(from);
+  to = value != nullptr && *value;
+  return value != nullptr;
 }
 
 bool read_value(const Field& field, const json::Value& from, std::int32_t& to) {
@@ -36,10 +38,12 @@ bool read_value(const Field& field, const json::Value& from, std::int64_t& to) {
     to = *number;
     return to >= 0 || !field.as_string;
   }
+
   std::optional<std::uint64_t> large;
   if (const auto* number = get_if<Poco::UInt64>(from)) large = *number;
   if (const auto* unquoted = get_if<Unquoted>(from)) large = parse_number(unquoted->text);
   if (const auto* text = get_if<std::string>(from); text && field.as_string) large = parse_number(*text);
+
   to = static_cast<std::int64_t>(large.value_or(0));
   return large && (to >= 0 || field.as_string);
 }
@@ -59,6 +63,7 @@ bool read_value(const Field& field, const json::Value& from, std::string& to) {
 std::string describe_value(const json::Value& value) {
   if (const auto* text = get_if<std::string>(value)) return vow::quoted(*text);
   if (const auto* unquoted = get_if<Unquoted>(value)) return vow::quoted(unquoted->text);
+
   const auto* raw = get_if<json::Raw>(value);
   if (get_if<json::Object>(value) || (raw && raw->text.starts_with('{'))) return "an object";
   if (get_if<json::Array>(value) || (raw && raw->text.starts_with('['))) return "a list";

@@ -53,8 +53,8 @@ bool is_number_within_limits(const Field& field, std::int64_t number, Validation
 
 bool is_within_limits(const Field& field, const std::string& text, ValidationError& error) {
   const bool fits = std::ssize(text) >= field.min && text.size() <= field.max;
-  return (fits && (!field.check || field.check(text))) ||
-         error.expected(field.expected_element, vow::quoted(text));
+  const bool is_valid = fits && (!field.check || field.check(text));
+  return is_valid || error.expected(field.expected_element, vow::quoted(text));
 }
 
 std::string ValidationError::text() const {

@@ -20,7 +20,9 @@ namespace {
 using services::number;
 
 // Display strings are truncated to these sizes.
-constexpr std::size_t max_error_bytes = 1000, max_name_bytes = 64, max_reason_bytes = 500;
+constexpr std::size_t max_error_bytes = 1000;
+constexpr std::size_t max_name_bytes = 64;
+constexpr std::size_t max_reason_bytes = 500;
 // Limit for all sagas of a transaction, whose record must fit in one log entry.
 constexpr std::size_t max_saga_bytes = 512u << 10;
 
@@ -35,7 +37,9 @@ txn::Preparation preparation(const std::string& branch, std::int64_t nonce) {
 //    saga step           -SAGA_STEP                   the attempt, above two flag bits
 //    run of a saga       -SAGA_999                    the number of the run, above two zero bits
 //    registered branch   -r_HEX: the id's high bits   the id's low 40 bits
-constexpr std::uint64_t compensates_bit = 1, was_completed_bit = 2, attempt_shift = 2;
+constexpr std::uint64_t compensates_bit = 1;
+constexpr std::uint64_t was_completed_bit = 2;
+constexpr std::uint64_t attempt_shift = 2;
 constexpr std::uint16_t run_step = 999;
 constexpr std::string_view registered_prefix = "-r_";
 constexpr int nonce_bits = std::popcount(txn::max_nonce);
@@ -121,19 +125,22 @@ sagas::Digest hash_content(const sagas::Definition& definition) {
 Result<services::SignalRequest, std::string> read_signal(auto& from, services::SignalRequest to) {
   to.name = std::move(from.signal);
   if (!from.__isset.body) return to;
+
   const auto body = json::Text::parse(from.body);
   if (!body) return Failure{"body: " + body.error()};
   to.body = body->compact();
   return to;
 }
 
-// Replaces the second half of each row hash with a digest of the resource. The caller chooses the hashes, but can then
-// address only the rows of the resource for which it is authorized.
+// Replaces the second half of each row hash with a digest of the resource. The caller chooses the hashes, but
+// can then address only the rows of the resource for which it is authorized.
 template <class Request>
 Result<Request, std::string> bind_rows(Request& from) {
-  constexpr std::size_t hash_bytes = sizeof(registered::RowHash), half = hash_bytes / 2;
+  constexpr std::size_t hash_bytes = sizeof(registered::RowHash);
+  constexpr std::size_t half = hash_bytes / 2;
   if (from.rows.size() % hash_bytes != 0)
     return Failure{fmt::format("rows: expected hashes of 16 bytes each, got {} bytes", from.rows.size())};
+
   const std::string digest = from.rows.empty() ? std::string() : sha256(from.resource);
   for (std::size_t at = half; at < from.rows.size(); at += hash_bytes) digest.copy(&from.rows[at], half);
   return std::move(from);
@@ -170,14 +177,17 @@ Result<services::CommitRequest, std::string> from_wire(wire::CommitRequest& from
                              .name = from.name.substr(0, max_name_bytes),
                              .labels = std::move(from.labels),
                              .traceparent = normalize_traceparent(from.traceparent)};
+
   to.preparations.reserve(from.preparations.size());
   for (const wire::Preparation& item : from.preparations)
     to.preparations.push_back(preparation(item.branch, item.nonce));
+
   for (wire::Vote& vote : from.votes) {
     if (vote.xid != from.xid)
       return Failure{fmt::format("votes[{}].xid: expected the xid of the transaction", to.votes.size())};
     to.votes.push_back(*from_wire(vote));
   }
+
   if (from.__isset.step) {
     const sagas::StepName name = sagas::parse_step_name(*txn::BranchName::parse(from.step.branch));
     to.step = {{to_xid(from.step.xid), name.saga_index},
@@ -185,12 +195,14 @@ Result<services::CommitRequest, std::string> from_wire(wire::CommitRequest& from
                from.step.output,
                to.xid};
   }
+
   std::size_t bytes = 0;
   for (const wire::NewSaga& item : from.sagas) {
     auto saga = read_saga(item);
     if (!saga) return Failure{fmt::format("sagas[{}]: {}", to.sagas.size(), saga.error())};
     saga->labels = item.labels;
-    bytes += to.sagas.emplace_back(*std::move(saga)).bytes();
+    bytes += saga->bytes();
+    to.sagas.push_back(*std::move(saga));
   }
   if (bytes <= max_saga_bytes) return to;
   return Failure{fmt::format("sagas: total size of {} bytes exceeds the limit of {}", bytes, max_saga_bytes)};
@@ -208,9 +220,12 @@ Result<services::RollbackRequest, std::string> from_wire(wire::RollbackRequest& 
 Result<services::StartSagaRequest, std::string> from_wire(wire::StartSagaRequest& from) {
   auto saga = read_saga(from);
   if (!saga) return Failure{"saga: " + saga.error()};
-  if (from.__isset.key)
+
+  if (from.__isset.key) {
     saga->key =
         sagas::StartKey{from.key, hash_key(saga->name, from.key), hash_content(*saga), from.generated_key};
+  }
+
   // These are not hashed, because a retry may have other values.
   saga->labels = std::move(from.labels);
   saga->traceparent = normalize_traceparent(from.traceparent);
@@ -292,6 +307,7 @@ wire::PollResponse to_wire(const services::PollResponse& from) {
   to.term = number(from.term.value());
   to.epoch = static_cast<std::int32_t>(from.epoch);
   to.drained = from.drained;
+
   to.commands.reserve(from.commands.size());
   for (const services::Command& item : from.commands) {
     wire::Command& command = to.commands.emplace_back();
@@ -302,6 +318,7 @@ wire::PollResponse to_wire(const services::PollResponse& from) {
     command.preparation.nonce = number(key.nonce.value());
     command.resource = item.resource;
     command.attempt = static_cast<std::int32_t>(item.attempt & 0x7fffffff);
+
     if (!item.traceparent.empty()) command.__set_traceparent(item.traceparent);
     if (item.branch) command.__set_registered(*item.branch);
     if (item.run) command.__set_run(*item.run);

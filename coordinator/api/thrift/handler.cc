@@ -22,7 +22,10 @@ namespace {
 // Beyond this limit, a connection's oldest sessions are not reported as disconnected and expire normally.
 constexpr std::size_t max_sessions_per_connection = 16;
 
-// Limits the responses to expensive calls to about a third of the rate at which a thread can encode and encrypt them.
+constexpr std::size_t max_shown_method_bytes = 64;
+
+// Limits the responses to expensive calls to about a third of the rate at which a thread can encode and
+// encrypt them.
 constexpr std::size_t expensive_bytes_per_ms = 64u << 10;
 
 std::uint64_t connection_key(const CallId& id) {
@@ -63,22 +66,26 @@ struct ConnectionState {
     const api::Authenticator& authenticator = *options.authenticator;
     access_version = authenticator.version();
     const auto token = request ? std::optional<std::string_view>(request->token) : std::nullopt;
-    set_identity(io, options,
-                 request && request->__isset.principal
-                     ? authenticator.accept_forwarded(*io.peer(id), asserted_caller(*request))
-                     : authenticator.authenticate(*io.peer(id), token));
+    if (request && request->__isset.principal) {
+      set_identity(io, options, authenticator.accept_forwarded(*io.peer(id), asserted_caller(*request)));
+    } else {
+      set_identity(io, options, authenticator.authenticate(*io.peer(id), token));
+    }
     if (!identity.error) rejected_at_ms = 0;
   }
 
-  // Applies changes of grants and tokens, and expiry. Returns false if the credentials have just become invalid.
+  // Applies changes of grants and tokens, and expiry. Returns false if the credentials have just become
+  // invalid.
   bool refresh(net::Io& io, const HandlerOptions& options) {
     const api::Authenticator& authenticator = *options.authenticator;
     const services::Caller& caller = *identity.caller;
     if (identity.error) return true;
+
     const std::uint64_t version = authenticator.version();
     const bool is_expired = caller.expiry_ms != 0 && caller.is_expired(authenticator.now_ms());
-    if (std::exchange(access_version, version) != version || is_expired)
-      set_identity(io, options, authenticator.refresh(caller));
+    const bool has_changed = access_version != version;
+    access_version = version;
+    if (has_changed || is_expired) set_identity(io, options, authenticator.refresh(caller));
     return !identity.error;
   }
 
@@ -119,12 +126,14 @@ struct Handler::PerIo {
         state.identity = api::Identity::unverified(asserted_caller(*credentials));
       return;
     }
+
     if (credentials != nullptr) state.authenticate(io, options, credentials);
     const bool has_ended = !state.refresh(io, options);
     const bool is_rejected =
         state.identity.error && (has_ended || !method.is_public || credentials != nullptr);
     if (is_rejected && state.rejected_at_ms == 0) state.rejected_at_ms = options.authenticator->now_ms();
   }
+
   // A rejected client gets a second to read its responses, which explain the cause.
   void close_unauthenticated(net::Io& io, const HandlerOptions& options) {
     const std::uint64_t now_ms = options.authenticator->now_ms();
@@ -135,26 +144,68 @@ struct Handler::PerIo {
     }
     for (const CallId& id : closing) io.close(id, "");
   }
+
   // Adds the next expensive call to the burst, unless one is in flight. Drops those of closed connections.
   void start_expensive(net::Io& io) {
     while (!has_expensive_in_flight && !expensive.empty()) {
-      if (const std::uint64_t now_ms = net::steady_ms(); now_ms < expensive_paused_until_ms)
-        return io.wake_after(expensive_paused_until_ms - now_ms);
+      const std::uint64_t now_ms = net::steady_ms();
+      if (now_ms < expensive_paused_until_ms) {
+        io.wake_after(expensive_paused_until_ms - now_ms);
+        return;
+      }
+
       CallPtr call = expensive.pop();
       if (io.peer(call->id) == nullptr) continue;
       has_expensive_in_flight = true;
       burst.push_back(std::move(call));
     }
   }
+
   void respond(net::Io& io, const CallPtr& call) {
     std::string* out = io.begin_response(call->id);
     if (out == nullptr) return;
     const std::size_t before = out->size();
     writer.write(*out, protocol::T_REPLY, call->method.name, call->id.seqid, *call);
-    if (call->method.is_expensive)
-      expensive_paused_until_ms = std::max(
-          expensive_paused_until_ms, net::steady_ms() + (out->size() - before) / expensive_bytes_per_ms);
+
+    if (call->method.is_expensive) {
+      const std::uint64_t pause_ms = (out->size() - before) / expensive_bytes_per_ms;
+      expensive_paused_until_ms = std::max(expensive_paused_until_ms, net::steady_ms() + pause_ms);
+    }
     io.end_response(call->id);
+  }
+
+  void respond_unknown_method(net::Io& io, const CallId& id, std::string_view method) {
+    using apache::thrift::TApplicationException;
+    std::string* const out = io.begin_response(id);
+    if (out == nullptr) return;
+
+    const std::string name(method.substr(0, max_shown_method_bytes));
+    const TApplicationException unknown(TApplicationException::UNKNOWN_METHOD,
+                                        fmt::format("unknown method '{}'", name));
+    writer.write(*out, protocol::T_EXCEPTION, name, id.seqid, unknown);
+    io.end_response(id);
+  }
+
+  // Charges a call to the budget, or rejects it.
+  void admit(api::Call& call, const ConnectionState& connection, const HandlerOptions& options) const {
+    if (!options.allow_admin && call.is_admin_action && !call.is_complete())
+      call.reject(wire::ErrorCode::invalid, "admin actions over Thrift require client.allow_admin; use HTTP");
+    if (!call.is_complete()) call.admit(options.budget);
+
+    // Queuing is a wait too, which an overloaded budget has cancelled.
+    const bool may_not_queue = call.method.is_expensive && call.context.cancellation.stop_requested();
+    if (may_not_queue && expensive.count(connection.queue_key()) > 0)
+      call.reject(wire::ErrorCode::overloaded, "too many queries are queued for this client; retry later");
+  }
+
+  // Queues an admitted call for the loop.
+  void enqueue(CallPtr call, ConnectionState& connection) {
+    if (call->poll != nullptr) connection.track_poll(*call->poll);
+    if (call->method.is_expensive) {
+      expensive.push(connection.queue_key(), std::move(call));
+    } else {
+      burst.push_back(std::move(call));
+    }
   }
 };
 
@@ -173,6 +224,7 @@ struct Handler::Shared {
     per_io[io]->respond(*ios[io], call);
     if (call->method.is_expensive) per_io[io]->has_expensive_in_flight = false;
   }
+
   void post_burst(net::Io& io);
   void post_responses(const std::shared_ptr<Shared>& self) {
     for (std::size_t i = 0; i < per_io.size(); ++i) {
@@ -192,12 +244,16 @@ Handler::Handler(const HandlerOptions& options, services::Loop& loop, std::size_
   shared_->completed.resize(io_threads);
   for (std::size_t i = 0; i < io_threads; ++i)
     shared_->per_io.push_back(std::make_unique<PerIo>(options.limits));
+
   loop.on_iteration_end([shared = shared_] { shared->post_responses(shared); });
+
   if (!options.authenticator) return;
   // The loop's iterations serve as a timer for the I/O threads.
   loop.on_iteration_end([shared = shared_, options, second = std::uint64_t{0}]() mutable {
     const std::uint64_t now = options.authenticator->now_ms() / 1'000;
-    if (!shared->is_started || std::exchange(second, now) == now) return;
+    if (!shared->is_started || second == now) return;
+    second = now;
+
     for (std::size_t i = 0; i < shared->ios.size(); ++i)
       shared->ios[i]->post([=] { shared->per_io[i]->close_unauthenticated(*shared->ios[i], options); });
   });
@@ -223,22 +279,18 @@ std::string Handler::call(net::Io& io, CallId id, net::Bytes message) {
   PerIo& local = *shared_->per_io[id.io];
   net::ConnectionSlot& slot = *io.slot(id);
   net::MessageReader& reader = slot.is_stranger() ? local.stranger_reader : local.reader;
+
   const auto head = reader.begin(message);
   if (!head) return "not a Thrift binary protocol message";
   if (head->type != protocol::T_CALL) return "the message is not a call";
   id.seqid = head->seqid;
+
   const auto entry = api::all_calls().find(head->name);
   if (entry == api::all_calls().end()) {
-    if (std::string* out = io.begin_response(id)) {
-      using apache::thrift::TApplicationException;
-      const std::string name(head->name.substr(0, 64));
-      const TApplicationException unknown(TApplicationException::UNKNOWN_METHOD,
-                                          fmt::format("unknown method '{}'", name));
-      local.writer.write(*out, protocol::T_EXCEPTION, name, id.seqid, unknown);
-      io.end_response(id);
-    }
+    local.respond_unknown_method(io, id, head->name);
     return {};
   }
+
   // Decoding can be expensive, so the identity comes first, unless the call may carry it.
   const api::Method& method = entry->second.method;
   ConnectionState& connection = local.connections.at(id.connection);
@@ -249,27 +301,19 @@ std::string Handler::call(net::Io& io, CallId id, net::Bytes message) {
     return fmt::format("{}: {}", entry->first, error);
   CallPtr& call = incoming.call;
   call->id = id;
+  // Each request of a batch counts towards the allowance of a stranger.
   if (call->size() > 1) (void)slot.count_request(call->size() * net::ConnectionSlot::min_request_bytes);
+
   if (method.is_public) PerIo::identify(io, connection, method, call->credentials, options_);
   call->set_caller(connection.identity, options_.audit);
   call->context.cancellation = connection.cancellation.get_token();
-  if (!options_.allow_admin && call->is_admin_action && !call->is_complete()) {
-    call->reject(wire::ErrorCode::invalid, "admin actions over Thrift require client.allow_admin; use HTTP");
-  }
-  if (!call->is_complete()) call->admit(options_.budget);
-  // Queuing is a wait too, which an overloaded budget has cancelled.
-  if (call->method.is_expensive && call->context.cancellation.stop_requested() &&
-      local.expensive.count(connection.queue_key()) > 0)
-    call->reject(wire::ErrorCode::overloaded, "too many queries are queued for this client; retry later");
+  local.admit(*call, connection, options_);
+
   if (call->is_complete()) {
     local.respond(io, call);
-    return {};
+  } else {
+    local.enqueue(std::move(call), connection);
   }
-  if (call->poll != nullptr) connection.track_poll(*call->poll);
-  if (call->method.is_expensive)
-    local.expensive.push(connection.queue_key(), std::move(call));
-  else
-    local.burst.push_back(std::move(call));
   return {};
 }
 
@@ -278,6 +322,7 @@ void Handler::on_close(net::Io& io, const CallId& connection) {
   const auto state = local.connections.extract(connection.connection);
   state.mapped().cancellation.request_stop();
   if (state.mapped().polled.empty()) return;
+
   on_batch_end(io);  // earlier polls must be ahead in the client's queue
   const auto cut_off = [tracked = state.mapped().polled,
                         key = connection_key(connection)](auto& coordinator) {
