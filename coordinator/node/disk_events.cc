@@ -49,6 +49,8 @@ void Node::maybe_snapshot() {
   if (!due || saving_ || pending_loads_ > 0 || snapshot_retry_ticks_ > 0) return;
   // A snapshot names the last entry that it covers, so it must not include a part of the next one.
   if (is_within_entry() && !VOW_INJECTED_BUG(snapshot_within_entry)) return;
+  // Raft has accepted a received snapshot, whose load starts with the next output.
+  if (applied_.index < raft_.log().base().index) return;
 
   saving_ = true;
   entries_since_snapshot_ = 0;
