@@ -6,29 +6,43 @@
 #include "common/base/check.h"
 
 namespace vow::services {
+namespace {
+
+// Passes an applied record to the history, with the registered transactions and the saga that it finished.
+void add_change_to_history(NodeContext& local, const machine::Machine& state, const Replica::Change& change) {
+  const std::uint64_t time_ms = state.decisions().time_ms();
+  HistorySink& history = *local.history;
+
+  // Skip records that had no effect. The exception is a forced rollback, which takes effect without changing
+  // a decision.
+  if (change.effect == machine::Effect::applied || std::holds_alternative<txn::ForceBranch>(change.command))
+    history.applied(change.position.index, time_ms, change.command, change.bytes);
+
+  for (const registered::Transaction& entry : state.registered().effect().finished)
+    history.finished(change.position.index, time_ms, entry);
+
+  if (state.finished_saga()) {
+    local.recent_sagas.add(*state.finished_saga(), time_ms);
+    history.ended(change.position.index, local.recent_sagas.all().front());
+  }
+}
+
+}  // namespace
 
 NodeCoordinator::NodeCoordinator(const CoordinatorOptions& options, Replica& replica, Random random)
     : options_(options), random_(random), local_(replica, options.max_history, options.max_recent_bytes) {
   local_.state_quota_bytes = options.leader.max_state_bytes;
   local_.consoles = options.consoles;
   local_.call_budget = std::make_shared<CallBudget>(options.max_pending_bytes);
+
   replica.on_applied([this](const Replica::Change& change) {
     local_.expiry_clock.observe(local_.now.monotonic_ms, local_.machine().decisions().time_ms());
     if (std::holds_alternative<access::Record>(change.command)) publish_access_(machine().access());
     if (leader_) leader_->on_applied(change.command, change.effect);
     if (change.effect == machine::Effect::applied) status_.monitor().on_applied(change.command);
-    const std::uint64_t time_ms = machine().decisions().time_ms();
-    HistorySink& history = *local_.history;
-    // Skip records that had no effect. The exception is a forced rollback, which takes effect without
-    // changing a decision.
-    if (change.effect == machine::Effect::applied || std::holds_alternative<txn::ForceBranch>(change.command))
-      history.applied(change.position.index, time_ms, change.command, change.bytes);
-    for (const registered::Transaction& entry : machine().registered().effect().finished)
-      history.finished(change.position.index, time_ms, entry);
-    if (!machine().finished_saga()) return;
-    local_.recent_sagas.add(*machine().finished_saga(), time_ms);
-    history.ended(change.position.index, local_.recent_sagas.all().front());
+    add_change_to_history(local_, machine(), change);
   });
+
   replica.on_adopted([this] {
     if (!VOW_INJECTED_BUG(snapshot_keeps_old_grants)) publish_access_(machine().access());
     local_.history->skipped_to(machine().applied().index, machine().decisions().time_ms());
@@ -45,7 +59,11 @@ void NodeCoordinator::tick() {
   local_.node->tick();
   status_.tick();
   if (const auto warning = status_.check_overload()) warn_(*warning);
-  if (!leader_) return transfer_if_stuck();
+
+  if (!leader_) {
+    transfer_if_stuck();
+    return;
+  }
   leader_->tick();
 
   Ledger& ledger = leader_->ledger();
@@ -81,30 +99,39 @@ void NodeCoordinator::update_leadership() {
     previous->shutdown();
   }
   if (leader_ || !is_raft_leader) return;
-  if (!prepare_epoch(now.term) && !VOW_INJECTED_BUG(responds_before_own_entry)) return;
 
+  // A new leader may presume that a transaction without a decision has aborted only after it has applied an
+  // entry of its own term. Until its epoch and its clock are ready, each call checks again.
+  if (!prepare_epoch(now.term) && !VOW_INJECTED_BUG(responds_before_own_entry)) return;
   if (!prepare_term_clock(now.term)) return;
 
   VOW_CHECK(now.term.value() <= txn::Xid::max_term, "term {} does not fit an xid", now.term.value());
   ++local_.terms_led;
-  if (options_.home_cluster_id != 0 && options_.home_cluster_id != machine().home_cluster_id())
+  if (options_.home_cluster_id != 0 && options_.home_cluster_id != machine().home_cluster_id()) {
     warn_(fmt::format(
         "ignoring cluster.home = {}: this cluster was bootstrapped with the home {}, which cannot change",
         options_.home_cluster_id, machine().home_cluster_id()));
+  }
+
   leader_ = std::make_unique<Leader>(options_.leader, now.term, local_, Random(random_.next()));
   const NodeId self = local_.node->self();
   if (options_.own_addresses != MemberAddresses()) on_peer_addresses(self, options_.own_addresses);
 }
 
-// The epoch is an entry of the term, so all entries of earlier terms are applied before it. The first epoch of a cluster
-// fixes its home, so another home is replicated before it.
+// The epoch is an entry of the term, so all entries of earlier terms are applied before it. The first epoch
+// of a cluster fixes its home, so another home is replicated before it.
 bool NodeCoordinator::prepare_epoch(Term term) {
   if (machine().decisions().epochs().latest_term() == term) return true;
+
+  // Before an entry of this term is applied, the state may be that of a new cluster although the log has
+  // activated it.
   const std::uint32_t home = options_.home_cluster_id;
-  // Before an entry of this term is applied, the state may be that of a new cluster although the log has activated it.
   if (home != 0 && machine().applied().term != term && !VOW_INJECTED_BUG(placement_before_own_entry))
     return false;
-  if (std::exchange(epoch_term_, term) == term) return false;
+
+  if (epoch_term_ == term) return false;  // a proposal is pending
+  epoch_term_ = term;
+
   const auto epoch = static_cast<std::uint32_t>(random_.below(txn::Xid::max_epoch + 1));
   machine::Command command = txn::BeginEpoch{.term = term, .epoch = epoch};
   if (home != 0 && home != machine().home_cluster_id() && machine().decisions().epochs().terms().empty())
@@ -120,13 +147,17 @@ bool NodeCoordinator::prepare_epoch(Term term) {
 bool NodeCoordinator::prepare_term_clock(Term term) {
   constexpr std::uint64_t max_ahead_ms = 3'600'000;
   const std::uint64_t last_ms = machine().decisions().time_ms();
+
   if (!local_.node->knows_time()) return false;
   local_.now.wall_ms = local_.node->wall_ms();  // peers may have reported their clocks during this iteration
   if (local_.now.wall_ms > txn::Xid::max_clock_ms) return false;
   if (last_ms <= local_.now.wall_ms + max_ahead_ms) return true;
+
   const bool can_reset = local_.node->is_time_reliable() || last_ms > txn::Xid::max_clock_ms;
   if (!can_reset) return last_ms <= txn::Xid::max_clock_ms;
-  if (std::exchange(time_reset_term_, term) == term) return false;
+
+  if (time_reset_term_ == term) return false;  // a proposal is pending
+  time_reset_term_ = term;
   local_.node->submit(Payload(machine::encode(txn::ResetTime{local_.now.wall_ms})),
                       [this](const node::CommandResult&) { time_reset_term_ = Term(); });
   return false;
@@ -148,7 +179,7 @@ void NodeCoordinator::on_peer_addresses(NodeId node, const MemberAddresses& addr
 }
 
 Result<void, JoinError> NodeCoordinator::on_join_request(const JoinRequest& request) {
-  if (!leader_) return Failure{JoinError{"the leader has changed", true}};
+  if (!leader_) return Failure{JoinError{.message = "the leader has changed", .is_transient = true}};
   return leader_->membership().admit(request, [](const node::CommandResult&) {});
 }
 
@@ -161,6 +192,8 @@ void NodeCoordinator::transfer_if_clock_skewed() {
 
 bool NodeCoordinator::transfer_leadership() {
   constexpr std::uint64_t retry_interval_ms = 1'000;
+
+  // Choose the eligible follower whose log is the most up to date.
   const raft::Status status = local_.node->raft().status();
   const raft::FollowerStatus* best = nullptr;
   for (const raft::FollowerStatus& follower : status.followers) {
@@ -169,6 +202,7 @@ bool NodeCoordinator::transfer_leadership() {
     if (is_eligible && (best == nullptr || follower.match > best->match)) best = &follower;
   }
   if (best == nullptr) return false;
+
   // A failed transfer times out, so it is retried periodically.
   if (last_transfer_ms_ == 0 || local_.now.monotonic_ms >= last_transfer_ms_ + retry_interval_ms) {
     last_transfer_ms_ = local_.now.monotonic_ms;

@@ -10,11 +10,10 @@ namespace vow::services {
 namespace {
 
 Error unknown_outcome_error() {
-  return {
-      Code::unknown,
-      "leadership was lost while the change was being replicated, so it may or may not have been applied; "
-      "check the current state before retrying",
-      {}};
+  return {Code::unknown,
+          "leadership was lost while the change was being replicated, so it may or may not have been "
+          "applied; check the current state before retrying",
+          {}};
 }
 
 }  // namespace

@@ -28,21 +28,26 @@ class StateLoader final : public node::StateMachine::Loader {
   bool add_chunk(std::string_view chunk) override {
     if (header_.empty()) header_ = chunk;
     const bool is_valid = reader_.add_chunk(chunk);
-    if (discarded_bytes_ == 0 && (!is_valid || max_bytes_ == 0 || reader_.state_bytes() <= max_bytes_))
-      return is_valid;
+    if (discarded_bytes_ == 0) {
+      if (!is_valid) return false;
+      if (max_bytes_ == 0 || reader_.state_bytes() <= max_bytes_) return true;
+    }
+
+    // Count the state and discard it. The new reader needs the header before any other chunk.
     discarded_bytes_ += reader_.state_bytes();
     reader_ = machine::SnapshotReader(options_);
     return reader_.add_chunk(header_);
   }
+
   std::optional<std::string> error() const override {
     if (discarded_bytes_ == 0) return std::nullopt;
     const std::size_t state_mib = (discarded_bytes_ >> 20) + 1;
     return fmt::format(
         "VOW-1027: the state in the snapshot takes {} MiB, which does not fit this node's memory.budget; "
-        "raise the "
-        "budget, or the container's memory limit, to at least {}MiB (`vow explain VOW-1027`)",
+        "raise the budget, or the container's memory limit, to at least {}MiB (`vow explain VOW-1027`)",
         state_mib, 3 * state_mib);
   }
+
   std::unique_ptr<machine::Machine> finish() { return reader_.finish(); }
 
  private:
@@ -58,17 +63,21 @@ class StateLoader final : public node::StateMachine::Loader {
 void Replica::initialize(const machine::Bootstrap& bootstrap, const machine::Members& members) {
   const storage::LogPosition initial_position;
   machine_.apply(initial_position, bootstrap);
+
   machine::DeclareMembers declared;
   for (const auto& [node, addresses] : members) {
     machine_.apply(initial_position, machine::UpdateMember{node, addresses});
     declared.voters.push_back(addresses.peer);
   }
+
   std::ranges::sort(declared.voters);
   machine_.apply(initial_position, declared);
 }
 
 machine::Members Replica::latest_members(const raft::RecoveredState& recovered) const {
   machine::Members members = machine_.members();
+
+  // Add the address updates in the log after the snapshot, which have not been applied yet.
   for (const storage::Entry& entry : recovered.entries) {
     if (entry.kind != storage::EntryKind::command || entry.index <= recovered.snapshot.index) continue;
     for (const std::string_view bytes : node::unpack(entry.payload.view())) {
@@ -115,7 +124,8 @@ void Replica::adopt(std::unique_ptr<Loader> loader) {
 
 void Replica::applied_to(storage::LogPosition position) {
   machine_.set_applied(position);
-  if (std::exchange(is_adopted_, false) && on_adopted_) on_adopted_();
+  const bool was_adopted = std::exchange(is_adopted_, false);
+  if (was_adopted && on_adopted_) on_adopted_();
 }
 
 }  // namespace vow::services

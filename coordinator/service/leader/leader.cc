@@ -25,6 +25,15 @@ Amounts configured_limits(const LeaderOptions& options) {
   return max;
 }
 
+// Returns whether the state machine has ignored a decision that this leader awaits. A client that reuses a
+// sequence number can make a decision look like the duplicate of a compacted one.
+bool is_alias_of_compacted(const txn::Xid& xid, machine::Effect effect, const txn::OpenTransactions& table,
+                           const txn::Decisions& decisions) {
+  if (effect != machine::Effect::ignored) return false;
+  const txn::Transaction* const transaction = table.find(xid);
+  return transaction != nullptr && transaction->state == txn::State::deciding && decisions.has_bit(xid);
+}
+
 }  // namespace
 
 Leader::Leader(const LeaderOptions& options, Term term, NodeContext& local, Random random)
@@ -45,6 +54,8 @@ void Leader::on_applied(const machine::Command& command, machine::Effect effect)
   // A transaction that is rolling back has no decision, so a ForceBranch record leaves the replicated state
   // unchanged. It must finish the branch regardless of `effect`.
   if (const auto* force = std::get_if<txn::ForceBranch>(&command)) transactions_.on_forced(*force);
+
+  // Pass the record to the services that it concerns.
   const auto notify_sagas = [&]<class T>([[maybe_unused]] const T& alternative) {
     if constexpr (std::is_convertible_v<T, sagas::Record>) sagas_.on_applied(alternative);
   };
@@ -54,15 +65,17 @@ void Leader::on_applied(const machine::Command& command, machine::Effect effect)
   if (const auto* record = std::get_if<locks::Record>(&command))
     locks_.on_applied(*record, context_.machine.lock_effect());
   if (std::holds_alternative<access::Record>(command)) access_.check_sessions();
+
   const auto* const decide = std::get_if<machine::Decide>(&command);
   if (decide == nullptr) return;
-  // A client that reuses a sequence number can make a decision look like the duplicate of a compacted one.
-  const txn::Transaction* const open =
-      effect == machine::Effect::ignored ? transactions_.open().find(decide->xid) : nullptr;
-  const bool is_alias = open != nullptr && open->state == txn::State::deciding &&
-                        context_.machine.decisions().has_bit(decide->xid);
+
+  // If the state machine rejects a decision that this leader awaits, the transaction rolls back.
+  const bool is_alias =
+      is_alias_of_compacted(decide->xid, effect, transactions_.open(), context_.machine.decisions());
   if (effect == machine::Effect::rejected || is_alias) transactions_.on_decision_rejected(*decide);
   if (effect != machine::Effect::applied) return;
+
+  // An applied decision starts phase two, and takes effect together with its step and its sagas.
   transactions_.on_decided(*decide);
   if (decide->step) sagas_.on_applied(*decide->step);
   for (const sagas::StartSaga& saga : decide->sagas) sagas_.on_applied(saga);
@@ -75,12 +88,14 @@ bool Leader::pump() {
   registered_.expire_waits();
   registered_.phase_two().send_ready();
   sagas_.resume_batch();
+
   // Enqueue commands before collecting confirmations. Confirmations may produce more output, hence the loop.
   do {
     for (const txn::Xid& xid : transactions_.process_output()) sagas_.on_committed(xid);
     sagas_.process_output();
     sessions_.deliver();
   } while (transactions_.has_output() || sagas_.has_output());
+
   registered_.phase_two().propose_finish();
   return context_.take_proposed_flag();
 }

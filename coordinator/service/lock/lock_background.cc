@@ -72,6 +72,8 @@ void LockService::await(const locks::Request& request, std::uint32_t wait_ms,
                         Callback<wire::AcquireLockResponse> done) {
   const locks::Entry* const entry = table().find(request);
   if (entry == nullptr || entry->is_held() || wait_ms == 0) return done(make_response(request));
+
+  // A request has at most one waiting call, so complete an earlier one.
   notify_waiter(request);
   waiters_.emplace(request, Waiter{leader_.monotonic_ms() + wait_ms, std::move(done)});
 }
@@ -82,37 +84,44 @@ void LockService::notify_waiter(locks::Request request) {
   waiter.mapped().done(make_response(request));
 }
 
-void LockService::on_applied(const locks::Record& replicate, const locks::Effect& effect) {
+void LockService::on_applied(const locks::Record& record, const locks::Effect& effect) {
   if (effect.kind == locks::Effect::Kind::deadlock) {
     ++counters_.deadlocks;
-    const auto& acquire = std::get<locks::AcquireLock>(replicate);
-    deadlocks_.add(leader_.monotonic_ms(), table().find(acquire.request.lease_id)->process,
-                   effect.cycle.back(), acquire.name);
+    const auto& acquire = std::get<locks::AcquireLock>(record);
+    const locks::Lease& lease = *table().find(acquire.request.lease_id);
+    deadlocks_.add(leader_.monotonic_ms(), lease.process, effect.cycle.back(), acquire.name);
   }
   if (effect.kind != locks::Effect::Kind::applied) return;
-  if (!effect.opened.is_zero()) leases_.add(*table().find(effect.opened), leader_.monotonic_ms());
-  if (!effect.opened.is_zero()) update_charges(effect.opened);
-  if (const auto* const acquire = std::get_if<locks::AcquireLock>(&replicate))
+
+  // Update the expiry and the charges of the record's lease.
+  if (!effect.opened.is_zero()) {
+    leases_.add(*table().find(effect.opened), leader_.monotonic_ms());
+    update_charges(effect.opened);
+  }
+  if (const auto* const acquire = std::get_if<locks::AcquireLock>(&record))
     update_charges(acquire->request.lease_id);
-  if (const auto* const end = std::get_if<locks::EndLease>(&replicate)) {
+  if (const auto* const end = std::get_if<locks::EndLease>(&record)) {
     leases_.remove(end->lease_id);
     update_charges(end->lease_id);
   }
-  for (const locks::Request& id : effect.changed) {
-    if (const locks::Entry* const entry = table().find(id); entry == nullptr) {
-      revoked_at_ms_.erase(id);
-      releasing_.erase(id);
-      update_charges(id.lease_id);
+
+  // Each changed request was removed, granted or revoked.
+  for (const locks::Request& request : effect.changed) {
+    const locks::Entry* const entry = table().find(request);
+    if (entry == nullptr) {
+      revoked_at_ms_.erase(request);
+      releasing_.erase(request);
+      update_charges(request.lease_id);
     } else if (entry->revocation_reason.empty()) {
       ++counters_.granted;
     }
-    notify_waiter(id);
+    notify_waiter(request);
   }
 }
 
 void LockService::release(const locks::Request& request) {
-  if (releasing_.insert(request).second)
-    leader_.propose(machine::Command(locks::ReleaseLock{.request = request, .by_leader = true}));
+  const bool is_new = releasing_.insert(request).second;
+  if (is_new) leader_.propose(machine::Command(locks::ReleaseLock{.request = request, .by_leader = true}));
 }
 
 void LockService::on_transaction_finished(const txn::Xid& xid) {
@@ -129,18 +138,20 @@ void LockService::check_entry(const locks::Entry& entry) {
         response.verdict == txn::Verdict::nothing_to_commit || response.verdict == txn::Verdict::forgotten;
     if (is_final && (response.unfinished == 0 || VOW_INJECTED_BUG(lock_released_at_decision)))
       release(entry.request);
+
     // The lease has ended, so do not make other requests wait for the transaction's deadline.
-    if (response.verdict == txn::Verdict::open && table().find(entry.request.lease_id) == nullptr)
+    if (response.verdict == txn::Verdict::open && table().find(entry.request.lease_id) == nullptr) {
       transactions_.rollback({.xid = *entry.xid, .reason = "the lease of its lock expired or was closed"},
                              [](const txn::Response&) {});
+    }
   } else if (!entry.revocation_reason.empty()) {
     // After one TTL, either a renewal has notified the holder of the revocation, or the lease has expired.
     const std::uint64_t since_ms =
         revoked_at_ms_.try_emplace(entry.request, leader_.monotonic_ms()).first->second;
     const locks::Lease* const lease = table().find(entry.request.lease_id);
-    if (lease == nullptr || leader_.monotonic_ms() >= since_ms + locks::with_margin(lease->ttl_ms) ||
-        VOW_INJECTED_BUG(lock_revoked_immediately))
-      release(entry.request);
+    const bool is_due =
+        lease == nullptr || leader_.monotonic_ms() >= since_ms + locks::with_margin(lease->ttl_ms);
+    if (is_due || VOW_INJECTED_BUG(lock_revoked_immediately)) release(entry.request);
   }
 }
 
@@ -149,6 +160,8 @@ void LockService::tick() {
     if (table().request_count(id) > 0) ++counters_.expired;
     leader_.propose(machine::Command(locks::EndLease{id, leader_.term}));
   }
+
+  // Respond to the calls that have timed out or were cancelled. Their requests stay in the queue.
   std::vector<locks::Request> due;
   for (const auto& [request, waiter] : waiters_) {
     if (waiter.deadline_ms <= leader_.monotonic_ms() || waiter.done.is_cancelled()) due.push_back(request);
@@ -156,19 +169,21 @@ void LockService::tick() {
   }
   for (const locks::Request& request : due) notify_waiter(request);
 
+  // Scan a part of the table for requests that the leader must release.
   constexpr std::size_t slots_per_tick = 4'096;
   const locks::LockTable::Entries& entries = table().entries();
   if (next_slot_ >= entries.slots()) next_slot_ = 0;
-  for (const std::size_t end = std::min(entries.slots(), next_slot_ + slots_per_tick); next_slot_ < end;
-       ++next_slot_) {
+  const std::size_t end = std::min(entries.slots(), next_slot_ + slots_per_tick);
+  for (; next_slot_ < end; ++next_slot_) {
     if (const locks::Entry* const entry = entries.at(next_slot_)) check_entry(*entry);
   }
 }
 
 void LockService::shutdown() {
-  for (const auto& [request, waiter] : std::exchange(waiters_, {}))
+  for (const auto& [request, waiter] : std::exchange(waiters_, {})) {
     waiter.done(reject(Code::not_ready,
                        "leadership was lost; retry the request, which keeps its position in the queue"));
+  }
 }
 
 }  // namespace vow::services

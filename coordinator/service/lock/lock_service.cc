@@ -12,16 +12,16 @@ namespace vow::services {
 namespace {
 
 Failure<Error> lease_not_found(locks::LeaseId lease) {
-  return reject(
-      Code::not_found,
-      fmt::format(
-          "lease {} has expired, was closed or never existed, so its locks are lost; open a new lease",
-          lease.value()));
+  std::string message = fmt::format(
+      "lease {} has expired, was closed or never existed, so its locks are lost; open a new lease",
+      lease.value());
+  return reject(Code::not_found, std::move(message));
 }
 
 locks::LeaseId lease_id(const auto& request) {
   return locks::LeaseId(static_cast<std::uint64_t>(request.lease));
 }
+
 locks::Request request_key(const auto& request) {
   return {lease_id(request), static_cast<std::uint64_t>(request.number)};
 }
@@ -39,6 +39,21 @@ wire::Lease lease_response(const locks::Lease& lease, const locks::LockTable& ta
   for (const std::uint64_t revoked_id : table.revoked_request_ids(lease.lease_id))
     response.revoked.push_back(number(revoked_id));
   return response;
+}
+
+// Returns whether `acquire` repeats the request that created the entry.
+bool is_same_lock_request(const locks::Entry& entry, const locks::AcquireLock& acquire) {
+  return entry.name == acquire.name && entry.shared == acquire.shared && entry.xid == acquire.xid;
+}
+
+// Returns the error message for a revocation that has no effect. `holder` held the lock at the request.
+std::string revocation_error(const std::string& name, const locks::Entry& holder, std::uint64_t token) {
+  if (holder.xid && holder.token == token) {
+    return fmt::format("lock {} is held by a transaction until it finishes; see `vow tx show {}`",
+                       quoted(name), to_string(*holder.xid));
+  }
+  return fmt::format("lock {} is no longer held with token {}; check its current holder", quoted(name),
+                     token);
 }
 
 }  // namespace
@@ -83,10 +98,14 @@ void LockService::renew_lease(const wire::LeaseRequest& request, Callback<wire::
                   done = std::move(done)](std::optional<raft::RejectReason> rejection) {
     if (rejection || alive.expired())
       return done(reject(Code::not_ready, "cannot confirm leadership with a majority; retry the request"));
+
     const locks::Lease* const lease = table().find(id);
     if (lease == nullptr || !leases_.renew(*lease, leader_.monotonic_ms())) return done(lease_not_found(id));
     done(lease_response(*lease, table()));
   };
+
+  // A deposed leader must not renew a lease that its successor may let expire, so a majority first confirms
+  // the leadership.
   if (VOW_INJECTED_BUG(lease_renewed_without_majority)) return on_read(std::nullopt);
   leader_.node.read(std::move(on_read));
 }
@@ -108,12 +127,16 @@ void LockService::acquire_lock(const wire::AcquireLockRequest& request,
                                    .owner = request.owner,
                                    .note = request.note};
   const auto wait_ms = static_cast<std::uint32_t>(request.wait_ms);
+
+  // A repeated request is already in the table, and needs no record.
   if (table().find(acquire.request) != nullptr)
-    return respond_to_acquire(acquire, {}, wait_ms, std::move(done));
-  if (leader_.machine.restore_info().is_recovering)
+    return respond_to_acquire(acquire, locks::Effect(), wait_ms, std::move(done));
+
+  if (leader_.machine.restore_info().is_recovering) {
     return done(reject(Code::not_ready,
-                       "the cluster was restored from a backup, and grants no locks until an admin runs `vow "
-                       "recover finish`"));
+                       "the cluster was restored from a backup, and grants no locks until an admin runs "
+                       "`vow recover finish`"));
+  }
   if (acquire.xid && !transactions_.is_open(*acquire.xid))
     return done(lock_response(wire::LockState::transaction_not_open));
 
@@ -149,6 +172,7 @@ void LockService::respond_to_acquire(const locks::AcquireLock& acquire, const lo
                                      std::uint32_t wait_ms, Callback<wire::AcquireLockResponse> done) {
   using Kind = locks::Effect::Kind;
   if (effect.kind == Kind::no_lease) return done(lease_not_found(acquire.request.lease_id));
+
   if (effect.kind == Kind::busy || effect.kind == Kind::deadlock) {
     wire::AcquireLockResponse response =
         lock_response(effect.kind == Kind::busy ? wire::LockState::busy : wire::LockState::deadlock);
@@ -156,14 +180,15 @@ void LockService::respond_to_acquire(const locks::AcquireLock& acquire, const lo
     if (effect.kind == Kind::deadlock) response.__set_cycle(effect.cycle);
     return done(std::move(response));
   }
+
   const locks::Entry* const existing = table().find(acquire.request);
-  if (existing != nullptr &&
-      (existing->name != acquire.name || existing->shared != acquire.shared || existing->xid != acquire.xid))
-    return done(reject(
-        Code::invalid,
-        fmt::format(
-            "request number {} of this lease is already in use for {}; use a unique number for each request",
-            acquire.request.request_id, quoted(existing->name))));
+  if (existing != nullptr && !is_same_lock_request(*existing, acquire)) {
+    std::string message = fmt::format(
+        "request number {} of this lease is already in use for {}; use a unique number for each request",
+        acquire.request.request_id, quoted(existing->name));
+    return done(reject(Code::invalid, std::move(message)));
+  }
+
   await(acquire.request, wait_ms, std::move(done));
 }
 
@@ -176,19 +201,17 @@ void LockService::revoke_lock(const wire::RevokeLockRequest& request, Callback<w
   const locks::Entry* const holder = table().first_holder(request.name);
   if (holder == nullptr)
     return done(reject(Code::not_found, fmt::format("lock {} is not held", quoted(request.name))));
+
+  // The record names a token, so that it cannot revoke the lock from a later holder.
   const std::uint64_t token = request.token == 0 ? holder->token : static_cast<std::uint64_t>(request.token);
-  const std::string error_message =
-      holder->xid && holder->token == token
-          ? fmt::format("lock {} is held by a transaction until it finishes; see `vow tx show {}`",
-                        quoted(request.name), to_string(*holder->xid))
-          : fmt::format("lock {} is no longer held with token {}; check its current holder",
-                        quoted(request.name), token);
-  replicate(
-      locks::RevokeLock{request.name, token, fmt::format("{}: {}", request.operator_name, request.reason)},
-      std::move(done), [error_message](const locks::Effect& effect, auto& respond) {
-        if (effect.kind == locks::Effect::Kind::applied) return respond(wire::Empty());
-        respond(reject(Code::invalid, error_message));
-      });
+  locks::RevokeLock revoke{request.name, token, fmt::format("{}: {}", request.operator_name, request.reason)};
+
+  const std::string error_message = revocation_error(request.name, *holder, token);
+  const auto on_revoked = [error_message](const locks::Effect& effect, auto& respond) {
+    if (effect.kind == locks::Effect::Kind::applied) return respond(wire::Empty());
+    respond(reject(Code::invalid, error_message));
+  };
+  replicate(std::move(revoke), std::move(done), on_revoked);
 }
 
 }  // namespace vow::services

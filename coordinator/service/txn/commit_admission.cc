@@ -64,8 +64,9 @@ std::optional<txn::Response> CommitAdmission::check_new_sagas(const CommitReques
   return std::nullopt;
 }
 
-// A chunk of the commit bitmap is kept for at least an hour, and clients choose the sequence numbers that select
-// it. In each hour, a principal may add sparse chunks up to a quarter of the limit. Dense chunks are not limited.
+// A chunk of the commit bitmap is kept for at least an hour, and clients choose the sequence numbers that
+// select it. In each hour, a principal may add sparse chunks up to a quarter of the limit. Dense chunks are
+// not limited.
 std::optional<txn::Response> CommitAdmission::check_bitmap(const txn::Xid& xid, const Account& account) {
   using Bits = txn::CommittedBits;
 

@@ -44,6 +44,7 @@ class WaitForGraph {
       const std::string& current = *stack.back();
       stack.pop_back();
       if (current == to) return true;
+
       if (!visited.insert(current).second) continue;
       const auto edges = edges_.find(current);
       if (edges == edges_.end()) continue;
@@ -54,6 +55,34 @@ class WaitForGraph {
 
   std::map<std::string, std::map<std::string, std::string>> edges_;
 };
+
+// The edges that a waiting transaction would add to the graph.
+struct CandidateEdges {
+  std::vector<std::pair<std::string, std::string>> edges;
+  const std::string* older = nullptr;  // if an edge closes a cycle, an older transaction on that cycle
+  std::size_t closing_edge = 0;        // the index of that edge
+};
+
+// Returns the transaction's edges that the graph lacks, as far as its principal's steps suffice.
+CandidateEdges find_candidate_edges(WaitForGraph& graph, const WaitingTransaction& transaction) {
+  std::size_t& steps_left = *transaction.steps_left;
+  CandidateEdges result;
+  for (const std::string& from : transaction.held_resources) {
+    if (transaction.awaited_resources.contains(from)) continue;
+    for (const std::string& to : transaction.awaited_resources) {
+      if (steps_left == 0) break;
+      --steps_left;
+      if (graph.has(from, to)) continue;  // an existing edge cannot close a cycle
+
+      result.edges.emplace_back(from, to);
+      if (result.older == nullptr) {
+        result.older = graph.find_path(to, from, steps_left);
+        result.closing_edge = result.edges.size() - 1;
+      }
+    }
+  }
+  return result;
+}
 
 }  // namespace
 
@@ -114,6 +143,7 @@ std::vector<const wire::LockWait*> DeadlockDetector::waits(std::uint64_t now_ms)
 }
 
 void DeadlockDetector::search(std::uint64_t now_ms) {
+  // Merge the reports of each transaction, and divide the steps equally among the principals.
   std::map<std::pair<std::int64_t, std::string>, WaitingTransaction> by_age;
   std::map<std::string, std::size_t> budgets;  // by principal
   for (const auto& [session, reported] : reported_) {
@@ -125,40 +155,30 @@ void DeadlockDetector::search(std::uint64_t now_ms) {
     }
   }
 
+  for (auto& [principal, steps] : budgets) steps = max_steps / budgets.size();
+
   // Add edges oldest first. A transaction that would close a cycle is a victim and adds no edges.
   WaitForGraph graph;
-  for (auto& [principal, steps] : budgets) steps = max_steps / budgets.size();
   std::map<std::string, std::string> victims;
   for (const auto& [age, entry] : by_age) {
     const std::string& xid = age.second;
-    std::size_t& steps_left = *entry.steps_left;
-    std::vector<std::pair<std::string, std::string>> new_edges;
-    const std::string* older = nullptr;
-    std::size_t closing_edge = 0;  // index of the new edge that closes the cycle
-    for (const std::string& from : entry.held_resources) {
-      if (entry.awaited_resources.contains(from)) continue;
-      for (const std::string& to : entry.awaited_resources) {
-        if (steps_left == 0) break;
-        --steps_left;
-        if (graph.has(from, to)) continue;  // an existing edge cannot close a cycle
-        new_edges.emplace_back(from, to);
-        if (older == nullptr) {
-          older = graph.find_path(to, from, steps_left);
-          closing_edge = new_edges.size() - 1;
-        }
-      }
-    }
-    if (older == nullptr) {
-      for (const auto& [from, to] : new_edges) graph.add(from, to, xid);
+    const CandidateEdges candidate = find_candidate_edges(graph, entry);
+    if (candidate.older == nullptr) {
+      for (const auto& [from, to] : candidate.edges) graph.add(from, to, xid);
       continue;
     }
+
+    // Count a victim once, although each search finds it for as long as it is reported.
     if (!victims_.contains(xid)) {
       ++victim_count_;
-      recent_.add(now_ms, xid, new_edges[closing_edge].first, new_edges[closing_edge].second);
+      const auto& [held, wanted] = candidate.edges[candidate.closing_edge];
+      recent_.add(now_ms, xid, held, wanted);
     }
-    victims.emplace(xid, *older);
+    victims.emplace(xid, *candidate.older);
   }
   victims_ = std::move(victims);
+
+  // Delay the next search in proportion to the cost of this one.
   std::size_t cost = ledger_->charged()[Limit::lock_waits];
   for (const auto& [principal, steps] : budgets) cost += max_steps / budgets.size() - steps;
   next_search_ms_ = now_ms + search_interval_ms + cost / steps_per_ms;

@@ -26,11 +26,14 @@ template <class Predicate>
 std::vector<OutcomeCallback> OutcomeWaiters::take(const txn::Xid& xid, Predicate predicate) {
   WaiterList* const found = waiters_.find(xid);
   if (found == nullptr) return {};
+
+  // Move the matching waiters to the end of the list, and take their callbacks.
   std::vector<Waiter>& list = found->waiters;
   const auto first_match =
       std::stable_partition(list.begin(), list.end(), [&](const Waiter& w) { return !predicate(w); });
   std::vector<OutcomeCallback> taken;
   for (auto it = first_match; it != list.end(); ++it) taken.push_back(std::move(it->done));
+
   size_ -= taken.size();
   list.erase(first_match, list.end());
   if (list.capacity() > 2 * list.size() + 4) list.shrink_to_fit();
@@ -48,6 +51,7 @@ void OutcomeWaiters::on_outcome(const txn::OutcomeEvent& event) {
 
 void OutcomeWaiters::tick(std::uint64_t now_ms, const Lookup& lookup) {
   if (size_ == 0) return;
+
   const auto is_over = [&](const Waiter& waiter) {
     return waiter.expires_ms <= now_ms || waiter.done.is_cancelled();
   };
@@ -56,6 +60,7 @@ void OutcomeWaiters::tick(std::uint64_t now_ms, const Lookup& lookup) {
     if (due.size() < max_waits_ended_per_tick && std::ranges::any_of(list.waiters, is_over))
       due.push_back(xid);
   });
+
   for (const txn::Xid& xid : due) {
     const txn::Response response = lookup(xid);
     for (const OutcomeCallback& done : take(xid, is_over)) done(response);

@@ -14,6 +14,10 @@ constexpr std::size_t max_finish_xids = 8'192;
 // and take a few milliseconds to apply.
 constexpr std::size_t max_advances = 4;
 
+// A batch is also flushed at this many branches for each transaction of a full batch, because a new leader
+// would resume all of them.
+constexpr std::size_t finish_batch_branch_factor = 8;
+
 }  // namespace
 
 std::vector<txn::Xid> TxnService::process_output() {
@@ -23,10 +27,13 @@ std::vector<txn::Xid> TxnService::process_output() {
     instruction.session = leader_.local_session(instruction.session);
     leader_.delivery.enqueue(instruction, leader_.monotonic_ms());
   }
+
   if (!output.finished.empty() && finished_.empty()) finished_since_ms_ = leader_.monotonic_ms();
   finished_.insert(finished_.end(), output.finished.begin(), output.finished.end());
   for (txn::OutcomeEvent& event : output.outcome_events) on_outcome(std::move(event));
-  if (std::max(finished_.size(), finished_branches_ / 8) >= options_.finish_batch_size) record_finished();
+
+  const std::size_t batch_size = std::max(finished_.size(), finished_branches_ / finish_batch_branch_factor);
+  if (batch_size >= options_.finish_batch_size) record_finished();
   return std::move(output.finished);
 }
 
@@ -54,18 +61,27 @@ void TxnService::on_confirmed(const Delivery::Confirmed& event) {
 
 void TxnService::on_outcome(txn::OutcomeEvent event) {
   waiters_.on_outcome(event);
-  if (event.response.verdict == txn::Verdict::committed)
-    ++(event.finished ? counters_.finished : counters_.committed);
-  if (!event.finished) return;
-  if (event.response.verdict == txn::Verdict::committed) finished_branches_ += event.branches.size();
+
+  // A commit has two events: one for its decision, and one once all branches have confirmed.
+  const bool is_commit = event.response.verdict == txn::Verdict::committed;
+  const bool is_rollback = event.response.verdict == txn::Verdict::rolled_back;
+  if (!event.finished) {
+    if (is_commit) ++counters_.committed;
+    return;
+  }
+
+  if (is_commit) {
+    ++counters_.finished;
+    finished_branches_ += event.branches.size();
+  }
   on_finished_(event.xid);
-  if (event.response.verdict == txn::Verdict::rolled_back) ++counters_.rolled_back;
-  if (event.response.verdict == txn::Verdict::rolled_back && event.response.unfinished > 0)
-    ++counters_.unserved;
+  if (is_rollback) ++counters_.rolled_back;
+  if (is_rollback && event.response.unfinished > 0) ++counters_.unserved;
   if (event.response.verdict == txn::Verdict::nothing_to_commit) ++counters_.all_read_only;
   leader_.delivery.cancel(event.xid);
+
+  // Move the transaction and its details to the recent transactions.
   const auto details = details_.extract(event.xid);
-  const bool is_rollback = event.response.verdict == txn::Verdict::rolled_back;
   RecentTransactions::Entry ended{event.xid, event.response, leader_.clock_ms(), std::move(event.branches)};
   ended.decided = event.decided;
   if (!details.empty()) {
@@ -84,9 +100,11 @@ void TxnService::tick() {
            leader_.delivery.instance_count(branch.resource) > 0;
   });
   waiters_.tick(leader_.monotonic_ms(), [this](const txn::Xid& xid) { return peek_outcome(xid); });
+
   const bool is_due =
       !finished_.empty() && leader_.monotonic_ms() >= finished_since_ms_ + options_.finish_batch_delay_ms;
   if (is_due) record_finished();
+
   propose_advance_time();
   admission_.tick();
 }
@@ -94,6 +112,7 @@ void TxnService::tick() {
 void TxnService::record_finished() {
   const std::vector<txn::Xid> finished = std::exchange(finished_, {});
   finished_branches_ = 0;
+
   for (auto from = finished.begin(); from != finished.end();) {
     const auto remaining = static_cast<std::size_t>(finished.end() - from);
     const auto to = from + static_cast<std::ptrdiff_t>(std::min(remaining, max_finish_xids));
@@ -106,14 +125,19 @@ void TxnService::propose_advance_time() {
   const txn::Decisions& decisions = leader_.machine.decisions();
   // The previous records are still pending, perhaps because the disk is stalled. Do not add more.
   if (decisions.time_ms() < advanced_to_ms_) return;
+
   const auto horizon = decisions.proposed_horizon(options_.committed_bits_bytes);
   const std::size_t due = leader_.machine.advances_due(leader_.clock_ms(), max_advances);
+
   // Saga records have no timestamp, so the replicated time must stay recent for a saga's end time to be
   // accurate.
   constexpr std::uint64_t max_lag_ms = 10'000;
   const bool is_behind =
       leader_.machine.sagas().size() > 0 && leader_.clock_ms() > decisions.time_ms() + max_lag_ms;
-  for (std::size_t n = std::max<std::size_t>(due, horizon || is_behind ? 1 : 0); n > 0; --n) {
+
+  // One record is enough to raise the horizon or the time.
+  const std::size_t min_records = horizon || is_behind ? 1 : 0;
+  for (std::size_t n = std::max(due, min_records); n > 0; --n) {
     advanced_to_ms_ = leader_.clock_ms();
     leader_.propose(machine::Command(txn::AdvanceTime{advanced_to_ms_, horizon.value_or(0)}));
   }

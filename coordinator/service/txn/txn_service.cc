@@ -13,9 +13,9 @@ namespace {
 
 constexpr txn::Response backlog_full{txn::Verdict::overloaded, txn::Reason::backlog_full};
 
-// Wraps the response to the commit of a transaction that has locks. A read-only transaction writes no record, which
-// would prove that this node is still the leader. A newer leader may have granted the locks to another client while
-// the transaction was reading.
+// Wraps the response to the commit of a transaction that has locks. A read-only transaction writes no record,
+// which would prove that this node is still the leader. A newer leader may have granted the locks to another
+// client while the transaction was reading.
 OutcomeCallback confirm_leadership(node::Node& node, OutcomeCallback done) {
   const RequestContext* const context = done.context();
   return with_context(context, [&node, done = std::move(done)](const txn::Response& response) {
@@ -44,7 +44,10 @@ TxnService::TxnService(const TxnServiceOptions& options, LeaderContext& leader)
                         .heap_bytes = &leader.local.heap_bytes});
 
   update_time();
-  on_session_opened(xid_sessions_[""].number = leader.next_session());
+
+  XidSession& anonymous = xid_sessions_[""];
+  anonymous.number = leader.next_session();
+  on_session_opened(anonymous.number);
 }
 
 void TxnService::on_session_opened(txn::SessionNumber session) {
@@ -60,8 +63,9 @@ Result<BeginResponse, Error> TxnService::begin(std::uint32_t timeout_s, const st
         fmt::format("the transaction timeout must be at most {} s (transactions.max_timeout), got {} s",
                     options_.open.max_timeout_s, timeout_s));
   }
-  // The callers with one principal share a session. Rotating it every second limits the effect of one caller on the
-  // others.
+
+  // The callers with one principal share a session. Rotating it every second limits the effect of one caller
+  // on the others.
   XidSession& session = xid_sessions_[principal];
   const std::uint64_t second = leader_.clock_ms() / 1'000;
   if (session.last_sequence == txn::Xid::max_sequence || session.second != second) {
@@ -69,10 +73,13 @@ Result<BeginResponse, Error> TxnService::begin(std::uint32_t timeout_s, const st
       return reject(Code::overloaded, "the transaction IDs of this term are exhausted; retry later");
     session = {.number = leader_.next_session(), .second = second};
     on_session_opened(session.number);
-    if (!principal.empty())
-      leader_.owners.add_closed(static_cast<std::uint32_t>(session.number.value()), principal,
-                                leader_.monotonic_ms());
+    if (!principal.empty()) {
+      const auto session_index = static_cast<std::uint32_t>(session.number.value());
+      leader_.owners.add_closed(session_index, principal, leader_.monotonic_ms());
+    }
   }
+
+  // A begin writes no record. The table first learns of the transaction from a later request.
   txn::Xid xid;
   xid.cluster_id = leader_.machine.decisions().cluster_id();
   xid.epoch = leader_.machine.decisions().epochs().latest();
@@ -93,9 +100,10 @@ bool TxnService::is_open_or_new(const txn::Xid& xid) const {
   // term, gets its outcome.
   if (xid.deciding_term() != leader_.term) return false;
   const txn::Transaction* transaction = table_.find(xid);
-  return transaction == nullptr
-             ? !leader_.machine.decisions().contains(xid) && !leader_.machine.decisions().has_bit(xid)
-             : transaction->state == txn::State::open;
+  if (transaction != nullptr) return transaction->state == txn::State::open;
+
+  const txn::Decisions& decisions = leader_.machine.decisions();
+  return !decisions.contains(xid) && !decisions.has_bit(xid);
 }
 
 txn::Response TxnService::finish_response(const txn::Xid& xid, const txn::Response& response) {
@@ -129,8 +137,9 @@ void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
     done = confirm_leadership(leader_.node, std::move(done));
   resume(xid);
   default_to_call_trace(commit.traceparent, done);
-  for (sagas::Definition& saga : commit.sagas)
+  for (sagas::Definition& saga : commit.sagas) {
     if (saga.traceparent.empty()) saga.traceparent = commit.traceparent;
+  }
 
   // Only the first request adds to the transaction. A repetition just waits for the outcome.
   const bool is_first = is_open_or_new(xid);
@@ -190,11 +199,13 @@ void TxnService::rollback(RollbackRequest rollback, OutcomeCallback done) {
   const txn::Xid xid = rollback.xid;
   resume(xid);
   default_to_call_trace(rollback.traceparent, done);
-  const bool has_details = !(rollback.name.empty() && rollback.reason.empty() && rollback.labels.empty() &&
-                             rollback.traceparent.empty()) &&
-                           is_open_or_new(xid);
+
+  // Only the first request adds details to the transaction.
+  const bool has_details = !rollback.name.empty() || !rollback.reason.empty() || !rollback.labels.empty() ||
+                           !rollback.traceparent.empty();
+  const bool adds_details = has_details && is_open_or_new(xid);
   const txn::Response response = finish_response(xid, table_.rollback(xid, leader_.clock_ms()));
-  if (has_details) {
+  if (adds_details) {
     save_details(xid, {.name = std::move(rollback.name),
                        .reason = std::move(rollback.reason),
                        .labels = std::move(rollback.labels),
@@ -203,9 +214,12 @@ void TxnService::rollback(RollbackRequest rollback, OutcomeCallback done) {
 
   const bool must_wait = rollback.wait_finished_ms > 0 && response.verdict == txn::Verdict::rolled_back &&
                          response.unfinished > 0;
-  if (!must_wait) return done(response);
-  waiters_.add(xid, OutcomeWaiters::Until::finished, leader_.monotonic_ms() + rollback.wait_finished_ms,
-               std::move(done));
+  if (must_wait) {
+    const std::uint64_t deadline_ms = leader_.monotonic_ms() + rollback.wait_finished_ms;
+    waiters_.add(xid, OutcomeWaiters::Until::finished, deadline_ms, std::move(done));
+  } else {
+    done(response);
+  }
 }
 
 void TxnService::force_branch(const wire::ForceBranchRequest& request, Callback<void> done) {
@@ -213,18 +227,19 @@ void TxnService::force_branch(const wire::ForceBranchRequest& request, Callback<
   const txn::Transaction* const transaction = table_.find(xid);
   const bool is_decided = transaction != nullptr && (transaction->state == txn::State::committing ||
                                                      transaction->state == txn::State::rolling_back);
-  if (!is_decided)
-    return done(reject(
-        Code::not_found,
-        fmt::format("{} is undecided or already finished: only a branch that cannot finish can be forced",
-                    request.xid)));
+  if (!is_decided) {
+    std::string message = fmt::format(
+        "{} is undecided or already finished: only a branch that cannot finish can be forced", request.xid);
+    return done(reject(Code::not_found, std::move(message)));
+  }
 
   const auto branch = std::ranges::find_if(transaction->branches, [&](const txn::OpenBranch& candidate) {
     return candidate.preparation.branch.view() == request.branch && candidate.has_work();
   });
-  if (branch == transaction->branches.end())
-    return done(
-        reject(Code::not_found, fmt::format("{} has no unfinished branch {}", request.xid, request.branch)));
+  if (branch == transaction->branches.end()) {
+    std::string message = fmt::format("{} has no unfinished branch {}", request.xid, request.branch);
+    return done(reject(Code::not_found, std::move(message)));
+  }
 
   const txn::ForceBranch force{.timestamp_ms = leader_.clock_ms(),
                                .xid = xid,
@@ -259,7 +274,8 @@ void TxnService::charge_or_drop_labels(const txn::Xid& xid, RequestDetails& deta
   Ledger& ledger = leader_.ledger;
   Account* const account = ledger.owner_of(xid.session);
 
-  // Every transaction of a client with a tracer has a trace context, and these must leave capacity for labels.
+  // Every transaction of a client with a tracer has a trace context, and these must leave capacity for
+  // labels.
   LimitUsage usage = ledger.usage(Limit::labels);
   if (details.labels.empty()) usage.max /= 2;
 
@@ -276,7 +292,8 @@ void TxnService::charge_or_drop_labels(const txn::Xid& xid, RequestDetails& deta
 
 void TxnService::attach_traces(std::vector<Command>& commands) const {
   for (Command& command : commands) {
-    const auto it = command.key.is_saga_work() ? details_.end() : details_.find(command.xid);
+    if (command.key.is_saga_work()) continue;
+    const auto it = details_.find(command.xid);
     if (it != details_.end()) command.traceparent = it->second.traceparent;
   }
 }
@@ -304,8 +321,11 @@ txn::Response TxnService::peek_outcome(const txn::Xid& xid) {
 
 bool TxnService::is_open(const txn::Xid& xid) {
   if (xid.is_registered()) return false;
-  return peek_outcome(xid).verdict == txn::Verdict::open && xid.timeout_s <= options_.open.max_timeout_s &&
-         !table_.reject_if_not_issued(xid, leader_.clock_ms());
+  if (peek_outcome(xid).verdict != txn::Verdict::open) return false;
+
+  // A watcher sees an unseen xid as open even if the table would never admit it.
+  if (xid.timeout_s > options_.open.max_timeout_s) return false;
+  return !table_.reject_if_not_issued(xid, leader_.clock_ms());
 }
 
 }  // namespace vow::services

@@ -47,6 +47,7 @@ BranchInfo make_info(const txn::Preparation& preparation, std::string resource, 
   info.state = state;
   return info;
 }
+
 BranchInfo make_info(const txn::Xid& xid, const txn::OpenBranch& branch) {
   BranchInfo info = make_info(branch.preparation, branch.resource, name(branch.state));
   info.voted_ms = number(branch.voted.ms(xid));
@@ -54,22 +55,31 @@ BranchInfo make_info(const txn::Xid& xid, const txn::OpenBranch& branch) {
   return info;
 }
 
+std::string_view decided_branch_state(const txn::Decision& decision, const txn::DecidedBranch& branch) {
+  if (branch.forced) return "forced";
+  return decision.is_finished() ? "finished" : "prepared";
+}
+
+// Returns the first branch in this state, or null.
+const BranchInfo* first_branch_in_state(const TransactionInfo& info, std::string_view state) {
+  for (const BranchInfo& branch : info.branches) {
+    if (branch.state == state) return &branch;
+  }
+  return nullptr;
+}
+
 std::string format_seconds(std::int64_t ms) {
   return fmt::format("{:.1f} s", static_cast<double>(ms) / 1000.0);
 }
 
+// Describes the event that the transaction is waiting for.
 std::string describe_blocker(const TransactionInfo& info, txn::State state, const LeaderContext& leader) {
-  const auto find_branch = [&](std::string_view branch_state) -> const BranchInfo* {
-    for (const BranchInfo& branch : info.branches) {
-      if (branch.state == branch_state) return &branch;
-    }
-    return nullptr;
-  };
-  const BranchInfo* branch = nullptr;
-  const auto describe = [&](std::string_view action) {
+  const auto describe = [&](const BranchInfo* branch, std::string_view action) {
     if (branch == nullptr) return std::string();
-    return describe_blocking_branch(*branch, action, leader.delivery.instance_count(branch->resource) > 0);
+    const bool is_served = leader.delivery.instance_count(branch->resource) > 0;
+    return describe_blocking_branch(*branch, action, is_served);
   };
+
   switch (state) {
     case txn::State::open: {
       const auto now_ms = number(leader.clock_ms());
@@ -77,18 +87,17 @@ std::string describe_blocker(const TransactionInfo& info, txn::State state, cons
                          format_seconds(std::max<std::int64_t>(info.deadline_ms - now_ms, 0)));
     }
     case txn::State::preparing:
-      branch = find_branch("preparing");
-      return describe("prepare and vote");
+      return describe(first_branch_in_state(info, "preparing"), "prepare and vote");
     case txn::State::deciding:
       return "a majority of the nodes to persist the decision";
     case txn::State::committing:
-      branch = find_branch("prepared");
-      return describe("commit");
-    case txn::State::rolling_back:
-      branch = find_branch("prepared");
-      if (branch == nullptr) branch = find_branch("enlisted");
-      if (branch == nullptr) branch = find_branch("preparing");
-      return describe("roll back");
+      return describe(first_branch_in_state(info, "prepared"), "commit");
+    case txn::State::rolling_back: {
+      const BranchInfo* branch = first_branch_in_state(info, "prepared");
+      if (branch == nullptr) branch = first_branch_in_state(info, "enlisted");
+      if (branch == nullptr) branch = first_branch_in_state(info, "preparing");
+      return describe(branch, "roll back");
+    }
     case txn::State::rolled_back:
       return "";
   }
@@ -99,9 +108,12 @@ std::string describe_blocker(const TransactionInfo& info, txn::State state, cons
 
 std::string describe_blocking_branch(const BranchInfo& branch, std::string_view action, bool is_served) {
   std::string subject = fmt::format("branch {} of {} to {}", branch.branch, branch.resource, action);
-  if (!branch.last_error.empty() && branch.next_attempt_in_ms == 0 && is_served)
+
+  const bool is_retrying = !branch.last_error.empty() && branch.next_attempt_in_ms == 0 && is_served;
+  if (is_retrying) {
     return fmt::format("{}: the last attempt failed ({}); the next retry is in progress", subject,
                        branch.last_error);
+  }
   if (branch.next_attempt_in_ms > 0) {
     return fmt::format("{}: attempt {} failed ({}); the next retry is in {}", subject, branch.attempts,
                        branch.last_error, format_seconds(branch.next_attempt_in_ms));
@@ -122,6 +134,7 @@ TransactionInfo to_info(const txn::Xid& xid, const txn::Transaction& transaction
     }
     info.branches.push_back(std::move(entry));
   }
+
   info.decided_ms = number(transaction.decided.ms(xid));
   info.blocked_on = describe_blocker(info, transaction.state, leader);
   return info;
@@ -142,7 +155,7 @@ TransactionInfo to_info(const txn::Decision& decision, const txn::ResourceNames&
   TransactionInfo info = make_info(decision.xid, name(txn::Verdict::committed), txn::Reason::none);
   info.decided_ms = number(decision.decided_ms);
   for (const txn::DecidedBranch& branch : decision.branches) {
-    const char* const state = branch.forced ? "forced" : decision.is_finished() ? "finished" : "prepared";
+    const std::string_view state = decided_branch_state(decision, branch);
     info.branches.push_back(make_info(branch.preparation, resources.name(branch.resource_index), state));
   }
   if (!decision.is_finished()) info.blocked_on = "all branches to confirm; query the leader for details";
@@ -153,7 +166,8 @@ TransactionInfo to_info(const machine::Decide& decide) {
   TransactionInfo info = make_info(decide.xid, txn::name(txn::Verdict::committed), txn::Reason::none);
   info.name = decide.name;
   info.labels = decide.labels;
-  info.decided_ms = info.end_time_ms = number(decide.timestamp_ms);
+  info.decided_ms = number(decide.timestamp_ms);
+  info.end_time_ms = info.decided_ms;
   for (const txn::ProposedBranch& branch : decide.branches)
     info.branches.push_back(make_info(branch.preparation, branch.resource, "committed"));
   return info;
@@ -167,13 +181,16 @@ TransactionInfo to_info(const txn::ForceBranch& force) {
 }
 
 TransactionInfo to_info(const txn::ForceOutcome& force) {
-  TransactionInfo info =
-      make_info(force.xid, name(force.committed ? txn::Verdict::committed : txn::Verdict::rolled_back),
-                txn::Reason::forced);
-  info.decided_ms = info.end_time_ms = number(force.timestamp_ms);
+  const txn::Verdict verdict = force.committed ? txn::Verdict::committed : txn::Verdict::rolled_back;
+  TransactionInfo info = make_info(force.xid, name(verdict), txn::Reason::forced);
+  info.decided_ms = number(force.timestamp_ms);
+  info.end_time_ms = info.decided_ms;
   info.message = fmt::format("operator {}: {}", force.operator_name, force.reason);
-  for (const txn::Preparation& preparation : force.preparations)
-    info.branches.push_back(make_info(preparation, "", preparation.nonce.is_zero() ? "excluded" : "forced"));
+
+  for (const txn::Preparation& preparation : force.preparations) {
+    const char* const state = preparation.nonce.is_zero() ? "excluded" : "forced";
+    info.branches.push_back(make_info(preparation, /*resource=*/"", state));
+  }
   return info;
 }
 
@@ -188,11 +205,15 @@ wire::ForcedBranchInfo to_forced_info(const txn::ForceBranch& forced) {
 }
 
 std::string format_skew(std::int64_t ahead_ms) {
+  constexpr double minute_s = 60;
+  constexpr double hour_s = 3'600;
+  constexpr double day_s = 86'400;
+
   const double seconds = std::abs(static_cast<double>(ahead_ms)) / 1000;
-  const auto [amount, unit] = seconds < 7'200     ? std::pair(seconds / 60, "minutes")
-                              : seconds < 172'800 ? std::pair(seconds / 3'600, "hours")
-                                                  : std::pair(seconds / 86'400, "days");
-  return fmt::format("{:.1f} {} {}", amount, unit, ahead_ms > 0 ? "ahead of" : "behind");
+  const char* const direction = ahead_ms > 0 ? "ahead of" : "behind";
+  if (seconds < 2 * hour_s) return fmt::format("{:.1f} minutes {}", seconds / minute_s, direction);
+  if (seconds < 2 * day_s) return fmt::format("{:.1f} hours {}", seconds / hour_s, direction);
+  return fmt::format("{:.1f} days {}", seconds / day_s, direction);
 }
 
 TransactionInfo to_info(const txn::Xid& xid, const txn::Response& response) {

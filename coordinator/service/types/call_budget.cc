@@ -6,17 +6,31 @@
 #include <fmt/format.h>
 
 namespace vow::services {
+namespace {
+
+// Returns the number of quarters of the budget up to which a charge succeeds.
+std::size_t budget_quarters(CallBudget::Share share) {
+  if (share == CallBudget::Share::waiting) return 2;
+  if (share == CallBudget::Share::ordinary) return 3;
+  return 4;
+}
+
+}  // namespace
 
 bool CallBudget::try_charge(std::size_t method, std::string_view name, std::size_t bytes, Share share,
                             PrincipalUsage* principal) {
   constexpr auto relaxed = std::memory_order_relaxed;
-  const std::size_t quarters = share == Share::waiting ? 2 : share == Share::ordinary ? 3 : 4;
+  const std::size_t limit = max_bytes_ / 4 * budget_quarters(share);
+
+  // Charge first and undo on failure, so that concurrent charges see each other. A principal's own bytes
+  // count two and a half times, which limits it to two fifths of the level.
   const std::size_t total = used_bytes_.fetch_add(bytes, relaxed) + bytes;
   const std::size_t own = principal ? principal->pending_bytes.load(relaxed) + bytes : 0;
-  if (share != Share::unlimited && total + own + own / 2 > max_bytes_ / 4 * quarters) {
+  if (share != Share::unlimited && total + own + own / 2 > limit) {
     used_bytes_.fetch_sub(bytes, relaxed);
     return false;
   }
+
   if (principal) principal->pending_bytes.fetch_add(bytes, relaxed);
   accounts_[method].bytes.fetch_add(bytes, relaxed);
   accounts_[method].method.store(name.data(), relaxed);
@@ -30,16 +44,24 @@ void CallBudget::release(std::size_t method, std::size_t bytes, PrincipalUsage* 
 }
 
 void CallBudget::count_overload(const Caller* caller) {
-  if (const std::size_t own = caller && caller->usage ? caller->usage->pending_bytes.load() : 0;
-      own > used_bytes() / 2)
-    return count_overload(setting, fmt::format("{} has reached its quota with pending calls of {} KiB",
-                                               caller->principal, own >> 10));
+  // Name the caller as the cause if it holds most of the used memory.
+  const std::size_t own = caller && caller->usage ? caller->usage->pending_bytes.load() : 0;
+  if (own > used_bytes() / 2) {
+    count_overload(setting, fmt::format("{} has reached its quota with pending calls of {} KiB",
+                                        caller->principal, own >> 10));
+    return;
+  }
+
+  // Otherwise name the method whose calls hold the most.
   const Account& largest = *std::ranges::max_element(
       accounts_, {}, [](const Account& account) { return account.bytes.load(std::memory_order_relaxed); });
   const std::size_t bytes = largest.bytes;
-  count_overload(setting, bytes == 0 ? fmt::format("a single call needs most of {} KiB", max_bytes_ >> 10)
-                                     : fmt::format("pending `{}` calls hold {} of {} KiB",
-                                                   largest.method.load(), bytes >> 10, max_bytes_ >> 10));
+  if (bytes == 0) {
+    count_overload(setting, fmt::format("a single call needs most of {} KiB", max_bytes_ >> 10));
+  } else {
+    count_overload(setting, fmt::format("pending `{}` calls hold {} of {} KiB", largest.method.load(),
+                                        bytes >> 10, max_bytes_ >> 10));
+  }
 }
 
 void CallBudget::count_overload(std::string_view limit, std::string cause) {

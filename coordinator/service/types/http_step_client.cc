@@ -32,8 +32,9 @@ std::optional<std::string> check_destinations(const HttpStepClient* client, cons
 
 std::optional<std::string> check_destinations(const HttpStepClient* client,
                                               const sagas::Definition& definition) {
-  for (const sagas::Step& step : definition.steps)
+  for (const sagas::Step& step : definition.steps) {
     if (auto error = check_destinations(client, step)) return error;
+  }
   if (!definition.on_end) return std::nullopt;
   return check_destinations(client, *definition.on_end);
 }

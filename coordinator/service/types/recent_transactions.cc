@@ -8,9 +8,11 @@ namespace {
 
 std::size_t entry_bytes(const RecentTransactions::Entry& entry) {
   constexpr std::size_t allocation_bytes = 24;
+  constexpr std::size_t inline_string_bytes = 16;
   const auto heap = [](const std::string& text) {
-    return text.size() < 16 ? 0 : text.size() + allocation_bytes;
+    return text.size() < inline_string_bytes ? 0 : text.size() + allocation_bytes;
   };
+
   std::size_t bytes = sizeof(entry) + SlotIndex::entry_bytes + heap(entry.name) + heap(entry.reason) +
                       entry.branches.capacity() * sizeof(txn::OpenBranch) + allocation_bytes +
                       label_bytes(entry.labels);
@@ -21,11 +23,15 @@ std::size_t entry_bytes(const RecentTransactions::Entry& entry) {
 }  // namespace
 
 void RecentTransactions::add(Entry entry) {
+  // The index refers only to the latest entry of an xid.
   const std::size_t hash = std::hash<txn::Xid>{}(entry.xid);
-  if (const SlotIndex::Slot earlier = find_slot(entry.xid); earlier != SlotIndex::no_slot)
-    index_.erase(hash, earlier);
+  const SlotIndex::Slot earlier = find_slot(entry.xid);
+  if (earlier != SlotIndex::no_slot) index_.erase(hash, earlier);
   index_.insert(hash, static_cast<SlotIndex::Slot>(first_slot_ + entries_.size()) & slot_mask);
-  bytes_ += entry_bytes(entries_.emplace_back(std::move(entry)));
+  entries_.emplace_back(std::move(entry));
+  bytes_ += entry_bytes(entries_.back());
+
+  // Evict the oldest entries.
   while (entries_.size() > capacity_ || bytes_ > max_bytes_) {
     const Entry& oldest = entries_.front();
     if (find_slot(oldest.xid) == first_slot_) index_.erase(std::hash<txn::Xid>{}(oldest.xid), first_slot_);
@@ -66,12 +72,15 @@ std::optional<bool> RecentTransactions::committed_with(const txn::Xid& xid,
                                                        const txn::Preparation& preparation) const {
   const Entry* entry = find(xid);
   if (entry == nullptr || entry->response.verdict != txn::Verdict::committed) return std::nullopt;
+
+  // Only a registered transaction has details.
   if (entry->details) {
     const registered::Branch* const branch = entry->details->find(preparation.branch);
     if (branch != nullptr && branch->preparation == preparation) return true;
     // A restored entry lacks the branches that were registered after the backup.
     return entry->response.reason == txn::Reason::forced ? std::nullopt : std::optional(false);
   }
+
   return std::any_of(entry->branches.begin(), entry->branches.end(), [&](const txn::OpenBranch& branch) {
     return branch.preparation == preparation && branch.state == txn::OpenBranch::BranchState::finished;
   });
