@@ -7,8 +7,10 @@ namespace vow::services {
 
 void HotRows::sample(const std::vector<const wire::LockWait*>& waits) {
   for (auto& [key, average] : waiting_) average *= 1 - weight;
+
   // Evict rows with only a single past wait.
   std::erase_if(waiting_, [](const auto& entry) { return entry.second < weight * 0.85; });
+
   for (const wire::LockWait* entry : waits) {
     const std::pair key(entry->awaited_resource, entry->row);
     if (waiting_.size() < max_tracked || waiting_.contains(key)) waiting_[key] += weight;
@@ -24,6 +26,7 @@ std::vector<wire::HotRow> HotRows::top() const {
     row.row = key.second;
     row.waiting = std::llround(average);
   }
+
   std::stable_sort(rows.begin(), rows.end(),
                    [](const auto& a, const auto& b) { return a.waiting > b.waiting; });
   rows.resize(std::min(rows.size(), max_listed));

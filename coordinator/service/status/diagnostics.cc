@@ -23,8 +23,8 @@ std::string format_age(std::int64_t ms) { return humanize_duration(static_cast<s
 // Returns the node's HTTP address if known, which operators recognize more easily than its ID.
 std::string node_label(const StatusService& service, NodeId node) {
   const auto it = service.machine().members().find(node);
-  return it == service.machine().members().end() || it->second.http.empty() ? to_string(node)
-                                                                            : it->second.http;
+  if (it == service.machine().members().end() || it->second.http.empty()) return to_string(node);
+  return it->second.http;
 }
 
 void diagnose_readiness(const StatusService& service, Findings& findings) {
@@ -50,6 +50,7 @@ void diagnose_readiness(const StatusService& service, Findings& findings) {
 void diagnose_certificates(const StatusService& service, Findings& findings) {
   for (const CertificateStatus& certificate : service.certificates()) {
     if (service.wall_ms() < certificate.renewal_ms) continue;
+
     const bool has_expired = service.wall_ms() >= certificate.expiry_ms;
     const std::string when =
         has_expired ? "has expired"
@@ -97,8 +98,7 @@ void diagnose_snapshots(const StatusService& service, Findings& findings) {
                   fmt::format("Node {} cannot complete a snapshot, so its log keeps growing.",
                               node_label(service, local.self())),
                   "The node retries automatically, but accepts no entries once its log is full. Free disk "
-                  "space or memory, "
-                  "as the error indicates.");
+                  "space or memory, as the error indicates.");
   finding.__set_error(local.write_error());
   finding.__set_node(to_string(local.self()));
 }
@@ -106,14 +106,15 @@ void diagnose_snapshots(const StatusService& service, Findings& findings) {
 void diagnose_members(const StatusService& service, const Trends& trends, Findings& findings) {
   const raft::Status status = service.node().raft().status();
   for (const raft::FollowerStatus& entry : status.followers) {
+    // Report only the most serious problem of each follower.
     const std::string name = node_label(service, entry.node);
     if (!entry.active) {
       add_finding(
           findings, "node_unreachable", Severity::warning, fmt::format("Node {} is unreachable.", name),
           "The cluster is available while a majority is up. Restart the node with its data, or check the "
           "network between it and the leader.");
-      if (const auto error = service.peers().errors.find(entry.node); error != service.peers().errors.end())
-        findings.back().__set_error(error->second);
+      const auto error = service.peers().errors.find(entry.node);
+      if (error != service.peers().errors.end()) findings.back().__set_error(error->second);
     } else if (entry.match < trends.past_commit_index) {
       add_finding(
           findings, "node_lagging", Severity::warning,
@@ -129,6 +130,7 @@ void diagnose_members(const StatusService& service, const Trends& trends, Findin
     } else {
       continue;
     }
+
     findings.back().__set_node(to_string(entry.node));
   }
 }
@@ -146,9 +148,12 @@ void diagnose_membership(const MembershipService& membership, Findings& findings
 void diagnose_version(const StatusService& service, Findings& findings) {
   const raft::Raft& raft = service.node().raft();
   const std::uint32_t supported = raft.supported_version();
+  if (supported <= raft.configuration().version) return;
+
+  // The upgrade is still in progress until every member supports the new version.
   const auto is_upgraded = [&](const raft::FollowerStatus& member) { return member.version == supported; };
-  if (supported <= raft.configuration().version || !std::ranges::all_of(raft.status().followers, is_upgraded))
-    return;
+  if (!std::ranges::all_of(raft.status().followers, is_upgraded)) return;
+
   add_finding(
       findings, "upgrade_not_finalized", Severity::warning,
       fmt::format("All members support cluster version {}, but the cluster still has version {}.", supported,
@@ -161,7 +166,9 @@ void diagnose_budgets(const StatusService& service, Findings& findings) {
   const std::uint64_t own = service.memory_budget_bytes();
   for (const NodeId member : service.node().raft().configuration().members()) {
     const std::uint64_t other = service.node().memory_budget_bytes(member);
-    if (other == 0 || std::max(own, other) - std::min(own, other) <= own / 50) continue;
+    const std::uint64_t difference = std::max(own, other) - std::min(own, other);
+    if (other == 0 || difference <= own / 50) continue;
+
     add_finding(
         findings, "memory_budget_differs", Severity::warning,
         fmt::format("Node {} has a memory budget of {} MiB, but the leader has {} MiB.",
@@ -196,12 +203,13 @@ void diagnose_limits(const Leader& leader, Findings& findings) {
 // Returns true if the resource's backlog is stuck and a finding was added.
 bool diagnose_backlog(const ResourceInfo& resource, Findings& findings) {
   if (resource.oldest_ms < stuck_after_ms) return false;
+
   const bool is_step = resource.oldest_xid.empty();
-  const std::string waiting =
-      fmt::format("{} waited for {}{}",
-                  is_step ? pluralize(resource.backlog, "saga has", "sagas have")
-                          : pluralize(resource.backlog, "branch has", "branches have"),
-                  resource.backlog == 1 ? "" : "up to ", format_age(resource.oldest_ms));
+  const std::string subject = is_step ? pluralize(resource.backlog, "saga has", "sagas have")
+                                      : pluralize(resource.backlog, "branch has", "branches have");
+  const std::string waiting = fmt::format(
+      "{} waited for {}{}", subject, resource.backlog == 1 ? "" : "up to ", format_age(resource.oldest_ms));
+
   if (resource.instances == 0) {
     add_finding(
         findings, "participant_down", is_step ? Severity::warning : Severity::critical,
@@ -222,23 +230,32 @@ bool diagnose_backlog(const ResourceInfo& resource, Findings& findings) {
   } else {
     return false;
   }
+
   findings.back().__set_resource(resource.resource);
   if (!is_step) findings.back().__set_xid(resource.oldest_xid);
   return true;
 }
 
 void diagnose_resources(std::vector<ResourceInfo> resources, Findings& findings) {
+  // The number of findings is limited, so start with the oldest backlog.
   std::erase_if(resources, [](const ResourceInfo& entry) {
     return (entry.backlog == 0 && entry.lost_process.empty()) || is_saga_resource(entry.resource);
   });
   std::stable_sort(resources.begin(), resources.end(),
                    [](const auto& a, const auto& b) { return a.oldest_ms > b.oldest_ms; });
-  std::set<std::string> reported{""};  // report each lost process once, even if it served several resources
+
+  // Report each lost process once, even if it served several resources. An empty name stands for none.
+  std::set<std::string> reported{""};
   for (const ResourceInfo& entry : resources) {
     if (findings.size() > max_findings) return;
-    const bool is_stuck = diagnose_backlog(entry, findings);
-    if (!is_stuck && entry.lost_for_ms >= report_lost_for_ms) continue;
-    if (!reported.insert(entry.lost_process).second || is_stuck) continue;
+    if (diagnose_backlog(entry, findings)) {
+      reported.insert(entry.lost_process);
+      continue;
+    }
+
+    if (entry.lost_for_ms >= report_lost_for_ms) continue;
+    const bool is_new = reported.insert(entry.lost_process).second;
+    if (!is_new) continue;
     add_finding(
         findings, "participant_down", Severity::warning,
         fmt::format("No process serves {}: {} disconnected {} ago.", entry.resource, entry.lost_process,
@@ -252,31 +269,37 @@ void diagnose_resources(std::vector<ResourceInfo> resources, Findings& findings)
 void diagnose_contention(const Trends& trends, Findings& findings) {
   std::set<std::string> reported;  // report only the hottest row of each resource
   for (const wire::HotRow& entry : trends.hot_rows) {
-    if (entry.waiting < hot_row_threshold || !reported.insert(entry.resource).second) continue;
+    if (entry.waiting < hot_row_threshold) continue;
+    const bool is_hottest = reported.insert(entry.resource).second;
+    if (!is_hottest) continue;
+
     add_finding(findings, "hot_row", Severity::warning,
                 fmt::format("{} transactions are waiting for {} in {}.", entry.waiting,
                             entry.row.empty() ? "locks or connections" : entry.row, entry.resource),
                 "A transaction holds its locks until all of its branches commit. Lock a hot row as late as "
-                "possible, or "
-                "use a TCC reservation instead.")
+                "possible, or use a TCC reservation instead.")
         .__set_resource(entry.resource);
   }
 }
 
 void diagnose_restore(const machine::Machine& state, Findings& findings) {
-  if (state.restore_info().is_recovering)
+  if (state.restore_info().is_recovering) {
     add_finding(findings, "recovery_mode", Severity::critical,
                 "The cluster was restored from a backup, and grants no locks.",
                 "Run `vow recover status`, which lists the remaining steps.");
-  if (const std::size_t suspended = state.sagas().suspended(); suspended > 0)
+  }
+
+  const std::size_t suspended = state.sagas().suspended();
+  if (suspended > 0) {
     add_finding(
         findings, "sagas_suspended", Severity::warning,
         fmt::format("{} suspended by a restore.", pluralize(number(suspended), "saga is", "sagas are")),
         "Run `vow recover list` to compare each saga with its databases. Skip its completed steps, then "
         "resume it.");
+  }
 }
 
-void diagnose_transactions(const StatusService& service, const Trends& trends, Findings& findings) {
+void diagnose_oldest_transaction(const StatusService& service, Findings& findings) {
   for (const TransactionInfo& oldest :
        service.list_transactions({.state = "open", .resource = {}, .limit = 1, .unfinished = true})) {
     const std::int64_t age_ms = number(service.leader_state()->clock_ms()) - oldest.start_time_ms;
@@ -285,10 +308,12 @@ void diagnose_transactions(const StatusService& service, const Trends& trends, F
         findings, "long_transaction", Severity::warning,
         fmt::format("A transaction has been open for {}.", format_age(age_ms)),
         "The application that began it is slow, hung or has crashed. Its branches keep their locks until its "
-        "deadline, "
-        "when it is rolled back.")
+        "deadline, when it is rolled back.")
         .__set_xid(oldest.xid);
   }
+}
+
+void diagnose_rollbacks(const Trends& trends, Findings& findings) {
   std::int64_t commits = 0;
   std::int64_t rollbacks = 0;
   for (const wire::Sample& entry : trends.samples) {
@@ -296,6 +321,7 @@ void diagnose_transactions(const StatusService& service, const Trends& trends, F
     rollbacks += entry.rollbacks;
   }
   if (rollbacks < rollback_threshold || rollbacks <= commits) return;
+
   add_finding(findings, "rollbacks", Severity::warning,
               fmt::format("More transactions are rolled back than committed: {} versus {} in the last {}.",
                           rollbacks, commits, format_duration(Trends::window_ms)),
@@ -319,10 +345,10 @@ std::string phase_two_remedy(std::string_view error) {
     if (error.find(code) == std::string_view::npos) continue;
     return fmt::format(
         "The database has lost a branch, or has finished it with the other outcome. Retries cannot repair "
-        "that; "
-        "follow `vow explain {}`.",
+        "that; follow `vow explain {}`.",
         code);
   }
+
   return "Fix its database, or the service's access to it. Vow retries automatically, and the affected rows "
          "stay locked until it succeeds.";
 }
@@ -337,6 +363,8 @@ std::vector<wire::Finding> diagnose(const StatusService& status, const Trends& t
   diagnose_overload(status, findings);
   diagnose_certificates(status, findings);
   diagnose_snapshots(status, findings);
+
+  // The other findings need the leader's view of the members and of the work in progress.
   if (const Leader* const leader = status.leader_state()) {
     diagnose_disk(status, findings);
     diagnose_members(status, trends, findings);
@@ -350,8 +378,10 @@ std::vector<wire::Finding> diagnose(const StatusService& status, const Trends& t
     diagnose_restore(status.machine(), findings);
     diagnose_recovery(*leader, findings);
     diagnose_contention(trends, findings);
-    diagnose_transactions(status, trends, findings);
+    diagnose_oldest_transaction(status, findings);
+    diagnose_rollbacks(trends, findings);
   }
+
   std::stable_partition(findings.begin(), findings.end(),
                         [](const wire::Finding& entry) { return entry.critical; });
   return findings;

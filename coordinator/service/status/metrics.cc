@@ -44,6 +44,7 @@ void add_recovery_metrics(const Leader& leader, std::vector<Metric>& result) {
                              "Number of prepared branches whose outcome the cluster cannot determine",
                              group.count, {{"resource", *resource}, {"reason", std::string(cause.reason)}}));
     }
+
     result.push_back(gauge("vow_recovery_stuck_branches",
                            "Number of prepared branches that recovery has not been able to finish", stuck,
                            label));
@@ -52,10 +53,12 @@ void add_recovery_metrics(const Leader& leader, std::vector<Metric>& result) {
     result.push_back(gauge("vow_recovery_failing",
                            "1 if the scans for prepared branches fail or have stopped, otherwise 0",
                            report->is_failing() ? 1 : 0, label));
+
+    const bool is_database_failing = !report->writes.error.empty() || report->table_change.has_value();
     result.push_back(
         gauge("vow_database_failing",
               "1 if the database's commits keep failing or its barrier table has changed, otherwise 0",
-              !report->writes.error.empty() || report->table_change ? 1 : 0, label));
+              is_database_failing ? 1 : 0, label));
   }
 }
 
@@ -63,12 +66,14 @@ void add_recovery_metrics(const Leader& leader, std::vector<Metric>& result) {
 void add_registered_metrics(const registered::Table& table, const RegisteredService* service,
                             std::vector<Metric>& result) {
   using State = registered::State;
-  for (const State state : {State::open, State::in_doubt, State::committing, State::rolling_back})
+  for (const State state : {State::open, State::in_doubt, State::committing, State::rolling_back}) {
     result.push_back(gauge("vow_registered_transactions",
                            "Number of unfinished registered transactions, by state", table.count(state),
                            {{"state", std::string(state_name(state))}}));
+  }
   result.push_back(gauge("vow_row_locks", "Number of rows with a global lock", table.locked_rows()));
   if (service == nullptr) return;
+
   result.push_back(gauge("vow_row_lock_requests_waiting",
                          "Number of branches that wait for a global row lock", service->waiting_requests()));
   result.push_back(counter("vow_row_lock_waits_total",
@@ -80,12 +85,14 @@ void add_registered_metrics(const registered::Table& table, const RegisteredServ
   result.push_back(counter("vow_branches_unconfirmed_total",
                            "Total number of XA branches finished without a confirmation",
                            service->counters().unconfirmed));
+
   using Kind = BranchProblem::Kind;
   const std::vector<BranchProblem> problems = service->problems();
-  for (const Kind kind : {Kind::blocked, Kind::failed_after_commit, Kind::xa_unknown, Kind::unconfirmed})
+  for (const Kind kind : {Kind::blocked, Kind::failed_after_commit, Kind::xa_unknown, Kind::unconfirmed}) {
     result.push_back(
         gauge("vow_registered_problems", "Number of registered branches with a finding, by its kind",
               std::ranges::count(problems, kind, &BranchProblem::kind), {{"kind", finding_kind(kind)}}));
+  }
 }
 
 void add_saga_metrics(const SagaService& service, std::uint64_t now_ms, std::vector<Metric>& result) {
@@ -95,14 +102,18 @@ void add_saga_metrics(const SagaService& service, std::uint64_t now_ms, std::vec
   result.push_back(
       gauge("vow_saga_steps_failing", failing_help, failing.compensations, {{"phase", "compensate"}}));
 
-  std::size_t unassigned = 0, backlogged = 0;
+  std::size_t unassigned = 0;
+  std::size_t backlogged = 0;
   for (const SagaRuns::Backlog& backlog : service.runs().backlogs()) {
     if (backlog.instances == 0) unassigned += backlog.sagas;
     if (backlog.is_stalled) backlogged += backlog.sagas;
   }
+
   using Kind = SagaRuns::Problem::Kind;
   std::map<Kind, std::size_t> problems;
   for (const auto& [id, problem] : service.runs().problems()) ++problems[problem.kind];
+
+  // Each cause has the name of the corresponding finding.
   const auto add_stalled = [&](const char* cause, std::size_t count) {
     result.push_back(gauge("vow_sagas_stalled",
                            "Number of saga steps and functions that need an operator, by cause", count,
@@ -124,6 +135,7 @@ void add_saga_metrics(const SagaService& service, std::uint64_t now_ms, std::vec
 double oldest_lock_wait_seconds(const locks::LockTable& table, std::uint64_t now_ms) {
   std::uint64_t oldest_ms = now_ms;
   for (const auto& [name, queue] : table.queues()) {
+    // A queue is in the order of arrival, so its first waiter is its oldest.
     for (const auto& [position, slot] : queue) {
       const locks::Entry& entry = *table.entries().at(slot);
       if (entry.is_held()) continue;
@@ -132,6 +144,81 @@ double oldest_lock_wait_seconds(const locks::LockTable& table, std::uint64_t now
     }
   }
   return static_cast<double>(now_ms - oldest_ms) / 1000.0;
+}
+
+// `leader` is null on a follower.
+void add_overload_metrics(const NodeContext& local, const Leader* leader, std::vector<Metric>& result) {
+  auto rejections = local.call_budget->overloads().counts;
+  if (leader != nullptr) {
+    for (std::size_t i = 0; i < limit_count; ++i) {
+      const auto limit = static_cast<Limit>(i);
+      rejections[std::string(limit_info(limit).setting)] += leader->ledger().rejections()[limit];
+    }
+  }
+
+  for (const auto& [limit, count] : rejections) {
+    result.push_back(counter("vow_overloaded_total",
+                             "Total number of requests rejected because of overload, by limit", count,
+                             {{"limit", limit}}));
+  }
+}
+
+void add_certificate_metrics(const std::vector<CertificateStatus>& certificates,
+                             std::vector<Metric>& result) {
+  for (const CertificateStatus& certificate : certificates) {
+    const MetricLabels labels{{"certificate", certificate.kind}};
+    result.push_back(gauge("vow_tls_expiry_timestamp_seconds", "Time at which the certificate expires",
+                           certificate.expiry_ms / 1000, labels));
+    result.push_back(gauge("vow_tls_renewal_timestamp_seconds",
+                           "Time at which the certificate should be replaced", certificate.renewal_ms / 1000,
+                           labels));
+  }
+}
+
+void add_transaction_metrics(const Leader& leader, std::vector<Metric>& result) {
+  const TxnService& transactions = leader.transactions();
+  for (const txn::State state : {txn::State::open, txn::State::preparing, txn::State::deciding,
+                                 txn::State::committing, txn::State::rolling_back, txn::State::rolled_back}) {
+    result.push_back(gauge("vow_transactions", "Number of transactions in the leader's table, by state",
+                           transactions.open().count(state), {{"state", std::string(name(state))}}));
+  }
+
+  const TxnService::Counters& counters = transactions.counters();
+  const std::string help = "Total number of transactions completed in this term, by outcome";
+  const auto add_outcome = [&](const char* outcome, std::uint64_t count) {
+    result.push_back(counter("vow_transactions_total", help, count, {{"outcome", outcome}}));
+  };
+  add_outcome("committed", counters.committed + leader.registered().counters().committed);
+  add_outcome("rolled_back", counters.rolled_back + leader.registered().counters().rolled_back);
+  add_outcome("nothing_to_commit", counters.all_read_only);
+
+  result.push_back(
+      counter("vow_rollbacks_unserved_total",
+              "Total number of rollbacks with a branch still unserved one minute after the deadline",
+              counters.unserved));
+  result.push_back(counter("vow_transactions_finished_total",
+                           "Total number of committed transactions confirmed by all branches",
+                           counters.finished));
+  result.push_back(counter("vow_transactions_resumed_total",
+                           "Total number of decisions resumed from earlier terms", counters.resumed));
+  result.push_back(
+      counter("vow_votes_total", "Total number of votes received, including duplicates", counters.votes));
+}
+
+void add_named_lock_metrics(const Leader& leader, const locks::LockTable& table,
+                            std::vector<Metric>& result) {
+  const LockService::Counters& lock_counters = leader.locks().counters();
+  result.push_back(
+      counter("vow_locks_granted_total", "Total number of named locks granted", lock_counters.granted));
+  result.push_back(counter("vow_lock_deadlocks_total",
+                           "Total number of lock requests rejected to prevent a deadlock",
+                           lock_counters.deadlocks));
+  result.push_back(counter("vow_leases_expired_total",
+                           "Total number of leases that expired while holding or waiting for a lock",
+                           lock_counters.expired));
+  result.push_back(gauge("vow_locks_oldest_wait_seconds",
+                         "Waiting time of the oldest request for a named lock",
+                         oldest_lock_wait_seconds(table, leader.clock_ms())));
 }
 
 }  // namespace
@@ -148,12 +235,14 @@ std::vector<Metric> StatusService::metrics() const {
             node().applied().index.value()),
       gauge("vow_snapshot_index", "Index of the last log entry in the latest snapshot",
             node().snapshot().index.value()),
+
       gauge("vow_memory_budget_bytes", "Memory that this node may use (memory.budget)",
             memory_budget_bytes()),
       gauge("vow_state_quota_bytes", "Part of the memory budget for transactions, decisions, sagas and locks",
             state_quota_bytes()),
       gauge("vow_state_bytes", "Estimated usage of the state quota; new work is rejected from 90 %",
             state_bytes()),
+
       gauge("vow_decisions", "Number of commit decisions in the replicated state", decisions.size()),
       gauge("vow_decisions_unfinished", "Number of commit decisions with an unconfirmed branch",
             decisions.unfinished()),
@@ -170,6 +259,7 @@ std::vector<Metric> StatusService::metrics() const {
       gauge("vow_leases", "Number of open lock leases", machine().locks().leases().size()),
       gauge("vow_committed_bits_bytes", "Memory used by the committed bits of compacted decisions",
             decisions.bits().bytes()),
+
       counter("vow_records_applied_total", "Total number of log records applied",
               local_.replica.stats().records),
       counter("vow_record_bytes_applied_total", "Total size of the log records applied",
@@ -179,31 +269,19 @@ std::vector<Metric> StatusService::metrics() const {
       gauge("vow_calls_bytes", "Memory held by calls whose response has not been encoded yet",
             local_.call_budget->used_bytes()),
   };
-  auto rejections = local_.call_budget->overloads().counts;
-  if (leader_) {
-    for (std::size_t i = 0; i < limit_count; ++i) {
-      const auto limit = static_cast<Limit>(i);
-      rejections[std::string(limit_info(limit).setting)] += leader_->ledger().rejections()[limit];
-    }
-  }
-  for (const auto& [limit, count] : rejections)
-    result.push_back(counter("vow_overloaded_total",
-                             "Total number of requests rejected because of overload, by limit", count,
-                             {{"limit", limit}}));
-  for (const CertificateStatus& certificate : certificates()) {
-    const MetricLabels labels{{"certificate", certificate.kind}};
-    result.push_back(gauge("vow_tls_expiry_timestamp_seconds", "Time at which the certificate expires",
-                           certificate.expiry_ms / 1000, labels));
-    result.push_back(gauge("vow_tls_renewal_timestamp_seconds",
-                           "Time at which the certificate should be replaced", certificate.renewal_ms / 1000,
-                           labels));
-  }
-  for (const Check& check : checks())
+
+  add_overload_metrics(local_, leader_.get(), result);
+  add_certificate_metrics(certificates(), result);
+  for (const Check& check : checks()) {
     result.push_back(gauge("vow_check_ok", "1 if the readiness check passes, otherwise 0", check.ok ? 1 : 0,
                            {{"check", check.name}}));
+  }
   add_registered_metrics(machine().registered(), leader_ ? &leader_->registered() : nullptr, result);
-  if (leader_) add_leader_metrics(result);
-  if (leader_) add_recovery_metrics(*leader_, result);
+
+  if (leader_) {
+    add_leader_metrics(result);
+    add_recovery_metrics(*leader_, result);
+  }
   return result;
 }
 
@@ -211,58 +289,30 @@ void StatusService::add_leader_metrics(std::vector<Metric>& result) const {
   result.push_back(gauge("vow_membership_pending",
                          "Number of differences between the declared and the actual members",
                          leader_->membership().differences().size()));
+
   const TxnService& transactions = leader_->transactions();
-  for (const txn::State state : {txn::State::open, txn::State::preparing, txn::State::deciding,
-                                 txn::State::committing, txn::State::rolling_back, txn::State::rolled_back}) {
-    result.push_back(gauge("vow_transactions", "Number of transactions in the leader's table, by state",
-                           transactions.open().count(state), {{"state", std::string(name(state))}}));
-  }
-  const TxnService::Counters& counters = transactions.counters();
-  const std::string help = "Total number of transactions completed in this term, by outcome";
-  const auto add_outcome = [&](const char* outcome, std::uint64_t count) {
-    result.push_back(counter("vow_transactions_total", help, count, {{"outcome", outcome}}));
-  };
-  add_outcome("committed", counters.committed + leader_->registered().counters().committed);
-  add_outcome("rolled_back", counters.rolled_back + leader_->registered().counters().rolled_back);
-  add_outcome("nothing_to_commit", counters.all_read_only);
-  result.push_back(
-      counter("vow_rollbacks_unserved_total",
-              "Total number of rollbacks with a branch still unserved one minute after the deadline",
-              counters.unserved));
-  result.push_back(counter("vow_transactions_finished_total",
-                           "Total number of committed transactions confirmed by all branches",
-                           counters.finished));
-  result.push_back(counter("vow_transactions_resumed_total",
-                           "Total number of decisions resumed from earlier terms", counters.resumed));
-  result.push_back(
-      counter("vow_votes_total", "Total number of votes received, including duplicates", counters.votes));
-  for (const LimitUsage& limit : leader_->ledger().monitored_usage())
+  add_transaction_metrics(*leader_, result);
+  for (const LimitUsage& limit : leader_->ledger().monitored_usage()) {
     result.push_back(gauge("vow_limit_used_ratio", "Fraction of a limit in use; requests are rejected at 1",
                            limit.ratio(), {{"limit", std::string(limit.setting())}}));
+  }
   result.push_back(transactions.decision_latency().metric(
       "vow_decision_duration_seconds", "Latency from proposing a commit decision to applying it"));
   result.push_back(counter("vow_deadlocks_total",
                            "Total number of transactions chosen as victims of cross-resource deadlocks",
                            leader_->deadlocks().victim_count()));
-  const LockService::Counters& lock_counters = leader_->locks().counters();
-  result.push_back(
-      counter("vow_locks_granted_total", "Total number of named locks granted", lock_counters.granted));
-  result.push_back(counter("vow_lock_deadlocks_total",
-                           "Total number of lock requests rejected to prevent a deadlock",
-                           lock_counters.deadlocks));
-  result.push_back(counter("vow_leases_expired_total",
-                           "Total number of leases that expired while holding or waiting for a lock",
-                           lock_counters.expired));
-  result.push_back(gauge("vow_locks_oldest_wait_seconds",
-                         "Waiting time of the oldest request for a named lock",
-                         oldest_lock_wait_seconds(machine().locks(), leader_->clock_ms())));
+
+  add_named_lock_metrics(*leader_, machine().locks(), result);
   add_saga_metrics(leader_->sagas(), leader_->clock_ms(), result);
+
   const auto& waiting = leader_->ledger().saga_quota().by_service();
   if (waiting.size() <= max_exported_resources) {
-    for (const auto& [service, bytes] : waiting)
+    for (const auto& [service, bytes] : waiting) {
       result.push_back(gauge("vow_sagas_waiting_bytes", "Total size of the sagas waiting for a service",
                              bytes, {{"destination", service}}));
+    }
   }
+
   result.push_back(gauge("vow_waiting_calls", "Number of calls waiting for a transaction's outcome",
                          transactions.waiter_count()));
   add_delivery_metrics(result);
@@ -275,6 +325,7 @@ void StatusService::add_delivery_metrics(std::vector<Metric>& result) const {
       gauge("vow_sessions", "Number of open participant and initiator sessions", delivery.session_count()));
   result.push_back(
       gauge("vow_resources", "Number of resources known to the leader", delivery.resource_count()));
+
   for (const ResourceInfo& resource : limit_cardinality(monitored_resources())) {
     if (is_saga_resource(resource.resource)) continue;  // a run holds no locks, and may last long
     const MetricLabels label{{"resource", resource.resource}};

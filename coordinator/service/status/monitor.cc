@@ -11,22 +11,28 @@
 namespace vow::services {
 
 void Monitor::on_applied(const machine::Command& command) {
-  if (const auto* decide = std::get_if<machine::Decide>(&command))
-    return time_series_.record_commit(decide->xid, decide->timestamp_ms);
+  if (const auto* decide = std::get_if<machine::Decide>(&command)) {
+    time_series_.record_commit(decide->xid, decide->timestamp_ms);
+    return;
+  }
+
   const auto* conclude = std::get_if<registered::Conclude>(std::get_if<registered::Record>(&command));
+  if (conclude == nullptr) return;
+
   // A late commit is applied as a rollback.
-  if (conclude != nullptr && service_.machine().resolve_registered(conclude->xid, false).is_commit())
+  if (service_.machine().resolve_registered(conclude->xid, /*is_leader=*/false).is_commit())
     time_series_.record_commit(conclude->xid, conclude->timestamp_ms);
 }
 
 void Monitor::tick(txn::ClockTime now) {
   time_series_.prune(now.wall_ms);
   if (const Leader* const leader = service_.leader_state()) sample(*leader, now);
+
   if (waiters_.empty()) return;
   refresh(now);
   for (Waiter& entry : std::exchange(waiters_, {})) {
-    if (entry.after == status_.version && now.monotonic_ms < entry.deadline_ms &&
-        !entry.done.is_cancelled()) {
+    const bool is_unchanged = entry.after == status_.version;
+    if (is_unchanged && now.monotonic_ms < entry.deadline_ms && !entry.done.is_cancelled()) {
       waiters_.push_back(std::move(entry));
     } else {
       entry.done(status_);
@@ -36,14 +42,17 @@ void Monitor::tick(txn::ClockTime now) {
 
 void Monitor::sample(const Leader& leader, txn::ClockTime now) {
   if (term_state_.term != leader.term()) term_state_ = {.term = leader.term()};
+
   const std::uint64_t rollbacks =
       leader.transactions().counters().rolled_back + leader.registered().counters().rolled_back;
-  time_series_.record_leader_stats(leader.clock_ms(),
-                                   rollbacks - std::exchange(term_state_.rollbacks, rollbacks),
-                                   leader.delivery().undelivered());
+  const std::uint64_t new_rollbacks = rollbacks - term_state_.rollbacks;
+  term_state_.rollbacks = rollbacks;
+  time_series_.record_leader_stats(leader.clock_ms(), new_rollbacks, leader.delivery().undelivered());
+
   if (now.monotonic_ms < term_state_.sample_at_ms) return;
   term_state_.sample_at_ms = now.monotonic_ms + HotRows::sample_interval_ms;
   term_state_.hot_rows.sample(leader.deadlocks().waits(now.monotonic_ms));
+
   // Padding with index 0 ensures that no follower counts as lagging early in the term.
   term_state_.committed.resize(Trends::lag_ms / HotRows::sample_interval_ms);
   term_state_.committed.push_front(service_.node().raft().commit());
@@ -52,10 +61,13 @@ void Monitor::sample(const Leader& leader, txn::ClockTime now) {
 void Monitor::await(const wire::StatusRequest& request, txn::ClockTime now, Callback<wire::Status> done) {
   refresh(now);
   if (request.after != status_.version || request.wait_ms == 0) return done(status_);
+
+  // The caller has the current version, so it waits for a change, within its share of the waiters.
   std::string principal = done.owner();
   const auto own = principal.empty() ? 0 : std::ranges::count(waiters_, principal, &Waiter::principal);
   if (!is_within_share(static_cast<std::size_t>(own), waiters_.size(), max_waiters))
     return done(reject(Code::overloaded, "too many status requests are waiting; retry without wait_ms"));
+
   waiters_.push_back({request.after, now.monotonic_ms + static_cast<std::uint64_t>(request.wait_ms),
                       std::move(principal), std::move(done)});
 }
@@ -64,8 +76,11 @@ void Monitor::refresh(txn::ClockTime now) {
   const Leader* const leader = service_.leader_state();
   const std::uint64_t clock_ms = leader != nullptr ? leader->clock_ms() : now.wall_ms;
   const NodeId leader_id = service_.node().raft().leadership().leader;
-  const bool is_valid = std::exchange(leader_, leader_id) == leader_id &&
-                        status_.is_leader == (leader != nullptr) && now.monotonic_ms < valid_until_ms_;
+
+  // The summary is reused for a second, unless the leadership has changed. Only its clock is always current.
+  const bool has_same_leader = leader_ == leader_id && status_.is_leader == (leader != nullptr);
+  const bool is_valid = has_same_leader && now.monotonic_ms < valid_until_ms_;
+  leader_ = leader_id;
   if (!is_valid) status_ = wire::Status();
   status_.clock_ms = number(clock_ms);
   if (is_valid) return;
@@ -77,6 +92,7 @@ void Monitor::refresh(txn::ClockTime now) {
   status_.memory_budget_bytes = number(service_.memory_budget_bytes());
   status_.state_quota_bytes = number(service_.state_quota_bytes());
   status_.state_bytes = number(service_.state_bytes());
+
   Trends trends;
   if (leader != nullptr) {
     sample(*leader, now);
@@ -90,6 +106,7 @@ void Monitor::refresh(txn::ClockTime now) {
         .hot_rows = status_.hot_rows,
         .samples = time_series_.between(clock_ms - std::min(clock_ms, Trends::window_ms), clock_ms).samples};
   }
+
   status_.findings = diagnose(service_, trends);
   status_.has_more = status_.findings.size() > max_findings;
   if (status_.has_more) status_.findings.resize(max_findings);
@@ -98,13 +115,15 @@ void Monitor::refresh(txn::ClockTime now) {
 
 void Monitor::add_deadlocks(const Leader& leader, txn::ClockTime now) {
   for (const bool named_locks : {false, true}) {
-    for (wire::DeadlockInfo entry :
-         (named_locks ? leader.locks().deadlocks() : leader.deadlocks().recent()).entries) {
+    const auto& recent = named_locks ? leader.locks().deadlocks() : leader.deadlocks().recent();
+    for (wire::DeadlockInfo entry : recent.entries) {
       entry.named_locks = named_locks;
+      // Convert the monotonic time to the clock of the summary.
       entry.at_ms += status_.clock_ms - number(now.monotonic_ms);
       status_.deadlocks.push_back(std::move(entry));
     }
   }
+
   std::stable_sort(status_.deadlocks.begin(), status_.deadlocks.end(),
                    [](const auto& a, const auto& b) { return a.at_ms > b.at_ms; });
 }
@@ -116,12 +135,15 @@ std::string Monitor::version() const {
   std::string fingerprint =
       fmt::format("{} {} {} {}", status_.node, leader_.value(), service_.node().applied().index.value(),
                   is_idle ? 0 : valid_until_ms_);
+
+  // These events change the summary without a log record.
   if (const Leader* const leader = service_.leader_state()) {
     const TxnService::Counters& counters = leader->transactions().counters();
     fingerprint += fmt::format(" {} {} {} {} {}", counters.rolled_back, counters.all_read_only,
                                leader->context().sessions_opened(), leader->delivery().session_count(),
                                leader->deadlocks().victim_count());
   }
+
   return fmt::format("{:x}", std::hash<std::string>{}(fingerprint));
 }
 

@@ -13,6 +13,7 @@ wire::Finding stuck_finding(const std::string& resource, const ScanReport& repor
   wire::Finding finding;
   finding.kind = "branch_stuck";
   finding.critical = true;
+
   std::string cause;
   if (ruling.stuck->kind == StuckCause::Kind::needs_operator) {
     finding.kind = "branch_needs_operator";
@@ -30,9 +31,8 @@ wire::Finding stuck_finding(const std::string& resource, const ScanReport& repor
     cause = "its transaction has committed it for another resource";
     finding.remedy =
         "Look up the branch's resource with `vow tx show`. If that resource uses this database server, start "
-        "its "
-        "service. Otherwise the initiator has listed a branch whose vote was denied: roll the branch back "
-        "manually.";
+        "its service. Otherwise the initiator has listed a branch whose vote was denied: roll the branch "
+        "back manually.";
   } else {
     cause = fmt::format("the state of its transaction is {}", name(ruling.outcome.verdict));
     finding.remedy = fmt::format(
@@ -40,13 +40,19 @@ wire::Finding stuck_finding(const std::string& resource, const ScanReport& repor
         "process if it hangs.",
         report.process);
   }
+
   finding.message = fmt::format("Branch {} has been prepared in {} for {}: {}.", group.name, resource,
                                 humanize_duration(group.age_ms(now_ms)), cause);
   if (group.count > 1) finding.message += fmt::format(" It is the oldest of {} such branches.", group.count);
-  if (now_ms > group.seen_at_ms + 3 * report.interval_ms)
+
+  // A report outlives the processes that sent it, so the branch may have been finished since.
+  const bool is_stale = now_ms > group.seen_at_ms + 3 * report.interval_ms;
+  if (is_stale) {
     finding.remedy +=
         fmt::format(" No scan has confirmed this for {}; a running instance of the service updates it.",
                     humanize_duration(now_ms - group.seen_at_ms));
+  }
+
   finding.__set_resource(resource);
   if (ruling.outcome.verdict != txn::Verdict::wrong_cluster) finding.__set_xid(to_string(ruling.xid));
   return finding;
@@ -56,6 +62,8 @@ wire::Finding failing_scan_finding(const std::string& resource, const ScanReport
                                    std::uint64_t now_ms) {
   wire::Finding finding;
   finding.kind = "recovery_failing";
+  finding.__set_resource(resource);
+
   if (report.error.empty()) {
     finding.message = fmt::format("No process has scanned {} for prepared branches for {}.", resource,
                                   humanize_duration(now_ms - report.scanned_at_ms));
@@ -67,7 +75,6 @@ wire::Finding failing_scan_finding(const std::string& resource, const ScanReport
     finding.remedy = "Fix the database, or the service's access to it. Vow retries automatically.";
     finding.__set_error(report.error);
   }
-  finding.__set_resource(resource);
   return finding;
 }
 
@@ -76,8 +83,7 @@ void add_failing_writes(const std::string& resource, const ScanReport& report, F
   wire::Finding& finding =
       add_finding(findings, "database_failing", Severity::warning,
                   fmt::format("{} cannot commit in {}.", report.writes.process, resource),
-                  "Check the database and its synchronous "
-                  "standby. See docs/runbooks/database-failover.md.");
+                  "Check the database and its synchronous standby. See docs/runbooks/database-failover.md.");
   finding.__set_error(report.writes.error);
   finding.__set_resource(resource);
 }
@@ -91,26 +97,29 @@ void add_table_change(const std::string& resource, const ScanReport::TableChange
                   change.process, resource, humanize_duration(now_ms - change.at_ms)),
       fmt::format(
           "Connect all processes of {0} to one database, and keep migrations from dropping Vow's tables. "
-          "Then restart "
-          "the service, and run `vow audit --db {0}=URL`. This finding ends an hour after the last change.",
+          "Then restart the service, and run `vow audit --db {0}=URL`. This finding ends an hour after the "
+          "last change.",
           resource))
+      .__set_resource(resource);
+}
+
+void add_untracked_resource(const std::string& resource, Findings& findings) {
+  add_finding(
+      findings, "recovery_failing", Severity::critical,
+      fmt::format("{} has stuck branches or failing scans, but too many resources report to track it.",
+                  resource),
+      "See the log of its service. Do not derive resource names from ephemeral values, such as pod names.")
       .__set_resource(resource);
 }
 
 }  // namespace
 
 void diagnose_recovery(const Leader& leader, std::vector<wire::Finding>& findings) {
+  const std::string& dropped = leader.scan_reports().dropped_resource();
+  if (!dropped.empty()) add_untracked_resource(dropped, findings);
+
+  // One report more than the limit lets the caller see that the list is incomplete.
   const std::uint64_t now_ms = leader.context().monotonic_ms();
-  if (const std::string& resource = leader.scan_reports().dropped_resource(); !resource.empty()) {
-    wire::Finding& finding = findings.emplace_back();
-    finding.kind = "recovery_failing";
-    finding.critical = true;
-    finding.message = fmt::format(
-        "{} has stuck branches or failing scans, but too many resources report to track it.", resource);
-    finding.remedy =
-        "See the log of its service. Do not derive resource names from ephemeral values, such as pod names.";
-    finding.__set_resource(resource);
-  }
   for (const auto& [resource, report] : leader.scan_reports().worst(max_findings + 1)) {
     for (const auto& [cause, group] : report->stuck)
       findings.push_back(stuck_finding(*resource, *report, group, now_ms));

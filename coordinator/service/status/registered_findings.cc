@@ -21,13 +21,13 @@ Advice advise(const BranchProblem& problem, const registered::Branch* branch) {
   const std::string resolve = fmt::format("`vow tx resolve {} {} {} --reason ...`", xid, problem.branch_id,
                                           problem.is_commit ? "--committed" : "--rolled-back");
   const std::string retry = fmt::format("`vow tx retry {} --reason ...`", xid);
+
   switch (problem.kind) {
     case BranchProblem::Kind::failed_after_commit:
       return {Severity::critical,
               "failed after its transaction had committed, so its changes are probably missing",
               "Apply the changes manually, or compensate the other branches. The application must not commit "
-              "after a "
-              "failed or unfinished call."};
+              "after a failed or unfinished call."};
     case BranchProblem::Kind::xa_unknown:
       return {
           Severity::warning, "is unknown to its database, and is being retried",
@@ -38,16 +38,20 @@ Advice advise(const BranchProblem& problem, const registered::Branch* branch) {
     case BranchProblem::Kind::unconfirmed:
       return {Severity::warning, "stayed unknown to its database, and is recorded as unconfirmed",
               "It has probably finished. If `vow doctor --db URL --orphans` lists it, execute the statement "
-              "that the "
-              "command prints."};
+              "that the command prints."};
     case BranchProblem::Kind::blocked:
       break;
   }
-  if (branch == nullptr || branch->protocol != registered::Protocol::at || problem.is_commit)
+
+  // The rollback of an AT branch restores row images, and fails if a row has changed since.
+  const bool is_at_rollback =
+      branch != nullptr && branch->protocol == registered::Protocol::at && !problem.is_commit;
+  if (!is_at_rollback) {
     return {Severity::critical, problem.is_commit ? "cannot commit" : "cannot roll back",
             fmt::format(
                 "Fix the cause in the service's log, then run {}. Or finish the branch manually, and run {}.",
                 retry, resolve)};
+  }
   return {Severity::critical,
           fmt::format(
               "cannot roll back, probably because one of its rows ({}) was changed outside the transaction",
@@ -56,6 +60,24 @@ Advice advise(const BranchProblem& problem, const registered::Branch* branch) {
               "The rows stay locked. Set the row to its image after the branch in undo_log, then run {}. Or "
               "undo the branch manually, and run {}. See docs/runbooks/seata.md.",
               retry, resolve)};
+}
+
+// Adds one finding for `count` branches with the same problem, of which `first` is the oldest.
+void add_branch_problem_finding(const registered::Table& table, const BranchProblem& first, std::size_t count,
+                                Findings& findings) {
+  const registered::Transaction* const entry = table.find(first.xid);
+  Advice advice = advise(first, entry != nullptr ? entry->find(first.branch_id) : nullptr);
+
+  std::string message =
+      fmt::format("Branch {}{}{} {}.", first.branch_id, first.resource.empty() ? "" : " in ",
+                  display_resource(first.resource), advice.problem);
+  if (count > 1) message += fmt::format(" It is the oldest of {} such branches.", count);
+
+  wire::Finding& finding = add_finding(findings, finding_kind(first.kind), advice.severity,
+                                       std::move(message), std::move(advice.remedy));
+  finding.__set_xid(to_string(first.xid));
+  if (!first.resource.empty()) finding.__set_resource(display_resource(first.resource));
+  if (!first.error.empty()) finding.__set_error(first.error);
 }
 
 }  // namespace
@@ -68,32 +90,26 @@ std::string finding_kind(BranchProblem::Kind kind) {
 
 void diagnose_registered(const StatusService& status, Findings& findings) {
   const registered::Table& table = status.machine().registered();
-  if (const std::size_t count = table.count(registered::State::in_doubt); count > 0)
+  const std::size_t count = table.count(registered::State::in_doubt);
+  if (count > 0) {
     add_finding(
         findings, "transactions_in_doubt", Severity::critical,
         fmt::format("{} open in the restored backup. Their rows stay locked until an admin decides them.",
                     pluralize(number(count), "registered transaction was", "registered transactions were")),
         "Run `vow recover list` with all databases, then `vow recover force-outcome` for each transaction.");
+  }
 
-  // One finding covers the branches with the same problem in one resource. The order puts critical kinds first.
+  // One finding covers the branches with the same problem in one resource. The order puts critical kinds
+  // first.
   const std::vector<BranchProblem> problems = status.leader_state()->registered().problems();
   std::map<std::pair<BranchProblem::Kind, std::string>, std::vector<const BranchProblem*>> groups;
   for (const BranchProblem& problem : problems) groups[{problem.kind, problem.resource}].push_back(&problem);
+
   std::size_t added = 0;
   for (const auto& [key, group] : groups) {
-    if (added++ > max_findings) return;
-    const BranchProblem& first = *group.front();
-    const registered::Transaction* const entry = table.find(first.xid);
-    Advice advice = advise(first, entry != nullptr ? entry->find(first.branch_id) : nullptr);
-    std::string message =
-        fmt::format("Branch {}{}{} {}.", first.branch_id, first.resource.empty() ? "" : " in ",
-                    display_resource(first.resource), advice.problem);
-    if (group.size() > 1) message += fmt::format(" It is the oldest of {} such branches.", group.size());
-    wire::Finding& finding = add_finding(findings, finding_kind(first.kind), advice.severity,
-                                         std::move(message), std::move(advice.remedy));
-    finding.__set_xid(to_string(first.xid));
-    if (!first.resource.empty()) finding.__set_resource(display_resource(first.resource));
-    if (!first.error.empty()) finding.__set_error(first.error);
+    if (added > max_findings) return;
+    add_branch_problem_finding(table, *group.front(), group.size(), findings);
+    ++added;
   }
 }
 

@@ -1,4 +1,5 @@
-// The lists and details of registered transactions and their row locks. Every node has them in its replicated state.
+// The lists and details of registered transactions and their row locks. Every node has them in its
+// replicated state.
 #include <algorithm>
 #include <map>
 
@@ -12,14 +13,15 @@ namespace vow::services {
 std::vector<txn::Xid> StatusService::find_oldest_registered(const TransactionFilter& filter) const {
   std::vector<txn::Xid> found;
   if (!filter.label.empty()) return found;  // they have no labels
+
   const auto is_wanted = [&](const registered::Branch& branch) {
     return display_resource(branch.resource) == filter.resource;
   };
   std::size_t cost = 0;
   machine().registered().for_each_after(filter.after, [&](const registered::Transaction& entry) {
     cost += 1 + (filter.resource.empty() ? 0 : entry.branches.size());
-    if ((filter.state.empty() || filter.state == state_name(entry.state)) &&
-        (filter.resource.empty() || std::ranges::any_of(entry.branches, is_wanted)))
+    const bool has_wanted_state = filter.state.empty() || filter.state == state_name(entry.state);
+    if (has_wanted_state && (filter.resource.empty() || std::ranges::any_of(entry.branches, is_wanted)))
       found.push_back(entry.xid);
     return found.size() < filter.limit && cost < max_list_cost;
   });
@@ -29,15 +31,19 @@ std::vector<txn::Xid> StatusService::find_oldest_registered(const TransactionFil
 std::optional<TransactionInfo> StatusService::show_registered(const txn::Xid& xid) const {
   if (const registered::Transaction* const entry = machine().registered().find(xid))
     return leader_ ? leader_->registered().show(xid) : std::optional(to_info(*entry));
+
+  // The transaction has finished or is unknown. Use the most detailed record that is left.
   const RecentTransactions::Entry* const ended = local_.recent_transactions.find(xid);
   if (ended != nullptr && ended->details) return to_info(*ended->details, ended->at_ms);
   const registered::Resolution found = machine().resolve_registered(xid, leader_ != nullptr);
   if (found.finished) return to_info(*found.finished);
   if (const txn::ForceOutcome* const forced = machine().decisions().forced_outcomes().find(xid))
     return to_info(*forced);
+
   const txn::Response response = registered::to_response(xid, found, std::nullopt, machine().decisions());
-  if (!found.is_commit() && !found.is_rollback() && response.verdict != txn::Verdict::forgotten)
-    return std::nullopt;
+  const bool is_known =
+      found.is_commit() || found.is_rollback() || response.verdict == txn::Verdict::forgotten;
+  if (!is_known) return std::nullopt;
   return to_info(xid, response);
 }
 
@@ -51,6 +57,7 @@ std::vector<wire::RowLockInfo> StatusService::list_row_locks(const wire::ListLoc
       if (branch.row_hashes.empty()) continue;
       const std::string resource = display_resource(branch.resource);
       if (!resource.starts_with(request.prefix) && !branch.row_summary.starts_with(request.prefix)) continue;
+
       wire::RowLockInfo& lock = found.emplace_back();
       lock.resource = resource;
       lock.row_summary = branch.row_summary;
@@ -68,6 +75,7 @@ std::vector<wire::RowLockInfo> StatusService::list_row_locks(const wire::ListLoc
 
 std::vector<ResourceInfo> StatusService::monitored_resources() const {
   if (!leader_) return {};
+
   std::map<std::string, std::int64_t> explained;  // commands with a finding of their own, by route
   for (const BranchProblem& problem : leader_->registered().problems()) {
     // A warning must not hide that no participant is left to retry the branch.
@@ -77,13 +85,17 @@ std::vector<ResourceInfo> StatusService::monitored_resources() const {
     if (branch == nullptr) continue;
     ++explained[route_name(branch->application, branch->resource)];
   }
+
   std::vector<ResourceInfo> resources = list_resources();
   for (ResourceInfo& resource : resources) {
     const auto it = explained.find(resource.resource);
     if (it == explained.end()) continue;
+
     // Without an instance, the other commands wait but do not fail.
-    if ((resource.instances > 0 ? resource.failing : resource.backlog) <= it->second)
-      resource.failing = resource.oldest_ms = 0;
+    const std::int64_t stuck = resource.instances > 0 ? resource.failing : resource.backlog;
+    if (stuck > it->second) continue;
+    resource.failing = 0;
+    resource.oldest_ms = 0;
   }
   return resources;
 }

@@ -42,6 +42,7 @@ void add_step_finding(StepFault fault, const FaultKey& key, const FaultGroup& gr
                        pluralize(group.count - 1, "other saga", "other sagas"));
   };
   const Severity severity = is_compensation ? Severity::critical : Severity::warning;
+
   switch (fault) {
     case StepFault::failing:
       add_finding(
@@ -79,6 +80,7 @@ void add_step_finding(StepFault fault, const FaultKey& key, const FaultGroup& gr
               verb));
       break;
   }
+
   if (fault != StepFault::pending) findings.back().__set_error(group.progress.last_error);
   findings.back().__set_saga(to_string(group.oldest));
 }
@@ -91,14 +93,17 @@ void diagnose_steps(const Leader& leader, StepFault fault, const std::vector<sag
     if (saga == nullptr || saga->is_paused()) continue;
     for (const auto& entry : leader.sagas().scheduler().progress(id)) {
       if (!has_fault(entry, fault, leader.clock_ms())) continue;
+
       const FaultKey key(saga->definition().name, saga->definition().steps[entry.task.step].name,
                          entry.task.compensation);
-      if (groups.size() <= max_findings || groups.contains(key))
-        ++groups.try_emplace(key, FaultGroup{id, entry}).first->second.count;
+      if (groups.size() > max_findings && !groups.contains(key)) continue;
+      FaultGroup& group = groups.try_emplace(key, FaultGroup{id, entry}).first->second;
+      ++group.count;
     }
   }
-  for (const auto& [key, group] : groups)
-    add_step_finding(fault, key, group, ids.size() == sagas::StepScheduler::max_listed_sagas, findings);
+
+  const bool is_truncated = ids.size() == sagas::StepScheduler::max_listed_sagas;
+  for (const auto& [key, group] : groups) add_step_finding(fault, key, group, is_truncated, findings);
 }
 
 void diagnose_unassigned(const Leader& leader, Findings& findings) {
@@ -106,7 +111,9 @@ void diagnose_unassigned(const Leader& leader, Findings& findings) {
   std::size_t added = 0;
   for (const SagaRuns::Backlog& backlog : leader.sagas().runs().backlogs()) {
     if (backlog.instances > 0 || number(now_ms) - number(backlog.since_ms) < stuck_after_ms) continue;
-    if (added++ > max_findings) return;
+    if (added > max_findings) return;
+
+    ++added;
     add_finding(findings, "saga_unassigned", Severity::warning,
                 fmt::format("No process defines the saga {}: {} waited for {}{}.", backlog.name,
                             pluralize(number(backlog.sagas), "saga has", "sagas have"),
@@ -121,7 +128,9 @@ void diagnose_backlogs(const Leader& leader, Findings& findings) {
   std::size_t added = 0;
   for (const SagaRuns::Backlog& backlog : leader.sagas().runs().backlogs()) {
     if (!backlog.is_stalled) continue;
-    if (added++ > max_findings) return;
+    if (added > max_findings) return;
+
+    ++added;
     add_finding(findings, "saga_backlog", Severity::warning,
                 fmt::format("The processes that define the saga {} do not keep up: {} sagas need a run.",
                             backlog.name, backlog.sagas),
@@ -177,14 +186,18 @@ void diagnose_functions(const Leader& leader, Findings& findings) {
     const std::string* error = nullptr;  // of `oldest`
     std::int64_t count = 0;
   };
+
   std::map<std::pair<std::string, Kind>, Group> groups;  // by saga name
   for (const auto& [id, problem] : leader.sagas().runs().problems()) {
     const sagas::Saga* const saga = leader.context().machine.sagas().find(id);
     if (saga == nullptr || saga->is_paused()) continue;
+
     const std::pair key(saga->definition().name, problem.kind);
-    if (groups.size() <= max_findings || groups.contains(key))
-      ++groups.try_emplace(key, Group{id, &problem.message}).first->second.count;
+    if (groups.size() > max_findings && !groups.contains(key)) continue;
+    Group& group = groups.try_emplace(key, Group{id, &problem.message}).first->second;
+    ++group.count;
   }
+
   for (const auto& [key, group] : groups) {
     add_function_finding(key.second, key.first, pluralize(group.count, "saga", "sagas"), findings);
     findings.back().__set_error(*group.error);
@@ -201,6 +214,7 @@ void diagnose_sagas(const Leader& leader, Findings& findings) {
   diagnose_steps(leader, StepFault::rejected, failures.rejected, findings);
   diagnose_steps(leader, StepFault::failing, failures.repeatedly_failing, findings);
   diagnose_steps(leader, StepFault::pending, failures.long_pending, findings);
+
   diagnose_unassigned(leader, findings);
   diagnose_backlogs(leader, findings);
   diagnose_functions(leader, findings);

@@ -21,9 +21,9 @@ constexpr std::size_t max_listed_requests = 10;
 template <class Branches>
 bool matches(std::string_view state, const Branches& branches, const TransactionFilter& filter) {
   if (!filter.state.empty() && state != filter.state) return false;
-  return filter.resource.empty() || std::any_of(branches.begin(), branches.end(), [&](const auto& branch) {
-           return branch.resource == filter.resource;
-         });
+  if (filter.resource.empty()) return true;
+  return std::any_of(branches.begin(), branches.end(),
+                     [&](const auto& branch) { return branch.resource == filter.resource; });
 }
 
 bool has_wanted_label(const txn::Xid& xid, const Labels& labels, const TransactionFilter& filter) {
@@ -46,19 +46,25 @@ std::vector<ListPosition> find_oldest(const TxnService& service, const Transacti
     std::nth_element(result.begin(), result.begin() + number(filter.limit), result.end());
     result.resize(filter.limit);
   };
+  const auto is_wanted = [&](const txn::Xid& xid, const txn::Transaction& transaction) {
+    if (!matches(name(transaction.state), transaction.branches, filter)) return false;
+    return filter.label.empty() || has_wanted_label(xid, service.labels(xid), filter);
+  };
+
+  // The table is not in the order of the list, so collect candidates, and trim them whenever they pile up.
   std::size_t cost = 0;
   for (std::size_t page = 0; page < table.page_count() && cost < max_list_cost; ++page) {
     table.for_each_in_page(page, [&](const txn::Xid& xid, const txn::Transaction& transaction) {
       const bool is_tombstone = transaction.state == txn::State::rolled_back;
       if (is_tombstone && filter.unfinished) return;
       cost += 1 + (filter.resource.empty() ? 0 : transaction.branches.size());
+
       const ListPosition position{is_tombstone ? ListSection::tombstones : ListSection::unfinished, xid};
-      if (position > after && matches(name(transaction.state), transaction.branches, filter) &&
-          (filter.label.empty() || has_wanted_label(xid, service.labels(xid), filter)))
-        result.push_back(position);
+      if (position > after && is_wanted(xid, transaction)) result.push_back(position);
     });
     if (result.size() >= 4 * filter.limit) keep_oldest();
   }
+
   keep_oldest();
   std::sort(result.begin(), result.end());
   return result;
@@ -73,10 +79,10 @@ bool matches(const RecentTransactions::Entry& ended, const TransactionFilter& fi
 
 bool matches(const sagas::Saga& saga, const SagaFilter& filter) {
   const sagas::Definition& definition = saga.definition();
-  return (filter.state.empty() || filter.state == name(saga.state())) &&
-         (filter.name.empty() || filter.name == definition.name) &&
-         (filter.key.empty() || (definition.key && definition.key->text == filter.key)) &&
-         matches_label(definition.labels, filter.label);
+  if (!filter.state.empty() && filter.state != name(saga.state())) return false;
+  if (!filter.name.empty() && filter.name != definition.name) return false;
+  if (!filter.key.empty() && (!definition.key || definition.key->text != filter.key)) return false;
+  return matches_label(definition.labels, filter.label);
 }
 
 // Thousands of branches can each have a long error.
@@ -88,6 +94,44 @@ void shorten_errors(TransactionInfo& info) {
     if (bytes > max_error_bytes && !branch.last_error.empty())
       std::string("(omitted)").swap(branch.last_error);
   }
+}
+
+// Adds the branches that an operator has resolved manually.
+void add_forced_branches(TransactionInfo& info, const txn::Xid& xid, const txn::Decisions& decisions) {
+  const auto* const forced = decisions.forced(xid);
+  if (forced == nullptr) return;
+
+  for (const txn::ForceBranch& entry : *forced) info.forced.push_back(to_forced_info(entry));
+  for (BranchInfo& branch : info.branches) {
+    const auto is_same_branch = [&](const txn::ForceBranch& entry) {
+      return entry.branch.view() == branch.branch;
+    };
+    if (std::any_of(forced->begin(), forced->end(), is_same_branch)) branch.state = "forced";
+  }
+}
+
+// The number of committed entries that a ready node may have yet to apply.
+constexpr std::uint64_t max_unapplied_entries = 1'000;
+
+Check check_applied_index(const node::Node& local_node) {
+  const Index committed = local_node.known_commit();
+  const Index applied = local_node.applied().index;
+  const bool caught_up = applied + max_unapplied_entries >= committed;
+  return {"applied", caught_up,
+          fmt::format("applied up to {} of {} committed", applied.value(), committed.value())};
+}
+
+Check check_term_started(const node::Node& local_node, bool is_serving) {
+  if (local_node.raft().leadership().role != raft::Role::leader)
+    return {"term_started", true, "this node is a follower"};
+  if (is_serving) return {"term_started", true, "this node is the leader and is serving requests"};
+  return {"term_started", false,
+          "this node is the leader and is waiting for the first entry of its term to be committed"};
+}
+
+Check check_accepting_work(const NodeContext& local) {
+  if (local.draining) return {"serving", false, "this node is shutting down"};
+  return {"serving", true, "this node accepts new work"};
 }
 
 }  // namespace
@@ -139,11 +183,13 @@ std::optional<TransactionInfo> StatusService::show(const txn::Xid& xid) const {
 }
 
 std::optional<TransactionInfo> StatusService::show_native(const txn::Xid& xid) const {
+  // Use the most detailed record that is left of the transaction.
   TransactionInfo info;
   const txn::Transaction* transaction = leader_ ? leader_->transactions().open().find(xid) : nullptr;
   if (transaction != nullptr) {
     info = to_info(xid, *transaction, leader_->context());
     info.labels = leader_->transactions().labels(xid);
+
     // An abort tombstone has no branches, name or message.
     const RecentTransactions::Entry* ended =
         info.branches.empty() ? local_.recent_transactions.find(xid) : nullptr;
@@ -165,17 +211,10 @@ std::optional<TransactionInfo> StatusService::show_native(const txn::Xid& xid) c
     if (!is_known) return std::nullopt;
     info = to_info(xid, response);
   }
+
   if (const txn::ForceOutcome* outcome = machine().decisions().forced_outcomes().find(xid))
     info = to_info(*outcome);
-  if (const auto* forced = machine().decisions().forced(xid)) {
-    for (const txn::ForceBranch& entry : *forced) info.forced.push_back(to_forced_info(entry));
-    for (BranchInfo& branch : info.branches) {
-      const auto is_same_branch = [&](const txn::ForceBranch& entry) {
-        return entry.branch.view() == branch.branch;
-      };
-      if (std::any_of(forced->begin(), forced->end(), is_same_branch)) branch.state = "forced";
-    }
-  }
+  add_forced_branches(info, xid, machine().decisions());
   return info;
 }
 
@@ -236,9 +275,12 @@ Page<wire::LockInfo> StatusService::list_locks(const wire::ListLocksRequest& req
 std::vector<SessionInfo> StatusService::list_sessions() const {
   if (!leader_) return {};
   std::vector<SessionInfo> result = leader_->delivery().sessions(local_.now.monotonic_ms);
-  for (SessionInfo& session : result)
-    session.session =
-        number(txn::session_number(leader_->term(), static_cast<std::uint32_t>(session.session)).value());
+
+  // Delivery knows a session by its number within the term. Clients know the number that includes the term.
+  for (SessionInfo& session : result) {
+    const auto number_in_term = static_cast<std::uint32_t>(session.session);
+    session.session = number(txn::session_number(leader_->term(), number_in_term).value());
+  }
   return result;
 }
 
@@ -254,11 +296,14 @@ void StatusService::tick() {
 std::optional<std::string> StatusService::check_overload() {
   constexpr std::uint64_t interval_ms = 10'000;
   const std::uint64_t now_ms = local_.now.monotonic_ms;
-  const CallBudget::Overloads overloads = local_.call_budget->overloads();
   if (now_ms >= overload_.clear_at_ms) overload_.cause.clear();
-  if (std::exchange(overload_.count, overloads.total) == overloads.total) return std::nullopt;
+
+  const CallBudget::Overloads overloads = local_.call_budget->overloads();
+  if (overloads.total == overload_.count) return std::nullopt;
+  overload_.count = overloads.total;
   overload_.cause = overloads.last_cause;
   overload_.clear_at_ms = now_ms + interval_ms;
+
   if (now_ms < overload_.next_warning_ms) return std::nullopt;
   overload_.next_warning_ms = now_ms + interval_ms;
   return fmt::format("this node is overloaded and rejects calls or ends their waits early ({} so far): {}",
@@ -270,8 +315,10 @@ void StatusService::update_disk_health() {
   // The count is 1 at the first tick of a wait. On a busy disk, it is never 0 at a tick.
   if (raft.ticks_without_write() <= 1)
     disk_wait_ = {.since_ms = local_.now.monotonic_ms, .is_for_snapshot = !raft.log().has_pending_writes()};
+
   const bool healthy = node().write_error().empty() && !raft.is_disk_stalled();
-  if (std::exchange(disk_healthy_, healthy) == healthy) return;
+  if (healthy == disk_healthy_) return;
+  disk_healthy_ = healthy;
   disk_changed_({"disk", healthy, healthy ? "the disk has recovered" : check_disk().detail});
 }
 
@@ -281,17 +328,21 @@ Check StatusService::check_disk() const {
   const raft::Raft& raft = node().raft();
   if (!raft.is_writable())
     return failed("this node rejects new entries until its disk is writable: " + node().write_error());
+
   if (!raft.is_disk_stalled()) {
     const std::string& write_error = node().write_error();
     return {"disk", true,
             write_error.empty() ? "the log is writable"
                                 : "the log is writable, but snapshots are failing: " + write_error};
   }
-  const std::uint64_t waited_ms = local_.now.monotonic_ms - disk_wait_.since_ms;
-  // Under overload, the logs of all nodes wait for a snapshot together, and the nodes must stay ready for phase two.
+
+  // Under overload, the logs of all nodes wait for a snapshot together, and the nodes must stay ready for
+  // phase two.
   constexpr std::uint64_t snapshot_timeout_ms = 60'000;
+  const std::uint64_t waited_ms = local_.now.monotonic_ms - disk_wait_.since_ms;
   if (disk_wait_.is_for_snapshot && waited_ms < snapshot_timeout_ms)
     return {"disk", true, "the log is full, and this node rejects new entries until its snapshot completes"};
+
   return failed(
       fmt::format("the disk is stalled: {} has waited for {:.1f} s without an error. This node applies "
                   "no entries until the write completes, and is the leader only if no other node can be. "
@@ -305,6 +356,7 @@ void StatusService::describe_cluster(wire::ClusterInfo& cluster) const {
   cluster.home_cluster_id = machine().home_cluster_id();
   cluster.drained = machine().placement().drained;
   cluster.consoles = local_.consoles;
+
   wire::DeclaredMembers declared;
   declared.voters = machine().roster().declared.voters;
   declared.standbys = machine().roster().declared.standbys;
@@ -314,24 +366,13 @@ void StatusService::describe_cluster(wire::ClusterInfo& cluster) const {
 }
 
 std::vector<Check> StatusService::checks() const {
-  std::vector<Check> result{check_disk(), check_member(local_), check_leader(local_)};
-
-  const raft::Leadership leadership = node().raft().leadership();
-  const Index committed = node().known_commit();
-  const Index applied = node().applied().index;
-  const bool caught_up = applied + 1'000 >= committed;
-  result.push_back({"applied", caught_up,
-                    fmt::format("applied up to {} of {} committed", applied.value(), committed.value())});
-  const bool is_leader = leadership.role == raft::Role::leader;
-  result.push_back(
-      {"term_started", !is_leader || leader_ != nullptr,
-       !is_leader ? "this node is a follower"
-       : leader_  ? "this node is the leader and is serving requests"
-                 : "this node is the leader and is waiting for the first entry of its term to be committed"});
-  result.push_back({"serving", !local_.draining,
-                    local_.draining ? "this node is shutting down" : "this node accepts new work"});
-  result.push_back(check_clock());
-  return result;
+  return {check_disk(),
+          check_member(local_),
+          check_leader(local_),
+          check_applied_index(node()),
+          check_term_started(node(), /*is_serving=*/leader_ != nullptr),
+          check_accepting_work(local_),
+          check_clock()};
 }
 
 Check StatusService::check_clock() const {
@@ -341,12 +382,15 @@ Check StatusService::check_clock() const {
             fmt::format("the wall clock is {} most members' clocks: this node should not be the leader; {}",
                         format_skew(*skew_ms), remedy)};
   }
-  if (local_.now.wall_ms > txn::Xid::max_clock_ms)
+  if (local_.now.wall_ms > txn::Xid::max_clock_ms) {
     return {"clock", false,
             "the wall clock is set to a year after 2108, which transaction IDs cannot represent; " + remedy};
-  if (leader_ && leader_->clock_has_drifted())
+  }
+  if (leader_ && leader_->clock_has_drifted()) {
     return {"clock", false,
             "the wall clock has jumped by more than 5 s since this node became the leader: " + remedy};
+  }
+
   return {"clock", true, "the wall clock agrees with those of the members"};
 }
 

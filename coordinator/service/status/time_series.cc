@@ -9,6 +9,7 @@ namespace vow::services {
 wire::Sample& TimeSeries::sample_at(std::uint64_t ms) {
   const std::uint64_t second = ms / 1'000;
   if (!by_second_.empty() && by_second_.rbegin()->first == second) return by_second_.rbegin()->second;
+
   wire::Sample& sample = by_second_[second];
   sample.at_ms = number(second * 1'000);
   return sample;
@@ -33,9 +34,10 @@ void TimeSeries::prune(std::uint64_t now_ms) {
 }
 
 wire::ListSamplesResponse TimeSeries::between(std::uint64_t since_ms, std::uint64_t now_ms) const {
+  const std::uint64_t current_second = now_ms / 1'000;  // still incomplete
   wire::ListSamplesResponse found;
-  for (auto next = by_second_.lower_bound(since_ms / 1'000);
-       next != by_second_.end() && next->first < now_ms / 1'000; ++next)
+  auto next = by_second_.lower_bound(since_ms / 1'000);
+  for (; next != by_second_.end() && next->first < current_second; ++next)
     found.samples.push_back(next->second);
   return found;
 }
