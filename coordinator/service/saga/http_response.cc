@@ -13,7 +13,8 @@
 namespace vow::services {
 namespace {
 
-// Returns the member "reason" if the body is a JSON object with that string, and otherwise the start of the body.
+// Returns the member "reason" if the body is a JSON object with that string, and otherwise the start of the
+// body.
 std::string reason_in_body(const std::string& body) {
   const auto parsed = json::Text::parse(body);
   const std::optional<json::Text> reason = parsed ? parsed->find("reason") : std::nullopt;
@@ -47,6 +48,7 @@ sagas::AttemptResult classify_response(const sagas::Step& step, bool is_compensa
   using enum sagas::AttemptResult::Kind;
   const int status = response.status;
   if (status == 0) return {error, response.body};
+
   const sagas::HttpOptions& options = step.http_options(is_compensation);
   const bool is_accepted = std::ranges::count(options.accept_on, status) > 0;
   if (!is_accepted && (status == 202 || status == 425)) return {pending, {}, response.retry_after_ms};
@@ -56,6 +58,7 @@ sagas::AttemptResult classify_response(const sagas::Step& step, bool is_compensa
     result.scanned_bytes = sagas::body_scans(step) * response.body.size();
     return result;
   }
+
   const std::string reason = reason_in_body(response.body);
   // By default 409 is an error: the service may still be executing an earlier request with this key.
   const bool is_rejection =

@@ -19,19 +19,25 @@ std::string to_header_value(std::string_view text) {
   std::string encoded;
   for (const char c : text.substr(0, sagas::StepScheduler::max_message_bytes)) {
     const auto byte = static_cast<unsigned char>(c);
-    encoded += byte < ' ' || byte > '~' || c == '%' ? fmt::format("%{:02X}", byte) : std::string(1, c);
+    if (byte < ' ' || byte > '~' || c == '%') {
+      encoded += fmt::format("%{:02X}", byte);
+    } else {
+      encoded += c;
+    }
   }
   return encoded;
 }
 
-// Every attempt with one key has the same URL and body, because a service may reject a key that comes with others.
+// Every attempt with one key has the same URL and body, because a service may reject a key that comes with
+// others.
 Result<StepRequest, std::string> build_step_request(const sagas::Saga& saga, const sagas::Attempt& attempt) {
   const bool is_compensation = attempt.task.compensation;
   const sagas::Step& step = saga.definition().steps[attempt.task.step];
   const std::string id = to_string(attempt.saga);
-  auto resolved =
-      sagas::resolve_request(saga, attempt.task, {id, sagas::idempotency_key(attempt, step, false)});
+  auto resolved = sagas::resolve_request(
+      saga, attempt.task, {id, sagas::idempotency_key(attempt, step, /*of_compensation=*/false)});
   if (!resolved) return Failure{resolved.error()};
+
   StepRequest request{.call = std::move(resolved->call),
                       .headers = {{"idempotency-key", sagas::idempotency_key(attempt, step, is_compensation)},
                                   {"vow-saga", id},
@@ -39,6 +45,8 @@ Result<StepRequest, std::string> build_step_request(const sagas::Saga& saga, con
                                   {"vow-attempt", std::to_string(attempt.number)}},
                       .body = std::move(resolved->body),
                       .timeout_ms = step.http_options(is_compensation).timeout_ms};
+
+  // The step's own headers take precedence over these two defaults.
   bool needs_type = !request.body.empty();
   bool needs_trace = !saga.definition().traceparent.empty();
   for (sagas::Header& header : resolved->headers) {
@@ -48,6 +56,7 @@ Result<StepRequest, std::string> build_step_request(const sagas::Saga& saga, con
   }
   if (needs_type) request.headers.emplace_back("content-type", "application/json");
   if (needs_trace) request.headers.emplace_back("traceparent", saga.definition().traceparent);
+
   if (is_compensation && saga.abort_reason())
     request.headers.emplace_back("vow-abort-reason", to_header_value(saga.abort_reason()->message));
   if (is_compensation && saga.steps()[attempt.task.step].manual)

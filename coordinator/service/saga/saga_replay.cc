@@ -33,22 +33,27 @@ wire::AddStepResponse output_response(const sagas::Saga& saga, std::size_t posit
   return response;
 }
 
-// Describes the difference without values, which may be confidential. Returns nullopt if the steps are equal. The value
-// of a `value` step is expected to differ between runs, and the recorded one counts.
+// Names the first property, other than the name, in which two unequal steps differ.
+std::string_view differing_step_property(const sagas::Step& recorded, const sagas::Step& requested) {
+  if (requested.kind != recorded.kind) return "another kind";
+  if (requested.call != recorded.call) return "another call";
+  if (requested.input != recorded.input) return "another input";
+  if (requested.compensation != recorded.compensation) return "another compensation";
+  if (requested.duration_ms != recorded.duration_ms) return "another duration";
+  return "other options";
+}
+
+// Describes the difference without values, which may be confidential. Returns nullopt if the steps are equal.
+// The value of a `value` step is expected to differ between runs, and the recorded one counts.
 std::optional<std::string> describe_difference(const sagas::Step& recorded, sagas::Step& requested,
                                                std::size_t position) {
   if (requested.kind == sagas::StepKind::value) requested.input = recorded.input;
   if (requested == recorded) return std::nullopt;
+
   const std::string prefix = fmt::format("step {} is recorded as {}, but the function requested",
                                          position + 1, vow::quoted(recorded.name));
   if (requested.name != recorded.name) return fmt::format("{} {}", prefix, vow::quoted(requested.name));
-  return fmt::format("{} it with {}", prefix,
-                     requested.kind != recorded.kind                   ? "another kind"
-                     : requested.call != recorded.call                 ? "another call"
-                     : requested.input != recorded.input               ? "another input"
-                     : requested.compensation != recorded.compensation ? "another compensation"
-                     : requested.duration_ms != recorded.duration_ms   ? "another duration"
-                                                                       : "other options");
+  return fmt::format("{} it with {}", prefix, differing_step_property(recorded, requested));
 }
 
 // Returns an error unless a function can have received this many outputs.
@@ -57,6 +62,14 @@ std::optional<Error> check_position(const sagas::SagaId& id, const sagas::Saga& 
     return Error{Code::invalid, fmt::format("saga {} has a fixed list of steps", to_string(id)), {}};
   if (outputs < saga.steps().size() || saga.has_seen_all(outputs) || !saga.is_open()) return std::nullopt;
   return Error{Code::invalid, fmt::format("saga {} has not completed {} steps", to_string(id), outputs), {}};
+}
+
+// Describes a function that ended although more steps are recorded. `next` is the first one that it omitted.
+std::string describe_early_end(const wire::EndSagaRequest& request, const sagas::Step& next) {
+  if (!request.__isset.error)
+    return fmt::format("the function returned before the recorded step {}", vow::quoted(next.name));
+  return fmt::format("the function failed before the recorded step {}: {}", vow::quoted(next.name),
+                     request.error);
 }
 
 }  // namespace
@@ -68,27 +81,37 @@ void SagaRuns::add_step(const sagas::SagaId& id, const wire::AddStepRequest& req
     return done(Failure{*std::move(error)});
   const sagas::Saga* const saga = find_runnable(id);
   if (saga == nullptr) return done(step_response(wire::StepOutcome::stopped));
+
   auto step = sagas::parse_step(request.step, saga->definition(), position);
   if (!step) return done(reject(Code::invalid, fmt::format("{}", fmt::join(step.error(), "; "))));
+
+  // A step after the recorded ones is new. Any other step is replayed.
   if (position == saga->steps().size()) {
     if (auto error = check_new_step(id, *step)) return done(Failure{*std::move(error)});
     propose_(id, sagas::AddStep{id, position, *step});
   }
+
   StepCall call{.position = position,
                 .step = *std::move(step),
                 .deadline_ms = leader_.monotonic_ms() + static_cast<std::uint64_t>(request.wait_ms),
                 .done = std::move(done)};
   if (position == saga->steps().size() && VOW_INJECTED_BUG(replay_step_not_compared)) call.step.reset();
-  if (auto response = resolve(id, call, false)) return call.done(*std::move(response));
-  calls_[id].push_back(std::move(call));
+
+  if (auto response = resolve(id, call, /*was_added=*/false)) {
+    call.done(*std::move(response));
+  } else {
+    calls_[id].push_back(std::move(call));
+  }
 }
 
 std::optional<Error> SagaRuns::check_new_step(const sagas::SagaId& id, const sagas::Step& step) {
   if (auto error = check_destinations(leader_.http_steps, step))
     return Error{Code::invalid, *std::move(error), {}};
+
   // A value is stored twice: in the step and as its output.
   constexpr std::size_t step_overhead_bytes = 1'024;
-  return charge(id, step_overhead_bytes + step.bytes() * (step.kind == sagas::StepKind::value ? 2 : 1));
+  const std::size_t copies = step.kind == sagas::StepKind::value ? 2 : 1;
+  return charge(id, step_overhead_bytes + step.bytes() * copies);
 }
 
 std::optional<Error> SagaRuns::charge(const sagas::SagaId& id, std::size_t bytes) {
@@ -101,28 +124,35 @@ std::optional<wire::AddStepResponse> SagaRuns::resolve(const sagas::SagaId& id, 
                                                        bool was_added) {
   const sagas::Saga* const saga = find_runnable(id);
   if (saga == nullptr) return step_response(wire::StepOutcome::stopped);
+
   // The deadline does not apply yet: `suspended` promises a run after a step that exists.
   if (call.position >= saga->steps().size()) {
     if (!was_added && !call.done.is_cancelled()) return std::nullopt;
     return step_response(wire::StepOutcome::stopped);
   }
+
   // Another run may have won this position, so even the proposer's step is compared.
   const sagas::Step& recorded = saga->definition().steps[call.position];
-  if (const auto difference =
-          call.step ? describe_difference(recorded, *call.step, call.position) : std::nullopt) {
-    fail(id, Problem::Kind::code_changed, *difference);
-    wire::AddStepResponse response = step_response(wire::StepOutcome::mismatch);
-    response.__set_message(*difference);
-    return response;
+  if (call.step) {
+    if (const auto difference = describe_difference(recorded, *call.step, call.position)) {
+      fail(id, Problem::Kind::code_changed, *difference);
+      wire::AddStepResponse response = step_response(wire::StepOutcome::mismatch);
+      response.__set_message(*difference);
+      return response;
+    }
+    call.step.reset();
   }
-  call.step.reset();
+
   if (saga->step_state(call.position) == sagas::StepState::completed)
     return output_response(*saga, call.position);
+
+  // The function waits for a call, or for a sleep that ends before the deadline. Otherwise a later run
+  // continues. The timer is on the term clock, and the deadline is monotonic.
   const std::uint64_t now_ms = leader_.monotonic_ms();
   const auto timer_ms = saga->timer_ms(call.position);
-  const bool ends_soon =
-      recorded.kind == sagas::StepKind::call || (recorded.kind == sagas::StepKind::sleep && timer_ms &&
-                                                 *timer_ms + now_ms < leader_.clock_ms() + call.deadline_ms);
+  const bool is_short_sleep = recorded.kind == sagas::StepKind::sleep && timer_ms &&
+                              *timer_ms + now_ms < leader_.clock_ms() + call.deadline_ms;
+  const bool ends_soon = recorded.kind == sagas::StepKind::call || is_short_sleep;
   if (ends_soon && !call.is_over(now_ms)) return std::nullopt;
   return step_response(wire::StepOutcome::suspended);
 }
@@ -131,6 +161,7 @@ SagaRuns::Responses SagaRuns::take_responses(const sagas::SagaId& id, bool was_a
   Responses responses;
   const auto it = calls_.find(id);
   if (it == calls_.end()) return responses;
+
   std::vector<StepCall> waiting;
   for (StepCall& call : it->second) {
     if (auto response = resolve(id, call, was_added)) {
@@ -139,6 +170,7 @@ SagaRuns::Responses SagaRuns::take_responses(const sagas::SagaId& id, bool was_a
       waiting.push_back(std::move(call));
     }
   }
+
   it->second = std::move(waiting);
   if (it->second.empty()) calls_.erase(it);
   return responses;
@@ -150,25 +182,36 @@ Result<void, Error> SagaRuns::end_saga(const sagas::SagaId& id, const wire::EndS
     return Failure{*std::move(error)};
   const sagas::Saga* const saga = find_runnable(id);
   if (saga == nullptr) return {};
-  if (outputs < saga->steps().size() && !(request.__isset.error && request.retryable)) {
-    fail(id, Problem::Kind::code_changed,
-         fmt::format("the function {} before the recorded step {}{}",
-                     request.__isset.error ? "failed" : "returned",
-                     vow::quoted(saga->definition().steps[outputs].name),
-                     request.__isset.error ? ": " + request.error : std::string()));
-  } else if (request.__isset.error && (request.retryable || !saga->can_abort())) {
-    fail(id, Problem::Kind::function_failed, request.error);
-  } else if (request.__isset.error) {
-    propose_(id, sagas::AbortSaga{id, {.refused_step = {}, .message = request.error}, leader_.term, outputs});
-  } else {
-    const auto result = json::Text::parse(request.__isset.result ? std::string_view(request.result) : "null");
-    if (!result) return reject(Code::invalid, "the result is not valid JSON: " + result.error());
-    // The end frees the saga's memory. Only the key table and an `on_end` call keep the result.
-    const std::size_t kept = saga->definition().key || saga->definition().on_end ? request.result.size() : 0;
-    if (auto error = charge(id, kept - std::min(kept, saga->memory_bytes())))
-      return Failure{*std::move(error)};
-    propose_(id, sagas::CloseSaga{id, outputs, request.__isset.result ? result->compact() : std::string()});
+
+  // A function that ends before a recorded step has changed, unless its error is transient.
+  const bool has_failed = request.__isset.error;
+  const bool is_transient = has_failed && request.retryable;
+  if (outputs < saga->steps().size() && !is_transient) {
+    fail(id, Problem::Kind::code_changed, describe_early_end(request, saga->definition().steps[outputs]));
+    return {};
   }
+
+  // An error aborts the saga if that is still possible. Otherwise the function runs again.
+  if (has_failed) {
+    if (is_transient || !saga->can_abort()) {
+      fail(id, Problem::Kind::function_failed, request.error);
+    } else {
+      propose_(id,
+               sagas::AbortSaga{id, {.refused_step = {}, .message = request.error}, leader_.term, outputs});
+    }
+    return {};
+  }
+
+  const auto result = json::Text::parse(request.__isset.result ? std::string_view(request.result) : "null");
+  if (!result) return reject(Code::invalid, "the result is not valid JSON: " + result.error());
+
+  // The end frees the saga's memory. Only the key table and an `on_end` call keep the result.
+  const bool keeps_result = saga->definition().key || saga->definition().on_end;
+  const std::size_t kept = keeps_result ? request.result.size() : 0;
+  const std::size_t growth = kept - std::min(kept, saga->memory_bytes());
+  if (auto error = charge(id, growth)) return Failure{*std::move(error)};
+
+  propose_(id, sagas::CloseSaga{id, outputs, request.__isset.result ? result->compact() : std::string()});
   return {};
 }
 

@@ -11,17 +11,59 @@ namespace {
 constexpr std::size_t resume_batch_size = 200;
 constexpr std::size_t resume_batch_steps = 4'000;
 
-// Returns whether the history omits this attempt, so that stuck sagas cannot evict all other entries. It keeps the first
-// four failures of a task, those up to the 16th whose error has changed, and then attempts 16, 64, 256 and so on.
+// Returns whether the history omits this attempt, so that stuck sagas cannot evict all other entries. It
+// keeps the first four failures of a task, those up to the 16th whose error has changed, and then attempts
+// 16, 64, 256 and so on.
 bool is_repeated_failure(const sagas::StepScheduler& scheduler, const sagas::Attempt& attempt,
                          const std::string& error) {
   const bool is_power_of_four =
       std::has_single_bit(attempt.number) && std::countr_zero(attempt.number) % 2 == 0;
   if (attempt.number < 4 || is_power_of_four) return false;
   if (attempt.number > 16 || error.empty()) return true;
+
   return std::ranges::any_of(scheduler.progress(attempt.saga), [&](const auto& progress) {
     return progress.task == attempt.task && progress.last_error == error;
   });
+}
+
+// Returns whether the next output ends the saga without being kept, so that it frees memory.
+bool next_output_frees_saga(const sagas::Saga& saga) {
+  // The key table and the `on_end` call may keep the output as the saga's result.
+  const sagas::Definition& definition = saga.definition();
+  const bool keeps_result = !definition.result.empty() && (definition.key || definition.on_end);
+  if (keeps_result || saga.state() != sagas::State::running || saga.is_open()) return false;
+
+  const auto is_unfinished = [](const auto& step) {
+    return step.state != sagas::StepState::completed && step.state != sagas::StepState::skipped;
+  };
+  return std::ranges::count_if(saga.steps(), is_unfinished) == 1;
+}
+
+// Returns false, and counts a rejection, if the result has a new output for which there is no memory.
+bool admit_step_result(LeaderContext& leader, const sagas::Attempt& attempt,
+                       const sagas::AttemptResult& result) {
+  // The output of a transactional step is already stored while its branches confirm.
+  const bool has_new_output = result.kind == sagas::AttemptResult::Kind::completed &&
+                              !attempt.task.compensation && !attempt.awaited_xid;
+  if (!has_new_output) return true;
+
+  const sagas::Saga* const saga = leader.machine.sagas().find(attempt.saga);
+  if (saga != nullptr && next_output_frees_saga(*saga)) return true;
+
+  const std::optional<Error> error = leader.ledger.admit_output(attempt.saga, result.text.size());
+  return !error;
+}
+
+// Adds the attempt to the history. `info` must have its result and its error.
+void archive_attempt(LeaderContext& leader, const sagas::Attempt& attempt, wire::AttemptInfo& info,
+                     std::uint64_t start_time_ms, std::uint64_t now_ms) {
+  const sagas::Definition& definition = leader.machine.sagas().find(attempt.saga)->definition();
+  info.step = definition.steps[attempt.task.step].name;
+  info.compensation = attempt.task.compensation;
+  info.attempt = number(std::uint64_t{attempt.number});
+  info.at_ms = number(now_ms);
+  info.duration_ms = number(now_ms - start_time_ms);
+  leader.history.attempted(attempt.saga, definition.name, info);
 }
 
 }  // namespace
@@ -43,6 +85,7 @@ void SagaService::resume_batch() {
     const auto* const running = table.at(resume_slot_);
     if (running == nullptr) continue;
     if (!can_start(running->id)) continue;
+
     steps += running->saga.steps().size();
     scheduler_.schedule(running->id, leader_.clock_ms());
     runs_.update(running->id);
@@ -69,7 +112,9 @@ Result<void, Error> SagaService::end_saga(const wire::EndSagaRequest& request) {
 
 std::optional<sagas::SagaId> SagaService::find_started(const std::string& saga) {
   const auto id = sagas::parse_saga_id(saga);
-  return id && leader_.machine.sagas().find(*id) != nullptr && can_start(*id) ? id : std::nullopt;
+  if (!id || !is_running(*id)) return std::nullopt;
+  if (!can_start(*id)) return std::nullopt;
+  return id;
 }
 
 bool SagaService::can_start(const sagas::SagaId& saga) {
@@ -79,19 +124,26 @@ bool SagaService::can_start(const sagas::SagaId& saga) {
 }
 
 void SagaService::on_committed(const txn::Xid& xid) {
-  for (auto it = deferred_.lower_bound({xid, 0}); it != deferred_.end() && it->xid == xid;
-       it = deferred_.erase(it)) {
+  // Start the sagas that the transaction has created.
+  auto it = deferred_.lower_bound({xid, 0});
+  while (it != deferred_.end() && it->xid == xid) {
     scheduler_.schedule(*it, leader_.clock_ms());
     runs_.update(*it);
+    it = deferred_.erase(it);
   }
+
+  // Complete the transactional steps that it has executed.
   if (const auto done = by_transaction_.extract(xid)) {
     for (const sagas::Attempt& entry : done.mapped()) on_step_confirmed(entry);
   }
 }
 
 void SagaService::await_branches(const sagas::Attempt& attempt) {
-  if (transactions_.peek_outcome(*attempt.awaited_xid).unfinished == 0) return on_step_confirmed(attempt);
-  by_transaction_[*attempt.awaited_xid].push_back(attempt);
+  if (transactions_.peek_outcome(*attempt.awaited_xid).unfinished == 0) {
+    on_step_confirmed(attempt);
+  } else {
+    by_transaction_[*attempt.awaited_xid].push_back(attempt);
+  }
 }
 
 void SagaService::on_step_confirmed(const sagas::Attempt& attempt) {
@@ -104,6 +156,8 @@ void SagaService::on_step_confirmed(const sagas::Attempt& attempt) {
 void SagaService::on_applied(const sagas::Record& record) {
   const sagas::SagaId id = saga_of(record);
   proposed_.erase({id, record.index()});
+
+  // A record that finishes its saga has already removed it from the table.
   const sagas::Saga* saga = leader_.machine.sagas().find(id);
   const auto& ended = leader_.machine.finished_saga();
   if (saga == nullptr && ended && ended->id == id) saga = &ended->saga;
@@ -111,12 +165,15 @@ void SagaService::on_applied(const sagas::Record& record) {
     scheduler_.pacer().add_debt(saga->definition().principal, saga->scanned_bytes());
     notify_waiters(id, *saga);
   }
+
   if (!can_start(id)) return;
   if (saga != nullptr && saga->definition().is_code)
-    runs_.update(id, std::holds_alternative<sagas::AddStep>(record));
+    runs_.update(id, /*was_added=*/std::holds_alternative<sagas::AddStep>(record));
+
   const auto before = scheduler_.in_flight(id);
   scheduler_.applied(record, leader_.clock_ms());
   const auto after = scheduler_.in_flight(id);
+
   // Cancel attempts that an operator or a record of an earlier leader has made obsolete.
   for (const auto& entry : before) {
     const auto is_same = [&](const auto& other) {
@@ -125,9 +182,13 @@ void SagaService::on_applied(const sagas::Record& record) {
     };
     if (std::none_of(after.begin(), after.end(), is_same)) (void)cancel(entry.attempt);
   }
+
+  // The scheduler still awaits a result for the attempts that it no longer needs. Those that have not been
+  // sent end now.
   for (const auto& entry : after) {
-    if (!entry.is_needed && cancel(entry.attempt))
-      on_result(entry.attempt, {sagas::AttemptResult::Kind::pending, {}});
+    if (entry.is_needed) continue;
+    const bool is_withdrawn = cancel(entry.attempt);
+    if (is_withdrawn) on_result(entry.attempt, {sagas::AttemptResult::Kind::pending, {}});
   }
 }
 
@@ -137,40 +198,25 @@ bool SagaService::cancel(const sagas::Attempt& attempt) {
 }
 
 void SagaService::on_result(const sagas::Attempt& attempt, sagas::AttemptResult result) {
-  const bool has_new_output = result.kind == sagas::AttemptResult::Kind::completed &&
-                              !attempt.task.compensation && !attempt.awaited_xid;
-  const sagas::Saga* const stored = has_new_output ? leader_.machine.sagas().find(attempt.saga) : nullptr;
-  const auto is_unfinished = [](const auto& step) {
-    return step.state != sagas::StepState::completed && step.state != sagas::StepState::skipped;
-  };
-  // The last output frees memory, unlike that of a transactional step, which is stored until its branches confirm.
-  // The key table and the `on_end` call may keep the output as the saga's result.
-  const bool keeps_result = stored != nullptr && !stored->definition().result.empty() &&
-                            (stored->definition().key || stored->definition().on_end);
-  const bool ends_saga = stored != nullptr && stored->state() == sagas::State::running && !keeps_result &&
-                         !stored->is_open() && std::ranges::count_if(stored->steps(), is_unfinished) == 1;
-  if (has_new_output && !ends_saga && leader_.ledger.admit_output(attempt.saga, result.text.size())) {
+  if (!admit_step_result(leader_, attempt, result)) {
     // The step is idempotent, so a later attempt returns the output again.
     result = {.kind = sagas::AttemptResult::Kind::pending,
               .text = "there is no memory for the output (budget.sagas)",
               .scanned_bytes = result.scanned_bytes};
   }
-  const std::uint64_t now_ms = leader_.clock_ms();
+
+  // Describe the result first: the scheduler consumes it, and replaces the task's previous error.
+  const bool is_completed = result.kind == sagas::AttemptResult::Kind::completed;
   wire::AttemptInfo info;
   info.result = name(result.kind);
-  if (result.kind != sagas::AttemptResult::Kind::completed)
-    info.error = result.text.substr(0, sagas::StepScheduler::max_message_bytes);
-  const bool is_repeated = result.kind != sagas::AttemptResult::Kind::completed &&
-                           is_repeated_failure(scheduler_, attempt, info.error);
+  if (!is_completed) info.error = result.text.substr(0, sagas::StepScheduler::max_message_bytes);
+  const bool is_repeated = !is_completed && is_repeated_failure(scheduler_, attempt, info.error);
+
+  const std::uint64_t now_ms = leader_.clock_ms();
   const auto start_time_ms = scheduler_.on_result(attempt, std::move(result), now_ms);
-  if (!start_time_ms || is_repeated) return;
-  const sagas::Definition& definition = leader_.machine.sagas().find(attempt.saga)->definition();
-  info.step = definition.steps[attempt.task.step].name;
-  info.compensation = attempt.task.compensation;
-  info.attempt = number(std::uint64_t{attempt.number});
-  info.at_ms = number(now_ms);
-  info.duration_ms = number(now_ms - *start_time_ms);
-  leader_.history.attempted(attempt.saga, definition.name, info);
+  if (!start_time_ms) return;  // the result is obsolete
+
+  if (!is_repeated) archive_attempt(leader_, attempt, info, *start_time_ms, now_ms);
 }
 
 void SagaService::propose(sagas::Record record) {
@@ -185,28 +231,41 @@ void SagaService::propose(sagas::Record record) {
 }
 
 void SagaService::propose_once(const sagas::SagaId& saga, sagas::Record record) {
-  if (proposed_.emplace(saga, record.index()).second) propose(std::move(record));
+  const bool is_first = proposed_.emplace(saga, record.index()).second;
+  if (is_first) propose(std::move(record));
 }
 
 void SagaService::process_output() {
   auto [attempts, records] = scheduler_.take_output();
   for (sagas::Record& entry : records) propose(std::move(entry));
+
   // The saga may have changed since these attempts were scheduled.
   for (const sagas::Attempt& planned : attempts) {
     for (const auto& entry : scheduler_.in_flight(planned.saga)) {
       if (entry.attempt.task != planned.task) continue;
-      entry.is_needed ? send(planned) : on_result(planned, {sagas::AttemptResult::Kind::pending, {}});
+      if (entry.is_needed) {
+        send(planned);
+      } else {
+        on_result(planned, {sagas::AttemptResult::Kind::pending, {}});
+      }
     }
   }
 }
 
 void SagaService::send(const sagas::Attempt& attempt) {
-  if (attempt.awaited_xid) return await_branches(attempt);
+  if (attempt.awaited_xid) {
+    await_branches(attempt);
+    return;
+  }
+
+  // Fail an attempt with an unresolved reference now. In an executor's queue, many such attempts could
+  // accumulate, and then all fail in one iteration.
   const sagas::Saga& saga = *leader_.machine.sagas().find(attempt.saga);
-  // In an executor's queue, many such attempts could accumulate, and then all fail in one iteration.
   if (attempt.is_unresolved) {
-    if (auto error = sagas::check_attempt(saga, attempt).error)
-      return on_result(attempt, {sagas::AttemptResult::Kind::unresolved, *std::move(error)});
+    if (auto error = sagas::check_attempt(saga, attempt).error) {
+      on_result(attempt, {sagas::AttemptResult::Kind::unresolved, *std::move(error)});
+      return;
+    }
   }
 
   const sagas::Step& step = saga.definition().steps[attempt.task.step];

@@ -15,6 +15,7 @@ Result<wire::SignalResponse, Error> signal_response(const sagas::SagaId& id, con
                                                     sagas::SignalResult result) {
   wire::SignalResponse response;
   response.saga = to_string(id);
+
   switch (result) {
     case sagas::SignalResult::accepted:
       response.result = wire::SignalResult::accepted;
@@ -53,6 +54,7 @@ void reject_unknown_key(node::Node& local_node, const SignalRequest& request,
   const std::string message = fmt::format(
       "no saga named {} has this key{}: the saga has not started, or its key has expired",
       vow::quoted(request.saga_name), request.principal.empty() ? "" : " for " + request.principal);
+
   local_node.read([message, respond = std::move(done)](std::optional<raft::RejectReason> rejection) {
     if (rejection) return respond(reject(Code::not_ready, "leadership is not confirmed; retry the request"));
     respond(reject(Code::not_found, message));
@@ -62,24 +64,35 @@ void reject_unknown_key(node::Node& local_node, const SignalRequest& request,
 }  // namespace
 
 void SagaStarter::signal_saga(SignalRequest request, Callback<wire::SignalResponse> done) {
+  // The request names the saga by its id or by its idempotency key.
   if (!request.saga) {
     const sagas::KeyTable::Entry* const keyed =
         leader_.machine.keys().find(request.principal, request.key_hash);
     if (keyed == nullptr) {
-      if (auto error = check_key_owner(request.key_owner, false)) return done(Failure{*std::move(error)});
-      return reject_unknown_key(leader_.node, request, std::move(done));
+      if (auto error = check_key_owner(request.key_owner, /*is_generated=*/false))
+        return done(Failure{*std::move(error)});
+      reject_unknown_key(leader_.node, request, std::move(done));
+      return;
     }
     request.saga = keyed->saga;
   }
+
+  // A signal that would have no effect needs no record.
   const sagas::SagaId id = *request.saga;
   const sagas::Saga* const saga = leader_.machine.sagas().find(id);
-  if (auto error = saga == nullptr ? sagas_.check_has_finished(id) : std::nullopt)
-    return done(Failure{*std::move(error)});
-  const sagas::SignalResult expected = saga != nullptr ? saga->check_signal(request.name, request.body.size())
-                                                       : sagas::SignalResult::saga_finished;
+  if (saga == nullptr) {
+    if (auto error = sagas_.check_has_finished(id)) return done(Failure{*std::move(error)});
+    return done(signal_response(id, request.name, sagas::SignalResult::saga_finished));
+  }
+  const sagas::SignalResult expected = saga->check_signal(request.name, request.body.size());
   if (expected != sagas::SignalResult::accepted) return done(signal_response(id, request.name, expected));
-  if (const auto it = signals_.find({id, request.name}); it != signals_.end())
-    return it->second.calls.push_back({false, std::move(done)});
+
+  // At most one record is in flight for each saga and name. Later calls wait for its result.
+  if (const auto it = signals_.find({id, request.name}); it != signals_.end()) {
+    it->second.calls.push_back({.is_proposer = false, .done = std::move(done)});
+    return;
+  }
+
   if (auto error = leader_.ledger.admit_saga_work(saga->definition().principal))
     return done(Failure{*std::move(error)});
   if (auto error = leader_.ledger.admit_output(id, request.body.size()))
@@ -87,10 +100,11 @@ void SagaStarter::signal_saga(SignalRequest request, Callback<wire::SignalRespon
 
   PendingSignal& pending = signals_[{id, request.name}];
   pending.body = request.body;
-  if (VOW_INJECTED_BUG(signal_accepted_before_apply))
+  if (VOW_INJECTED_BUG(signal_accepted_before_apply)) {
     done(signal_response(id, request.name, expected));
-  else
-    pending.calls.push_back({true, std::move(done)});
+  } else {
+    pending.calls.push_back({.is_proposer = true, .done = std::move(done)});
+  }
   leader_.propose(machine::Command(
       sagas::SignalSaga{id, std::move(request.name), std::move(request.body), leader_.clock_ms()}));
 }
@@ -99,26 +113,32 @@ void SagaStarter::on_signal_applied(const sagas::SignalSaga& record) {
   using sagas::SignalResult;
   const auto it = signals_.find({record.saga, record.name});
   if (it == signals_.end()) return;
-  const SignalResult result = leader_.machine.signal_result();
+
   // A record that this node proposed in an earlier term may reach the log in this one.
+  const SignalResult result = leader_.machine.signal_result();
   const bool is_pending_record = it->second.body == record.body;
   if (!is_pending_record && result != SignalResult::accepted) return;
+
+  // Only the call whose body was stored is accepted. The others are its duplicates.
   const auto applied = signals_.extract(it);
   for (const SignalCall& call : applied.mapped().calls) {
-    const bool has_lost = result == SignalResult::accepted && !(call.is_proposer && is_pending_record);
+    const bool is_own_record = call.is_proposer && is_pending_record;
+    const bool has_lost = result == SignalResult::accepted && !is_own_record;
     call.done(signal_response(record.saga, record.name, has_lost ? SignalResult::duplicate : result));
   }
 }
 
 void SagaStarter::abandon_signals(bool is_all) {
+  const auto keeps_waiting = [&](const SignalCall& call) { return !is_all && !call.done.is_cancelled(); };
+
+  // An entry stays even without calls, because its record is still in flight.
   std::vector<SignalCall> abandoned;
   for (auto& [key, pending] : signals_) {
-    const auto first =
-        std::partition(pending.calls.begin(), pending.calls.end(),
-                       [&](const SignalCall& call) { return !is_all && !call.done.is_cancelled(); });
+    const auto first = std::partition(pending.calls.begin(), pending.calls.end(), keeps_waiting);
     std::move(first, pending.calls.end(), std::back_inserter(abandoned));
     pending.calls.erase(first, pending.calls.end());
   }
+
   for (const SignalCall& call : abandoned)
     call.done(reject(Code::unknown, "the signal may or may not take effect; retry the request"));
 }

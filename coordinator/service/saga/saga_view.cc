@@ -32,6 +32,7 @@ class ValueBudget {
 std::string step_state_name(const sagas::Saga& saga, std::size_t step) {
   const bool is_aborted = saga.abort_reason().has_value();
   if (is_aborted && saga.abort_reason()->refused_step == step) return "refused";
+
   switch (saga.step_state(step)) {
     case sagas::StepState::completed:
       return "completed";
@@ -46,6 +47,8 @@ std::string step_state_name(const sagas::Saga& saga, std::size_t step) {
     case sagas::StepState::waiting:
       break;
   }
+
+  // A sleep or a wait for a signal has a state of its own once it has begun.
   const sagas::StepKind kind = saga.definition().steps[step].kind;
   const bool is_wait = kind == sagas::StepKind::sleep || kind == sagas::StepKind::wait_for;
   if (!is_wait || !saga.steps()[step].ready) return is_aborted ? "not_started" : "waiting";
@@ -60,13 +63,17 @@ std::string add_progress(wire::StepInfo& info, const sagas::SagaId& id, const sa
   info.attempts = number(std::uint64_t{progress.attempts});
   info.last_error = progress.last_error;
   info.rejected = progress.is_rejected;
+
   if (progress.is_blocked) {
     info.state = "blocked";
     return fmt::format("an operator to skip {}step {} ({})", is_compensation ? "the compensation of " : "",
                        step.name, progress.last_error);
   }
+
   std::string subject =
       fmt::format("step {} to be {}", step.name, is_compensation ? "compensated" : "executed");
+
+  // The task waits for its next attempt.
   if (progress.next_ms) {
     const std::uint64_t now_ms = leader.clock_ms();
     const std::uint64_t next_in_ms = *progress.next_ms - std::min(*progress.next_ms, now_ms);
@@ -76,15 +83,18 @@ std::string add_progress(wire::StepInfo& info, const sagas::SagaId& id, const sa
     return fmt::format("{}: attempt {} failed ({}); the next retry is in {}", subject, progress.attempts,
                        progress.last_error, humanize_duration(next_in_ms));
   }
+
+  // An attempt is in flight. Delivery knows it only if it goes to a participant.
   info.state = is_compensation ? "compensating" : "running";
   info.attempted_ms = number(progress.start_time_ms);
-  const auto delivery =
-      leader.delivery.find_progress(id.xid, step_key({.saga = id,
-                                                      .task = progress.task,
-                                                      .number = progress.attempts,
-                                                      .was_completed = progress.was_completed}));
-  const std::string& call = is_compensation ? *step.compensation : step.call;
+  const sagas::Attempt attempt{.saga = id,
+                               .task = progress.task,
+                               .number = progress.attempts,
+                               .was_completed = progress.was_completed};
+  const auto delivery = leader.delivery.find_progress(id.xid, step_key(attempt));
   if (!delivery) return subject;
+
+  const std::string& call = is_compensation ? *step.compensation : step.call;
   if (delivery->state == CommandState::waiting) {
     info.state = "ready";
     return fmt::format("{}: no process that serves {} is connected", subject, call);
@@ -113,17 +123,21 @@ wire::AdminActionInfo to_action_info(const sagas::AdminAction& action, const sag
 wire::StepInfo to_step_info(const sagas::Saga& saga, std::size_t index, ValueBudget& budget) {
   const sagas::Step& step = saga.definition().steps[index];
   const sagas::Saga::StepStatus& status = saga.steps()[index];
+
   wire::StepInfo info;
   info.name = step.name;
   info.kind = name(step.kind);
   info.call = redact_query(step.call);
   info.signal = step.signal;
   if (step.when) info.condition = to_string(*step.when);
+
   info.state = step_state_name(saga, index);
   info.pivot = step.pivot;
   if (status.ready) info.ready_ms = number(status.ready->time_ms);
   info.due_ms = number(saga.timer_ms(index).value_or(0));
   info.timed_out = status.timed_out;
+
+  // A blocked step and an unusable output store an error in place of the output.
   if (status.state == sagas::StepState::blocked) {
     if (info.state == "blocked") info.last_error = status.output.text;
   } else if (status.output.is_unusable) {
@@ -150,9 +164,12 @@ std::string describe_wait(const wire::StepInfo& step, std::int64_t now_ms) {
 void add_run(SagaInfo& info, const sagas::SagaId& id, const SagaRuns& runs) {
   if (const auto problem = runs.problems().find(id); problem != runs.problems().end())
     info.run_error = problem->second.message;
+
   const std::optional<std::string> process = runs.process(id);
   if (!process) return;
   info.process = *process;
+
+  // The function is the cause of the wait only if no step is.
   if (!info.blocked_on.empty()) return;
   if (!process->empty()) {
     info.blocked_on = "its function in " + *process;
@@ -170,22 +187,52 @@ void add_leader_state(SagaInfo& info, const sagas::SagaId& id, const sagas::Saga
   for (const Progress& item : service.scheduler().progress(id)) {
     const sagas::Step& step = saga.definition().steps[item.task.step];
     std::string blocker = add_progress(info.steps[item.task.step], id, step, item, service.context());
-    if (const auto transaction = saga.pending_transaction(item.task))
+    if (const auto transaction = saga.pending_transaction(item.task)) {
       blocker = fmt::format("all branches of transactional step {} to commit: see `vow tx show {}`",
                             step.name, to_string(*transaction));
+    }
+
     // Prefer a failing step, which is the most informative.
     if (info.blocked_on.empty() || item.errors > 0 || item.is_blocked) info.blocked_on = std::move(blocker);
     if (item.is_blocked) info.activity = "blocked";
   }
+
+  // Without a call in progress, the first sleep or wait for a signal is the cause.
   for (const wire::StepInfo& step : info.steps) {
     if (!info.blocked_on.empty()) break;
     info.blocked_on = describe_wait(step, number(service.context().clock_ms()));
     if (!info.blocked_on.empty()) info.activity = step.state;
   }
   if (saga.is_open()) add_run(info, id, service.runs());
-  if (const txn::Transaction* const starter = service.transactions().open().find(id.xid))
+
+  // No step starts before the saga's transaction has finished.
+  if (const txn::Transaction* const starter = service.transactions().open().find(id.xid)) {
     info.blocked_on = fmt::format("the unfinished branches ({}) of its transaction: see `vow tx show {}`",
                                   starter->unfinished(), to_string(id.xid));
+  }
+}
+
+// Adds the properties that are fixed when the saga starts.
+void add_saga_definition(SagaInfo& info, const sagas::SagaId& id, const sagas::Definition& definition) {
+  info.name = definition.name;
+  info.input = definition.input;
+  info.is_code = definition.is_code;
+  info.labels = definition.labels;
+  info.principal = definition.principal;
+  if (definition.key) info.key = definition.key->text;
+  info.generated_key = definition.key && definition.key->is_generated;
+  if (definition.on_end) info.on_end = to_string(id.follow_up());
+}
+
+wire::SignalInfo to_signal_info(const sagas::Signal& signal, ValueBudget& budget) {
+  wire::SignalInfo info;
+  info.name = signal.name;
+  if (budget.admit(signal.body)) {
+    info.body = signal.body.empty() ? "null" : signal.body;
+  } else {
+    info.__set_body_omitted(true);
+  }
+  return info;
 }
 
 }  // namespace
@@ -193,38 +240,27 @@ void add_leader_state(SagaInfo& info, const sagas::SagaId& id, const sagas::Saga
 SagaInfo to_info(const sagas::SagaId& id, const sagas::Saga& saga, const SagaService* service) {
   SagaInfo info;
   info.saga = to_string(id);
-  info.name = saga.definition().name;
+  add_saga_definition(info, id, saga.definition());
   info.state = name(saga.state());
   info.reason = format_abort_reason(saga);
   info.start_time_ms = number(saga.start_time_ms());
   info.deadline_ms = number(saga.deadline_ms());
-  info.input = saga.definition().input;
   info.paused = saga.is_paused();
   info.suspended = saga.is_suspended();
-  info.is_code = saga.definition().is_code;
-  info.labels = saga.definition().labels;
-  info.principal = saga.definition().principal;
-  if (saga.definition().key) info.key = saga.definition().key->text;
-  info.generated_key = saga.definition().key && saga.definition().key->is_generated;
-  if (saga.definition().on_end) info.on_end = to_string(id.follow_up());
+
   const sagas::StepOutput result = saga.result();
   if (result.is_unusable) {
     info.result_error = result.text;
   } else if (!result.text.empty()) {
     info.__set_result(result.text);
   }
+
   ValueBudget budget;
   for (std::size_t i = 0; i < saga.steps().size(); ++i) info.steps.push_back(to_step_info(saga, i, budget));
-  for (const sagas::Signal& signal : saga.signals()) {
-    wire::SignalInfo& entry = info.signals.emplace_back();
-    entry.name = signal.name;
-    if (budget.admit(signal.body)) {
-      entry.body = signal.body.empty() ? "null" : signal.body;
-    } else {
-      entry.__set_body_omitted(true);
-    }
-  }
+  for (const sagas::Signal& signal : saga.signals()) info.signals.push_back(to_signal_info(signal, budget));
   for (const sagas::AdminAction& item : saga.actions()) info.actions.push_back(to_action_info(item, saga));
+
+  // Only the leader knows what an unfinished saga waits for.
   if (saga.is_finished() || service == nullptr) return info;
   add_leader_state(info, id, saga, *service);
   if (saga.is_paused()) {

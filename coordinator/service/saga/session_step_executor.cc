@@ -46,9 +46,12 @@ bool SessionStepExecutor::cancel(const sagas::Attempt& attempt) {
 
 void SessionStepExecutor::on_report(const Report& report) {
   using Kind = sagas::AttemptResult::Kind;
-  const Kind kind = report.completed ? Kind::completed : report.refused ? Kind::refused : Kind::error;
-  on_result_(to_attempt(report.xid, report.key.step()),
-             {kind, report.completed ? report.output : report.error});
+  const sagas::Attempt attempt = to_attempt(report.xid, report.key.step());
+  if (report.completed) {
+    on_result_(attempt, {Kind::completed, report.output});
+  } else {
+    on_result_(attempt, {report.refused ? Kind::refused : Kind::error, report.error});
+  }
 }
 
 void SessionStepExecutor::attach_inputs(std::vector<Command>& commands) {
@@ -63,11 +66,14 @@ void SessionStepExecutor::attach_inputs(std::vector<Command>& commands) {
       bytes += attach_input(entry);
     }
   }
+
+  // The work of a saga that has no input by now was requeued, is obsolete, or has failed.
   std::erase_if(commands,
                 [](const Command& entry) { return entry.key.is_saga_work() && !entry.step && !entry.run; });
 }
 
 std::size_t SessionStepExecutor::attach_input(Command& command) {
+  // The attempt may have become obsolete while its command was queued.
   const sagas::Attempt attempt = to_attempt(command.xid, command.key.step());
   const auto in_flight = scheduler_.in_flight(attempt.saga);
   const auto awaited = std::find_if(in_flight.begin(), in_flight.end(), [&](const auto& entry) {
@@ -78,16 +84,18 @@ std::size_t SessionStepExecutor::attach_input(Command& command) {
     leader_.delivery.cancel(command.xid, command.key);
     return 0;
   }
+
   const sagas::Saga& saga = *leader_.machine.sagas().find(attempt.saga);
   const sagas::Step& step = saga.definition().steps[attempt.task.step];
   std::string id = to_string(attempt.saga);
-  auto input =
-      sagas::resolve_input(saga, attempt.task.step, {id, sagas::idempotency_key(attempt, step, false)});
+  auto input = sagas::resolve_input(saga, attempt.task.step,
+                                    {id, sagas::idempotency_key(attempt, step, /*of_compensation=*/false)});
   if (!input) {
     leader_.delivery.cancel(command.xid, command.key);
     on_result_(attempt, {sagas::AttemptResult::Kind::unresolved, input.error()});
     return 0;
   }
+
   const std::size_t bytes = saga.bytes() + input->size();
   command.traceparent = saga.definition().traceparent;
 
