@@ -35,17 +35,22 @@ class Validator {
 
   bool value(std::size_t depth_left) {
     position_ = skip_space(text_, position_);
-    if (peek() == '{' || peek() == '[')
-      return depth_left > 0 ? container(depth_left - 1) : fail("the values are nested too deeply");
+    if (peek() == '{' || peek() == '[') {
+      if (depth_left == 0) return fail("the values are nested too deeply");
+      return container(depth_left - 1);
+    }
     if (peek() == '"') return string();
     if (peek() == '-' || (peek() >= '0' && peek() <= '9')) return number() || fail("expected a digit");
     return word("true") || word("false") || word("null") || fail("expected a value");
   }
+
   bool end() {
     position_ = skip_space(text_, position_);
     return position_ == text_.size() || fail("unexpected text after the value");
   }
+
   [[nodiscard]] std::size_t position() const { return position_; }
+
   [[nodiscard]] std::string error() const {
     const std::string_view before = text_.substr(0, position_);
     const std::size_t line_start = before.rfind('\n') + 1;  // 0 if there is no line break
@@ -55,39 +60,49 @@ class Validator {
 
  private:
   [[nodiscard]] char peek() const { return position_ < text_.size() ? text_[position_] : '\0'; }
+
   bool fail(const char* error) {
     error_ = error;
     return false;
   }
+
   bool word(std::string_view expected) {
     if (!text_.substr(position_).starts_with(expected)) return false;
     position_ += expected.size();
     return true;
   }
+
   bool character(char expected) {
     if (peek() != expected) return false;
     ++position_;
     return true;
   }
+
   bool token(char expected) {
     position_ = skip_space(text_, position_);
     return character(expected);
   }
+
   bool digits() {
     const std::size_t start = position_;
     while (peek() >= '0' && peek() <= '9') ++position_;
     return position_ > start;
   }
+
   bool number() {
     character('-');
     if (!character('0') && !digits()) return false;
     if (character('.') && !digits()) return false;
+
+    // The exponent is optional, and so is its sign.
     if (!character('e') && !character('E')) return true;
     if (!character('+')) character('-');
     return digits();
   }
+
   bool string() {
-    const std::size_t start = ++position_;
+    ++position_;  // the opening quotation mark
+    const std::size_t start = position_;
     bool is_ascii = true;
     for (; peek() != '"'; ++position_) {
       const auto byte = static_cast<unsigned char>(peek());
@@ -95,19 +110,24 @@ class Validator {
         return fail(position_ == text_.size() ? "unterminated string" : "control character in a string");
       is_ascii = is_ascii && byte < 0x80;
       if (byte != '\\') continue;
+
       ++position_;
       const bool is_valid = peek() == 'u' ? parse_code_unit(text_.substr(position_ + 1)).has_value()
                                           : escape_letters.find(peek()) != std::string_view::npos;
       if (!is_valid) return fail("invalid escape sequence");
     }
+
     const std::string_view content = text_.substr(start, position_ - start);
     if (!is_ascii && sanitize_utf8(content) != content) return fail("invalid UTF-8 in the string that ends");
     return character('"');
   }
+
   bool container(std::size_t depth_left) {
-    const bool is_object = text_[position_++] == '{';
+    const bool is_object = text_[position_] == '{';
+    ++position_;
     const char close = is_object ? '}' : ']';
     if (token(close)) return true;
+
     do {
       if (is_object) {
         position_ = skip_space(text_, position_);
@@ -117,6 +137,7 @@ class Validator {
       }
       if (!value(depth_left)) return false;
     } while (token(','));
+
     return token(close) || fail(is_object ? "expected ',' or '}'" : "expected ',' or ']'");
   }
 
@@ -153,11 +174,36 @@ std::size_t value_end(std::string_view text, std::size_t position) {
   return position;
 }
 
+// Returns the number of bytes that follow the first one in the UTF-8 encoding of the code point.
+unsigned trailing_utf8_bytes(std::uint32_t code_point) {
+  if (code_point < 0x80) return 0;
+  if (code_point < 0x800) return 1;
+  if (code_point < 0x10000) return 2;
+  return 3;
+}
+
 void append_utf8(std::string& out, std::uint32_t code_point) {
-  const unsigned trailing = code_point < 0x80 ? 0 : code_point < 0x800 ? 1 : code_point < 0x10000 ? 2 : 3;
+  // The prefix of the first byte states the length. Each trailing byte has six bits of the code point.
   constexpr std::uint32_t prefixes[] = {0x00, 0xc0, 0xe0, 0xf0};
+  const unsigned trailing = trailing_utf8_bytes(code_point);
   out += static_cast<char>(prefixes[trailing] | (code_point >> (6 * trailing)));
   for (unsigned i = trailing; i-- > 0;) out += static_cast<char>(0x80 | ((code_point >> (6 * i)) & 0x3f));
+}
+
+// Consumes the digits of a Unicode escape, and also the next escape if the two form a surrogate pair.
+std::uint32_t take_code_point(std::string_view& content) {
+  const std::uint32_t unit = parse_code_unit(content).value_or(0);
+  content.remove_prefix(4);
+  const bool is_surrogate = (unit & 0xf800) == 0xd800;
+  if (!is_surrogate) return unit;
+
+  constexpr std::uint32_t replacement_character = 0xfffd;
+  const std::uint32_t low = content.starts_with("\\u") ? parse_code_unit(content.substr(2)).value_or(0) : 0;
+  const bool is_pair = (unit & 0xfc00) == 0xd800 && (low & 0xfc00) == 0xdc00;
+  if (!is_pair) return replacement_character;
+
+  content.remove_prefix(6);
+  return 0x10000 + ((unit & 0x3ff) << 10) + (low & 0x3ff);
 }
 
 // Decodes the content of a valid string. An unpaired surrogate becomes U+FFFD.
@@ -167,21 +213,15 @@ std::string unescape(std::string_view content) {
     out += content.substr(0, slash);
     const char letter = content[slash + 1];
     content.remove_prefix(slash + 2);
-    if (letter != 'u') {
+
+    if (letter == 'u') {
+      const std::uint32_t code_point = take_code_point(content);
+      append_utf8(out, code_point);
+    } else {
       out += escaped_characters[escape_letters.find(letter)];
-      continue;
     }
-    std::uint32_t code_point = parse_code_unit(content).value_or(0);
-    content.remove_prefix(4);
-    const std::uint32_t low = content.starts_with("\\u") ? parse_code_unit(content.substr(2)).value_or(0) : 0;
-    if ((code_point & 0xfc00) == 0xd800 && (low & 0xfc00) == 0xdc00) {
-      code_point = 0x10000 + ((code_point & 0x3ff) << 10) + (low & 0x3ff);
-      content.remove_prefix(6);
-    } else if ((code_point & 0xf800) == 0xd800) {
-      code_point = 0xfffd;
-    }
-    append_utf8(out, code_point);
   }
+
   out += content;
   return out;
 }
@@ -196,17 +236,21 @@ struct Decimal {
 Decimal to_decimal(std::string_view number) {
   Decimal decimal{.sign = number.starts_with('-') ? -1 : 1};
   if (decimal.sign < 0) number.remove_prefix(1);
+
+  // Parse the exponent. With the sign removed, any other minus belongs to it.
   const std::size_t letter = std::min(number.find_first_of("eE"), number.size());
   constexpr std::int64_t max_exponent = 100'000'000'000'000'000;  // larger exponents saturate
   for (const char c : number.substr(letter)) {
     if (c >= '0' && c <= '9') decimal.exponent = std::min(decimal.exponent * 10 + (c - '0'), max_exponent);
   }
   if (number.find('-') != std::string_view::npos) decimal.exponent = -decimal.exponent;
+
+  // Normalize: move the point before the first significant digit, and drop the zeros at both ends.
   decimal.digits = number.substr(0, letter);
   const std::size_t point = std::min(decimal.digits.find('.'), decimal.digits.size());
   decimal.digits.erase(point, 1);
   const std::size_t first = decimal.digits.find_first_not_of('0');
-  if (first == std::string::npos) return {};
+  if (first == std::string::npos) return {};  // zero
   decimal.exponent += static_cast<std::int64_t>(point) - static_cast<std::int64_t>(first);
   decimal.digits = decimal.digits.substr(first, decimal.digits.find_last_not_of('0') + 1 - first);
   return decimal;
@@ -226,6 +270,7 @@ Result<Text, std::string> Text::parse(std::string_view text, std::size_t max_dep
   const bool has_value = validator.value(max_depth);
   const std::size_t end = validator.position();
   if (!has_value || !validator.end()) return Failure{validator.error()};
+
   const std::size_t start = skip_space(text, 0);
   return Text(text.substr(start, end - start));
 }
@@ -280,12 +325,16 @@ void Text::for_each_child(const Visit& visit) const {
   const auto next = [&] {
     const std::size_t end = value_end(text_, position);
     const Text value(text_.substr(position, end - position));
-    position = skip_space(text_, skip_space(text_, end) + 1);  // after the separator
+    const std::size_t separator = skip_space(text_, end);
+    position = skip_space(text_, separator + 1);
     return value;
   };
+
+  // The last byte is the closing bracket.
   while (position + 1 < text_.size()) {
     const Text name = type() == Type::object ? next() : Text();
-    visit(name, next());
+    const Text child = next();
+    visit(name, child);
   }
 }
 
@@ -294,13 +343,15 @@ std::optional<Text> Text::find(std::string_view key) const {
   if (type() == Type::object) {
     for_each_child([&](const Text& name, const Text& value) {
       const std::string_view content = name.text_.substr(1, name.text_.size() - 2);
-      if (content.find('\\') == std::string_view::npos ? content == key : unescape(content) == key)
-        result = value;
+      const bool has_escapes = content.find('\\') != std::string_view::npos;
+      const bool is_match = has_escapes ? unescape(content) == key : content == key;
+      if (is_match) result = value;
     });
   } else if (const auto wanted = parse_number(key); wanted && type() == Type::array) {
     std::uint64_t index = 0;
     for_each_child([&](const Text&, const Text& value) {
-      if (index++ == *wanted) result = value;
+      if (index == *wanted) result = value;
+      ++index;
     });
   }
   return result;
@@ -308,9 +359,8 @@ std::optional<Text> Text::find(std::string_view key) const {
 
 std::vector<std::pair<std::string, Text>> Text::members() const {
   std::vector<std::pair<std::string, Text>> result;
-  if (type() == Type::object)
-    for_each_child(
-        [&](const Text& name, const Text& value) { result.emplace_back(name.to_string(), value); });
+  if (type() != Type::object) return result;
+  for_each_child([&](const Text& name, const Text& value) { result.emplace_back(name.to_string(), value); });
   return result;
 }
 
@@ -343,6 +393,7 @@ std::string replace_strings(std::string_view text,
     const Text value(text.substr(start, end - start));
     const bool is_name = text.substr(skip_space(text, end)).starts_with(':');
     const std::optional<std::string> replacement = is_name ? std::nullopt : replace(value);
+
     out += text.substr(0, start);
     out += replacement ? std::string_view(*replacement) : value.view();
     text.remove_prefix(end);
@@ -354,7 +405,8 @@ std::string replace_strings(std::string_view text,
 std::string quote(std::string_view content) {
   std::string out = "\"";
   for (const char c : sanitize_utf8(content)) {
-    if (static_cast<unsigned char>(c) >= 0x20 && c != 0x7f && c != '"' && c != '\\') {
+    const bool is_control = static_cast<unsigned char>(c) < 0x20 || c == 0x7f;
+    if (!is_control && c != '"' && c != '\\') {
       out += c;
     } else if (const std::size_t index = escaped_characters.find(c); index != std::string_view::npos) {
       out += '\\';

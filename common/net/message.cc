@@ -43,15 +43,18 @@ MessageReader::MessageReader(const MessageLimits& limits)
 }
 
 std::optional<MessageReader::Header> MessageReader::begin(Bytes message) {
+  // The first word has the version in its upper half, and the type in its lowest byte.
   if (message.size() < min_header_bytes) return std::nullopt;
   const std::uint32_t first = load_u32(message.data());
   if ((first & 0xffff0000u) != version_1) return std::nullopt;
   const std::uint32_t name_bytes = load_u32(message.data() + 4);
   if (name_bytes > message.size() - min_header_bytes) return std::nullopt;
+
   Header header;
   header.type = static_cast<protocol::TMessageType>(first & 0xff);
   header.name = {reinterpret_cast<const char*>(message.data() + 8), name_bytes};
   header.seqid = static_cast<std::int32_t>(load_u32(message.data() + 8 + name_bytes));
+
   reset(message.subspan(min_header_bytes + name_bytes));
   return header;
 }
@@ -69,12 +72,17 @@ MessageWriter::MessageWriter()
 
 protocol::TProtocol* MessageWriter::begin(std::string& out, protocol::TMessageType type,
                                           std::string_view name, std::int32_t seqid) {
-  char header[8];
-  store_u32(header, version_1 | static_cast<std::uint32_t>(type));
-  store_u32(header + 4, static_cast<std::uint32_t>(name.size()));
-  out.append(header, sizeof header).append(name);
-  store_u32(header, static_cast<std::uint32_t>(seqid));
-  out.append(header, 4);
+  // The layout of the binary protocol: version and type, length of the name, name, seqid.
+  char prefix[8];
+  store_u32(prefix, version_1 | static_cast<std::uint32_t>(type));
+  store_u32(prefix + 4, static_cast<std::uint32_t>(name.size()));
+  char suffix[4];
+  store_u32(suffix, static_cast<std::uint32_t>(seqid));
+
+  out.append(prefix, sizeof prefix);
+  out.append(name);
+  out.append(suffix, sizeof suffix);
+
   output_->reset(out);
   return protocol_.get();
 }
