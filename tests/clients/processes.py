@@ -105,3 +105,8 @@ class Process:
 
     def peak_memory_bytes(self):
         return int(Path(f"/proc/{self._child.pid}/status").read_text().partition("VmHWM:")[2].split()[0]) << 10
+
+    def reset_peak_memory(self):
+        """Lowers the peak to the current resident memory, and returns it."""
+        Path(f"/proc/{self._child.pid}/clear_refs").write_text("5")
+        return self.peak_memory_bytes()

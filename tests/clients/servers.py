@@ -63,6 +63,13 @@ def request(port, method, path, body=None, headers=(), timeout=120, tls=None):
         connection.close()
 
 
+def client_context(certificates, name):
+    """Returns the TLS context of a client whose certificate is in a directory of `vow cert`."""
+    tls = ssl.create_default_context(cafile=certificates / "ca.crt")
+    tls.load_cert_chain(certificates / f"{name}.crt", certificates / f"{name}.key")
+    return tls
+
+
 def unprivileged(user):
     """Returns the user for a server that does not run as root, or None if this process is not root."""
     return user if os.geteuid() == 0 else None
@@ -252,7 +259,8 @@ class Node:
 
 
 class Cluster:
-    def __init__(self, sandbox, size=3, flags=(), secure=False):
+    def __init__(self, sandbox, size=3, flags=(), secure=False, launcher=lambda name: ()):
+        """`launcher` returns the prefix of a node's command."""
         tls, self._credentials = None, []
         if secure:
             tls, tls_flags = self._create_certificates(sandbox.directory())
@@ -263,7 +271,7 @@ class Cluster:
             node.flags = [f"--node.data={node.data}", f"--node.name={node.name}",
                           f"--cluster.initial={self.addresses('peer.listen')}",
                           *(f"--{key}={node.address(key)}" for key in node.ports), *flags]
-            node.process = sandbox.spawn(node.name, [VOW, "serve", *node.flags])
+            node.process = sandbox.spawn(node.name, [*launcher(node.name), VOW, "serve", *node.flags])
         self.wait_until_healthy()
 
     def _create_certificates(self, directory):
@@ -272,8 +280,8 @@ class Cluster:
             output_of(VOW, "cert", *arguments, "--dir", directory)
         self.ca_file, certificate, key = directory / "ca.crt", directory / "admin.crt", directory / "admin.key"
         self._credentials = ["--ca-file", self.ca_file, "--cert-file", certificate, "--key-file", key]
-        tls = ssl.create_default_context(cafile=self.ca_file)
-        tls.load_cert_chain(certificate, key)
+        self.certificates = directory
+        tls = client_context(directory, "admin")
         return tls, [f"--tls.ca_file={self.ca_file}", f"--tls.cert_file={directory}/node.crt",
                      f"--tls.key_file={directory}/node.key", "--auth.admins=admin"]
 
@@ -283,6 +291,12 @@ class Cluster:
         self.vow("grant", "set", "token:bank", "--role=initiator,participant", "--serves=*", "--uses=*", "--reason=test")
         self.vow("grant", "set", "cert:admin", "--role=participant", "--reason=vow audit opens a session")
         return {"VOW_CA_FILE": str(self.ca_file), "VOW_TOKEN": token}
+
+    def admit_certificate(self, name, roles, pattern):
+        """Creates a client certificate whose principal may serve and use the names that match a pattern."""
+        output_of(VOW, "cert", "create-client", name, "--dir", self.certificates)
+        self.vow("grant", "set", f"cert:{name}", f"--role={','.join(roles)}", f"--serves={pattern}",
+                 f"--uses={pattern}", "--reason=test")
 
     def addresses(self, key):
         return ",".join(node.address(key) for node in self.nodes)

@@ -1,5 +1,4 @@
 """One run: start the system, inject faults under load, let it settle, check it, and report."""
-import collections
 import json
 import resource
 import signal
@@ -7,13 +6,11 @@ import sys
 import textwrap
 import traceback
 
-from chaos.checkers import CHECKERS, wait_until_settled
+from chaos.checkers import wait_until_settled
 from chaos.history import History
 from chaos.load import Load
-from chaos.nemesis import inject_faults
 from chaos.options import parse_options
 from chaos.plot import Plot
-from chaos.system import System
 from chaos.workloads import WORKLOADS
 from servers import Sandbox
 
@@ -24,30 +21,28 @@ def run(system, workload, history, options):
     """Returns the messages of each checker."""
     load = Load(workload, history, options)
     try:
-        inject_faults(system, history, options)
+        workload.drive(system, history, options)
     finally:
         load.stop()
 
     history.report("waiting for the last responses")
     load.wait_for_responses()
     history.report("waiting for recovery")
-    wait_until_settled(system, history, options)
+    wait_until_settled(workload.checkers, system, history, options)
 
     history.report("checking")
-    return {checker.__name__: list(checker(system, history, options)) for checker in (*workload.checkers, *CHECKERS)}
+    return {checker.__name__: list(checker(system, history, options)) for checker in workload.checkers}
 
 
-def summarize(history, violations, options):
-    pauses = [injection.pause for injection in history.failovers()]
+def summarize(workload, history, violations, options):
     return {"workload": options.workload, "seed": options.seed, "operations": len(history.operations),
-            **history.outcomes(), "faults": len(history.injections), "failovers": len(pauses),
-            "failovers_by_kind": collections.Counter(sorted(map(str, history.failovers()))),
-            "longest_pause_seconds": round(max(pauses, default=0), 1), "violations": sum(map(len, violations.values()))}
+            **history.outcomes(), "faults": len(history.injections), **workload.statistics(history),
+            "violations": sum(map(len, violations.values()))}
 
 
 def report(history, violations, summary, directory):
     for checker, messages in violations.items():
-        print(f"{checker:12}{f'FAILED ({len(messages)})' if messages else 'ok'}")
+        print(f"{checker:14}{f'FAILED ({len(messages)})' if messages else 'ok'}")
         for message in messages[:PRINTED_PER_CHECKER]:
             print("   ", textwrap.shorten(message, 400))
 
@@ -70,16 +65,15 @@ def main():
 
     print(f"Starting {options.workload} with --seed {options.seed}", flush=True)
     with Sandbox(f"chaos/{options.workload}-{options.seed}") as sandbox:
-        system = System(sandbox, options.databases)
-        workload = WORKLOADS[options.workload](system, options)
+        workload = WORKLOADS[options.workload](sandbox, options)
         history = History()
         try:
-            violations = run(system, workload, history, options)
+            violations = run(workload.system, workload, history, options)
         except (AssertionError, OSError) as error:  # For example, no leader was elected.
             traceback.print_exc()
             violations = {"aborted": [str(error)]}
 
-    summary = summarize(history, violations, options)
+    summary = summarize(workload, history, violations, options)
     report(history, violations, summary, sandbox.logs)
     return 1 if summary["violations"] else 0
 

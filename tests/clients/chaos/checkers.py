@@ -1,4 +1,4 @@
-"""The checkers that apply to every workload. Each yields one message for each violation, under the function's name."""
+"""The checkers that workloads share. Each yields a message for each violation, under the function's name."""
 import collections
 import contextlib
 import re
@@ -11,10 +11,12 @@ from processes import wait_until
 ALARMS = re.compile(rb"VOW-(?:5016|5017|5033|5037|5222|5223)")
 
 
-def wait_until_settled(system, history, options):
+def wait_until_settled(checkers, system, history, options):
     """Gives recovery its time. The checkers report whatever remains."""
+    transient = [checker for checker in (unfinished, prepared, findings) if checker in checkers]
+
     def is_settled():
-        return not any(any(checker(system, history, options)) for checker in (unfinished, prepared, findings))
+        return not any(any(checker(system, history, options)) for checker in transient)
 
     with contextlib.suppress(AssertionError):
         wait_until("all work has finished", is_settled, STALL_SECONDS, interval=0.5)
@@ -62,6 +64,12 @@ def processes(system, history, options):
             yield f"{owner.name} has a data race; see {owner.process.log}"
 
 
+def memory_kills(system, history, options):
+    for name, count in (system.memory_limit.kills() if system.memory_limit else {}).items():
+        if count:
+            yield f"the kernel has killed {name} at its memory limit of {options.memory_limit} MiB"
+
+
 def responses(system, history, options):
     for operation in history.operations:
         if operation.error:
@@ -86,4 +94,4 @@ def progress(system, history, options):
         yield f"no operation of the kind {kind} has committed"
 
 
-CHECKERS = (unfinished, prepared, findings, alarms, audit, processes, responses, progress)
+CHECKERS = (unfinished, prepared, findings, alarms, audit, processes, memory_kills, responses, progress)

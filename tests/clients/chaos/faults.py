@@ -30,6 +30,9 @@ class Fault:
 
 
 class ServiceFault(Fault):
+    def applies_to(self, options):
+        return bool(options.sdks)
+
     def targets(self, system, options):
         return {describe(service): service for service in system.services}
 

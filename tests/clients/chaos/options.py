@@ -19,12 +19,19 @@ def add_list(parser, flag, choices, default=None):
     parser.add_argument(flag, type=select, default=list(default or choices.values()))
 
 
+def parse_numbers(text):
+    """Parses a list such as 3,7-9."""
+    ranges = [[int(number) for number in part.split("-", 1)] for part in text.split(",")]
+    return [number for bounds in ranges for number in range(bounds[0], bounds[-1] + 1)]
+
+
 def parse_options():
     parser = argparse.ArgumentParser(prog="./dev chaos", usage="see ./dev help chaos", add_help=False)
     parser.add_argument("workload", choices=WORKLOADS)
     length = parser.add_mutually_exclusive_group()
     length.add_argument("--seconds", type=float, default=120)
     length.add_argument("--failovers", type=int)
+    length.add_argument("--batches", type=parse_numbers)
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
     add_list(parser, "--faults", {fault.name: fault for fault in FAULTS})
     add_list(parser, "--sdks", {sdk.name.lower(): sdk for sdk in SDKS})
@@ -32,12 +39,17 @@ def parse_options():
     parser.add_argument("--callers", type=int, default=6)
     parser.add_argument("--rate", type=float, default=math.inf)
     parser.add_argument("--max-pause", type=float, default=10)
+    parser.add_argument("--memory-limit", type=int)
     parser.add_argument("--unsafe", action="store_true")
     parser.add_argument("--print-needs", action="store_true")  # tells ./dev what to build
+    parser.set_defaults(**WORKLOADS[parser.parse_args().workload].defaults)
     options = parser.parse_args()
 
-    options.faults = [fault for fault in options.faults if fault.applies_to(options)]
-    if not options.faults:
+    if options.batches and options.workload != "amplify":
+        parser.error("only the workload amplify has batches")
+    requested = options.faults
+    options.faults = [fault for fault in requested if fault.applies_to(options)]
+    if requested and not options.faults:
         parser.error("none of these faults applies to these databases; --unsafe allows every failover of MariaDB")
     if options.failovers and not any(fault.promotes for fault in options.faults):
         parser.error("--failovers needs a fault that is a failover of one of these databases")

@@ -1,6 +1,7 @@
 """The system under test."""
 from concurrent.futures import ThreadPoolExecutor
 
+from chaos.memory_limit import MemoryLimit
 from chaos.patroni import Patroni
 from replication import Pair
 from servers import Cluster, Sqlite
@@ -9,7 +10,7 @@ from servers import Cluster, Sqlite
 class System:
     """Three nodes with TLS, a server with a standby for each database, and the services that the workload adds."""
 
-    def __init__(self, sandbox, databases):
+    def __init__(self, sandbox, options, node_flags):
         def start_server(name):
             if name == "patroni":
                 return Patroni(sandbox)
@@ -17,12 +18,12 @@ class System:
 
         self.sandbox = sandbox
         self.services = []
+        self.memory_limit = MemoryLimit(sandbox, options.memory_limit << 20) if options.memory_limit else None
+        launcher = self.memory_limit.launcher if self.memory_limit else lambda name: ()
         with ThreadPoolExecutor() as pool:
-            starting = pool.map(start_server, databases)
-            # A short pause of a service outlasts this session timeout.
-            self.cluster = Cluster(sandbox, flags=["--sessions.timeout=3s"], secure=True)
-            self.servers = dict(zip(databases, starting))
-        self.service_environment = self.cluster.admit_services()
+            starting = pool.map(start_server, options.databases)
+            self.cluster = Cluster(sandbox, flags=node_flags, secure=True, launcher=launcher)
+            self.servers = dict(zip(options.databases, starting))
 
     def services_on(self, server):
         return [service for service in self.services if service.database.server is server]

@@ -2,8 +2,10 @@
 # ./dev chaos WORKLOAD [--seconds S] [--seed N] [--faults LIST] [--sdks LIST] [--databases LIST] [OPTION...]
 # Runs a workload on real nodes, databases and services under random faults, and checks the result.
 #
-#   WORKLOAD          bank
-#   --seconds S       inject faults for this long (default: 120)
+#   WORKLOAD          bank: transfers between databases
+#                     amplify: requests that are expensive to serve, with checks of memory and CPU time
+#   --seconds S       inject faults, or send batches, for this long (default: 120)
+#   --batches LIST    instead, send only these batches of amplify, such as 3,7-9
 #   --failovers N     instead, inject faults until the databases have failed over this many times in total
 #   --seed N          repeat the order of faults and operations, but not their timing (default: random)
 #   --faults LIST     service_kill, service_pause, leader_kill, restart, and the database failovers: crash, switchover,
@@ -13,10 +15,13 @@
 #   --callers N       the number of concurrent callers (default: 6)
 #   --rate N          the most operations per second, of all callers together (default: no limit)
 #   --max-pause S     the time after a promotion within which commits must resume (default: 10)
+#   --memory-limit N  limit each node to this many MiB with a cgroup, as a container does; needs root
 #   --unsafe          also inject the failovers in which MariaDB may lose acknowledged writes
 #
-# A list is separated by commas, and its default is everything but patroni. VOW_BINARY and VOW_CPP_BANK name binaries to use
-# instead of building them. The last line is JSON with the numbers of `operations`, `faults`, `failovers` and `violations`.
+# A list is separated by commas, and its default is everything but patroni. amplify uses no SDKs or
+# databases, has 2 callers at a rate of 40, and injects no faults unless it is given --faults leader_kill.
+# VOW_BINARY and VOW_CPP_BANK name binaries to use instead of building them. The last line is JSON with the
+# numbers of `operations`, `faults` and `violations`, and the statistics of the workload.
 # tests/clients/chaos/README.md describes the faults and the checks.
 
 # shellcheck source=tools/dev/mysql.sh
@@ -24,12 +29,13 @@ source tools/dev/mysql.sh
 # shellcheck source=tools/dev/clients.sh
 source tools/dev/clients.sh
 
-need_packages_of chaos
+need_packages_of build
 harness=(env PYTHONPATH="$PWD/tests/clients" python3 -B -m chaos "$@")
 needed=$("${harness[@]}" --print-needs)
 needs() { [[ " $needed " == *" $1 "* ]]; } # SDK_OR_DATABASE
 
 # These may install packages. They come first, so that sudo does not prompt after a long build.
+if [ -n "$needed" ]; then need_packages_of chaos; fi
 if needs python; then need_python_sdk test; fi
 if needs go; then need_go; fi
 if needs patroni; then need_packages_of chaos_patroni; fi

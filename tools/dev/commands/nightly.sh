@@ -1,11 +1,12 @@
 # shellcheck shell=bash
-# ./dev nightly [release|heavy|clients|chaos|patroni|openapi|tracing|package|asan|tsan|headers|plain|tidy|newest|arm64|bench]...
+# ./dev nightly [release|heavy|clients|chaos|amplify|patroni|openapi|tracing|package|asan|tsan|headers|plain|tidy|newest|arm64|bench]...
 # Runs the checks that are too slow for every change: the named ones, or all of them.
 #
 #   release  the test suite with the optimized GCC build, which is shipped
 #   heavy    the tests labelled `full`: all ways to link the installed SDK, and the complete crash matrix
 #   clients  all tests of clients in other languages
 #   chaos    20 minutes of kills and database failovers under load, with a random seed
+#   amplify  20 minutes of requests that are expensive to serve, with a random seed
 #   patroni  12 failovers of PostgreSQL under Patroni, behind HAProxy
 #   openapi  a node accepts the requests that Schemathesis generates from the OpenAPI document
 #   package  the installed SDK with gRPC, and beside a newer fmt and Thrift
@@ -32,6 +33,7 @@ nightly_release() { ./dev test --release; }
 nightly_heavy() { ./dev test --heavy; }
 nightly_clients() { ./dev test --clients; }
 nightly_chaos() { ./dev chaos bank --seconds 1200; }
+nightly_amplify() { ./dev chaos amplify --seconds 1200; }
 nightly_patroni() { ./dev chaos bank --databases patroni --faults crash,switchover,frozen,double_failover --failovers 12; }
 nightly_openapi() { ./dev openapi-test; }
 nightly_package() { ./dev package-test; }
@@ -45,12 +47,12 @@ nightly_newest() { (check_newest); } # a subshell contains its exports and its e
 nightly_arm64() { (check_arm64); }
 nightly_bench() { ./dev bench --json build/benchmarks.json; }
 
-select_checks "release heavy clients chaos patroni openapi tracing package asan tsan headers plain tidy newest arm64 bench" "$@"
+select_checks "release heavy clients chaos amplify patroni openapi tracing package asan tsan headers plain tidy newest arm64 bench" "$@"
 
 # Install first, so that sudo does not prompt hours later.
 declare -A package_lists=([clients]="test java go python" [package]=package-test [tracing]="trace-test go" [headers]=lint_headers
   [asan]="test sanitizers" [tsan]="test sanitizers" [tidy]=lint_tidy [newest]=nightly_newest [arm64]=nightly_arm64
-  [openapi]="build python" [chaos]="chaos go python" [patroni]="chaos chaos_patroni go python"
+  [openapi]="build python" [amplify]=build [chaos]="chaos go python" [patroni]="chaos chaos_patroni go python"
   [bench]="bench bench_compare bench_locks java go python")
 for check in "${checks[@]}"; do
   read -ra lists <<<"${package_lists[$check]:-test}"

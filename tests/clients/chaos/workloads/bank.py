@@ -1,8 +1,11 @@
 """Transfers through one to three services, as `xa` and TCC transactions, sagas and single-database commits."""
+import collections
 import functools
 
+from chaos.checkers import CHECKERS
 from chaos.history import Operation
-from chaos.system import describe
+from chaos.nemesis import inject_faults
+from chaos.system import System, describe
 from conformance.program import ACCOUNTS, Database, Program
 from conformance.transfers import Transfer
 
@@ -12,11 +15,17 @@ HOT_ACCOUNTS = 4
 
 
 class Bank:
-    def __init__(self, system, options):
+    defaults = {}
+    drive = staticmethod(inject_faults)
+
+    def __init__(self, sandbox, options):
+        # A short pause of a service outlasts this session timeout.
+        self.system = system = System(sandbox, options, ["--sessions.timeout=3s"])
+        environment = system.cluster.admit_services()
         self._services = system.services
         self._transfers = []
         self._failing = set()  # the transfers that the application fails on purpose
-        self.checkers = (self.transfers, self.total)
+        self.checkers = (self.transfers, self.total, *CHECKERS)
 
         placements = [(sdk, server) for server in system.servers.values() for sdk in options.sdks]
         if len(placements) == 1:
@@ -25,8 +34,8 @@ class Bank:
         for sdk, server in placements:
             database = Database(server)
             database.query(f"INSERT INTO account VALUES {empty_accounts}")
-            system.services.append(Program(system.sandbox, sdk, system.cluster, database, system.service_environment,
-                                           is_proxied=False))
+            program = Program(sandbox, sdk, system.cluster, database, environment, is_proxied=False)
+            system.services.append(program)
 
     def next_operation(self, chooser):
         count = min(chooser.choice((1, 2, 2, 2, 3, 3)), len(self._services))
@@ -66,6 +75,12 @@ class Bank:
     def total(self, system, history, options):
         if gain := sum(service.database.gain() for service in system.services):
             yield f"the sum of all balances has changed by {gain}"
+
+    def statistics(self, history):
+        pauses = [injection.pause for injection in history.failovers()]
+        return {"failovers": len(pauses),
+                "failovers_by_kind": collections.Counter(sorted(map(str, history.failovers()))),
+                "longest_pause_seconds": round(max(pauses, default=0), 1)}
 
 
 def choose_timeout_ms(transfer, chooser):
