@@ -84,22 +84,20 @@ CommandFailed rejection(const std::string& error_prefix, const std::string& node
 }
 
 // Returns the error for a request that reached no node. Each failure has an address and a cause.
-CommandFailed no_node_reachable(const std::string& error_prefix,
+CommandFailed no_node_reachable(const std::string& error_prefix, bool uses_tls,
                                 const std::vector<std::pair<Endpoint, std::string>>& failures) {
   std::vector<std::string> lines;
-  bool is_tls_failure = false;
+  bool may_require_tls = false;
   for (const auto& [node, cause] : failures) {
     lines.push_back(fmt::format("{}: {}", to_string(node), cause));
-    // libcurl reports the alerts of a TLS 1.3 server as read errors, so only the text identifies them.
-    for (const char* term : {"TLS", "SSL", "certificate"}) {
-      is_tls_failure |= cause.find(term) != std::string::npos;
-    }
+    may_require_tls = may_require_tls || cause.find("TLS") != std::string::npos;
   }
 
+  // A node that rejects a certificate may just close the connection, so any failure can be one of TLS.
   const char* const remedy =
-      is_tls_failure
-          ? "Check VOW_CA_FILE, VOW_CERT_FILE and VOW_KEY_FILE, that the node uses TLS, and that its "
-            "certificate names the host in --endpoints."
+      uses_tls || may_require_tls
+          ? "Check VOW_CA_FILE, VOW_CERT_FILE and VOW_KEY_FILE, and that --endpoints names a running node "
+            "with TLS by a host in its certificate."
           : "Check --endpoints, or start a local node with `vow serve --dev`.";
   return CommandFailed({error_prefix, "", fmt::format("no node is reachable: {}", fmt::join(lines, "; ")),
                         remedy, "VOW-4001"});
@@ -308,7 +306,8 @@ std::pair<json::Object, Endpoint> Client::send(const std::vector<Endpoint>& node
     if (response->status != 421 && response->status != 503) break;
   }
 
-  throw rejected.value_or(no_node_reachable(error_prefix, unreachable));
+  const bool uses_tls = options_.credentials.tls != nullptr;
+  throw rejected.value_or(no_node_reachable(error_prefix, uses_tls, unreachable));
 }
 
 std::vector<Endpoint> Client::client_addresses(const std::string& error_prefix) const {
