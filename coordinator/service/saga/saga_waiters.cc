@@ -136,6 +136,7 @@ void SagaService::expire_waiters() {
   std::vector<sagas::SagaId> expired;
   for (const auto& [id, waiters] : waiters_) {
     if (std::any_of(waiters.begin(), waiters.end(), is_over)) expired.push_back(id);
+    if (expired.size() == max_waits_ended_per_tick) break;
   }
   for (const sagas::SagaId& id : expired) notify_waiters(id, *leader_.machine.sagas().find(id));
 }
