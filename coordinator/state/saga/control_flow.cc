@@ -18,7 +18,8 @@ bool waits_for_signal(const Step& step, std::string_view signal_name) {
   return step.kind == StepKind::wait_for && step.signal == signal_name;
 }
 
-// Returns the bytes by which a derived value exceeds its text in the definition, where no text stands for null.
+// Returns the bytes by which a derived value exceeds its text in the definition, where no text stands for
+// null.
 std::size_t derived_growth(const StepOutput& value, std::string_view source) {
   const std::size_t own_bytes = std::max(source.size(), std::string_view("null").size());
   return value.is_unusable ? 0 : value.text.size() - std::min(value.text.size(), own_bytes);
@@ -70,11 +71,14 @@ void Saga::advance(const Stamp& stamp, ValueIndex& values) {
   for (std::size_t i = 0; i < steps_.size(); ++i) {
     const Step& step = definition_.steps[i];
     if (steps_[i].state == StepState::waiting && !steps_[i].ready && is_ready(i)) enter(i, stamp, values);
+
+    // The signal may have arrived before the step became ready, or during a pause.
     if (step.kind == StepKind::wait_for && is_active(i) && !is_paused_) {
       const auto kept = std::ranges::find(signals_, step.signal, &Signal::name);
       if (kept != signals_.end()) end_wait(i, kept->body, values);
     }
   }
+
   // An abort must follow the pass, because it assumes that every ready step has been entered.
   const auto blocked = std::ranges::find(steps_, StepState::blocked, &StepStatus::state);
   if (blocked != steps_.end() && can_abort() && !is_suspended_)
@@ -84,8 +88,10 @@ void Saga::advance(const Stamp& stamp, ValueIndex& values) {
 
 void Saga::enter(std::size_t step, const Stamp& stamp, ValueIndex& values) {
   steps_[step].ready = stamp;
+
   const auto is_wanted = should_run(*this, step, values);
   if (!is_wanted) return block(step, is_wanted.error());
+
   const StepKind kind = definition_.steps[step].kind;
   if (!*is_wanted && !VOW_INJECTED_BUG(saga_when_ignored)) {
     steps_[step].state = StepState::skipped;
@@ -103,9 +109,12 @@ void Saga::enter(std::size_t step, const Stamp& stamp, ValueIndex& values) {
 void Saga::end_wait(std::size_t step, std::string_view body, ValueIndex& values) {
   const Step& wait = definition_.steps[step];
   if (!values.charge(body.size() * body_scans(wait))) return block(step, values.budget_error());
+
+  // A rejection blocks the step. advance() then aborts the saga if it still can.
   const auto rejected = is_rejected(wait, body);
   if (!rejected) return block(step, rejected.error());
   if (*rejected) return block(step, to_string(*wait.reject_when));
+
   complete_derived(step, select_output(wait, body));
 }
 
@@ -117,10 +126,12 @@ void Saga::complete_derived(std::size_t step, StepOutput output) {
 StepOutput Saga::limit_derived(StepOutput value, std::string_view source) const {
   std::size_t total = derived_growth(value, source);
   if (total == 0) return value;
+
   for (std::size_t i = 0; i < steps_.size(); ++i) {
     if (is_derived(i) && steps_[i].state == StepState::completed)
       total += derived_growth(steps_[i].output, definition_.steps[i].input);
   }
+
   const std::size_t allowance = definition_.derived_allowance(received_bytes());
   if (total <= allowance) return value;
   return unusable_output(fmt::format(
@@ -137,11 +148,13 @@ void Saga::block(std::size_t step, std::string_view error) {
 std::optional<std::uint64_t> Saga::timer_ms(std::size_t step) const {
   const Step& timer = definition_.steps[step];
   if (timer.kind == StepKind::call || !is_active(step) || !steps_[step].ready) return std::nullopt;
+
   const std::uint64_t ready_ms = steps_[step].ready->time_ms;
   if (timer.kind == StepKind::sleep) {
     if (VOW_INJECTED_BUG(saga_sleep_ends_early)) return ready_ms + timer.duration_ms / 2;
     return (timer.is_until ? 0 : ready_ms) + steps_[step].sleep_ms;
   }
+
   // A timeout without a default must not abort the saga after its pivot.
   if (timer.duration_ms == 0 || (timer.input.empty() && !can_abort())) return std::nullopt;
   return ready_ms + timer.duration_ms;
@@ -152,9 +165,10 @@ bool Saga::fire_timer(std::size_t step, const Stamp& stamp) {
   const auto due_ms = timer_ms(step);
   // A paused saga may keep an accepted signal, which must win when it resumes.
   const bool is_due = due_ms && *due_ms <= stamp.time_ms && !is_paused_;
-  if (!is_due && !(VOW_INJECTED_BUG(saga_timeout_overrides_signal) && timer.kind == StepKind::wait_for &&
-                   state_ == State::running && steps_[step].state == StepState::completed))
-    return false;
+  const bool overrides_signal = VOW_INJECTED_BUG(saga_timeout_overrides_signal) &&
+                                timer.kind == StepKind::wait_for && state_ == State::running &&
+                                steps_[step].state == StepState::completed;
+  if (!is_due && !overrides_signal) return false;
 
   ValueIndex values(scan_limit());
   steps_[step].timed_out = timer.kind == StepKind::wait_for;
@@ -165,9 +179,15 @@ bool Saga::fire_timer(std::size_t step, const Stamp& stamp) {
                  .message = fmt::format("step {} timed out: signal {} did not arrive within {}", timer.name,
                                         timer.signal, humanize_duration(timer.duration_ms))});
   } else {
+    // The default takes the place of the signal's body.
     const auto fallback = resolve_value(*this, step, values);
-    fallback ? end_wait(step, *fallback, values) : block(step, fallback.error());
+    if (fallback) {
+      end_wait(step, *fallback, values);
+    } else {
+      block(step, fallback.error());
+    }
   }
+
   settle(stamp, values);
   return true;
 }
@@ -176,6 +196,7 @@ SignalResult Saga::check_signal(std::string_view signal_name, std::size_t body_b
   const auto has_name = [&](const Signal& kept) { return kept.name == signal_name; };
   if (std::ranges::any_of(signals_, has_name) && !VOW_INJECTED_BUG(saga_last_signal_wins))
     return SignalResult::duplicate;
+
   bool has_step = false;
   bool has_timed_out = false;
   bool is_awaited = false;  // a later step may wait again after a timeout
@@ -185,11 +206,14 @@ SignalResult Saga::check_signal(std::string_view signal_name, std::size_t body_b
     has_timed_out = has_timed_out || steps_[i].timed_out;
     is_awaited = is_awaited || (steps_[i].state == StepState::waiting && !steps_[i].timed_out);
   }
+
   if (has_timed_out && !is_awaited) return SignalResult::timed_out;
   if (state_ != State::running) return SignalResult::saga_finished;
   if (!has_step && !definition_.is_code) return SignalResult::unexpected;
   if (!can_receive(body_bytes)) return SignalResult::too_large;
   if (has_step) return SignalResult::accepted;
+
+  // A saga as code may add the step later, so it keeps a few signals for which no step waits.
   const auto is_early = [&](const Signal& kept) {
     return std::ranges::none_of(definition_.steps,
                                 [&](const Step& step) { return waits_for_signal(step, kept.name); });
@@ -201,6 +225,7 @@ SignalResult Saga::check_signal(std::string_view signal_name, std::size_t body_b
 SignalResult Saga::signal(Signal received, const Stamp& stamp) {
   const SignalResult verdict = check_signal(received.name, received.body.size());
   if (verdict != SignalResult::accepted) return verdict;
+
   if (VOW_INJECTED_BUG(saga_last_signal_wins))
     std::erase_if(signals_, [&](const Signal& kept) { return kept.name == received.name; });
   signals_.push_back(std::move(received));

@@ -8,7 +8,8 @@
 namespace vow::sagas {
 namespace {
 
-// The sizes determine derived_allowance(), and thus replicated state. They must not depend on the layout of a type.
+// The sizes determine derived_allowance(), and thus replicated state. They must not depend on the layout of a
+// type.
 constexpr std::size_t string_bytes = 32;
 constexpr std::size_t struct_bytes = 128;
 
@@ -18,6 +19,7 @@ std::size_t condition_bytes(const Boxed<Condition>& condition) {
 
 std::size_t option_bytes(const Boxed<HttpOptions>& options) {
   if (!options) return 0;
+
   std::size_t bytes = struct_bytes + options->body.size() +
                       sizeof(std::uint16_t) * (options->reject_on.size() + options->accept_on.size());
   for (const Header& header : options->headers)
@@ -95,8 +97,11 @@ std::size_t Definition::reserved_bytes(std::size_t received_bytes) const {
     if (step.is_evaluated()) text_bytes += max_output_error_bytes;
     if (step.kind != StepKind::value && step.kind != StepKind::wait_for) continue;
     text_bytes += step.input.size();
-    can_grow = can_grow || step.kind == StepKind::wait_for || (!is_code && !step.input.empty());
+    // The values of a saga as code are literal.
+    const bool may_have_references = !is_code && !step.input.empty();
+    if (step.kind == StepKind::wait_for || may_have_references) can_grow = true;
   }
+
   const std::size_t allowance = can_grow ? derived_allowance(received_bytes) : 0;
   // Both the key table and the follow-up saga keep the result.
   const std::size_t copy_bytes =
@@ -106,6 +111,7 @@ std::size_t Definition::reserved_bytes(std::size_t received_bytes) const {
 
 std::vector<bool> ancestors(const std::vector<Step>& steps, std::size_t target) {
   std::vector<bool> is_before(steps.size());
+  // Dependencies precede their steps, so one backward pass finds all of them.
   for (std::size_t i = target + 1; i-- > 0;) {
     if (i != target && !is_before[i]) continue;
     for (const std::size_t index : steps[i].dependencies) is_before[index] = true;
@@ -116,6 +122,7 @@ std::vector<bool> ancestors(const std::vector<Step>& steps, std::size_t target) 
 bool sort_steps(std::vector<Step>& steps) {
   std::vector<std::size_t> order;                                  // old indexes, in the new order
   std::vector<std::size_t> new_index(steps.size(), steps.size());  // new index of each step
+
   // Each round places the steps whose dependencies are placed. A round without progress means a cycle.
   while (order.size() < steps.size()) {
     const std::size_t before = order.size();
@@ -128,6 +135,8 @@ bool sort_steps(std::vector<Step>& steps) {
     }
     if (order.size() == before) return false;
   }
+
+  // Move the steps into that order, and renumber their dependencies.
   std::vector<Step> ordered;
   for (const std::size_t i : order) {
     Step& step = ordered.emplace_back(std::move(steps[i]));

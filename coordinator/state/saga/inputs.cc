@@ -43,6 +43,8 @@ class Resolver {
     const auto text = source_text(reference);
     if (!text)
       return Failure{fmt::format("cannot resolve {}: {}", vow::quoted(reference.text), text.error())};
+
+    // The ids and the reason are strings, even if they look like JSON.
     const bool is_json = reference.root == Reference::Root::input || source_step(reference).has_value();
     return values_.open(*text, is_json);
   }
@@ -50,10 +52,10 @@ class Resolver {
  private:
   [[nodiscard]] std::optional<std::size_t> source_step(const Reference& reference) const {
     if (reference.root == Reference::Root::output) return step_;
+    if (reference.root != Reference::Root::steps) return std::nullopt;
+
     const std::vector<Step>& steps = saga_.definition().steps;
-    const auto it = reference.root == Reference::Root::steps
-                        ? std::ranges::find(steps, reference.step, &Step::name)
-                        : steps.end();
+    const auto it = std::ranges::find(steps, reference.step, &Step::name);
     if (it == steps.end()) return std::nullopt;
     return static_cast<std::size_t>(it - steps.begin());
   }
@@ -65,6 +67,8 @@ class Resolver {
     if (reference.root == Root::saga_id) return ids_.saga;
     if (reference.root == Root::reason)
       return saga_.abort_reason() ? std::string_view(saga_.abort_reason()->message) : std::string_view();
+
+    // The remaining roots name the output of a step.
     const std::optional<std::size_t> source = source_step(reference);
     if (!source) return Failure{std::string("the step is unknown")};
     const std::string& step_name = saga_.definition().steps[*source].name;
@@ -73,6 +77,7 @@ class Resolver {
       return Failure{fmt::format("step {} was skipped", vow::quoted(step_name))};
     if (state != StepState::completed && state != StepState::compensated)
       return Failure{fmt::format("step {} has no output", vow::quoted(step_name))};
+
     const StepOutput& output = saga_.step_output(*source);
     if (output.is_unusable)
       return Failure{
@@ -83,11 +88,14 @@ class Resolver {
   Result<std::string, std::string> look_up(std::string_view text) {
     const auto reference = parse_reference(text);
     if (!reference) return Failure{reference.error()};
-    if (!step_ && is_skipped(*reference)) return std::string("null");
+    const bool is_result = !step_;
+    if (is_result && is_skipped(*reference)) return std::string("null");
+
     const auto root = document(*reference);
     if (!root) return Failure{root.error()};
     const auto value = values_.find(*root, *reference);
     if (!value) return Failure{value.error()};
+
     // A short input can repeat a large value many times.
     if (value->view().size() > remaining_bytes_)
       return Failure{fmt::format("the referenced values exceed {} bytes", max_referenced_bytes)};
@@ -116,9 +124,12 @@ Result<std::string, std::string> request_body(const Saga& saga, const Task& task
   const Step& step = saga.definition().steps[task.step];
   const std::string_view call = step.call_of(task.compensation);
   if (call.starts_with("GET ")) return std::string();
+
   const std::string& explicit_body = task.compensation ? step.http_options(true).body : step.input;
   if (!explicit_body.empty()) return resolver.resolve(explicit_body);
   if (!task.compensation || call.starts_with("DELETE ")) return std::string();
+
+  // The default body of a compensation.
   auto input = resolver.resolve(step.input);
   if (!input) return input;
   std::string body;
@@ -134,6 +145,7 @@ Result<ResolvedRequest, std::string> build_request(const Saga& saga, const Task&
   if (!call) return Failure{call.error()};
   auto body = request_body(saga, task, resolver);
   if (!body) return Failure{body.error()};
+
   ResolvedRequest request{*std::move(call), {}, *std::move(body)};
   for (const Header& header : step.http_options(task.compensation).headers) {
     if (is_literal_parameter(header.value, saga.definition().is_code)) {
@@ -186,9 +198,11 @@ Result<bool, std::string> should_run(const Saga& saga, std::size_t step, ValueIn
   if (!when) return true;
   const auto reference = parse_reference(when->reference);
   if (!reference) return Failure{reference.error()};
+
   Resolver resolver(saga, step, values);
   if (resolver.is_skipped(*reference))
     return when->op == Condition::Operator::present && when->literal == "false";
+
   const auto root = resolver.document(*reference);
   if (!root) return Failure{root.error()};
   return values.evaluate(*when, *reference, *root);
@@ -219,6 +233,7 @@ Definition end_notification(const Saga& saga, std::string_view saga_id, const St
   json::add_member(body, "result", output_or_null(result));
   json::add_member(body, "reason", reason_or_null(saga));
   if (result.is_unusable) json::add_member(body, "result_error", json::quote(result.text));
+
   Definition notification{
       .name = finished.name,
       .input = finished.input,
@@ -226,6 +241,7 @@ Definition end_notification(const Saga& saga, std::string_view saga_id, const St
       .principal = finished.principal,
       .labels = finished.labels,
       .traceparent = VOW_INJECTED_BUG(saga_on_end_loses_trace) ? std::string() : finished.traceparent};
+  // The body is a client's data, so none of its strings may act as a reference.
   notification.steps.front().input = escape_references(body);
   notification.steps.front().dependencies.clear();
   return notification;

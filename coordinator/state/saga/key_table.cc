@@ -8,7 +8,8 @@
 namespace vow::sagas {
 namespace {
 
-// An ExpireKeys command ends with the second in which it reaches this many keys, which takes a few milliseconds to apply.
+// An ExpireKeys command ends with the second in which it reaches this many keys, which takes a few
+// milliseconds to apply.
 constexpr std::size_t keys_per_expiry = 4'096;
 
 std::size_t key_entry_bytes(const KeyTable::Entry& entry) {
@@ -35,6 +36,7 @@ KeyTable::Slot KeyTable::slot_of(const SagaId& saga) const {
 
 bool KeyTable::insert(Entry entry) {
   if (find(entry.principal, entry.key_hash) != nullptr || find(entry.saga) != nullptr) return false;
+
   const Slot slot = entries_.insert(std::move(entry));
   by_key_.insert(entries_.at(slot)->key_hash[0], slot);
   by_saga_.insert(saga_id_hash(entries_.at(slot)->saga), slot);
@@ -45,6 +47,8 @@ bool KeyTable::insert(Entry entry) {
 void KeyTable::finish(const SagaId& id, const Saga& saga, std::uint64_t now_ms) {
   const Slot slot = saga.definition().key ? slot_of(id) : SlotIndex::no_slot;
   if (slot == SlotIndex::no_slot || entries_.at(slot)->is_finished()) return;
+
+  // The size changes, so the entry is charged anew.
   Entry& entry = entries_.edit(slot);
   uncharge(entry);
   entry.outcome = saga.state();
@@ -64,7 +68,8 @@ void KeyTable::track(Slot slot) {
 void KeyTable::uncharge(const Entry& entry) {
   entry_bytes_ -= key_entry_bytes(entry);
   const auto principal = by_principal_.find(entry.principal);
-  if ((principal->second -= key_entry_bytes(entry)) == 0) by_principal_.erase(principal);
+  principal->second -= key_entry_bytes(entry);
+  if (principal->second == 0) by_principal_.erase(principal);
 }
 
 void KeyTable::erase(Slot slot) {
@@ -81,8 +86,9 @@ bool KeyTable::expire(const ExpireKeys& command) {
   const std::array before_ms{command.chosen_before_ms, command.generated_before_ms};
   for (std::size_t kind = 0; kind < queues_.size(); ++kind) {
     Queue& queue = queues_[kind];
-    for (; !queue.empty() && queue.begin()->first < before_ms[kind] / 1'000; queue.erase(queue.begin())) {
+    while (!queue.empty() && queue.begin()->first < before_ms[kind] / 1'000) {
       for (const Slot slot : queue.begin()->second) erase(slot);
+      queue.erase(queue.begin());
     }
   }
   return size() < size_before;
@@ -90,9 +96,11 @@ bool KeyTable::expire(const ExpireKeys& command) {
 
 void KeyTable::reset_time(std::uint64_t now_ms) {
   for (Queue& queue : queues_) {
+    // The entries that finished in the future join the current second.
     std::vector<Slot> moved;
     for (auto it = queue.lower_bound(now_ms / 1'000); it != queue.end(); it = queue.erase(it))
       moved.insert(moved.end(), it->second.begin(), it->second.end());
+
     for (const Slot slot : moved) {
       if (entries_.at(slot)->finished_ms > now_ms) entries_.edit(slot).finished_ms = now_ms;
     }
@@ -103,6 +111,8 @@ void KeyTable::reset_time(std::uint64_t now_ms) {
 std::optional<ExpireKeys> KeyTable::next_expiry(std::uint64_t now_ms, std::size_t target_bytes) const {
   std::size_t count = 0;
   std::size_t remaining_bytes = bytes();
+
+  // Both queues share the batch. Generated keys go first, which may bring the table below its target.
   const auto expire_before_ms = [&](bool is_generated) {
     std::uint64_t before_ms = 0;
     for (const auto& [second, slots] : queues_[is_generated ? 1 : 0]) {
@@ -111,13 +121,16 @@ std::optional<ExpireKeys> KeyTable::next_expiry(std::uint64_t now_ms, std::size_
           is_generated || remaining_bytes > target_bytes ? min_retention_ms : max_retention_ms;
       if (VOW_INJECTED_BUG(saga_key_expires_early)) retention_ms = 0;
       if (count >= keys_per_expiry || end_ms + retention_ms > now_ms) break;
+
       before_ms = end_ms;
       count += slots.size();
       for (const Slot slot : slots) remaining_bytes -= key_entry_bytes(*entries_.at(slot));
     }
     return before_ms;
   };
-  const ExpireKeys command{expire_before_ms(true), expire_before_ms(false)};
+
+  const ExpireKeys command{.generated_before_ms = expire_before_ms(/*is_generated=*/true),
+                           .chosen_before_ms = expire_before_ms(/*is_generated=*/false)};
   return count > 0 ? std::optional(command) : std::nullopt;
 }
 

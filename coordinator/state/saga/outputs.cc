@@ -25,21 +25,24 @@ Result<json::Text, std::string> parse_body(std::string_view body) {
   return *value;
 }
 
-// Returns an object with those of the paths that exist. An index becomes a member name, so references are unaffected.
+// Returns an object with those of the paths that exist. An index becomes a member name, so references are
+// unaffected.
 std::string select_paths(const json::Text& value, const std::vector<std::string_view>& paths) {
   std::map<std::string_view, std::vector<std::string_view>> by_first_segment;
   for (const std::string_view path : paths) {
     if (path.empty()) return value.compact();
     const std::size_t dot = path.find('.');
-    by_first_segment[path.substr(0, dot)].push_back(dot == std::string_view::npos ? std::string_view()
-                                                                                  : path.substr(dot + 1));
+    const std::string_view rest = dot == std::string_view::npos ? std::string_view() : path.substr(dot + 1);
+    by_first_segment[path.substr(0, dot)].push_back(rest);
   }
+
   // One pass finds all segments. The last of duplicate members wins, as in a reference.
   std::map<std::string, json::Text, std::less<>> found;
   for (auto& [member, child] : value.members()) {
     if (by_first_segment.contains(member)) found.insert_or_assign(std::move(member), child);
   }
   const std::vector<json::Text> elements = value.elements();
+
   std::string object;
   for (const auto& [segment, rest] : by_first_segment) {
     if (const auto it = found.find(segment); it != found.end()) {
@@ -73,11 +76,14 @@ StepOutput select_output(const Step& step, std::string_view body) {
   if (is_empty_body(body)) return {};
   const auto value = parse_body(body);
   if (!value) return unusable_output(value.error());
+
   const std::vector<std::string_view> paths(step.output.begin(), step.output.end());
   std::string output = paths.empty() ? value->compact() : select_paths(*value, paths);
   if (output.size() > max_output_bytes)
     return unusable_output(fmt::format("its {} bytes exceed the limit of {}; select fields with \"output\"",
                                        output.size(), format_size(max_output_bytes)));
+
+  // The saga keeps the output, and is charged only for its size.
   output.shrink_to_fit();
   return output;
 }

@@ -28,6 +28,17 @@ bool awaits_timer_or_signal(const Saga& saga) {
   return is_waiting && saga.state() == State::running;
 }
 
+// Returns the service of the saga's first call, or an empty name if it waits for a timer, a signal or its
+// function.
+std::string_view awaited_service(const Saga& saga) {
+  for (const Task& task : saga.tasks()) {
+    const std::string_view service =
+        service_name(saga.definition().steps[task.step].call_of(task.compensation));
+    if (!service.empty()) return service;
+  }
+  return {};
+}
+
 }  // namespace
 
 std::string_view service_name(std::string_view call) {
@@ -42,32 +53,34 @@ bool Quota::is_scan_due(const SagaTable& table) const {
 }
 
 void Quota::scan(const SagaTable& table) {
+  // A scan starts only when the table has changed enough.
   if (next_slot_ == 0) {
     ++idle_calls_;
     if (!is_scan_due(table)) return;
     idle_calls_ = 0;
     seen_changed_bytes_ = table.changed_bytes();
   }
+
   std::size_t steps = 0;
-  for (std::size_t n = 0; n < sagas_per_scan && steps < steps_per_scan && next_slot_ < table.slots();
-       ++n, ++next_slot_) {
+  for (std::size_t n = 0; n < sagas_per_scan && steps < steps_per_scan && next_slot_ < table.slots(); ++n) {
     const SagaTable::Entry* const running = table.at(next_slot_);
+    ++next_slot_;
     if (running == nullptr) continue;
     steps += running->saga.steps().size();
+
     const std::size_t bytes = running->saga.memory_bytes();
     pending_usage_.clients[{running->id.xid.term, running->id.xid.session}] += bytes;
     PrincipalUsage& principal = pending_usage_.principals[running->saga.definition().principal];
     principal.bytes += bytes;
-    std::string service;
-    for (const Task& task : running->saga.tasks()) {
-      if (service.empty())
-        service = service_name(running->saga.definition().steps[task.step].call_of(task.compensation));
-    }
-    if (service.empty()) continue;  // the saga waits for a timer, a signal or its function
+
+    const std::string service(awaited_service(running->saga));
+    if (service.empty()) continue;
     pending_usage_.services[service] += bytes;
     principal.services[service] += bytes;
   }
   if (next_slot_ < table.slots()) return;
+
+  // The scan is complete. A service that rejected no saga during it may raise a warning again.
   next_slot_ = 0;
   usage_ = std::exchange(pending_usage_, {});
   std::erase_if(rejected_, [](const auto& entry) { return !entry.second; });
@@ -88,9 +101,12 @@ bool Quota::admit_output(const SagaId& id, std::size_t bytes, const SagaTable& t
   const Saga* const saga = table.find(id);
   if (bytes <= small_bytes || saga == nullptr) return true;
   if (pressure == Pressure::exceeded) return false;
+
   const std::string& principal = saga->definition().principal;
-  if (pressure == Pressure::full || free_bytes(table) == 0 ||
-      principal_bytes(principal) > 3 * free_bytes(table)) {
+  const bool is_short = pressure == Pressure::full || free_bytes(table) == 0 ||
+                        principal_bytes(principal) > 3 * free_bytes(table);
+  if (is_short) {
+    // A saga keeps its exemption only while it can finish by itself, and thereby free memory.
     std::set<SagaId>& exempt = exempt_[principal];
     std::erase_if(exempt, [&](const SagaId& other) {
       const Saga* holder = table.find(other);
@@ -100,6 +116,8 @@ bool Quota::admit_output(const SagaId& id, std::size_t bytes, const SagaTable& t
     if (exempt.size() < max_exempt_sagas) exempt.insert(id);
     if (!exempt.contains(id)) return false;
   }
+
+  // The next scan replaces this estimate.
   usage_.principals[principal].bytes += saga->growth_bytes(bytes);
   return true;
 }
@@ -108,16 +126,19 @@ bool Quota::rejects(const std::vector<Definition>& definitions, const txn::Xid& 
   const auto client = usage_.clients.find({xid.term, xid.session});
   if (client != usage_.clients.end() && !is_within_share(client->second, table.bytes(), max_bytes_))
     return true;
+
   for (const Definition& entry : definitions) {
     if (is_full(table, entry.principal)) return true;
+
     const auto principal = usage_.principals.find(entry.principal);
     const auto& services = principal == usage_.principals.end() ? no_services : principal->second.services;
     for (const Step& step : entry.steps) {
       const auto service = services.find(service_name(step.call));
+      if (service == services.end()) continue;
       // A service must not use up the share of its principal, which is half of what an anonymous client gets.
-      if (service == services.end() ||
-          service->second * (entry.principal.empty() ? 1 : 2) < free_bytes(table))
-        continue;
+      const std::size_t weight = entry.principal.empty() ? 1 : 2;
+      if (service->second * weight < free_bytes(table)) continue;
+
       const auto [it, is_new] = rejected_.try_emplace(service->first);
       it->second = true;
       if (is_new)

@@ -24,12 +24,14 @@ class ReferenceChecker {
     location_ = "step " + vow::quoted(step.name);
     step_ = &step;
     is_earlier_ = std::move(is_earlier);
+
     is_conditional_ = false;
     if (step.when) check_condition(*step.when, Place::value);
     is_conditional_ = step.when.has_value();
     if (step.reject_when) check_condition(*step.reject_when, Place::response);
-    check_call(step, false);
-    if (is_http_call(step.call_of(true))) check_call(step, true);
+
+    check_call(step, /*is_compensation=*/false);
+    if (is_http_call(step.call_of(true))) check_call(step, /*is_compensation=*/true);
   }
 
   void check_result_and_on_end() {
@@ -40,10 +42,11 @@ class ReferenceChecker {
     begin(Place::value);
     is_value_needed_ = false;
     if (!definition_.result.empty()) report(substitute(definition_.result, lookup_));
+
     if (!definition_.on_end) return;
     location_ = "\"on_end\"";
     begin(Place::on_end);
-    check_placeholders(*definition_.on_end, false);
+    check_placeholders(*definition_.on_end, /*is_compensation=*/false);
   }
 
   std::vector<std::string> take_errors() { return std::move(errors_); }
@@ -59,8 +62,10 @@ class ReferenceChecker {
   }
 
   void check_call(const Step& step, bool is_compensation) {
-    begin(is_compensation ? Place::compensation : step.kind == StepKind::call ? Place::call : Place::value);
+    const Place step_place = step.kind == StepKind::call ? Place::call : Place::value;
+    begin(is_compensation ? Place::compensation : step_place);
     check_placeholders(step, is_compensation);
+
     const std::string& value = is_compensation ? step.http_options(true).body : step.input;
     if (value.empty()) return;
     is_value_needed_ = step.kind == StepKind::sleep;
@@ -92,16 +97,19 @@ class ReferenceChecker {
   Result<std::string, std::string> look_up(std::string_view text) {
     const auto reference = parse(text);
     if (!reference) return Failure{reference.error()};
+
     // The condition of a step may test whether the value exists.
     if (reference->root != Reference::Root::input || is_conditional_ || !is_input_known_) {
       has_unknown_value_ = true;
       return std::string("1");
     }
+
     const auto value = values_.find(input(), *reference);
     if (!value) return Failure{value.error()};
     if (value->view().size() > remaining_bytes_)
       return Failure{fmt::format("the referenced values exceed {} bytes", max_referenced_bytes)};
     remaining_bytes_ -= value->view().size();
+
     if (!is_value_needed_) return std::string("1");
     if (!values_.charge(value->view().size())) return Failure{values_.budget_error()};
     return std::string(value->view());
@@ -112,6 +120,7 @@ class ReferenceChecker {
     if (segments_ > max_reference_segments)
       return Failure{
           fmt::format("the references have more than {} path segments in total", max_reference_segments)};
+
     auto reference = parse_reference(text);
     if (!reference) return reference;
     if (const std::string error = scope_error(*reference); !error.empty())
@@ -125,6 +134,8 @@ class ReferenceChecker {
         reference.root == Root::output ||
         (reference.root == Root::steps && step_ != nullptr && reference.step == step_->name);
     if (place_ == Place::response) return is_own_output ? "" : "must start with $.output in \"reject_when\"";
+
+    // Apart from the input, each root exists only in some places.
     if (reference.root == Root::input) return {};
     if (place_ == Place::on_end)
       return reference.root == Root::step_key ? "" : "is not available here: use $.input or $.step.key";
@@ -132,12 +143,16 @@ class ReferenceChecker {
       return place_ == Place::value ? "is available only in calls and compensations" : "";
     if (reference.root == Root::reason)
       return place_ == Place::compensation ? "" : "is available only in compensations";
+
+    // A step's own output exists only after the step.
     if (is_own_output && place_ != Place::compensation)
       return "is the step's own output, which only \"reject_when\" and its compensation can use";
     if (is_own_output && step_->kind == StepKind::call && step_->in_doubt != InDoubt::repeat)
       return "is the step's own output, which a step in doubt lacks: set \"in_doubt\": \"repeat\", or use "
              "$.step.key";
     if (is_own_output) return {};
+
+    // Only a dependency has certainly finished when the step starts.
     const auto source = std::ranges::find(definition_.steps, reference.step, &Step::name);
     if (source == definition_.steps.end()) return "refers to an unknown step";
     if (is_earlier_[static_cast<std::size_t>(source - definition_.steps.begin())]) return {};
@@ -184,7 +199,7 @@ std::vector<std::string> check_references(const Definition& definition, const St
                                           std::size_t position) {
   std::vector<bool> is_earlier(position, true);
   is_earlier.resize(definition.steps.size(), false);
-  ReferenceChecker checker(definition, true, step.bytes());
+  ReferenceChecker checker(definition, /*is_input_known=*/true, step.bytes());
   checker.check_step(step, std::move(is_earlier));
   return checker.take_errors();
 }

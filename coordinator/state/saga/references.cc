@@ -23,28 +23,41 @@ bool starts_like(std::string_view text, std::string_view pattern) {
 std::optional<std::int64_t> days_since_1970(int year, int month, int day) {
   const auto leap_years_until = [](int last) { return last / 4 - last / 100 + last / 400; };
   const int leap_day = leap_years_until(year) - leap_years_until(year - 1);
+
   const int month_days[] = {31, 28 + leap_day, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
   if (month < 1 || month > 12 || day < 1 || day > month_days[month - 1]) return std::nullopt;
+
   return 365 * (year - 1970) + leap_years_until(year - 1) - leap_years_until(1969) +
          std::accumulate(month_days, month_days + month - 1, day - 1);
 }
 
-// Parses a time such as "2030-01-31T12:00:00.250+01:00" into milliseconds since 1970. An earlier time yields 0.
+// Parses a time such as "2030-01-31T12:00:00.250+01:00" into milliseconds since 1970. An earlier time yields
+// 0.
 std::optional<std::uint64_t> parse_rfc3339(std::string_view text) {
   constexpr std::string_view pattern = "0000-00-00T00:00:00";
   if (!starts_like(text, pattern)) return std::nullopt;
   const auto field = [&](std::size_t position, std::size_t size) {
     return static_cast<int>(parse_number(text.substr(position, size)).value_or(0));
   };
+
   const std::optional<std::int64_t> days = days_since_1970(field(0, 4), field(5, 2), field(8, 2));
-  if (!days || field(11, 2) > 23 || field(14, 2) > 59 || field(17, 2) > 60) return std::nullopt;
-  std::int64_t ms = (((*days * 24 + field(11, 2)) * 60 + field(14, 2)) * 60 + field(17, 2)) * 1'000;
+  const int hour = field(11, 2);
+  const int minute = field(14, 2);
+  const int second = field(17, 2);  // 60 is a leap second
+  if (!days || hour > 23 || minute > 59 || second > 60) return std::nullopt;
+  std::int64_t ms = (((*days * 24 + hour) * 60 + minute) * 60 + second) * 1'000;
   text.remove_prefix(pattern.size());
+
+  // The fraction. Digits beyond milliseconds count for nothing.
   if (starts_like(text, ".0")) {
     text.remove_prefix(1);
-    for (std::int64_t scale = 100; starts_like(text, "0"); scale /= 10, text.remove_prefix(1))
+    for (std::int64_t scale = 100; starts_like(text, "0"); scale /= 10) {
       ms += scale * field(0, 1);
+      text.remove_prefix(1);
+    }
   }
+
+  // The offset from UTC.
   if (text.size() == 6 && (starts_like(text, "+00:00") || starts_like(text, "-00:00"))) {
     const std::int64_t offset_minutes = field(1, 2) * 60 + field(4, 2);
     ms += (text.front() == '+' ? -60'000 : 60'000) * offset_minutes;
@@ -65,10 +78,13 @@ Result<Reference, std::string> parse_reference(std::string_view text) {
   if (text == "$.step.key") return Reference{text, Root::step_key};
   if (text == "$.saga.id") return Reference{text, Root::saga_id};
   if (text == "$.saga.reason") return Reference{text, Root::reason};
+
   const std::vector<std::string_view> parts = split_at(text, '.');
   const std::string_view root = parts.size() > 1 && parts[0] == "$" ? parts[1] : std::string_view();
-  if (parts.size() > max_path_depth + (root == "steps" ? 3 : 2))
+  const std::size_t root_parts = root == "steps" ? 3 : 2;  // "$.steps.NAME" or "$.input"
+  if (parts.size() > max_path_depth + root_parts)
     return Failure{fmt::format("{} is more than {} levels deep", vow::quoted(text), max_path_depth)};
+
   if (root == "input") return Reference{text, Root::input, {}, {parts.begin() + 2, parts.end()}};
   if (root == "output") return Reference{text, Root::output, {}, {parts.begin() + 2, parts.end()}};
   if (root == "steps" && parts.size() > 2)
@@ -90,19 +106,22 @@ Result<json::Text, std::string> follow(json::Text document, const Reference& ref
 Result<std::string, std::string> substitute(std::string_view value, const Lookup& lookup) {
   // The input of an `on_end` call holds a result, and so may have one more level than other values.
   const auto parsed = json::Text::parse(value, json::max_text_depth + 1);
+  const std::string compact = parsed ? parsed->compact() : json::value_or_string(value);
+
+  // After the first error, no further reference is looked up.
   std::string error;
-  std::string result = json::replace_strings(parsed ? parsed->compact() : json::value_or_string(value),
-                                             [&](const json::Text& token) -> std::optional<std::string> {
-                                               const std::string content = token.to_string();
-                                               if (content.starts_with("$$"))
-                                                 return json::quote(std::string_view(content).substr(1));
-                                               if (!content.starts_with("$.") || !error.empty())
-                                                 return std::nullopt;
-                                               auto replacement = lookup(content);
-                                               if (replacement) return *std::move(replacement);
-                                               error = replacement.error();
-                                               return std::nullopt;
-                                             });
+  const auto replace = [&](const json::Text& token) -> std::optional<std::string> {
+    const std::string content = token.to_string();
+    if (content.starts_with("$$")) return json::quote(std::string_view(content).substr(1));
+    if (!content.starts_with("$.") || !error.empty()) return std::nullopt;
+
+    auto replacement = lookup(content);
+    if (replacement) return *std::move(replacement);
+    error = replacement.error();
+    return std::nullopt;
+  };
+
+  std::string result = json::replace_strings(compact, replace);
   if (!error.empty()) return Failure{std::move(error)};
   return result;
 }
@@ -141,11 +160,13 @@ Result<bool, std::string> evaluate_condition(const Condition& condition,
   if (condition.op == Operator::present)
     return (value.ok() && value->type() != json::Text::Type::null) == (condition.literal == "true");
   if (!value) return Failure{value.error()};
+
   const auto literal = json::Text::parse(condition.literal);
   const std::partial_ordering order =
       literal ? json::compare(*value, *literal) : std::partial_ordering::unordered;
   if (condition.op == Operator::equals) return std::is_eq(order);
   if (condition.op == Operator::not_equals) return std::is_neq(order);
+
   if (order == std::partial_ordering::unordered)
     return Failure{fmt::format("cannot order {} and {}: their types differ", vow::quoted(condition.reference),
                                vow::quoted(condition.literal))};
@@ -174,6 +195,7 @@ Result<json::Text, std::string> ValueIndex::open(std::string_view text, bool may
   if (text.empty()) return json::Text::parse(may_be_json ? "null" : "\"\"");
   if (const auto it = documents_.find(text.data()); it != documents_.end()) return it->second.value;
   if (!charge(text.size())) return Failure{budget_error()};
+
   Document& document = documents_[text.data()];
   if (const auto value = json::Text::parse(text); may_be_json && value) {
     document.value = *value;
@@ -190,10 +212,13 @@ const ValueIndex::Children* ValueIndex::children_of(const json::Text& parent) {
   constexpr std::size_t element_cost = 8;
   if (const auto it = children_.find(parent.view().data()); it != children_.end()) return &it->second;
   if (!charge(parent.view().size())) return nullptr;
+
   Children& children = children_[parent.view().data()];
   auto members = parent.members();
   for (auto& [member, value] : members) children.members.insert_or_assign(std::move(member), value);
   children.elements = parent.elements();
+
+  // The number of children is known only now, so their cost can only exhaust the budget.
   remaining_bytes_ -=
       std::min(remaining_bytes_, members.size() * member_cost + children.elements.size() * element_cost);
   return &children;
@@ -233,10 +258,12 @@ Result<bool, std::string> ValueIndex::evaluate(const Condition& condition, const
 Result<std::uint64_t, std::string> parse_sleep_ms(std::string_view value, bool is_until) {
   const auto parsed = json::Text::parse(value);
   const std::string text = parsed ? parsed->to_string() : std::string(value);
+
   if (!is_until) {
     if (const auto ms = parse_duration_ms(text); ms && *ms <= max_duration_ms) return *ms;
     return Failure{fmt::format("{} is not a duration such as \"10m\"", vow::quoted(text))};
   }
+
   constexpr std::uint64_t year_10000_ms = 253'402'300'800'000;
   if (const auto time_ms = parse_number(value); time_ms && *time_ms < year_10000_ms) return *time_ms;
   if (const auto time_ms = parse_rfc3339(text)) return *time_ms;

@@ -77,9 +77,10 @@ Saga::Saga(Definition definition, std::uint64_t start_time_ms, Term term)
 
 std::optional<Saga> Saga::restore(Definition definition, std::uint64_t start_time_ms, Stored stored) {
   const std::size_t count = definition.steps.size();
+  if (stored.steps.size() != count) return std::nullopt;
   const auto& reason = stored.abort_reason;
-  if (stored.steps.size() != count || (reason && reason->refused_step && *reason->refused_step >= count))
-    return std::nullopt;
+  if (reason && reason->refused_step && *reason->refused_step >= count) return std::nullopt;
+
   return Saga(std::move(definition), start_time_ms, std::move(stored));
 }
 
@@ -103,13 +104,17 @@ std::size_t Saga::received_bytes() const {
 }
 
 std::size_t Saga::memory_bytes() const {
+  // Derived values and errors use up their reservation, so storing them does not change the total.
   std::size_t unused = state_ == State::running ? definition_.reserved_bytes(received_bytes()) : 0;
   for (std::size_t i = 0; i < steps_.size() && unused > 0; ++i) {
     const bool was_reserved = is_derived(i) || steps_[i].state == StepState::blocked;
     if (was_reserved) unused -= std::min(unused, steps_[i].output.text.size());
   }
-  return definition_.memory_bytes() + progress_bytes() + unused +
-         2 * (actions_.size() * sizeof(AdminAction) + signals_.size() * sizeof(Signal));
+
+  // A vector may have twice the capacity that it uses.
+  const std::size_t list_bytes =
+      2 * (actions_.size() * sizeof(AdminAction) + signals_.size() * sizeof(Signal));
+  return definition_.memory_bytes() + progress_bytes() + unused + list_bytes;
 }
 
 std::size_t Saga::growth_bytes(std::size_t size) const {
@@ -165,7 +170,10 @@ bool Saga::must_repeat(std::size_t step) const {
 
 bool Saga::may_refuse(std::size_t step) const {
   if (steps_.at(step).transaction) return false;
-  return must_repeat(step) || (may_be_running(step) && ((step == pivot_ && is_refusable_) || can_abort()));
+  if (must_repeat(step)) return true;
+
+  const bool is_refusable_pivot = step == pivot_ && is_refusable_;
+  return may_be_running(step) && (is_refusable_pivot || can_abort());
 }
 
 bool Saga::attach_transaction(const Task& task, const txn::Xid& xid, std::string output) {
@@ -173,9 +181,9 @@ bool Saga::attach_transaction(const Task& task, const txn::Xid& xid, std::string
   const bool is_needed = task.compensation
                              ? state_ == State::compensating && status.state == StepState::completed
                              : may_be_running(task.step) || status.state == StepState::in_doubt;
-  if (!is_needed || is_suspended_ || status.transaction ||
-      is_http_call(definition_.steps[task.step].call_of(task.compensation)))
-    return false;
+  if (!is_needed || is_suspended_ || status.transaction) return false;
+  if (is_http_call(definition_.steps[task.step].call_of(task.compensation))) return false;
+
   status.transaction = {xid, task.compensation};
   if (!task.compensation) store_output(task.step, std::move(output));
   return true;
@@ -183,13 +191,14 @@ bool Saga::attach_transaction(const Task& task, const txn::Xid& xid, std::string
 
 std::optional<txn::Xid> Saga::pending_transaction(const Task& task) const {
   const auto& transaction = steps_.at(task.step).transaction;
-  return transaction && transaction->compensation == task.compensation ? std::optional(transaction->xid)
-                                                                       : std::nullopt;
+  if (!transaction || transaction->compensation != task.compensation) return std::nullopt;
+  return transaction->xid;
 }
 
 bool Saga::complete_step(std::size_t step, StepOutput output, const Stamp& stamp) {
   StepStatus& status = steps_.at(step);
   if (!may_be_running(step) && status.state != StepState::in_doubt) return false;
+
   status.state = StepState::completed;
   store_output(step, std::move(output));
   status.transaction.reset();
@@ -198,8 +207,9 @@ bool Saga::complete_step(std::size_t step, StepOutput output, const Stamp& stamp
 }
 
 bool Saga::add_step(Step step, const Stamp& stamp) {
-  // A second pivot would allow an abort after the first.
-  if (!is_open() || is_suspended_ || (step.pivot && pivot_) || steps_.size() >= max_steps) return false;
+  if (!is_open() || is_suspended_) return false;
+  if (step.pivot && pivot_) return false;  // a second pivot would allow an abort after the first
+  if (steps_.size() >= max_steps) return false;
   if (definition_.bytes() + step.bytes() > max_definition_bytes) return false;
 
   step.dependencies.clear();
@@ -207,6 +217,7 @@ bool Saga::add_step(Step step, const Stamp& stamp) {
   if (step.pivot) pivot_ = steps_.size();
   definition_.steps.push_back(std::move(step));
   steps_.emplace_back();
+
   settle(stamp);
   return true;
 }
@@ -216,29 +227,40 @@ bool Saga::close(std::size_t outputs_seen, std::string result_text) {
     settle({});  // no step is left that could need a stamp
     return true;
   }
+
+  // Another run of the function may have added a step that this caller has not seen.
   if (!is_open() || is_suspended_) return false;
   if (!has_seen_all(outputs_seen) && !VOW_INJECTED_BUG(saga_closes_unseen_steps)) return false;
+
   definition_.result = std::move(result_text);
   state_ = State::completed;
   return true;
 }
 
 bool Saga::abort(AbortReason reason) {
-  if (state_ == State::compensating)
-    return reason.refused_step && steps_.at(*reason.refused_step).state == StepState::in_doubt &&
-           compensate_step(*reason.refused_step);
-  if (reason.refused_step ? !may_refuse(*reason.refused_step) : !can_abort()) return false;
+  const std::optional<std::size_t> refused = reason.refused_step;
+  if (state_ == State::compensating) {
+    // A late refusal shows that a step in doubt has no effect, so nothing is left to compensate.
+    if (!refused || steps_.at(*refused).state != StepState::in_doubt) return false;
+    return compensate_step(*refused);
+  }
+
+  const bool is_allowed = refused ? may_refuse(*refused) : can_abort();
+  if (!is_allowed) return false;
+
   begin_abort(std::move(reason));
   maybe_finish();
   return true;
 }
 
 void Saga::begin_abort(AbortReason reason) {
+  // No command records the start of a call, so every ready call may have had an effect.
   for (std::size_t i = 0; i < steps_.size(); ++i) {
     if (may_be_running(i) && i != reason.refused_step && !VOW_INJECTED_BUG(saga_skips_running_steps))
       steps_[i].state = StepState::in_doubt;
   }
-  // A second pass, because readiness depends on the states that this one changes.
+
+  // A step without a compensation needs no further work, and a blocked step has had no effect.
   for (std::size_t i = 0; i < steps_.size(); ++i) {
     StepStatus& status = steps_[i];
     if (status.state == StepState::skipped && VOW_INJECTED_BUG(saga_skipped_step_compensated))
@@ -250,13 +272,16 @@ void Saga::begin_abort(AbortReason reason) {
       status.output = {};
     }
   }
+
   state_ = State::compensating;
   abort_reason_ = std::move(reason);
 }
 
 bool Saga::compensate_step(std::size_t step) {
-  if (state_ != State::compensating || !may_have_effect(step) || pending_transaction({step, false}))
+  if (state_ != State::compensating || !may_have_effect(step) ||
+      pending_transaction({.step = step, .compensation = false}))
     return false;
+
   steps_[step].state = StepState::compensated;
   steps_[step].transaction.reset();
   maybe_finish();
@@ -265,6 +290,7 @@ bool Saga::compensate_step(std::size_t step) {
 
 bool Saga::apply_action(AdminAction action, Term term) {
   if (!execute_action(action, {action.timestamp_ms, term})) return false;
+
   std::string().swap(action.output);  // the step holds the output; clear() would keep the capacity
   actions_.push_back(std::move(action));
   if (actions_.size() > max_actions) actions_.erase(actions_.begin());
@@ -289,9 +315,11 @@ bool Saga::execute_action(const AdminAction& action, const Stamp& stamp) {
       state_ = State::forced;
       return true;
     case AdminAction::Kind::new_key:
-      if (action.step >= steps_.size() || !may_be_running(action.step) || may_refuse(action.step) ||
-          steps_[action.step].key_generation != action.key_generation)
+      // Only a step that can no longer be refused needs a new key. The generation makes the action
+      // idempotent.
+      if (action.step >= steps_.size() || !may_be_running(action.step) || may_refuse(action.step))
         return false;
+      if (steps_[action.step].key_generation != action.key_generation) return false;
       ++steps_[action.step].key_generation;
       return true;
   }
@@ -302,9 +330,11 @@ bool Saga::skip(const AdminAction& action, const Stamp& stamp) {
   StepStatus& status = steps_[action.step];
   // The step's transaction has committed, and determines its result.
   if (status.transaction) return false;
+
   // The action must state that it skips a compensation, in case the saga aborted in the meantime.
   if (action.compensation != (state_ == State::compensating)) return false;
   if (action.compensation) return compensate_step(action.step);
+
   if (!is_active(action.step) && status.state != StepState::blocked) return false;
   if (!can_receive(action.output.size())) return false;
 
@@ -317,15 +347,18 @@ bool Saga::skip(const AdminAction& action, const Stamp& stamp) {
 
 std::optional<State> Saga::final_state() const {
   if (is_suspended_) return std::nullopt;  // the lost history may have ended the saga differently
+
   if (state_ == State::running) {
+    // The function of a saga as code may still add steps, so only close() completes it.
     const bool is_closed = !definition_.is_code || (VOW_INJECTED_BUG(saga_pivot_closes) && pivot_);
-    return is_closed && all_steps_done() ? std::optional(State::completed) : std::nullopt;
+    if (!is_closed || !all_steps_done()) return std::nullopt;
+    return State::completed;
   }
+
   if (state_ != State::compensating) return std::nullopt;
   for (std::size_t i = 0; i < steps_.size(); ++i) {
-    if (may_have_effect(i) &&
-        !(VOW_INJECTED_BUG(saga_ends_in_doubt) && steps_[i].state == StepState::in_doubt))
-      return std::nullopt;
+    if (VOW_INJECTED_BUG(saga_ends_in_doubt) && steps_[i].state == StepState::in_doubt) continue;
+    if (may_have_effect(i)) return std::nullopt;
   }
   return State::compensated;
 }
@@ -337,29 +370,33 @@ std::vector<Task> Saga::tasks() const {
   if (state_ == State::running) {
     for (std::size_t i = 0; i < steps_.size(); ++i) {
       if (may_be_running(i) || steps_[i].state == StepState::blocked || timer_ms(i))
-        found.push_back({i, false});
+        found.push_back({.step = i, .compensation = false});
     }
   }
   if (state_ != State::compensating) return found;
+
   // A step must wait while a dependent step still needs compensation.
   std::vector<bool> must_wait(steps_.size());
   for (std::size_t i = steps_.size(); i-- > 0;) {
     if (!may_have_effect(i) && !must_wait[i]) continue;
     for (const std::size_t index : definition_.steps[i].dependencies) must_wait[index] = true;
   }
+
   for (std::size_t i = 0; i < steps_.size(); ++i) {
+    if (!may_have_effect(i)) continue;
+    if (must_wait[i] && !VOW_INJECTED_BUG(saga_compensates_out_of_order)) continue;
     // A step whose transaction has committed must finish phase two before it is compensated.
-    if (may_have_effect(i) && (!must_wait[i] || VOW_INJECTED_BUG(saga_compensates_out_of_order)))
-      found.push_back({i, !pending_transaction({i, false}) && !must_repeat(i)});
+    const bool must_execute_first = pending_transaction({.step = i, .compensation = false}) || must_repeat(i);
+    found.push_back({.step = i, .compensation = !must_execute_first});
   }
   return found;
 }
 
 std::string format_abort_reason(const Saga& saga) {
-  if (!saga.abort_reason()) return {};
-  const auto refused = saga.abort_reason()->refused_step;
-  return (refused ? "step " + saga.definition().steps[*refused].name + " refused: " : "") +
-         saga.abort_reason()->message;
+  const std::optional<AbortReason>& reason = saga.abort_reason();
+  if (!reason) return {};
+  if (!reason->refused_step) return reason->message;
+  return "step " + saga.definition().steps[*reason->refused_step].name + " refused: " + reason->message;
 }
 
 }  // namespace vow::sagas

@@ -44,8 +44,9 @@ struct RecordApplier {
     if (record.outputs_seen && !saga.has_seen_all(*record.outputs_seen) &&
         !VOW_INJECTED_BUG(saga_aborts_unseen_steps))
       return false;
-    return !saga.is_suspended() && (!record.reason.refused_step || has_step(*record.reason.refused_step)) &&
-           saga.abort(record.reason);
+    if (saga.is_suspended()) return false;  // only an operator may abort a restored saga
+    if (record.reason.refused_step && !has_step(*record.reason.refused_step)) return false;
+    return saga.abort(record.reason);
   }
   bool operator()(const AdministerSaga& record) const {
     return is_current(record.leader_term) && saga.apply_action(record.action, stamp.term);
@@ -77,11 +78,13 @@ std::string to_string(const SagaId& id) {
 std::optional<SagaId> parse_saga_id(std::string_view text) {
   const bool is_follow_up = text.ends_with(follow_up_suffix);
   if (is_follow_up) text.remove_suffix(follow_up_suffix.size());
+
   const std::size_t dot = std::min(text.find('.'), text.size());
   const auto xid = txn::parse_xid(text.substr(0, dot));
   const auto index =
       dot == text.size() ? std::optional<std::uint64_t>(0) : parse_number(text.substr(dot + 1));
   if (!xid || !index || *index >= max_sagas_per_transaction) return std::nullopt;
+
   const SagaId id{*xid, static_cast<std::uint32_t>(*index)};
   return is_follow_up ? id.follow_up() : id;
 }
@@ -128,6 +131,7 @@ bool SagaTable::restore(Entry entry) {
   const auto [it, is_new] = slots_.try_emplace(entry.id);
   if (!is_new) return false;
   if (entry.id.is_follow_up() && !VOW_INJECTED_BUG(saga_on_end_refusable)) entry.saga.forbid_refusal();
+
   const std::size_t added_bytes = entry.saga.memory_bytes();
   bytes_ += added_bytes;
   changed_bytes_ += added_bytes;
@@ -155,15 +159,20 @@ SagaTable::Effect SagaTable::apply(const Record& record, Term entry_term) {
     effect.changed = restore({start->saga, Saga(start->definition, start->start_time_ms, entry_term)});
     return effect;
   }
+
   const auto it = slots_.find(effect.saga);
   if (it == slots_.end()) return effect;  // already finished
   Saga& saga = entries_.edit(it->second).saga;
+
+  // The saga leaves the counters while it changes.
   const std::size_t old_bytes = saga.memory_bytes();
   bytes_ -= old_bytes;
   suspended_ -= saga.is_suspended() ? 1 : 0;
+
   const Stamp stamp{timestamp_of(record), entry_term};
   saga.reset_scanned_bytes();
   effect.changed = std::visit(RecordApplier{saga, stamp, effect.signal}, record);
+
   const std::size_t new_bytes = saga.is_finished() ? 0 : saga.memory_bytes();
   bytes_ += VOW_INJECTED_BUG(saga_growth_not_charged) ? std::min(old_bytes, new_bytes) : new_bytes;
   if (effect.changed) changed_bytes_ += std::max(old_bytes, new_bytes);
@@ -171,6 +180,7 @@ SagaTable::Effect SagaTable::apply(const Record& record, Term entry_term) {
     suspended_ += saga.is_suspended() ? 1 : 0;
     return effect;
   }
+
   effect.finished = std::move(saga);
   entries_.erase(it->second);
   slots_.erase(it);
@@ -195,6 +205,7 @@ void SagaTable::check_invariants() const {
 
 void SagaTable::start_follow_up(const SagaId& id, const Saga& finished, const Stamp& stamp) {
   if (!finished.definition().on_end || id.is_follow_up() || VOW_INJECTED_BUG(saga_on_end_dropped)) return;
+
   Saga follow_up(end_notification(finished, to_string(id), finished.result()), stamp.time_ms, stamp.term);
   // An operator forced a restored saga. The lost history may have reported another outcome.
   if (finished.is_suspended()) follow_up.suspend();

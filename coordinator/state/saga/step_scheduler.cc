@@ -96,25 +96,33 @@ void StepScheduler::applied(const Record& record, std::uint64_t now_ms) {
   const SagaId id = saga_of(record);
   const auto it = running_.find(id);
   const Saga* const saga = sagas_.find(id);
-  if (it == running_.end() || saga == nullptr) return schedule(id, now_ms);
+  if (it == running_.end() || saga == nullptr) {
+    schedule(id, now_ms);
+    return;
+  }
+
   // An abort is ignored if the pivot may have started first. The saga then resumes the tasks that were held
   // back.
   if (std::holds_alternative<AbortSaga>(record) && saga->state() == State::running)
     it->second.abort_proposed = VOW_INJECTED_BUG(saga_stalls_after_late_deadline);
+
   // The committed transaction supersedes any attempt in flight.
   if (const auto* decided = std::get_if<TransactionalStep>(&record)) {
     TaskState* const state = find_task(id, decided->task);
     if (state != nullptr && saga->pending_transaction(decided->task) == decided->xid)
       start_attempt(id, *saga, decided->task, *state);
   }
+
   // A task that outlives its command must run again, because the command was ignored.
   TaskState* again = nullptr;
   if (const auto* compensated = std::get_if<CompensateStep>(&record))
-    again = find_task(id, {compensated->step, true});
-  if (const auto* fired = std::get_if<FireTimer>(&record)) again = find_task(id, {fired->step, false});
+    again = find_task(id, {.step = compensated->step, .compensation = true});
+  if (const auto* fired = std::get_if<FireTimer>(&record))
+    again = find_task(id, {.step = fired->step, .compensation = false});
   if (again != nullptr && again->phase == Phase::proposed &&
       again->is_timer == std::holds_alternative<FireTimer>(record))
     again->schedule(now_ms);
+
   schedule(id, now_ms);
 }
 
@@ -122,8 +130,11 @@ void StepScheduler::schedule(const SagaId& id, std::uint64_t now_ms) {
   if (const Saga* const saga = sagas_.find(id)) {
     SagaState& running = running_[id];
     update_tasks(*saga, running, now_ms);
-    return run_due(id, *saga, running, now_ms);
+    run_due(id, *saga, running, now_ms);
+    return;
   }
+
+  // The saga has finished. Without tasks and a due time, it leaves both indexes.
   if (auto finished = running_.extract(id)) {
     finished.mapped().task_states.clear();
     reindex(id, finished.mapped(), std::nullopt);
@@ -134,6 +145,8 @@ void StepScheduler::schedule(const SagaId& id, std::uint64_t now_ms) {
 void StepScheduler::update_tasks(const Saga& saga, SagaState& running, std::uint64_t now_ms) {
   std::map<Task, TaskState>& task_states = running.task_states;
   const std::vector<Task> tasks = saga.tasks();
+
+  // Drop the tasks that have ended. The attempt at a step in doubt stays until its result arrives.
   std::erase_if(task_states, [&](const auto& entry) {
     const auto& [task, state] = entry;
     const bool awaits_result = !task.compensation && state.phase != Phase::scheduled &&
@@ -143,8 +156,10 @@ void StepScheduler::update_tasks(const Saga& saga, SagaState& running, std::uint
       running.last_attempt[task] = state.attempt_number;
     return true;
   });
+
+  // Add the new tasks. A compensation waits for the attempt that stayed.
   for (const Task& task : tasks) {
-    if (task.compensation && task_states.contains({task.step, false})) continue;
+    if (task.compensation && task_states.contains({.step = task.step, .compensation = false})) continue;
     const auto [it, is_new] = task_states.try_emplace(task);
     TaskState& state = it->second;
     if (is_new) {
@@ -154,6 +169,8 @@ void StepScheduler::update_tasks(const Saga& saga, SagaState& running, std::uint
       state.is_timer = timer_ms.has_value();
       state.schedule(timer_ms.value_or(now_ms));
     }
+
+    // A command may have blocked the step, or replaced the key for which it was held.
     const Saga::StepStatus& status = saga.steps()[task.step];
     if (status.state == StepState::blocked) state.block(status.output.text);
     if (state.phase == Phase::held && state.key_generation != status.key_generation) {
@@ -164,8 +181,12 @@ void StepScheduler::update_tasks(const Saga& saga, SagaState& running, std::uint
 }
 
 void StepScheduler::run_due(const SagaId& id, const Saga& saga, SagaState& running, std::uint64_t now_ms) {
-  if (saga.needs_close() && !std::exchange(running.close_proposed, true))
+  if (saga.needs_close() && !running.close_proposed) {
+    running.close_proposed = true;
     output_.records.emplace_back(CloseSaga{.saga = id, .timestamp_ms = now_ms});
+  }
+
+  // Every time that is not due yet is a candidate for the saga's next turn.
   std::optional<std::uint64_t> next_due_ms;
   const auto is_due = [&](std::uint64_t at_ms) {
     if (at_ms > now_ms) next_due_ms = std::min(next_due_ms.value_or(at_ms), at_ms);
@@ -173,6 +194,7 @@ void StepScheduler::run_due(const SagaId& id, const Saga& saga, SagaState& runni
   };
   if (saga.can_abort() && !saga.is_suspended() && !running.abort_proposed && is_due(saga.deadline_ms()))
     abort(id, "deadline exceeded", now_ms);
+
   // A step that started now would only have to be compensated.
   const bool is_aborting = running.abort_proposed && saga.state() == State::running;
   const std::string& principal = saga.definition().principal;
@@ -184,13 +206,15 @@ void StepScheduler::run_due(const SagaId& id, const Saga& saga, SagaState& runni
     if (!is_due(state.due_ms)) continue;
 
     if (turn_work >= max_work_per_turn || !pacer_.allows(principal)) {
-      if (!std::exchange(running.is_deferred, true)) pacer_.defer(principal, id);
+      if (!running.is_deferred) pacer_.defer(principal, id);
+      running.is_deferred = true;
       break;  // the saga's next turn also finds its later tasks
     }
     const std::size_t work = start_task(id, saga, task, state, now_ms);
     pacer_.charge_task(principal, work);
     turn_work += work;
   }
+
   reindex(id, running, next_due_ms);
 }
 
@@ -222,10 +246,12 @@ void StepScheduler::reindex(const SagaId& id, SagaState& running, std::optional<
     if (due_ms) due_.emplace(*due_ms, id);
     running.due_ms = due_ms;
   }
+
   const bool is_failing = std::ranges::any_of(running.task_states, [](const auto& entry) {
     return entry.second.errors > 0 || entry.second.pending_since_ms.has_value();
   });
-  if (std::exchange(running.is_failing, is_failing) == is_failing) return;
+  if (running.is_failing == is_failing) return;
+  running.is_failing = is_failing;
   if (is_failing) {
     failing_.insert(id);
   } else {
@@ -259,10 +285,16 @@ void StepScheduler::start_attempt(const SagaId& id, const Saga& saga, const Task
   state.phase = Phase::running;
   state.was_completed = saga.step_state(task.step) == StepState::completed;
   state.key_generation = saga.steps()[task.step].key_generation;
-  output_.attempts.push_back(
-      {id, task, state.attempt_number, !task.compensation && saga.may_refuse(task.step),
-       state.key_generation + (VOW_INJECTED_BUG(saga_key_changes_on_rejection) ? state.rejections : 0),
-       saga.pending_transaction(task), state.was_completed});
+
+  const std::uint32_t key_generation =
+      state.key_generation + (VOW_INJECTED_BUG(saga_key_changes_on_rejection) ? state.rejections : 0);
+  output_.attempts.push_back({.saga = id,
+                              .task = task,
+                              .number = state.attempt_number,
+                              .may_refuse = !task.compensation && saga.may_refuse(task.step),
+                              .key_generation = key_generation,
+                              .awaited_xid = saga.pending_transaction(task),
+                              .was_completed = state.was_completed});
 }
 
 void StepScheduler::abort(const SagaId& id, std::string reason, std::uint64_t now_ms) {
@@ -276,6 +308,7 @@ void StepScheduler::abort(const SagaId& id, std::string reason, std::uint64_t no
 bool StepScheduler::retry(const SagaId& id, std::uint64_t now_ms) {
   const auto it = running_.find(id);
   if (it == running_.end()) return false;
+
   bool is_scheduled = false;
   for (auto& [task, state] : it->second.task_states) {
     if (state.phase != Phase::scheduled || state.is_timer) continue;
@@ -287,17 +320,17 @@ bool StepScheduler::retry(const SagaId& id, std::uint64_t now_ms) {
 }
 
 std::optional<AdministerSaga> StepScheduler::hold_for_new_key(const SagaId& id, AdminAction action) {
-  TaskState* const state = find_task(id, {action.step, false});
-  if (state == nullptr || state->phase != Phase::scheduled ||
-      (state->rejections == 0 && !VOW_INJECTED_BUG(saga_new_key_without_rejection)))
-    return std::nullopt;
+  TaskState* const state = find_task(id, {.step = action.step, .compensation = false});
+  if (state == nullptr || state->phase != Phase::scheduled) return std::nullopt;
+  if (state->rejections == 0 && !VOW_INJECTED_BUG(saga_new_key_without_rejection)) return std::nullopt;
+
   if (!VOW_INJECTED_BUG(saga_old_key_not_held)) state->phase = Phase::held;
   action.key_generation = state->key_generation;
   return AdministerSaga{id, std::move(action), own_term_};
 }
 
 void StepScheduler::release(const SagaId& id, std::size_t step, std::uint64_t now_ms) {
-  TaskState* const state = find_task(id, {step, false});
+  TaskState* const state = find_task(id, {.step = step, .compensation = false});
   if (state == nullptr || state->phase != Phase::held) return;
   state->phase = Phase::scheduled;
   schedule(id, now_ms);
@@ -307,13 +340,20 @@ std::vector<StepScheduler::Progress> StepScheduler::progress(const SagaId& id) c
   std::vector<Progress> entries;
   const auto it = running_.find(id);
   if (it == running_.end()) return entries;
+
   for (const auto& [task, state] : it->second.task_states) {
     if (state.is_timer) continue;
     const bool is_scheduled = state.phase == Phase::scheduled || state.phase == Phase::held;
-    entries.push_back({task, state.attempt_number, state.errors, state.last_error,
-                       is_scheduled ? std::optional(state.due_ms) : std::nullopt,
-                       is_scheduled ? 0 : state.due_ms, state.was_completed, state.rejections > 0,
-                       state.phase == Phase::blocked, state.pending_since_ms});
+    entries.push_back({.task = task,
+                       .attempts = state.attempt_number,
+                       .errors = state.errors,
+                       .last_error = state.last_error,
+                       .next_ms = is_scheduled ? std::optional(state.due_ms) : std::nullopt,
+                       .start_time_ms = is_scheduled ? 0 : state.due_ms,
+                       .was_completed = state.was_completed,
+                       .is_rejected = state.rejections > 0,
+                       .is_blocked = state.phase == Phase::blocked,
+                       .pending_since_ms = state.pending_since_ms});
   }
   return entries;
 }
@@ -323,13 +363,15 @@ std::vector<StepScheduler::InFlight> StepScheduler::in_flight(const SagaId& id) 
   const auto it = running_.find(id);
   const Saga* const saga = sagas_.find(id);
   if (it == running_.end()) return attempts;
+
   const bool continues = saga != nullptr && !saga->is_paused();  // the saga may have just finished
   for (const auto& [task, state] : it->second.task_states) {
     if (state.phase != Phase::running) continue;
+
     const auto awaited_xid = saga == nullptr ? std::nullopt : saga->pending_transaction(task);
-    const bool is_needed =
-        awaited_xid ||
-        (continues && (task.compensation || saga->state() == State::running || saga->must_repeat(task.step)));
+    const bool is_wanted =
+        continues && (task.compensation || saga->state() == State::running || saga->must_repeat(task.step));
+    const bool is_needed = awaited_xid || is_wanted;
     attempts.push_back({{.saga = id,
                          .task = task,
                          .number = state.attempt_number,
@@ -347,9 +389,12 @@ StepScheduler::FailureCounts StepScheduler::failure_counts(std::uint64_t now_ms)
     const auto list_in = [&](std::vector<SagaId>& list) {
       if (list.size() < max_listed_sagas && (list.empty() || list.back() != id)) list.push_back(id);
     };
+
     for (const auto& [task, state] : running_.at(id).task_states) {
-      if (state.errors > 0 && !state.pending_since_ms)
-        ++(task.compensation ? counts.compensations : counts.steps);
+      std::size_t& failed_tasks = task.compensation ? counts.compensations : counts.steps;
+      if (state.errors > 0 && !state.pending_since_ms) ++failed_tasks;
+
+      // A task belongs to at most one of the lists.
       if (state.phase == Phase::blocked) {
         ++counts.blocked_tasks;
         list_in(counts.blocked);

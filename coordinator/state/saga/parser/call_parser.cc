@@ -22,6 +22,7 @@ std::vector<Header> read_parameters(ObjectReader& reader, std::string_view name,
   for (const auto& [key, value] : object.members()) {
     if (value.type() == Type::null || value.type() == Type::array || value.type() == Type::object)
       reader.add_type_error(name, expected);
+
     std::string text = value.to_string();
     if (!is_code && text.starts_with("$.")) text = fmt::format("{{{}}}", text);
     if (!is_code && text.starts_with("$$")) text.erase(0, 1);
@@ -34,7 +35,9 @@ std::string read_url(ObjectReader& reader, bool is_code) {
   const std::optional<std::string> service = reader.get_string("service");
   const std::optional<std::string> path = reader.get_string("path");
   std::string url = reader.get_string("url").value_or("");
-  if (service ? !url.empty() : url.empty() || path.has_value()) {
+
+  const bool has_one_form = service ? url.empty() : !url.empty() && !path.has_value();
+  if (!has_one_form) {
     reader.add_error(R"(expected either "service" and "path", or "url")");
   } else if (service && !is_valid_name(*service)) {
     reader.add_error("invalid service name " + vow::quoted(*service));
@@ -43,9 +46,12 @@ std::string read_url(ObjectReader& reader, bool is_code) {
   } else if (service) {
     url = fmt::format("{}{}{}", service_scheme, *service, path.value_or(""));
   }
+
+  // Append the query. Placeholders stay as they are, and are encoded when they are expanded.
   char separator = url.find('?') == std::string::npos ? '?' : '&';
   for (const Header& parameter : read_parameters(reader, "query", is_code)) {
-    url += fmt::format("{}{}=", std::exchange(separator, '&'), percent_encode(parameter.name));
+    url += fmt::format("{}{}=", separator, percent_encode(parameter.name));
+    separator = '&';
     if (is_literal_parameter(parameter.value, is_code)) {
       url += percent_encode(parameter.value);
       continue;
@@ -61,6 +67,7 @@ std::optional<std::vector<std::uint16_t>> read_statuses(ObjectReader& reader, st
                                                         std::uint64_t lowest) {
   const std::optional<json::Text> list = reader.get(name, json::Text::Type::array, "a list of HTTP statuses");
   if (!list) return std::nullopt;
+
   std::vector<std::uint16_t> statuses;
   for (const json::Text& element : list->elements()) {
     const std::uint64_t status = parse_number(element.view()).value_or(0);
@@ -68,8 +75,8 @@ std::optional<std::vector<std::uint16_t>> read_statuses(ObjectReader& reader, st
       reader.add_type_error(name, fmt::format("a list of HTTP statuses from {} to 599", lowest));
       break;
     }
-    if (const auto code = static_cast<std::uint16_t>(status); std::ranges::count(statuses, code) == 0)
-      statuses.push_back(code);
+    const auto code = static_cast<std::uint16_t>(status);
+    if (std::ranges::count(statuses, code) == 0) statuses.push_back(code);
   }
   return statuses;
 }
@@ -83,26 +90,33 @@ ParsedCall parse_call(const json::Text& source, ObjectReader& parent, std::strin
     parent.add_type_error(name, "a string or an object");
     return {};
   }
+
   ObjectReader reader(source, parent, name);
   const std::string method = reader.get_string("method").value_or("POST");
   if (!is_valid_http_call(method + " http://host"))
     reader.add_type_error("method", "GET, POST, PUT, PATCH or DELETE");
   ParsedCall parsed{.call = method + " " + read_url(reader, is_code)};
+
   HttpOptions options{.headers = read_parameters(reader, "headers", is_code)};
   for (Header& header : options.headers) {
     for (char& c : header.name) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
   }
+
+  // The body of a step is its input. That of an `on_end` call is fixed.
   if (role != CallRole::on_end) {
     std::string& body = role == CallRole::step ? parsed.body : options.body;
     body = reader.get_json("body");
     if (method == "GET" && !body.empty()) reader.add_error("a GET request cannot have a \"body\"");
   }
   options.timeout_ms = reader.get_duration_ms("timeout").value_or(0);
-  options.accept_on = read_statuses(reader, "accept_on", 200).value_or(options.accept_on);
+
+  // An accepted status is removed from the default rejections, but not from an explicit list.
+  options.accept_on = read_statuses(reader, "accept_on", /*lowest=*/200).value_or(options.accept_on);
   std::erase_if(options.reject_on,
                 [&](std::uint16_t status) { return std::ranges::count(options.accept_on, status) > 0; });
   if (role == CallRole::step)
-    options.reject_on = read_statuses(reader, "reject_on", 300).value_or(options.reject_on);
+    options.reject_on = read_statuses(reader, "reject_on", /*lowest=*/300).value_or(options.reject_on);
+
   if (options != HttpOptions()) parsed.options = std::move(options);
   return parsed;
 }

@@ -27,6 +27,7 @@ RetryPolicy read_retry(ObjectReader& parent) {
   RetryPolicy retry;
   const std::optional<json::Text> source = parent.get("retry", JsonType::object, "an object");
   if (!source) return retry;
+
   ObjectReader reader(*source, parent, "retry");
   if (const auto attempts = reader.get("max_attempts")) {
     const std::uint64_t number = parse_number(attempts->view()).value_or(0);
@@ -34,16 +35,35 @@ RetryPolicy read_retry(ObjectReader& parent) {
       reader.add_type_error("max_attempts", "an integer from 1 to 1000000");
     retry.max_attempts = static_cast<std::uint32_t>(number);
   }
+
   retry.initial_backoff_ms = reader.get_duration_ms("initial_backoff").value_or(retry.initial_backoff_ms);
   retry.max_backoff_ms = reader.get_duration_ms("max_backoff")
                              .value_or(std::max(retry.initial_backoff_ms, retry.max_backoff_ms));
   return retry;
 }
 
+// Adds an error unless the literal suits the operator of the condition.
+void check_literal(const Condition& condition, const json::Text& literal, std::string_view operator_name,
+                   ObjectReader& reader) {
+  const JsonType type = literal.type();
+  if (condition.op == Condition::Operator::present) {
+    if (type != JsonType::boolean) reader.add_type_error(operator_name, "true or false");
+  } else if (condition.op == Condition::Operator::equals || condition.op == Condition::Operator::not_equals) {
+    if (type == JsonType::array || type == JsonType::object)
+      reader.add_type_error(operator_name, "a string, a number, a boolean or null");
+  } else if (type != JsonType::number && type != JsonType::string) {
+    reader.add_type_error(operator_name, "a number or a string");
+  }
+
+  if (condition.literal.starts_with("\"$."))
+    reader.add_type_error(operator_name, "a literal, not a reference");
+}
+
 Boxed<Condition> read_condition(ObjectReader& parent, std::string_view member) {
   const std::optional<json::Text> source = parent.get(
       member, JsonType::object, R"(an object such as {"path": "$.input.total", "greater_than": 100})");
   if (!source) return {};
+
   ObjectReader reader(*source, parent, member);
   Condition condition{.reference = reader.get_string("path").value_or("")};
   std::size_t operators = 0;
@@ -54,19 +74,9 @@ Boxed<Condition> read_condition(ObjectReader& parent, std::string_view member) {
     ++operators;
     condition.op = static_cast<Condition::Operator>(i);
     condition.literal = literal->compact();
-    const JsonType type = literal->type();
-    if (condition.op == Condition::Operator::present) {
-      if (type != JsonType::boolean) reader.add_type_error(operator_name, "true or false");
-    } else if (condition.op == Condition::Operator::equals ||
-               condition.op == Condition::Operator::not_equals) {
-      if (type == JsonType::array || type == JsonType::object)
-        reader.add_type_error(operator_name, "a string, a number, a boolean or null");
-    } else if (type != JsonType::number && type != JsonType::string) {
-      reader.add_type_error(operator_name, "a number or a string");
-    }
-    if (condition.literal.starts_with("\"$."))
-      reader.add_type_error(operator_name, "a literal, not a reference");
+    check_literal(condition, *literal, operator_name, reader);
   }
+
   if (condition.reference.empty() || operators != 1)
     reader.add_error(
         fmt::format("expected \"path\" and exactly one of: {}", fmt::join(operator_names(), ", ")));
@@ -106,35 +116,45 @@ void read_wait_for(const json::Text& source, ObjectReader& parent, Step& step) {
 // Reads the members that say what the step does.
 void read_action(ObjectReader& reader, bool is_code, Step& step) {
   std::size_t actions = 0;
-  const auto is_given = [&](const auto& member) {
-    if (member) ++actions;
-    return member.has_value();
-  };
-  if (auto call = reader.get_string("call"); is_given(call)) step.call = *std::move(call);
-  if (const auto source = reader.get("http", JsonType::object, "an object"); is_given(source)) {
+  if (auto call = reader.get_string("call")) {
+    ++actions;
+    step.call = *std::move(call);
+  }
+  if (const auto source = reader.get("http", JsonType::object, "an object")) {
+    ++actions;
     ParsedCall parsed = parse_call(*source, reader, "http", CallRole::step, is_code);
     step.call = std::move(parsed.call);
     step.http = std::move(parsed.options);
     step.input = std::move(parsed.body);
   }
-  if (const auto source = reader.get("sleep"); is_given(source)) read_sleep(*source, reader, step);
-  if (const auto source = reader.get("wait_for"); is_given(source)) read_wait_for(*source, reader, step);
-  if (const auto source = reader.get_any("value"); is_given(source)) {
+  if (const auto source = reader.get("sleep")) {
+    ++actions;
+    read_sleep(*source, reader, step);
+  }
+  if (const auto source = reader.get("wait_for")) {
+    ++actions;
+    read_wait_for(*source, reader, step);
+  }
+  if (const auto source = reader.get_any("value")) {
+    ++actions;
     step.kind = StepKind::value;
     step.input = source->compact();
   }
   if (actions > 1)
     reader.add_error(R"(only one of "call", "http", "sleep", "wait_for" and "value" is allowed)");
+
   if (std::string input = reader.get_json("input"); !input.empty()) {
     if (step.kind != StepKind::call) reader.add_error("\"input\" applies only to calls");
     if (step.kind == StepKind::call && !step.input.empty())
       reader.add_error(R"(set either "input" or "body")");
     step.input = std::move(input);
   }
+
   if (const auto source = reader.get("compensate")) {
     ParsedCall parsed = parse_call(*source, reader, "compensate", CallRole::compensation, is_code);
     step.compensation = parsed.call == "none" ? std::string() : std::move(parsed.call);
     step.compensation_http = std::move(parsed.options);
+    // A step that has only a compensation completes immediately, like a value.
     if (actions == 0 && !step.compensation->empty()) step.kind = StepKind::value;
   }
 }
@@ -142,10 +162,10 @@ void read_action(ObjectReader& reader, bool is_code, Step& step) {
 ParsedStep read_step(const json::Text& source, std::size_t index, bool is_code,
                      std::vector<std::string>& errors) {
   const json::Text step_name = source.find("name").value_or(json::Text());
-  ObjectReader reader(source,
-                      step_name.type() == JsonType::string ? "step " + vow::quoted(step_name.to_string())
-                                                           : fmt::format("step {}", index + 1),
-                      errors);
+  std::string location = step_name.type() == JsonType::string ? "step " + vow::quoted(step_name.to_string())
+                                                              : fmt::format("step {}", index + 1);
+  ObjectReader reader(source, std::move(location), errors);
+
   ParsedStep parsed;
   Step& step = parsed.step;
   step.name = reader.get_string("name").value_or("");
@@ -153,19 +173,24 @@ ParsedStep read_step(const json::Text& source, std::size_t index, bool is_code,
     reader.add_error(fmt::format("\"name\" is longer than {} characters", max_name_bytes));
     step.name.resize(max_name_bytes);
   }
+
   read_action(reader, is_code, step);
-  step.pivot =
-      reader.get("pivot", JsonType::boolean, "true or false").value_or(json::Text()).view() == "true";
+  const std::optional<json::Text> pivot = reader.get("pivot", JsonType::boolean, "true or false");
+  step.pivot = pivot && pivot->view() == "true";
   step.retry_policy = read_retry(reader);
+
   const std::string in_doubt = reader.get_string("in_doubt").value_or("compensate");
   if (in_doubt != "compensate" && in_doubt != "repeat")
     reader.add_type_error("in_doubt", R"("compensate" or "repeat")");
   if (in_doubt == "repeat") step.in_doubt = InDoubt::repeat;
+
   step.reject_when = read_condition(reader, "reject_when");
   if (auto paths = reader.get_strings("output", "a list of paths", max_steps)) {
     if (paths->empty()) reader.add_error("\"output\" must list at least one path");
     step.output = *std::move(paths);
   }
+
+  // The function of a saga as code orders its steps, and decides which ones run.
   if (is_code) return parsed;
   step.when = read_condition(reader, "when");
   parsed.after = reader.get_strings("after", "a list of names", max_steps);
@@ -209,24 +234,27 @@ Definition read_definition(const json::Text& source, std::vector<std::string>& e
   Definition definition{.name = reader.get_string("name").value_or("")};
   definition.timeout_ms = reader.get_duration_ms("timeout").value_or(definition.timeout_ms);
   definition.input = reader.get_json("input");
+
   const std::optional<json::Text> list = reader.get("steps", JsonType::array, "a list");
   definition.is_code = !list;
   const std::vector<json::Text> elements = list.value_or(json::Text()).elements();
   if (elements.size() > max_steps)
     reader.add_error(fmt::format("the saga has {} steps, but the limit is {}", elements.size(), max_steps));
+
   std::vector<ParsedStep> steps;
   steps.reserve(std::min(elements.size(), max_steps));
   for (std::size_t i = 0; i < std::min(elements.size(), max_steps); ++i) {
     if (elements[i].type() == JsonType::object) {
-      steps.push_back(read_step(elements[i], i, false, errors));
+      steps.push_back(read_step(elements[i], i, /*is_code=*/false, errors));
     } else {
       reader.add_type_error("steps", "a list of objects");
     }
   }
   definition.steps = resolve_dependencies(std::move(steps), errors);
+
   definition.result = reader.get_json("result");
   if (const auto on_end = reader.get("on_end")) {
-    ParsedCall parsed = parse_call(*on_end, reader, "on_end", CallRole::on_end, false);
+    ParsedCall parsed = parse_call(*on_end, reader, "on_end", CallRole::on_end, /*is_code=*/false);
     definition.on_end = Step{
         .name = "on_end", .call = std::move(parsed.call), .pivot = true, .http = std::move(parsed.options)};
   }
@@ -264,6 +292,8 @@ Result<Definition, std::vector<std::string>> parse_definition(std::string_view t
     errors.emplace_back("the definition must be an object, or the name of a saga as code");
   }
   if (input) definition.input = parse_document(*input, "input", errors).compact();
+
+  // Each stage relies on the previous one: the references need sorted steps and a limited size.
   if (errors.empty()) errors = validate(definition);
   if (definition.input.size() > max_input_bytes)
     errors.push_back(fmt::format("the input has {} bytes, but the limit is {}: pass large data by reference",
@@ -271,8 +301,9 @@ Result<Definition, std::vector<std::string>> parse_definition(std::string_view t
   if (const std::size_t bytes = definition.bytes(); bytes > max_definition_bytes)
     errors.push_back(fmt::format("the saga has {} bytes, but the limit is {}: pass large data by reference",
                                  bytes, max_definition_bytes));
-  if (errors.empty())
-    errors = check_references(definition, missing == MissingInput::reject || !definition.input.empty());
+  const bool is_input_known = missing == MissingInput::reject || !definition.input.empty();
+  if (errors.empty()) errors = check_references(definition, is_input_known);
+
   if (errors.size() > max_errors) errors.resize(max_errors);
   if (!errors.empty()) return Failure{std::move(errors)};
   return without_spare_capacity(definition);
@@ -283,7 +314,8 @@ Result<Step, std::vector<std::string>> parse_step(std::string_view text, const D
   std::vector<std::string> errors;
   const json::Text source = parse_document(text, "step", errors);
   if (errors.empty() && source.type() != JsonType::object) errors.emplace_back("the step must be an object");
-  Step step = read_step(source, position, true, errors).step;
+
+  Step step = read_step(source, position, /*is_code=*/true, errors).step;
   if (errors.empty()) errors = validate_step(step, definition, position);
   if (!errors.empty()) return Failure{std::move(errors)};
   return without_spare_capacity(step);

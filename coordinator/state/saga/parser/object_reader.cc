@@ -17,14 +17,16 @@ ObjectReader::ObjectReader(const json::Text& source, const ObjectReader& parent,
 
 ObjectReader::~ObjectReader() {
   for (const auto& member : members_) {
-    if (errors_.size() < max_errors && std::find(known_.begin(), known_.end(), member.first) == known_.end())
-      add_error(
-          unknown_name_error("member", member.first, std::vector<std::string>(known_.begin(), known_.end())));
+    if (errors_.size() >= max_errors) return;
+    if (std::ranges::find(known_, member.first) != known_.end()) continue;
+    const std::vector<std::string> known_names(known_.begin(), known_.end());
+    add_error(unknown_name_error("member", member.first, known_names));
   }
 }
 
 std::optional<json::Text> ObjectReader::get_any(std::string_view name) {
   known_.push_back(name);
+
   std::optional<json::Text> result;
   for (const auto& [member_name, value] : members_) {
     if (member_name != name) continue;
@@ -57,6 +59,7 @@ std::optional<std::vector<std::string>> ObjectReader::get_strings(std::string_vi
                                                                   std::size_t max_count) {
   const std::optional<json::Text> list = get(name, json::Text::Type::array, expected);
   if (!list) return std::nullopt;
+
   const std::vector<json::Text> elements = list->elements();
   if (elements.size() > max_count) {
     add_error(fmt::format("\"{}\" has {} elements, but the limit is {}", name, elements.size(), max_count));
