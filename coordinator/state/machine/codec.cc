@@ -14,7 +14,14 @@ void write_xid(ByteWriter& out, const txn::Xid& xid) {
 
 std::optional<txn::Xid> read_xid(ByteReader& in) {
   using txn::Xid;
-  const Xid xid{in.u32(), in.u32(), in.u32(), in.u32(), in.u64(), in.u32(), in.u32()};
+  const Xid xid{.cluster_id = in.u32(),
+                .epoch = in.u32(),
+                .term = in.u32(),
+                .timeout_s = in.u32(),
+                .begin_ms = in.u64(),
+                .session = in.u32(),
+                .sequence = in.u32()};
+
   const bool fits = xid.epoch <= Xid::max_epoch && xid.term <= Xid::max_term &&
                     xid.timeout_s <= Xid::max_timeout_s && xid.begin_ms <= Xid::max_begin_ms &&
                     xid.session <= Xid::max_session && xid.sequence <= Xid::max_sequence;

@@ -73,12 +73,14 @@ constexpr std::string_view empty_extension("\0", 1);
 std::string encode_decide(const Decide& decide) {
   VOW_CHECK(decide.branches.size() <= std::numeric_limits<std::uint16_t>::max(), "a decision has {} branches",
             decide.branches.size());
+
   ByteWriter out;
   out.reserve(64 + decide.name.size() + 32 * decide.branches.size());  // enough for short resource names
   out.u8(static_cast<std::uint8_t>(CommandKind::decide));
   out.u64(decide.timestamp_ms);
   write_xid(out, decide.xid);
   out.bytes(decide.name);
+
   out.fixed(static_cast<std::uint16_t>(decide.branches.size()));
   for (const txn::ProposedBranch& branch : decide.branches) {
     const std::string_view branch_name = branch.preparation.branch.view();
@@ -87,7 +89,9 @@ std::string encode_decide(const Decide& decide) {
     out.u64(branch.preparation.nonce.value());
     out.bytes(branch.resource);
   }
-  if (decide.sagas.empty() && !decide.step && decide.labels.empty()) return out.take() + empty_extension[0];
+
+  const bool has_extension = !decide.sagas.empty() || decide.step || !decide.labels.empty();
+  if (!has_extension) return out.take() + empty_extension[0];
   return encode_struct(decide, out.take());
 }
 
@@ -98,6 +102,8 @@ bool decode_decide(std::string_view bytes, Decide& decide) {
   if (!xid) return false;
   decide.xid = *xid;
   decide.name = in.bytes();
+
+  // Every branch takes at least one byte, which bounds the allocation.
   const std::size_t branch_count = in.fixed<std::uint16_t>();
   if (branch_count > in.remaining()) return false;
   decide.branches.resize(branch_count);
@@ -115,9 +121,12 @@ bool decode_decide(std::string_view bytes, Decide& decide) {
   const std::string_view extension = bytes.substr(bytes.size() - in.remaining());
   if (extension == empty_extension) return true;
   if (!decode_struct(extension, decide)) return false;
+
+  // Fill in the fields that the extension omits.
   std::uint32_t index = 0;
   for (sagas::StartSaga& start : decide.sagas) {
-    start.saga = {decide.xid, index++};
+    start.saga = {decide.xid, index};
+    ++index;
     start.start_time_ms = decide.timestamp_ms;
   }
   if (decide.step) decide.step->xid = decide.xid;
@@ -176,13 +185,17 @@ std::optional<Command> decode(std::string_view bytes) {
   if (bytes.empty()) return command;
   const auto kind = static_cast<CommandKind>(bytes.front());
   bytes.remove_prefix(1);
+
   if (kind == CommandKind::decide) {
-    if (!decode_decide(bytes, std::get<Decide>(command.emplace(std::in_place_type<Decide>)))) command.reset();
+    command.emplace(std::in_place_type<Decide>);
+    if (!decode_decide(bytes, std::get<Decide>(*command))) command.reset();
     return command;
   }
+
   const auto decode_if_kind = [&]<class T>(KindOf<T> candidate) {
     if (candidate.kind != kind) return;
-    if (T value; decode_struct(bytes, value)) command = std::move(value);
+    T value;
+    if (decode_struct(bytes, value)) command = std::move(value);
   };
   std::apply([&](auto... candidates) { (decode_if_kind(candidates), ...); }, struct_commands);
   return command;

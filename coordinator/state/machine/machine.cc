@@ -16,15 +16,21 @@ struct Machine::CommandVisitor {
   Machine& machine;
   storage::LogPosition position;
 
-  // A duplicate decision must not start its sagas again: they may have finished since.
   Effect operator()(const Decide& decide) const {
     using DecideResult = txn::Decisions::DecideResult;
-    if (machine.has_taken_key(decide) &&
-        machine.decisions_.check_decide(decide.xid, position.term) == DecideResult::applied)
-      return Effect::rejected;
-    if (decide.step && machine.decisions_.check_decide(decide.xid, position.term) == DecideResult::applied &&
-        (*this)(*decide.step) == Effect::ignored && !VOW_INJECTED_BUG(saga_step_committed_twice))
-      return Effect::rejected;
+    const auto is_new = [&] {
+      return machine.decisions_.check_decide(decide.xid, position.term) == DecideResult::applied;
+    };
+
+    // A taken key or an obsolete step rolls the transaction back. A duplicate decision has committed already.
+    if (machine.has_taken_key(decide) && is_new()) return Effect::rejected;
+    if (decide.step && is_new()) {
+      const Effect attached = (*this)(*decide.step);
+      if (attached == Effect::ignored && !VOW_INJECTED_BUG(saga_step_committed_twice))
+        return Effect::rejected;
+    }
+
+    // A duplicate decision must not start its sagas again: they may have finished since.
     if (machine.decisions_.decide(decide, position.term) != DecideResult::applied) return Effect::ignored;
     for (const sagas::StartSaga& start : decide.sagas) machine.start_saga(start, position.term);
     return Effect::applied;
@@ -35,6 +41,7 @@ struct Machine::CommandVisitor {
     machine.decisions_.observe_time(timestamp_of(record));
     sagas::SagaTable::Effect effect = machine.sagas_.apply(record, position.term);
     machine.signal_result_ = effect.signal;
+
     if (effect.finished) {
       machine.keys_.finish(effect.saga, *effect.finished, machine.decisions_.time_ms());
       machine.finished_saga_ = sagas::SagaTable::Entry{effect.saga, *std::move(effect.finished)};
@@ -50,11 +57,13 @@ struct Machine::CommandVisitor {
   }
 
   Effect operator()(const registered::Record& record) const {
-    return effect_if(machine.registered_.apply(record, position.term, machine.restore_info_.is_recovering,
-                                               machine.decisions_) == registered::Result::applied);
+    const registered::Result result = machine.registered_.apply(
+        record, position.term, machine.restore_info_.is_recovering, machine.decisions_);
+    return effect_if(result == registered::Result::applied);
   }
 
   Effect operator()(const access::Record& record) const {
+    // Other threads read the current table, so the change is made to a copy.
     access::AccessTable table = *machine.access_;
     if (!table.apply(record)) return Effect::ignored;
     machine.restore(std::move(table));
@@ -145,16 +154,22 @@ bool Machine::has_taken_key(const Decide& decide) const {
 
 void Machine::start_saga(const sagas::StartSaga& start, Term term) {
   (void)sagas_.apply(start, term);
-  if (const auto& key = start.definition.key)
-    keys_.insert(
-        {start.definition.principal, key->key_hash, key->content_hash, start.saga, key->is_generated});
+
+  const auto& key = start.definition.key;
+  if (!key) return;
+  keys_.insert({.principal = start.definition.principal,
+                .key_hash = key->key_hash,
+                .content_hash = key->content_hash,
+                .saga = start.saga,
+                .is_generated = key->is_generated});
 }
 
-// A member that moves takes its declared address along, unless a replacement has already taken that address over.
-// Otherwise the leader would remove the member as undeclared.
+// A member that moves takes its declared address along, unless a replacement has already taken that address
+// over. Otherwise the leader would remove the member as undeclared.
 void Machine::update_member(const UpdateMember& update) {
   const std::string previous = std::exchange(members_[update.node_id], update.addresses).peer;
   const std::string& current = update.addresses.peer;
+
   DeclareMembers& declared = roster_.declared;
   const auto uses_previous = [&](const auto& member) { return member.second.peer == previous; };
   if (current.empty() || declared.contains(current) || std::ranges::any_of(members_, uses_previous)) return;

@@ -6,22 +6,30 @@
 namespace vow::machine {
 namespace {
 
-// Covers a restoring machine whose clock is behind, and a counter that ran ahead of the clock after the backup.
+// Covers a restoring machine whose clock is behind, and a counter that ran ahead of the clock after the
+// backup.
 constexpr std::uint64_t token_margin_ms = 7 * 24 * 3'600'000;
-// Session numbers contain the term, so a restore skips the terms that the lost history has probably used. The random part
-// separates two restores of one backup. Outcomes do not depend on this, because the epochs differ.
+// Session numbers contain the term, so a restore skips the terms that the lost history has probably used. The
+// random part separates two restores of one backup. Outcomes do not depend on this, because the epochs
+// differ.
 constexpr std::uint64_t min_skipped_terms = 2'048;
 
 }  // namespace
 
 void Machine::restore_from_backup(const Restore& restore) {
   const std::uint64_t backup_ms = decisions_.time_ms();
-  restore_info_ = {restore.timestamp_ms, backup_ms, restore.operator_name, restore.reason,
-                   !VOW_INJECTED_BUG(restore_grants_locks)};
+  restore_info_ = {.restored_ms = restore.timestamp_ms,
+                   .backup_ms = backup_ms,
+                   .operator_name = restore.operator_name,
+                   .reason = restore.reason,
+                   .is_recovering = !VOW_INJECTED_BUG(restore_grants_locks)};
+
+  // The lost history may have decided any open transaction, and advanced any saga.
   decisions_.begin_incarnation(restore.incarnation, applied_.term);
   registered_.restore_from_backup();
   if (!VOW_INJECTED_BUG(restore_resumes_sagas)) sagas_.suspend_all();
 
+  // All locks are dropped, and new fencing tokens must exceed those of the lost history.
   // A state has no time until its first transaction or its second epoch.
   const std::uint64_t age_ms =
       backup_ms == 0 ? 0 : restore.timestamp_ms - std::min(restore.timestamp_ms, backup_ms);
@@ -29,6 +37,7 @@ void Machine::restore_from_backup(const Restore& restore) {
   locks_ = {};
   locks_.restore_counter(std::max(estimate + token_margin_ms * 1'000, restore.min_token));
 
+  // The restored node is the only member.
   while (!members_.empty()) remove_member(members_.begin()->first);
   if (!roster_.declared.has_voter(restore.peer_address))
     roster_.declared = {.voters = {restore.peer_address}};

@@ -93,10 +93,14 @@ SnapshotWriter::SnapshotWriter(Machine::Frozen frozen)
 }
 
 std::optional<std::string> SnapshotWriter::next_chunk() {
-  if (!std::exchange(header_written_, true)) {
+  if (!header_written_) {
+    header_written_ = true;
     branches_ = list_branches(frozen_.registered.unfinished);
     return encode_header(frozen_);
   }
+
+  // The tables follow in a fixed order, because records refer to earlier ones. A finished table yields
+  // nothing.
   auto chunk = encode_chunk(ChunkKind::decisions, frozen_.decisions.decisions, next_slots_[0]);
   if (!chunk) chunk = encode_chunk(ChunkKind::commit_bitmaps, frozen_.decisions.bits, next_slots_[1]);
   if (!chunk) chunk = encode_chunk(ChunkKind::sagas, frozen_.sagas, next_slots_[2]);
@@ -119,12 +123,14 @@ bool SnapshotReader::add_chunk(std::string_view chunk) {
   const auto kind = static_cast<ChunkKind>(chunk.front());
   // The header comes first, and only once.
   if (has_header_ == (kind == ChunkKind::header)) return false;
+
   const std::string_view bytes = chunk.substr(1);
   const auto add_to_locks = [this](auto record) { return machine_->mutable_locks().add(std::move(record)); };
   const auto add_to_access = [this](auto record) { return access_.apply(std::move(record)); };
   const auto add_to_registered = [this](auto&& record) {
     return machine_->mutable_registered().restore(std::forward<decltype(record)>(record));
   };
+
   switch (kind) {
     case ChunkKind::header:
       return restore_header(bytes);
@@ -175,9 +181,11 @@ bool SnapshotReader::add_chunk(std::string_view chunk) {
 bool SnapshotReader::restore_header(std::string_view bytes) {
   SnapshotHeader header;
   if (!decode_struct(bytes, header)) return false;
+
   Members members;
   for (const UpdateMember& member : header.members) members[member.node_id] = member.addresses;
   resources_ = header.decisions.resources;
+
   machine_->restore(std::move(members));
   machine_->restore(std::move(header.roster));
   machine_->restore(header.placement);
@@ -193,6 +201,7 @@ bool SnapshotReader::restore_decision(txn::Decision decision) {
     const auto index = static_cast<std::size_t>(branch.resource_index);
     if (index >= resources_.size() || resources_[index].empty()) return false;
   }
+
   if (machine_->decisions().contains(decision.xid)) return false;
   machine_->mutable_decisions().restore(std::move(decision));
   return true;
