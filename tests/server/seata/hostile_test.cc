@@ -253,6 +253,10 @@ TEST_F(SeataHostile, FloodOfBeginsExhaustsOnlyItsOwnQuota) {
   }
   EXPECT_TRUE(is_rejected);
   EXPECT_GT(accepted, 1'000u);
+
+  // These clients send no heartbeats, and on a busy machine the flood outlasts the timeout of idle connections.
+  initiator_ = cluster_.initiator(node_);
+  participant_ = cluster_.participant(node_);
 }
 
 }  // namespace
