@@ -180,6 +180,10 @@ std::string Call::result_text() const {
   return error() ? to_string(error()->code) + ": " + error()->message : "done";
 }
 
+void Call::explain_overload(const services::Coordinator& coordinator, std::size_t index) {
+  overloads_[index] = coordinator.describe_overload();
+}
+
 wire::TransactionResponse Call::verdict(std::size_t index, const txn::Response& result) const {
   wire::TransactionResponse response;  // the default verdict `unknown` makes the client retry
   const wire::Error* const failure = error(index);
@@ -187,12 +191,13 @@ wire::TransactionResponse Call::verdict(std::size_t index, const txn::Response& 
     response.verdict = static_cast<wire::Verdict::type>(result.verdict);
     response.reason = static_cast<wire::Reason::type>(result.reason);
     response.unfinished = static_cast<std::int32_t>(result.unfinished);
+    if (const auto overload = overloads_.find(index); overload != overloads_.end())
+      response.__set_message(overload->second);
     return response;
   }
 
   if (failure->code == wire::ErrorCode::overloaded) {
     response.verdict = wire::Verdict::overloaded;
-    response.reason = static_cast<wire::Reason::type>(result.reason);
     response.__set_message(failure->message);
   } else if (failure->code == wire::ErrorCode::not_leader) {
     response.verdict = wire::Verdict::not_leader;

@@ -88,6 +88,8 @@ class Call : public std::enable_shared_from_this<Call> {
   // false.
   [[nodiscard]] bool admit_response(const services::Coordinator& coordinator, std::size_t index,
                                     std::size_t bytes);
+  // Saves the limit behind the verdict `overloaded` that a request has just received, for its message.
+  void explain_overload(const services::Coordinator& coordinator, std::size_t index);
   // Builds the response of a call that reports errors as verdicts.
   [[nodiscard]] wire::TransactionResponse verdict(std::size_t index, const txn::Response& result) const;
 
@@ -107,6 +109,7 @@ class Call : public std::enable_shared_from_this<Call> {
   std::shared_ptr<services::CallBudget> budget_;
   std::size_t charged_bytes_ = 0;
   std::map<std::size_t, wire::Error> errors_;
+  std::map<std::size_t, std::string> overloads_;
   std::size_t next_request_ = 0;
   std::function<void()> done_;
 };

@@ -296,11 +296,7 @@ class TypedCall final : public Call {
                                       coordinator.leader().client};
         return complete(coordinator, index, &failure);
       }
-      if (result.verdict == txn::Verdict::overloaded) {
-        const services::Error failure{services::Error::Code::overloaded, coordinator.describe_overload(), {}};
-        exchanges_[index].response = result;
-        return complete(coordinator, index, &failure);
-      }
+      if (result.verdict == txn::Verdict::overloaded) explain_overload(coordinator, index);
     } else {
       if (!admit_response(coordinator, index, heap_bytes(result))) return;
     }

@@ -145,6 +145,8 @@ TEST(Transactions, VerdictsAndReasonsAreEncodedByName) {
       ASSERT_EQ(reply.status, 200);
       ASSERT_EQ(reply.member("verdict"), name(answer.verdict));
       ASSERT_EQ(reply.member("reason"), reason_name);
+      if (answer.verdict != Verdict::overloaded) continue;
+      ASSERT_EQ(reply.member("message"), "the script rejects the request");
     }
   }
 }
