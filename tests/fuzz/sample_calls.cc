@@ -12,7 +12,7 @@ namespace {
 std::string sample_string(const api::Field& field) {
   if (field.is_json) return std::string(sample_saga);
   if (field.name == "rows") return std::string(16, 'r');
-  if (field.check == api::is_branch) return "-0_0";  // also valid where a saga step is required
+  if (field.check == api::is_branch || field.check == api::is_step_branch) return "-0_0";
   for (const std::string_view text : std::initializer_list<std::string_view>{
            "db", sample_xid, "2", "node:7401", "open", "viewer", "cert:a", "a=b"}) {
     api::ValidationError error;

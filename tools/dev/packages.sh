@@ -17,7 +17,7 @@ packages_of() { # COMMAND
   # Debian 13 moved the client to a package of its own.
   [ "$(os_release ID)" != debian ] || [ "$(os_release VERSION_ID)" = 12 ] || docker+=(docker-cli)
   case $1 in
-    build | sim | cluster | trace-test) echo "${build[@]}" ;;
+    build | sim | cluster | openapi-test | trace-test) echo "${build[@]}" ;;
     image | release-test) echo "${docker[@]}" ;;
     release) ;; # each part installs its own tools
     release_packages) echo "${build[@]}" debhelper ;;

@@ -52,7 +52,7 @@ select_checks "release heavy clients chaos amplify patroni openapi tracing packa
 # Install first, so that sudo does not prompt hours later.
 declare -A package_lists=([clients]="test java go python" [package]=package-test [tracing]="trace-test go" [headers]=lint_headers
   [asan]="test sanitizers" [tsan]="test sanitizers" [tidy]=lint_tidy [newest]=nightly_newest [arm64]=nightly_arm64
-  [openapi]="build python" [amplify]=build [chaos]="chaos go python" [patroni]="chaos chaos_patroni go python"
+  [openapi]="openapi-test python" [amplify]=build [chaos]="chaos go python" [patroni]="chaos chaos_patroni go python"
   [bench]="bench bench_compare bench_locks java go python")
 for check in "${checks[@]}"; do
   read -ra lists <<<"${package_lists[$check]:-test}"

@@ -23,7 +23,7 @@ while [ $# -gt 0 ]; do
   shift
 done
 
-need_packages_of build
+need_packages_of openapi-test
 requirements=$PWD/tests/api/openapi/requirements.txt
 need_python_packages "$requirements" --requirement "$requirements"
 build dev vow || die "cannot build vow; see the errors above"
