@@ -31,6 +31,25 @@ bool has_credentials(const OpenSessionRequest& request) {
   return request.caller && request.caller->principal != access::network_principal;
 }
 
+// Adds the resources of the branches that have voted to those that the waiting transaction holds, because
+// processes that handle parallel calls of one transaction do not know each other's. Returns their number.
+std::size_t add_voted_resources(wire::LockWait& wait, const registered::Table& registered,
+                                const txn::OpenTransactions& native) {
+  const auto xid = txn::parse_xid(wait.xid);
+  if (!xid) return 0;
+
+  const std::size_t reported = wait.held_resources.size();
+  if (const registered::Transaction* const entry = registered.find(*xid)) {
+    for (const registered::Branch& branch : entry->branches)
+      if (branch.preparation) wait.held_resources.push_back(branch.resource);
+  }
+  if (const txn::Transaction* const transaction = native.find(*xid)) {
+    for (const txn::OpenBranch& branch : transaction->branches)
+      if (branch.has_work()) wait.held_resources.push_back(branch.resource);
+  }
+  return wait.held_resources.size() - reported;
+}
+
 }  // namespace
 
 std::optional<Error> SessionService::check_limits(const OpenSessionRequest& request) {
@@ -164,25 +183,17 @@ void SessionService::report(txn::SessionNumber session, const Report& report) {
   leader_.delivery.report(leader_.local_session(session), report, leader_.monotonic_ms());
 }
 
-// Processes that handle parallel calls of one transaction do not know each other's resources, so add those of
-// the branches that have voted.
 Result<wire::FindDeadlocksResponse, Error> SessionService::find_deadlocks(txn::SessionNumber session,
                                                                           std::vector<wire::LockWait> waits) {
   if (!leader_.delivery.has_session(leader_.local_session(session)))
     return reject(Code::no_session, "the session is not open; open a new session");
 
+  // Many waits may name one large transaction, so stop once the detector is certain to reject the report.
+  const std::size_t max_branches = leader_.ledger.usage(Limit::lock_waits).max;
+  std::size_t branches = 0;
   for (wire::LockWait& wait : waits) {
-    const auto xid = txn::parse_xid(wait.xid);
-    if (!xid) continue;
-
-    if (const registered::Transaction* const entry = leader_.machine.registered().find(*xid)) {
-      for (const registered::Branch& branch : entry->branches)
-        if (branch.preparation) wait.held_resources.push_back(branch.resource);
-    }
-    if (const txn::Transaction* const transaction = transactions_.open().find(*xid)) {
-      for (const txn::OpenBranch& branch : transaction->branches)
-        if (branch.has_work()) wait.held_resources.push_back(branch.resource);
-    }
+    branches += add_voted_resources(wait, leader_.machine.registered(), transactions_.open());
+    if (branches > max_branches) break;
   }
 
   Account* const account = leader_.ledger.owner_of(txn::session_index(session));
