@@ -13,6 +13,9 @@
 namespace vow::services {
 namespace {
 
+// Limits the work of interpreting one response, which the loop cannot interrupt.
+constexpr std::size_t max_response_scan_bytes = std::size_t{8} << 20;
+
 // Returns the member "reason" if the body is a JSON object with that string, and otherwise the start of the
 // body.
 std::string reason_in_body(const std::string& body) {
@@ -26,10 +29,20 @@ sagas::AttemptResult completed_with(sagas::StepOutput output) {
   return {.text = std::move(output.text), .is_unusable = output.is_unusable};
 }
 
+// Returns the reason why the response is too large to interpret, or an empty string.
+std::string response_size_error(const sagas::Step& step, const StepResponse& response) {
+  if (response.is_too_long) return "the response exceeds 1MiB";
+
+  const std::size_t max_bytes = max_response_scan_bytes / sagas::body_scans(step);
+  if (response.body.size() <= max_bytes) return {};
+  return fmt::format("the response exceeds {} bytes, the limit for paths of this depth; use shorter paths",
+                     max_bytes);
+}
+
 sagas::AttemptResult classify_success(const sagas::Step& step, const StepResponse& response) {
   using enum sagas::AttemptResult::Kind;
-  if (response.is_too_long) {
-    const std::string reason = "the response exceeds 1MiB";
+  const std::string reason = response_size_error(step, response);
+  if (!reason.empty()) {
     if (step.reject_when) return {error, "cannot evaluate reject_when: " + reason};
     return completed_with(sagas::unusable_output(reason));
   }

@@ -1,6 +1,7 @@
 // Tests the requests of HTTP steps, and the meaning of their responses.
 #include <fmt/ranges.h>
 
+#include "coordinator/service/saga/http_response.h"
 #include "coordinator/state/saga/http_call.h"
 #include "tests/service/saga/fixture.h"
 
@@ -342,6 +343,13 @@ TEST_F(HttpStepsTest, CompensationHasOwnIdempotencyKey) {
   EXPECT_THAT(keys, ::testing::ElementsAre(saga + "/pay", saga + "/ship", saga + "/pay/undo",
                                            saga + "/pay/undo", saga + "/pay/undo"));
   EXPECT_EQ(show(id).state, "compensated");
+}
+
+TEST(HttpResponse, DeepPathsLowerTheLimitOfTheBody) {
+  const StepResponse response{.status = 200, .body = R"({"a": 1})" + std::string(1'000'000, ' ')};
+  EXPECT_EQ(classify_response({.output = {"a"}}, false, response).text, R"({"a":1})");
+  EXPECT_THAT(classify_response({.output = {"a.b.c.d.e.f.g.h"}}, false, response).text,
+              HasSubstr("the limit for paths of this depth"));
 }
 
 }  // namespace
