@@ -162,19 +162,22 @@ void PhaseTwo::send_ready() {
   }
 }
 
-// Clients state the connection id, both in the branch and in the session, so it proves no right. Delivery
-// sends a command to its preferred session whichever resources that session has declared.
+// Returns the local number of the session that registered the branch, or 0 if it must not get the command.
+// Clients state the connection id, both in the branch and in the session, so it proves no right. This checks
+// the session's grant, because Delivery sends a command to its preferred session whichever resources that
+// session has declared.
 txn::SessionNumber PhaseTwo::preferred_session(const registered::Branch& branch) const {
-  const txn::SessionNumber session = branch.preparation
-                                         ? leader_.local_session(txn::SessionNumber(branch.connection_id))
-                                         : leader_.delivery.find_participant(branch.connection_id);
-  // Any client could open this session later.
-  if (!leader_.delivery.has_session(session)) return {};
+  // For a branch of Vow's SDK, the connection id is the session id of its vote.
+  const txn::SessionNumber local_session =
+      branch.preparation ? leader_.local_session(txn::SessionNumber(branch.connection_id))
+                         : leader_.delivery.find_participant(branch.connection_id);
+  // Do not prefer a session that is not open, because any client could open it later.
+  if (!leader_.delivery.has_session(local_session)) return {};
 
   const auto& authenticated = leader_.owners.open_sessions();
-  const auto found = authenticated.find(txn::session_index(session));
-  if (found == authenticated.end()) return session;
-  return found->second.caller->grant->may_serve(branch.resource) ? session : txn::SessionNumber();
+  const auto found = authenticated.find(txn::session_index(local_session));
+  if (found == authenticated.end()) return local_session;
+  return found->second.caller->grant->may_serve(branch.resource) ? local_session : txn::SessionNumber();
 }
 
 std::size_t PhaseTwo::send(const registered::Transaction& entry, Progress& progress, std::uint32_t index) {
@@ -459,9 +462,10 @@ void PhaseTwo::describe(const registered::Transaction& entry, TransactionInfo& i
     shown.next_attempt_in_ms = number(command->next_attempt_in_ms);
 
     // Prefer a failing branch.
-    if (info.blocked_on.empty() || !shown.last_error.empty())
+    if (info.blocked_on.empty() || !shown.last_error.empty()) {
       info.blocked_on = describe_blocking_branch(shown, is_committed(entry, branch) ? "commit" : "roll back",
                                                  command->state != CommandState::waiting);
+    }
   }
 }
 

@@ -77,6 +77,7 @@ std::optional<Error> SessionService::check_limits(const OpenSessionRequest& requ
 
 std::optional<Error> SessionService::check_share(const OpenSessionRequest& request, Limit limit,
                                                  std::size_t amount, std::size_t added) {
+  // The ledger only decides on one more unit, so treat the other units as already used (hence `- 1`).
   Ledger& ledger = leader_.ledger;
   LimitUsage usage = ledger.usage(limit);
   usage.used += added - 1;
@@ -96,6 +97,7 @@ std::optional<Error> SessionService::check_share(const OpenSessionRequest& reque
 }
 
 Result<OpenSessionResponse, Error> SessionService::open_session(const OpenSessionRequest& request) {
+  // Run all checks first, so that a rejected request uses no session number.
   if (leader_.local.draining) return Failure{leader_.local.not_leader_error()};
   const txn::Decisions& decisions = leader_.machine.decisions();
   if (request.known_epoch) {
@@ -103,22 +105,25 @@ Result<OpenSessionResponse, Error> SessionService::open_session(const OpenSessio
   }
   if (auto error = check_limits(request)) return Failure{*std::move(error)};
 
-  const txn::SessionNumber session = leader_.next_session();
-  transactions_.on_session_opened(session);
-  leader_.delivery.open(session, request, leader_.monotonic_ms());
-  if (request.caller)
-    leader_.owners.open(static_cast<std::uint32_t>(session.value()), request.caller,
-                        request.resources.size());
+  // Register the session under its local number, which is its index in this term.
+  const txn::SessionNumber local_session = leader_.next_session();
+  const std::uint32_t index = txn::session_index(local_session);
+  transactions_.on_session_opened(local_session);
+  leader_.delivery.open(local_session, request, leader_.monotonic_ms());
+  if (request.caller) leader_.owners.open(index, request.caller, request.resources.size());
 
-  const txn::SessionNumber id =
-      txn::session_number(leader_.term, static_cast<std::uint32_t>(session.value()));
+  // Give the client an id that also contains the term. With the index alone, a later leader would mistake
+  // this session for one of its own.
+  const txn::SessionNumber session_id = txn::session_number(leader_.term, index);
   if (const LogSink& debug = leader_.local.log_debug) {
-    debug(fmt::format("session {} opened by {}, serving {} resources", id.value(),
+    debug(fmt::format("session {} opened by {}, serving {} resources", session_id.value(),
                       vow::quoted(request.process), request.resources.size()));
   }
 
+  // The list starts with the bootstrap, so it is never empty. All but its last element are superseded.
+  const std::vector<std::uint32_t>& incarnations = decisions.incarnations();
   return OpenSessionResponse{
-      .session = id,
+      .session = session_id,
       .cluster_id = decisions.cluster_id(),
       .incarnation = decisions.incarnation(),
       .term = leader_.term,
@@ -126,7 +131,7 @@ Result<OpenSessionResponse, Error> SessionService::open_session(const OpenSessio
       .expires_after_ms = static_cast<std::uint32_t>(leader_.delivery.options().session_timeout_ms),
       .max_timeout_s = transactions_.options().open.max_timeout_s,
       .epoch = decisions.epochs().latest(),
-      .superseded_incarnations = {decisions.incarnations().begin(), decisions.incarnations().end() - 1},
+      .superseded_incarnations = {incarnations.begin(), incarnations.end() - 1},
       .home_cluster_id = leader_.machine.home_cluster_id(),
       .drained = leader_.machine.placement().drained};
 }
@@ -142,8 +147,9 @@ void SessionService::close_session(txn::SessionNumber session) {
   if (const LogSink& debug = leader_.local.log_debug)
     debug(fmt::format("session {} closed by its client", session.value()));
 
-  leader_.delivery.close(leader_.local_session(session), leader_.monotonic_ms());
-  leader_.owners.close(txn::session_index(leader_.local_session(session)), leader_.monotonic_ms());
+  const txn::SessionNumber local_session = leader_.local_session(session);
+  leader_.delivery.close(local_session, leader_.monotonic_ms());
+  leader_.owners.close(txn::session_index(local_session), leader_.monotonic_ms());
 }
 
 void SessionService::poll(const PollRequest& poll, PollCallback done) {
@@ -179,13 +185,15 @@ void SessionService::report(txn::SessionNumber session, const Report& report) {
                       txn::to_string(report.xid)));
   }
 
-  router_.on_report(leader_.local_session(session), report);
-  leader_.delivery.report(leader_.local_session(session), report, leader_.monotonic_ms());
+  const txn::SessionNumber local_session = leader_.local_session(session);
+  router_.on_report(local_session, report);
+  leader_.delivery.report(local_session, report, leader_.monotonic_ms());
 }
 
 Result<wire::FindDeadlocksResponse, Error> SessionService::find_deadlocks(txn::SessionNumber session,
                                                                           std::vector<wire::LockWait> waits) {
-  if (!leader_.delivery.has_session(leader_.local_session(session)))
+  const txn::SessionNumber local_session = leader_.local_session(session);
+  if (!leader_.delivery.has_session(local_session))
     return reject(Code::no_session, "the session is not open; open a new session");
 
   // Many waits may name one large transaction, so stop once the detector is certain to reject the report.
@@ -197,8 +205,7 @@ Result<wire::FindDeadlocksResponse, Error> SessionService::find_deadlocks(txn::S
   }
 
   Account* const account = leader_.ledger.owner_of(txn::session_index(session));
-  auto victims =
-      deadlocks_.report(leader_.local_session(session), std::move(waits), leader_.monotonic_ms(), account);
+  auto victims = deadlocks_.report(local_session, std::move(waits), leader_.monotonic_ms(), account);
   if (!victims) return Failure{victims.error()};
 
   if (const LogSink& debug = leader_.local.log_debug) {
@@ -226,9 +233,10 @@ void SessionService::deliver() {
 Result<PollResponse, Error> SessionService::make_response(Delivery::PollResult poll) {
   using Status = Delivery::PollResult::Status;
   if (poll.status == Status::ended) return reject(Code::no_session, "the session has ended");
-  if (poll.status == Status::no_session)
+  if (poll.status == Status::no_session) {
     return reject(Code::no_session,
                   "the session has expired or was not opened in this term; open a new session");
+  }
 
   sagas_.session_executor().attach_inputs(poll.commands);
   router_.attach_details(poll.commands);

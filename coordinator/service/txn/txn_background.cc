@@ -24,6 +24,7 @@ std::vector<txn::Xid> TxnService::process_output() {
   txn::OpenTransactions::Output output = table_.take_output();
   for (txn::Decide& decide : output.proposals) propose(std::move(decide));
   for (txn::Instruction& instruction : output.instructions) {
+    // Convert the session id to the local number that Delivery uses.
     instruction.session = leader_.local_session(instruction.session);
     leader_.delivery.enqueue(instruction, leader_.monotonic_ms());
   }

@@ -51,7 +51,9 @@ TxnService::TxnService(const TxnServiceOptions& options, LeaderContext& leader)
 }
 
 void TxnService::on_session_opened(txn::SessionNumber session) {
-  table_.set_last_session(txn::session_number(leader_.term, static_cast<std::uint32_t>(session.value())));
+  // `session` is a local number, but the table expects a session id, which includes the term.
+  const txn::SessionNumber session_id = txn::session_number(leader_.term, txn::session_index(session));
+  table_.set_last_session(session_id);
 }
 
 Result<BeginResponse, Error> TxnService::begin(std::uint32_t timeout_s, const std::string& principal) {
