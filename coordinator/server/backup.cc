@@ -132,13 +132,18 @@ storage::Result<NodeId> Backup::restore_to(const std::string& directory, machine
                             "log/ or snapshots/ is not empty, and a restore never deletes data");
   }
 
-  // The restored cluster has this node as its only voter, and an incarnation that it has never had.
+  // Choose an incarnation that the cluster has never had, so that clients and nodes can tell the restored
+  // cluster from its earlier lives.
   restore.node = (*store)->identity().node;
   do {
     restore.incarnation = static_cast<std::uint32_t>(random.between(1, machine::Restore::max_incarnation));
   } while (std::ranges::count(state().decisions().incarnations(), restore.incarnation) > 0);
+
+  // Apply the restore to the state in memory.
   replica_->restore_from_backup(restore);
 
+  // Write the directory, with this node as the only voter. Keep the cluster version, because the state may
+  // already contain records of that version.
   raft::Configuration configuration;
   configuration.voters = {restore.node};
   configuration.version = source_.configuration.version;

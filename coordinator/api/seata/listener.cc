@@ -166,34 +166,37 @@ Result<Listener::Addresses, std::string> Listener::start(NodeId self) {
   const Options& options = gateway_->options;
   const auto admits = [gateway = gateway_.get()](const net::Peer& peer) { return gateway->admits(peer); };
 
-  net::ServerOptions server = options.server;
-  server.admits = admits;
-  server.requires_authentication = true;  // a connection is a stranger until it has registered
-  server.io_threads = 1;
-  server.thread_name = "vow-seata";
-  server.max_frame_bytes = max_frame_bytes;
-  server.frame_format = {frame_prefix_bytes, frame_size};
-  server.max_unsent_bytes = 4u << 20;
+  // Start the Seata port. It must have exactly one thread, because the gateway keeps all connections in one
+  // table without a lock. A connection counts as unauthenticated until its client has registered.
+  net::ServerOptions server_options = options.server;
+  server_options.admits = admits;
+  server_options.requires_authentication = true;
+  server_options.io_threads = 1;
+  server_options.thread_name = "vow-seata";
+  server_options.max_frame_bytes = max_frame_bytes;
+  server_options.frame_format = {frame_prefix_bytes, frame_size};
+  server_options.max_unsent_bytes = 4u << 20;
 
-  server_ = std::make_unique<net::Server>(server, gateway_);
+  server_ = std::make_unique<net::Server>(server_options, gateway_);
   const auto port = server_->start();
   if (!port) return Failure{port.error()};
   Addresses addresses{advertised(options.advertise, *port), ""};
 
+  // Start the metadata port, from which clients learn the leader. Its requests are small.
   if (options.metadata) {
-    http::Options metadata;
-    static_cast<net::ListenOptions&>(metadata) = *options.metadata;
-    metadata.admits = admits;
-    metadata.max_body_bytes = 4'096;
-    metadata.routes = &gateway_->metadata;
+    http::Options metadata_options;
+    static_cast<net::ListenOptions&>(metadata_options) = *options.metadata;
+    metadata_options.admits = admits;
+    metadata_options.max_body_bytes = 4'096;
+    metadata_options.routes = &gateway_->metadata;
 
-    metadata_server_ = std::make_unique<http::Server>(metadata, loop_);
+    metadata_server_ = std::make_unique<http::Server>(metadata_options, loop_);
     const auto metadata_port = metadata_server_->start();
     if (!metadata_port) return Failure{metadata_port.error()};
     addresses.metadata = advertised(options.metadata_advertise, *metadata_port);
   }
 
-  // Until the loop publishes the members, the metadata lists only this node.
+  // Publish a topology of this node alone. The loop adds the other members once it runs.
   gateway_->own_addresses.seata = addresses.seata;
   gateway_->own_addresses.seata_metadata = addresses.metadata;
   gateway_->topology = {.self = self, .members = {{self, gateway_->own_addresses}}};

@@ -1,4 +1,4 @@
-// vow recover status|list|resolve|finish
+// vow recover status|list|force-outcome|finish
 #include <algorithm>
 #include <memory>
 
@@ -257,7 +257,7 @@ std::string describe_forced_outcome(const std::string& xid, bool commit,
          "Seata clients manually; `vow doctor --orphans` lists them.\n";
 }
 
-Exit resolve_in_doubt(const Context& context, const RecoverFlags& flags) {
+Exit force_transaction_outcome(const Context& context, const RecoverFlags& flags) {
   if (flags.commit == flags.rollback) {
     throw CommandFailed({"pass either --commit or --rollback", "", "", "", "VOW-4005"});
   }
@@ -363,13 +363,13 @@ void add_recover(CLI::App& app, Context& context) {
       "list", "List the transactions and sagas in doubt, with the evidence (exit 2 if there are any)",
       "vow recover list --db postgresql://vow@db.example/orders", list_in_doubt);
 
-  CLI::App* resolve = as_admin_action(
+  CLI::App* force_outcome = as_admin_action(
       add_command("force-outcome", "Force the outcome of a transaction in doubt, permanently",
                   "vow recover force-outcome 0p3k2e00001g8002nq4v6s1f00g000001000000a --commit --db "
                   "postgresql://vow@db.example/orders --reason 'the payment has committed'",
-                  resolve_in_doubt),
+                  force_transaction_outcome),
       context);
-  add_outcome_flags(*resolve, *flags);
+  add_outcome_flags(*force_outcome, *flags);
 
   CLI::App* finish = as_admin_action(
       add_command("finish", "Leave recovery mode, so that locks are granted again",
@@ -380,8 +380,9 @@ void add_recover(CLI::App& app, Context& context) {
       "--holders-stopped", flags->holders_stopped,
       "Confirm that all processes that held locks have stopped, instead of waiting for their leases");
 
-  for (CLI::App* subcommand : {list, resolve, finish}) add_database_flags(*subcommand, flags->databases);
-  for (CLI::App* subcommand : {list, resolve}) {
+  for (CLI::App* subcommand : {list, force_outcome, finish})
+    add_database_flags(*subcommand, flags->databases);
+  for (CLI::App* subcommand : {list, force_outcome}) {
     subcommand
         ->add_option("--history", flags->histories,
                      "Data directory of an old member to search for commits; repeatable")

@@ -57,6 +57,7 @@ std::string step_state_name(const sagas::Saga& saga, std::size_t step) {
 }
 
 // Adds the leader's progress to `info`, and returns a description of what the step is blocked on.
+// `info.state` holds the result of step_state_name(), which this function refines.
 std::string add_progress(wire::StepInfo& info, const sagas::SagaId& id, const sagas::Step& step,
                          const Progress& progress, const LeaderContext& leader) {
   const bool is_compensation = progress.task.compensation;
@@ -73,18 +74,22 @@ std::string add_progress(wire::StepInfo& info, const sagas::SagaId& id, const sa
   std::string subject =
       fmt::format("step {} to be {}", step.name, is_compensation ? "compensated" : "executed");
 
-  // The task waits for its next attempt.
+  // Describe a task that waits for its next attempt.
   if (progress.next_ms) {
     const std::uint64_t now_ms = leader.clock_ms();
     const std::uint64_t next_in_ms = *progress.next_ms - std::min(*progress.next_ms, now_ms);
     info.next_attempt_in_ms = number(next_in_ms);
     if (info.state == "waiting") info.state = "ready";
-    if (progress.errors == 0 || progress.pending_since_ms) return subject;
+
+    // Quote the error only if it is the latest result. A `pending` result is newer than any error.
+    const bool has_last_attempt_failed = progress.errors > 0 && !progress.pending_since_ms;
+    if (!has_last_attempt_failed) return subject;
     return fmt::format("{}: attempt {} failed ({}); the next retry is in {}", subject, progress.attempts,
                        progress.last_error, humanize_duration(next_in_ms));
   }
 
-  // An attempt is in flight. Delivery knows it only if it goes to a participant.
+  // Describe the attempt in flight. An HTTP request does not pass through Delivery, so nothing more is known
+  // about it.
   info.state = is_compensation ? "compensating" : "running";
   info.attempted_ms = number(progress.start_time_ms);
   const sagas::Attempt attempt{.saga = id,
@@ -94,6 +99,7 @@ std::string add_progress(wire::StepInfo& info, const sagas::SagaId& id, const sa
   const auto delivery = leader.delivery.find_progress(id.xid, step_key(attempt));
   if (!delivery) return subject;
 
+  // A command that still waits for a participant has not started, so show its step as ready.
   const std::string& call = is_compensation ? *step.compensation : step.call;
   if (delivery->state == CommandState::waiting) {
     info.state = "ready";

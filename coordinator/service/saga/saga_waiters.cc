@@ -48,6 +48,7 @@ std::optional<SagaStatus> retained_status(const LeaderContext& leader, const sag
 // the caller.
 Result<SagaStatus, Error> archived_status(const std::string& id, const wire::SearchHistoryResponse& found,
                                           const RequestContext* context) {
+  // Distinguish a search that ran out of time, which is worth retrying, from one that found nothing.
   const bool has_outcome = !found.sagas.empty() && !found.sagas.front().state.empty();
   if (!has_outcome && found.scanned_to_ms != 0) {
     return reject(
@@ -61,6 +62,7 @@ Result<SagaStatus, Error> archived_status(const std::string& id, const wire::Sea
                               id));
   }
 
+  // Show the outcome only to a viewer or to the saga's own principal.
   const SagaInfo& info = found.sagas.front();
   const Caller* const caller = context != nullptr ? context->caller.get() : nullptr;
   const bool may_view_all = caller == nullptr || caller->has_any(bit(access::Role::viewer));
@@ -147,13 +149,18 @@ std::optional<Error> SagaService::check_has_finished(const sagas::SagaId& id) {
     return Error{
         Code::not_found, "the saga never started, because a registered transaction starts no sagas", {}};
   }
+
+  // An idempotency key is recorded when its saga starts, and outlives the saga. The caller has checked that
+  // the saga is not running, so a key means that it has finished.
   if (leader_.machine.keys().find(id) != nullptr) return std::nullopt;
 
-  // After a restore, a saga may be missing from the state although it has not finished.
+  // After a restore, a saga may be missing from the state although it has not finished, so report it as
+  // unknown. There are two exceptions: with `not_leader`, this node may only be out of date, and with
+  // `rolled_back`, an operator has declared that the transaction did not commit.
   const Verdict verdict = transactions_.peek_outcome(id.xid).verdict;
   const std::string saga = to_string(id);
-  if (verdict != Verdict::not_leader && verdict != Verdict::rolled_back &&
-      leader_.machine.decisions().is_history_lost(id.xid)) {
+  const bool may_be_lost = verdict != Verdict::not_leader && verdict != Verdict::rolled_back;
+  if (may_be_lost && leader_.machine.decisions().is_history_lost(id.xid)) {
     return Error{Code::unknown,
                  fmt::format("the history of saga {} was lost, so its steps may have run in part; see `vow "
                              "explain VOW-2117`",
@@ -161,9 +168,12 @@ std::optional<Error> SagaService::check_has_finished(const sagas::SagaId& id) {
                  {}};
   }
 
-  if (id.is_follow_up() && is_running({id.xid, id.index - sagas::max_sagas_per_transaction})) {
-    return Error{
-        Code::not_ready, fmt::format("saga {} starts when its parent has finished; retry later", saga), {}};
+  if (id.is_follow_up()) {
+    const sagas::SagaId parent{id.xid, id.index - sagas::max_sagas_per_transaction};
+    if (is_running(parent)) {
+      return Error{
+          Code::not_ready, fmt::format("saga {} starts when its parent has finished; retry later", saga), {}};
+    }
   }
 
   // A saga starts with the commit of its transaction, so one that is no longer running has finished.
@@ -171,13 +181,14 @@ std::optional<Error> SagaService::check_has_finished(const sagas::SagaId& id) {
 
   const bool will_never_commit = verdict == Verdict::rolled_back || verdict == Verdict::wrong_cluster ||
                                  verdict == Verdict::nothing_to_commit;
-  if (!will_never_commit) {
-    return Error{Code::not_ready,
-                 fmt::format("the transaction that starts saga {} is not decided yet; retry later", saga),
+  if (will_never_commit) {
+    return Error{Code::not_found,
+                 fmt::format("saga {} never started because its transaction did not commit", saga),
                  {}};
   }
-  return Error{
-      Code::not_found, fmt::format("saga {} never started because its transaction did not commit", saga), {}};
+  return Error{Code::not_ready,
+               fmt::format("the transaction that starts saga {} is not decided yet; retry later", saga),
+               {}};
 }
 
 }  // namespace vow::services

@@ -15,12 +15,36 @@ struct Advice {
   std::string remedy;
 };
 
-// `branch` is null if the transaction has finished.
+// Returns the advice for a branch that is blocked. `resolve` is the command that forces its outcome.
+Advice advise_blocked(const BranchProblem& problem, const registered::Branch* branch,
+                      const std::string& resolve) {
+  const std::string retry = fmt::format("`vow tx retry {} --reason ...`", to_string(problem.xid));
+
+  // The rollback of an AT branch restores row images, and fails if a row has changed since.
+  const bool is_at_rollback =
+      branch != nullptr && branch->protocol == registered::Protocol::at && !problem.is_commit;
+  if (!is_at_rollback) {
+    return {Severity::critical, problem.is_commit ? "cannot commit" : "cannot roll back",
+            fmt::format(
+                "Fix the cause in the service's log, then run {}. Or finish the branch manually, and run {}.",
+                retry, resolve)};
+  }
+  return {Severity::critical,
+          fmt::format(
+              "cannot roll back, probably because one of its rows ({}) was changed outside the transaction",
+              branch->row_summary),
+          fmt::format(
+              "The rows stay locked. Set the row to its image after the branch in undo_log, then run {}. Or "
+              "undo the branch manually, and run {}. See docs/runbooks/seata.md.",
+              retry, resolve)};
+}
+
+// Returns the severity, the description and the remedy of a problem. `branch` is null if the transaction has
+// finished.
 Advice advise(const BranchProblem& problem, const registered::Branch* branch) {
-  const std::string xid = to_string(problem.xid);
-  const std::string resolve = fmt::format("`vow tx resolve {} {} {} --reason ...`", xid, problem.branch_id,
-                                          problem.is_commit ? "--committed" : "--rolled-back");
-  const std::string retry = fmt::format("`vow tx retry {} --reason ...`", xid);
+  const std::string resolve =
+      fmt::format("`vow tx resolve {} {} {} --reason ...`", to_string(problem.xid), problem.branch_id,
+                  problem.is_commit ? "--committed" : "--rolled-back");
 
   switch (problem.kind) {
     case BranchProblem::Kind::failed_after_commit:
@@ -42,24 +66,7 @@ Advice advise(const BranchProblem& problem, const registered::Branch* branch) {
     case BranchProblem::Kind::blocked:
       break;
   }
-
-  // The rollback of an AT branch restores row images, and fails if a row has changed since.
-  const bool is_at_rollback =
-      branch != nullptr && branch->protocol == registered::Protocol::at && !problem.is_commit;
-  if (!is_at_rollback) {
-    return {Severity::critical, problem.is_commit ? "cannot commit" : "cannot roll back",
-            fmt::format(
-                "Fix the cause in the service's log, then run {}. Or finish the branch manually, and run {}.",
-                retry, resolve)};
-  }
-  return {Severity::critical,
-          fmt::format(
-              "cannot roll back, probably because one of its rows ({}) was changed outside the transaction",
-              branch->row_summary),
-          fmt::format(
-              "The rows stay locked. Set the row to its image after the branch in undo_log, then run {}. Or "
-              "undo the branch manually, and run {}. See docs/runbooks/seata.md.",
-              retry, resolve)};
+  return advise_blocked(problem, branch, resolve);
 }
 
 // Adds one finding for `count` branches with the same problem, of which `first` is the oldest.

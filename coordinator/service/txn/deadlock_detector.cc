@@ -61,6 +61,8 @@ struct CandidateEdges {
   std::vector<std::pair<std::string, std::string>> edges;
   const std::string* older = nullptr;  // if an edge closes a cycle, an older transaction on that cycle
   std::size_t closing_edge = 0;        // the index of that edge
+
+  [[nodiscard]] bool closes_cycle() const { return older != nullptr; }
 };
 
 // Returns the transaction's edges that the graph lacks, as far as its principal's steps suffice.
@@ -75,7 +77,7 @@ CandidateEdges find_candidate_edges(WaitForGraph& graph, const WaitingTransactio
       if (graph.has(from, to)) continue;  // an existing edge cannot close a cycle
 
       result.edges.emplace_back(from, to);
-      if (result.older == nullptr) {
+      if (!result.closes_cycle()) {
         result.older = graph.find_path(to, from, steps_left);
         result.closing_edge = result.edges.size() - 1;
       }
@@ -103,9 +105,11 @@ Result<std::vector<wire::DeadlockVictim>, Error> DeadlockDetector::report(txn::S
                                                                           std::vector<wire::LockWait> waits,
                                                                           std::uint64_t now_ms,
                                                                           Account* account) {
+  // Drop the session's previous report first, so that it does not count against the quota of the new one.
   reported_.erase(session);
   expire(now_ms);
 
+  // Store the report. The ledger only decides on one more unit, so treat the other entries as already used.
   std::set<std::string> reported_xids;
   if (!waits.empty()) {
     std::size_t entries = waits.size();
@@ -120,6 +124,7 @@ Result<std::vector<wire::DeadlockVictim>, Error> DeadlockDetector::report(txn::S
                           .principal = account != nullptr ? account->name : ""};
   }
 
+  // Return this session's victims from the latest search, which may be older than the report.
   if (now_ms >= next_search_ms_) search(now_ms);
 
   std::vector<wire::DeadlockVictim> victims;
@@ -143,7 +148,8 @@ std::vector<const wire::LockWait*> DeadlockDetector::waits(std::uint64_t now_ms)
 }
 
 void DeadlockDetector::search(std::uint64_t now_ms) {
-  // Merge the reports of each transaction, and divide the steps equally among the principals.
+  // Merge the reports of each transaction. Its steps are taken from the budget of the principal that reported
+  // it; if there are several, from that of the last report.
   std::map<std::pair<std::int64_t, std::string>, WaitingTransaction> by_age;
   std::map<std::string, std::size_t> budgets;  // by principal
   for (const auto& [session, reported] : reported_) {
@@ -155,6 +161,7 @@ void DeadlockDetector::search(std::uint64_t now_ms) {
     }
   }
 
+  // Divide the steps equally, so that one principal's waits cannot starve the search for another's.
   for (auto& [principal, steps] : budgets) steps = max_steps / budgets.size();
 
   // Add edges oldest first. A transaction that would close a cycle is a victim and adds no edges.
@@ -163,7 +170,7 @@ void DeadlockDetector::search(std::uint64_t now_ms) {
   for (const auto& [age, entry] : by_age) {
     const std::string& xid = age.second;
     const CandidateEdges candidate = find_candidate_edges(graph, entry);
-    if (candidate.older == nullptr) {
+    if (!candidate.closes_cycle()) {
       for (const auto& [from, to] : candidate.edges) graph.add(from, to, xid);
       continue;
     }
@@ -178,10 +185,12 @@ void DeadlockDetector::search(std::uint64_t now_ms) {
   }
   victims_ = std::move(victims);
 
-  // Delay the next search in proportion to the cost of this one.
-  std::size_t cost = ledger_->charged()[Limit::lock_waits];
-  for (const auto& [principal, steps] : budgets) cost += max_steps / budgets.size() - steps;
-  next_search_ms_ = now_ms + search_interval_ms + cost / steps_per_ms;
+  // Delay the next search in proportion to the cost of this one: the entries that were merged, which the
+  // ledger has counted, and the steps that were taken.
+  const std::size_t merged_entries = ledger_->charged()[Limit::lock_waits];
+  std::size_t steps_taken = 0;
+  for (const auto& [principal, steps_left] : budgets) steps_taken += max_steps / budgets.size() - steps_left;
+  next_search_ms_ = now_ms + search_interval_ms + (merged_entries + steps_taken) / steps_per_ms;
 }
 
 }  // namespace vow::services

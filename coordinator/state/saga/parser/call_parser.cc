@@ -13,7 +13,8 @@
 namespace vow::sagas {
 namespace {
 
-// Reads "query" or "headers". A value that is a reference becomes a placeholder.
+// Reads "query" or "headers". A value that is a reference becomes a placeholder, except in a step of a saga
+// as code (`is_code`), whose function may build values from untrusted text.
 std::vector<Header> read_parameters(ObjectReader& reader, std::string_view name, bool is_code) {
   using Type = json::Text::Type;
   constexpr std::string_view expected = "an object of strings, numbers and booleans";
@@ -31,34 +32,59 @@ std::vector<Header> read_parameters(ObjectReader& reader, std::string_view name,
   return parameters;
 }
 
-std::string read_url(ObjectReader& reader, bool is_code) {
+// Reads either "url", or "service" and "path". Adds an error and returns "url" as it is if they are invalid.
+std::string read_base_url(ObjectReader& reader) {
   const std::optional<std::string> service = reader.get_string("service");
   const std::optional<std::string> path = reader.get_string("path");
   std::string url = reader.get_string("url").value_or("");
 
-  const bool has_one_form = service ? url.empty() : !url.empty() && !path.has_value();
-  if (!has_one_form) {
-    reader.add_error(R"(expected either "service" and "path", or "url")");
-  } else if (service && !is_valid_name(*service)) {
-    reader.add_error("invalid service name " + vow::quoted(*service));
-  } else if (path && !path->starts_with('/')) {
-    reader.add_error("\"path\" must start with '/'");
-  } else if (service) {
-    url = fmt::format("{}{}{}", service_scheme, *service, path.value_or(""));
-  }
+  const bool is_url_form = !url.empty() && !service && !path;
+  if (is_url_form) return url;
 
-  // Append the query. Placeholders stay as they are, and are encoded when they are expanded.
+  const bool is_service_form = service && url.empty();
+  if (!is_service_form) {
+    reader.add_error(R"(expected either "service" and "path", or "url")");
+    return url;
+  }
+  if (!is_valid_name(*service)) {
+    reader.add_error("invalid service name " + vow::quoted(*service));
+    return url;
+  }
+  if (path && !path->starts_with('/')) {
+    reader.add_error("\"path\" must start with '/'");
+    return url;
+  }
+  return fmt::format("{}{}{}", service_scheme, *service, path.value_or(""));
+}
+
+// Percent-encodes the literal text of a query value. Placeholders stay as they are, because their values are
+// encoded when they are expanded.
+std::string encode_query_value(const std::string& value, bool is_code) {
+  if (is_literal_parameter(value, is_code)) return percent_encode(value);
+
+  std::string encoded;
+  const std::vector<std::string_view> parts = split_placeholders(value);
+  for (std::size_t i = 0; i < parts.size(); ++i) {
+    const bool is_placeholder = i % 2 == 1;
+    if (is_placeholder) {
+      encoded += fmt::format("{{{}}}", parts[i]);
+    } else {
+      encoded += percent_encode(parts[i]);
+    }
+  }
+  return encoded;
+}
+
+// Returns the URL of a call with its query. The query is read even after an error, so that all errors are
+// reported together.
+std::string read_url(ObjectReader& reader, bool is_code) {
+  std::string url = read_base_url(reader);
+
   char separator = url.find('?') == std::string::npos ? '?' : '&';
   for (const Header& parameter : read_parameters(reader, "query", is_code)) {
     url += fmt::format("{}{}=", separator, percent_encode(parameter.name));
+    url += encode_query_value(parameter.value, is_code);
     separator = '&';
-    if (is_literal_parameter(parameter.value, is_code)) {
-      url += percent_encode(parameter.value);
-      continue;
-    }
-    const std::vector<std::string_view> parts = split_placeholders(parameter.value);
-    for (std::size_t i = 0; i < parts.size(); ++i)
-      url += i % 2 == 0 ? percent_encode(parts[i]) : fmt::format("{{{}}}", parts[i]);
   }
   return url;
 }
