@@ -68,11 +68,12 @@ std::optional<services::Error> Identity::check(access::Roles roles, std::string_
   if (!error && (roles == 0 || caller->has_any(roles))) return std::nullopt;
 
   // A stale table may lack the grant or the token, so the rejection is not final.
-  if (is_stale)
+  if (is_stale) {
     return services::Error{
         services::Code::not_ready,
         "this node cannot check credentials until it has caught up; retry, or use another node",
         {}};
+  }
   if (error) return error;
 
   std::vector<std::string_view> names;
@@ -123,9 +124,10 @@ Identity Authenticator::authenticate(const net::Peer& peer, std::optional<std::s
     const auto stored = token->starts_with(secret_prefix)
                             ? table()->find_token(token->substr(secret_prefix.size(), 2 * token_id_bytes))
                             : nullptr;
-    if (stored == nullptr || !has_secret(*stored, *token))
+    if (stored == nullptr || !has_secret(*stored, *token)) {
       return failure(caller,
                      "the token is invalid or revoked; an admin can create one with `vow token create NAME`");
+    }
     caller.principal = stored->principal;
     caller.token_id = stored->id;
   } else if (!peer.certificate_name.empty()) {
@@ -161,9 +163,10 @@ Identity Authenticator::refresh(Caller caller) const {
   const bool has_token = !caller.token_id.empty();
   if (has_token) {
     const auto token = current->find_token(caller.token_id);
-    if (token == nullptr || token->principal != caller.principal)
+    if (token == nullptr || token->principal != caller.principal) {
       return failure(caller,
                      "the token is revoked; an admin can create a new one with `vow token create NAME`");
+    }
     caller.expiry_ms = token->expiry_ms;
   }
   if (caller.is_expired(now_ms())) {

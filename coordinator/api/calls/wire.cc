@@ -261,9 +261,10 @@ Result<wire::ForceBranchRequest, std::string> from_wire(wire::ForceBranchRequest
 }
 
 Result<OutcomeQuery, std::string> from_wire(wire::OutcomeRequest& from) {
-  if (from.__isset.branch != from.__isset.nonce)
+  if (from.__isset.branch != from.__isset.nonce) {
     return Failure{fmt::format("{}: expected both branch and nonce, or neither, got only the other",
                                from.__isset.branch ? "nonce" : "branch")};
+  }
   return OutcomeQuery{
       .xid = to_xid(from.xid),
       .preparation = from.__isset.branch ? std::optional(preparation(from.branch, from.nonce)) : std::nullopt,

@@ -73,9 +73,10 @@ Result<std::size_t, std::string> find_rejected_step(const sagas::SagaId& id, con
   std::size_t rejected = none;
   for (const auto& progress : scheduler.progress(id)) {
     if (!progress.is_rejected) continue;
-    if (rejected != none)
+    if (rejected != none) {
       return Failure{
           fmt::format("several steps of saga {} were rejected; name one with --step", to_string(id))};
+    }
     rejected = progress.task.step;
   }
   return rejected;

@@ -89,9 +89,10 @@ void Delivery::remove(Session& session, bool lost) {
   }
 
   // The commands are reassigned incrementally, by reassign_orphans().
-  if (session.load.outstanding > 0)
+  if (session.load.outstanding > 0) {
     orphans_[session.number] = {session.in_flight, session.queue,
                                 lost ? std::optional(session.process) : std::nullopt};
+  }
 
   if (find_participant(session.participant_id) == session.number) participants_.erase(session.participant_id);
   sessions_.erase(session.number);

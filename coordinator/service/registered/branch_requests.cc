@@ -104,12 +104,14 @@ void RegisteredService::register_branch(const wire::RegisterBranchRequest& reque
 
 std::optional<Error> RegisteredService::check_limits(const registered::Transaction& entry,
                                                      const registered::Register& record) {
-  if (record.row_hashes.size() > options_.max_rows)
+  if (record.row_hashes.size() > options_.max_rows) {
     return limit_exceeded("the number of rows of the branch is", record.row_hashes.size(), options_.max_rows,
                           "seata.max_rows");
-  if (record.data.size() > options_.max_data_bytes)
+  }
+  if (record.data.size() > options_.max_data_bytes) {
     return limit_exceeded("the size of the branch data is", record.data.size(), options_.max_data_bytes,
                           "seata.max_branch_data");
+  }
 
   // Pending branches count as registered. A retry that needs no more than its pending request is admitted.
   const std::size_t bytes = registered::memory_bytes(record);
@@ -121,9 +123,10 @@ std::optional<Error> RegisteredService::check_limits(const registered::Transacti
     if (is_charged) return std::nullopt;
     branches += pending->second.size() - pending->second.count(record.branch_id);
   }
-  if (branches > options_.max_branches)
+  if (branches > options_.max_branches) {
     return limit_exceeded("the number of branches would be", branches, options_.max_branches,
                           "seata.max_branches");
+  }
 
   const Account& account = account_of(entry);
   if (const std::size_t rows = record.row_hashes.size(); rows > 0) {
@@ -220,9 +223,10 @@ void RegisteredService::on_registered(Registration request, registered::Result r
   if (result == registered::Result::applied || result == registered::Result::duplicate)
     return request.done(branch_response(wire::BranchResult::ok));
   if (result == registered::Result::recovering) return request.done(rows_unknown());
-  if (result == registered::Result::mismatch)
+  if (result == registered::Result::mismatch) {
     return request.done(
         branch_response(wire::BranchResult::not_open, "another branch has the same id or name"));
+  }
   if (result != registered::Result::conflict) return request.done(not_open(request.record.xid));
 
   // A record ahead of this one in the log has locked one of the rows.
@@ -298,9 +302,10 @@ RegisteredService::BranchResult RegisteredService::not_open(const txn::Xid& xid)
   const auto describe = [&](wire::BranchResult::type result, std::string_view state) {
     return branch_response(result, fmt::format("transaction {} {}", to_string(xid), state));
   };
-  if (!xid.is_registered())
+  if (!xid.is_registered()) {
     return describe(wire::BranchResult::not_found,
                     "was begun by Vow's SDK, and accepts no AT, TCC or XA branches");
+  }
 
   const txn::Response response = outcome(xid);
   if (response.verdict == txn::Verdict::not_leader) return Failure{to_status(xid, response).error()};
@@ -315,9 +320,10 @@ RegisteredService::BranchResult RegisteredService::not_open(const txn::Xid& xid)
     return describe(wire::BranchResult::not_open, "is rolled back" + reason);
 
   // An entry with none of these outcomes was open in a backup.
-  if (table().find(xid) != nullptr)
+  if (table().find(xid) != nullptr) {
     return describe(wire::BranchResult::not_open,
                     "is in doubt, because the cluster was restored from a backup");
+  }
   return describe(wire::BranchResult::not_found,
                   fmt::format("is not known: {}{}", txn::name(response.verdict), reason));
 }
@@ -402,9 +408,10 @@ void RegisteredService::update_branch(const wire::UpdateBranchRequest& request,
   if (request.__isset.data) record.data = request.data;
   if (!record.data && record.withdrawal == registered::Withdrawal::none)
     return done(branch_response(wire::BranchResult::ok));
-  if (request.data.size() > options_.max_data_bytes)
+  if (request.data.size() > options_.max_data_bytes) {
     return done(Failure{limit_exceeded("the size of the branch data is", request.data.size(),
                                        options_.max_data_bytes, "seata.max_branch_data")});
+  }
 
   // An update that does not grow the data is always admitted.
   Account& account = account_of(*entry);

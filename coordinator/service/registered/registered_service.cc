@@ -59,11 +59,12 @@ void RegisteredService::begin_registered(const wire::BeginRegisteredRequest& req
   const std::uint32_t timeout_s = request.timeout_ms == 0
                                       ? std::min(native.default_timeout_s, native.open.max_timeout_s)
                                       : (static_cast<std::uint32_t>(request.timeout_ms) + 999) / 1'000;
-  if (timeout_s > native.open.max_timeout_s)
+  if (timeout_s > native.open.max_timeout_s) {
     return done(reject(
         Code::invalid,
         fmt::format("the transaction timeout must be at most {} s (transactions.max_timeout), got {} s",
                     native.open.max_timeout_s, timeout_s)));
+  }
 
   registered::Open record{.timestamp_ms = leader_.clock_ms(),
                           .name = request.name,
@@ -120,9 +121,10 @@ txn::Response RegisteredService::outcome(const txn::Xid& xid) {
 Result<wire::RegisteredStatus, Error> RegisteredService::to_status(const txn::Xid& xid,
                                                                    const txn::Response& response) {
   if (response.verdict == txn::Verdict::unknown) return leadership_lost();
-  if (response.verdict == txn::Verdict::not_leader)
+  if (response.verdict == txn::Verdict::not_leader) {
     return reject(Code::not_ready,
                   "the transaction is from a later term than this leader; retry the request");
+  }
 
   wire::RegisteredStatus status;
   status.verdict = static_cast<wire::Verdict::type>(response.verdict);
@@ -353,11 +355,12 @@ void RegisteredService::undo_retention(const wire::Empty&, Callback<wire::UndoRe
 
 void RegisteredService::force_branch(const wire::ForceBranchRequest& request, Callback<void> done) {
   const registered::Transaction* const entry = table().find(*txn::parse_xid(request.xid));
-  if (entry == nullptr || !entry->is_concluded())
+  if (entry == nullptr || !entry->is_concluded()) {
     return done(reject(
         Code::not_found,
         fmt::format("{} is undecided or already finished: only a branch that cannot finish can be forced",
                     request.xid)));
+  }
 
   phase_two_.start(*entry);
   const auto not_found = reject(Code::not_found, fmt::format("{} has no unfinished branch {}", request.xid,
@@ -389,9 +392,10 @@ std::optional<TransactionInfo> RegisteredService::show(const txn::Xid& xid) cons
 
   TransactionInfo info = to_info(*found.transaction);
   phase_two_.describe(*found.transaction, info);
-  if (found.transaction->state == registered::State::open)
+  if (found.transaction->state == registered::State::open) {
     info.blocked_on += "; it times out in " +
                        humanize_duration(xid.deadline_ms() - std::min(xid.deadline_ms(), leader_.clock_ms()));
+  }
   return info;
 }
 

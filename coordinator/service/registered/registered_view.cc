@@ -73,10 +73,11 @@ TransactionInfo to_info(const registered::Transaction& entry, std::uint64_t end_
     shown.branch = shown_branch_name(branch);
     shown.nonce = branch.preparation ? number(branch.preparation->nonce.value()) : 0;
     shown.resource = display_resource(branch.resource);
-    if (branch.withdrawal != registered::Withdrawal::none)
+    if (branch.withdrawal != registered::Withdrawal::none) {
       shown.state = "withdrawn";
-    else
+    } else {
       shown.state = end_ms != 0 ? "finished" : "prepared";
+    }
     if (branch.failed_after_commit) shown.last_error = "the branch failed after the decision to commit";
     shown.voted_ms = number(branch.timestamp_ms);
     shown.protocol = protocol_name(branch.protocol);

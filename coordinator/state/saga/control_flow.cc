@@ -81,9 +81,10 @@ void Saga::advance(const Stamp& stamp, ValueIndex& values) {
 
   // An abort must follow the pass, because it assumes that every ready step has been entered.
   const auto blocked = std::ranges::find(steps_, StepState::blocked, &StepStatus::state);
-  if (blocked != steps_.end() && can_abort() && !is_suspended_)
+  if (blocked != steps_.end() && can_abort() && !is_suspended_) {
     begin_abort({.refused_step = static_cast<std::size_t>(blocked - steps_.begin()),
                  .message = blocked->output.text});
+  }
 }
 
 void Saga::enter(std::size_t step, const Stamp& stamp, ValueIndex& values) {

@@ -69,11 +69,12 @@ std::string header_error(const Header& header) {
   std::string folded = header.name;
   std::ranges::replace(folded, '_', '-');
   const auto secret = {"authorization", "proxy-authorization"};
-  if (std::find(secret.begin(), secret.end(), folded) != secret.end())
+  if (std::find(secret.begin(), secret.end(), folded) != secret.end()) {
     return fmt::format(
         "the header {} belongs in the configuration of a named service, because saga definitions are stored "
         "unencrypted",
         name);
+  }
 
   const auto reserved = {"host", "content-length", "transfer-encoding", "connection",     "expect",
                          "te",   "trailer",        "upgrade",           "idempotency-key"};

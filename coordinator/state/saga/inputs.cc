@@ -79,9 +79,10 @@ class Resolver {
       return Failure{fmt::format("step {} has no output", vow::quoted(step_name))};
 
     const StepOutput& output = saga_.step_output(*source);
-    if (output.is_unusable)
+    if (output.is_unusable) {
       return Failure{
           fmt::format("the output of step {} is unusable: {}", vow::quoted(step_name), output.text)};
+    }
     return std::string_view(output.text);
   }
 

@@ -79,9 +79,10 @@ StepOutput select_output(const Step& step, std::string_view body) {
 
   const std::vector<std::string_view> paths(step.output.begin(), step.output.end());
   std::string output = paths.empty() ? value->compact() : select_paths(*value, paths);
-  if (output.size() > max_output_bytes)
+  if (output.size() > max_output_bytes) {
     return unusable_output(fmt::format("its {} bytes exceed the limit of {}; select fields with \"output\"",
                                        output.size(), format_size(max_output_bytes)));
+  }
 
   // The saga keeps the output, and is charged only for its size.
   output.shrink_to_fit();

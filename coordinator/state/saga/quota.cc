@@ -141,11 +141,12 @@ bool Quota::rejects(const std::vector<Definition>& definitions, const txn::Xid& 
 
       const auto [it, is_new] = rejected_.try_emplace(service->first);
       it->second = true;
-      if (is_new)
+      if (is_new) {
         warnings_.push_back(fmt::format(
             "sagas waiting for {} use {} of {} bytes (budget.sagas); new sagas that call this service "
             "are rejected until it makes progress",
             service->first, service->second, max_bytes_));
+      }
       return true;
     }
   }

@@ -117,9 +117,10 @@ class ReferenceChecker {
 
   Result<Reference, std::string> parse(std::string_view text) {
     segments_ += static_cast<std::size_t>(std::ranges::count(text, '.'));
-    if (segments_ > max_reference_segments)
+    if (segments_ > max_reference_segments) {
       return Failure{
           fmt::format("the references have more than {} path segments in total", max_reference_segments)};
+    }
 
     auto reference = parse_reference(text);
     if (!reference) return reference;
@@ -147,9 +148,10 @@ class ReferenceChecker {
     // A step's own output exists only after the step.
     if (is_own_output && place_ != Place::compensation)
       return "is the step's own output, which only \"reject_when\" and its compensation can use";
-    if (is_own_output && step_->kind == StepKind::call && step_->in_doubt != InDoubt::repeat)
+    if (is_own_output && step_->kind == StepKind::call && step_->in_doubt != InDoubt::repeat) {
       return "is the step's own output, which a step in doubt lacks: set \"in_doubt\": \"repeat\", or use "
              "$.step.key";
+    }
     if (is_own_output) return {};
 
     // Only a dependency has certainly finished when the step starts.

@@ -167,9 +167,10 @@ Result<bool, std::string> evaluate_condition(const Condition& condition,
   if (condition.op == Operator::equals) return std::is_eq(order);
   if (condition.op == Operator::not_equals) return std::is_neq(order);
 
-  if (order == std::partial_ordering::unordered)
+  if (order == std::partial_ordering::unordered) {
     return Failure{fmt::format("cannot order {} and {}: their types differ", vow::quoted(condition.reference),
                                vow::quoted(condition.literal))};
+  }
   if (condition.op == Operator::less_than) return std::is_lt(order);
   if (condition.op == Operator::at_most) return std::is_lteq(order);
   return condition.op == Operator::greater_than ? std::is_gt(order) : std::is_gteq(order);

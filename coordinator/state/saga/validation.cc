@@ -36,9 +36,10 @@ bool is_sdk_call(std::string_view call) {
 // string.
 std::string call_syntax_error(const Step& step, bool is_compensation) {
   const std::string_view call = step.call_of(is_compensation);
-  if (service_name(call).find('@') != std::string_view::npos && call.find(':') != std::string_view::npos)
+  if (service_name(call).find('@') != std::string_view::npos && call.find(':') != std::string_view::npos) {
     return "has a user name or password in its URL: remove it, because saga definitions are stored "
            "unencrypted";
+  }
 
   if (call.empty() || is_sdk_call(call)) return {};
   if (is_valid_http_call(call)) {
@@ -66,17 +67,20 @@ std::string call_error(const Step& step) {
   if (compensation.empty()) return {};
   if (step.kind == StepKind::sleep || step.kind == StepKind::wait_for)
     return "only waits, so it cannot have a compensation";
-  if (step.kind == StepKind::value && !is_http_call(compensation))
+  if (step.kind == StepKind::value && !is_http_call(compensation)) {
     return fmt::format("calls nothing, so its compensation must be an HTTP request, not {}",
                        vow::quoted(compensation));
-  if (is_http_call(step.call) && !is_http_call(compensation))
+  }
+  if (is_http_call(step.call) && !is_http_call(compensation)) {
     return fmt::format("is an HTTP request, so its compensation must be one too, not {}",
                        vow::quoted(compensation));
-  if (step.kind == StepKind::call && !is_http_call(step.call) && compensation != step.call)
+  }
+  if (step.kind == StepKind::call && !is_http_call(step.call) && compensation != step.call) {
     return fmt::format(
         "cannot specify a compensation: {} is compensated by the function that its service registered. Only "
         "\"none\" is allowed, for a step without effect",
         vow::quoted(step.call));
+  }
   return {};
 }
 
@@ -87,9 +91,10 @@ std::string output_error(const Step& step) {
     segments += parts.size();
     if (parts.size() > max_path_depth)
       return fmt::format("has a path in \"output\" that is more than {} levels deep", max_path_depth);
-    if (path.starts_with("$.") || std::ranges::count(parts, std::string_view()) > 0)
+    if (path.starts_with("$.") || std::ranges::count(parts, std::string_view()) > 0) {
       return fmt::format("has an invalid path {} in \"output\": expected one such as \"card.last4\"",
                          vow::quoted(path));
+    }
   }
 
   if (segments > max_output_segments)
@@ -104,9 +109,10 @@ std::string member_error(const Step& step) {
     return "calls nothing, so it cannot have \"in_doubt\"";
 
   const bool has_body = is_http_call(step.call) || step.kind == StepKind::wait_for;
-  if (!has_body && (step.reject_when || !step.output.empty()))
+  if (!has_body && (step.reject_when || !step.output.empty())) {
     return fmt::format("cannot have \"{}\", which applies only to HTTP requests and to \"wait_for\"",
                        step.reject_when ? "reject_when" : "output");
+  }
   if (std::string error = output_error(step); !error.empty()) return error;
 
   if (step.kind == StepKind::wait_for && !is_valid_name(step.signal))
@@ -259,10 +265,11 @@ std::vector<std::string> validate_step(Step& step, const Definition& definition,
   add_step_error(errors, step, position_error(step, is_before_pivot));
 
   // A replayed step does not enlarge the saga.
-  if (position == definition.steps.size() && definition.bytes() + step.bytes() > max_definition_bytes)
+  if (position == definition.steps.size() && definition.bytes() + step.bytes() > max_definition_bytes) {
     add_step_error(errors, step,
                    fmt::format("would make the saga larger than {} bytes: pass large data by reference",
                                max_definition_bytes));
+  }
   return errors.empty() ? check_references(definition, step, position) : errors;
 }
 

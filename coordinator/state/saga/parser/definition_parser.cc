@@ -77,9 +77,10 @@ Boxed<Condition> read_condition(ObjectReader& parent, std::string_view member) {
     check_literal(condition, *literal, operator_name, reader);
   }
 
-  if (condition.reference.empty() || operators != 1)
+  if (condition.reference.empty() || operators != 1) {
     reader.add_error(
         fmt::format("expected \"path\" and exactly one of: {}", fmt::join(operator_names(), ", ")));
+  }
   return condition;
 }
 
@@ -295,12 +296,14 @@ Result<Definition, std::vector<std::string>> parse_definition(std::string_view t
 
   // Each stage relies on the previous one: the references need sorted steps and a limited size.
   if (errors.empty()) errors = validate(definition);
-  if (definition.input.size() > max_input_bytes)
+  if (definition.input.size() > max_input_bytes) {
     errors.push_back(fmt::format("the input has {} bytes, but the limit is {}: pass large data by reference",
                                  definition.input.size(), max_input_bytes));
-  if (const std::size_t bytes = definition.bytes(); bytes > max_definition_bytes)
+  }
+  if (const std::size_t bytes = definition.bytes(); bytes > max_definition_bytes) {
     errors.push_back(fmt::format("the saga has {} bytes, but the limit is {}: pass large data by reference",
                                  bytes, max_definition_bytes));
+  }
   const bool is_input_known = missing == MissingInput::reject || !definition.input.empty();
   if (errors.empty()) errors = check_references(definition, is_input_known);
 
