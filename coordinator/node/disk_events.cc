@@ -46,9 +46,11 @@ void Node::handle(const DiskFailed& event) { stop(event.error); }
 void Node::maybe_snapshot() {
   const bool due = entries_since_snapshot_ >= options_.snapshot_entries ||
                    bytes_since_snapshot_ >= options_.snapshot_bytes;
-  if (!due || saving_ || pending_loads_ > 0 || snapshot_retry_ticks_ > 0) return;
+  const bool is_forced = VOW_INJECTED_BUG(snapshot_within_entry) && is_within_entry();
+  if (!due && !is_forced) return;
+  if (saving_ || pending_loads_ > 0 || snapshot_retry_ticks_ > 0) return;
   // A snapshot names the last entry that it covers, so it must not include a part of the next one.
-  if (is_within_entry() && !VOW_INJECTED_BUG(snapshot_within_entry)) return;
+  if (is_within_entry() && !is_forced) return;
   // Raft has accepted a received snapshot, whose load starts with the next output.
   if (applied_.index < raft_.log().base().index) return;
 
