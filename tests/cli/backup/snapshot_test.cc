@@ -59,6 +59,10 @@ TEST_F(Snapshots, RestoresTheStateAtTheTimeOfTheBackup) {
     const CliResult restored = restore(path("backup"), data, {"--peer.listen", peer});
     EXPECT_EQ(restored.exit, Exit::ok) << restored.err;
   });
+
+  // The command line needs the node's HTTP address, which the new leader replicates while it resumes.
+  ASSERT_TRUE(
+      eventually([&] { return !run_at(cluster.address(), {"tx", "show", kept[0].xid}).out.empty(); }));
   EXPECT_THAT(run_at(cluster.address(), {"tx", "show", kept[0].xid}).out, HasSubstr("committing"));
   EXPECT_THAT(run_at(cluster.address(), {"tx", "show", lost.xid}).out, HasSubstr("history_lost"));
   const CliResult status = run_at(cluster.address(), {"recover", "status"});
