@@ -97,8 +97,10 @@ void RecordStore::transact(const preparation& id, const transaction& work) {
   Server::Lease conn = server_.connections().acquire_for_action();
   server_.begin_transaction(conn, {.id = id, .deadline = sql::Instant::max()});
 
+  // Roll back on failure, and release the connection to the pool. A lease that is not released closes its
+  // connection. That is needed after a read-only error: earlier work may have made the session read-only, and
+  // it would then fail every retry.
   bool is_committed = false;
-  // Earlier work may have made the session read-only. It is then closed, or it would fail every retry.
   bool must_close = false;
   const sdk::ScopeExit end([&] {
     if (must_close) return;
@@ -106,29 +108,36 @@ void RecordStore::transact(const preparation& id, const transaction& work) {
     if (is_clean) conn.release();
   });
 
-  // The application may have changed the role.
+  // Access vow_branch under the login role, because the application's role may lack the privileges.
   const auto run = [&](const std::string& sql) { return conn->run_as_login(sql); };
+
+  // Row requests concern the application's tables, so they keep its role. Their errors pass through the
+  // callback, which may catch or replace them, so a read-only error must be noted here.
   const auto access_row = [&](const row_request& request) {
     try {
       return server_.execute_row_request(*conn, request);
     } catch (const sql::failure& cause) {
       const sql::error_info info = conn->describe_error(cause);
+      if (is_read_only(info)) must_close = true;
       if (is_retryable(info)) throw local_transaction_error(id, info);
       throw;
     }
   };
 
   try {
+    // If the table was not detected, use its plain name, so that the server finds it or reports the cause.
     sql::RecordRows rows(run, dialect, table_exists() ? branch_table() : "vow_branch", access_row);
     work(conn->begin_work(), rows);
     commit(*conn, id, rows.has_written());
     is_committed = true;
   } catch (const error&) {
-    throw;
+    throw;  // already translated
   } catch (const std::exception& cause) {
-    // Report transient database errors as retryable; rethrow the application's other exceptions.
     const sql::error_info info = conn->describe_error(cause);
-    must_close = is_read_only(info);
+    if (is_read_only(info)) must_close = true;
+
+    // Translate the failures of the SDK's statements, and the retryable ones of the application's. Its other
+    // exceptions pass unchanged.
     const bool is_sdk_statement = dynamic_cast<const sql::failure*>(&cause) != nullptr;
     if (is_sdk_statement || is_retryable(info)) throw local_transaction_error(id, info);
     throw;

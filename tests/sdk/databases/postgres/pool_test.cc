@@ -148,6 +148,22 @@ TEST_F(PoolOnPostgres, LeftoverStateDoesNotBlockOrHideRecords) {
   EXPECT_EQ(code_of(add), "");
 }
 
+TEST_F(PoolOnPostgres, ReadOnlyErrorOfRowRequestClosesSession) {
+  query("insert into account values (1, 10)");
+  RecordStore& records = *adapter({.max_connections = 1}).records();
+  const preparation id{current_xid(), "b", 1};
+  records.transact(id, [](void* handle, record::rows&) {
+    static_cast<pqxx::dbtransaction*>(handle)->exec("set default_transaction_read_only = on");
+  });
+
+  const row_request request{.operation = row_request::kind::lock, .table = "account", .key = {{"id", 1}}};
+  const auto lock_account = [&] {
+    records.transact(id, [&](void*, record::rows& rows) { EXPECT_TRUE(rows.access_row(request)); });
+  };
+  EXPECT_EQ(code_of(lock_account), "VOW-5225");
+  EXPECT_EQ(code_of(lock_account), "");
+}
+
 TEST_F(PoolOnPostgres, NewSessionOverridesSynchronousCommitOfServer) {
   EXPECT_EQ(adapter()
                 .read("reading", "select source from pg_settings where name = 'synchronous_commit'")
