@@ -117,9 +117,10 @@ action resource::hooks(std::string name, hook prepare, hook commit, hook rollbac
 }
 
 void resource::add_step(sdk::StepMode step_mode, std::string name, raw_step execute, raw_step compensate) {
-  if (name_.find('/') != std::string::npos || name.find('/') != std::string::npos)
+  if (name_.find('/') != std::string::npos || name.find('/') != std::string::npos) {
     throw sdk::bad_options("saga step name '" + name_ + "/" + name + "' contains more than one '/'",
                            "remove '/' from the resource name and the step name");
+  }
   const std::string qualified_name = name_ + '/' + name;
   if (step_mode == sdk::StepMode::in_database) (void)actions();  // creates the table
 

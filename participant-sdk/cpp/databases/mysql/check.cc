@@ -111,10 +111,11 @@ void check_replication(const Settings& variables, const ServerVersion& version,
   const bool has_new_names = variables.contains("rpl_semi_sync_source_enabled");
   const std::string prefix = has_new_names ? "rpl_semi_sync_source_" : "rpl_semi_sync_master_";
   if (!is_on(variables, prefix + "enabled")) {
-    if (sql::number(value_of(variables, "replicas")) > 0)
+    if (sql::number(value_of(variables, "replicas")) > 0) {
       findings.push_back({severity::info, "VOW-5146",
                           "replication is asynchronous: a failover can lose prepared transactions",
                           "enable semi-synchronous replication, or accept the risk"});
+    }
     return;
   }
 

@@ -93,24 +93,27 @@ void check_prepared_transactions(const ServerSettings& settings, std::vector<fin
 
 void check_durability(const ServerSettings& settings, const options& opts, std::vector<finding>& findings) {
   const auto level = opts.allow_non_durable ? severity::warning : severity::error;
-  if (settings.fsync == "off")
+  if (settings.fsync == "off") {
     findings.push_back(
         {level, "VOW-5116", "fsync is off: a power failure can lose prepared transactions",
          "run: alter system set fsync = on; select pg_reload_conf(); or, for tests, allow it with "
          "options::allow_non_durable"});
+  }
 
-  if (settings.full_page_writes == "off")
+  if (settings.full_page_writes == "off") {
     findings.push_back(
         {level, "VOW-5117",
          "full_page_writes is off: a power failure can cause torn pages and lose prepared transactions",
          "run: alter system set full_page_writes = on; select pg_reload_conf(); or, for tests, allow it "
          "with options::allow_non_durable"});
+  }
 
-  if (settings.synchronous_commit != "on" && settings.synchronous_commit != "remote_apply")
+  if (settings.synchronous_commit != "on" && settings.synchronous_commit != "remote_apply") {
     findings.push_back({severity::info, "VOW-5118",
                         "synchronous_commit is " + settings.synchronous_commit +
                             " for other sessions; branches set it on for themselves",
                         "no action is needed"});
+  }
 
   if (settings.replicas > 0 && settings.has_no_sync_standby) {
     findings.push_back({severity::info, "VOW-5126",

@@ -26,6 +26,30 @@ constexpr const char* init_sql = R"(
            current_setting('vow.user'), current_setting('vow.role'), current_setting('vow.settings'),
            current_setting('synchronous_commit'), pg_backend_pid(), pg_is_in_recovery(), ({}))";
 
+// The result of init_sql.
+struct InitialState {
+  bool has_work_role;        // the connect function has left the login role
+  std::string work_user;     // a quoted literal
+  std::string work_role;     // a quoted literal
+  std::string settings_sql;  // restores the settings of the connect function
+  std::string synchronous_commit;
+  std::int64_t backend_pid;
+  bool is_standby;
+  bool is_writable;
+};
+
+InitialState parse_initial_state(const sql::query_result& result) {
+  const auto& row = result.rows.at(0);
+  return {.has_work_role = sql::is_true(row[0]),
+          .work_user = sql::text(row[1]),
+          .work_role = sql::text(row[2]),
+          .settings_sql = sql::text(row[3]),
+          .synchronous_commit = sql::text(row[4]),
+          .backend_pid = sql::number(row[5]),
+          .is_standby = sql::is_true(row[6]),
+          .is_writable = sql::is_true(row[7])};
+}
+
 constexpr const char* login_role_sql = "set session authorization default; reset role; ";
 
 }  // namespace
@@ -33,25 +57,27 @@ constexpr const char* login_role_sql = "set session authorization default; reset
 Session::Session(std::unique_ptr<sql::connection> conn, sql::Watchdog& watchdog, sql::Role role,
                  const options& opts)
     : sql::Session(std::move(conn), watchdog, role, opts.lock_timeout), options_(opts) {
-  const auto row = run(fmt::format(init_sql, opts.reset_session, writable_query)).rows.at(0);
-  if (sql::is_true(row[6])) throw std::runtime_error("the server is a standby");
-  was_writable_ = sql::is_true(row[7]);
+  const InitialState initial =
+      parse_initial_state(run(fmt::format(init_sql, opts.reset_session, writable_query)));
+  if (initial.is_standby) throw std::runtime_error("the server is a standby");
+  was_writable_ = initial.is_writable;
 
-  // A pooler makes up the PID that it sends in the handshake.
-  backend_pid_ = sql::number(row[5]);
+  // Detect a pooler by the PID in its handshake, which it makes up.
+  backend_pid_ = initial.backend_pid;
   is_behind_pooler_ = driver().session_id() != backend_pid_;
 
-  const bool has_work_role = sql::is_true(row[0]);
-  if (has_work_role) {
+  // Build the statements that restore the role and the settings of the connect function.
+  if (initial.has_work_role) {
     constexpr const char* switch_role = "set {0}session authorization {1}; set {0}role {2}; ";
-    work_role_ = fmt::format(switch_role, "local ", sql::text(row[1]), sql::text(row[2]));
-    release_sql_ = fmt::format(switch_role, "", sql::text(row[1]), sql::text(row[2]));
+    work_role_ = fmt::format(switch_role, "local ", initial.work_user, initial.work_role);
+    release_sql_ = fmt::format(switch_role, "", initial.work_user, initial.work_role);
   }
-  if (opts.reset_session && role == sql::Role::work) set_reset_sql(sql::text(row[3]));
+  if (opts.reset_session && role == sql::Role::work) set_reset_sql(initial.settings_sql);
 
-  // COMMIT PREPARED must be alone in its request, so it needs session settings.
+  // Make commits wait for the standbys. A control session gets these settings permanently, because COMMIT
+  // PREPARED must be alone in its request and cannot follow a SET LOCAL.
   constexpr const char* durable = "set {0}synchronous_commit = {1}; set {0}client_min_messages = warning; ";
-  const char* const level = row[4] == "remote_apply" ? "remote_apply" : "on";
+  const char* const level = initial.synchronous_commit == "remote_apply" ? "remote_apply" : "on";
   durable_sql_ = fmt::format(durable, "local ", level);
   if (role == sql::Role::control && !is_behind_pooler_) {
     run(fmt::format(durable, "", level) + "set statement_timeout = 0; set lock_timeout = 2000");
@@ -75,7 +101,8 @@ sql::query_result Session::run_replicated(const std::string& sql) {
   std::string notices;
   sql::query_result result = run(sql, &notices);
 
-  // Unlike the warning's text, the name of its source function is never localized.
+  // Treat a cancelled wait for the standbys as a failure, because a failover can lose the write. Recognize
+  // the warning by the name of its source function, which unlike its text is never localized.
   if (notices.find("SyncRepWaitForLSN") != std::string::npos)
     throw sql::failure({.sqlstate = "57014", .message = "the wait for a synchronous standby was cancelled"});
   return result;
@@ -99,7 +126,8 @@ void Session::begin(const preparation& id, std::chrono::milliseconds lock_timeou
   if (!options_.session_sql.empty()) sql += options_.session_sql + "; ";
   sql += fmt::format("set local vow.nonce = '{}'; {}", id.nonce, work_role_);
 
-  // After its first query, a read-only transaction can no longer be made writable.
+  // Query the PID, which changes behind a pooler. A read-only transaction needs the query too: after its
+  // first one, the application can no longer make it writable.
   if (is_behind_pooler_ || mode == access_mode::read_only) sql += "select pg_catalog.pg_backend_pid()";
   const sql::query_result result = run(sql);
   if (!result.rows.empty()) backend_pid_ = sql::number(result.rows[0].at(0));

@@ -64,7 +64,8 @@ bool RecordRows::add(const record::row& entry) {
   validate_name(entry.id);
   const std::int64_t deadline_ms = record::row_deadline_ms(entry.id);
 
-  // The database compares its own clock with the deadline. With `ignore_deadline`, the condition is 0 < 1.
+  // Check the deadline by the database's clock, which also measures retention. Otherwise a late try could
+  // follow the deletion of its tombstone. With `ignore_deadline`, the condition is 0 < 1.
   const query_result added = run_(
       fmt::format("insert into {} (xid, branch, nonce, kind, action, state, payload, created_at, deadline) "
                   "select '{}', '{}', {}, '{}', {}, '{}', {}, {}, {}{} where {} < {} {}",
@@ -74,6 +75,7 @@ bool RecordRows::add(const record::row& entry) {
                   dialect_.from_dual, entry.ignore_deadline ? "0" : dialect_.now,
                   entry.ignore_deadline ? 1 : deadline_ms, substitute(dialect_.on_conflict_ignore, table_)));
 
+  // MySQL also counts an existing row as affected, but its conflict clause then sets an insert ID.
   const bool is_added = added.affected_rows > 0 && added.last_insert_id == 0;
   has_written_ |= is_added;
   return is_added;
@@ -88,7 +90,8 @@ std::optional<record::row> RecordRows::find(const preparation& id) {
   if (found.rows.empty()) return std::nullopt;
   const auto& cells = found.rows[0];
 
-  // A visible row may not have reached the standbys. The commit of this change waits until it has.
+  // Update a finished row, because the primary can show a commit that its standbys lack. The commit of this
+  // transaction then waits until they have the row (proof by update, docs/participant-sql.md).
   if (cells[2] == "committed" || cells[2] == "cancelled") {
     run_(fmt::format("update {} set created_at = created_at + 1 where {}", table_, key_condition(id)));
     has_written_ = true;
@@ -130,10 +133,11 @@ std::vector<record::store::row_summary> list_records(const RunFunction& run, con
 
   std::vector<record::store::row_summary> result;
   for (const auto& row : found.rows) {
-    result.push_back({{text(row[0]), text(row[1]), static_cast<std::uint64_t>(number(row[2]))},
-                      text(row[3]),
-                      record::parse_state(text(row[4])),
-                      std::chrono::milliseconds(std::max<std::int64_t>(0, number(row[5])))});
+    const preparation id{text(row[0]), text(row[1]), static_cast<std::uint64_t>(number(row[2]))};
+    const std::string kind = text(row[3]);
+    const record::state state = record::parse_state(text(row[4]));
+    const std::chrono::milliseconds age(std::max<std::int64_t>(0, number(row[5])));
+    result.push_back({id, kind, state, age});
   }
   return result;
 }
@@ -192,7 +196,8 @@ Store::ExpiryBatch Store::find_expired(const RunFunction& run, const expiry_scop
   const std::uint32_t cluster_id = scope.cluster_id;
   const std::int64_t cutoff = this->cutoff(run, scope);
 
-  // Any further condition could make the database use the state index, or read more rows than the limit.
+  // Select by the xid alone, and filter below. Any further condition could make the database use the state
+  // index, or read more rows than the limit.
   const query_result found = run(fmt::format(
       "select xid, branch, state, created_at, deadline from vow_branch where xid > '{}' and xid <= '{}' "
       "order by xid limit {}",
@@ -205,13 +210,16 @@ Store::ExpiryBatch Store::find_expired(const RunFunction& run, const expiry_scop
     preparation id;
     if (!preparation::parse(preparation{text(row[0]), text(row[1]), 1}.name(), id)) continue;
     const txn::Xid xid = txn::parse_xid(id.xid).value();
-    // The rest of the term began even later, so none of it has expired.
+
+    // Skip the rest of the term after a recent xid, because the following transactions began even later.
     batch.next = std::cmp_less(xid.begin_ms, cutoff) ? id.xid : last_xid(xid.cluster_id, xid.term);
 
     const bool is_finished = text(row[2]) == "committed" || text(row[2]) == "cancelled";
     const std::int64_t created_at = number(row[3]);
     const std::int64_t deadline = number(row[4]);
-    // Some collations sort the xids of other clusters into the range.
+
+    // Keep open and recent rows. Check the cluster too, because some collations sort the xids of other
+    // clusters into the range.
     if (xid.cluster_id != cluster_id || !is_finished || created_at >= cutoff) continue;
 
     if (deadline < cutoff) {
