@@ -73,6 +73,8 @@ func Enlist(ctx context.Context, r *Resource) (*Access, error) {
 	t.enlisting.Lock()
 	defer t.enlisting.Unlock()
 
+	// Look for an active branch. Every path after a successful enter must call leave, directly or through
+	// adopt. Otherwise the operation stays pending, and the transaction cannot commit.
 	var access *Access
 	err := t.enter(r.name, func() {
 		for _, b := range t.branches {
@@ -85,10 +87,11 @@ func Enlist(ctx context.Context, r *Resource) (*Access, error) {
 		return nil, err
 	}
 	if access != nil {
-		return access, t.leave(r.name, nil, noUpdate)
+		err = t.leave(r.name, nil, noUpdate)
+		return access, err
 	}
 
-	// This is the transaction's first use of the resource.
+	// Begin a branch, because this is the transaction's first use of the resource.
 	id := branchID{t.xid, preparation{Branch: branchName(t.path, r.name), Nonce: newNonce()}}
 	b := &branch{branchID: id, resource: r}
 	err = b.begin(ctx, t.deadline)

@@ -142,7 +142,8 @@ func (c *Client) leaveCluster(s *session) {
 	for c.sendReports(ctx, s) { // until the queue is empty
 	}
 	if c.lease != nil {
-		_ = c.send(ctx, s.endpoint, request{method: "DELETE", path: c.lease.path}, nil) // or it expires
+		// Best effort: if the request fails, the lease expires.
+		_ = c.send(ctx, s.endpoint, request{method: "DELETE", path: c.lease.path}, nil)
 	}
 	c.closeSession(s)
 }

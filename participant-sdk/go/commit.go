@@ -22,7 +22,7 @@ type branch struct {
 	released      bool
 	isFromListing bool // recovery found it, so it may belong to another resource
 
-	conn     *connection // of an xa branch that this process began, until its prepare
+	conn     *connection // held by an xa branch that this process began, until its prepare
 	access   *Access     // the application's use of conn
 	deadline *time.Timer // severs conn
 }
@@ -40,6 +40,8 @@ func (b *branch) release(finishedBy string) {
 // finish commits or rolls back the branch, and releases it.
 func (b *branch) finish(ctx context.Context, action, traceparent string) (err error) {
 	r := b.resource
+
+	// A branch that is not prepared can only roll back, on its own connection. abort also releases it.
 	if b.isActive() {
 		b.abort(ctx)
 	}
@@ -47,6 +49,7 @@ func (b *branch) finish(ctx context.Context, action, traceparent string) (err er
 		return nil
 	}
 
+	// Run phase two. Without support for xa, leave an xa branch to another process of the resource.
 	ctx, span := r.client.startSpan(ctx, "vow.phase_two", traceparent)
 	switch {
 	case b.isBarrier():
@@ -63,6 +66,7 @@ func (b *branch) finish(ctx context.Context, action, traceparent string) (err er
 	}
 	span.set("vow.resource", r.name).end(b.XID, err, outcome, "failed")
 
+	// Release the branch even after a failure, so that a command or recovery can retry it.
 	if err == nil {
 		b.release(action)
 		return nil
@@ -108,7 +112,11 @@ func (t *transaction) prepare(ctx context.Context) error {
 
 // rollBack ends a transaction whose own branches have not voted.
 func (t *transaction) rollBack(ctx context.Context, cause error) {
-	_ = t.eachBranch(func(b *branch) error { return b.finish(ctx, "rollback", "") }) // or recovery does
+	// Best effort: if a rollback fails, recovery rolls the branch back.
+	_ = t.eachBranch(func(b *branch) error { return b.finish(ctx, "rollback", "") })
+
+	// Notify the leader, because the called services may have voted, and would otherwise hold their locks
+	// until the deadline.
 	if t.origin != nil && t.calls > 0 {
 		t.requestRollback(ctx, brief(cause))
 	}
@@ -199,7 +207,8 @@ func (t *transaction) commit(ctx context.Context) error {
 	body := t.describe(ctx, object{"preparations": t.preparations()})
 	body.set(t.sagas != nil, "sagas", t.sagas)
 
-	// Once the request may have been sent, only the coordinator can decide. The wait therefore outlives ctx.
+	// Wait for the verdict even after ctx ends. Once the request may have been sent, only the coordinator can
+	// decide the outcome.
 	_, span := t.client.startSpan(ctx, "vow.decision", "")
 	outcomeTimeout := cmp.Or(t.options.OutcomeTimeout, defaultOutcomeTimeout)
 	deciding, cancel := outlive(ctx, t.deadline.Add(outcomeTimeout))
@@ -208,12 +217,13 @@ func (t *transaction) commit(ctx context.Context) error {
 	err = t.resolveOutcome(ctx, v, err)
 	span.end(t.xid, err, Committed, outcomeOf(err))
 
-	// Further xids of this session would fail for the same reason.
+	// End the session that issued the xid, because its further xids would fail for the same reason.
 	if v.Reason == "leader_changed" || v.Reason == "unknown_session" || v.Reason == "session_retired" {
 		t.origin.end()
 	}
 
-	// Without a vote, run rolls the branches back. After an unknown outcome, they must stay prepared.
+	// Roll back the branches that have voted only if the rollback is certain. After an unknown outcome they
+	// must stay prepared, because the transaction may have committed. Without a vote, run rolls them back.
 	if err != nil {
 		if t.voted && outcomeOf(err) == RolledBack {
 			t.execute(ctx, "rollback")
@@ -221,7 +231,7 @@ func (t *transaction) commit(ctx context.Context) error {
 		return err
 	}
 
-	// The caller must be able to read its own writes.
+	// Commit the own branches, and wait for any others, so that the caller can read its own writes.
 	allFinished := t.execute(ctx, "commit")
 	if !allFinished || len(t.remote) > 0 {
 		t.awaitConfirmation(ctx, body)
@@ -263,8 +273,8 @@ func (t *transaction) resolveOutcome(ctx context.Context, v verdict, err error) 
 		return v.asError(t.name, RolledBack)
 	}
 
-	// An earlier attempt whose response was lost may have been accepted, so only a rollback proves the
-	// outcome.
+	// Any other verdict rejects only this attempt, and an earlier one whose response was lost may have been
+	// accepted. Request a rollback, and report an unknown outcome unless the leader grants it.
 	rolledBack := t.requestRollback(ctx, v.String())
 	if rolledBack {
 		return v.asError(t.name, RolledBack)

@@ -26,7 +26,7 @@ type expiry struct {
 
 // expiryBatch is the result of examining consecutive rows of a cluster.
 type expiryBatch struct {
-	xids  []string // of the expired rows
+	xids  []string // the xids of the expired rows
 	sagas []found  // the sagas of old steps, which may still run
 	next  string   // the xid after which the next batch starts; empty at the cluster's end
 }
@@ -58,7 +58,8 @@ func (r *Resource) hasExpired(ctx context.Context, conn *connection, xid string)
 // deleteExpired deletes the cluster's markers and barrier rows whose retention has ended. Its work is
 // limited, and the next call continues it. hasBacklog means that it reached the limit while it was changing
 // rows.
-func (s *scanner) deleteExpired(ctx context.Context, cluster uint64, finishedBefore int64) (hasBacklog bool, _ error) {
+func (s *scanner) deleteExpired(ctx context.Context, cluster uint64, finishedBefore int64,
+) (hasBacklog bool, _ error) {
 	text := s.dialect.text()
 	now, err := s.query(ctx, "select %s limit 1", text.now)
 	if err != nil {
@@ -104,7 +105,8 @@ func (e *expiry) deleteMarkers(ctx context.Context) (hasBacklog bool, err error)
 			return false, err
 		}
 
-		// The exact count keeps InnoDB from waiting for the next marker, which may be prepared.
+		// Delete exactly that many rows. With a higher limit, InnoDB would wait for the next marker, which
+		// may be prepared.
 		count := number(rows[0][0])
 		err = e.delete(ctx, e.dialect.text().deleteMarkers, table, isExpired, count)
 		if isLockTimeout(err) {
@@ -131,7 +133,7 @@ func (e *expiry) deleteBarriers(ctx context.Context) (hasBacklog bool, err error
 		}
 		e.positions[e.cluster] = batch.next
 
-		// The rows of steps expire only after their sagas have finished.
+		// Ask the leader which sagas have finished, because only then may the rows of their steps expire.
 		if batch.sagas != nil {
 			released, keepRows, err := e.releaseSteps(ctx, batch.sagas)
 			if err != nil || keepRows {
@@ -155,7 +157,7 @@ func (e *expiry) deleteBarriers(ctx context.Context) (hasBacklog bool, err error
 
 // deleteRows deletes the expired barrier rows of the transactions, and keeps their other rows.
 func (e *expiry) deleteRows(ctx context.Context, table string, xids []string) error {
-	// A delete along the state index can deadlock with updates.
+	// coalesce keeps the database from deleting along the state index, which can deadlock with updates.
 	return e.delete(ctx, `delete /*+ INDEX(vow_branch PRIMARY) */ from %s
 		where xid in ('%s') and coalesce(state, '') in ('committed', 'cancelled')
 		and created_at < %d and deadline < %[3]d`, table, strings.Join(xids, "', '"), e.cutoff)
@@ -168,7 +170,8 @@ func (e *expiry) findExpired(ctx context.Context, after string) (batch expiryBat
 	start := cmp.Or(after, xidFields{cluster: cluster}.String())
 	end := lastXID(cluster, maxTerm)
 
-	// Any further condition could make the database use the state index, or read more rows than the limit.
+	// Select by the xid alone, and filter below. Any further condition could make the database use the state
+	// index, or read more rows than the limit.
 	rows, err := e.query(ctx, `select xid, state, created_at, deadline from %s
 		where xid > '%s' and xid <= '%s' order by xid limit %d`,
 		e.tableName("vow_branch"), start, end, expiryBatchRows)
@@ -180,12 +183,14 @@ func (e *expiry) findExpired(ctx context.Context, after string) (batch expiryBat
 			continue
 		}
 
+		// Skip the rest of the term after a recent xid, because the following transactions began even later.
 		batch.next = xid
-		if int64(x.beginMs) >= cutoff { // the rest of the term began even later, so none of it has expired
+		if int64(x.beginMs) >= cutoff {
 			batch.next = lastXID(x.cluster, x.term)
 		}
 
-		// Some collations sort the xids of other clusters into the range.
+		// Keep open and recent rows. Check the cluster too, because some collations sort the xids of other
+		// clusters into the range.
 		if x.cluster != cluster || !isFinished(state) || createdAt >= cutoff {
 			continue
 		}

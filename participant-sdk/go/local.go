@@ -13,13 +13,16 @@ const localTimeout = requestTimeout + lockTimeout
 // local is a local transaction, which may hold the barrier row of a branch.
 type local struct {
 	*Resource
-	id      branchID
-	conn    *connection
-	access  *Access
-	check   string // fails if the application has ended the transaction; empty once it has run
-	failure error  // of a fence
-	isProof bool   // its only change is that of find to a finished row
-	wrote   bool   // it has changed its row or run a callback
+	id     branchID
+	conn   *connection
+	access *Access
+	check  string // SQL that fails if the application has ended the transaction; empty once it has run
+
+	fenceErr error // prevents the commit, even if the callback ignores it
+	wrote    bool  // the transaction has changed its row or run a callback
+	// hasOnlyProof means that find has updated a finished row (proof by update), and set has not changed it
+	// since. The transaction then commits even if its body fails.
+	hasOnlyProof bool
 }
 
 func localOf(ctx context.Context) *local {
@@ -37,7 +40,7 @@ func (r *Resource) Local(ctx context.Context, fn func(context.Context) error) er
 	id := branchID{preparation: preparation{Branch: "local"}}
 	err := r.transact(ctx, r.pools.work, id, func(l *local) error { return l.call(ctx, fn) })
 	if e, ok := err.(*Error); ok && e.Outcome == Unknown {
-		// No barrier row records the outcome.
+		// Forbid a retry: no barrier row records the outcome, so a retry could apply the work twice.
 		e.class = ErrOutcomeUnknown
 		e.Retryable = false
 		e.Remedy = "check in the database whether the work took effect"
@@ -45,7 +48,8 @@ func (r *Resource) Local(ctx context.Context, fn func(context.Context) error) er
 	return err
 }
 
-// transact runs body in a local transaction. A cancellation does not interrupt the commit.
+// transact runs body in a local transaction, and commits it. If body fails, transact rolls back, unless the
+// transaction has only a proof by update. A cancellation does not interrupt the commit.
 func (r *Resource) transact(ctx context.Context, pool Pool, id branchID, body func(*local) error) (err error) {
 	l := &local{Resource: r, id: id}
 	r.throttle.recordRequest()
@@ -58,36 +62,41 @@ func (r *Resource) transact(ctx context.Context, pool Pool, id branchID, body fu
 		return err
 	}
 
-	// The connection is reusable only if its transaction is known to have ended.
-	text := r.dialect.text()
-	ending := context.WithoutCancel(ctx)
+	// Roll back unless the commit succeeds. Reuse the connection only if its transaction is known to have
+	// ended, because the next user would otherwise continue that transaction.
+	statements := r.dialect.text()
+	uncancellable := context.WithoutCancel(ctx)
 	committed := false
 	defer func() {
-		ended := committed
+		reusable := committed
 		if !committed {
-			ended = l.conn.execAll(ending, text.rollback...) == nil
+			reusable = l.conn.execAll(uncancellable, statements.rollback...) == nil
 		}
-		l.conn.release(ended)
+		l.conn.release(reusable)
 	}()
 
-	// Even a failure that rests on a finished row counts only after the commit, because a failover can lose
-	// the row.
-	result := body(l)
-	if result != nil && !l.isProof {
-		return result
+	// If body fails after it has found its row finished, commit before returning its error. find has updated
+	// that row, so the commit waits until the standbys have it (proof by update, docs/participant-sql.md).
+	// Otherwise a failover could lose the row after the caller has acted on the error.
+	bodyErr := body(l)
+	if bodyErr != nil && !l.hasOnlyProof {
+		return bodyErr
 	}
 	if err := l.verify(ctx); err != nil {
 		return err
 	}
 
-	commit := func() error { return l.wrap(opCommit, l.conn.execAll(ending, text.commit)) }
+	// Bypass the throttle if nothing was written. Such a commit does not wait for the standbys, so the
+	// throttle would mistake its success for a sign that writes work again.
+	commit := func() error { return l.wrap(opCommit, l.conn.execAll(uncancellable, statements.commit)) }
+	var commitErr error
 	if l.wrote {
-		err = r.throttle.admit(commit)
+		commitErr = r.throttle.admit(commit)
 	} else {
-		err = commit() // succeeds without the standbys, so it must not end a stall
+		commitErr = commit()
 	}
-	committed = err == nil
-	return cmp.Or(err, result)
+	committed = commitErr == nil
+	return cmp.Or(commitErr, bodyErr)
 }
 
 func (l *local) wrap(op operation, err error) error {
@@ -108,7 +117,8 @@ func (l *local) verify(ctx context.Context) (err error) {
 
 // call runs a callback of the application, and verifies that its work is intact.
 func (l *local) call(ctx context.Context, fn func(context.Context) error) error {
-	// The callback and its deferred triggers may take long, so only the monitor ends them.
+	// Lift the timeout, because the callback and its deferred triggers may take long. If the server freezes
+	// meanwhile, the monitor closes the connection.
 	l.conn.timeout = 0
 	defer func() { l.conn.timeout = localTimeout }()
 
@@ -122,11 +132,12 @@ func (l *local) call(ctx context.Context, fn func(context.Context) error) error 
 	}()
 
 	// A failed fence counts even if the callback has ignored its error.
-	err = cmp.Or(err, l.failure)
+	err = cmp.Or(err, l.fenceErr)
 	if err == nil {
 		return l.verify(ctx)
 	}
 
+	// Make a transient error of the database retryable. Other errors of the application pass unchanged.
 	isClassified := as[*Error](err) != nil || as[*refusal](err) != nil
 	if !isClassified && l.access.isTransient(err) {
 		return errTransient.with(l.name, err)
@@ -187,7 +198,8 @@ func (l *local) add(ctx context.Context, row barrier, deadlineMs int64) (added b
 	return count > 0, l.wrap(opLocal, err)
 }
 
-// find locks and returns the row. Its state is empty if there is none.
+// find locks and returns the row. Its state is empty if there is none. A result that depends on a finished
+// row must not be reported before the transaction has committed.
 func (l *local) find(ctx context.Context) (barrier, error) {
 	t := l.dialect.text()
 	rows, err := l.conn.query(ctx, fmt.Sprintf(
@@ -199,8 +211,8 @@ func (l *local) find(ctx context.Context) (barrier, error) {
 	columns := rows[0]
 	row := barrier{nonce: uint64(number(columns[0])), kind: columns[1], action: columns[2], state: columns[3]}
 
-	// The primary can show a commit that its standbys lack. Committing a change of the row proves that they
-	// have it.
+	// Update a finished row, because the primary can show a commit that its standbys lack. The commit of this
+	// transaction then waits until they have the row (proof by update, docs/participant-sql.md).
 	if l.server != nil && isFinished(row.state) {
 		err := l.conn.execAll(ctx, fmt.Sprintf(
 			"update %s set created_at = created_at + 1 where xid = '%s' and branch = '%s'",
@@ -208,7 +220,7 @@ func (l *local) find(ctx context.Context) (barrier, error) {
 		if err != nil {
 			return barrier{}, l.wrap(opLocal, err)
 		}
-		l.isProof = true
+		l.hasOnlyProof = true
 		l.wrote = true
 	}
 
@@ -218,7 +230,7 @@ func (l *local) find(ctx context.Context) (barrier, error) {
 
 // set changes the state and the payload of the row.
 func (l *local) set(ctx context.Context, state string, payload []byte) error {
-	l.isProof = false
+	l.hasOnlyProof = false
 	l.wrote = true
 
 	t := l.dialect.text()
@@ -251,8 +263,9 @@ func (r *Resource) fence(ctx context.Context, name string, token uint64, err err
 
 	// The transaction must not commit even if the application ignores the error.
 	if l := localOf(ctx); l != nil {
-		_ = l.access.Do(func(Conn) error { // or the transaction has ended
-			l.failure = err
+		// Do fails only if the callback has returned, and then there is no commit left to prevent.
+		_ = l.access.Do(func(Conn) error {
+			l.fenceErr = err
 			return nil
 		})
 	}

@@ -303,7 +303,8 @@ func (l *Lock) Unlock() {
 		c.spawn(func() {
 			defer done()
 			r := request{method: "DELETE", path: l.path()}
-			_, _ = c.call(l.lease.ctx, r, nil) // or it ends with the lease
+			// Best effort: if the request fails, the lock ends with the lease.
+			_, _ = c.call(l.lease.ctx, r, nil)
 		})
 		sleep(waiting, callTimeout)
 	})

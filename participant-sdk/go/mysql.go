@@ -233,7 +233,8 @@ func mysqlFindings(settings map[string]string, recoverErr error) []mysqlFinding 
 // isOldMySQL reports whether a server of this version rolls back prepared transactions on disconnect.
 func isOldMySQL(text string) bool {
 	version := make([]int, 3)
-	_, _ = fmt.Sscanf(text, "%d.%d.%d", &version[0], &version[1], &version[2]) // or it counts as too old
+	// If parsing fails, the remaining parts stay 0, so an unreadable version counts as too old.
+	_, _ = fmt.Sscanf(text, "%d.%d.%d", &version[0], &version[1], &version[2])
 
 	oldest := []int{5, 7, 7}
 	if strings.Contains(text, "MariaDB") {
@@ -287,7 +288,8 @@ func (m mysql) prepare(ctx context.Context, b *branch) error {
 }
 
 func (mysql) abort(ctx context.Context, b *branch) error {
-	_ = b.conn.execAll(ctx, "XA END "+xaID(b.branchID)) // fails after a deadlock
+	// Ignore the error of XA END. It fails after a deadlock, and the branch still needs XA ROLLBACK.
+	_ = b.conn.execAll(ctx, "XA END "+xaID(b.branchID))
 	return b.conn.execAll(ctx, "XA ROLLBACK "+xaID(b.branchID))
 }
 
@@ -325,13 +327,13 @@ func (mysql) wrapFinish(id branchID, commit bool, err error) error {
 	return failure
 }
 
-func (mysql) listPrepared(ctx context.Context, conn *connection) (names [][]string, err error) {
+func (mysql) listPrepared(ctx context.Context, conn *connection) (branches []preparedBranch, err error) {
 	rows, err := conn.query(ctx, "XA RECOVER")
 	for _, row := range rows {
 		format, qualifierLength, name := row[0], row[2], row[3]
 		if format == xaFormatID && qualifierLength == "0" {
-			names = append(names, []string{name})
+			branches = append(branches, preparedBranch{name: name})
 		}
 	}
-	return names, err
+	return branches, err
 }

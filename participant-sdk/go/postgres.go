@@ -379,8 +379,13 @@ func (postgres) wrapFinish(id branchID, commit bool, err error) error {
 	return errPgPhaseTwoFailed.with(verb, id, err)
 }
 
-func (postgres) listPrepared(ctx context.Context, conn *connection) ([][]string, error) {
-	return conn.query(ctx, `select gid, greatest(0, extract(epoch from statement_timestamp() - prepared) * 1000)::bigint
+func (postgres) listPrepared(ctx context.Context, conn *connection) (branches []preparedBranch, err error) {
+	rows, err := conn.query(ctx,
+		`select gid, greatest(0, extract(epoch from statement_timestamp() - prepared) * 1000)::bigint
 		from pg_catalog.pg_prepared_xacts where database = current_database() and left(gid, 4) = 'vow.'
 		order by prepared`)
+	for _, row := range rows {
+		branches = append(branches, preparedBranch{name: row[0], ageMs: number(row[1]), hasAge: true})
+	}
+	return branches, err
 }

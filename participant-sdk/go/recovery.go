@@ -25,6 +25,20 @@ type found struct {
 	Error string `json:"error,omitempty"`
 }
 
+// preparedBranch is an xa branch in the database's list of prepared transactions.
+type preparedBranch struct {
+	name   string
+	ageMs  int64
+	hasAge bool // MySQL reports no age
+}
+
+// openRow is a barrier row that is neither committed nor cancelled.
+type openRow struct {
+	id           branchID
+	kind, action string
+	ageMs        int64
+}
+
 type resolutions struct {
 	Resolutions    []struct{ Action, Message string }
 	KeepRows       bool  `json:"keep_rows"`
@@ -35,7 +49,7 @@ type resolutions struct {
 type scanner struct {
 	*Resource
 	firstSeen map[string]time.Time // for databases that report no ages
-	failures  map[string]string    // of the last scan, by name
+	failures  map[string]string    // the errors of the last scan, by branch name
 	positions map[uint64]string    // the xid after which the expiry continues, by cluster ID
 }
 
@@ -92,7 +106,8 @@ func (s *scanner) reconcile(ctx context.Context, body object) (response resoluti
 		body["write_error"] = message
 	}
 
-	// A retry in a later session could act on a stale list; every new session triggers a scan.
+	// Do not retry in a later session, whose leader could act on a stale list. Every new session triggers a
+	// scan anyway.
 	current, err := c.session(ctx)
 	if err == nil {
 		err = c.callOn(ctx, current, request{path: "/v1/reconcile", body: body}, &response)
@@ -108,6 +123,7 @@ func (s *scanner) scan(ctx context.Context) (repeatSoon bool, err error) {
 		return false, nil // keepSession logs it
 	}
 
+	// List the open branches. Report a failure to the leader, so that `vow status` shows it.
 	var branches []found
 	var tableID int64
 	err = s.withControl(ctx, func(conn *connection) (err error) {
@@ -127,13 +143,14 @@ func (s *scanner) scan(ctx context.Context) (repeatSoon bool, err error) {
 		return result.repeatSoon, err
 	}
 
-	// The rows of any other cluster may be the only evidence of its commits, should it have to be restored.
+	// Expire only the rows of this cluster. Those of any other may be the only evidence of its commits,
+	// should it have to be restored.
 	hasBacklog := false
 	if !result.keepRows {
 		hasBacklog, err = s.deleteExpired(ctx, current.ClusterID, result.finishedBefore)
 	}
 
-	// One-phase commits belong to no cluster.
+	// Expire the rows of one-phase commits, which have the cluster ID 0 and need no response from a leader.
 	hasOnePhaseBacklog, onePhaseErr := s.deleteExpired(ctx, 0, math.MaxInt64)
 	return result.repeatSoon || hasBacklog || hasOnePhaseBacklog, errors.Join(err, onePhaseErr)
 }
@@ -148,6 +165,7 @@ func (s *scanner) resolveAll(ctx context.Context, branches []found, tableID int6
 		batch := branches[:min(len(branches), pageSize)]
 		branches = branches[len(batch):]
 
+		// Send the page. Rows may expire only as far as the responses to all pages allow.
 		body := object{"page": page, "has_more": len(branches) > 0, "branches": batch, "table_id": tableID}
 		response, err := s.reconcile(ctx, body)
 		if err != nil {
@@ -156,6 +174,7 @@ func (s *scanner) resolveAll(ctx context.Context, branches []found, tableID int6
 		result.keepRows = result.keepRows || response.KeepRows
 		result.finishedBefore = min(result.finishedBefore, response.FinishedBefore)
 
+		// Execute the resolutions, which are in the order of the page.
 		for i := range min(len(batch), len(response.Resolutions)) {
 			name, resolution := batch[i].Name, response.Resolutions[i]
 			if resolution.Action == "needs_operator" {
@@ -166,10 +185,15 @@ func (s *scanner) resolveAll(ctx context.Context, branches []found, tableID int6
 			if !attempted {
 				continue
 			}
-			if err != nil && err != errUnproven { // the coordinator's command confirms an unproven branch
+
+			// An unproven branch is not a failure: the coordinator's command confirms it.
+			if err != nil && err != errUnproven {
 				failures[name] = brief(err)
 			}
-			result.repeatSoon = result.repeatSoon || err == nil || s.failures[name] == ""
+
+			// Scan again soon to update `vow status`, unless the branch has also failed in the last scan.
+			keepsFailing := err != nil && s.failures[name] != ""
+			result.repeatSoon = result.repeatSoon || !keepsFailing
 		}
 	}
 	return result, nil
@@ -196,12 +220,18 @@ func (s *scanner) finishListed(ctx context.Context, name, action string) (attemp
 // listOpenRows returns the oldest open barrier rows. The rows of a lost cluster stay open and can fill the
 // listing, so a full listing is followed by one for this client's cluster alone.
 func (s *scanner) listOpenRows(ctx context.Context, conn *connection, table string, cluster uint64,
-) ([][]string, error) {
+) ([]openRow, error) {
 	const limit = 10_000
-	query := func(condition string) ([][]string, error) {
-		return conn.query(ctx, fmt.Sprintf(`select xid, branch, nonce, kind, action, %s - created_at from %s
+	query := func(condition string) (open []openRow, err error) {
+		rows, err := conn.query(ctx, fmt.Sprintf(
+			`select xid, branch, nonce, kind, action, %s - created_at from %s
 			where state in ('attempting', 'prepared') and kind <> 'step' %s order by created_at limit %d`,
 			s.dialect.text().now, table, condition, limit))
+		for _, row := range rows {
+			id := branchID{row[0], preparation{Branch: row[1], Nonce: uint64(number(row[2]))}}
+			open = append(open, openRow{id: id, kind: row[3], action: row[4], ageMs: number(row[5])})
+		}
+		return open, err
 	}
 
 	rows, err := query("")
@@ -212,15 +242,16 @@ func (s *scanner) listOpenRows(ctx context.Context, conn *connection, table stri
 		return rows, err
 	}
 
-	// The first two columns are the primary key.
-	isListed := map[[2]string]bool{}
+	// Add the rows of this cluster that the first query has not returned.
+	type primaryKey struct{ xid, branch string }
+	isListed := map[primaryKey]bool{}
 	for _, row := range rows {
-		isListed[[2]string(row)] = true
+		isListed[primaryKey{row.id.XID, row.id.Branch}] = true
 	}
 
 	first, last := xidFields{cluster: cluster}.String(), lastXID(cluster, maxTerm)
 	own, err := query(fmt.Sprintf("and xid between '%s' and '%s'", first, last))
-	own = slices.DeleteFunc(own, func(row []string) bool { return isListed[[2]string(row)] })
+	own = slices.DeleteFunc(own, func(row openRow) bool { return isListed[primaryKey{row.id.XID, row.id.Branch}] })
 	return append(rows, own...), err
 }
 
@@ -231,7 +262,8 @@ func (s *scanner) list(ctx context.Context, conn *connection, cluster uint64) ([
 		return nil, err
 	}
 
-	var prepared, rows [][]string
+	var prepared []preparedBranch
+	var rows []openRow
 	if s.server != nil {
 		prepared, err = s.server.listPrepared(ctx, conn)
 	}
@@ -241,13 +273,30 @@ func (s *scanner) list(ctx context.Context, conn *connection, cluster uint64) ([
 	if err != nil {
 		return nil, s.dialect.wrap(opQuery, "listing the prepared branches", err)
 	}
+
+	s.estimateAges(prepared)
 	return s.describeListing(prepared, rows), nil
 }
 
+// estimateAges sets the ages that the database has not reported, counting from the first scan that saw each
+// branch. It replaces s.firstSeen, and thereby forgets the branches that have vanished.
+func (s *scanner) estimateAges(prepared []preparedBranch) {
+	firstSeen := map[string]time.Time{}
+	for i, b := range prepared {
+		if !b.hasAge {
+			firstSeen[b.name] = cmp.Or(s.firstSeen[b.name], time.Now())
+			prepared[i].ageMs = time.Since(firstSeen[b.name]).Milliseconds()
+		}
+	}
+	s.firstSeen = firstSeen
+}
+
 // describeListing converts the results of listPrepared and listOpenRows for a reconcile request.
-func (s *scanner) describeListing(prepared, openRows [][]string) []found {
+func (s *scanner) describeListing(prepared []preparedBranch, openRows []openRow) []found {
 	branches := []found{}
 	add := func(name string, ageMs int64, canFinish bool) {
+		// List a branch that this process cannot finish as in use, so that the leader does not ask it to.
+		// Omitting the branch would clear the leader's findings about it.
 		state := "prepared"
 		if !canFinish || s.client.branches.isInUse(name) {
 			state = "in_use"
@@ -255,24 +304,12 @@ func (s *scanner) describeListing(prepared, openRows [][]string) []found {
 		branches = append(branches, found{name, state, max(ageMs, 0), s.failures[name]})
 	}
 
-	// If the database reports no age, it counts from the first scan that saw the branch.
-	firstSeen := map[string]time.Time{}
 	supportsXA := s.xaError == nil
-	for _, row := range prepared {
-		name := row[0]
-		if len(row) > 1 {
-			add(name, number(row[1]), supportsXA)
-		} else {
-			firstSeen[name] = cmp.Or(s.firstSeen[name], time.Now())
-			add(name, time.Since(firstSeen[name]).Milliseconds(), supportsXA)
-		}
+	for _, b := range prepared {
+		add(b.name, b.ageMs, supportsXA)
 	}
-	s.firstSeen = firstSeen
-
 	for _, row := range openRows {
-		id := branchID{XID: row[0], preparation: preparation{Branch: row[1], Nonce: uint64(number(row[2]))}}
-		kind, action, ageMs := row[3], row[4], number(row[5])
-		add(id.String(), ageMs, s.finisherOf(kind, action) != nil)
+		add(row.id.String(), row.ageMs, s.finisherOf(row.kind, row.action) != nil)
 	}
 	return branches
 }

@@ -51,14 +51,13 @@ type serverDialect interface {
 	// finish sends phase two, and reports whether the response proves the outcome. It does not for a missing
 	// branch.
 	finish(ctx context.Context, conn *connection, id branchID, commit bool) (proven bool, err error)
-	// probe changes the marker, which waits for the standbys, and returns its nonce. If there is no marker,
-	// it inserts one with the nonce 0, so that the branch can never commit.
+	// probe changes the marker, which waits for the standbys (proof by update), and returns its nonce. If
+	// there is no marker, it inserts one with the nonce 0, so that the branch can never commit.
 	probe(ctx context.Context, conn *connection, b *branch) (nonce uint64, err error)
 	// wrapFinish turns the driver's error in finish or probe into an Error.
 	wrapFinish(id branchID, commit bool, err error) error
-	// listPrepared returns rows with the name of a branch and, if the database knows it, its age in
-	// milliseconds.
-	listPrepared(ctx context.Context, conn *connection) ([][]string, error)
+	// listPrepared returns the prepared xa branches.
+	listPrepared(ctx context.Context, conn *connection) ([]preparedBranch, error)
 }
 
 type operation int
@@ -123,7 +122,8 @@ func checkName(name string) error {
 }
 
 // NewResource registers a database for a driver adapter. It takes over the pools, even if it fails.
-func NewResource(ctx context.Context, c *Client, name string, d Dialect, pools Pools, o DBOptions) (*Resource, error) {
+func NewResource(ctx context.Context, c *Client, name string, d Dialect, pools Pools, o DBOptions,
+) (*Resource, error) {
 	r := &Resource{
 		client:      c,
 		name:        name,
@@ -136,6 +136,8 @@ func NewResource(ctx context.Context, c *Client, name string, d Dialect, pools P
 	}
 	r.server, _ = d.(serverDialect)
 
+	// Announce the resource only after the database has passed its checks, because the leader then starts to
+	// send commands for it.
 	err := checkName(name)
 	if err == nil {
 		err = r.open(ctx)
@@ -163,8 +165,8 @@ func (r *Resource) open(ctx context.Context) (err error) {
 	}
 	defer func() { conn.release(err == nil) }()
 
-	// The settings come first, because at startup a read-only server is a misconfiguration and not a
-	// failover.
+	// Check the settings before configure does. It would report a read-only server as a retryable failover,
+	// but at startup that is a misconfiguration.
 	if err := r.dialect.checkSettings(ctx, r, conn); err != nil {
 		return err
 	}
@@ -177,7 +179,7 @@ func (r *Resource) open(ctx context.Context) (err error) {
 		create bool
 	}{
 		{"vow_branch", findOnly},
-		// Later, SQLite's only connection is in the transaction that needs the table.
+		// Create it now on SQLite, whose only connection will be in the transaction that needs the table.
 		{"vow_fence", r.dialect == SQLite},
 		{"vow_xa", r.xaError == nil},
 		{"vow_expiry", createIfMissing},

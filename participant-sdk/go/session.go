@@ -376,7 +376,8 @@ func (c *Client) publish(s *session, version int) {
 func (c *Client) closeSession(s *session) {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout/2)
 	defer cancel()
-	_ = c.send(ctx, s.endpoint, request{method: "DELETE", path: "/v1/sessions/" + s.ID}, nil) // or it expires
+	// Best effort: if the request fails, the session expires.
+	_ = c.send(ctx, s.endpoint, request{method: "DELETE", path: "/v1/sessions/" + s.ID}, nil)
 }
 
 // poll dispatches the commands of a session until a request fails.
@@ -398,7 +399,8 @@ func (c *Client) poll(s *session) {
 			return
 		}
 
-		// The estimate of the leader's clock never goes back.
+		// Update the epoch and the estimate of the leader's clock. The estimate only moves forward, because a
+		// response that was delayed shows an earlier time.
 		c.mu.Lock()
 		s.Epoch = response.Epoch
 		if response.ClockMs > s.nowMs() {
@@ -407,6 +409,8 @@ func (c *Client) poll(s *session) {
 		}
 		c.mu.Unlock()
 
+		// Dispatch the commands. If none of them starts work, pause: the leader repeats them until it has
+		// their reports, so the loop would otherwise spin.
 		started := false
 		for _, command := range response.Commands {
 			command.session = s
@@ -415,7 +419,7 @@ func (c *Client) poll(s *session) {
 			}
 		}
 		if !started && len(response.Commands) > 0 {
-			sleep(s.ctx, reportPause) // lets the reports remove the next commands
+			sleep(s.ctx, reportPause)
 		}
 	}
 }

@@ -139,6 +139,7 @@ func (c *Client) runStep(cmd *command) {
 		return err
 	})
 
+	// Derive the report and the span's outcome from the result.
 	result := cmd.result(err)
 	failure := Outcome("failed")
 	switch {
@@ -194,7 +195,7 @@ func (h stepHandler) runExecution(ctx context.Context, cmd *command) (output []b
 		return output, err
 	}
 
-	// The row commits with the work, so the step takes effect at most once.
+	// Add the row and run the callback in one local transaction, so that the step takes effect at most once.
 	err = r.transact(ctx, r.pools.work, cmd.branchID, func(l *local) error {
 		added, err := l.claimStep(ctx, stepRow(cmd, "attempting", nil), &output)
 		if !added {
@@ -209,7 +210,8 @@ func (h stepHandler) runExecution(ctx context.Context, cmd *command) (output []b
 		return output, err
 	}
 
-	// The refusal has rolled back the row. It is final only once a new row blocks all other attempts.
+	// Record the refusal in a new transaction, because the first has rolled back its row. Without a row,
+	// another attempt could take effect after the refusal was reported.
 	refused := err
 	err = r.transact(ctx, r.pools.work, cmd.branchID, func(l *local) error {
 		added, err := l.claimStep(ctx, stepRow(cmd, "cancelled", []byte(brief(refused))), &output)
@@ -222,7 +224,7 @@ func (h stepHandler) runExecution(ctx context.Context, cmd *command) (output []b
 }
 
 // claimStep adds the row of a step. If there is one, it yields the result of that earlier attempt instead: it
-// sets output, or returns the refusal.
+// sets output, or returns the refusal. transact commits in both cases (proof by update).
 func (l *local) claimStep(ctx context.Context, row barrier, output *[]byte) (added bool, err error) {
 	added, err = l.add(ctx, row, noDeadline)
 	if isLockTimeout(err) {
@@ -257,7 +259,7 @@ func (h stepHandler) runCompensation(ctx context.Context, cmd *command) error {
 
 	if r == nil {
 		if h.compensate == nil && task.Output == nil {
-			return nil // it refuses to run
+			return nil // runExecution refuses such a step, so it has not run
 		}
 		return compensate(withKey(ctx, cmd.branchID), task.Output)
 	}
@@ -268,6 +270,7 @@ func (h stepHandler) runCompensation(ctx context.Context, cmd *command) error {
 			return err
 		}
 
+		// Change the row before the callback runs, for the same reason as in finishTry.
 		if err := l.set(ctx, "cancelled", nil); err != nil {
 			return err
 		}
@@ -290,7 +293,8 @@ func (l *local) findEffect(ctx context.Context, cmd *command) (output []byte, to
 
 	switch {
 	case added && !task.Manual && task.Output != nil:
-		// An output proves that the step had a row. Failing rolls back the new one, so that retries fail too.
+		// The coordinator has an output, so the step has run and its row is lost. Fail, which rolls back the
+		// new row. Otherwise the retry would find that row, and succeed without compensating.
 		return nil, false, errStepRowLost.with(cmd.Resource)
 	case err != nil || row.state == "cancelled":
 		return nil, false, err

@@ -85,7 +85,9 @@ func (a *Action[P]) Try(ctx context.Context, payload *P) (err error) {
 	pool := r.pools.work
 	err = t.enter(r.name, func() {
 		if slices.ContainsFunc(t.branches, (*branch).isActive) {
-			pool = r.pools.tries // all holders of the work pool could be waiting here
+			// Use a separate pool. If all holders of the work pool waited here for a second connection from
+			// it, they would deadlock.
+			pool = r.pools.tries
 		}
 		b.Branch = barrierName(t.path, r.name, t.tries)
 		t.tries++
@@ -97,8 +99,11 @@ func (a *Action[P]) Try(ctx context.Context, payload *P) (err error) {
 		return t.leave(r.name, errDeadlinePassed.with(r.name, "begin"), noUpdate)
 	}
 
-	// The branch is in use before its row exists, so that recovery leaves it alone.
-	r.client.branches.claim(b.branchID.String(), nil) // the random nonce makes it free
+	// Claim the branch before its row exists, so that recovery leaves it alone.
+	r.client.branches.claim(b.branchID.String(), nil) // cannot fail, because the nonce is new
+
+	// Hand the branch to the transaction on return. If the try panics, err keeps this initial value, and
+	// prevents the commit.
 	err = errPanicked
 	defer func() {
 		if err != nil {
@@ -107,16 +112,17 @@ func (a *Action[P]) Try(ctx context.Context, payload *P) (err error) {
 		err = t.adopt(ctx, b, err)
 	}()
 
-	commits := false
+	reachedCommit := false
 	failure := r.transact(ctx, pool, b.branchID, func(l *local) error {
 		err := a.run(ctx, l, payload)
-		commits = err == nil || l.isProof
+		reachedCommit = err == nil || l.hasOnlyProof
 		return err
 	})
 
-	// After a commit without a response, the row may exist, and must be cancelled.
-	if commits && outcomeOf(failure) == Unknown {
-		_ = b.finish(context.WithoutCancel(ctx), "rollback", "") // or recovery does
+	// Cancel the branch if its commit got no response, because the row may exist.
+	if reachedCommit && outcomeOf(failure) == Unknown {
+		// Best effort: if the cancel fails, recovery cancels the branch.
+		_ = b.finish(context.WithoutCancel(ctx), "rollback", "")
 		return errTryInDoubt.with(b.Branch, failure)
 	}
 	return failure
@@ -185,7 +191,7 @@ func (l *local) finishTry(ctx context.Context, confirm bool) error {
 	if !confirm {
 		target = "cancelled"
 
-		// The tombstone blocks a late try.
+		// Add a tombstone, which blocks a late try. If that succeeds, no try has run that must be undone.
 		x, _ := parseXID(id.XID)
 		added, err := l.add(ctx, barrier{nonce: id.Nonce, kind: "tcc", state: target}, x.deadlineMs())
 		if added || err != nil {
@@ -198,7 +204,7 @@ func (l *local) finishTry(ctx context.Context, confirm bool) error {
 		return err
 	}
 
-	// A row that has expired was confirmed before its deletion.
+	// Accept a missing row below the expiry bound, because it was confirmed before its deletion.
 	if row.state == "" && confirm {
 		expired, err := l.hasExpired(ctx, l.conn, id.XID)
 		if expired || err != nil {
@@ -206,7 +212,9 @@ func (l *local) finishTry(ctx context.Context, confirm bool) error {
 		}
 	}
 
-	// A row with another nonce belongs to another preparation of the branch.
+	// Return unless this branch has an open row. A row with another nonce belongs to another preparation, and
+	// counts as missing. After a finished row, transact commits even if this function fails (proof by
+	// update).
 	switch {
 	case row.nonce != id.Nonce && confirm:
 		return errCannotCommit.with(id, "it has no row in vow_branch")
@@ -223,7 +231,8 @@ func (l *local) finishTry(ctx context.Context, confirm bool) error {
 		return reassign{errActionUnknown.with(id, " '"+row.action+"' of the kind "+row.kind)}
 	}
 
-	// The row changes first, so that it shares the fate of the work even if the callback commits.
+	// Change the row before the callback runs. A callback that wrongly commits the local transaction then
+	// commits the row with its work. Otherwise each retry would repeat the work.
 	if err := l.set(ctx, target, nil); err != nil {
 		return err
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	turnTimeout     = 2 * time.Second // for which a write waits while the database is stalled
+	turnTimeout     = 2 * time.Second // the longest wait of a write while the database is stalled
 	writeErrorDelay = 5 * time.Second
 	minFailures     = 3
 	maxIdleTime     = 30 * time.Second
@@ -37,7 +37,7 @@ type writeFailures struct {
 	count   int
 	stalled bool      // a write has timed out
 	since   time.Time // the begin of the first attempt
-	message string    // of the last one
+	message string    // the error of the last attempt
 }
 
 func newThrottle(resource string) *throttle {

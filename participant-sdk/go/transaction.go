@@ -385,7 +385,8 @@ func (t *transaction) leave(what string, err error, update func()) error {
 func (t *transaction) adopt(ctx context.Context, b *branch, err error) error {
 	late := t.leave(b.resource.name, err, func() { t.branches = append(t.branches, b) })
 	if late != nil && err == nil {
-		_ = b.finish(context.WithoutCancel(ctx), "rollback", "") // or recovery does
+		// Best effort: if the rollback fails, recovery rolls the branch back.
+		_ = b.finish(context.WithoutCancel(ctx), "rollback", "")
 	}
 	return late
 }

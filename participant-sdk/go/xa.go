@@ -37,6 +37,8 @@ func (b *branch) begin(ctx context.Context, deadline time.Time) error {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 
+	// Take a connection, and begin. If the deadline has passed meanwhile, report that instead of the error
+	// that it caused, and close the connection to roll back a branch that has begun.
 	r.throttle.recordRequest()
 	conn, err := r.acquire(ctx, r.pools.work, func(conn *connection) error {
 		conn.timeout = 0 // the transaction's deadline applies instead
@@ -52,10 +54,12 @@ func (b *branch) begin(ctx context.Context, deadline time.Time) error {
 		return err
 	}
 
+	// Close the socket after the deadline, because a frozen server would otherwise block the work forever.
+	// Claim the branch, so that recovery leaves it alone once it is prepared.
 	b.conn = conn
 	b.access = &Access{conn: conn}
 	b.deadline = time.AfterFunc(time.Until(deadline)+deadlineGrace, func() { conn.sever(errTimedOut) })
-	r.client.branches.claim(b.branchID.String(), nil) // the random nonce makes it free
+	r.client.branches.claim(b.branchID.String(), nil) // cannot fail, because the nonce is new
 	return nil
 }
 
@@ -91,18 +95,23 @@ func (b *branch) abort(ctx context.Context) {
 // finishPrepared runs phase two of an xa branch. Only a branch from a listing can fail with errUnproven.
 func (b *branch) finishPrepared(ctx context.Context, commit bool) error {
 	r := b.resource
-	var result error // leaves the connection reusable
+
+	// Keep an error about the branch's outcome out of the callback's result, which would close the
+	// connection.
+	var outcomeErr error
 	err := r.withControl(ctx, func(conn *connection) error {
 		proven, err := r.server.finish(ctx, conn, b.branchID, commit)
 		if err != nil || proven {
 			return err
 		}
 
+		// Do not probe a branch from a listing. Its marker may belong to another resource or schema, so the
+		// probe would miss it, and report a committed branch as lost.
 		if b.isFromListing {
-			result = errUnproven // its marker may belong to another resource or schema
+			outcomeErr = errUnproven
 			return nil
 		}
-		result, err = b.checkMarker(ctx, conn, commit)
+		outcomeErr, err = b.checkMarker(ctx, conn, commit)
 		return err
 	})
 
@@ -112,7 +121,7 @@ func (b *branch) finishPrepared(ctx context.Context, commit bool) error {
 	if err != nil {
 		return err
 	}
-	return result
+	return outcomeErr
 }
 
 // checkMarker returns a mismatch if a missing branch does not have the intended outcome.
@@ -123,7 +132,8 @@ func (b *branch) checkMarker(ctx context.Context, conn *connection, commit bool)
 		return nil, err
 	}
 
-	// The marker has the branch's nonce if and only if the branch has committed.
+	// Probe the marker instead of reading it, because a failover could lose a marker that only the primary
+	// has (proof by update). It has the branch's nonce if and only if the branch has committed.
 	nonce, err := r.server.probe(ctx, conn, b)
 	switch {
 	case err != nil:
