@@ -78,14 +78,15 @@ class Rows:
         )
 
     def find(self, work: Work[Any], xid: str) -> Row | None:
-        """Locks and returns the row. A finished row counts only once the local transaction has committed."""
+        """Locks and returns the row. Do not report a finished row before the local transaction has committed."""
         key = _key(xid, work.branch)
         lock = "for update" if self._sql.IS_SERVER else ""
         rows = work.query(f"select nonce, kind, action, state, payload from {self._table} where {key} limit 1 {lock}")
         if not rows:
             return None
 
-        # The primary can show a row that its standby lacks. The change makes the commit wait for the standby.
+        # Update a finished row, because the primary can show a commit that its standbys lack. The commit of
+        # this transaction then waits until they have the row (proof by update, docs/participant-sql.md).
         row = Row(*rows[0])
         if row.state in _FINISHED and self._sql.IS_SERVER:
             work.write(f"update {self._table} set created_at = created_at + 1 where {key}")
@@ -142,7 +143,8 @@ class Rows:
 
         rows = select("")
 
-        # The rows of a lost cluster stay open and can fill the listing.
+        # If the listing is full, add the rows of this cluster. Those of a lost cluster stay open, and could
+        # hide them forever.
         if len(rows) == _MAX_LISTED:
             first, last = _xid_range(cluster_id)
             rows |= select(f"and xid between '{first}' and '{last}'")
@@ -161,7 +163,8 @@ class Rows:
         """
         first, last = _xid_range(cluster_id)
 
-        # Any further condition could make the database use the state index, or read more rows than the limit.
+        # Select by the xid alone, and filter below. Any further condition could make the database use the
+        # state index, or read more rows than the limit.
         rows = self._query(
             f"select xid, branch, state, created_at, deadline from {self._table} "
             f"where xid > '{after or first}' and xid <= '{last}' order by xid limit {_EXPIRY_BATCH}"
@@ -176,10 +179,12 @@ class Rows:
             except ValueError:
                 continue
 
-            # The rest of the term began even later, so none of it has expired.
+            # Skip the rest of the term after a recent xid, because the following transactions began even
+            # later.
             after = xid if fields.begin_ms < cutoff else _last_xid(fields.cluster_id, fields.term)
 
-            # Some collations sort the xids of other clusters into the range.
+            # Keep open and recent rows. Check the cluster too, because some collations sort the xids of other
+            # clusters into the range.
             if fields.cluster_id != cluster_id or state not in _FINISHED or created_at >= cutoff:
                 continue
             if deadline < cutoff:
@@ -201,7 +206,7 @@ class Rows:
 
     def delete(self, cluster_id: int, cutoff: int, xids: list[str]) -> None:
         listed = "', '".join(xids)
-        # A delete along the state index could deadlock with updates.
+        # coalesce keeps the database from deleting along the state index, which can deadlock with updates.
         delete = (
             f"delete /*+ INDEX(vow_branch PRIMARY) */ from {self._table} where xid in ('{listed}') "
             f"and coalesce(state, '') in ('committed', 'cancelled') and created_at < {cutoff} and deadline < {cutoff}"
@@ -238,7 +243,10 @@ class Action(Generic[T]):
                 database._check_enlistment(transaction)
                 with database._local(name, database._pools.work) as work:
                     result = self._run(work, branch.preparation, to_json(payload), transaction._deadline_ms)
-                    branch.prepared = True  # the commit may take effect even if it fails, so a rollback must cancel
+
+                    # Set the flag before the local commit at the end of this block. That commit may take
+                    # effect even if it fails, and the rollback must then cancel the try.
+                    branch.prepared = True
                 return result
             except BaseException as error:
                 # A failed try prevents the commit even if the application catches its error.
@@ -278,35 +286,47 @@ def finish_action(database: Database[Any], preparation: Preparation, action: str
     """Confirms or cancels a tcc branch. Idempotent."""
     rows = database._rows
     xid = preparation.xid
-    commits = action == "commit"
-    final_state = "committed" if commits else "cancelled"
+    is_confirm = action == "commit"
+    final_state = "committed" if is_confirm else "cancelled"
 
     with database._local(preparation.branch, database._pools.confirmations) as work:
-        if not commits:
-            # The tombstone blocks a late try.
+        # Add a tombstone, which blocks a late try. If that succeeds, no try has run that must be undone.
+        if not is_confirm:
             tombstone = Row(preparation.nonce, "tcc", "", "cancelled", b"")
             if rows.add(work, xid, tombstone, Xid.parse(xid).deadline_ms):
                 return
 
-        # A row that has expired was confirmed before its deletion.
+        # Accept a missing row below the expiry bound, because it was confirmed before its deletion.
         row = rows.find(work, xid)
-        if row is None and commits and database._markers.has_expired(work, preparation):
+        if row is None and is_confirm and database._markers.has_expired(work, preparation):
             return
 
-        if row and row.nonce == preparation.nonce and row.state not in _FINISHED:
+        # A row with another nonce belongs to another try, and counts as missing.
+        state = row.state if row and row.nonce == preparation.nonce else None
+        if row and state is not None and state not in _FINISHED:
             if row.kind != "tcc" or row.action not in database._actions:
                 raise fail("action_unknown", f" '{row.action}'", name=preparation)
-            rows.set(work, xid, final_state)  # first, so that it shares the fate of a callback that commits
-            if callback := database._actions[row.action].callbacks[action]:
+            callback = database._actions[row.action].callbacks[action]
+
+            # Change the row before the callback runs. A callback that wrongly commits the local transaction
+            # then commits the row with its work. Otherwise each retry would repeat the work.
+            rows.set(work, xid, final_state)
+            if callback:
                 work.call(callback, _decode(row.payload))
             return
 
-    # Only the commit has proved that the standbys have a finished row.
-    if row is None or row.nonce != preparation.nonce:
-        if commits:
-            raise fail("cannot_commit", "its row is missing or belongs to another try", name=preparation)
-    elif row.state != final_state:
-        raise fail("cannot_commit" if commits else "cannot_roll_back", "it is cancelled", name=preparation)
+    # Keep these checks outside the block, where raising would roll back. find() has updated a finished row,
+    # and only the local commit shows that the standbys have it (proof by update, docs/participant-sql.md).
+    # Otherwise a failover could lose the row after the coordinator has acted on the error.
+    if state == final_state:
+        return  # an earlier attempt has finished the branch
+    if state is None and not is_confirm:
+        return  # the try has not taken effect, and no longer can
+    if state is None:
+        raise fail("cannot_commit", "its row is missing or belongs to another try", name=preparation)
+    if state == "cancelled":
+        raise fail("cannot_commit", "it is cancelled", name=preparation)
+    raise fail("cannot_roll_back", name=preparation)
 
 
 class DatabaseStep(Step):
@@ -321,7 +341,10 @@ class DatabaseStep(Step):
         return self._rows.add(work, xid, row, _NO_DEADLINE)
 
     def _recorded_result(self, work: Work[Any], xid: str) -> Result:
-        """Returns the result of the earlier attempt that added the row."""
+        """Returns the result of the earlier attempt that added the row.
+
+        It returns a refusal instead of raising it, so that the local transaction commits (proof by update).
+        """
         row = self._rows.find(work, xid)
         if row and row.state == "committed":
             _, report = completed(_decode(row.payload))
@@ -349,7 +372,7 @@ class DatabaseStep(Step):
             raise
 
     def refuse(self, preparation: Preparation, reason: str) -> Result:
-        # A refusal is final only once its row blocks all other attempts.
+        # Record the refusal before it is reported. Without a row, another attempt could still take effect.
         with self._database._local(preparation.branch, self._database._pools.work) as work:
             if self._add(work, preparation.xid, "cancelled", reason.encode()):
                 return refused(reason)
@@ -363,8 +386,8 @@ class DatabaseStep(Step):
             if manual:
                 self._add(work, xid, "committed", to_json(task.get("output")))
             elif self._add(work, xid, "cancelled"):
-                # An output proves that the step had a row. Raising rolls back the new one, so that retries
-                # fail too.
+                # If the coordinator has an output, the step has run and its row is lost. Raise, which rolls
+                # back the new row. Otherwise the retry would find that row, and succeed without compensating.
                 if "output" in task:
                     raise fail("step_row_lost", self.name)
                 return
@@ -374,5 +397,5 @@ class DatabaseStep(Step):
                 raise fail("step_in_doubt")
             if row.state != "cancelled":
                 output = _decode(row.payload) if row.state == "committed" else task.get("output")
-                self._rows.set(work, xid, "cancelled")
+                self._rows.set(work, xid, "cancelled")  # precedes the callback; see finish_action()
                 work.call(self._compensation(), task.get("input"), output)

@@ -77,15 +77,23 @@ class Channel:
     def request(
         self, method: str, path: str, body: object, timeout: float, *, header: str = "", is_poll: bool = False
     ) -> Reply:
-        """Sends one request. `body` is None, JSON as bytes, or a value to serialize."""
+        """Sends one request. `body` is None, JSON as bytes, or a value to serialize.
+
+        A network error is returned and not raised: as "unsent" if the request had no effect, and as "lost" if it may
+        have had one. `is_poll` lets close() interrupt the request.
+        """
         content = _encode(body)
         head = f"{method} {path} HTTP/1.1\r\n{self._headers}{header}Content-Length: {len(content)}\r\n\r\n"
 
-        connection = None
         try:
             connection = self._connection(timeout)
+        except (OSError, ValueError) as error:
+            return Reply("unsent", {"message": f"{self.endpoint}: {error}"})
 
-            # close() sets its flag before it reads the poll, so one of the two sees the other.
+        is_reusable = False
+        try:
+            # Publish the socket before checking _closed. close() does the reverse, so either it shuts this
+            # socket down, or this thread sees _closed. Otherwise the poll could block after close().
             if is_poll:
                 self._poll = connection
                 if self._closed:
@@ -96,15 +104,14 @@ class Channel:
             if is_poll:
                 self._poll = None
 
-            if keep_alive and not self._closed and len(self._idle) < _MAX_IDLE_CONNECTIONS:
-                reusable = connection
-                connection = None  # keeps it open
-                self._idle.append((reusable, time.monotonic()))
+            is_reusable = keep_alive and not self._closed and len(self._idle) < _MAX_IDLE_CONNECTIONS
             return reply
         except (OSError, ValueError) as error:
-            return Reply("lost" if connection else "unsent", {"message": f"{self.endpoint}: {error}"})
+            return Reply("lost", {"message": f"{self.endpoint}: {error}"})
         finally:
-            if connection:
+            if is_reusable:
+                self._idle.append((connection, time.monotonic()))
+            else:
                 connection.close()
 
     def close(self) -> None:

@@ -48,6 +48,9 @@ class Markers:
         try:
             if self.has_expired(link, preparation):
                 return
+
+            # Probe the marker instead of reading it, because a failover could lose a marker that only the
+            # primary has (proof by update, docs/participant-sql.md).
             link.set_timeout(REQUEST_TIMEOUT)
             nonce = link.probe(self._table, marker_key(preparation, self._resource))
         except link.DRIVER_ERROR as error:
@@ -67,7 +70,8 @@ class Markers:
     def delete_below(self, cluster_id: int, cutoff: int, delete: str) -> None:
         """Raises the expiry bound to the cutoff, and executes a statement that deletes markers or barrier rows."""
 
-        # Both statements use one connection, so no server has the deletion without the bound.
+        # Run both statements on one connection. Otherwise a failover between them could leave a server with
+        # the deletion but without the bound, and the deleted rows would appear to be lost.
         def execute(link: Link[Any]) -> None:
             if cluster_id:
                 values = {"table": self._bounds, "scope": scope(cluster_id, self._resource), "cutoff": cutoff}
@@ -85,7 +89,8 @@ class Markers:
         if not count:
             return False
 
-        # The exact limit keeps InnoDB from waiting for the next marker, which may be prepared.
+        # Delete exactly that many rows. With a higher limit, InnoDB would wait for the next marker, which may
+        # be prepared.
         rows = f"{expired} order by deadline limit {count}"
         try:
             self.delete_below(cluster_id, cutoff, sql.DELETE_BATCH.format(table=self._table, rows=rows))

@@ -26,7 +26,7 @@ class Recovery:
     def __init__(self, runtime: Runtime, database: Database[Any]) -> None:
         self._runtime = runtime
         self._database = database
-        self._errors: dict[str, str] = {}  # of the previous scan, by branch name
+        self._errors: dict[str, str] = {}  # the errors of the previous scan, by branch name
         self._positions: dict[int, str] = {}  # the xid after which the expiry continues, by cluster ID
         self._failovers = 0
         self._due = threading.Event()
@@ -46,6 +46,7 @@ class Recovery:
         follow_up = math.inf  # the time at which the branches on a new primary have the minimum age
 
         while True:
+            # Wait for the next scan, a follow-up, or a call of wake().
             delay = min(interval, _REPEAT_DELAY) if repeat_soon else interval * random.uniform(0.5, 1.5)
             self._due.wait(min(delay, follow_up - time.monotonic()))
             self._due.clear()
@@ -59,7 +60,8 @@ class Recovery:
                 repeat_soon = self._scan()
                 last_error = ""
 
-                # The coordinator leaves the branches on a new primary alone until they have the minimum age.
+                # After a failover, schedule a second scan. The coordinator leaves the branches on the new
+                # primary alone until they have the minimum age.
                 if failovers != scanned_failovers:
                     scanned_failovers = failovers
                     follow_up = time.monotonic() + settings.recovery_age
@@ -92,7 +94,7 @@ class Recovery:
         table_id = self._database._rows.table_id()
         found = self._list_branches()
 
-        # Even an empty listing has one page.
+        # Send the listing in pages, at least one, and execute the leader's resolutions.
         errors: dict[str, str] = {}
         bounds: list[int] = []
         repaired = False
@@ -123,6 +125,8 @@ class Recovery:
             except ValueError:
                 continue
 
+            # List a branch that this process cannot finish as in use, so that the leader does not ask it to.
+            # Omitting the branch would clear the leader's findings about it.
             state = "prepared" if can_finish and not in_use else "in_use"
             found.append({"name": name, "state": state, "age_ms": age_ms, "error": self._errors.get(name, "")})
         return found
@@ -145,7 +149,8 @@ class Recovery:
             return False
 
         try:
-            # A listed branch may belong to another resource, whose marker a probe would miss.
+            # Do not probe a branch from a listing. Its marker may belong to another resource, so the probe
+            # would miss it, and report a committed branch as lost.
             if not self._database._finish(preparation, action, may_probe=False):
                 return False
             self._runtime.finished(preparation, action)
@@ -168,7 +173,8 @@ class Recovery:
         if keep_rows:
             return has_backlog
 
-        # The rows of an unfinished commit, or of any other cluster, may be the only evidence after a restore.
+        # Expire only this cluster's rows, and only below the leader's bound. The rows of an unfinished
+        # commit, or of any other cluster, may be the only evidence of a commit after a restore.
         cluster_id = self._runtime.coordinator.cluster_id
         cutoff = min(cutoff, finished_before)
         has_backlog |= self._expire_rows(cluster_id, cutoff)
@@ -195,7 +201,7 @@ class Recovery:
             expired, sagas, after = rows.find_expired(cluster_id, cutoff, self._positions.get(cluster_id, ""))
             self._positions[cluster_id] = after
 
-            # The rows of steps expire only after their sagas have finished.
+            # Ask the leader which sagas have finished, because only then may the rows of their steps expire.
             if sagas:
                 response = self._reconcile(page=0, branches=[{"name": xid, "state": "finished"} for xid in sagas])
                 if response is None or response["keep_rows"]:

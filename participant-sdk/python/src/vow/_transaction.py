@@ -214,7 +214,8 @@ class Transaction:
                 except BaseException as raised:
                     error = raised
 
-            # After a vote, only a verdict finishes the branches. Without one, they stay prepared.
+            # Before the vote, roll back on any error. After it, finish the branches only by a verdict. If the
+            # outcome is unknown, they must stay prepared, because the transaction may have committed.
             if error is not None and not self._voted:
                 error = self._abort(error)
             elif self.outcome != "unknown":
@@ -256,7 +257,8 @@ class Transaction:
             if branch.work:
                 self._prepare_branch(branch, branch.work)
 
-        # No vote has been sent yet, so a cancellation can still roll back.
+        # Check for a cancellation one last time. No vote has been sent yet, so the branches can still roll
+        # back.
         if self._cancelled_until != math.inf:
             raise fail("stopped", self.name)
 
@@ -274,6 +276,7 @@ class Transaction:
             span.end("prepared" if branch.prepared else "failed")
 
     def _vote(self) -> None:
+        # Record the vote before sending it, so that _end() does not roll back after an interrupt in between.
         self.outcome = "unknown"
         self._voted = True
 
@@ -282,6 +285,8 @@ class Transaction:
         except Error:
             raise
         except BaseException:  # KeyboardInterrupt, or any exception from a signal handler
+            # Wait briefly for the verdict. Without it, the branches keep their locks until a command or
+            # recovery finishes them.
             self._cancel()
             with contextlib.suppress(Error):
                 self._decide()
@@ -318,7 +323,7 @@ class Transaction:
         """Commits or rolls back the prepared branches. A failure leaves its branch to commands and recovery."""
         CURRENT.set(None)  # a tcc callback runs outside the transaction, as it does for a command
 
-        # The xa branches come first, because a tcc callback may need their locks.
+        # Finish the xa branches first, because a tcc callback may need their locks.
         for branch in sorted(self._branches, key=lambda branch: branch.preparation.is_barrier):
             if not branch.prepared:
                 continue
@@ -428,13 +433,14 @@ class Initiator(Transaction):
             self.outcome = "committed"
             return
 
-        # Another verdict rejects only this request. An earlier one without a response may have committed.
+        # Any other verdict rejects only this request, and an earlier one whose response was lost may have
+        # committed. Request a rollback, whose verdict shows the outcome.
         if verdict != "rolled_back":
             verdict = self._request_rollback(f"the commit was rejected as {verdict}")
         if verdict in ("committed", "rolled_back"):
             self.outcome = cast(Outcome, verdict)
 
-        # Further xids of this session would fail for the same reason.
+        # Replace the session that issued the xid, because its further xids would fail for the same reason.
         if response.get("reason") in ("leader_changed", "unknown_session", "session_retired"):
             self._runtime.coordinator.replace(self._session)
         if self.outcome != "committed":
@@ -450,12 +456,13 @@ class Initiator(Transaction):
 
     def _ended(self, error: BaseException | None) -> None:
         if error is not None:
-            # The called services may have voted, and would otherwise hold their locks until the deadline.
+            # Notify the leader, because the called services may have voted, and would otherwise hold their
+            # locks until the deadline.
             if self._has_called and not self._voted:
                 self._request_rollback(describe(error))
             return
 
-        # The caller must be able to read its own writes.
+        # Wait for the unfinished branches, so that the caller can read its own writes.
         has_unfinished = self._remote or any(branch.prepared for branch in self._branches)
         if has_unfinished and self._completion_timeout > 0:
             self._await_completion()

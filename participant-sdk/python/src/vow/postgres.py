@@ -87,12 +87,14 @@ def _check_settings(row: Sequence[str], allow_non_durable: bool) -> None:
             "run: grant select on pg_catalog.pg_prepared_xacts to the connecting role"
         )
 
-    for name, value, risk in (("fsync", fsync, ""), ("full_page_writes", full_page_writes, "cause torn pages and ")):
-        if value != "on" and not allow_non_durable:
-            problems[f"{name} is off: a power failure can {risk}lose prepared transactions"] = (
-                f"run: alter system set {name} = on; select pg_reload_conf(); "
-                "or, for tests, allow it with allow_non_durable=True"
-            )
+    turn_on = (
+        "run: alter system set {} = on; select pg_reload_conf(); or, for tests, allow it with allow_non_durable=True"
+    )
+    if fsync != "on" and not allow_non_durable:
+        problems["fsync is off: a power failure can lose prepared transactions"] = turn_on.format("fsync")
+    if full_page_writes != "on" and not allow_non_durable:
+        problem = "full_page_writes is off: a power failure can cause torn pages and lose prepared transactions"
+        problems[problem] = turn_on.format("full_page_writes")
 
     if int(version) < 120000:
         problems[f"the server's version is {int(version) // 10000}, but 12 or later is required"] = "upgrade the server"
@@ -160,7 +162,7 @@ class _Link(Link[Connection]):
             level = "remote_apply" if configured == "remote_apply" else "on"
             self._durable = _DURABLE.format(level)
 
-            # Through a pooler, each transaction may reach another session.
+            # Keep no session state behind a pooler, because each transaction may reach another session.
             self._pooled = int(process_id) != self.connection.info.backend_pid
             if self._pooled:
                 self.connection.prepare_threshold = None
@@ -188,8 +190,8 @@ class _Link(Link[Connection]):
                 raise error
             raise psycopg.OperationalError("the server did not respond in time" if self.timed_out else str(error))
 
-        # The server reports a cancelled wait as success with a warning, although a failover can lose the
-        # write.
+        # Treat a cancelled wait for the standbys as a failure. The server reports it as success with a
+        # warning, although a failover can lose the write.
         if "SyncRepWaitForLSN" in self._notice_sources:
             raise psycopg.errors.QueryCanceled("the wait for a synchronous standby was cancelled")
         return [(result.get_value(0, column) or b"").decode() for column in range(result.nfields)]
@@ -267,7 +269,7 @@ class _Link(Link[Connection]):
         self.send("rollback")
 
     def begin(self, preparation: Preparation, time_left: float) -> None:
-        # The server also releases the locks of a frozen or disconnected process.
+        # Give the server the deadline too, so that it releases the locks of a frozen or disconnected process.
         timeout_ms = max(1, math.ceil(time_left * 1000))
         begin = f"{self._begin}; set local idle_in_transaction_session_timeout = {timeout_ms}"
         self._start(preparation.branch, begin, preparation.nonce, min(self.lock_timeout, time_left))
@@ -306,7 +308,8 @@ class _Link(Link[Connection]):
             key = _PHASE_TWO_ERRORS.get(_state(error), "phase_two_failed")
             raise fail(f"postgres.{key}", operation, error, name=preparation) from error
 
-        # A pooler's session may skip the wait for the standbys, or hide its cancellation.
+        # Report a commit through a pooler as missing, so that the caller probes its marker (proof by update).
+        # The pooler's session may have skipped the wait for the standbys, or hidden its cancellation.
         return action == "rollback" or not self._pooled
 
     def probe(self, table: str, key: str) -> int:
