@@ -13,12 +13,12 @@ const (
 	maxRemembered    = 4096 // finished branches in one generation
 	maxQueuedReports = 10_000
 	reportPause      = 3 * time.Millisecond
-	reportDelay      = 20 * time.Millisecond // of a report that nothing waits for
+	reportDelay      = 20 * time.Millisecond // delays a report that nothing waits for
 	noDelay          = 0
 
 	maxBatchBytes  = 400 << 10 // the estimated size at which a batch of reports is full
 	reportOverhead = 200       // bytes of a report without its output and its error
-	maxEscapeBytes = 6         // of one byte in a JSON string
+	maxEscapeBytes = 6         // the longest encoding of one byte in a JSON string
 )
 
 // unfinished is the action with which a branch is released while its phase two is still open.
@@ -115,7 +115,7 @@ func (c *Client) dispatch(cmd *command) bool {
 		return c.startOnce(key, cmd, c.runSaga)
 	}
 
-	// The parts of the name end up in SQL statements.
+	// Validate the name, because its parts are formatted into SQL statements.
 	name := cmd.branchID.String()
 	if !preparedPattern.MatchString(name) || cmd.Nonce > maxNonce {
 		c.log.Error("ignoring a command with an invalid branch", "branch", name)

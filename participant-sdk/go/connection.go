@@ -106,7 +106,7 @@ type connection struct {
 	state     *ConnState
 	resource  *Resource
 	isControl bool          // it never runs application work
-	timeout   time.Duration // of each request of the SDK; 0 for none
+	timeout   time.Duration // limits each request of the SDK; 0 for none
 	readOnly  atomic.Bool   // PostgreSQL has rejected a write
 
 	alive      context.Context         // ends with sever or release

@@ -63,7 +63,8 @@ func (t *Transport) RoundTrip(request *http.Request) (response *http.Response, e
 		return strings.Join(response.Header.Values(BranchesHeader), ","), nil
 	})
 
-	// An error status has already failed the transaction, and the application may read the response.
+	// Pass on a response with an error status, so that the application can read it. The status has already
+	// failed the transaction.
 	hasErrorStatus := response != nil && response.StatusCode >= http.StatusBadRequest
 	if err == nil || hasErrorStatus {
 		return response, nil
@@ -113,7 +114,7 @@ func CheckResponse(response *http.Response) error {
 	contentType := response.Header.Get("Content-Type")
 	switch {
 	case strings.HasPrefix(contentType, "application/problem+json"):
-		_ = json.Unmarshal(peek(response, maxProblemBytes), p) // the status suffices
+		_ = json.Unmarshal(peek(response, maxProblemBytes), p) // if the body is invalid, the status suffices
 	case strings.HasPrefix(contentType, "text/plain"):
 		text := strings.ToValidUTF8(string(peek(response, maxDetailBytes)), "")
 		p.Detail = cmp.Or(strings.TrimSpace(text), p.Detail)

@@ -215,7 +215,7 @@ func lockError(name string, err error) error {
 func (l *Lock) acquire(ctx context.Context, options LockOptions, end time.Time) error {
 	body := l.requestBody(options)
 
-	// The response outlives an iteration, so a failed request leaves the last known state.
+	// Reuse the response in all iterations, so that a failed request leaves the last known state.
 	var response struct {
 		State  string
 		Token  uint64

@@ -62,8 +62,8 @@ var mysqlText = statements{
 			"CREATE TABLE IF NOT EXISTS vow_expiry (scope BIGINT PRIMARY KEY, deadline BIGINT NOT NULL) ENGINE=InnoDB"},
 	},
 	commit: "COMMIT AND NO CHAIN NO RELEASE",
-	// A callback that turns autocommit on never passes the check. The next barrier row would commit without
-	// its work.
+	// Also turn autocommit off. A callback that has turned it on fails the check, and so ends here. Otherwise
+	// the connection's next barrier row would commit without its work.
 	rollback: []string{"ROLLBACK AND NO CHAIN NO RELEASE", "SET autocommit = 0"},
 	fence: []string{`INSERT INTO %[1]s (name, token) VALUES (%[2]s, %[3]d)
 		ON DUPLICATE KEY UPDATE token = GREATEST(token, VALUES(token)), uses = uses + 1`,
@@ -172,7 +172,7 @@ func (m mysql) checkSettings(ctx context.Context, r *Resource, conn *connection)
 		return err
 	}
 
-	// Phase two runs on another connection, so the prepare must detach the branch from its own.
+	// Support xa only if the prepare detaches the branch, because phase two runs on another connection.
 	if settings["xa_detach_on_prepare"] != "ON" {
 		server := "a server without xa_detach_on_prepare (" + settings["version"] + ")"
 		r.xaError = errXAUnsupported.with(r.name, server)

@@ -344,7 +344,8 @@ func (postgres) finish(ctx context.Context, conn *connection, id branchID, commi
 		return false, nil
 	}
 
-	// A pooler's session can have settings that skip the wait for the standbys.
+	// Do not trust a commit through a pooler, so that the caller probes its marker (proof by update). The
+	// pooler's session can have settings that skip the wait for the standbys.
 	return conn.state.direct || !commit, err
 }
 
@@ -355,7 +356,7 @@ func (postgres) probe(ctx context.Context, conn *connection, b *branch) (uint64,
 
 	row, err := conn.queryRow(ctx, conn.state.durable+"; "+limitLockWait+upsert)
 	if hasState(err, pgInsufficientPrivilege, pgFeatureNotSupported) {
-		// This hides the SQLSTATE, which means something else in phase two.
+		// Use %v to hide the SQLSTATE, which wrapFinish would take for that of phase two.
 		return 0, fmt.Errorf("the probe failed: %v", err)
 	}
 	if err != nil {

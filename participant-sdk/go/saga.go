@@ -33,7 +33,7 @@ type SagaStatus struct {
 	ID string `json:"saga"`
 	// State is "running", "compensating", "completed", "compensated" or "forced".
 	State       string          `json:"state"`
-	Reason      string          `json:"reason"` // of an abort
+	Reason      string          `json:"reason"` // why the saga aborted
 	Result      json.RawMessage `json:"result"`
 	ResultError string          `json:"result_error"` // the reason why a completed saga has no result
 }

@@ -193,7 +193,8 @@ func (c *Client) call(ctx context.Context, r request, response any) (inDoubt boo
 			return inDoubt, err
 		}
 
-		// Only these codes prove that the attempt had no effect.
+		// Remember that the request may have taken effect, unless the code rules that out. The failure of a
+		// later attempt would otherwise look definite.
 		if !hasCode(err, "not_leader", "not_ready", "overloaded", "no_session") {
 			inDoubt = true
 		}

@@ -207,7 +207,7 @@ type sqlConn struct {
 	pool   *sqlPool
 	conn   *sql.Conn
 	state  ConnState
-	resets int // of the pool, before the connection was opened
+	resets int // the pool's count of resets before the connection was opened
 }
 
 func (c *sqlConn) State() *ConnState { return &c.state }

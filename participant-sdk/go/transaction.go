@@ -21,7 +21,7 @@ const (
 
 // RunOptions configures a transaction. The zero value of a field selects its default.
 type RunOptions struct {
-	Timeout        time.Duration     // of each attempt, and of its wait for a coordinator; 60 s
+	Timeout        time.Duration     // limits each attempt, and its wait for a coordinator; 60 s
 	MaxAttempts    int               // 12
 	OutcomeTimeout time.Duration     // for which a lost outcome is queried after the deadline; 30 s
 	Labels         map[string]string // up to 15 search terms, such as {"order": "4711"}
@@ -55,7 +55,7 @@ func (c *Client) RunWith(ctx context.Context, name string, options RunOptions, f
 	}
 
 	ctx, span := c.startSpan(ctx, "vow.transaction", "")
-	var xid string // of the latest attempt
+	var xid string // the xid of the latest attempt
 	err = errPanicked
 	defer func() { span.set("vow.name", name).end(xid, err, Committed, outcomeOf(err)) }()
 
@@ -66,7 +66,7 @@ func (c *Client) RunWith(ctx context.Context, name string, options RunOptions, f
 			return err
 		}
 
-		// All later attempts refer to the first.
+		// Label all later attempts with the xid of the first.
 		xid = t.xid
 		t.labels = labels
 		if attempt == 1 {
@@ -233,6 +233,7 @@ func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn,
 	ctx, span := t.client.startSpan(ctx, spanName, traceparent)
 	work, cancel := context.WithDeadline(context.WithValue(ctx, scopeKey{}, t), t.deadline)
 
+	// Release the branches on every return. If fn panics, err keeps this initial value, so they roll back.
 	err = errPanicked
 	defer func() {
 		t.close(cancel)
@@ -258,7 +259,7 @@ func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn,
 		return failure
 	}
 
-	// No vote has been sent yet, so a cancellation can still roll back.
+	// Check for a cancellation one last time. No vote has been sent yet, so the branches can still roll back.
 	if ctx.Err() != nil {
 		v := verdict{Verdict: "rolled_back", Reason: "requested", Message: ctx.Err().Error()}
 		cancelled := v.asError(t.name, RolledBack)

@@ -143,7 +143,8 @@ func lossyEndpoints(t *testing.T, drop func(*http.Request) bool) []string {
 	return []string{server.URL}
 }
 
-// hook is a tracer that receives "begin <span>" and "end <span>", and can thus act between two protocol steps.
+// hook is a tracer that receives "begin <span>" and "end <span>", and can thus act between two protocol
+// steps.
 type hook func(event string)
 
 func (h hook) Start(ctx context.Context, name, _ string) (context.Context, vow.EndSpan) {

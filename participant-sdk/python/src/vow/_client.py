@@ -72,7 +72,8 @@ class Client:
         if not re.fullmatch("[0-9]*", cluster):
             raise misuse(f"invalid cluster ID {cluster!r}", "use the decimal ID from `vow cluster status`")
 
-        # A token would take precedence over the certificate that the application has chosen.
+        # Ignore VOW_TOKEN if the application has chosen a certificate, because the token would take
+        # precedence.
         token = "" if cert_file and not token else _setting(token, "TOKEN")
         if not re.fullmatch("[!-~]*", token):
             raise misuse("the token contains invalid characters", "use the secret from `vow token create` unchanged")
@@ -275,7 +276,7 @@ def _restart_in_child() -> None:
             client._started.inherited = True
             client._started.locks.inherited = True
 
-        # A thread of the parent may have held the mutex.
+        # Replace the mutex, because a thread of the parent may have held it at the fork.
         client._mutex = threading.Lock()
         client._started = None
         for database in client._registry.databases.values():

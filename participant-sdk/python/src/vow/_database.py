@@ -266,7 +266,7 @@ class Database(Generic[C]):
         if is_proven:
             return True
 
-        # Only the marker can show the outcome.
+        # Probe the marker, because only it can show the outcome (proof by update).
         if may_probe:
             self._pools.control.run(action, lambda link: self._markers.verify(link, preparation, action))
         return may_probe

@@ -84,7 +84,8 @@ class Link(ABC, Generic[C]):
         self.timed_out = False
         self._mutex = threading.RLock()  # guards the members below
         self._deadline = math.inf
-        # The driver can close its descriptor at any time, after which the number may belong to another connection.
+        # Duplicate the descriptor. The driver can close its own at any time, after which the number may
+        # belong to another connection.
         self._socket = socket.socket(fileno=socket.dup(self.fileno())) if self.IS_SERVER else None
 
         if self._socket:

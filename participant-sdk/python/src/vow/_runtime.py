@@ -29,8 +29,8 @@ _MAX_REPORT_BYTES = 400_000
 _MAX_FINISHED = 8192
 _PAUSE = 0.005
 _SAGA_THREADS = 64
-_STEP_THREADS = 8  # of each resource
-_PHASE_TWO_THREADS = 4  # of each resource, for xa and for tcc
+_STEP_THREADS = 8  # for each resource
+_PHASE_TWO_THREADS = 4  # for each resource, once for xa and once for tcc
 _REASSIGN_CODES = ("VOW-5010", "VOW-5030", "VOW-5031", "VOW-5061")  # another process may succeed
 
 

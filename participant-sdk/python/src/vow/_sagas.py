@@ -78,7 +78,8 @@ def _send(coordinator: Coordinator, path: str, body: object, in_doubt: Callable[
         if reply.code in REJECTIONS or (reply.code == "denied" and not uncertain):
             raise fail("saga_request_rejected", reply.message)
 
-        # After such an attempt, no later failure proves that the request had no effect.
+        # Remember that the request may have taken effect. The failure of a later attempt would otherwise look
+        # definite.
         uncertain |= reply.code in ("lost", "unknown")
         if reply.code == "denied" or time.monotonic() >= until:
             raise in_doubt(reply.message) if uncertain else fail("saga_unavailable", reply.message)

@@ -20,13 +20,13 @@ from ._transaction import CURRENT, Initiator, Participant, Transaction, reject_i
 
 T = TypeVar("T")
 _ASYNC_THREADS = 64  # for the begins of asyncio tasks, and as many for their commits
-_MAX_SESSION_WAIT = 10  # of a called service
+_MAX_SESSION_WAIT = 10  # the seconds that a called service waits for a session
 
 
 class Options(TypedDict, total=False):
     """The keyword arguments of a transaction. Durations are seconds."""
 
-    timeout: float  # of one attempt; 60
+    timeout: float  # limits one attempt; 60
     max_attempts: int  # 12
     labels: Mapping[str, object]
     outcome_timeout: float  # the time after the deadline for which a lost outcome is queried; 30
@@ -112,7 +112,8 @@ class Scope:
         done.result()
 
     def _in_thread(self, pool: str, function: Callable[[], T]) -> Future[T]:
-        # The event loop's executor may be full of work that waits for the locks of this transaction.
+        # Do not use the event loop's executor, which may be full of work that waits for the locks of this
+        # transaction.
         future: Future[T] = Future()
         context = contextvars.copy_context()
 

@@ -176,7 +176,8 @@ class Transaction:
                 "a called service cannot start a saga in its caller's transaction", "start it in the initiator"
             )
 
-        request = json.loads(to_json(new_saga(saga, input, labels, timeout)))  # the caller may change its objects
+        # Copy the request, because the caller may change its objects before the commit.
+        request = json.loads(to_json(new_saga(saga, input, labels, timeout)))
 
         with self._mutex:
             self._check_active("start_saga()")
