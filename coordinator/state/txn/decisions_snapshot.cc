@@ -6,6 +6,14 @@
 #include "coordinator/state/txn/decisions.h"
 
 namespace vow::txn {
+namespace {
+
+// An unused number has an empty name. If its placeholder equals a real name, the resources are only renumbered.
+std::string name_or_placeholder(const std::vector<std::string>& names, std::size_t number) {
+  return names[number].empty() ? fmt::format("(unused {})", number) : names[number];
+}
+
+}  // namespace
 
 Decisions::Header Decisions::header() const {
   std::vector<ForceBranch> all_forced;
@@ -34,7 +42,12 @@ void Decisions::restore(Header header) {
   horizon_ms_ = header.horizon_ms;
   time_ms_ = header.time_ms;
   finished_count_ = header.finished_count;
+
+  // Occupy every number until finish_restore(), so that the resources keep theirs and the loaded state encodes
+  // to the same snapshot.
   restoring_resources_ = std::move(header.resources);
+  for (std::size_t number = 0; number < restoring_resources_.size(); ++number)
+    resources_.acquire(name_or_placeholder(restoring_resources_, number));
 
   for (const ForceBranch& branch : header.forced) restore(branch);
   for (const TimeReset& reset : header.time_resets) resets_.add(reset);
@@ -43,7 +56,6 @@ void Decisions::restore(Header header) {
 }
 
 void Decisions::restore(Decision decision) {
-  // Translate the snapshot's resource numbers into those of this instance.
   for (DecidedBranch& branch : decision.branches) {
     const std::string& resource = restoring_resources_.at(static_cast<std::size_t>(branch.resource_index));
     branch.resource_index = resources_.acquire(resource);
@@ -54,7 +66,14 @@ void Decisions::restore(Decision decision) {
 }
 
 void Decisions::finish_restore() {
+  for (std::size_t number = 0; number < restoring_resources_.size(); ++number) {
+    // Look the name up by taking another reference, and then drop that one and the one from restore().
+    const ResourceNumber occupied = resources_.acquire(name_or_placeholder(restoring_resources_, number));
+    resources_.release(occupied);
+    resources_.release(occupied);
+  }
   restoring_resources_ = {};
+
   rebuild_drop_queue();
 }
 

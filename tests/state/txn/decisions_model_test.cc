@@ -225,6 +225,7 @@ TEST(DecisionReplicas, ConvergeAfterSnapshot) {
       ASSERT_EQ(digest_of(*applied), digest_of(*loaded)) << "seed " << seed << ", step " << i;
     }
     loaded->check_invariants();
+    EXPECT_EQ(restore_from_snapshot(*applied)->freeze().header.resources, applied->freeze().header.resources);
     EXPECT_GT(loaded->size(), 0u);
     EXPECT_GT(loaded->bits().bytes(), 0u);
   }
