@@ -51,8 +51,9 @@ storage::Result<Replayed> load_state(storage::SnapshotStore& snapshots, StateMac
 storage::Result<void> restart_log(storage::LogStore& log, LogPosition position) {
   storage::LogWrite restart;
   restart.restart_at = position;
-  // The snapshot may have become durable before the term in which it was received. In that case this node
-  // cannot have sent a vote in that term.
+  // Advance the term to that of the snapshot, which may have become durable before the term in which it was
+  // received. Clearing the vote is safe, because this node cannot have sent a vote in a term that it has not
+  // persisted.
   if (log.hard_state().term < position.term) restart.hard_state = storage::HardState{position.term, NodeId()};
   return log.write(std::span(&restart, 1));
 }
@@ -96,7 +97,8 @@ storage::Result<raft::RecoveredState> recover(storage::LogStore& log, storage::S
         log.base().index.value(), position.index.value()));
   }
 
-  // A crash can come between installing a received snapshot and restarting the log at its position.
+  // Restart the log if it does not contain the snapshot's last entry. This completes the installation of a
+  // received snapshot that a crash has interrupted.
   const auto contained = log_contains(log, position);
   if (!contained) return Failure{contained.error()};
   if (!*contained && !VOW_INJECTED_BUG(log_not_restarted_after_snapshot)) {
@@ -120,6 +122,8 @@ storage::Result<Replayed> replay_committed(storage::LogStore& log, storage::Snap
   if (!contained) return Failure{contained.error()};
   if (!*contained) return replayed;
 
+  // Apply only the entries that are known to be committed. A later leader may have replaced the others, and
+  // reported their transactions as rolled back.
   const auto entries = read_all(log);
   if (!entries) return Failure{entries.error()};
   for (const storage::Entry& entry : *entries) {
@@ -129,7 +133,7 @@ storage::Result<Replayed> replay_committed(storage::LogStore& log, storage::Snap
       continue;
     }
 
-    // The state may contain records of this version from here on, so a restore must keep the version.
+    // Track the cluster version, because the state may contain records of that version from here on.
     if (entry.kind == storage::EntryKind::configuration)
       replayed->configuration.version = version_of_configuration(entry.payload.view());
     if (entry.kind == storage::EntryKind::command) {

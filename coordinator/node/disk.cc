@@ -120,7 +120,8 @@ DiskEvent execute(std::vector<LogJob>& jobs, storage::LogStore& store) {
     batch.push_back(std::move(job.write));
   }
 
-  // Empty writes are barriers. The writes that they wait for are already durable.
+  // Skip the disk if all writes are empty. They are only barriers, and the writes that they wait for are
+  // already durable.
   const storage::Result<void> written = all_empty ? storage::Result<void>() : store.write(batch);
   if (written || (VOW_INJECTED_BUG(failed_write_acknowledged) && written.error().fault == Fault::failed)) {
     const LogWritten event{jobs.back().seq};

@@ -21,6 +21,7 @@ void Node::disk_event(DiskEvent event) {
 }
 
 void Node::handle(const LogWritten& event) {
+  // Release the votes and acknowledgements whose state is now durable.
   while (!held_replies_.empty() && held_replies_.front().seq <= event.seq) {
     for (raft::Message& message : held_replies_.front().messages) deps_.transport.send(std::move(message));
     held_replies_.pop_front();
@@ -49,9 +50,11 @@ void Node::maybe_snapshot() {
   const bool is_forced = VOW_INJECTED_BUG(snapshot_within_entry) && is_within_entry();
   if (!due && !is_forced) return;
   if (saving_ || pending_loads_ > 0 || snapshot_retry_ticks_ > 0) return;
-  // A snapshot names the last entry that it covers, so it must not include a part of the next one.
+  // Wait for the end of the current entry. A snapshot names the last entry that it covers, so a part of the
+  // next one would be applied twice after a restart.
   if (is_within_entry() && !is_forced) return;
-  // Raft has accepted a received snapshot, whose load starts with the next output.
+  // Wait if Raft has accepted a received snapshot, whose load starts with the next output. The current state
+  // is obsolete, and Raft no longer has its configuration.
   if (applied_.index < raft_.log().base().index) return;
 
   saving_ = true;
@@ -140,7 +143,8 @@ void Node::handle(SnapshotLoaded event) {
   VOW_CHECK(pending_loads_ > 0, "a snapshot was loaded without a pending request");
   snapshot_error_ = event.result ? std::string() : event.result.error().message;
 
-  // The last load stays pending until it succeeds, because the log no longer continues the old state.
+  // Keep the last load pending, and retry it until it succeeds. The log no longer continues the old state, so
+  // nothing may be applied before then.
   if (!event.result && pending_loads_ == 1) {
     load_retry_ticks_ = options_.disk_retry_ticks;
     return;
@@ -188,7 +192,7 @@ void Node::handle(const SnapshotStored& event) {
 
   SnapshotAck ack{options_.raft.self, chunk.from, chunk.term, chunk.id, event.result->offset, false};
   if (const auto& installed = event.result->installed) {
-    // A transfer that a newer binary began has bypassed the check of its first chunk.
+    // Check the version again. If a newer binary began the transfer, this one has not seen the first chunk.
     const auto supported = check_version(
         "the leader's snapshot", version_of_configuration(installed->configuration), options_.raft.version);
     if (!supported) return stop(supported.error());

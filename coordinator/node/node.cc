@@ -47,7 +47,8 @@ bool Node::should_yield() {
 
 void Node::process() {
   while (!stopped_) {
-    // Unless a snapshot or a backlog of commands is pending, only further entries can lead to compaction.
+    // Limit the size of the log only while a snapshot or a backlog of commands is pending. At other times
+    // only further entries can lead to a compaction, so a full log would reject them forever.
     const bool can_wait = saving_ || snapshot_retry_ticks_ > 0 || pending_loads_ > 0 || is_behind();
     raft_.set_max_log_bytes(can_wait ? options_.max_log_bytes : ~std::size_t{0});
     propose_waiting();
@@ -61,11 +62,14 @@ void Node::process() {
 
 // The only function that orders I/O. See node.h for the steps.
 void Node::process_output(raft::Output output) {
+  // Send before writing, so that the followers' disks work in parallel with this node's. Messages that need
+  // the write are held by persist().
   for (raft::Message& message : output.send) deps_.transport.send(std::move(message));
   if (output.persist) persist(*std::move(output.persist));
 
+  // Apply the committed entries. After a received snapshot, they stay queued until it is loaded.
   if (output.install) {
-    // The snapshot covers these entries, including one that is partly applied.
+    // Discard the queued entries, including one that is partly applied, because the snapshot covers them.
     to_apply_.clear();
     commands_.clear();
     next_command_ = 0;
@@ -76,6 +80,7 @@ void Node::process_output(raft::Output output) {
   apply_committed();
   if (output.leadership) leadership_changed(*output.leadership);
 
+  // Serve the confirmed reads whose index is applied, and fail those that were lost with the leadership.
   for (const raft::ReadReady& ready : output.reads) {
     auto read = unconfirmed_reads_.extract(ready.id);
     confirmed_reads_.push_back({ready.index, std::move(read.mapped())});
@@ -86,6 +91,7 @@ void Node::process_output(raft::Output output) {
   }
   serve_reads();
 
+  // Start the snapshot work: transfers to followers, backups, and this node's next snapshot.
   for (const NodeId follower : output.snapshot_needed) {
     transfer_snapshots(snapshot_sender_.start(follower, raft_.term()));
   }
@@ -99,6 +105,8 @@ void Node::persist(raft::Persist persist) {
 }
 
 void Node::apply_committed() {
+  // Apply nothing while a snapshot is loading. The queued entries follow that snapshot, not the current
+  // state.
   if (pending_loads_ > 0 && !VOW_INJECTED_BUG(applies_while_loading)) return;
 
   while (!to_apply_.empty() && !has_yielded_) {
@@ -121,7 +129,7 @@ void Node::apply_next() {
               "entry {} does not follow {}", describe(position), describe(applied_));
     if (entry.kind == storage::EntryKind::command) commands_ = unpack(entry.payload.view());
 
-    // A local proposal that another leader's entry has replaced can never commit.
+    // Reject a local proposal that another leader's entry has replaced, because it can never commit.
     const bool has_proposal = !proposals_.empty() && proposals_.front().position.index == entry.index;
     if (has_proposal && proposals_.front().position != position)
       abandon_proposal({Outcome::rejected, {}, {}, raft::RejectReason::not_leader});
@@ -153,7 +161,8 @@ void Node::finish_entry() {
   next_command_ = 0;
   deps_.machine.applied_to(applied_);
 
-  // Under load, every slice may end within an entry, so snapshots cannot wait for the end of one.
+  // Start due snapshots here, between two entries. Under load every slice may end within an entry, so waiting
+  // for the end of a slice could postpone them forever.
   resume_exports();
   maybe_snapshot();
 }
@@ -189,10 +198,12 @@ void Node::serve_reads() {
 
 void Node::leadership_changed(const raft::Leadership& current) {
   if (current.role != raft::Role::leader) snapshot_sender_.drop_all();
-  // A new leader needs a majority's clocks before it serves.
+  // Send this node's clock now instead of at the next interval, because a new leader needs a majority's
+  // clocks before it serves.
   if (!current.leader.is_zero()) broadcast_clock();
 
-  // Proposals of an earlier term may or may not be committed by another leader, so their outcome is unknown.
+  // Report the outcome of the proposals of a lost term as unknown. Another leader may still commit them, so
+  // they must not be reported as rejected.
   while (!proposals_.empty() &&
          (current.role != raft::Role::leader || proposals_.front().position.term != current.term)) {
     abandon_proposal({});
@@ -266,7 +277,8 @@ void Node::stop(storage::Error error) {
   for (const ExportCallback& done : std::exchange(exports_, {})) done(failed_read);
   for (const DeferredExport& deferred : std::exchange(deferred_exports_, {})) deferred.done(failed_read);
 
-  // Other nodes may still commit the proposals. The waiting commands have not left this node.
+  // Report the proposals as unknown, because other nodes may still commit them. Reject the waiting commands,
+  // which have not left this node.
   while (!proposals_.empty()) abandon_proposal({});
   const CommandResult rejection{Outcome::rejected, {}, {}, raft::RejectReason::not_leader};
   for (const WaitingCommand& lost : std::exchange(waiting_commands_, {})) lost.done(rejection);

@@ -27,6 +27,7 @@ void Node::propose_waiting() {
   if (waiting_commands_.empty()) return;
   std::vector<WaitingCommand> waiting = std::exchange(waiting_commands_, {});
 
+  // Pack the commands in order, and start a new entry whenever the next command would not fit.
   std::vector<Payload> entries;
   std::vector<std::vector<CommandCallback>> done;  // by entry
   std::vector<Payload> batch;
@@ -45,6 +46,7 @@ void Node::propose_waiting() {
   }
   close_entry();
 
+  // Propose the entries. Raft appends all of them or none, so after a failure no command can take effect.
   const auto first = raft_.propose(std::move(entries));
   if (!first) {
     for (const auto& entry : done) {
@@ -53,6 +55,7 @@ void Node::propose_waiting() {
     return;
   }
 
+  // Keep the callbacks under the position of their entry until it is applied or abandoned.
   for (std::size_t i = 0; i < done.size(); ++i) {
     proposed_commands_ += done[i].size();
     proposals_.push_back({{first->index + i, first->term}, std::move(done[i])});

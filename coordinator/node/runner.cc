@@ -101,7 +101,8 @@ void Runner::run() {
       wake_at = std::min(wake_at, Clock::now() + std::chrono::milliseconds(*delay_ms));
   }
 
-  // After a clean stop, the history takes the last entry that it has seen to be complete.
+  // Finish a partly applied entry before stopping. After a clean stop, the history assumes that the last
+  // entry it has seen is complete, and would miss the remaining commands.
   if (!node_->is_within_entry()) return;
   node_->begin_slice([this] { return !node_->is_within_entry(); });
   node_->process();
@@ -119,22 +120,26 @@ bool Runner::await_inputs(Inputs& inputs, bool has_more, Clock::time_point wake_
 bool Runner::run_iteration(Inputs& inputs) {
   hooks_.wake(*node_);
 
+  // Handle disk events and peer messages first and without a time limit, so that clients cannot delay Raft.
   for (DiskEvent& event : inputs.events) node_->disk_event(std::move(event));
   inputs.events.clear();
   for (const PeerMessage& message : inputs.messages) node_->receive(message);
   inputs.messages.clear();
 
+  // Run the clients' tasks for one slice.
   for (auto& [client, task] : inputs.tasks) tasks_.push(client, std::move(task));
   inputs.tasks.clear();
   tasks_.run(/*is_throttled=*/node_->is_behind());
 
   if (const auto now = Clock::now(); now >= next_tick_) {
     hooks_.tick(*node_);
-    // Missed ticks are skipped. A stall of this loop must not count as silence from its peers.
+    // Skip missed ticks. Catching up would count a stall of this loop as silence from its peers, and could
+    // start a needless election.
     next_tick_ = now + options_.tick;
   }
 
-  // The slice starts at its first check, so that the work of the services cannot use it up before applying.
+  // Process Raft's output and apply commands. The slice starts at its first check, so that the work of the
+  // services cannot use it up before applying.
   node_->begin_slice([slice_ms = options_.slice_ms, end_ms = std::uint64_t{0}]() mutable {
     const std::uint64_t now_ms = slice_clock_ms();
     if (end_ms == 0) end_ms = now_ms + slice_ms;

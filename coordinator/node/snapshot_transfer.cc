@@ -95,7 +95,7 @@ SnapshotSender::Actions SnapshotSender::tick() {
       continue;
     }
 
-    // The chunk has not been acknowledged in time.
+    // Send an unacknowledged chunk again, or give up the transfer after too many attempts.
     ++transfer.attempts;
     if (transfer.attempts < max_chunk_attempts) {
       actions.on_read.push_back(start_read(follower, transfer));

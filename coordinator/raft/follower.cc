@@ -21,7 +21,8 @@ void Raft::handle(const Message& m, const Append& append) {
   if (!writable_ || log_.is_backlogged()) return;
 
   if (append.prev.index < commit_) {
-    // The message is stale or a duplicate. The leader's log also contains every entry committed here.
+    // Acknowledge the commit index instead of comparing a stale or duplicate message, whose previous entry
+    // may be compacted. This is safe because the leader's log contains every entry that is committed here.
     send_when_durable(m.from, AppendReply{.accepted = true, .index = commit_, .hint = {}});
     return;
   }
@@ -29,7 +30,8 @@ void Raft::handle(const Message& m, const Append& append) {
   const bool skips_comparison =
       VOW_INJECTED_BUG(previous_entry_not_compared) && append.prev.index <= log_.last().index;
   if (!log_.contains(append.prev) && !skips_comparison) {
-    // A rejection promises nothing, so it need not wait for the disk.
+    // Reject the append, with a hint at where the logs may match. A rejection promises nothing, so it need
+    // not wait for the disk.
     const LogPosition hint = log_.find_possible_match(append.prev);
     send(m.from, AppendReply{.accepted = false, .index = append.prev.index, .hint = hint});
     return;
@@ -37,7 +39,8 @@ void Raft::handle(const Message& m, const Append& append) {
 
   append_entries(append);
 
-  // Entries after `match` may be left over from another leader, so they must not be committed.
+  // Commit only up to the last entry of this append. Entries after it may be left over from another leader,
+  // and would be applied in place of the committed ones.
   const Index match = append.prev.index + append.entries.size();
   commit_to(std::min(append.commit, match));
   send_when_durable(m.from, AppendReply{.accepted = true, .index = match, .hint = {}});
@@ -52,8 +55,8 @@ void Raft::append_entries(const Append& append) {
 
   for (const Entry& entry : append.entries) {
     if (const auto local_term = log_.term_at(entry.index)) {
-      // An entry that is already present must not truncate the entries after it, which may have arrived in a
-      // newer message.
+      // Skip an entry that is already present. Truncating here would drop the entries after it, which a newer
+      // message may have delivered and this node may have acknowledged.
       if (*local_term == entry.term || VOW_INJECTED_BUG(conflict_check_skipped)) continue;
 
       VOW_CHECK(entry.index > commit_, "entry {} of node {} conflicts with a committed entry of term {}",
@@ -82,7 +85,8 @@ void Raft::snapshot_received(NodeId from, Term term, LogPosition position,
                              const Configuration& configuration) {
   if (leader_state() != nullptr) return;  // a leader already has every committed entry
 
-  // Safe in any term, because the snapshot contains only committed state and is durable on this node.
+  // Accept the snapshot in any term, because it contains only committed state and is durable on this node. If
+  // the log contains its last entry, keep the log, whose later entries may have been acknowledged.
   if (position.index > commit_) {
     if (log_.contains(position)) {
       commit_to(position.index);

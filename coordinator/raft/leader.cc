@@ -16,7 +16,8 @@ void Raft::become_leader() {
     if (node != options_.self) leader.followers.emplace(node, Progress(log_.last().index));
   }
 
-  // Committing this entry also commits all remaining entries of earlier terms.
+  // Append an empty entry. Entries of earlier terms commit only together with one of this term, and would
+  // otherwise wait for the next proposal.
   leader.term_start = log_.last().index.next();
   append_local(EntryKind::empty, Payload());
 }
@@ -28,6 +29,7 @@ void Raft::tick_leader(Leader& leader) {
     if (leader.transfer->ticks >= options_.election_ticks) leader.transfer.reset();
   }
 
+  // Step down if no quorum has responded for an election timeout, so that clients look for another leader.
   ++leader.ticks_since_quorum_check;
   if (leader.ticks_since_quorum_check >= options_.election_ticks) {
     leader.ticks_since_quorum_check = 0;
@@ -100,6 +102,8 @@ void Raft::transfer_to_healthy_disk() {
 void Raft::broadcast_heartbeat() {
   const Leader& leader = *leader_state();
   for (const auto& [node, progress] : leader.followers) {
+    // Cap the commit index at the follower's match index. A heartbeat compares no logs, so the follower could
+    // otherwise commit entries that are left over from another leader.
     const Index follower_commit =
         VOW_INJECTED_BUG(heartbeat_commits_unmatched) ? commit_ : std::min(commit_, progress.match());
     send(node, Heartbeat{.commit = follower_commit, .round = leader.reads.round()});
@@ -147,6 +151,8 @@ void Raft::replicate_to(NodeId to, Progress& progress, bool even_if_empty) {
       return;
     }
 
+    // Send the next entries, or none if the window is full. An empty probe also counts as sent, which ends
+    // this loop until the follower responds.
     Append append{.prev = {progress.next().prev(), *prev_term}, .entries = {}, .commit = commit_};
     if (progress.can_send()) {
       append.entries = log_.slice(progress.next(), log_.last().index, options_.max_append_bytes,
@@ -222,8 +228,9 @@ void Raft::maybe_commit() {
   }));
   if (quorum_index <= commit_) return;
 
-  // An entry of an earlier term can be overwritten even though a quorum has stored it (Raft paper, figure 8).
-  // It commits only together with a later entry of the current term.
+  // Commit by counting replicas only if the entry is of the current term. An entry of an earlier term can be
+  // overwritten even though a quorum has stored it (Raft paper, figure 8), so it commits only together with a
+  // later one.
   if (log_.term_at(quorum_index) != hard_state_.term && !VOW_INJECTED_BUG(commit_by_counting)) return;
 
   const Index old_commit = commit_;
@@ -237,7 +244,8 @@ void Raft::on_commit_advanced(Index old_commit) {
     leader.uncommitted_bytes -= std::min(leader.uncommitted_bytes, log_.at(i).payload.size());
   }
 
-  // Reads that arrived before the first commit of this term recorded a commit index that may be too low.
+  // Make the pending reads wait for the first entry of this term. They recorded a commit index that may be
+  // too low, and could otherwise miss a write that an earlier leader has acknowledged.
   if (old_commit < leader.term_start && commit_ >= leader.term_start) {
     leader.reads.raise_indices(leader.term_start);
     confirm_reads();
@@ -263,9 +271,12 @@ Result<void, RejectReason> Raft::read(ReadId id) {
 
 void Raft::confirm_reads() {
   Leader& leader = *leader_state();
-  // The commit index is known to cover all earlier terms only after an entry of this term has committed.
+  // Confirm no read until an entry of this term has committed. Only then is the commit index known to cover
+  // all earlier terms.
   if (commit_ < leader.term_start && !VOW_INJECTED_BUG(read_before_own_term)) return;
 
+  // Find the latest round that a quorum has answered. No other leader had been elected when that round began,
+  // so the reads that arrived before it are up to date.
   const std::uint64_t round = configuration().quorum_value([&](NodeId node) -> std::uint64_t {
     if (node == options_.self) return leader.reads.round();
     const auto follower = leader.followers.find(node);

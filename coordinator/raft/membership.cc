@@ -53,8 +53,8 @@ std::optional<RejectReason> Raft::check_can_reconfigure() const {
   if (leader == nullptr) return RejectReason::not_leader;
   if (leader->transfer) return RejectReason::transferring;
 
-  // If leaders could append a change before committing an entry of their own term, two of them could create
-  // configurations with disjoint quorums.
+  // Wait until an entry of this term has committed. Otherwise an uncommitted change of an earlier leader
+  // could still take effect, and the two changes could create configurations with disjoint quorums.
   if (commit_ < leader->term_start && !VOW_INJECTED_BUG(change_before_own_entry)) {
     return RejectReason::not_ready;
   }
@@ -77,7 +77,8 @@ std::optional<RejectReason> Raft::validate_membership(const Membership& target) 
   const Configuration& current = configuration();
   if (target.voters == current.voters && target.learners == current.learners) return RejectReason::unchanged;
 
-  // A new voter that is behind would delay commits until it catches up (dissertation, section 4.2.1).
+  // Promote only a learner that has caught up. A new voter that is behind would delay commits until it
+  // catches up (dissertation, section 4.2.1).
   const Leader* leader = leader_state();
   for (const NodeId node : target.voters) {
     if (current.voters.contains(node)) continue;
@@ -136,7 +137,7 @@ Result<LogPosition, RejectReason> Raft::raise_version() {
     all_agree = all_agree && progress.is_active() && progress.version == options_.version;
   }
 
-  // A repeated request has the same result while a member is down.
+  // Check for `unchanged` first, so that a repeated request has the same result while a member is down.
   if (highest <= configuration().version) return Failure{RejectReason::unchanged};
   if (!all_agree) return Failure{RejectReason::version_too_old};
 
@@ -180,7 +181,7 @@ void Raft::step_down_to_best_voter() {
     }
   }
 
-  // The heartbeat notifies the members that the change has committed.
+  // Send a last heartbeat before stepping down, so that the members learn that the change has committed.
   broadcast_heartbeat();
   if (!best.is_zero()) send(best, TimeoutNow{});
   become_follower(hard_state_.term, NodeId());

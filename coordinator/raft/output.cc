@@ -34,6 +34,8 @@ void Raft::persisted(PersistSeq seq) {
   ticks_without_write_ = 0;
   log_.persisted(seq);
 
+  // Count a candidate's own vote only once it is durable. After a crash, the node could otherwise vote for
+  // another candidate in a term that it has won.
   auto* candidate = std::get_if<Candidate>(&role_);
   if (candidate != nullptr && candidate->self_vote_seq <= seq) {
     candidate->votes[options_.self] = true;
@@ -71,6 +73,7 @@ Persist Raft::take_persist() {
 }
 
 Output Raft::take_output() {
+  // Send the reads and proposals since the last output now, so that they share their messages.
   if (Leader* leader = leader_state()) {
     if (leader->reads.begin_round()) broadcast_heartbeat();
     confirm_reads();  // a sole voter needs no responses
@@ -78,17 +81,19 @@ Output Raft::take_output() {
   }
   Output output = std::exchange(output_, {});
 
-  // A message that depends on a write in flight needs a write of its own to wait for, even an empty one.
+  // Attach the waiting votes and acknowledgements to a write. If they depend on a write in flight, issue an
+  // empty write behind it, because sending them now would promise state that a crash can still lose.
   const bool has_changes = hard_state_ != written_hard_state_ || log_.has_unwritten();
   const bool messages_must_wait = !send_after_.empty() && log_.has_pending_writes();
   if (has_changes || messages_must_wait) {
     output.persist = take_persist();
   } else {
-    // The state that these messages depend on is already durable.
+    // Send the messages immediately, because the state that they depend on is already durable.
     std::move(send_after_.begin(), send_after_.end(), std::back_inserter(output.send));
     send_after_.clear();
   }
 
+  // Deliver a limited batch of the entries that are both committed and durable on this node.
   const Index ready = std::min(commit_, log_.stable());
   if (delivered_ < ready) {
     output.committed =

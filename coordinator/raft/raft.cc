@@ -41,7 +41,8 @@ Raft::Raft(const Options& options, RecoveredState restored, Random random)
 void Raft::tick() {
   raise_term_limit();
 
-  // A full log waits for a snapshot and accepts no entries, so no write to the log would reveal a hung disk.
+  // Measure how long the disk has stalled. A full log counts as waiting too: it accepts no entries until a
+  // snapshot is written, so no write to the log would reveal a hung disk.
   const bool awaits_disk = log_.has_pending_writes() || log_.is_backlogged();
   ticks_without_write_ = awaits_disk ? ticks_without_write_ + 1 : 0;
 
@@ -59,6 +60,8 @@ std::optional<MessageError> Raft::step(const Message& m) {
             options_.self.value());
   if (m.from == options_.self) return MessageError::duplicate_leader;  // another node uses this node's ID
 
+  // Drop an invalid message. If a member contradicts this leader's term or log, step down as well, because
+  // this node may be the faulty one, such as a clone or a node on an old copy of its disk.
   if (const auto error = validate_message(m)) {
     const bool contradicts = *error == MessageError::duplicate_leader || *error == MessageError::out_of_range;
     if (contradicts && leader_state() != nullptr && may_be_member(m.from)) {
@@ -67,6 +70,7 @@ std::optional<MessageError> Raft::step(const Message& m) {
     return error;
   }
 
+  // Do not enter a term above the limit, because forged messages could otherwise use up all terms.
   if (VOW_INJECTED_BUG(term_limited_per_message)) term_limit_ = max_term_limit();
   if (m.term > term_limit_ && advances_term(m)) {
     advance_to_term_limit();
@@ -169,6 +173,7 @@ Status Raft::status() const {
 }
 
 void Raft::check_invariants() const {
+  // Check the order of the indexes and terms.
   log_.check_invariants();
   VOW_CHECK(log_.base().index <= delivered_ && delivered_ <= commit_ && commit_ <= log_.last().index,
             "base {} delivered {} commit {} last {}", log_.base().index.value(), delivered_.value(),
@@ -180,6 +185,7 @@ void Raft::check_invariants() const {
   VOW_CHECK(hard_state_.term <= term_limit_, "term {} is above the limit {}", hard_state_.term.value(),
             term_limit_.value());
 
+  // Check that the configurations start with a committed one, and follow the order of the log.
   VOW_CHECK(!configurations_.empty() && configurations_.front().first <= commit_,
             "no committed configuration");
   for (std::size_t i = 1; i < configurations_.size(); ++i) {
@@ -188,6 +194,7 @@ void Raft::check_invariants() const {
               "configuration at {} out of order", config_index.value());
   }
 
+  // Check the leader's view of its followers.
   const Leader* leader = leader_state();
   if (leader == nullptr) return;
   VOW_CHECK(log_.last().term == hard_state_.term, "the leader of term {} has a log that ends in term {}",

@@ -33,6 +33,8 @@ std::optional<Response> OpenTransactions::check_admission(const Xid& xid, std::u
   if (xid.timeout_s > options_.max_timeout_s) return Response{Verdict::invalid, Reason::timeout_too_long};
   if (const auto rejection = this->reject_if_not_issued(xid, now_ms)) return rejection;
 
+  // Check the shares of the session and its principal: of undecided transactions, of commits that await
+  // confirmation, of tombstones, and of memory.
   const SessionCounts session = counts_of(xid);
   if (has_too_many_undecided(session)) return Response{Verdict::overloaded, Reason::too_many_open};
 
@@ -42,7 +44,8 @@ std::optional<Response> OpenTransactions::check_admission(const Xid& xid, std::u
       exceeds_share(session.principal, &PrincipalCounts::committing, options_.max_undelivered))
     return Response{Verdict::overloaded, Reason::too_many_undelivered};
 
-  // Watermarks remove tombstones from half of the limit on, but not those that await a confirmation.
+  // Count only half of the principal's tombstones, so that watermarks take effect before any transaction is
+  // rejected. Watermarks cannot remove the tombstones that await a confirmation, so this check bounds those.
   if (session.principal != nullptr &&
       !is_within_share(session.principal->tombstones / 2, total_.tombstones, options_.max_tombstones))
     return Response{Verdict::overloaded, Reason::too_many_tombstones};

@@ -50,18 +50,22 @@ Response OpenTransactions::commit(const Xid& xid, const std::vector<Preparation>
                                   std::uint64_t now_ms, bool involves_saga) {
   if (const auto known = known_response(xid, std::nullopt)) return *known;
 
+  // Handle a transaction that the leader has not seen, so no branch has voted or enlisted.
   Transaction* transaction = table_.find(xid);
   if (transaction == nullptr) {
     if (is_expired(xid, now_ms)) return {Verdict::rolled_back, Reason::deadline_exceeded};
     if (const auto rejection = this->check_admission(xid, now_ms)) return *rejection;
 
-    // No branch has voted. The tombstone keeps a late vote and a second commit from changing the outcome.
+    // Only a saga can make this transaction commit. Otherwise leave a tombstone, because a late vote and a
+    // second commit request could contradict the outcome that is returned here.
     if (!listed.empty()) return add_tombstone(xid, Reason::vote_missing, now_ms);
     if (!involves_saga) return add_tombstone(xid, Reason::all_read_only, now_ms);
     transaction = &add(xid, State::open);
   }
   if (is_expired(xid, now_ms)) return abort(xid, *transaction, Reason::deadline_exceeded);
 
+  // Check that the request lists exactly the branches that have work. Committing any other set would lose a
+  // part of the transaction, or include work that the initiator does not know.
   const Reason mismatch = compare_branches(*transaction, listed);
   if (transaction->state == State::preparing) {
     // An earlier commit has fixed the set of branches. Either list may be the intended one, so a
@@ -72,6 +76,7 @@ Response OpenTransactions::commit(const Xid& xid, const std::vector<Preparation>
   if (mismatch != Reason::none) return abort(xid, *transaction, mismatch);
   if (exceeds_resource_limit(*transaction)) return {Verdict::overloaded, Reason::too_many_resources};
 
+  // Propose the decision, unless shared branches must prepare first. In that case the last vote proposes it.
   transaction->involves_saga = involves_saga;
   if (transaction->awaits_votes()) {
     prepare(xid, *transaction);
@@ -135,7 +140,8 @@ void OpenTransactions::decision_rejected(const Xid& xid, Reason reason) {
   VOW_CHECK(transaction != nullptr && transaction->state == State::deciding,
             "rejected a decision for {} that this leader did not propose", to_string(xid));
 
-  // A bit means that the client has reused the sequence number of a compacted decision.
+  // Choose the reason. A bit means that the client has reused the sequence number of a compacted decision,
+  // which the state machine rejects as a duplicate.
   const Reason abort_reason = decisions_.has_bit(xid) ? Reason::preparation_mismatch : reason;
   abort(xid, *transaction, abort_reason);
 }
@@ -182,7 +188,8 @@ Response OpenTransactions::outcome(const Xid& xid, const std::optional<Preparati
                                    CallerRole role, std::uint64_t now_ms) {
   if (const auto known = known_response(xid, preparation)) return *known;
 
-  // The query of an involved caller aborts an unseen or expired transaction. A watcher's has no effect.
+  // Abort an unseen or expired transaction if the caller is involved in it. That caller will roll back its
+  // branch on this response, so the transaction must not commit later. A watcher's query has no effect.
   const bool may_decide = role == CallerRole::involved || VOW_INJECTED_BUG(watcher_creates_tombstone);
   Transaction* transaction = table_.find(xid);
   if (transaction == nullptr) {
@@ -203,12 +210,15 @@ Response OpenTransactions::abort(const Xid& xid, Transaction& transaction, Reaso
                 VOW_INJECTED_BUG(aborts_deciding_by_rollback),
             "cannot abort {} in state {}", to_string(xid), name(transaction.state));
 
+  // Send a rollback to each branch that has work. Nothing is replicated: without a decision, a later leader
+  // presumes the abort.
   transaction.reason = reason;
   transaction.decided = {xid, event_ms_};
   for (const OpenBranch& branch : transaction.branches) {
     if (branch.has_work()) instruct(Action::rollback, xid, branch);
   }
 
+  // Report the outcome now, because it is final whether or not the branches have confirmed.
   const std::uint32_t unfinished = transaction.unfinished();
   const Response response{Verdict::rolled_back, reason, unfinished};
   if (unfinished > 0) {
@@ -252,7 +262,8 @@ void OpenTransactions::force(const Xid& xid, const BranchName& name) {
 void OpenTransactions::finish_if_done(const Xid& xid, Transaction& transaction) {
   if (transaction.unfinished() > 0 && !VOW_INJECTED_BUG(decision_finished_with_branch_open)) return;
 
-  // The replicated decision supplies the outcome of a commit, so the table needs no entry for it.
+  // Remove a committed transaction. It needs no tombstone, because its replicated decision supplies the
+  // outcome.
   if (transaction.state == State::committing) {
     output_.finished.push_back(xid);
     if (PrincipalCounts* principal = counts_of(xid).principal) {
@@ -265,12 +276,14 @@ void OpenTransactions::finish_if_done(const Xid& xid, Transaction& transaction) 
     return;
   }
 
-  // A rollback is not replicated, so it stays as a tombstone until the deadline.
+  // Keep a rolled-back transaction as a tombstone until its deadline. The rollback is recorded nowhere else,
+  // so a late vote and commit request could otherwise revive the transaction.
   set_state(xid, transaction, State::rolled_back);
   report_outcome(xid, transaction, {Verdict::rolled_back, transaction.reason},
                  std::move(transaction.branches));
 
-  // If tick() has already processed the deadline, it will not drop this tombstone.
+  // Drop the tombstone here if tick() has already processed the deadline, because tick() will not return to
+  // it.
   if (xid.deadline_ms() / bucket_ms + 1 <= last_bucket_) erase(xid, transaction);
 }
 
@@ -286,7 +299,8 @@ void OpenTransactions::tick(std::uint64_t now_ms) {
 
     auto next = due.begin();
     for (; next != due.end() && processed < max_weight_per_tick; ++next) {
-      // The slot may be empty by now, or hold a transaction with another deadline.
+      // Compare the deadline again. Entries stay in their bucket when a transaction ends, so the slot may be
+      // empty by now, or hold another transaction.
       const auto [xid, transaction] = table_.at(*next);
       const bool is_due = xid != nullptr && (xid->deadline_ms() / bucket_ms + 1 == bucket ||
                                              (bucket == 0 && VOW_INJECTED_BUG(drops_tombstones_early)));
@@ -315,7 +329,8 @@ void OpenTransactions::handle_deadline(const Xid& xid, Transaction& transaction)
       (transaction.state == State::deciding && VOW_INJECTED_BUG(aborts_deciding_by_deadline));
   if (is_undecided) abort(xid, transaction, Reason::deadline_exceeded);
 
-  // This includes a transaction that was just aborted, if it has no branch to roll back.
+  // Drop the tombstone, because the deadline now rejects a commit. This includes a transaction that was just
+  // aborted, if it has no branch to roll back.
   if (transaction.state == State::rolled_back) erase(xid, transaction);
 }
 
@@ -333,7 +348,8 @@ void OpenTransactions::report_outcome(const Xid& xid, const Transaction& transac
 }
 
 void OpenTransactions::set_state(const Xid& xid, Transaction& transaction, State to) {
-  // The new resource names of a decision count toward the limit on names before the decision is applied.
+  // Reserve the new resource names while a decision may be in flight, and release them afterwards. Otherwise
+  // concurrent commits could each pass the limit on names, and exceed it together.
   if (is_finalizing(to) != is_finalizing(transaction.state)) {
     for (OpenBranch& branch : transaction.branches) {
       if (branch.has_pending_name) {

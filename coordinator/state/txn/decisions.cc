@@ -60,7 +60,8 @@ std::uint64_t Decisions::drop_second(const Xid& xid) const {
 Decisions::DecideResult Decisions::check_decide(const Xid& xid, Term entry_term) const {
   if (!is_local(xid) || xid.is_registered()) return DecideResult::ignored;
 
-  // A later leader may already have reported the transaction as rolled back.
+  // Ignore a decision in an entry of another term. A leader that was deposed and re-elected could otherwise
+  // commit a transaction that a leader in between has reported as rolled back.
   if (xid.deciding_term() != entry_term && !VOW_INJECTED_BUG(leftover_decision_applied))
     return DecideResult::ignored;
 
@@ -118,13 +119,14 @@ void Decisions::finish(const Finish& finish) {
 void Decisions::advance(const AdvanceTime& advance) {
   observe_time(advance.timestamp_ms);
 
-  // The batch is limited so that one command cannot stall the event loop.
+  // Compact the decisions that are due, in a limited batch, so that one command cannot stall the event loop.
   for (std::size_t count = 0; count < DropQueue::max_drops_per_advance; ++count) {
     const std::optional<Slot> slot = drop_queue_.pop_due(time_ms_);
     if (!slot) break;
     drop(*slot);
   }
 
+  // Raise the horizon, and forget the bits before it.
   const std::uint64_t target = std::min(advance.horizon_ms, latest_horizon_ms(time_ms_));
   if (target <= horizon_ms_) return;
   horizon_ms_ = target;
@@ -151,6 +153,8 @@ void Decisions::set_bit(const Xid& xid) {
 }
 
 void Decisions::drop(Slot slot) {
+  // Replace the decision by its bit. Without the bit, presumed abort would report the transaction as rolled
+  // back.
   const std::optional<Decision> decision = decisions_.at(slot);
   const Xid& xid = decision->xid;
   for (const DecidedBranch& branch : decision->branches) resources_.release(branch.resource_index);

@@ -43,7 +43,8 @@ std::size_t& state_counter(State state, Counts& session) {
 Response OpenTransactions::vote(const Vote& vote, std::uint64_t now_ms) {
   const std::optional<Preparation> preparation = vote.preparation;
   if (const auto known = known_response(vote.xid, preparation)) {
-    // A read-only branch takes no part in phase two, so its vote is valid whatever the decision.
+    // Accept a repeated read-only vote even while the decision is in flight. Such a branch takes no part in
+    // phase two, so it need not wait for the outcome.
     const Transaction* transaction = table_.find(vote.xid);
     const bool deciding = transaction != nullptr && transaction->state == State::deciding;
     if (deciding && vote.vote_kind == VoteKind::read_only && transaction->includes(vote.preparation))
@@ -51,6 +52,8 @@ Response OpenTransactions::vote(const Vote& vote, std::uint64_t now_ms) {
     return *known;
   }
 
+  // Reject a vote after the deadline. The transaction's tombstone may be gone by then, so the vote must not
+  // open it again.
   if (is_expired(vote.xid, now_ms)) {
     if (Transaction* transaction = table_.find(vote.xid)) {
       return abort(vote.xid, *transaction, Reason::deadline_exceeded);
@@ -58,23 +61,25 @@ Response OpenTransactions::vote(const Vote& vote, std::uint64_t now_ms) {
     return {Verdict::rolled_back, Reason::deadline_exceeded};
   }
 
+  // Handle a branch that has enlisted or voted before.
   Transaction* transaction = table_.find(vote.xid);
   if (transaction != nullptr) {
     if (OpenBranch* branch = find_branch(*transaction, vote.preparation.branch)) {
       return update_vote(vote, *transaction, *branch, now_ms);
     }
-    // The set of branches is already fixed, so this branch can never commit.
+    // Roll back only this branch. The commit request has fixed the set of branches without it, so the others
+    // may still commit.
     if (transaction->state == State::preparing) return {Verdict::rolled_back, Reason::voted_after_commit};
   }
 
-  // A refusal aborts the transaction, so it needs no admission.
+  // Abort on a refusal without checking the quotas, so that overload cannot prevent a rollback.
   if (vote.vote_kind == VoteKind::refused) {
     if (transaction == nullptr) return add_tombstone(vote.xid, Reason::vote_refused, now_ms);
     if (transaction->branches.size() < options_.max_branches) add_vote(vote, *transaction);
     return abort(vote.xid, *transaction, Reason::vote_refused);
   }
 
-  // The vote adds a branch, and opens the transaction if it is the first. A shared branch must enlist first.
+  // Add the branch, and open the transaction if this is its first vote. A shared branch must enlist first.
   if (vote.enlistment != 0) return {Verdict::invalid, Reason::not_enlisted};
   if (const auto rejection = this->check_admission(vote.resource)) return *rejection;
   if (transaction == nullptr) {
@@ -97,7 +102,8 @@ void OpenTransactions::add_vote(const Vote& vote, Transaction& transaction) cons
 
 Response OpenTransactions::update_vote(const Vote& vote, Transaction& transaction, OpenBranch& branch,
                                        std::uint64_t now_ms) {
-  // Another enlistment number means that the branch was lost and recreated.
+  // Abort if the enlistment number differs. The branch was lost and recreated, so it lacks the work of
+  // earlier calls.
   if (branch.enlistment != vote.enlistment) return abort(vote.xid, transaction, Reason::enlistment_mismatch);
 
   // A branch votes once. A duplicate has no effect, and any other vote aborts the transaction.
@@ -114,7 +120,7 @@ Response OpenTransactions::update_vote(const Vote& vote, Transaction& transactio
   branch.voted = {vote.xid, event_ms_};
   if (vote.vote_kind == VoteKind::refused) return abort(vote.xid, transaction, Reason::vote_refused);
 
-  // The last outstanding vote completes a commit that is waiting for it.
+  // Propose the decision if a commit request was waiting for this vote.
   const bool complete = !transaction.awaits_votes();
   if (transaction.state == State::preparing && complete) {
     decide(vote.xid, transaction, now_ms);
@@ -150,7 +156,7 @@ Response OpenTransactions::enlist(const Enlistment& enlistment, std::uint64_t no
     if (transaction->state == State::preparing) return {Verdict::rolled_back, Reason::voted_after_commit};
   }
 
-  // The enlistment adds a branch, and opens the transaction if it is the first.
+  // Add the branch, and open the transaction if this is its first.
   if (const auto rejection = this->check_admission(enlistment.resource)) return *rejection;
   if (transaction == nullptr) {
     if (const auto rejection = this->check_admission(enlistment.xid, now_ms)) return *rejection;
@@ -174,7 +180,7 @@ bool OpenTransactions::is_in_decision(const Enlistment& enlistment) const {
     }
   }
 
-  // An applied decision does not record enlistment numbers.
+  // Compare only the branch name, because an applied decision does not record enlistment numbers.
   const std::optional<Decision> decision = decisions_.find(enlistment.xid);
   if (!decision) return false;
   return std::ranges::any_of(decision->branches, [&](const DecidedBranch& branch) {
@@ -204,6 +210,7 @@ std::optional<Response> OpenTransactions::known_response(
     case Status::not_leader:
       return Response{Verdict::not_leader};
     case Status::rolled_back:
+      // The transaction belongs to an earlier term, which ended without a decision for it.
       return Response{Verdict::rolled_back, Reason::leader_changed};
     case Status::committed:
       return response_from_decision(xid, resolution.decision, preparation);
@@ -213,6 +220,9 @@ std::optional<Response> OpenTransactions::known_response(
         return Response{Verdict::rolled_back, Reason::preparation_mismatch};
       return Response{Verdict::pending};
     case Status::rolling_back: {
+      // The transaction has a tombstone in this term, whether or not its branches have confirmed. If it had
+      // nothing to commit, repeat that verdict, except to a preparation that was not part of it. Such a
+      // preparation came too late, and must be told to roll back its work.
       const Transaction& transaction = *table_.find(xid);
       const bool all_read_only =
           transaction.reason == Reason::all_read_only && (!preparation || transaction.includes(*preparation));
@@ -253,7 +263,8 @@ Transaction& OpenTransactions::add(const Xid& xid, State state) {
   transaction->state = state;
   increment_counts(xid, state, transaction->weight);
 
-  // The deadline does not affect a committed transaction, and sweep() handles distant deadlines.
+  // Schedule the deadline for tick(). It does not affect a committed transaction, and sweep() handles distant
+  // deadlines.
   if (state != State::committing && xid.timeout_s <= max_bucketed_timeout_s) {
     const bool is_early = state == State::rolled_back && VOW_INJECTED_BUG(drops_tombstones_early);
     const std::uint64_t bucket = is_early ? 0 : xid.deadline_ms() / bucket_ms + 1;
@@ -271,10 +282,13 @@ Response OpenTransactions::add_tombstone(const Xid& xid, Reason reason, std::uin
   // An xid that was never issued (unknown session, future begin time) may be issued later: give no outcome.
   if (const auto rejection = reject_if_not_issued(xid, now_ms)) return *rejection;
 
+  // Remember the rollback. A session without quota for a tombstone raises its watermark instead, which rolls
+  // back its earlier transactions without votes as well.
   const Response response = reason == Reason::all_read_only ? Response{Verdict::nothing_to_commit}
                                                             : Response{Verdict::rolled_back, reason};
   if (needs_watermark(counts_of(xid))) {
-    // The watermark must not cover transactions that have yet to begin.
+    // Give no outcome for a begin time in the future. The watermark would have to cover that time, and would
+    // roll back transactions that have yet to begin.
     if (xid.begin_ms > now_ms) return {Verdict::unknown};
     std::uint64_t& watermark_ms = abort_watermarks_ms_[xid.session];
     if (!VOW_INJECTED_BUG(tombstones_evicted)) watermark_ms = std::max(watermark_ms, xid.begin_ms);

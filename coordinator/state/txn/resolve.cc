@@ -31,8 +31,8 @@ Resolution resolve(const Xid& xid, const Decisions& decisions, Term last_applied
   // Presumed abort does not apply to a registered transaction, whose status is in state/registered/resolve.h.
   if (xid.is_registered()) return {Status::forgotten};
 
-  // No other node can have decided a transaction that this leader has not. This check comes first because it
-  // is the common case.
+  // Use the leader's table first, which is the common case. That is safe because no other node can have
+  // decided a transaction that this leader has not.
   const bool leads_term = leader != nullptr && xid.deciding_term() == leader->own_term();
   const Transaction* transaction = leads_term ? leader->find(xid) : nullptr;
   if (transaction != nullptr && transaction->state != State::committing)
@@ -47,7 +47,8 @@ Resolution resolve(const Xid& xid, const Decisions& decisions, Term last_applied
   const bool is_epoch_known = history == History::complete || history == History::truncated;
   if (is_epoch_known && decisions.has_bit(xid)) return {Status::committed};
 
-  // The absence of a decision proves nothing unless this node has the whole history of the xid's term.
+  // Give no outcome unless this node has the whole history of the xid's term. Otherwise a decision may exist
+  // that this node lacks, and presuming an abort would contradict it.
   if (VOW_INJECTED_BUG(resolves_later_term) && xid.deciding_term() > last_applied)
     return {Status::rolled_back};
   // A follower may not yet have applied the decision, the epoch, or the ResetTime command that lowers the
@@ -56,7 +57,8 @@ Resolution resolve(const Xid& xid, const Decisions& decisions, Term last_applied
   if (history == History::missing || history == History::truncated) return {Status::history_lost};
   if (history == History::expired || decisions.is_beyond_horizon(xid)) return {Status::forgotten};
 
-  // Presumed abort: only the leader of the xid's own term can still decide it.
+  // Presume an abort if the xid's term has ended, because only the leader of that term could decide the
+  // transaction.
   if (!leads_term) return {Status::rolled_back};
   const bool below_watermark = leader->is_below_watermark(xid) && !VOW_INJECTED_BUG(ended_session_commits);
   return {below_watermark ? Status::below_watermark : Status::unseen};
