@@ -1,4 +1,4 @@
-"""Writes the files that are generated from the error catalog, and compares the catalog's codes with the sources."""
+"""Writes the files that are generated from the error catalog, and compares its codes with the sources."""
 
 import argparse
 import sys

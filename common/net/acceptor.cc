@@ -37,14 +37,16 @@ void Acceptor::accept() {
   Socket socket(::accept4(socket_.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
   if (!socket.is_open()) {
     if (errno == EAGAIN || errno == EINTR || errno == ECONNABORTED || errno == EPROTO) return;
-    // The process is out of file descriptors or memory. An immediate retry would spin.
+    // Stop accepting for a while, because the process is out of file descriptors or memory. The connection
+    // stays queued, so an immediate retry would spin.
     reject(fmt::format("{}; check the open file limit", std::strerror(errno)));
     acceptable_.disable();
     retry_.enable_after(retry_ms);
     return;
   }
 
-  // An eviction frees a descriptor below the limit, to which the new connection moves.
+  // Keep the descriptors from the limit on free for the node's own files. If the new connection has one of
+  // them, evict another connection, and move the new one to the descriptor that this frees.
   if (socket.get() >= options_.max_descriptors && callbacks_.evict()) {
     socket = Socket(::fcntl(socket.get(), F_DUPFD_CLOEXEC, 0));
   }
@@ -55,7 +57,8 @@ void Acceptor::accept() {
     return;
   }
 
-  // With TLS, admission and capacity are checked after the handshake.
+  // Check admission and capacity now if the peer's identity cannot change. With TLS, both are checked after
+  // the handshake.
   set_connection_options(socket);
   Peer peer{.address = remote_address(socket)};
   if (!options_.tls && !options_.admits(peer)) {

@@ -51,6 +51,7 @@ void Connection::on_sent() {
 }
 
 void Connection::dispatch(Bytes input) {
+  // Pass each complete frame to the service, until one fails or the connection must pause.
   const bool had_partial = frame_reader_.buffered() > 0;
   bool dispatched = false;
   bool has_allowance = true;
@@ -69,7 +70,8 @@ void Connection::dispatch(Bytes input) {
     has_received_call_ = true;
     io_.schedule(*this);
   }
-  // The frame timeout runs from the first byte of the frame that is now incomplete.
+  // Restart the frame timeout only when a new frame begins. Restarting it for every read would let a client
+  // hold a buffer forever by sending single bytes.
   if (!had_partial || dispatched) partial_since_ms_ = coarse_ms();
   if (state_ == State::closed) return;
 
@@ -86,6 +88,7 @@ void Connection::dispatch(Bytes input) {
     return;
   }
 
+  // Charge the buffer of an incomplete frame, and close the connection if it exceeds a limit.
   const std::size_t charge = frame_reader_.buffered() > 0 ? frame_reader_.capacity() : 0;
   const bool is_within_limits = has_allowance && slot().charge(Buffer::partial, charge);
   if (is_within_limits) {

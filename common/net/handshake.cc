@@ -73,11 +73,12 @@ void Handshake::proceed() {
     }
   }
 
+  // Advance the handshake as far as the socket allows, and wait for the event that it needs next.
   SSL* const connection = transport_.tls.get();
   const int result = SSL_do_handshake(connection);
   const int status = SSL_get_error(connection, result);
   if (status == SSL_ERROR_WANT_READ || status == SSL_ERROR_WANT_WRITE) {
-    // A server writes only after it has received a valid hello.
+    // Detect the client's hello by the server's output, because a server writes only after a valid hello.
     if (options_.on_hello && BIO_number_written(SSL_get_wbio(connection)) > 0) options_.on_hello();
 
     if (status == SSL_ERROR_WANT_READ) {
@@ -94,6 +95,7 @@ void Handshake::proceed() {
     return;
   }
 
+  // Identify the peer by its certificate, and hand over the connection.
   tls::Identity identity = context_.identify(*connection);
   if (options_.requires_node && !identity.is_node) {
     finish(Failure{fmt::format("the certificate {} does not belong to a node; see tls.node_names",

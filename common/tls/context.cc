@@ -192,6 +192,8 @@ Result<void, std::string> Context::check_node_certificate(Loaded& loaded) const 
   STACK_OF(X509)* intermediates = nullptr;
   SSL_CTX_get0_chain_certs(settings, &intermediates);
 
+  // Verify the chain for both purposes, because a node accepts connections from its peers and also dials
+  // them.
   for (const int purpose : {X509_PURPOSE_SSL_SERVER, X509_PURPOSE_SSL_CLIENT}) {
     const Owned<X509_STORE_CTX> check(X509_STORE_CTX_new());
     if (!check ||
@@ -211,6 +213,7 @@ Result<void, std::string> Context::check_node_certificate(Loaded& loaded) const 
     loaded.authority = earliest_authority_validity(X509_STORE_CTX_get0_chain(check.get()));
   }
 
+  // Check that the certificate identifies a node, and name the requirement that it fails.
   if (is_node(*certificate)) return {};
   if ((X509_get_extension_flags(certificate) & EXFLAG_XKUSAGE) == 0) {
     return Failure{

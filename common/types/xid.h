@@ -26,7 +26,8 @@
 namespace vow::txn {
 
 // A session id: the leader's term and the session's index in that term, 28 bits each. The term keeps sessions
-// of different leaders distinct.
+// of different leaders distinct. Inside the leader, the same type also holds a *local number*, which is the
+// index alone; see LeaderContext::local_session().
 using SessionNumber = Number<struct SessionKind>;
 
 struct Xid {

@@ -62,8 +62,8 @@ void Node::process() {
 
 // The only function that orders I/O. See node.h for the steps.
 void Node::process_output(raft::Output output) {
-  // Send before writing, so that the followers' disks work in parallel with this node's. Messages that need
-  // the write are held by persist().
+  // Send the messages that need no write, and start the write. persist() holds the other messages until the
+  // write is durable.
   for (raft::Message& message : output.send) deps_.transport.send(std::move(message));
   if (output.persist) persist(*std::move(output.persist));
 

@@ -34,8 +34,8 @@ void Raft::persisted(PersistSeq seq) {
   ticks_without_write_ = 0;
   log_.persisted(seq);
 
-  // Count a candidate's own vote only once it is durable. After a crash, the node could otherwise vote for
-  // another candidate in a term that it has won.
+  // Count a candidate's own vote only once it is durable, like any other vote. A crash could otherwise erase
+  // a vote that has decided an election.
   auto* candidate = std::get_if<Candidate>(&role_);
   if (candidate != nullptr && candidate->self_vote_seq <= seq) {
     candidate->votes[options_.self] = true;

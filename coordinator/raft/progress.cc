@@ -68,8 +68,8 @@ bool Progress::on_reject(Index prev, Index match_hint) {
       // Stale: the rejection is not for the current probe.
       if (prev != next_.prev()) return false;
       if (prev <= match_) {
-        // The follower rejects an entry that it has acknowledged. Do not move back, because the message may
-        // be stale; if its hint is below the match index, report that it has lost data.
+        // The follower rejects an entry that it has acknowledged. Keep the match index, which never
+        // decreases, but record a loss of data if the follower's hint is below it.
         lost_data = lost_data || match_hint < match_;
         return false;
       }

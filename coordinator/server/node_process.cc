@@ -154,7 +154,8 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::load_certificates() {
     watched.push_back(
         {"the credentials of service " + name, "VOW-1032", std::bind_front(&NamedService::reload, service)});
 
-    // The node starts regardless: one service's expired certificate must not stop all transactions.
+    // Only log a failure, and start regardless. One service's expired certificate must not stop all
+    // transactions.
     const auto loaded = service->reload();
     if (loaded) continue;
     log(LogLevel::error,
@@ -259,7 +260,8 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::ensure_cluster(const std::atomi
   if (!discovered) return discovered.error();
   if (!*discovered) return "stopped before joining a cluster";
 
-  // A new member starts empty, and receives its state from the leader.
+  // Build the first snapshot. Initial members all derive the same state, whereas a new member starts empty
+  // and receives its state from the leader.
   const discovery::InitCluster& init = **discovered;
   const discovery::FormedCluster& cluster = init.cluster;
   services::Replica initial_replica(decision_options(config));

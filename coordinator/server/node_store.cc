@@ -109,7 +109,8 @@ storage::Result<std::unique_ptr<NodeStore>> NodeStore::open(const std::string& d
     return store;
   }
 
-  // A log belongs to one node ID, so it must not get a new one.
+  // Create an identity only if there is no log. A log belongs to one node ID, and its votes and
+  // acknowledgements must not count for another.
   const auto has_log = storage::log_files_exist(*store->log_disk_);
   if (!has_log) return Failure{has_log.error()};
   if (*has_log) {

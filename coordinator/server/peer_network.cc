@@ -111,8 +111,9 @@ void PeerNetwork::refresh(services::NodeCoordinator& coordinator) {
   const raft::Raft& raft = coordinator.node().raft();
   const machine::Machine& state = coordinator.machine();
 
+  // Use the members from the log at startup until that log is applied, and those of the state afterwards.
   const bool was_replaying = is_replaying();
-  // The log may have been truncated since startup.
+  // Take the minimum, because the log may have been truncated since startup.
   if (state.applied().index >= std::min(logged_until_, raft.log().last().index)) logged_until_ = Index();
   const machine::Members& members = is_replaying() ? logged_members_ : state.members();
   if (raft.configuration() != configuration_ || members != members_ || was_replaying != is_replaying())
@@ -124,6 +125,7 @@ void PeerNetwork::refresh(services::NodeCoordinator& coordinator) {
     announce_cluster();
   }
 
+  // Exchange the remaining state twice a second, and immediately when this node's role changes.
   const auto now = std::chrono::steady_clock::now();
   const bool has_same_role = coordinator.is_leader() == was_leader_;
   was_leader_ = coordinator.is_leader();

@@ -124,7 +124,7 @@ int serve(const ServeConfig& config) {
   log_listeners(config, node);
   if (config.dev) print_welcome(node, config.tls.is_enabled(), format);
 
-  // The node runs on its own threads, until a signal arrives or it fails.
+  // Wait until a signal arrives or the node fails. The node runs on its own threads.
   while (!stop_requested && node.stop_reason().empty()) {
     log_suppressed_messages();
     heap.tick();

@@ -23,7 +23,8 @@ class Coordinator {
   // A service may end with the current role, so callers must not keep these references beyond their task.
   [[nodiscard]] virtual TxnApi& transactions() = 0;
   [[nodiscard]] virtual StatusApi& status() = 0;
-  // These require is_leader(). For API calls, the annotation `leader_only` in thrift/client.thrift ensures it.
+  // These require is_leader(). For API calls, the annotation `leader_only` in thrift/client.thrift ensures
+  // it.
   [[nodiscard]] virtual SessionApi& sessions() = 0;
   [[nodiscard]] virtual RegisteredApi& registered() = 0;
   [[nodiscard]] virtual SagaApi& sagas() = 0;
@@ -37,7 +38,8 @@ class Coordinator {
   [[nodiscard]] virtual bool is_leader() const = 0;
   // Returns the error for a request that needs the leader. It names the leader if one is known.
   [[nodiscard]] virtual Error not_leader_error() const = 0;
-  // Returns the limit, its value and the remedy for the verdict `overloaded` that a request has just received.
+  // Returns the limit, its value and the remedy for the verdict `overloaded` that a request has just
+  // received.
   [[nodiscard]] virtual std::string describe_overload() const = 0;
   // Returns the leader's addresses, which are empty if no leader is known.
   [[nodiscard]] virtual MemberAddresses leader() const = 0;

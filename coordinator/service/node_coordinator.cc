@@ -100,8 +100,9 @@ void NodeCoordinator::update_leadership() {
   }
   if (leader_ || !is_raft_leader) return;
 
-  // A new leader may presume that a transaction without a decision has aborted only after it has applied an
-  // entry of its own term. Until its epoch and its clock are ready, each call checks again.
+  // Do not serve until this leader has applied an entry of its own term. It could otherwise presume the abort
+  // of a transaction whose decision it has yet to apply. Until its epoch and its clock are ready, each call
+  // checks again.
   if (!prepare_epoch(now.term) && !VOW_INJECTED_BUG(responds_before_own_entry)) return;
   if (!prepare_term_clock(now.term)) return;
 

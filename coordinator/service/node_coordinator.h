@@ -56,8 +56,8 @@ class NodeCoordinator final : public Coordinator {
 
   void wake(txn::ClockTime now);
   void tick();
-  // Runs the node until it is idle or its slice is over. Returns true if the services have more work, in which
-  // case the caller should call again without waiting for an event.
+  // Runs the node until it is idle or its slice is over. Returns true if the services have more work, in
+  // which case the caller should call again without waiting for an event.
   bool turn();
   // Returns the delay after which the caller should call wake() and turn() even without an event or a tick.
   [[nodiscard]] std::optional<std::uint64_t> timer_delay_ms() const {

@@ -98,7 +98,8 @@ Result<void> PosixDisk::remove(const std::string& name) {
 Result<void> PosixDisk::sync_directory() {
   if (retry_on_eintr([&] { return ::fsync(directory_); }) == 0) return {};
 
-  // A failed sync is never transient, whatever its errno: it is unknown which changes are durable.
+  // Report a failed sync as permanent, whatever its errno. It is unknown which changes are durable, and a
+  // second sync could succeed without saving them.
   Error error = posix_failure("sync the directory", path_, errno).error;
   error.fault = Fault::failed;
   return Failure{std::move(error)};

@@ -93,7 +93,8 @@ Result<std::uint64_t> PosixFile::size() {
 Result<void> PosixFile::sync() {
   if (retry_on_eintr([&] { return ::fdatasync(descriptor_); }) == 0) return {};
 
-  // A failed sync is never transient, whatever its errno: it is unknown which writes are durable.
+  // Report a failed sync as permanent, whatever its errno. It is unknown which writes are durable, and a
+  // second sync could succeed without saving them.
   Error error = posix_failure("sync", path_, errno).error;
   error.fault = Fault::failed;
   return Failure{std::move(error)};

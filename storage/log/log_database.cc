@@ -148,7 +148,8 @@ Result<void> create_log_files(const LogLocation& location, const LogGeometry& ge
     return Failure{witness.error()};
   }
 
-  // The other directory entries must be durable before the rename marks the creation as complete.
+  // Sync the other directory entries before the rename, which marks the creation as complete. A crash could
+  // otherwise leave a database without its other files.
   if (auto status = disk.sync_directory(); !status) return status;
   if (auto status = disk.rename(temporary_database_name, log_database_name); !status) return status;
   return disk.sync_directory();

@@ -71,7 +71,8 @@ Result<std::unique_ptr<SqliteLogStore>> SqliteLogStore::open(const LogLocation& 
   if (!statements) return Failure{statements.error()};
   if (auto status = check_chain(statements->runs, *state); !status) return Failure{status.error()};
 
-  // The recovered commits must be durable before the witness records them.
+  // Make the recovered commits durable before the witness records them. After a crash, the witness could
+  // otherwise be ahead of the log, which would look like lost data.
   if (auto status = repair_wal(**wal, *scan); !status) return Failure{status.error()};
   if (auto status = witness->record(*state); !status) return Failure{status.error()};
   if (auto status = witness->sync(); !status) return Failure{status.error()};

@@ -48,7 +48,7 @@ Result<void> SqliteLogStore::try_write(std::span<const LogWrite> batch) {
   if (auto status = clear_torn_tail(); !status) return status;
   if (auto status = maybe_checkpoint(); !status) return status;
 
-  // The transaction changes a copy of the state, which replaces the original only after the commit.
+  // Let the transaction change a copy of the state, so that a failure leaves the original intact.
   LogState next = state_;
   if (auto status = run_transaction(batch, next); !status) {
     if (auto rolled_back = roll_back(); !rolled_back) return rolled_back;

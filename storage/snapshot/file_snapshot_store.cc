@@ -68,7 +68,8 @@ Result<void> FileSnapshotStore::clean_up() {
     if (id && is_newer(*id, resumable)) resumable = id;
   }
 
-  // The name of the newest snapshot must be durable before older ones are removed.
+  // Make the name of the newest snapshot durable before removing older ones. A crash could otherwise leave no
+  // snapshot at all.
   if (newest_) {
     if (auto synced = disk_.sync_directory(); !synced.ok()) return synced;
   }
@@ -231,7 +232,8 @@ Result<void> FileSnapshotStore::install(File& file, const std::string& temporary
     (void)disk_.remove(names::installed(*newest_));
   }
 
-  // The contents must be durable before the final name can be.
+  // Sync the contents before the rename. A crash could otherwise leave an incomplete file under the final
+  // name.
   auto file_synced = VOW_INJECTED_BUG(snapshot_file_not_synced) ? Result<void>() : file.sync();
   if (!file_synced && VOW_INJECTED_BUG(failed_fsync_retried)) file_synced = file.sync();
   if (!file_synced.ok()) return file_synced;

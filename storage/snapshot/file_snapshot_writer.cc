@@ -15,7 +15,7 @@ Result<std::unique_ptr<SnapshotWriter>> FileSnapshotWriter::begin(FileSnapshotSt
   std::unique_ptr<FileSnapshotWriter> writer(
       new FileSnapshotWriter(store, std::move(file).value(), position, configuration));
 
-  // An earlier writer may have failed to remove the file.
+  // Empty the file, because an earlier writer may have failed to remove it.
   if (auto emptied = writer->file_->truncate(0); !emptied.ok()) return Failure{emptied.error()};
   if (auto written = writer->write(format::encode_header(position, configuration)); !written.ok()) {
     return Failure{written.error()};

@@ -17,7 +17,8 @@ namespace vow::api {
 template <class Job, class MakeCallback>
 [[nodiscard]] std::vector<Job> post_burst(services::Loop& loop, std::vector<Job> burst,
                                           const MakeCallback& make_callback) {
-  // The calls of a connection arrive together and share their caller, so few of them need a lookup.
+  // Group the calls by client. Those of a connection arrive together and share their caller, so few of them
+  // need a lookup.
   std::map<std::string, std::vector<Job>> by_client;
   std::vector<Job>* current = nullptr;
   for (Job& job : burst) {
@@ -35,7 +36,8 @@ template <class Job, class MakeCallback>
       node::TaskProgress progress = job->execute_next(coordinator);
       if (!progress.is_finished) return progress;
 
-      // The call's memory must not stay charged while the rest of the burst waits.
+      // Release the finished call now, so that its memory does not stay charged while the rest of the burst
+      // waits.
       job = Job();
       ++next;
       progress.is_finished = next == jobs->size();

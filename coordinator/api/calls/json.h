@@ -34,9 +34,11 @@ enum class ParseMode : std::uint8_t { strict, lenient };
 // Only lists and structs are expanded, so a field that holds JSON receives a json::Raw value unchanged.
 template <ParseMode mode = ParseMode::strict, class T>
 bool from_json(const Field& field, const json::Value& from, T& to, ValidationError& error) {
+  // The methods of `error` record the problem and return false, so `ok || error.expected(...)` yields `ok`.
   constexpr bool is_strict = mode == ParseMode::strict;
   [[maybe_unused]] constexpr std::size_t max_children = is_strict ? max_request_children : json::any_size;
   if constexpr (std::is_enum_v<T>) {
+    // Read an enum by name. A lenient reader keeps the default for an unknown one.
     std::string text;
     const bool is_text = read_value(field, from, text);
     for (const auto& [number, enum_name] : enum_names(to)) {
@@ -48,6 +50,7 @@ bool from_json(const Field& field, const json::Value& from, T& to, ValidationErr
   } else if constexpr (requires { read_value(field, from, to); }) {
     return read_value(field, from, to) || error.expected(field.expected_element, describe_value(from));
   } else if constexpr (is_list<T>) {
+    // Read a list. Its length is checked before any element is decoded.
     json::Value expanded;
     if (const auto result = json::expand(from, expanded, max_children); !result)
       return error.expected(field.expected, result.error());
@@ -59,6 +62,7 @@ bool from_json(const Field& field, const json::Value& from, T& to, ValidationErr
       if (!from_json<mode>(field, item, to.emplace_back(), error)) return error.in_element(to.size() - 1);
     return true;
   } else {
+    // Read a struct. The path of an error is built while the recursion returns.
     json::Value expanded;
     if (const auto result = json::expand(from, expanded, max_children); !result)
       return error.set(result.error());

@@ -40,7 +40,7 @@ bool is_state(const std::string& text) {
   for (const txn::Verdict verdict :
        {txn::Verdict::committed, txn::Verdict::nothing_to_commit, txn::Verdict::forgotten})
     if (text == name(verdict)) return true;
-  return text == "in_doubt";  // of a registered transaction
+  return text == "in_doubt";  // only registered transactions have this state
 }
 
 bool is_number_within_limits(const Field& field, std::int64_t number, ValidationError& error) {

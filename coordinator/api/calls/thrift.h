@@ -54,6 +54,8 @@ void from_thrift(Protocol& from, T& to, net::Allowance& allowance) {
     from.readI32(number);
     to = static_cast<T>(number);
   } else if constexpr (is_list<T>) {
+    // Charge the list before allocating it. Its elements can be far larger in memory than on the wire, so a
+    // small request could otherwise allocate without a bound.
     using Element = typename T::value_type;
     const std::uint32_t size = read_list_size(from);
     const bool fits = allowance.charge(size * sizeof(Element));
@@ -63,6 +65,7 @@ void from_thrift(Protocol& from, T& to, net::Allowance& allowance) {
     if (!fits) skip_elements<Element>(from, size);
     from.readListEnd();
   } else {
+    // Read a struct. For each field on the wire, visit the members until one has its id and type.
     wire::envelope::FieldReader reader(from);
     while (reader.next()) {
       fill_fields(to, [&]<class Member>(const Field& field, Member& member, auto mark_as_set) {

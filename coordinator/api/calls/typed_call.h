@@ -20,6 +20,7 @@ template <class Request>
 std::string describe_target(const Request& request) {
   std::vector<std::string> parts;
   if constexpr (requires { fields_of(request); }) {
+    // Describe a struct of the IDL by its fields. Only a string with a format check is an ID or a name.
     visit_fields(request, [&]<class T>(const Field& field, const T& value, bool is_set) {
       if (!is_set) return true;
       if constexpr (std::is_enum_v<T>) {
@@ -169,7 +170,8 @@ class TypedCall final : public Call {
       }
 
       add_request(request, index, {});
-      // The size of a saga is known only after parsing, which has its own limits for each request.
+      // Charge the sagas after parsing them, because their size is not known earlier. Parsing has its own
+      // limits for each request.
       if constexpr (std::is_same_v<Request, services::CommitRequest>) {
         for (const sagas::Definition& saga : exchanges_[index].request.sagas) {
           const std::size_t step_bytes = saga.steps.size() * sizeof(sagas::Step);  // far more than their JSON

@@ -182,12 +182,14 @@ Result<services::CommitRequest, std::string> from_wire(wire::CommitRequest& from
   for (const wire::Preparation& item : from.preparations)
     to.preparations.push_back(preparation(item.branch, item.nonce));
 
+  // Convert the initiator's own votes, which must belong to this transaction.
   for (wire::Vote& vote : from.votes) {
     if (vote.xid != from.xid)
       return Failure{fmt::format("votes[{}].xid: expected the xid of the transaction", to.votes.size())};
     to.votes.push_back(*from_wire(vote));
   }
 
+  // Convert the saga step that this transaction executes.
   if (from.__isset.step) {
     const sagas::StepName name = sagas::parse_step_name(*txn::BranchName::parse(from.step.branch));
     to.step = {{to_xid(from.step.xid), name.saga_index},
@@ -196,6 +198,8 @@ Result<services::CommitRequest, std::string> from_wire(wire::CommitRequest& from
                to.xid};
   }
 
+  // Parse the sagas that the commit starts. They become part of one decision, so the limit applies to their
+  // sum.
   std::size_t bytes = 0;
   for (const wire::NewSaga& item : from.sagas) {
     auto saga = read_saga(item);

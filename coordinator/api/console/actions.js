@@ -1,8 +1,9 @@
 // Admin actions. Each shows the equivalent CLI command and prompts for a reason. Only operators see them.
 //
-// An action is { title, description, command, path, body }, where `command` holds the arguments of `vow`. Optional:
-// `flags` for the command, `isFinal` if it is irreversible, `json` if it accepts a JSON value, as { label, field, flag },
-// and `isAnonymous` if the request takes no name and reason. `describe(reply)` replaces the confirmation.
+// An action is { title, description, command, path, body }, where `command` holds the arguments of `vow`.
+// Optional: `flags` for the command, `isFinal` if it is irreversible, `json` if it accepts a JSON value, as
+// { label, field, flag }, and `isAnonymous` if the request takes no name and reason. `describe(reply)`
+// replaces the confirmation.
 import { callApi, hasRole, store } from "./cluster.js";
 import { h, update } from "./dom.js";
 import { section } from "./components.js";

@@ -1,7 +1,8 @@
-// API client. Keeps the cluster status current and fails over to another member if the serving node goes down.
+// API client. Keeps the cluster status current and fails over to another member if the serving node goes
+// down.
 //
-// All calls go to the node that served the page, which relays them to the requested member, so a single tunnel or
-// container port is enough.
+// All calls go to the node that served the page, which relays them to the requested member, so a single
+// tunnel or container port is enough.
 
 const waitMs = 3000;
 const requestTimeoutMs = 1500;
@@ -32,7 +33,8 @@ function preserveLongNumbers(key, value, context) {
     : value;
 }
 
-// Sends a request to the serving node and returns its JSON response. Errors sent by a node or a proxy have a `code`.
+// Sends a request to the serving node and returns its JSON response. Errors sent by a node or a proxy have a
+// `code`.
 export async function fetchJson(url, { timeoutMs = 8000, ...options }) {
   const response = await fetch(url, { ...options, cache: "no-store", signal: AbortSignal.timeout(timeoutMs) });
   const text = await response.text();
@@ -70,7 +72,8 @@ async function refreshStatus(member, after) {
   store.status = status;
 }
 
-// Opens the current view on the first member that responds, with the scheme of this page. Returns if none does.
+// Opens the current view on the first member that responds, with the scheme of this page. Returns if none
+// does.
 async function failOver() {
   const probe = async (member) => {
     await fetch(`//${member.http}/livez`, { mode: "no-cors", signal: AbortSignal.timeout(requestTimeoutMs) });
@@ -105,8 +108,8 @@ async function refreshWithoutLeader(leaderError) {
   }
 }
 
-// Updates the caller, whose token and grant may change at any time. Returns the error if the serving node denies access.
-// Other errors are left to the status request.
+// Updates the caller, whose token and grant may change at any time. Returns the error if the serving node
+// denies access. Other errors are left to the status request.
 async function refreshCaller() {
   if (store.caller?.authenticated === false) return;
   const options = { member: "self", timeoutMs: requestTimeoutMs };
@@ -118,7 +121,8 @@ async function refreshCaller() {
   }
 }
 
-// Polls the status and calls `onUpdate(hasChanged)` after each response. Returns the error when access is denied.
+// Polls the status and calls `onUpdate(hasChanged)` after each response. Returns the error when access is
+// denied.
 export async function watchStatus(onUpdate) {
   for (let failures = 0; ;) {
     const denial = await refreshCaller();

@@ -1,4 +1,5 @@
-// The role of this cluster among several, and the links to their consoles. Shows nothing for a lone, active cluster.
+// The role of this cluster among several, and the links to their consoles. Shows nothing for a lone, active
+// cluster.
 import { store } from "./cluster.js";
 import { idPattern } from "./components.js";
 import { h } from "./dom.js";
@@ -14,7 +15,8 @@ function foreignOwner(id) {
   return owner === store.cluster.cluster_id ? undefined : owner;
 }
 
-// Opens the current view in the console of the cluster that owns `id`. Returns false if there is no link to follow.
+// Opens the current view in the console of the cluster that owns `id`. Returns false if there is no link to
+// follow.
 export function followOwner(id, mayFollow) {
   const url = mayFollow && consoleOf(foreignOwner(id));
   if (url) location.replace(`${url.replace(/\/?$/, "/")}?followed${location.hash}`);

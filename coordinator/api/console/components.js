@@ -37,8 +37,8 @@ export function sagaTag(saga) {
   return tag(state(saga.activity || (saga.paused ? "paused" : saga.state)), needsOperator ? "warning" : "");
 }
 
-// `columns` maps each heading to a function that renders the cell. A heading that starts with # marks a numeric
-// column. On narrow screens each row becomes a card.
+// `columns` maps each heading to a function that renders the cell. A heading that starts with # marks a
+// numeric column. On narrow screens each row becomes a card.
 export function table(rows, columns, emptyText) {
   if (!rows) return h("p.empty", "Loading…");
   if (rows.length === 0) return h("p.empty", emptyText);

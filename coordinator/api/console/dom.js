@@ -16,7 +16,8 @@ function toNodes(children) {
     .map((item) => (item instanceof Node ? item : new Text(visible(item))));
 }
 
-// Creates an element: h("a.quiet", { href }, "text", ...). Attributes are optional; false or empty children are skipped.
+// Creates an element: h("a.quiet", { href }, "text", ...). Attributes are optional; false or empty children
+// are skipped.
 export function h(selector, ...children) {
   const [tag, ...classes] = selector.split(".");
   const element = svgTags.has(tag)

@@ -1,5 +1,5 @@
-// History search. Every member has the commits that it applied, but only the leader at the time has rollbacks and
-// attempts, so the search queries all members and merges the results.
+// History search. Every member has the commits that it applied, but only the leader at the time has rollbacks
+// and attempts, so the search queries all members and merges the results.
 import { callApi, store, now } from "./cluster.js";
 import { redraw } from "./dom.js";
 import { time } from "./format.js";

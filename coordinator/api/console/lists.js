@@ -113,7 +113,8 @@ function historyList(spec, query) {
       return search.refresh();
     },
     result() {
-      // Entries from a page's last millisecond also appear on the next page. If they fill it, enlarge the page.
+      // Entries from a page's last millisecond also appear on the next page. If they fill it, enlarge the
+      // page.
       const older = search?.olderMs && Math.min(search.olderMs, (until_ms ?? Infinity) - 1);
       const grows = search?.olderMs === +until_ms && search.results?.length === count && count * 4 <= 10000;
       const next = grows

@@ -26,7 +26,8 @@ async function logOut() {
   }
 }
 
-// Formats an error of the node, which quotes commands in backticks and starts with the call if a role is missing.
+// Formats an error of the node, which quotes commands in backticks and starts with the call if a role is
+// missing.
 function describe({ code, message }) {
   const text = capitalize(code === "forbidden" ? message.replace(/^\S+(?= requires)/, "the console") : message);
   return text.split("`").map((part, i) => (i % 2 ? h("code", part) : part));

@@ -1,6 +1,7 @@
 // Routes the URL to a page and redraws the page when its data changes.
 //
-// A page is a function of the URL that returns { load, draw }: load() fetches data and draw() returns elements.
+// A page is a function of the URL that returns { load, draw }: load() fetches data and draw() returns
+// elements.
 import { store, watchStatus } from "./cluster.js";
 import { clusterLinks, followOwner, placementNotices } from "./clusters.js";
 import { h, update } from "./dom.js";

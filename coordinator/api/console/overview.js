@@ -10,7 +10,8 @@ const samples = new Map(); // by timestamp
 const readUntil = new Map(); // by node
 const reading = new Set();
 
-// Merges a member's samples. Every member has the commits; only the leader at the time has the other statistics.
+// Merges a member's samples. Every member has the commits; only the leader at the time has the other
+// statistics.
 async function readSamples(member) {
   if (reading.has(member)) return;
   reading.add(member);

@@ -4,8 +4,8 @@ import { duration } from "./format.js";
 import { untrusted } from "./components.js";
 import { roundUp } from "./plot.js";
 
-// `rows` is [{ label, bars: [{ from, to, kind, name, note }] }], where `kind` is a CSS class and `name` the legend
-// entry. `mark` is an optional { at, name } drawn across all rows.
+// `rows` is [{ label, bars: [{ from, to, kind, name, note }] }], where `kind` is a CSS class and `name` the
+// legend entry. `mark` is an optional { at, name } drawn across all rows.
 export function timeline(startMs, rows, mark) {
   const bars = rows.flatMap((row) => row.bars);
   const spanMs = Math.max(1, (mark?.at ?? 0) - startMs, ...bars.map((bar) => bar.to - startMs));

@@ -58,8 +58,8 @@ function availableActions(tx) {
   return [retry, tx.branches.filter(holdsWork).map(resolve)];
 }
 
-// Returns a search for the attempts of the same run(), unless the transaction can have none. Each retry has a label
-// with the xid of the first attempt.
+// Returns a search for the attempts of the same run(), unless the transaction can have none. Each retry has a
+// label with the xid of the first attempt.
 function attemptsOf(tx) {
   const label =
     tx.labels.find((item) => item.startsWith("retry_of=")) ?? (tx.state.startsWith("roll") && `retry_of=${tx.xid}`);

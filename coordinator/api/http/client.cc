@@ -318,12 +318,14 @@ class Client::Worker {
       batch.swap(queued_);
     }
 
+    // Poll the transfers that wait for a name lookup.
     const auto now = std::chrono::steady_clock::now();
     if (now >= next_lookup_poll_) {
       next_lookup_poll_ = now + std::chrono::milliseconds(lookup_poll_ms);
       for (auto& transfer : std::exchange(resolving_, {})) resolve_and_send(std::move(transfer));
     }
 
+    // Start the new transfers. Those that wait for a lookup count toward the limit on connections.
     for (auto& transfer : batch) {
       std::tie(transfer->host, transfer->port) = parse_host_and_port(transfer->request.url);
       transfer->start_time = now;

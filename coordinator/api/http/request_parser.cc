@@ -115,7 +115,7 @@ std::optional<ParseResult> RequestParser::next() {
     message_->body_limit(max_body_bytes_);
   }
 
-  // Each call of put() consumes the head, or a part of the body.
+  // Feed the buffer to the parser. Each call of put() consumes the head, or a part of the body.
   std::string_view rest = buffer_;
   beast::error_code status;
   while (!status && !rest.empty() && !message_->is_done()) {
@@ -130,6 +130,7 @@ std::optional<ParseResult> RequestParser::next() {
       return rejected("folded header lines are not supported");
   }
 
+  // Reject a malformed or oversized request, even if it is not complete yet.
   if (status == beast::http::error::body_limit)
     return rejected(fmt::format("the request body exceeds the limit of {} bytes", max_body_bytes_), 413);
   if (status && status != beast::http::error::need_more) {
@@ -145,7 +146,8 @@ std::optional<ParseResult> RequestParser::next() {
   if (!message_->is_done()) return std::nullopt;
 
   const std::unique_ptr<Message> message = std::move(message_);
-  // The connection closes after a chunked request, because a proxy might have framed it differently.
+  // Close the connection after a chunked request. A proxy might have framed it differently, and the bytes
+  // that follow could then be a smuggled request.
   return ParseResult{.request = std::move(message->request),
                      .error = {},
                      .version = message->is_http_1_1 ? "HTTP/1.1" : "HTTP/1.0",

@@ -237,6 +237,7 @@ std::uint32_t frame_size(const std::uint8_t* prefix) {
 }
 
 Result<Frame, std::string> decode(std::string_view bytes) {
+  // Check the magic number and the version first, so that a client of another protocol gets a specific error.
   FieldReader in(bytes);
   if (in.get<std::uint16_t>() != frame_magic) return Failure{describe_other_protocol(bytes)};
   const auto version = in.get<std::uint8_t>();
@@ -244,6 +245,7 @@ Result<Frame, std::string> decode(std::string_view bytes) {
     return Failure{fmt::format("frame version {} is not supported; use a client from 1.8 to 2.6", version)};
   }
 
+  // Read the rest of the header. A heartbeat has no body.
   const auto size = in.get<std::uint32_t>();
   const auto header_bytes = in.get<std::uint16_t>();
   Frame frame{.kind = in.get<FrameKind>()};
@@ -257,6 +259,7 @@ Result<Frame, std::string> decode(std::string_view bytes) {
   }
   if (frame.kind == FrameKind::heartbeat || frame.kind == FrameKind::heartbeat_response) return frame;
 
+  // Decode the body, if its encoding is supported.
   if (codec != seata_codec) {
     return Failure{
         fmt::format("codec {} is not supported; set transport.serialization=seata in the client", codec)};

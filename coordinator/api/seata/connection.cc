@@ -398,7 +398,8 @@ void Connection::tick() {
     return;
   }
 
-  // A change of the grants, or the expiry of the credentials, also applies to an open connection.
+  // Check the client's identity again if the grants have changed or its credentials have expired. An open
+  // connection would otherwise keep its rights indefinitely.
   if (const api::Authenticator* const authenticator = context_.options.authenticator.get()) {
     const std::uint64_t version = authenticator->version();
     const bool has_changed = access_version_ != version;
@@ -412,13 +413,14 @@ void Connection::tick() {
     }
   }
 
-  // A client disconnects after 15 s without input, but sends its own heartbeat only after 10 s without
-  // output.
+  // Send an unsolicited heartbeat response. A client disconnects after 15 s without input, but sends its own
+  // heartbeat only after 10 s without output, so one that keeps sending would time out.
   if (now_ms - heartbeat_ms_ >= context_.options.heartbeat_interval_ms) {
     heartbeat_ms_ = now_ms;
     context_.io.send(id_, encode_heartbeat_response(0));
   }
 
+  // Retry the waiting requests with the current leader.
   upstream_.set_leader(context_.leader);
   for (const std::shared_ptr<Pending>& pending : std::exchange(retries_, {})) attempt(pending);
   if (participant_) participant_->advance(now_ms);

@@ -58,6 +58,7 @@ std::optional<wire::BranchProtocol::type> to_branch_protocol(Mode mode) {
 }
 
 Result<Request, Response> to_row_request(const Message& message, const Origin& origin) {
+  // Hash the rows. Only a lock query and an AT branch have any.
   const bool is_query = message.type == Type::lock_query;
   const bool has_rows = is_query || message.mode == Mode::at;
   auto rows = hash_rows(message.resource, has_rows ? message.lock_keys : "", origin.max_rows);
@@ -71,6 +72,7 @@ Result<Request, Response> to_row_request(const Message& message, const Origin& o
     return Request(std::move(query));
   }
 
+  // Any other message registers a branch.
   const auto protocol = to_branch_protocol(message.mode);
   if (!protocol) return rejection(message, "saga branches are not supported; use AT, TCC or XA mode");
 
@@ -228,6 +230,7 @@ Result<std::string, std::string> hash_rows(std::string_view resource, std::strin
   std::string_view table;
   bool may_name_table = true;
   while (!lock_keys.empty()) {
+    // Take the next key from a list such as "table1:key1,key2;table2:key3".
     const auto* const separator =
         std::find_if(lock_keys.begin(), lock_keys.end(), [](char c) { return c == ',' || c == ';'; });
     std::string_view key = lock_keys.substr(0, static_cast<std::size_t>(separator - lock_keys.begin()));
@@ -249,6 +252,7 @@ Result<std::string, std::string> hash_rows(std::string_view resource, std::strin
       return Failure{fmt::format("the request has more than {} rows (seata.max_rows)", max_rows)};
     }
 
+    // Hash the parts with their lengths, so that different rows cannot have the same concatenation.
     row.clear();
     for (const std::string_view part : {resource, table, key}) append_with_length(row, part);
     const XXH128_hash_t hash = XXH3_128bits(row.data(), row.size());

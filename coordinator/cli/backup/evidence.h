@@ -28,7 +28,7 @@ struct FoundBranch {
 // A transaction of unknown outcome that has a prepared branch, or that was open in the backup.
 struct InDoubt {
   std::vector<FoundBranch> branches;
-  bool is_forced_commit = false;                      // of other branches
+  bool is_forced_commit = false;                      // an admin has forced other branches to commit
   std::optional<std::vector<preparation>> decided{};  // from a history
   std::vector<preparation> forced{};                  // from the history of an earlier restore
   bool is_frozen = false;                             // a registered transaction that was open in the backup

@@ -265,6 +265,7 @@ Exit force_transaction_outcome(const Context& context, const RecoverFlags& flags
   const std::string error_prefix = fmt::format("cannot resolve {}", flags.xid);
   const std::vector<preparation> chosen = chosen_preparations(flags);
 
+  // Check the requested outcome against the evidence in the databases, because a forced outcome is permanent.
   // An admin who names the preparations needs no access to the databases.
   const bool is_manual =
       !chosen.empty() && flags.databases.urls.empty() && context.variable("VOW_DB").empty();
@@ -307,7 +308,8 @@ Exit finish_recovery(const Context& context, const RecoverFlags& flags) {
                          "Finish or delete the table's obsolete prepared rows, and retry.", "VOW-4034"});
   }
 
-  // The restore has dropped the named locks that such a transaction holds until its branches have committed.
+  // Require the transactions from before the restore to have finished. The restore has dropped their named
+  // locks, so a new holder could otherwise run before their branches have committed.
   const std::int64_t restored_ms = context.client().call(error_prefix, calls::show_recovery)->restored_ms;
   const auto require_finished = [&](const std::vector<preparation>& ids, const char* outcome) {
     for (const preparation& id : ids) {
@@ -320,8 +322,8 @@ Exit finish_recovery(const Context& context, const RecoverFlags& flags) {
     }
   };
   require_finished(evidence.committing, "commit");
-  // An AT branch that was registered after the backup has lost its row locks, and still needs its rows
-  // unchanged.
+  // Wait for rollbacks too. An AT branch that was registered after the backup has lost its row locks, and
+  // cannot roll back once another transaction has changed its rows.
   require_finished(evidence.rolling_back, "roll back");
 
   const auto reply = context.client().call(error_prefix, calls::finish_recovery, request);

@@ -174,6 +174,7 @@ Exit save_backup(const Context& context, const SnapshotFlags& flags) {
         {"--keep needs a directory", flags.path, "", "Create the directory first.", "VOW-4005"});
   }
 
+  // Download and check the snapshot before it gets its final name, so that a failure leaves no broken backup.
   Download file(is_directory ? fs::path(flags.path) : fs::absolute(flags.path).parent_path());
   download_snapshot(context, flags.local, file);
   const Backup backup = checked_backup(Backup::load_header(file.path()), flags);
@@ -190,7 +191,7 @@ Exit save_backup(const Context& context, const SnapshotFlags& flags) {
   std::string text =
       fmt::format("Saved {} ({} bytes): {}.\n", target.string(), file.size(), describe_backup(state));
 
-  // A stale backup must not displace older ones, which may be more recent in their contents.
+  // Prune the older backups, unless this one is stale. They may then have more recent contents than it has.
   const bool is_stale = state_time_ms(state) != 0 && saved_ms - state_time_ms(state) > stale_after_ms;
   if (flags.keep > 0 && !is_stale) {
     const std::size_t removed = prune_backups(flags.path, prefix, flags.keep);
@@ -230,10 +231,12 @@ Exit restore_backup(const Context& context, const SnapshotFlags& flags) {
                          "Pass the configuration with which the restored node will start.", "VOW-1005"});
   }
 
+  // Describe the backup first, because the restore changes its state.
   Backup backup = checked_backup(Backup::load(flags.path), flags);
   JsonObject json = backup_json(flags.path, backup.state());
   std::string text = fmt::format("Restored {}.\n", describe_backup(backup.state()));
 
+  // Write the data directory of the restored node.
   machine::Restore restore;
   restore.timestamp_ms = static_cast<std::uint64_t>(now_ms());
   restore.peer_address = config.peer.advertise.port == 0 ? "" : to_string(config.peer.advertise);
@@ -244,6 +247,7 @@ Exit restore_backup(const Context& context, const SnapshotFlags& flags) {
       value_or_fail(backup.restore_to(config.node.data, std::move(restore)), "restore to the data directory",
                     config.node.data, "Stop its node, and restore to an empty directory.", "VOW-4033");
 
+  // Report the result and the operator's next steps.
   json.set("node", to_string(node));
   json.set("skipped_entries", backup.skipped_entries());
   if (backup.skipped_entries() > 0) {

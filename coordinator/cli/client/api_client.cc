@@ -134,7 +134,8 @@ std::size_t append_curl_output(char* bytes, std::size_t, std::size_t count, void
 Client::HttpRequest Client::encode(const api::Method& method, const std::string& fields,
                                    const std::string& defaults) {
   HttpRequest request{std::string(method.verb), std::string(method.path)};
-  // The values stay text, because the coordinator compares the content of starts with the same key.
+  // Keep the values as text instead of decoding them. The coordinator compares the content of starts that
+  // have the same key, so re-encoding must not change it.
   const json::Text values = *json::Text::parse(fields, json::max_document_depth);
   const json::Text default_values = *json::Text::parse(defaults);
 
@@ -172,6 +173,7 @@ Result<Client::HttpResponse, Client::NoResponse> Client::exchange(const Endpoint
   const std::unique_ptr<CURL, void (*)(CURL*)> handle(curl_easy_init(), curl_easy_cleanup);
   const auto set = [&](CURLoption option, auto value) { curl_easy_setopt(handle.get(), option, value); };
 
+  // Set the headers. The empty Expect header keeps libcurl from waiting for "100 Continue".
   std::unique_ptr<curl_slist, void (*)(curl_slist*)> headers(nullptr, curl_slist_free_all);
   const auto add_header = [&](const std::string& line) {
     headers.reset(curl_slist_append(headers.release(), line.c_str()));
@@ -183,6 +185,7 @@ Result<Client::HttpResponse, Client::NoResponse> Client::exchange(const Endpoint
   if (!credentials.token.empty()) add_header("Authorization: Bearer " + credentials.token);
   set(CURLOPT_HTTPHEADER, headers.get());
 
+  // Connect directly, whatever proxy the environment names, and send the path as it is.
   set(CURLOPT_URL, (url(node) + request.target).c_str());
   set(CURLOPT_PATH_AS_IS, 1L);
   set(CURLOPT_PROXY, "");
@@ -209,6 +212,7 @@ Result<Client::HttpResponse, Client::NoResponse> Client::exchange(const Endpoint
   response.status = static_cast<int>(status);
   if (result == CURLE_OK) return response;
 
+  // Record whether any part of the request was sent. If so, it may have taken effect.
   NoResponse failure{
       .cause = {}, .may_have_arrived = sent_bytes > 0, .timed_out = result == CURLE_OPERATION_TIMEDOUT};
   if (!failure.timed_out) {

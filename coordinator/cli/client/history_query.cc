@@ -94,7 +94,8 @@ Reply<Info> find_with_history(const Context& context, ApiCall<Request, Info> sho
                               std::vector<Info> wire::SearchHistoryResponse::* list, Predicate is_complete) {
   const Client client = context.client();
 
-  // The leader may have forgotten an entry that the history still has.
+  // Query the leader first. Keep its `not_found` error for later, because the history may still have an entry
+  // that the leader has forgotten.
   std::optional<Reply<Info>> found;
   std::exception_ptr not_found;
   try {
@@ -105,6 +106,7 @@ Reply<Info> find_with_history(const Context& context, ApiCall<Request, Info> sho
     not_found = std::current_exception();
   }
 
+  // Search the history of all members, and merge the result with the leader's response.
   try {
     wire::SearchHistoryRequest search;
     search.__set_id(id);
@@ -136,7 +138,8 @@ HistoryResult query_history(const Client& client, const std::string& error_prefi
   history::ResultMerger merged;
   std::vector<wire::SearchHistoryResponse> responses;
 
-  // A member that does not respond causes only a warning, unless none responds.
+  // Query every member, because only the node that was leader knows a rollback. A member that does not
+  // respond causes only a warning, unless none responds.
   const auto cluster = client.call(error_prefix, calls::show_cluster);
   for (const wire::MemberInfo& member : cluster->members) {
     const auto endpoint = http_address(cluster, member);

@@ -109,6 +109,7 @@ ResolvedId resolve_suffix(const Context& context, const std::string& input, IdUs
          "VOW-4005"});
   }
 
+  // Search every cluster. If there are several, one that fails only makes the search incomplete.
   const std::string error_prefix = fmt::format("cannot resolve the abbreviation '{}'", input);
   const std::vector<Context> clusters = context.clusters();
   SuffixMatches matches;
@@ -133,7 +134,8 @@ ResolvedId resolve_suffix(const Context& context, const std::string& input, IdUs
                          "Use the full ID.", not_found_code});
   }
 
-  // An incomplete search may have missed the entry that the operator meant.
+  // Reject an admin action after an incomplete search, which may have missed the entry that the operator
+  // meant. The action would then change another one.
   if (use == IdUse::admin_action && !is_exhaustive) {
     throw CommandFailed({error_prefix, "",
                          fmt::format("it matches {}, but the search was incomplete", candidates.front()),

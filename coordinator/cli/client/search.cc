@@ -89,7 +89,8 @@ Reply<wire::ListTransactionsResponse> search_transactions(const Client& client,
 
 std::vector<wire::TransactionInfo> find_attempts(const Context& context,
                                                  const wire::TransactionInfo& transaction) {
-  // The first attempt has no retry label, and was retried only if it rolled back.
+  // Determine the label that all retries share. The first attempt has no retry label, and was retried only if
+  // it rolled back.
   wire::ListTransactionsRequest request;
   if (transaction.state == "rolled_back" || transaction.state == "rolling_back") {
     request.__set_label(std::string(retry_label_prefix) + transaction.xid);
@@ -103,7 +104,7 @@ std::vector<wire::TransactionInfo> find_attempts(const Context& context,
   window.since_ms = std::max<std::int64_t>(transaction.start_time_ms - attempts_window_ms, 0);
   window.until_ms = transaction.deadline_ms + attempts_window_ms;
 
-  // A retry may have been placed on another cluster.
+  // Search all clusters, because a retry may have been placed on another one. Skip those that do not respond.
   std::vector<std::string> ignored;
   std::vector<wire::TransactionInfo> attempts;
   for (const Context& cluster : context.clusters()) {

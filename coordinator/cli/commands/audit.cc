@@ -197,7 +197,8 @@ Exit audit(const Context& context, const AuditFlags& flags) {
   std::vector<DatabaseSnapshot> snapshots = take_snapshots(databases, clusters, flags.rows);
   AuditResult result = evaluate(snapshots, now_ms());
 
-  // A mismatch may be a transaction in flight. It is a violation only if it lasts for the whole grace period.
+  // Repeat the audit during the grace period, and keep only the violations that persist. The databases are
+  // not read at one instant, so a transaction in flight can look like a violation.
   const auto deadline = std::chrono::steady_clock::now() + grace_period;
   bool expired = false;
   while (!result.violations.empty() && !expired) {
@@ -212,6 +213,7 @@ Exit audit(const Context& context, const AuditFlags& flags) {
   const LostWork lost = find_lost_work(context, databases, {since_ms, flags.rows, flags.ignored_steps});
   result.violations.insert(result.violations.end(), lost.violations.begin(), lost.violations.end());
 
+  // Pass only if the audit was also complete. An incomplete one without violations counts as degraded.
   const bool is_truncated = report_truncated_tables(context, databases);
   const bool passed = result.violations.empty() && result.counts.unknown == 0 && !is_truncated &&
                       !clusters.is_partial() && lost.is_conclusive;

@@ -133,7 +133,8 @@ Exit run_with_lock(const Context& context, const LockFlags& flags) {
   try {
     client sdk_client(options);
     const lock held = sdk_client.lock(flags.name, acquire_options);
-    // Another client can acquire the lock a tenth of the lease TTL after it is lost here.
+    // Give the command half of the safety margin to terminate. Another client can acquire the lock a tenth of
+    // the lease TTL after it is lost here, and the command must be dead by then.
     const auto grace = options.lease_ttl / 20;
     const std::optional<int> status = run_while_held(held, context.command, context.environment, grace);
     if (status) return static_cast<Exit>(*status);

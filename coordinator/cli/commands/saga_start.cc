@@ -173,7 +173,7 @@ Exit start_saga(const Context& context, const StartFlags& flags) {
   std::optional<std::chrono::milliseconds> wait_time;
   if (!flags.wait_timeout.empty()) wait_time = parse_duration_flag("--wait", flags.wait_timeout);
 
-  // Every start has a key, which makes its retries idempotent.
+  // Generate a key if the user gave none, so that a retry cannot start a second saga.
   request.generated_key = flags.key.empty();
   const Placement placed =
       request.generated_key ? place_new_work(context) : Placement{route_by_key(context, flags.key)};
@@ -187,7 +187,7 @@ Exit start_saga(const Context& context, const StartFlags& flags) {
   const auto deadline = std::chrono::steady_clock::now() + retry_time;
   const auto started = retry_saga_call(context, deadline, /*may_have_effect=*/false, remedy, start);
 
-  // With a generated key, the duplicate is a retry of this command.
+  // Report a duplicate only for the user's own key. With a generated key, it is a retry by this command.
   const bool is_repeated = started->duplicate && !request.generated_key;
   const std::string repeated = fmt::format("Saga {} was already started with this key", started->saga);
   if (wait_time) {

@@ -48,7 +48,7 @@ Listing list(const Context& context, const TransactionFlags& flags) {
                                                  request, &wire::ListTransactionsResponse::transactions)
                                    : search_transactions(client, request, warnings);
 
-  // The leader does not keep the names of committed transactions.
+  // Look up the missing names, because the leader does not keep those of committed transactions.
   add_names(client, reply.node, reply.body.transactions);
   for (unsigned i = 0; i < reply->transactions.size(); ++i) {
     const std::string& found = reply->transactions[i].name;

@@ -68,6 +68,7 @@ std::string cluster_warnings(const wire::ClusterInfo& cluster) {
   }
   if (!cluster.is_leader) return "The leader did not respond; showing a follower's view.\n";
 
+  // Warn about each member that is unreachable or far behind, and count the voters.
   constexpr std::int64_t max_lag = 100'000;
   std::string text;
   std::size_t voters = 0;
@@ -88,6 +89,7 @@ std::string cluster_warnings(const wire::ClusterInfo& cluster) {
     }
   }
 
+  // Warn if the cluster tolerates fewer failures than it should.
   const std::size_t declared = cluster.declared.voters.size();
   if (voters < std::min<std::size_t>(declared, 3)) {
     text += fmt::format("Only {} of {} declared voters have joined, so the cluster tolerates no failure.\n",

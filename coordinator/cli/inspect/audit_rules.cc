@@ -30,6 +30,7 @@ std::optional<Violation> check_prepared(const DatabaseSnapshot& snapshot, const 
                       .message = {},
                       .remedy = {}};
 
+  // Report the branches that the coordinator will never finish, which need an operator.
   const bool is_expired = xid && xid->deadline_ms() + clock_slack_ms < now_ms;
   if (outcome == Outcome::wrong_cluster && is_expired) {
     violation.message =
@@ -51,6 +52,8 @@ std::optional<Violation> check_prepared(const DatabaseSnapshot& snapshot, const 
     return violation;
   }
 
+  // Any other branch is a violation only once its transaction is decided. The undo record of a committed AT
+  // branch is not one, because its changes are already committed.
   if (outcome != Outcome::committed && outcome != Outcome::rolled_back) return std::nullopt;
   if (outcome == Outcome::committed && branch.is_undo_record()) return std::nullopt;
 

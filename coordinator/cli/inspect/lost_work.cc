@@ -216,7 +216,8 @@ void LostWorkFinder::read_history(const Client& client, const char* state,
       return;
     }
 
-    // A full page may end within a millisecond, so that millisecond is left to the next page.
+    // Leave the last millisecond of a full page to the next page, because the page may end within it. If one
+    // millisecond fills a whole page, skip its remainder, or the search would never advance.
     const std::int64_t last_ms =
         page.sagas.empty() ? page.transactions.back().end_time_ms : page.sagas.back().end_time_ms;
     if (last_ms == request.until_ms) {
@@ -278,6 +279,7 @@ bool is_lost(const ExpectedRow& row, const RowStates& states) {
 }
 
 void LostWorkFinder::check_page(const Page& page) {
+  // Collect the rows that the page's commits must have left, and look them up in every database.
   std::vector<ExpectedRow> expected;
   for (const wire::TransactionInfo& transaction : page.transactions) expect_branches(transaction, expected);
   for (const wire::SagaInfo& saga : page.sagas) expect_steps(saga, expected);
@@ -289,6 +291,7 @@ void LostWorkFinder::check_page(const Page& page) {
         with_database("audit a database", *database, [&] { return look_up_rows(*database, expected); });
   }
 
+  // Assign each subject to the first database that has one of its rows, and record the rows that are lost.
   for (ExpectedRow& row : expected) {
     Subject& subject = subjects_[row.subject];
     subject.is_step = row.id.is_saga_step();
@@ -298,6 +301,7 @@ void LostWorkFinder::check_page(const Page& page) {
       }
     }
 
+    // Skip a row that may have been deleted after its retention period, because its absence proves nothing.
     if (subject.database != nullptr && initial_bounds_.at(subject.database).may_have_expired(row)) continue;
 
     subject.oldest_ms = std::min(subject.oldest_ms, row.end_ms);
@@ -376,7 +380,8 @@ LostWorkFinder::Locations LostWorkFinder::conclude_located() {
 }
 
 std::set<std::string> LostWorkFinder::report_unlocated(const Locations& located) {
-  // A step without any row either uses no database, or has lost them all.
+  // Report a subject without any row as a doubt, not as a violation. It may use no database, or have lost all
+  // of its rows.
   std::set<std::string> other_resources;
   for (const auto& [name, subject] : subjects_) {
     if (subject.database != nullptr || subject.missing.empty()) continue;
@@ -397,7 +402,7 @@ std::set<std::string> LostWorkFinder::report_unlocated(const Locations& located)
     }
   }
 
-  // The same holds for a whole database.
+  // Likewise, doubt a database that matches no resource, because it may have lost all rows of one.
   for (const auto& database : databases_) {
     const bool is_located =
         std::ranges::any_of(located, [&](const auto& entry) { return entry.second == database.get(); });

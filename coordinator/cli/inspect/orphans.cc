@@ -109,6 +109,8 @@ std::string status_text(const PreparedBranchInfo& orphan) {
 
 void roll_back_orphans(std::uint32_t lost_cluster_id, const OutcomeRouter* clusters,
                        std::vector<PreparedBranchInfo>& orphans, std::uint64_t now_ms) {
+  // Reject the request unless the cluster is gone. A running cluster may have committed these transactions,
+  // and a rollback of their branches would break atomicity.
   if (clusters != nullptr && clusters->is_running(lost_cluster_id)) {
     throw CommandFailed(
         {fmt::format("cannot roll back the branches of cluster {}", lost_cluster_id), "--cluster-id",
@@ -122,6 +124,8 @@ void roll_back_orphans(std::uint32_t lost_cluster_id, const OutcomeRouter* clust
                          "If it is permanently lost, remove it from the endpoints.", "VOW-4006"});
   }
 
+  // Roll back the cluster's prepared branches that are past their deadline. A failure affects only its
+  // branch.
   for (PreparedBranchInfo& orphan : orphans) {
     if (orphan.cluster_id != lost_cluster_id) continue;
     if (orphan.branch.is_record) {

@@ -84,7 +84,7 @@ bool OutcomeQuerier::try_leader(const Endpoint& endpoint, std::string& hint) {
   rpc::Channel channel(loop, credentials_.channel_to(endpoint));
   rpc::Client client(channel);
 
-  // Only the leader opens a session.
+  // Open a session to test for leadership, because only the leader opens one.
   wire::OpenSessionRequest request;
   request.process = "vow";
   const auto opened = client.open_session(request, call_timeout);
@@ -104,9 +104,10 @@ bool OutcomeQuerier::try_leader(const Endpoint& endpoint, std::string& hint) {
   leader_ = endpoint;
   cluster_id_ = static_cast<std::uint32_t>(opened->cluster_id);
 
+  // Close the session. This is best effort: if the request fails, the session expires.
   wire::CloseSessionRequest close_request;
   close_request.session = opened->session;
-  (void)client.close_session(close_request, call_timeout);  // else it expires
+  (void)client.close_session(close_request, call_timeout);
   return true;
 }
 
@@ -159,7 +160,8 @@ std::vector<Outcome> OutcomeQuerier::query_batch(const std::vector<preparation>&
       throw access_denied(leader_, responses->front().message, error_code(txn::Verdict::denied));
     }
 
-    // After the deadline, the responses of a former leader are used, and count as undetermined.
+    // Accept the responses if the leader gave all of them. After the deadline, accept those of a former
+    // leader too; its `not_leader` verdicts count as undetermined.
     const bool timed_out = Clock::now() >= deadline;
     const bool is_complete = responses && responses->size() == batch.size();
     const bool is_from_leader = is_complete && std::ranges::count(*responses, wire::Verdict::not_leader,

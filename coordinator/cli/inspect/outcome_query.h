@@ -21,7 +21,7 @@ enum class Outcome : std::uint8_t {
   committed,
   rolled_back,
   open,           // not decided yet
-  wrong_cluster,  // of another cluster
+  wrong_cluster,  // the xid belongs to another cluster
   // The transaction committed, but its decision was compacted, so it is unknown whether this preparation was
   // part of it. All preparations that were part of it had confirmed by then.
   transaction_committed,

@@ -36,7 +36,8 @@ OutcomeRouter::OutcomeRouter(const Context& context, const std::string& error_pr
 }
 
 std::vector<std::optional<Outcome>> OutcomeRouter::outcomes(const std::vector<preparation>& preparations) {
-  // Any cluster can respond about an unlisted one.
+  // Send the xids of unlisted clusters to the first cluster, which responds `wrong_cluster`. Do so only if
+  // all cluster ids are known, because such an xid may otherwise belong to a cluster that did not respond.
   const bool knows_all_ids =
       std::ranges::all_of(clusters_, [](const Cluster& cluster) { return cluster.id.has_value(); });
   const Cluster* const fallback = knows_all_ids ? &clusters_.front() : nullptr;

@@ -145,7 +145,8 @@ std::optional<DiscoveryStep> Discovery::join_formed() const {
           cluster.identity.cluster_id, cluster.identity.incarnation)};
     }
 
-    // An admission is final once the member's address is replicated.
+    // Adopt the cluster only once it has replicated this node's address. Until then, a new leader may drop
+    // the admission.
     const auto member = cluster.members.find(self_);
     if (member != cluster.members.end() && !member->second.empty()) own_cluster = &cluster;
   }

@@ -40,7 +40,8 @@ Result<Response, std::string> call_peer(const std::string& address, std::string_
     if (!decode_error.empty() || !results.__isset.success) error = invalid_response;
   };
 
-  // The call outlasts the connection attempt, whose error names the cause, such as a slow name lookup.
+  // Give the call twice the connect timeout, so that the connection attempt fails first. Its error names the
+  // cause, such as a slow name lookup.
   channel.call_and_wait(rpc::CallFrame::encode(method, arguments), rpc::CallTimeout(2 * timeout_ms),
                         on_outcome);
   if (error) return Failure{*error};

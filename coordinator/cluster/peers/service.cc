@@ -87,7 +87,8 @@ std::string PeerService::call(net::Io& io, CallId id, net::Bytes message) {
     const net::Peer* const peer = io.peer(id);
     if (peer == nullptr) return {};
 
-    // The result may arrive on any thread, but only the connection's I/O thread may respond.
+    // Post the response to the connection's I/O thread. The result may arrive on any thread, but only that
+    // one may respond.
     join(*peer, arguments.request, [reply, thread = ios_[id.io]](JoinResult result) {
       wire::peer::JoinResponse response;
       response.blocked_on = std::move(result.blocked_on);
@@ -118,6 +119,8 @@ void PeerService::join(const net::Peer& peer, const wire::peer::JoinRequest& req
     done(std::move(result));
   };
 
+  // Require the certificate to cover the claimed address. Otherwise one node could apply for the address, and
+  // so for the place, of another member.
   if (peer.is_node && !peer.certificate_covers(endpoint->host)) {
     finish({.blocked_on =
                 fmt::format("the node's certificate is not valid for {}; issue one that is", endpoint->host),
@@ -125,6 +128,7 @@ void PeerService::join(const net::Peer& peer, const wire::peer::JoinRequest& req
     return;
   }
 
+  // Pass the request to the node. The lock keeps the handler from being removed during the call.
   const std::shared_lock lock(delivery_mutex_);
   if (!join_) {
     finish({.blocked_on = "the member is starting or stopping"});

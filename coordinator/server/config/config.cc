@@ -114,6 +114,8 @@ void check_seata(const server::ServeConfig& config, std::vector<Diagnostic>& err
   }
   if (seata.metadata_listen.is_set()) require_dialable("seata", seata.advertise, errors);
 
+  // Require an allow list on every port that other hosts can reach without TLS. The metadata port needs one
+  // even with seata.tls.
   const auto require_allow = [&](const char* key, const Endpoint& listen) {
     if (!listen.is_set() || !seata.allow.empty() || net::is_loopback(listen.host)) return;
     errors.push_back({fmt::format("cannot listen on {} without seata.allow", to_string(listen)), key,
@@ -143,6 +145,7 @@ void apply_memory_budget(EffectiveConfig& effective, std::vector<Diagnostic>& er
     return *std::ranges::find(effective.settings, key, &RawSetting::key);
   };
 
+  // Determine the budget, and record the origin of a default for display.
   auto& [budget, shares] = effective.config.memory;
   if (budget == 0) {
     const MemoryLimit limit = default_memory_budget();
@@ -160,6 +163,7 @@ void apply_memory_budget(EffectiveConfig& effective, std::vector<Diagnostic>& er
   const bool has_seata = effective.config.seata.listen.is_set();
   shares = server::divide_memory(budget, has_seata);
 
+  // Lower each setting to what its share can hold. The snapshot threshold is rounded down to whole MiB.
   namespace item = server::item_bytes;
   for (const auto& [name, max] :
        {std::pair("client.max_connections", shares.client_connections / item::connection),
@@ -200,7 +204,7 @@ std::vector<Diagnostic> find_conflicts(const server::ServeConfig& config) {
                                     "Raise the maximum or lower the default."));
   }
 
-  // A single node has no members that would connect to it.
+  // Require addresses that other members can dial, unless this is a single node.
   const auto& initial = config.cluster.initial;
   const auto is_other_node = [&](const Endpoint& endpoint) { return endpoint != config.peer.advertise; };
   if (std::ranges::any_of(initial, is_other_node)) {

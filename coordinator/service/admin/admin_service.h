@@ -1,4 +1,5 @@
-// Executes admin actions on the leader: on transactions, on sagas, on the cluster's membership, and on grants and tokens.
+// Executes admin actions on the leader: on transactions, on sagas, on the cluster's membership, and on grants
+// and tokens.
 #pragma once
 
 #include "coordinator/service/membership/membership_service.h"

@@ -1,6 +1,6 @@
-// The clock by which idempotency keys expire. It follows the node's monotonic clock, and adopts a forward jump of the
-// cluster's time only when clients have stopped retrying the sagas that finished before the jump. It outlives terms, so
-// elections do not delay expiry.
+// The clock by which idempotency keys expire. It follows the node's monotonic clock, and adopts a forward
+// jump of the cluster's time only when clients have stopped retrying the sagas that finished before the jump.
+// It outlives terms, so elections do not delay expiry.
 #pragma once
 
 #include <algorithm>

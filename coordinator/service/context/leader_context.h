@@ -56,7 +56,8 @@ class LeaderContext {
   }
   [[nodiscard]] bool clock_has_drifted() const { return clock_.has_drifted(now_); }
 
-  // Returns the status of a registered xid. A deposed leader may apply entries of a later term before it is destroyed.
+  // Returns the status of a registered xid. A deposed leader may apply entries of a later term before it is
+  // destroyed.
   [[nodiscard]] registered::Resolution resolve_registered(const txn::Xid& xid) const {
     return machine.resolve_registered(xid, machine.applied().term == term);
   }
@@ -72,8 +73,9 @@ class LeaderContext {
   }
 
   void propose(const machine::Command& command) { propose(Payload(machine::encode(command))); }
-  // Replicates the command, after which Leader::on_applied() is called. A command is never withdrawn: if the log has no
-  // capacity for it, it is proposed again at the next tick. An unknown outcome means that leadership is lost.
+  // Replicates the command, after which Leader::on_applied() is called. A command is never withdrawn: if the
+  // log has no capacity for it, it is proposed again at the next tick. An unknown outcome means that
+  // leadership is lost.
   void propose(const Payload& command) {
     submit(std::make_shared<Proposal>(command, ledger.charge(Limit::state, nullptr, command.size())));
   }
@@ -86,8 +88,9 @@ class LeaderContext {
   // Session numbers are unique within the term.
   [[nodiscard]] bool has_session_number_left() const { return last_session_ < txn::Xid::max_native_session; }
   [[nodiscard]] std::uint32_t sessions_opened() const { return last_session_; }
+  // Returns the local number of a new session. txn::session_number() turns its index into a session id.
   [[nodiscard]] txn::SessionNumber next_session() { return txn::SessionNumber(++last_session_); }
-  // Returns the session's term-local number, as Delivery uses it, or 0 for a session of another term.
+  // Converts a session id to its local number, as Delivery uses it. Returns 0 for a session of another term.
   [[nodiscard]] txn::SessionNumber local_session(txn::SessionNumber session) const {
     return txn::session_term(session) == term ? txn::SessionNumber(txn::session_index(session))
                                               : txn::SessionNumber();

@@ -41,7 +41,8 @@ class Replica final : public node::StateMachine {
   // Returns the members' addresses, including updates in unapplied log entries. After a restart, those
   // entries cannot be applied without a leader, and the node needs the addresses to find one.
   [[nodiscard]] machine::Members latest_members(const raft::RecoveredState& recovered) const;
-  // Sets the initial state of a new cluster, in which the members are the declared voters. Must be called before bootstrap.
+  // Sets the initial state of a new cluster, in which the members are the declared voters. Must be called
+  // before bootstrap.
   void initialize(const machine::Bootstrap& bootstrap, const machine::Members& members);
 
   // See Machine::restore_from_backup(). Must be called before bootstrap.

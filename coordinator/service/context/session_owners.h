@@ -1,5 +1,5 @@
-// The principals of this term's sessions. A transaction belongs to the principal of the session in its xid and
-// may outlive that session, so the ledger keeps the owner after its session has closed.
+// The principals of this term's sessions. A transaction belongs to the principal of the session in its xid
+// and may outlive that session, so the ledger keeps the owner after its session has closed.
 //
 // Sessions are identified by their index in the term. Anonymous sessions are not recorded.
 #pragma once
@@ -34,7 +34,8 @@ class SessionOwners {
   // Records a session that only provides xids, and is never open.
   void add_closed(std::uint32_t session, const std::string& principal, std::uint64_t now_ms);
   // Forgets and returns the sessions that closed before `before_ms`, and the oldest ones of each principal
-  // beyond `max_closed`. A principal that opens too many sessions therefore affects only its own transactions.
+  // beyond `max_closed`. A principal that opens too many sessions therefore affects only its own
+  // transactions.
   [[nodiscard]] std::vector<std::uint32_t> forget(std::uint64_t before_ms, std::size_t max_closed);
 
   [[nodiscard]] const std::map<std::uint32_t, OpenSession>& open_sessions() const { return open_; }

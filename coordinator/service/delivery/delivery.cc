@@ -213,7 +213,8 @@ void Delivery::count_failure(PendingCommand& record, std::string error) {
   error.resize(std::min(error.size(), options_.max_error_size));
   resources_[record.resource].last_error = error;
 
-  // The state quota allows for only a short error in each command of a large backlog.
+  // Shorten the error in a large backlog, because the state quota allows for only a short one in each
+  // command.
   constexpr std::size_t large_backlog = 2'048;
   constexpr std::size_t short_error_size = 64;
   const std::size_t kept_size = table_.size() > large_backlog ? short_error_size : error.size();

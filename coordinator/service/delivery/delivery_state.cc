@@ -118,6 +118,7 @@ std::vector<ResourceInfo> DeliveryState::resources(std::uint64_t now_ms) const {
 }
 
 void DeliveryState::check_lists() const {
+  // Check the lists of each resource.
   std::size_t backlog_size = 0;
   std::size_t waiting = 0;
   resources_.for_each([&](const Resource& resource) {
@@ -141,6 +142,7 @@ void DeliveryState::check_lists() const {
     }
   });
 
+  // Check the lists of each session, including the closed ones whose commands await reassignment.
   std::size_t assigned = 0;
   const auto check_session = [&](txn::SessionNumber number, const StateList& queue,
                                  const StateList& in_flight) {
@@ -193,6 +195,7 @@ void DeliveryState::check_invariants() const {
 }
 
 void DeliveryState::check_instances() const {
+  // Check that sessions and instances refer to each other.
   std::size_t instances = 0;
   std::size_t serves = 0;
   for (const auto& [number, session] : sessions_.all()) {
@@ -207,6 +210,7 @@ void DeliveryState::check_instances() const {
     serves += session.resources.size();
   }
 
+  // Check that no command waits while an instance has capacity.
   resources_.for_each([&](const Resource& resource) {
     instances += resource.instances.size();
     const bool has_free_instance =
@@ -217,6 +221,7 @@ void DeliveryState::check_instances() const {
               resource.name);
   });
 
+  // Check the totals.
   std::size_t served = 0;
   resources_.for_each([&](const Resource& resource) { served += resource.instances.empty() ? 0 : 1; });
   VOW_CHECK(served == served_count_, "{} resources are served, but the counter is {}", served, served_count_);

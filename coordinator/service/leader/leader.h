@@ -1,5 +1,5 @@
-// Owns the services that exist only while this node is the leader, and drives them. It is created once the first
-// entry of the term is applied, and destroyed when leadership ends.
+// Owns the services that exist only while this node is the leader, and drives them. It is created once the
+// first entry of the term is applied, and destroyed when leadership ends.
 //
 //   request ──▶ service ──▶ record ──▶ log ──▶ on_applied() ──▶ service ──▶ response
 //                  └──▶ command ──▶ Delivery ──▶ participant's report ──▶ service

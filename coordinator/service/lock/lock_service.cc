@@ -128,7 +128,7 @@ void LockService::acquire_lock(const wire::AcquireLockRequest& request,
                                    .note = request.note};
   const auto wait_ms = static_cast<std::uint32_t>(request.wait_ms);
 
-  // A repeated request is already in the table, and needs no record.
+  // Respond to a repeated request from the table, without another record.
   if (table().find(acquire.request) != nullptr)
     return respond_to_acquire(acquire, locks::Effect(), wait_ms, std::move(done));
 
@@ -140,6 +140,7 @@ void LockService::acquire_lock(const wire::AcquireLockRequest& request,
   if (acquire.xid && !transactions_.is_open(*acquire.xid))
     return done(lock_response(wire::LockState::transaction_not_open));
 
+  // Reserve the quota before proposing, so that concurrent requests cannot exceed it together.
   Result<Charge, Error> reservation = reserve_request(acquire.request.lease_id);
   if (!reservation) return done(Failure{reservation.error()});
 

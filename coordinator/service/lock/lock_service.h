@@ -1,6 +1,6 @@
 // Serves named locks on the leader. The lock table itself is replicated (state/lock/lock_table.h).
-// lock_service.cc handles requests. lock_background.cc notifies waiters, expires leases, and releases locks that were
-// revoked or whose transaction has finished.
+// lock_service.cc handles requests. lock_background.cc notifies waiters, expires leases, and releases locks
+// that were revoked or whose transaction has finished.
 #pragma once
 
 #include <cstdint>
@@ -55,8 +55,8 @@ class LockService final : public LockApi {
 
   [[nodiscard]] const locks::LockTable& table() const { return leader_.machine.locks(); }
   [[nodiscard]] wire::AcquireLockResponse make_response(const locks::Request& request) const;
-  // Replicates the record, then calls `on_applied` with its effect and `done`. Reports a failure to `done` directly.
-  // `reservation` is held until then.
+  // Replicates the record, then calls `on_applied` with its effect and `done`. Reports a failure to `done`
+  // directly. `reservation` is held until then.
   template <class Response, class OnApplied>
   void replicate(locks::Record record, Callback<Response> done, OnApplied on_applied,
                  Charge reservation = {});
@@ -64,7 +64,8 @@ class LockService final : public LockApi {
   [[nodiscard]] Result<Charge, Error> reserve_request(locks::LeaseId lease);
   void respond_to_acquire(const locks::AcquireLock& acquire, const locks::Effect& effect,
                           std::uint32_t wait_ms, Callback<wire::AcquireLockResponse> done);
-  // Responds once the request stops waiting, or after `wait_ms`. Completes an earlier call for the same request.
+  // Responds once the request stops waiting, or after `wait_ms`. Completes an earlier call for the same
+  // request.
   void await(const locks::Request& request, std::uint32_t wait_ms, Callback<wire::AcquireLockResponse> done);
   void notify_waiter(locks::Request request);
   void check_entry(const locks::Entry& entry);

@@ -1,5 +1,5 @@
-// Observes the members on the leader, and proposes the changes that plan.h derives. This service makes all changes
-// of the Raft configuration, and starts one only when the previous one is applied.
+// Observes the members on the leader, and proposes the changes that plan.h derives. This service makes all
+// changes of the Raft configuration, and starts one only when the previous one is applied.
 #pragma once
 
 #include <map>
@@ -21,8 +21,8 @@ class MembershipService {
   // Replicates the declared members. Returns an error, and never calls `done`, if the lists are invalid.
   [[nodiscard]] Result<void, std::string> declare(machine::DeclareMembers declared,
                                                   node::CommandCallback done);
-  // Starts to add the node as a learner, and calls `done` once its address is replicated. Returns an error, and never
-  // calls `done`, if the node is not admitted.
+  // Starts to add the node as a learner, and calls `done` once its address is replicated. Returns an error,
+  // and never calls `done`, if the node is not admitted.
   [[nodiscard]] Result<void, JoinError> admit(const JoinRequest& request, node::CommandCallback done);
 
   // Describes each difference between the declared and the actual members.

@@ -57,8 +57,8 @@ struct JoinError {
                                                                  std::span<const MemberState> members,
                                                                  const JoinRequest& request);
 
-// Returns the changes that are safe now, the most urgent first. They are alternatives: after one, the caller plans
-// again.
+// Returns the changes that are safe now, the most urgent first. They are alternatives: after one, the caller
+// plans again.
 [[nodiscard]] std::vector<MembershipChange> plan_changes(const machine::DeclareMembers& declared,
                                                          std::span<const MemberState> members);
 

@@ -1,12 +1,13 @@
 // The usage of all limits of a leader, and the rules of admission (docs/security/quotas.md).
 //
 //    usage of the state quota
-//    below 90 %   an account may add work while it uses less than remains free, so the heaviest is rejected first
+//    below 90 %   an account may add work while it uses less than remains free, so the heaviest is rejected
+//                 first
 //    from 90 %    only admitted work may grow
 //    from 95 %    transactions get no further weight either, and watermarks replace new tombstones
 //
-// These figures are estimates. As a backstop, the state quota also counts as 90 % full while the measured heap
-// is at Limit::memory.
+// These figures are estimates. As a backstop, the state quota also counts as 90 % full while the measured
+// heap is at Limit::memory.
 #pragma once
 
 #include <atomic>
@@ -41,8 +42,8 @@ class Ledger final : public txn::SharedQuotas {
     const std::atomic<std::size_t>* heap_bytes = nullptr;
   };
 
-  // `max` has the configurable limits, with the whole state quota; the others are derived or fixed. Rejections
-  // that name an account are counted in `overloads`, where they raise a finding.
+  // `max` has the configurable limits, with the whole state quota; the others are derived or fixed.
+  // Rejections that name an account are counted in `overloads`, where they raise a finding.
   Ledger(const Amounts& max, CallBudget& overloads);
   // Must precede the use of any limit that a table contributes to.
   void attach(const Tables& tables) { tables_ = tables; }
@@ -51,7 +52,8 @@ class Ledger final : public txn::SharedQuotas {
 
   // Returns the account of a principal, which exists until the term ends, or null if the name is empty.
   [[nodiscard]] Account* account(const std::string& principal);
-  // Returns the account with a name from registered::account_of(). Unless it is charged, it lasts until tick().
+  // Returns the account with a name from registered::account_of(). Unless it is charged, it lasts until
+  // tick().
   [[nodiscard]] Account& registered_account(const std::string& name);
   // Returns a new account without a name, whose charges also count for `parent`.
   [[nodiscard]] std::shared_ptr<Account> subaccount(Account* parent);

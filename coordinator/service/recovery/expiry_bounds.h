@@ -1,9 +1,10 @@
-// Computes `finished_before` for each resource: no unfinished or future decision on the resource has an earlier deadline.
-// Participants keep the rows from that time on, because a repeated commit and an operator need them as evidence. Pure.
+// Computes `finished_before` for each resource: no unfinished or future decision on the resource has an
+// earlier deadline. Participants keep the rows from that time on, because a repeated commit and an operator
+// need them as evidence. Pure.
 //
-// A background pass over the replicated state keeps this work off the commit path. A pass starts from the replicated
-// time. Decisions and registrations precede their deadline, so those that are applied during or after the pass have a
-// later deadline, even if this leader has been deposed.
+// A background pass over the replicated state keeps this work off the commit path. A pass starts from the
+// replicated time. Decisions and registrations precede their deadline, so those that are applied during or
+// after the pass have a later deadline, even if this leader has been deposed.
 #pragma once
 
 #include <cstddef>

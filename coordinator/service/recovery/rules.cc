@@ -53,23 +53,25 @@ Ruling reconcile_branch(const wire::FoundBranch& found, const ReconcileRequest& 
   if (found.state == wire::FoundState::finished) return rule_for_finished_rows(found, state);
 
   const auto parsed = txn::parse_prepared_name(found.name);
-  // No decision lists a saga step, so a query would report it as rolled back.
+  // Keep a saga step without querying its outcome. No decision lists a step, so the query would report it as
+  // rolled back.
   if (!parsed || parsed->preparation.branch.is_saga_step()) return {};
   const txn::Xid& xid = parsed->xid;
 
   const bool is_expired = xid.deadline_ms() <= state.clock_ms();
   const std::uint64_t expired_for_ms = is_expired ? state.clock_ms() - xid.deadline_ms() : 0;
-  // A branch is prepared before its deadline. That bounds the age if the database reports none, as
-  // MariaDB does.
+  // Count the time since the deadline as a minimum age, because a branch is prepared before its deadline.
+  // MariaDB reports no age, so a process that keeps restarting would otherwise never find a branch due.
   const std::uint64_t age_ms = std::max(static_cast<std::uint64_t>(found.age_ms), expired_for_ms);
   const bool is_due = found.state == wire::FoundState::prepared &&
                       age_ms >= static_cast<std::uint64_t>(request.scan.min_age_ms);
 
-  // A barrier row exists from its try on, while its transaction may still be running in another process.
+  // Do not let a barrier row abort its transaction before the deadline. The row exists from its try on, while
+  // the transaction may still be running in another process.
   const bool is_barrier = parsed->preparation.branch.view().starts_with('-');
   const bool may_abort = is_due && (!is_barrier || is_expired) && !request.protected_xids.contains(xid);
 
-  // A query in the role `involved` may roll back the transaction.
+  // Query the outcome. In the role `involved`, the query may roll back the transaction.
   const auto role = may_abort ? txn::CallerRole::involved : txn::CallerRole::watcher;
   Ruling ruling{.outcome = state.outcome(xid, parsed->preparation, role), .xid = xid, .age_ms = age_ms};
 
@@ -80,8 +82,9 @@ Ruling reconcile_branch(const wire::FoundBranch& found, const ReconcileRequest& 
     return ruling;
   }
 
-  // A foreign branch is never rolled back, because XA RECOVER also lists the branches of other services. An
-  // operator's forced outcome lists no resources.
+  // Keep a branch that the decision lists for another resource. Committing it would bypass access control,
+  // and a rollback is unsafe because XA RECOVER also lists the branches of other services. An operator's
+  // forced outcome lists no resources.
   const txn::Verdict verdict = ruling.outcome.verdict;
   const bool lists_resources =
       verdict == txn::Verdict::committed && ruling.outcome.reason != txn::Reason::forced;
@@ -90,6 +93,7 @@ Ruling reconcile_branch(const wire::FoundBranch& found, const ReconcileRequest& 
     return ruling;
   }
 
+  // Finish the branch if it is due and its transaction is decided.
   const bool is_open = verdict == txn::Verdict::open;
   if (is_due) {
     const bool must_roll_back =
@@ -99,7 +103,8 @@ Ruling reconcile_branch(const wire::FoundBranch& found, const ReconcileRequest& 
   }
   if (is_open || verdict == txn::Verdict::wrong_cluster) return ruling;
 
-  // Before the deadline, a long transaction may have been decided just now, so age alone proves nothing.
+  // Report the branch as stuck if finishing it has failed or is overdue. Before the deadline, age alone does
+  // not make a commit overdue, because a long transaction may have been decided just now.
   const bool is_overdue =
       age_ms >= overdue_branch_ms && (is_expired || ruling.action == wire::RecoveryAction::rollback);
   if (!found.error.empty()) {

@@ -110,7 +110,8 @@ bool ScanReports::record(const ReconcileRequest& request, const std::vector<Ruli
     seen = pending.stuck;
   }
 
-  // Only a complete scan may lower a count or clear an error.
+  // Replace the report only after the last page of a complete scan. A partial scan could miss a stuck branch,
+  // and would clear its finding.
   if (continues_scan && (!scan.has_more || VOW_INJECTED_BUG(partial_scan_clears_findings))) {
     pending = {};
     report->stuck = std::move(seen);

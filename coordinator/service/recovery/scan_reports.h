@@ -1,7 +1,9 @@
-// The leader's summary of the latest recovery scan of each resource, from which findings and metrics are derived. Pure.
+// The leader's summary of the latest recovery scan of each resource, from which findings and metrics are
+// derived. Pure.
 //
-// A report has a fixed size: a count and the oldest branch for each cause. Only a complete scan, whose pages one process
-// has sent in order, can lower a count or clear an error. Silence, a failed scan and a partial scan never do.
+// A report has a fixed size: a count and the oldest branch for each cause. Only a complete scan, whose pages
+// one process has sent in order, can lower a count or clear an error. Silence, a failed scan and a partial
+// scan never do.
 #pragma once
 
 #include <cstddef>
@@ -49,7 +51,8 @@ struct ScanReport {
     std::string process;
     std::int64_t next_page = 0;
   } pending;
-  // The latest report of failing writes. Other processes of the resource may be idle, so they cannot clear it.
+  // The latest report of failing writes. Other processes of the resource may be idle, so they cannot clear
+  // it.
   struct {
     std::string error;
     std::string process;
@@ -81,8 +84,8 @@ class ScanReports {
 
   explicit ScanReports(Ledger& ledger) : ledger_(ledger) {}
 
-  // Records a request, with one ruling for each of its branches. Returns false if it has stuck branches or an error,
-  // but there is no capacity for its report.
+  // Records a request, with one ruling for each of its branches. Returns false if it has stuck branches or an
+  // error, but there is no capacity for its report.
   [[nodiscard]] bool record(const ReconcileRequest& request, const std::vector<Ruling>& rulings,
                             std::uint64_t now_ms);
   // Starts waiting for the first scan of a served resource.
@@ -92,7 +95,8 @@ class ScanReports {
 
   // Returns null if the resource has no report.
   [[nodiscard]] const ScanReport* find(const std::string& resource) const;
-  // Returns up to `limit` resources and their reports: first those with stuck branches, then the unhealthy ones. The principals take turns.
+  // Returns up to `limit` resources and their reports: first those with stuck branches, then the unhealthy
+  // ones. The principals take turns.
   [[nodiscard]] std::vector<std::pair<const std::string*, const ScanReport*>> worst(std::size_t limit) const;
   // Returns a resource whose problem was recently dropped for lack of capacity, or an empty string.
   [[nodiscard]] const std::string& dropped_resource() const { return dropped_resource_; }

@@ -85,8 +85,8 @@ void RegisteredService::register_branch(const wire::RegisterBranchRequest& reque
                               .row_hashes = to_rows(request.rows),
                               .row_summary = request.row_summary};
 
-  // Only a new branch with many rows is paced. The rows of a registered branch are ignored, and its retry
-  // must not fail.
+  // Pace only a new branch with many rows. The rows of a branch that is already registered are ignored, and
+  // its retry must not fail.
   const std::size_t rows = record.row_hashes.size();
   const registered::Transaction* const entry =
       rows > RowPacer::max_unpaced_rows ? table().find(record.xid) : nullptr;
@@ -399,7 +399,8 @@ void RegisteredService::update_branch(const wire::UpdateBranchRequest& request,
 
   const registered::Transaction* const entry = table().find(record.xid);
   const registered::Branch* const branch = entry != nullptr ? entry->find(record.branch_id) : nullptr;
-  // A newer leader may have registered the branch.
+  // Confirm the leadership before reporting the branch as unknown, because a newer leader may have registered
+  // it.
   if (branch == nullptr)
     return read_confirmed(std::move(done), [this, record] { return unknown_branch(record); });
 
@@ -413,7 +414,7 @@ void RegisteredService::update_branch(const wire::UpdateBranchRequest& request,
                                        options_.max_data_bytes, "seata.max_branch_data")});
   }
 
-  // An update that does not grow the data is always admitted.
+  // Check the quota only if the data grows, so that a full quota cannot block other updates.
   Account& account = account_of(*entry);
   const std::size_t bytes = request.data.size();
   if (bytes > branch->data.size()) {

@@ -70,8 +70,8 @@ void RegisteredService::begin_registered(const wire::BeginRegisteredRequest& req
                           .name = request.name,
                           .principal = done.owner(),
                           .application = request.application};
-  // This principal is shared by all clients without credentials, so their quotas are per application and per
-  // host.
+  // Charge a client without credentials to its application and host. All such clients share one principal, so
+  // one of them could otherwise use up the quota of the others.
   if (record.principal == access::network_principal) record.principal.clear();
   const RequestContext* const origin = done.context();
   if (record.principal.empty() && origin != nullptr && origin->caller)
@@ -83,6 +83,7 @@ void RegisteredService::begin_registered(const wire::BeginRegisteredRequest& req
   if (auto error = ledger.admit(Limit::memory, nullptr)) return done(Failure{*std::move(error)});
   if (auto error = ledger.admit_registered(account, bytes)) return done(Failure{*std::move(error)});
 
+  // Return the xid only after the begin is applied, so that any later leader knows the transaction.
   auto on_opened = [done = std::move(done)](const registered::Record& applied,
                                             std::optional<registered::Result> result) {
     if (!result || *result == registered::Result::wrong_xid) return done(leadership_lost());
@@ -322,7 +323,8 @@ void RegisteredService::shutdown() {
   for (const Registration& request : waits_.take_expired(~std::uint64_t{0})) request.done(leadership_lost());
   proposals_.shutdown();
 
-  // The next leader may or may not apply a proposed conclusion.
+  // Respond `unknown` unless the outcome is final, because the next leader may or may not apply a proposed
+  // conclusion.
   waiters_.shutdown([this](const txn::Xid& xid) {
     const txn::Response response = outcome(xid);
     const bool is_final =

@@ -61,6 +61,7 @@ std::string_view state_name(registered::State state) {
 }
 
 TransactionInfo to_info(const registered::Transaction& entry, std::uint64_t end_ms) {
+  // Describe the transaction as finished. If it is not, `end_ms` is 0, and its state is replaced at the end.
   const bool is_commit = entry.state == registered::State::committing;
   TransactionInfo info =
       to_info(entry.xid, txn::Response{is_commit ? txn::Verdict::committed : txn::Verdict::rolled_back,

@@ -24,7 +24,8 @@ void RowPacer::add(Job job, std::uint64_t pause_us, std::uint64_t now_ms) {
 
   const std::uint64_t backlog_ms = until_us / 1'000 - now_ms;
   const bool must_wait = backlog_ms > row_burst_ms;
-  // An overloaded budget admits a call only with its wait cancelled.
+  // Reject a call that would wait too long, or may not wait. An overloaded budget admits a call only with its
+  // wait cancelled.
   if (must_wait && (backlog_ms > max_row_backlog_ms || job.done.is_cancelled()))
     return job.done(too_many_row_requests());
 

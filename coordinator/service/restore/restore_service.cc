@@ -50,7 +50,8 @@ void RestoreService::force_outcome(const wire::ForceOutcomeRequest& request, Cal
         {*txn::BranchName::parse(listed.branch), txn::Nonce(static_cast<std::uint64_t>(listed.nonce))});
   }
 
-  // An operator must never override an outcome that the cluster has decided.
+  // Check the current outcome first, because an operator must never override one that the cluster has
+  // decided.
   const txn::Response current = transactions_.peek_outcome(force.xid);
   if (current.verdict == txn::Verdict::not_leader) {
     done(reject(Code::not_ready, "the transaction is from a later term than this leader; retry the request"));
@@ -76,7 +77,8 @@ void RestoreService::force_outcome(const wire::ForceOutcomeRequest& request, Cal
 void RestoreService::finish_recovery(const wire::FinishRecoveryRequest& request, Callback<void> done) {
   if (!leader_.machine.restore_info().is_recovering) return done({});
 
-  // The restored state lacks the leases that were granted after the backup.
+  // Wait until the longest lease has expired, unless the admin confirms that the holders have stopped. The
+  // restored state lacks the leases that were granted after the backup, so a lock could get two holders.
   if (remaining_lease_ms() > 0 && !request.holders_stopped) {
     done(reject(Code::invalid,
                 fmt::format("a process may hold a lock from before the restore for another {}; wait, or "

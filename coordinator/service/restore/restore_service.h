@@ -1,5 +1,6 @@
-// Executes the admin actions that follow a restore: it forces the outcomes of transactions whose history was lost, and
-// leaves recovery mode. It also begins the epochs that make such a loss detectable (state/txn/epochs.h).
+// Executes the admin actions that follow a restore: it forces the outcomes of transactions whose history was
+// lost, and leaves recovery mode. It also begins the epochs that make such a loss detectable
+// (state/txn/epochs.h).
 #pragma once
 
 #include "coordinator/service/router/txn_router.h"
@@ -21,8 +22,8 @@ class RestoreService final : public RestoreApi {
   void tick();
 
  private:
-  // Returns the time until every lease of the previous incarnation has expired. Only this leader's monotonic clock is
-  // trusted, so a leader change restarts the wait.
+  // Returns the time until every lease of the previous incarnation has expired. Only this leader's monotonic
+  // clock is trusted, so a leader change restarts the wait.
   [[nodiscard]] std::uint64_t remaining_lease_ms() const;
 
   LeaderContext& leader_;

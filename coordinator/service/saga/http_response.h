@@ -9,7 +9,8 @@ namespace vow::services {
 // Returns the result of an attempt at the step or at its compensation:
 //
 //   202, 425                 pending, unless listed in `accept_on`
-//   2xx, `accept_on`         completed; with `reject_when`, refused if it holds, and an error if it cannot be evaluated
+//   2xx, `accept_on`         completed; with `reject_when`, refused if it holds, and an error if it cannot be
+//                            evaluated
 //   `reject_on`              refused; a compensation cannot be refused
 //   any other, no response   error
 [[nodiscard]] sagas::AttemptResult classify_response(const sagas::Step& step, bool is_compensation,

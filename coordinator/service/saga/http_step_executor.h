@@ -30,7 +30,8 @@ class HttpStepExecutor final : public StepExecutor {
   LeaderContext& leader_;
   const HttpStepOptions options_;
   HttpStepQueue queue_;
-  // For the requests in flight. Their callbacks cannot hold a charge, because another thread may destroy them.
+  // For the requests in flight. Their callbacks cannot hold a charge, because another thread may destroy
+  // them.
   std::list<Charge> charges_;
 };
 

@@ -1,13 +1,13 @@
 // Decides which attempts at HTTP steps are in flight, and holds the others until they may be. Pure.
 //
-// There are two limits on the requests in flight: one for each destination, and one for all of them together. The
-// share rule (common/base/fair_share.h) applies to both, at several levels:
+// There are two limits on the requests in flight: one for each destination, and one for all of them together.
+// The share rule (common/base/fair_share.h) applies to both, at several levels:
 //
 //    a destination's limit    principal, saga
 //    the overall limit        principal, saga, host name, destination
 //
-// A request is admitted if its levels together hold less than remains free. Counting them together keeps a saga
-// from taking the whole share of its principal, and a port from taking that of its host name.
+// A request is admitted if its levels together hold less than remains free. Counting them together keeps a
+// saga from taking the whole share of its principal, and a port from taking that of its host name.
 //
 // The queue holds exactly one entry for each waiting attempt, so the quota of sagas bounds its size.
 #pragma once
@@ -32,8 +32,8 @@ class HttpStepQueue {
     std::string destination;        // a host name and its port, or the name of a service and "/"
     std::size_t max_in_flight = 0;  // the limit of the destination
   };
-  // Receives an admitted request. Returns false if it was not sent, in which case it needs no finish(). Must not call
-  // the queue.
+  // Receives an admitted request. Returns false if it was not sent, in which case it needs no finish(). Must
+  // not call the queue.
   using Send = std::function<bool(const Request&)>;
 
   HttpStepQueue(std::size_t max_in_flight, Send send)

@@ -125,13 +125,15 @@ std::optional<wire::AddStepResponse> SagaRuns::resolve(const sagas::SagaId& id, 
   const sagas::Saga* const saga = find_runnable(id);
   if (saga == nullptr) return step_response(wire::StepOutcome::stopped);
 
-  // The deadline does not apply yet: `suspended` promises a run after a step that exists.
+  // Keep waiting for a step that is not added yet, even past the call's deadline. The response `suspended`
+  // promises another run after the step, which needs the step to exist.
   if (call.position >= saga->steps().size()) {
     if (!was_added && !call.done.is_cancelled()) return std::nullopt;
     return step_response(wire::StepOutcome::stopped);
   }
 
-  // Another run may have won this position, so even the proposer's step is compared.
+  // Compare the requested step with the recorded one, even for the call that proposed it, because another run
+  // may have won this position.
   const sagas::Step& recorded = saga->definition().steps[call.position];
   if (call.step) {
     if (const auto difference = describe_difference(recorded, *call.step, call.position)) {
@@ -183,7 +185,8 @@ Result<void, Error> SagaRuns::end_saga(const sagas::SagaId& id, const wire::EndS
   const sagas::Saga* const saga = find_runnable(id);
   if (saga == nullptr) return {};
 
-  // A function that ends before a recorded step has changed, unless its error is transient.
+  // Report changed code if the function has ended before a step that an earlier run recorded. A transient
+  // error may end it at any point.
   const bool has_failed = request.__isset.error;
   const bool is_transient = has_failed && request.retryable;
   if (outputs < saga->steps().size() && !is_transient) {
@@ -205,7 +208,8 @@ Result<void, Error> SagaRuns::end_saga(const sagas::SagaId& id, const wire::EndS
   const auto result = json::Text::parse(request.__isset.result ? std::string_view(request.result) : "null");
   if (!result) return reject(Code::invalid, "the result is not valid JSON: " + result.error());
 
-  // The end frees the saga's memory. Only the key table and an `on_end` call keep the result.
+  // Charge only the part of the result that exceeds the memory that the saga's end frees. Only the key table
+  // and an `on_end` call keep the result.
   const bool keeps_result = saga->definition().key || saga->definition().on_end;
   const std::size_t kept = keeps_result ? request.result.size() : 0;
   const std::size_t growth = kept - std::min(kept, saga->memory_bytes());

@@ -1,19 +1,19 @@
 // Assigns sagas as code to the processes that define them, and handles the requests of their functions.
 //
-// A run is one execution of a saga's function from its start. An open saga needs a run unless it is paused, or its last
-// step is unfinished and no function waits for it:
+// A run is one execution of a saga's function from its start. An open saga needs a run unless it is paused,
+// or its last step is unfinished and no function waits for it:
 //
 //                  started, resumed, or last step completed             its name has capacity
 //    (no entry) ─────────────────────────────────────────────▶ ready ────────────────────────▶ dispatched
 //        ▲                                                                                         │
 //        └───────────────── closed, aborted, paused, or the function stopped waiting ──────────────┘
 //
-// A dispatched run is a run_saga command. Delivery resends it every few seconds, and passes it to the next process, with
-// backoff, if its process is lost or the run fails. A process may therefore drop a run at any time. A run also fails if
-// it has added no step for a minute.
+// A dispatched run is a run_saga command. Delivery resends it every few seconds, and passes it to the next
+// process, with backoff, if its process is lost or the run fails. A process may therefore drop a run at any
+// time. A run also fails if it has added no step for a minute.
 //
-// Assignment is not replicated, and safety does not depend on it. Any number of runs may overlap, because a caller
-// receives an output only if its step equals the applied step at that position (docs/protocol.md).
+// Assignment is not replicated, and safety does not depend on it. Any number of runs may overlap, because a
+// caller receives an output only if its step equals the applied step at that position (docs/protocol.md).
 #pragma once
 
 #include <cstddef>
@@ -32,11 +32,12 @@ namespace vow::services {
 
 class SagaRuns {
  public:
-  // The dispatched runs of a name, for each process that defines it. The limit leaves the capacity of a session to steps
-  // and branches when many sagas wake together. Runs that have failed do not count, so they cannot block other sagas.
-  // Hung runs still count, because they stay in their sessions.
+  // The dispatched runs of a name, for each process that defines it. The limit leaves the capacity of a
+  // session to steps and branches when many sagas wake together. Runs that have failed do not count, so they
+  // cannot block other sagas. Hung runs still count, because they stay in their sessions.
   static constexpr std::size_t max_dispatched = 1'000;
-  // The time without a new step after which a run is hung, and the wait for capacity that indicates a backlog.
+  // The time without a new step after which a run is hung, and the wait for capacity that indicates a
+  // backlog.
   static constexpr std::uint64_t stall_ms = 60'000;
   // The number of lost processes, without a new step in between, that makes a function suspect.
   static constexpr std::uint32_t suspect_losses = 3;
@@ -50,8 +51,9 @@ class SagaRuns {
                 Callback<wire::AddStepResponse> done);
   [[nodiscard]] Result<void, Error> end_saga(const sagas::SagaId& id, const wire::EndSagaRequest& request);
 
-  // Responds to the saga's functions, and starts or withdraws its run. Must be called whenever a saga that may start has
-  // changed. `was_added` means that its pending AddStep record was applied, with or without effect.
+  // Responds to the saga's functions, and starts or withdraws its run. Must be called whenever a saga that
+  // may start has changed. `was_added` means that its pending AddStep record was applied, with or without
+  // effect.
   void update(const sagas::SagaId& id, bool was_added = false);
   // Handles Delivery's report that the process of a run was lost. Delivery passes the run on.
   void on_lost(const Report& report);

@@ -1,5 +1,5 @@
-// Runs sagas on the leader. The pure scheduler (state/saga/step_scheduler.h) decides which steps to attempt; this
-// service passes the attempts to an executor and proposes their results to the log.
+// Runs sagas on the leader. The pure scheduler (state/saga/step_scheduler.h) decides which steps to attempt;
+// this service passes the attempts to an executor and proposes their results to the log.
 //
 //   applied record ──▶ scheduler ──▶ StepExecutor (participant session or HTTP) ──▶ scheduler ──▶ new record
 #pragma once
@@ -34,7 +34,8 @@ class SagaService final : public SagaApi {
   [[nodiscard]] Result<void, Error> end_saga(const wire::EndSagaRequest& request) override;
   void await_saga(const sagas::SagaId& id, std::uint32_t wait_ms, SagaStatusCallback done) override;
 
-  // For a saga that is not running: returns an error unless it has finished, for example because it never started.
+  // Returns an error unless the saga has finished, for example because it never started. The saga must not be
+  // running.
   [[nodiscard]] std::optional<Error> check_has_finished(const sagas::SagaId& id);
 
   // Must be called for every applied saga record, even if it had no effect.
@@ -77,7 +78,8 @@ class SagaService final : public SagaApi {
   // Returns the id if the saga is unfinished and can start.
   [[nodiscard]] std::optional<sagas::SagaId> find_started(const std::string& saga);
   void propose(sagas::Record record);
-  // Proposes a record for a client, unless one of its type is pending for the saga, so that retries cost nothing.
+  // Proposes a record for a client, unless one of its type is pending for the saga, so that retries cost
+  // nothing.
   void propose_once(const sagas::SagaId& saga, sagas::Record record);
   void on_result(const sagas::Attempt& attempt, sagas::AttemptResult result);
   // Withdraws the attempt. Returns false if it has already been sent.

@@ -64,7 +64,7 @@ void reject_unknown_key(node::Node& local_node, const SignalRequest& request,
 }  // namespace
 
 void SagaStarter::signal_saga(SignalRequest request, Callback<wire::SignalResponse> done) {
-  // The request names the saga by its id or by its idempotency key.
+  // Find the saga by its idempotency key, unless the request has its id.
   if (!request.saga) {
     const sagas::KeyTable::Entry* const keyed =
         leader_.machine.keys().find(request.principal, request.key_hash);
@@ -77,7 +77,7 @@ void SagaStarter::signal_saga(SignalRequest request, Callback<wire::SignalRespon
     request.saga = keyed->saga;
   }
 
-  // A signal that would have no effect needs no record.
+  // Respond without a record if the signal would have no effect.
   const sagas::SagaId id = *request.saga;
   const sagas::Saga* const saga = leader_.machine.sagas().find(id);
   if (saga == nullptr) {
@@ -87,7 +87,7 @@ void SagaStarter::signal_saga(SignalRequest request, Callback<wire::SignalRespon
   const sagas::SignalResult expected = saga->check_signal(request.name, request.body.size());
   if (expected != sagas::SignalResult::accepted) return done(signal_response(id, request.name, expected));
 
-  // At most one record is in flight for each saga and name. Later calls wait for its result.
+  // If the same signal is already proposed, wait for its result instead of proposing a second record.
   if (const auto it = signals_.find({id, request.name}); it != signals_.end()) {
     it->second.calls.push_back({.is_proposer = false, .done = std::move(done)});
     return;
@@ -98,6 +98,8 @@ void SagaStarter::signal_saga(SignalRequest request, Callback<wire::SignalRespon
   if (auto error = leader_.ledger.admit_output(id, request.body.size()))
     return done(Failure{*std::move(error)});
 
+  // Propose the signal, and respond only once it is applied. A leader change could otherwise lose a signal
+  // that was reported as accepted.
   PendingSignal& pending = signals_[{id, request.name}];
   pending.body = request.body;
   if (VOW_INJECTED_BUG(signal_accepted_before_apply)) {

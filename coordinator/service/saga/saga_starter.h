@@ -1,7 +1,8 @@
-// Starts sagas outside the transactions of applications, expires their idempotency keys, and delivers signals.
+// Starts sagas outside the transactions of applications, expires their idempotency keys, and delivers
+// signals.
 //
-// A start is a transaction without branches, which the leader begins and commits itself. The state machine rejects its
-// decision if the key is taken, and the caller then receives the saga that has the key.
+// A start is a transaction without branches, which the leader begins and commits itself. The state machine
+// rejects its decision if the key is taken, and the caller then receives the saga that has the key.
 #pragma once
 
 #include <cstdint>
@@ -38,9 +39,11 @@ class SagaStarter final : public SagaStartApi {
     std::uint32_t wait_ms = 0;
     SagaStatusCallback done;
   };
-  // Responds with the saga that has the request's key, or with a conflict. Returns false if no saga has the key.
+  // Responds with the saga that has the request's key, or with a conflict. Returns false if no saga has the
+  // key.
   [[nodiscard]] bool respond_if_duplicate(const Start& start);
-  // Returns an error if another cluster may know a key that this one lacks. `owner` is the cluster that the key names.
+  // Returns an error if another cluster may know a key that this one lacks. `owner` is the cluster that the
+  // key names.
   [[nodiscard]] std::optional<Error> check_key_owner(std::optional<std::uint32_t> owner,
                                                      bool is_generated) const;
   [[nodiscard]] std::optional<Error> check_new_saga(const sagas::Definition& definition);

@@ -73,7 +73,7 @@ void SessionStepExecutor::attach_inputs(std::vector<Command>& commands) {
 }
 
 std::size_t SessionStepExecutor::attach_input(Command& command) {
-  // The attempt may have become obsolete while its command was queued.
+  // Cancel the command if its attempt has become obsolete while it was queued.
   const sagas::Attempt attempt = to_attempt(command.xid, command.key.step());
   const auto in_flight = scheduler_.in_flight(attempt.saga);
   const auto awaited = std::find_if(in_flight.begin(), in_flight.end(), [&](const auto& entry) {

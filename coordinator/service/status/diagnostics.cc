@@ -210,6 +210,7 @@ bool diagnose_backlog(const ResourceInfo& resource, Findings& findings) {
   const std::string waiting = fmt::format(
       "{} waited for {}{}", subject, resource.backlog == 1 ? "" : "up to ", format_age(resource.oldest_ms));
 
+  // Report the most specific cause. A missing participant is critical only for branches, which hold locks.
   if (resource.instances == 0) {
     add_finding(
         findings, "participant_down", is_step ? Severity::warning : Severity::critical,

@@ -33,7 +33,8 @@ wire::Finding& add_finding(Findings& findings, std::string kind, Severity severi
 // Returns "1 saga" or "2 sagas".
 [[nodiscard]] std::string pluralize(std::int64_t count, std::string_view singular, std::string_view plural);
 
-// Appends the findings about saga steps and functions (saga_findings.cc). Sleeping and waiting sagas cause none.
+// Appends the findings about saga steps and functions (saga_findings.cc). Sleeping and waiting sagas cause
+// none.
 void diagnose_sagas(const Leader& leader, Findings& findings);
 // Appends the findings about the branches and errors that participants have reported (recovery_findings.cc).
 void diagnose_recovery(const Leader& leader, std::vector<wire::Finding>& findings);

@@ -77,7 +77,7 @@ void Monitor::refresh(txn::ClockTime now) {
   const std::uint64_t clock_ms = leader != nullptr ? leader->clock_ms() : now.wall_ms;
   const NodeId leader_id = service_.node().raft().leadership().leader;
 
-  // The summary is reused for a second, unless the leadership has changed. Only its clock is always current.
+  // Reuse the summary for a second, unless the leadership has changed. Only its clock is always current.
   const bool has_same_leader = leader_ == leader_id && status_.is_leader == (leader != nullptr);
   const bool is_valid = has_same_leader && now.monotonic_ms < valid_until_ms_;
   leader_ = leader_id;

@@ -45,7 +45,8 @@ wire::Finding stuck_finding(const std::string& resource, const ScanReport& repor
                                 humanize_duration(group.age_ms(now_ms)), cause);
   if (group.count > 1) finding.message += fmt::format(" It is the oldest of {} such branches.", group.count);
 
-  // A report outlives the processes that sent it, so the branch may have been finished since.
+  // Mention it if the report is stale. A report outlives the processes that sent it, so the branch may have
+  // been finished since.
   const bool is_stale = now_ms > group.seen_at_ms + 3 * report.interval_ms;
   if (is_stale) {
     finding.remedy +=

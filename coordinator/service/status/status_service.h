@@ -53,8 +53,9 @@ class StatusService final : public StatusApi {
   void describe_cluster(wire::ClusterInfo& cluster) const override;
   std::vector<Check> checks() const override;
 
-  // Returns the resources for findings and metrics. Failing commands that have a finding of their own are left out, so
-  // that an unknown XA branch, which is retried for hours, does not make its resource look broken.
+  // Returns the resources for findings and metrics. Failing commands that have a finding of their own are
+  // left out, so that an unknown XA branch, which is retried for hours, does not make its resource look
+  // broken.
   [[nodiscard]] std::vector<ResourceInfo> monitored_resources() const;
 
   void tick();

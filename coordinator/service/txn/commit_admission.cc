@@ -54,7 +54,7 @@ std::optional<txn::Response> CommitAdmission::check_new_sagas(const CommitReques
   if (ledger_.admit_new_work(account)) return no_state_quota;
   if (ledger_.admit_saga_work(commit.sagas.front().principal)) return no_saga_quota;
 
-  // The sagas of undecided commits will join the running ones.
+  // Count the sagas of undecided commits too, because they will join the running ones.
   const LimitUsage running = ledger_.usage(Limit::sagas);
   const bool is_full = running.used + ledger_.charged()[Limit::pending_sagas] >= running.max;
   if (ledger_.saga_quota().rejects(commit.sagas, commit.xid, leader_.machine.sagas()) || is_full) {

@@ -1,5 +1,5 @@
-// Admits what a commit request adds to its transaction: sagas, the output of a saga step, resource names and a
-// committed bit (docs/security/quotas.md). The table of open transactions admits the transaction itself.
+// Admits what a commit request adds to its transaction: sagas, the output of a saga step, resource names and
+// a committed bit (docs/security/quotas.md). The table of open transactions admits the transaction itself.
 #pragma once
 
 #include <cstddef>
@@ -17,8 +17,9 @@ class CommitAdmission {
  public:
   explicit CommitAdmission(LeaderContext& leader) : leader_(leader), ledger_(leader.ledger) {}
 
-  // Admits the first commit request of a transaction, which is null if it has no votes. Returns the charge for
-  // the request's sagas and output, which the caller keeps until the decision. A rejection charges nothing.
+  // Admits the first commit request of a transaction, which is null if it has no votes. Returns the charge
+  // for the request's sagas and output, which the caller keeps until the decision. A rejection charges
+  // nothing.
   [[nodiscard]] Result<Charge, txn::Response> admit(const CommitRequest& commit,
                                                     const txn::Transaction* transaction);
   // Releases the resource names that no decision needs any longer.

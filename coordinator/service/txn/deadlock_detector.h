@@ -43,8 +43,8 @@ class DeadlockDetector {
 
   explicit DeadlockDetector(Ledger& ledger) : ledger_(&ledger) {}
 
-  // Replaces the session's waits and returns the victims among them. A victim is returned for as long as it is
-  // reported. Fails if the waits and their resource names exceed the account's share of Limit::lock_waits.
+  // Replaces the session's waits and returns the victims among them. A victim is returned for as long as it
+  // is reported. Fails if the waits and their resource names exceed the account's share of Limit::lock_waits.
   [[nodiscard]] Result<std::vector<wire::DeadlockVictim>, Error> report(txn::SessionNumber session,
                                                                         std::vector<wire::LockWait> waits,
                                                                         std::uint64_t now_ms,
@@ -64,8 +64,9 @@ class DeadlockDetector {
     std::uint64_t at_ms = 0;
     std::string principal;
   };
-  // A search takes at most `max_steps`, divided equally among the principals, and delays the next search by 1 ms per `steps_per_ms`, so that a
-  // large graph cannot monopolize the event loop. Lock timeouts resolve the deadlocks that are missed.
+  // A search takes at most `max_steps`, divided equally among the principals. It delays the next search by 1
+  // ms per `steps_per_ms`, so that a large graph cannot monopolize the event loop. Lock timeouts resolve the
+  // deadlocks that are missed.
   static constexpr std::size_t max_steps = 50'000;
   static constexpr std::size_t steps_per_ms = 200;
   void search(std::uint64_t now_ms);

@@ -1,5 +1,5 @@
-// Serves transaction requests on a node that is not the leader. It responds with outcomes that are final in the
-// replicated state, and redirects all other requests to the leader.
+// Serves transaction requests on a node that is not the leader. It responds with outcomes that are final in
+// the replicated state, and redirects all other requests to the leader.
 #pragma once
 
 #include "coordinator/service/context/node_context.h"

@@ -1,8 +1,9 @@
-// Determines whether an xid of a later term than the leader's means that the leader is deposed or that history was lost.
+// Determines whether an xid of a later term than the leader's means that the leader is deposed or that
+// history was lost.
 //
-// If a majority confirms the leadership after the xid has arrived, no leader of a later term existed when the xid was
-// created. The xid therefore comes from a history that this cluster does not have. The conclusion holds only for that
-// epoch, because this cluster may still reach the term.
+// If a majority confirms the leadership after the xid has arrived, no leader of a later term existed when the
+// xid was created. The xid therefore comes from a history that this cluster does not have. The conclusion
+// holds only for that epoch, because this cluster may still reach the term.
 #pragma once
 
 #include <map>

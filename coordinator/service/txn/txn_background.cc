@@ -190,7 +190,8 @@ void TxnService::shutdown() {
     const txn::Response response = peek_outcome(xid);
     const bool is_final =
         response.verdict == txn::Verdict::committed || response.verdict == txn::Verdict::rolled_back;
-    // The next leader may or may not commit a proposed decision.
+    // Respond `unknown` unless the outcome is final: the next leader may or may not commit a proposed
+    // decision.
     return is_final ? response : txn::Response{txn::Verdict::unknown};
   });
 }

@@ -13,9 +13,9 @@ namespace {
 
 constexpr txn::Response backlog_full{txn::Verdict::overloaded, txn::Reason::backlog_full};
 
-// Wraps the response to the commit of a transaction that has locks. A read-only transaction writes no record,
-// which would prove that this node is still the leader. A newer leader may have granted the locks to another
-// client while the transaction was reading.
+// Wraps the response to the commit of a transaction that has locks, so that `nothing_to_commit` waits for a
+// confirmation of the leadership. A read-only transaction writes no record that would confirm it, and a newer
+// leader may have granted the locks to another client while the transaction was reading.
 OutcomeCallback confirm_leadership(node::Node& node, OutcomeCallback done) {
   const RequestContext* const context = done.context();
   return with_context(context, [&node, done = std::move(done)](const txn::Response& response) {
@@ -143,7 +143,8 @@ void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
     if (saga.traceparent.empty()) saga.traceparent = commit.traceparent;
   }
 
-  // Only the first request adds to the transaction. A repetition just waits for the outcome.
+  // Admit the sagas and details of the first request only. A repetition just waits for the outcome, so a
+  // quota must not reject it.
   const bool is_first = is_open_or_new(xid);
   Result<Charge, txn::Response> admitted = is_first ? admission_.admit(commit, table_.find(xid)) : Charge();
   if (!admitted) return done(admitted.error());

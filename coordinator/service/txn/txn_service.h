@@ -55,15 +55,18 @@ class TxnService {
   // Returns true if the transaction is native, began in this term and can still commit.
   [[nodiscard]] bool is_open(const txn::Xid& xid);
 
-  // Returns the labels of an unfinished or recently finished transaction, as far as this leader has received them.
+  // Returns the labels of an unfinished or recently finished transaction, as far as this leader has received
+  // them.
   [[nodiscard]] const Labels& labels(const txn::Xid& xid) const;
-  // Adds to each branch's command the trace context of the commit or rollback request, if this leader received one.
+  // Adds to each branch's command the trace context of the commit or rollback request, if this leader
+  // received one.
   void attach_traces(std::vector<Command>& commands) const;
 
   // Sets the callback for when a transaction has committed or rolled back, and all of its known branches have
   // finished.
   void on_finished(std::function<void(const txn::Xid&)> callback) { on_finished_ = std::move(callback); }
   void update_time() { table_.set_event_time(leader_.clock_ms()); }
+  // Records that xids of this session may exist from now on. `session` is a local number.
   void on_session_opened(txn::SessionNumber session);
   void retire_session(std::uint32_t session) { table_.retire_session(session); }
   void on_decided(const txn::Decide& decide);

@@ -5,8 +5,9 @@
 //    up to 3/4        are executed, but wait no longer than the next tick
 //    up to the limit  are rejected unless they finish work (`reserved` in thrift/client.thrift)
 //
-// Waiting calls therefore hold at most half of the budget for long, and cannot lock out other calls. One principal
-// may use two fifths of each level, so that even its reserved calls leave capacity for the waiting calls of others.
+// Waiting calls therefore hold at most half of the budget for long, and cannot lock out other calls. One
+// principal may use two fifths of each level, so that even its reserved calls leave capacity for the waiting
+// calls of others.
 #pragma once
 
 #include <array>
@@ -33,8 +34,8 @@ class CallBudget {
 
   explicit CallBudget(std::size_t max_bytes = default_bytes) : max_bytes_(max_bytes) {}
 
-  // Charges the method with this index, whose name is a literal. Returns false, and charges nothing, if the usage
-  // would exceed the share.
+  // Charges the method with this index, whose name is a literal. Returns false, and charges nothing, if the
+  // usage would exceed the share.
   [[nodiscard]] bool try_charge(std::size_t method, std::string_view name, std::size_t bytes, Share share,
                                 PrincipalUsage* principal = nullptr);
   void release(std::size_t method, std::size_t bytes, PrincipalUsage* principal = nullptr);

@@ -37,8 +37,8 @@ class HttpStepClient {
   static constexpr std::size_t max_response_bytes = std::size_t{1} << 20;
 
   virtual ~HttpStepClient() = default;
-  // Sends the request at most once. Calls `done` exactly once, later, with the response or on timeout. Both run on the
-  // loop.
+  // Sends the request at most once. Calls `done` exactly once, later, with the response or on timeout. Both
+  // run on the loop.
   virtual void call(StepRequest request, std::function<void(StepResponse)> done) = 0;
   // Returns the number of requests that may be in flight to all hosts together.
   [[nodiscard]] virtual std::size_t max_requests() const = 0;
@@ -46,8 +46,8 @@ class HttpStepClient {
   [[nodiscard]] virtual std::optional<std::size_t> max_requests_for(std::string_view /*call*/) const {
     return {};
   }
-  // Returns an error message if `call` names an unknown service or a host that is not allowed. The path and the query
-  // may contain placeholders.
+  // Returns an error message if `call` names an unknown service or a host that is not allowed. The path and
+  // the query may contain placeholders.
   [[nodiscard]] virtual std::optional<std::string> check_destination(std::string_view /*call*/) const {
     return {};
   }
@@ -58,8 +58,9 @@ class HttpStepClient {
   }
 };
 
-// Returns an error message, with the step's name, if `client` cannot send an HTTP call of the step. A null client can
-// send none. The result depends on this node's configuration, so only the leader checks, before it proposes a record.
+// Returns an error message, with the step's name, if `client` cannot send an HTTP call of the step. A null
+// client can send none. The result depends on this node's configuration, so only the leader checks, before it
+// proposes a record.
 [[nodiscard]] std::optional<std::string> check_destinations(const HttpStepClient* client,
                                                             const sagas::Step& step);
 // The same for all steps and for `on_end`.

@@ -1,8 +1,8 @@
-// The interfaces of the coordinator's services, one for each feature. Coordinator (service/coordinator.h) provides
-// them. thrift/client.thrift documents the calls.
+// The interfaces of the coordinator's services, one for each feature. Coordinator (service/coordinator.h)
+// provides them. thrift/client.thrift documents the calls.
 //
-// All methods run on the node's loop. A `done` callback is called exactly once, on the loop, immediately or later:
-// with the result, or when leadership is lost. A cancelled call stops waiting as if it had timed out.
+// All methods run on the node's loop. A `done` callback is called exactly once, on the loop, immediately or
+// later: with the result, or when leadership is lost. A cancelled call stops waiting as if it had timed out.
 #pragma once
 
 #include <cstdint>
@@ -80,8 +80,8 @@ class RegisteredApi {
 class SagaApi {
  public:
   virtual ~SagaApi() = default;
-  // Appends a step to a saga as code, or compares it with the step at its position. Responds when that step completes or
-  // the run must end.
+  // Appends a step to a saga as code, or compares it with the step at its position. Responds when that step
+  // completes or the run must end.
   virtual void add_step(const wire::AddStepRequest& request, Callback<wire::AddStepResponse> done) = 0;
   // Proposes to complete or abort a saga as code whose function has ended.
   [[nodiscard]] virtual Result<void, Error> end_saga(const wire::EndSagaRequest& request) = 0;
@@ -143,11 +143,12 @@ class RestoreApi {
   virtual void finish_recovery(const wire::FinishRecoveryRequest& request, Callback<void> done) = 0;
 };
 
-// The principal that owns an object. It is empty if no authenticated caller may use the object, and absent if no call can
-// affect the object any more.
+// The principal that owns an object. It is empty if no authenticated caller may use the object, and absent if
+// no call can affect the object any more.
 using Owner = std::optional<std::string_view>;
 
-// The state that authorization needs. Leader only. The results are valid until the next change of any service.
+// The state that authorization needs. Leader only. The results are valid until the next change of any
+// service.
 class AccessApi {
  public:
   virtual ~AccessApi() = default;

@@ -52,7 +52,8 @@ struct TraceContext {
 };
 
 struct RequestContext {
-  // Returns the principal, or the host of a caller without credentials, which identifies a client for fair queuing.
+  // Returns the principal, or the host of a caller without credentials, which identifies a client for fair
+  // queuing.
   [[nodiscard]] std::string client() const {
     if (!caller) return "";
     return caller->grant && caller->principal != access::network_principal ? caller->principal
@@ -61,8 +62,8 @@ struct RequestContext {
 
   std::shared_ptr<const Caller> caller{};
   TraceContext trace{};
-  // Requested, from any thread, when the connection closes or the front end times out. Cancellation ends the call's
-  // wait at the next tick, exactly as a timeout does. It never withdraws the request.
+  // Requested, from any thread, when the connection closes or the front end times out. Cancellation ends the
+  // call's wait at the next tick, exactly as a timeout does. It never withdraws the request.
   std::stop_token cancellation{};
 };
 

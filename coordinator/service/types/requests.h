@@ -67,7 +67,8 @@ struct OpenSessionRequest {
   std::vector<ServedResource> resources;   // empty if the client only initiates transactions
   std::shared_ptr<const Caller> caller{};  // null if authentication is disabled
   std::optional<wire::KnownEpoch> known_epoch{};
-  // For a participant in registered transactions, whose `resources` are routes (routes.h): its connection id, or 0.
+  // For a participant in registered transactions, whose `resources` are routes (routes.h): its connection id,
+  // or 0.
   std::optional<std::uint64_t> participant_id{};
   std::string host{};  // of such a participant, for its quotas
 };

@@ -1,7 +1,7 @@
 // The replicated grants and token hashes. Only applied commands change them.
 //
-// The machine replaces its table with a changed copy for each command, so that other threads and snapshots can keep
-// reading the previous one.
+// The machine replaces its table with a changed copy for each command, so that other threads and snapshots
+// can keep reading the previous one.
 #pragma once
 
 #include <cstddef>
@@ -44,8 +44,8 @@ class AccessTable {
   // Bounds the number of grants and the number of tokens, and therefore the cost of a copy.
   static constexpr std::size_t max_entries = 4'096;
 
-  // Returns false, and changes nothing, if the target of a removal does not exist, a token's ID is taken, or the table
-  // is full.
+  // Returns false, and changes nothing, if the target of a removal does not exist, a token's ID is taken, or
+  // the table is full.
   bool apply(const Record& record);
 
   // Both return null if there is no such entry.

@@ -1,7 +1,7 @@
 // The rights of a principal: roles, and patterns for the names that it serves and uses.
 //
-// A pattern is a name, or a prefix followed by "*". Resources, saga steps, sagas, locks and the URLs of HTTP steps share
-// one namespace.
+// A pattern is a name, or a prefix followed by "*". Resources, saga steps, sagas, locks and the URLs of HTTP
+// steps share one namespace.
 #pragma once
 
 #include <cstdint>
@@ -34,7 +34,8 @@ struct Grant {
   [[nodiscard]] bool has(Role role) const { return (effective_roles() & bit(role)) != 0; }
   // Returns true if the principal is a participant for this resource or saga step.
   [[nodiscard]] bool may_serve(std::string_view resource) const;
-  // Returns true if the principal's transactions, sagas and leases may use the name. Served names are included.
+  // Returns true if the principal's transactions, sagas and leases may use the name. Served names are
+  // included.
   [[nodiscard]] bool may_use(std::string_view used) const;
   // The same for the call or compensation of a saga step, which is a step name or an HTTP request.
   [[nodiscard]] bool may_call(std::string_view call) const;

@@ -55,8 +55,8 @@ std::size_t LockTable::request_count(LeaseId lease) const {
 }
 
 Effect LockTable::apply(const Record& record, Term term) {
-  // An expiry counts only in the term of the leader that observed it. A later leader may have renewed the
-  // lease.
+  // Ignore an expiry that is applied in another term than that of the leader that observed it. A later leader
+  // may have renewed the lease, and its holder would lose locks that it still relies on.
   const auto* const end = std::get_if<EndLease>(&record);
   if (end != nullptr && !end->expired_term.is_zero() && end->expired_term != term) return {};
   return std::visit([this](const auto& entry) { return execute(entry); }, record);
@@ -99,7 +99,8 @@ Effect LockTable::execute(const AcquireLock& acquire) {
   const auto lease = by_lease_.find(acquire.request.lease_id);
   if (lease == by_lease_.end()) return {.kind = Kind::no_lease};
 
-  // A request id is used up by the first Acquire or Release that names it.
+  // Ignore a request whose id an earlier Acquire or Release has used. A delayed Acquire could otherwise take
+  // a lock that its client has already released.
   const bool is_new = leases_.edit(lease->second).used_request_ids.insert(acquire.request.request_id);
   if (!is_new && !(VOW_INJECTED_BUG(lock_granted_after_release) && find(acquire.request) == nullptr))
     return {};

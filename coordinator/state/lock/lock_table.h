@@ -9,7 +9,8 @@
 // following requests up to the first exclusive one.
 //
 // Invariants:
-//   - A holder's token is higher than those of all earlier holders of the name. Shared holders have one token.
+//   - A holder's token is higher than those of all earlier holders of the name. Shared holders have one
+//     token.
 //   - A request takes effect at most once, and not at all if its release arrives first.
 //   - Requests end with their lease, except for locks that a transaction holds.
 //   - A free lock uses no memory, because one counter provides the tokens for all names.

@@ -22,7 +22,8 @@ struct Machine::CommandVisitor {
       return machine.decisions_.check_decide(decide.xid, position.term) == DecideResult::applied;
     };
 
-    // A taken key or an obsolete step rolls the transaction back. A duplicate decision has committed already.
+    // Reject the decision if its key is taken or its step is obsolete, which rolls the transaction back.
+    // Never reject a duplicate decision, because its transaction has committed already.
     if (machine.has_taken_key(decide) && is_new()) return Effect::rejected;
     if (decide.step && is_new()) {
       const Effect attached = (*this)(*decide.step);
@@ -30,14 +31,16 @@ struct Machine::CommandVisitor {
         return Effect::rejected;
     }
 
-    // A duplicate decision must not start its sagas again: they may have finished since.
+    // Start the sagas only with a new decision. They may have finished since, so a duplicate would run them
+    // twice.
     if (machine.decisions_.decide(decide, position.term) != DecideResult::applied) return Effect::ignored;
     for (const sagas::StartSaga& start : decide.sagas) machine.start_saga(start, position.term);
     return Effect::applied;
   }
 
   Effect operator()(const sagas::Record& record) const {
-    // The next leader's clock must not start before the stamp of a timer.
+    // Advance the replicated time, so that the next leader's clock does not start before the stamp of a
+    // timer.
     machine.decisions_.observe_time(timestamp_of(record));
     sagas::SagaTable::Effect effect = machine.sagas_.apply(record, position.term);
     machine.signal_result_ = effect.signal;

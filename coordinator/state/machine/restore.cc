@@ -24,7 +24,8 @@ void Machine::restore_from_backup(const Restore& restore) {
                    .reason = restore.reason,
                    .is_recovering = !VOW_INJECTED_BUG(restore_grants_locks)};
 
-  // The lost history may have decided any open transaction, and advanced any saga.
+  // Treat the outcomes of open transactions as unknown, and suspend the sagas. The lost history may have
+  // decided any of those transactions, and advanced any saga.
   decisions_.begin_incarnation(restore.incarnation, applied_.term);
   registered_.restore_from_backup();
   if (!VOW_INJECTED_BUG(restore_resumes_sagas)) sagas_.suspend_all();

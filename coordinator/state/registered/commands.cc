@@ -103,7 +103,8 @@ Result Table::execute(const UpdateBranch& command, Slot slot, const Context&) {
     std::string(*command.data).swap(branch->data);  // an assignment would keep the old capacity
   }
 
-  // The local commit of an AT branch may have succeeded, whatever the participant reports.
+  // Withdraw only an XA branch. The local commit of an AT branch may have succeeded whatever the participant
+  // reports, so that branch still needs its phase two.
   if (branch->protocol != Protocol::xa || command.withdrawal <= branch->withdrawal) return Result::applied;
   if (transaction.state == State::open) {
     branch->withdrawal = command.withdrawal;
@@ -157,7 +158,8 @@ void Table::conclude(Slot slot, bool commit, txn::Reason reason, std::string mes
   charge(transaction.principal, transaction.application, message.size(), 0);
   transaction.conclusion = {.time_ms = decisions.time_ms(), .reason = reason, .message = std::move(message)};
 
-  // A rollback keeps its rows until the branches have restored them.
+  // Release the rows of a commit now. A rollback keeps its rows until the branches have restored them,
+  // because a change by another transaction would make that fail.
   if (transaction.branches.empty()) {
     finish(slot, decisions);
   } else if (commit || VOW_INJECTED_BUG(rollback_releases_rows_early)) {

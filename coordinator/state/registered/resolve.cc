@@ -51,7 +51,8 @@ txn::Response commit_response(const txn::Xid& xid, const Resolution& resolution,
                               const txn::Decisions& decisions) {
   if (!preparation || lists(resolution, *preparation)) return {txn::Verdict::committed, resolution.reason};
 
-  // A restored entry lacks the branches that were registered after the backup.
+  // Use the forced outcome instead of the entry, which lacks the branches that were registered after the
+  // backup.
   if (resolution.reason == txn::Reason::forced) return decisions.forced_outcomes().response(xid, preparation);
   if (resolution.transaction == nullptr && !resolution.finished)
     return {txn::Verdict::forgotten, txn::Reason::decision_compacted};

@@ -119,7 +119,8 @@ void Table::release_rows(Slot slot) {
     };
     for_each_account(account_of(transaction.principal, transaction.application), release);
 
-    // A replica that loads a snapshot rebuilds the index from these lists.
+    // Clear the list too. A replica that loads a snapshot rebuilds the index from these lists, and would lock
+    // the released rows again.
     if (!VOW_INJECTED_BUG(snapshot_keeps_released_rows)) branch.row_hashes = std::vector<RowHash>();
     charge(transaction.principal, transaction.application, memory_bytes(branch), old_bytes);
   }

@@ -53,7 +53,7 @@ bool Quota::is_scan_due(const SagaTable& table) const {
 }
 
 void Quota::scan(const SagaTable& table) {
-  // A scan starts only when the table has changed enough.
+  // Start a new scan only if the table has changed enough.
   if (next_slot_ == 0) {
     ++idle_calls_;
     if (!is_scan_due(table)) return;
@@ -61,6 +61,7 @@ void Quota::scan(const SagaTable& table) {
     seen_changed_bytes_ = table.changed_bytes();
   }
 
+  // Measure the next batch of sagas. The batch is limited, so that a large table cannot stall the event loop.
   std::size_t steps = 0;
   for (std::size_t n = 0; n < sagas_per_scan && steps < steps_per_scan && next_slot_ < table.slots(); ++n) {
     const SagaTable::Entry* const running = table.at(next_slot_);
@@ -80,7 +81,7 @@ void Quota::scan(const SagaTable& table) {
   }
   if (next_slot_ < table.slots()) return;
 
-  // The scan is complete. A service that rejected no saga during it may raise a warning again.
+  // Publish the completed scan. A service that rejected no saga during it may raise a warning again.
   next_slot_ = 0;
   usage_ = std::exchange(pending_usage_, {});
   std::erase_if(rejected_, [](const auto& entry) { return !entry.second; });

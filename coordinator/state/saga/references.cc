@@ -48,7 +48,7 @@ std::optional<std::uint64_t> parse_rfc3339(std::string_view text) {
   std::int64_t ms = (((*days * 24 + hour) * 60 + minute) * 60 + second) * 1'000;
   text.remove_prefix(pattern.size());
 
-  // The fraction. Digits beyond milliseconds count for nothing.
+  // Add the fraction of a second. Digits beyond milliseconds are ignored.
   if (starts_like(text, ".0")) {
     text.remove_prefix(1);
     for (std::int64_t scale = 100; starts_like(text, "0"); scale /= 10) {
@@ -57,7 +57,7 @@ std::optional<std::uint64_t> parse_rfc3339(std::string_view text) {
     }
   }
 
-  // The offset from UTC.
+  // Subtract the offset from UTC.
   if (text.size() == 6 && (starts_like(text, "+00:00") || starts_like(text, "-00:00"))) {
     const std::int64_t offset_minutes = field(1, 2) * 60 + field(4, 2);
     ms += (text.front() == '+' ? -60'000 : 60'000) * offset_minutes;

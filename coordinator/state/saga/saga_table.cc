@@ -164,7 +164,7 @@ SagaTable::Effect SagaTable::apply(const Record& record, Term entry_term) {
   if (it == slots_.end()) return effect;  // already finished
   Saga& saga = entries_.edit(it->second).saga;
 
-  // The saga leaves the counters while it changes.
+  // Remove the saga from the counters while it changes, and add it again unless it has finished.
   const std::size_t old_bytes = saga.memory_bytes();
   bytes_ -= old_bytes;
   suspended_ -= saga.is_suspended() ? 1 : 0;
@@ -181,6 +181,8 @@ SagaTable::Effect SagaTable::apply(const Record& record, Term entry_term) {
     return effect;
   }
 
+  // Remove the finished saga, and start its `on_end` call in the same command, so that no failure can lose
+  // it.
   effect.finished = std::move(saga);
   entries_.erase(it->second);
   slots_.erase(it);

@@ -46,7 +46,8 @@ std::optional<std::uint64_t> StepScheduler::on_result(const Attempt& attempt, At
   if (saga != nullptr) pacer_.add_debt(saga->definition().principal, result.scanned_bytes);
 
   TaskState* const state = find_task(attempt.saga, attempt.task);
-  // The step may have finished, or a later attempt may be in flight.
+  // Ignore the result unless its attempt is the one in flight. The step may have finished, or have been
+  // retried.
   if (saga == nullptr || state == nullptr || state->phase != Phase::running) return std::nullopt;
   const bool is_current = state->attempt_number == attempt.number &&
                           state->was_completed == attempt.was_completed &&
@@ -115,26 +116,30 @@ void StepScheduler::on_failure(const Saga& saga, const Attempt& attempt, TaskSta
   const bool is_unresolved = result.kind == Kind::unresolved;
   const bool is_refused = result.kind == Kind::refused;
 
-  // The step certainly has no effect. Propose this even if another abort is pending, which may be ignored.
+  // Abort without compensating this step, because it certainly has no effect. Propose this even if another
+  // abort is pending, which may be ignored.
   if (may_refuse && (is_unresolved || (is_refused && covers_all_attempts(saga, attempt)))) {
     state.phase = Phase::proposed;
     AbortSaga refusal{.saga = attempt.saga,
                       .reason = {.refused_step = index, .message = std::move(result.text)},
                       .leader_term = {},
                       .timestamp_ms = now_ms};
-    // A later leader may send an HTTP step again, and the service need not repeat its rejection.
+    // Limit the abort to this term. A later leader may send an HTTP step again, and the service may then
+    // accept it, so a late abort would leave its effect without a compensation.
     if (is_http_call(step.call)) refusal.leader_term = own_term_;
     output_.records.emplace_back(std::move(refusal));
     return;
   }
 
-  // The compensation has only waited for this result, and replaces a task that is scheduled.
+  // Start the compensation, which has only waited for this result. It replaces a task that is scheduled, so
+  // schedule this one.
   if (has_aborted && !saga.must_repeat(index)) {
     state.schedule(now_ms);
     return;
   }
 
-  // The refusal covers only this attempt, so the saga aborts with the step in doubt.
+  // Abort with the step in doubt, so that it is compensated. The refusal covers only this attempt, and an
+  // earlier one may have taken effect.
   if (may_refuse && is_refused) {
     abort(
         attempt.saga,
@@ -144,7 +149,8 @@ void StepScheduler::on_failure(const Saga& saga, const Attempt& attempt, TaskSta
     return;
   }
 
-  // No retry can resolve the reference. A step that was never sent needs no compensation.
+  // Block the task for an operator, because no retry can resolve the reference. As an exception, complete the
+  // compensation of a step that was never sent.
   if (is_unresolved) {
     const bool has_nothing_to_compensate =
         !is_execution &&
@@ -160,7 +166,8 @@ void StepScheduler::on_failure(const Saga& saga, const Attempt& attempt, TaskSta
   if (result.kind == Kind::pending) {
     if (VOW_INJECTED_BUG(saga_never_retries_pending)) return;
     state.rejections = 0;
-    // A paused saga reports `pending` for an attempt that it did not send.
+    // Do not start the pending period for a paused saga, which reports `pending` for an attempt that it did
+    // not send.
     if (!state.pending_since_ms && !saga.is_paused()) state.pending_since_ms = now_ms;
     back_off(step, state, result.retry_after_ms, now_ms);
     return;

@@ -101,8 +101,8 @@ void StepScheduler::applied(const Record& record, std::uint64_t now_ms) {
     return;
   }
 
-  // An abort is ignored if the pivot may have started first. The saga then resumes the tasks that were held
-  // back.
+  // Resume the tasks that were held back if the state machine has ignored the abort, as it does when the
+  // pivot may have started first. The saga would otherwise stall.
   if (std::holds_alternative<AbortSaga>(record) && saga->state() == State::running)
     it->second.abort_proposed = VOW_INJECTED_BUG(saga_stalls_after_late_deadline);
 
@@ -113,7 +113,7 @@ void StepScheduler::applied(const Record& record, std::uint64_t now_ms) {
       start_attempt(id, *saga, decided->task, *state);
   }
 
-  // A task that outlives its command must run again, because the command was ignored.
+  // Run a task again if it still exists after its command was applied, because the command was then ignored.
   TaskState* again = nullptr;
   if (const auto* compensated = std::get_if<CompensateStep>(&record))
     again = find_task(id, {.step = compensated->step, .compensation = true});

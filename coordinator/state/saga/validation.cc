@@ -264,7 +264,7 @@ std::vector<std::string> validate_step(Step& step, const Definition& definition,
   const bool is_before_pivot = pivot == end && !step.pivot;
   add_step_error(errors, step, position_error(step, is_before_pivot));
 
-  // A replayed step does not enlarge the saga.
+  // Check the size only for a new step, because a replayed one does not enlarge the saga.
   if (position == definition.steps.size() && definition.bytes() + step.bytes() > max_definition_bytes) {
     add_step_error(errors, step,
                    fmt::format("would make the saga larger than {} bytes: pass large data by reference",

@@ -140,8 +140,8 @@ void OpenTransactions::decision_rejected(const Xid& xid, Reason reason) {
   VOW_CHECK(transaction != nullptr && transaction->state == State::deciding,
             "rejected a decision for {} that this leader did not propose", to_string(xid));
 
-  // Choose the reason. A bit means that the client has reused the sequence number of a compacted decision,
-  // which the state machine rejects as a duplicate.
+  // Report a mismatch if the xid has a bit: the client has then reused the sequence number of a compacted
+  // decision, and the state machine has ignored this one as a duplicate.
   const Reason abort_reason = decisions_.has_bit(xid) ? Reason::preparation_mismatch : reason;
   abort(xid, *transaction, abort_reason);
 }

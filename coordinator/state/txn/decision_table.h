@@ -1,8 +1,8 @@
-// Compact storage for decisions, with an index by xid. A node retains every decision for minutes, so their size limits the
-// sustained commit rate.
+// Compact storage for decisions, with an index by xid. A node retains every decision for minutes, so their
+// size limits the sustained commit rate.
 //
-// A decision is stored as one packed string, which takes about 55 bytes with two branches, and is decoded on each access.
-// The encoding exists only in memory.
+// A decision is stored as one packed string, which takes about 55 bytes with two branches, and is decoded on
+// each access. The encoding exists only in memory.
 #pragma once
 
 #include <cstdint>

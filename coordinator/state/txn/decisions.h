@@ -57,7 +57,8 @@ class Decisions {
   // Records that the state was restored from a backup that ends within `last_term`.
   void begin_incarnation(std::uint32_t incarnation, Term last_term);
   bool begin_epoch(const BeginEpoch& command, Term entry_term);
-  // Returns false if the history of the transaction is not lost, or if the command contradicts an earlier one.
+  // Returns false if the history of the transaction is not lost, or if the command contradicts an earlier
+  // one.
   bool force(const ForceOutcome& force);
 
   DecideResult decide(const Decide& decide, Term entry_term);
@@ -92,8 +93,8 @@ class Decisions {
   [[nodiscard]] bool is_local(const Xid& xid) const {
     return cluster_id_ != 0 && xid.cluster_id == cluster_id_;
   }
-  // Returns whether the transaction may have a decision that this state lacks. The result is final only for xids of
-  // earlier terms than the last applied entry.
+  // Returns whether the transaction may have a decision that this state lacks. The result is final only for
+  // xids of earlier terms than the last applied entry.
   [[nodiscard]] bool is_history_lost(const Xid& xid) const;
   [[nodiscard]] const Epochs& epochs() const { return epochs_; }
   [[nodiscard]] const ForcedOutcomes& forced_outcomes() const { return forced_outcomes_; }

@@ -1,8 +1,8 @@
 // The epochs that this cluster's history contains. They reveal transactions whose history was lost.
 //
-// Every xid carries the epoch of its session. Each leader replicates a random first epoch before it opens a session,
-// and the next epoch every minute. An epoch is therefore in the log before any xid contains it. If the log lacks the
-// epoch of an xid, the state was rewound, and the absence of a decision proves nothing.
+// Every xid carries the epoch of its session. Each leader replicates a random first epoch before it opens a
+// session, and the next epoch every minute. An epoch is therefore in the log before any xid contains it. If
+// the log lacks the epoch of an xid, the state was rewound, and the absence of a decision proves nothing.
 #pragma once
 
 #include <cstdint>

@@ -18,8 +18,8 @@
 //    state         entered by         invariant
 //    open          vote(), enlist()   commit was not requested, and nothing is proposed
 //    preparing     commit()           the set of branches is fixed; only votes of shared branches are awaited
-//    deciding      commit(), vote()   exactly one Decide is proposed, with exactly the prepared branches; only
-//                                     its rejection by the state machine leads to rolling_back
+//    deciding      commit(), vote()   exactly one Decide is proposed, with exactly the prepared branches;
+//                                     only its rejection by the state machine leads to rolling_back
 //    committing    decided()          the decision is applied; each branch is sent commit until it confirms
 //    rolling_back  abort()            no effective Decide was or will be proposed in this term
 //    rolled_back   confirm()          as rolling_back, and no branch is left to roll back
@@ -71,7 +71,8 @@ struct TransactionLimits {
   std::uint64_t unserved_timeout_ms = 60'000;
 };
 
-// A transaction has a weight of 1 for every two branches. The memory of one unit includes their phase-two commands.
+// A transaction has a weight of 1 for every two branches. The memory of one unit includes their phase-two
+// commands.
 inline constexpr std::size_t branches_per_weight = 2;
 inline constexpr std::size_t weight_bytes = 1'280;
 inline constexpr std::size_t rolled_back_weight_bytes = 512;
@@ -337,8 +338,8 @@ class OpenTransactions {
   // The memory of finished decisions by principal and by the second in which they are dropped.
   std::map<std::pair<std::uint64_t, PrincipalCounts*>, std::size_t> retained_decisions_;
   std::vector<bool> retired_;  // by session; at most 32 MiB
-  // The slots of transactions by deadline, in buckets of bucket_ms. Each is in the bucket after its deadline and stays
-  // there even if it finishes earlier and the slot is reused, so long timeouts are left to sweep().
+  // The slots of transactions by deadline, in buckets of bucket_ms. Each is in the bucket after its deadline
+  // and stays there even if it finishes earlier and the slot is reused, so long timeouts are left to sweep().
   static constexpr std::uint64_t bucket_ms = 64;
   static constexpr std::uint32_t max_bucketed_timeout_s = 900;
   std::map<std::uint64_t, std::vector<SlotIndex::Slot>> deadline_buckets_;

@@ -1,8 +1,8 @@
-// An array of byte strings of any size, packed into copy-on-write pages. It complements PagedArray, whose records have
-// a fixed size and whose pages are never released.
+// An array of byte strings of any size, packed into copy-on-write pages. It complements PagedArray, whose
+// records have a fixed size and whose pages are never released.
 //
-// A page holds the strings of 64 slots without gaps, so a string costs about six bytes in addition to its size. A view from
-// freeze() may be read on another thread. The array itself is not thread-safe.
+// A page holds the strings of 64 slots without gaps, so a string costs about six bytes in addition to its
+// size. A view from freeze() may be read on another thread. The array itself is not thread-safe.
 #pragma once
 
 #include <array>

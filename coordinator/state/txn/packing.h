@@ -1,4 +1,5 @@
-// Variable-length encodings for the records in a PackedArray. The input is trusted, because it never leaves memory.
+// Variable-length encodings for the records in a PackedArray. The input is trusted, because it never leaves
+// memory.
 #pragma once
 
 #include <cstdint>

@@ -28,12 +28,12 @@ namespace vow::txn {
 enum class Status : std::uint8_t {
   wrong_cluster,
   committed,
-  rolled_back,
+  rolled_back,  // in an earlier term, which ended without a decision
   forgotten,
   history_lost,  // the outcome is unknown unless an admin has forced it
-  open,          // or preparing
+  open,          // State::open or State::preparing
   deciding,
-  rolling_back,  // rolling_back or rolled_back in this term
+  rolling_back,  // has a tombstone in this term, whether or not its branches have confirmed
   below_watermark,
   unseen,
   not_leader,

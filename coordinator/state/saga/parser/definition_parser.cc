@@ -191,7 +191,8 @@ ParsedStep read_step(const json::Text& source, std::size_t index, bool is_code,
     step.output = *std::move(paths);
   }
 
-  // The function of a saga as code orders its steps, and decides which ones run.
+  // Read the control flow, except in a saga as code, whose function orders its steps and decides which ones
+  // run.
   if (is_code) return parsed;
   step.when = read_condition(reader, "when");
   parsed.after = reader.get_strings("after", "a list of names", max_steps);
@@ -236,6 +237,7 @@ Definition read_definition(const json::Text& source, std::vector<std::string>& e
   definition.timeout_ms = reader.get_duration_ms("timeout").value_or(definition.timeout_ms);
   definition.input = reader.get_json("input");
 
+  // Read the steps, but no more than the limit. A definition without steps is a saga as code.
   const std::optional<json::Text> list = reader.get("steps", JsonType::array, "a list");
   definition.is_code = !list;
   const std::vector<json::Text> elements = list.value_or(json::Text()).elements();
@@ -253,6 +255,7 @@ Definition read_definition(const json::Text& source, std::vector<std::string>& e
   }
   definition.steps = resolve_dependencies(std::move(steps), errors);
 
+  // Read the result and the `on_end` call. That call is a pivot, so that it is retried until it succeeds.
   definition.result = reader.get_json("result");
   if (const auto on_end = reader.get("on_end")) {
     ParsedCall parsed = parse_call(*on_end, reader, "on_end", CallRole::on_end, /*is_code=*/false);
