@@ -53,7 +53,8 @@ ThreadPool& pool_for_branch(ResourceRegistry::Pools& pools, const preparation& i
 
 }  // namespace
 
-// Most commands cross in flight with the report of their completion. They need no thread or database query.
+// Responds from memory to the commands for finished branches, and dispatches the others. Most commands cross
+// in flight with the report of their completion, and so need no thread or database query.
 bool CommandDispatcher::accept(std::vector<wire::Command> commands) {
   std::vector<wire::Report> reports;
   std::vector<wire::Command> pending;
@@ -63,7 +64,8 @@ bool CommandDispatcher::accept(std::vector<wire::Command> commands) {
       const std::string name = branch_id(command).name();
       const bool is_step = command.__isset.step;
 
-      // A new leader may resend a long-running step with a different nonce.
+      // If the step is already running, keep the command until that attempt ends. A new leader may resend a
+      // step with a different nonce, and then needs a report of its own.
       if (is_step) {
         const auto [running, is_new] = running_steps_.try_emplace(step_key(command));
         if (!is_new) {
@@ -131,6 +133,7 @@ void CommandDispatcher::execute_step(const wire::Command& command) {
   running_step.set("vow.saga", command.step.saga);
   running_step.set("vow.name", command.step.name);
 
+  // Run the step, and turn its result or exception into the report.
   bool is_running_elsewhere = false;
   try {
     const auto scope = running_step.activate();
@@ -161,6 +164,7 @@ void CommandDispatcher::execute_step(const wire::Command& command) {
   }
   running_step.fail();  // unless it was finished above
 
+  // Send the report, and run a later command for the same step that has arrived meanwhile.
   std::optional<wire::Command> next = end_step(command);
   if (!is_running_elsewhere) phase_two_.report(std::move(report), resource);
   if (next) dispatch(*std::move(next));
@@ -235,16 +239,21 @@ void CommandDispatcher::execute(const wire::Command& command) {
 void CommandDispatcher::prepare_shared(const wire::Command& command) {
   CoordinatorSession* const session = clusters_.of(command.xid);
   if (session == nullptr) throw std::runtime_error("the command belongs to an unknown cluster");
+
+  // Pin the resource, so that the application cannot remove it while its branch is in use here.
   const auto pin = resources_.pin(command.resource);
 
+  // Start with a refusal, which stands if the branch's work is lost or fails to prepare. The coordinator
+  // rejects a vote with the nonce 0, so use a random one until a branch is found.
   wire::Vote vote;
   vote.xid = command.xid;
   vote.resource = command.resource;
   vote.branch = command.preparation.branch;
   vote.nonce = static_cast<std::int64_t>(runtime_.random_nonce());
-  vote.vote_kind = wire::VoteKind::refused;  // Without a matching enlistment, the branch's work is lost.
+  vote.vote_kind = wire::VoteKind::refused;
 
-  // The coordinator repeats the command until it has the vote, which must be the same each time.
+  // Reuse the branch if an earlier command has prepared it, because the coordinator repeats the command until
+  // it has the vote. Otherwise prepare it now; for a read-only branch, that also sets the kind of the vote.
   auto held = phase_two_.claim_shared(command.xid, command.preparation.branch);
   if (!held) held = prepare_idle_shared(command, vote);
   if (held) {
@@ -253,6 +262,7 @@ void CommandDispatcher::prepare_shared(const wire::Command& command) {
     vote.nonce = static_cast<std::int64_t>(held->id.nonce);
   }
 
+  // Send the vote. before() and after() are fault injection points.
   const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
     vote.session = connection.session();
     connection.client().vote(vote, timeout, done);
@@ -261,8 +271,8 @@ void CommandDispatcher::prepare_shared(const wire::Command& command) {
   const auto response = session->request(call, runtime_.clock().now() + runtime_.options().call_timeout, {});
   runtime_.after(step::vote, command.resource);
 
-  // After any other verdict the vote may count, so the branch stays prepared until a command or recovery
-  // finishes it.
+  // Roll back only if the coordinator has rolled back the transaction. After any other verdict, or none, the
+  // vote may count, so leave the branch prepared until a command or recovery finishes it.
   const bool is_rolled_back = response && response->verdict == wire::Verdict::rolled_back;
   if (held && is_rolled_back) {
     phase_two_.finish_claimed(*held, wire::Action::rollback);
@@ -278,10 +288,12 @@ std::shared_ptr<HeldBranch> CommandDispatcher::prepare_idle_shared(const wire::C
   if (taken.found == SharedBranches::Found::in_use) throw shared_in_use(command.xid, command.resource);
   if (taken.found == SharedBranches::Found::none) return nullptr;
 
+  // Identify the branch even in a refusal or a read-only vote, so that the vote matches its enlistment.
   SharedBranch& branch = *taken.branch;
   vote.enlistment = static_cast<std::int64_t>(branch.enlistment);
   vote.nonce = static_cast<std::int64_t>(branch.id.nonce);
 
+  // Prepare the branch. A failure is only logged, because the caller reports it as a refusal.
   std::shared_ptr<HeldBranch> held;
   try {
     runtime_.before(step::prepare, command.resource);

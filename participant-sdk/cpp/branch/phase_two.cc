@@ -6,7 +6,8 @@
 
 namespace vow::sdk {
 
-// The branch is busy from before it appears in the database until release(), so recovery leaves it alone.
+// Marks the branch busy before the database prepares it, and keeps it busy until release(). Otherwise a
+// recovery scan could list it as abandoned.
 std::shared_ptr<HeldBranch> PhaseTwo::prepare(const std::string& resource, const preparation& id,
                                               std::unique_ptr<vow::branch>& work, std::uint64_t enlistment) {
   auto lock = runtime_.lock();
@@ -21,7 +22,7 @@ std::shared_ptr<HeldBranch> PhaseTwo::prepare(const std::string& resource, const
     held->session = held->work->session_id();
   }
 
-  // Both changes share one critical section, so that the branch never appears unclaimed.
+  // Move the branch from preparing_ to held_ in one critical section, so that it never appears unclaimed.
   lock.lock();
   preparing_.erase(preparing);
   if (held) held_[held->id.name()] = held;
@@ -57,7 +58,7 @@ bool PhaseTwo::finish(const std::string& resource, const preparation& id, Action
   const auto pin = resources_.pin(resource);
   if (!pin) throw std::runtime_error("this process no longer serves " + resource);
 
-  // A shared branch that is not prepared.
+  // The nonce 0 denotes a shared branch that is not prepared, which can only be rolled back.
   if (id.nonce == 0) {
     shared_.rollback(id.xid, id.branch);
     return true;
@@ -76,6 +77,8 @@ bool PhaseTwo::finish(const std::string& resource, const preparation& id, Action
     }
   }
 
+  // Finish the branch. Do not probe the marker of a branch from a listing: it may belong to another resource,
+  // so the probe would miss it, and report a committed branch as lost.
   runtime_.before(step::finish, resource);
   bool is_proven = true;
   if (held) {
@@ -104,7 +107,8 @@ void PhaseTwo::finish_by_name(const ResourceRegistry::Entry& resource, const pre
     return;
   }
 
-  // An application adds its actions after it has created the resource, and commands may arrive in between.
+  // Retry an unknown action while the resource is new. An application adds its actions after it has created
+  // the resource, and a command that arrives in between would otherwise fail.
   constexpr std::chrono::seconds grace_period{5};
   constexpr std::chrono::milliseconds retry_delay{20};
   while (true) {

@@ -91,7 +91,7 @@ client_options client_options::resolved() const {
   fill(options.ca_file, "VOW_CA_FILE");
   fill(options.cert_file, "VOW_CERT_FILE");
   fill(options.key_file, "VOW_KEY_FILE");
-  // A token would take precedence over the certificate that the application has chosen.
+  // Ignore VOW_TOKEN if the application has chosen a certificate, because the token would take precedence.
   if (cert_file.empty()) fill(options.token, "VOW_TOKEN");
   return options;
 }
@@ -221,14 +221,16 @@ reply client::serve_erased(std::string_view name, const headers& request,
     }
   };
 
-  // A context from TX_XID has no path, so a duplicate is indistinguishable from a new request.
+  // Serve a context from TX_XID under a random path, and without deduplication. It has no path of its own, so
+  // a duplicate is indistinguishable from a new request.
   if (context->path == sdk::root_path) {
     context->path = core_->random_below(sdk::shared_path - 1) + 1;
     auto [branches, output] = run();
     return {.headers = {{std::string(branches_header), std::move(branches)}}, .body = std::move(output)};
   }
 
-  // A request is useless after the transaction's timeout.
+  // Run the request, or replay its response. Wait for a running duplicate no longer than the transaction's
+  // timeout, after which the response is useless.
   const auto until =
       std::chrono::steady_clock::now() + std::chrono::seconds(txn::parse_xid(context->xid)->timeout_s);
   auto served = core_->served_calls().run_once(*context, until, run);

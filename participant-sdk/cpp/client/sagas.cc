@@ -33,11 +33,11 @@ std::int32_t long_poll_ms(const sdk::ClientCore& core, sdk::Instant until) {
 
 // The limits and the target of a request with its retries.
 struct SagaRequest {
-  std::string id;  // of the saga, if it is known
+  std::string id;  // the saga's ID, if it is known
   sdk::Instant until;
   std::stop_token stop;
   bool is_query = false;             // `unknown` then means that the outcome is not retained
-  const std::string* key = nullptr;  // of the last attempt of a start
+  const std::string* key = nullptr;  // the key of the last attempt of a start
   sdk::Target target = sdk::Target::of(id);
 };
 
@@ -64,7 +64,7 @@ outcome_unknown unknown_saga_outcome(const SagaRequest& request, const std::stri
 
 template <class Response>
 struct SagaAttempts {
-  std::optional<rpc::CallResult<Response>> result{};  // of the last attempt
+  std::optional<rpc::CallResult<Response>> result{};  // the last attempt's result
   sdk::CoordinatorSession* session = nullptr;         // null if no cluster was usable
   std::uint32_t sent = 0;
   std::uint32_t settled = 0;  // the effect of a settled attempt is known
@@ -165,7 +165,8 @@ Response call_saga(sdk::ClientCore& core, const SagaRequest& request, const auto
   }
 
   const wire::Error& failure = *result->error().server_error();
-  // A denial does not cover an earlier attempt, which may have been accepted.
+  // Report a denial as an unknown outcome if an earlier attempt may have been accepted, because the denial
+  // concerns only the last one.
   if (failure.code == wire::ErrorCode::unknown || (is_ambiguous && sdk::is_denial(&failure))) {
     throw unknown_saga_outcome(request, failure.message);
   }
@@ -236,7 +237,8 @@ saga_status client::start_saga(const std::string& saga, const std::string& input
   const sdk::Instant start_time = core_->clock().now();
   const sdk::Instant wait_until = start_time + options.wait;
   const auto method = [&](sdk::Connection& leader, rpc::CallTimeout timeout, const auto& done) {
-    // The key changes only with the cluster, and thus only if no earlier attempt has taken effect.
+    // Generate the key for this cluster. A retry has another key only if it goes to another cluster, which
+    // happens only if no earlier attempt has taken effect.
     const std::uint32_t cluster_id = has_named_clusters ? leader.xids->session().cluster_id : 0;
     if (request.generated_key) request.key = format_generated_key(cluster_id, high_bits, low_bits);
     request.wait_ms = long_poll_ms(*core_, wait_until);
@@ -251,7 +253,7 @@ saga_status client::start_saga(const std::string& saga, const std::string& input
   const auto response = call_saga<wire::SagaStatus>(*core_, limits, method);
   saga_status status = to_saga_status(response.saga, response);
 
-  // The requested wait may be longer than one long poll.
+  // Keep waiting for the saga, because the requested wait may be longer than one long poll.
   const auto remaining = std::chrono::floor<std::chrono::milliseconds>(wait_until - core_->clock().now());
   if (has_finished(status) || remaining.count() <= 0) return status;
   try {

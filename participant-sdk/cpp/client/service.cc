@@ -28,7 +28,8 @@ void request_retrier::give_up(const std::string& cause) const {
   throw sdk::service_unreachable(txn_.xid(), target_, std::max(failures_, 1U), cause);
 }
 
-// An unknown outcome is retryable: the service's vote may count, but the caller will not request the commit.
+// Reports an unknown outcome as retryable. The service's vote may have been accepted, but after this error
+// the caller will not request the commit, so a new transaction cannot repeat committed work.
 error_response to_error_response(const error& failure) {
   return {.code = failure.code(),
           .message = failure.info().message,

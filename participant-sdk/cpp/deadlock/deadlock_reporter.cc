@@ -242,6 +242,7 @@ bool DeadlockReporter::report(const Waits& waits) {
   const auto connection = clusters_.deadlock_connection();
   if (connection == nullptr) return true;  // A connection may be available soon.
 
+  // Describe the waits, within the limits of a request.
   wire::FindDeadlocksRequest request;
   request.session = connection->session();
   for (const auto& [key, wait] : waits) {
@@ -264,6 +265,7 @@ bool DeadlockReporter::report(const Waits& waits) {
     return false;
   }
 
+  // Interrupt the victims on other threads, so that a slow database does not delay the next report.
   for (const wire::DeadlockVictim& victim : found->victims) {
     poll_quickly_until_ = std::chrono::steady_clock::now() + quick_poll_period;
     for (const auto& [key, wait] : waits) {

@@ -91,7 +91,7 @@ void LeaseKeeper::release(const LockRequest& request) {
   std::stop_source(request.lost).request_stop();
   if (session_->await_connection({}) && try_release(request)) return;
 
-  // A lease that is lost is not renewed any more, so the lock ends with it.
+  // Retry in the background until the lease is lost. It is then no longer renewed, so the lock ends with it.
   releases_.post([this, request] {
     std::unique_lock lock(mutex_);
     while (request.lease == lease_ && !finishing_.stop_requested()) {
@@ -132,8 +132,9 @@ void LeaseKeeper::open() {
   request.process = options_.process;
   request.ttl_ms = static_cast<std::int32_t>(options_.lease_ttl.count());
 
+  // Count the TTL from the sending of the last attempt, so that the lease ends here before it ends at the
+  // coordinator. Otherwise this process could still use a lock that has passed to another owner.
   std::chrono::nanoseconds sent{0};
-
   const auto call = [&](rpc::Client rpc_client, auto done) {
     sent = clock_.since_boot();
     rpc_client.open_lease(request, options_.call_timeout, std::move(done));
@@ -141,6 +142,7 @@ void LeaseKeeper::open() {
   const auto opened = session_->request_idempotent<wire::Lease>(call, clock_.now() + options_.call_timeout,
                                                                 finishing_.get_token());
 
+  // Publish the lease, or the reason for the failure, to the threads that wait in begin().
   const std::string session_denial = session_->denial();
   const std::lock_guard lock(mutex_);
   if (is_not_home_) return;
@@ -221,7 +223,8 @@ void LeaseKeeper::expiry_loop() {
 
 void LeaseKeeper::time_jumped() {
   {
-    // Ensures that no thread is between reading the clock and waiting.
+    // Take the mutex before notifying. Otherwise a thread between reading the clock and waiting would miss
+    // the notification.
     const std::lock_guard lock(mutex_);
   }
   changed_.notify_all();

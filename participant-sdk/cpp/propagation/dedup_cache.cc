@@ -11,6 +11,7 @@ constexpr std::size_t max_body_bytes = 64 << 20;
 
 std::optional<DedupCache::Served> DedupCache::run_once(const Context& call, Instant until,
                                                        const std::function<Response()>& run) {
+  // Wait while a request with the same key is running, and replay its response if it has succeeded.
   const Key key{call.xid, call.path};
   {
     std::unique_lock lock(mutex_);
@@ -27,6 +28,7 @@ std::optional<DedupCache::Served> DedupCache::run_once(const Context& call, Inst
     calls_.try_emplace(key);  // Duplicates wait from now on.
   }
 
+  // Run the request without the mutex. Forget a failure, so that a duplicate runs the request again.
   try {
     Response response = run();
     store(key, response);

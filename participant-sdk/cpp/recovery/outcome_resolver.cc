@@ -75,6 +75,7 @@ outcome OutcomeResolver::wait(const std::string& xid, Instant until, const std::
   };
 
   while (true) {
+    // Check the databases first, because the coordinator never sees a one-phase commit.
     const std::optional<outcome> local = local_outcome(xid);
     if (local && *local != outcome::unknown) return *local;
 
@@ -87,12 +88,12 @@ outcome OutcomeResolver::wait(const std::string& xid, Instant until, const std::
     if (response->verdict == wire::Verdict::committed) return outcome::committed;
     const bool is_rolled_back = response->verdict == wire::Verdict::rolled_back ||
                                 response->verdict == wire::Verdict::nothing_to_commit;
-    // The coordinator also reports a rollback for transactions that it never saw. An unreachable database may
-    // have committed this one in one phase.
+    // Believe a rollback only if all databases have responded. The coordinator also reports one for
+    // transactions that it never saw, and an unreachable database may have committed this one in one phase.
     if (is_rolled_back && !local) return outcome::rolled_back;
     if (!is_rolled_back && response->verdict != wire::Verdict::open) return outcome::unknown;
 
-    // The transaction is open, or a database has yet to be queried.
+    // Poll again, because the transaction is open, or a database has yet to respond.
     constexpr std::chrono::milliseconds poll_interval{50};
     const auto delay = std::min<Instant::duration>(until - runtime_.clock().now(), poll_interval);
     if (!runtime_.sleep_for(delay, stop)) return outcome::unknown;

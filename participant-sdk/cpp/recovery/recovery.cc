@@ -68,7 +68,8 @@ void Recovery::run(const Resource& resource) {
 
   while (runtime_.wait_for_reconnect(connections, next_scan, resource.is_removing)) {
     try {
-      // A failover orphans young branches, as the restart of a process does.
+      // Treat a reconnect like a startup, whose scans come back for young branches. A failover orphans such
+      // branches, as the restart of a process does.
       const bool had_backlog = std::exchange(state.has_expiry_backlog, false);
       if (connections != scanned_connections) {
         scanned_connections = connections;
@@ -94,7 +95,8 @@ void Recovery::run_round(const Resource& resource, State& state) {
     if (session.has_expired()) phase_two_.detach_unclaimed(resource.name, session);
   }
 
-  // These branches need no scan, which may fail or be running in another process.
+  // Reconcile the branches that this process holds first, without a scan, which may fail or be running in
+  // another process.
   Found held;
   for (const preparation& id : phase_two_.unclaimed(resource.name)) held.push_back(found_branch(id.name()));
   if (!held.empty()) reconcile(resource, state, held, /*is_scan=*/false);
@@ -152,10 +154,12 @@ void Recovery::scan(const Resource& resource, State& state) {
   Found found;
   auto errors = std::exchange(state.branch_errors, {});
   for (const auto& [id, listed_age] : listed) {
-    // A failover of the database can bring back a branch that this process has finished.
+    // Forget that this process has finished the branch, if it did so before the listing. A failover of the
+    // database has then brought it back, and its command would otherwise be confirmed from memory.
     phase_two_.finished(runtime_.lock()).remove_if_before(id.name(), finished_earlier);
 
-    // A process without actions can only report a row.
+    // List a row as in use if this process has no actions to finish it. Omitting the row would clear the
+    // leader's findings about it.
     const bool is_foreign_row = found.size() >= first_row && !resource.has_actions;
     const auto usage =
         is_foreign_row || phase_two_.is_busy(id) ? wire::FoundState::in_use : wire::FoundState::prepared;
@@ -164,7 +168,8 @@ void Recovery::scan(const Resource& resource, State& state) {
     found.back().age_ms = age.count();
     state.branch_errors.insert(errors.extract(id.name()));  // keeps only the errors of listed branches
 
-    // A young branch may be left by a process that has just died, perhaps this one before it was restarted.
+    // Scan again when a young branch reaches the minimum age. It may be left by a process that has just died,
+    // perhaps this one before it was restarted.
     if (state.startup_scans > 0 && age < runtime_.options().recovery_age) {
       state.delay = std::min(state.delay, runtime_.options().recovery_age - age);
     }
@@ -173,7 +178,8 @@ void Recovery::scan(const Resource& resource, State& state) {
   const Consents consents = reconcile(resource, state, found, /*is_scan=*/true);
   if (store == nullptr) return;
 
-  // The rows of any other cluster may be the only evidence of its commits, should it have to be restored.
+  // Expire only the rows of the clusters that have consented. Those of any other may be the only evidence of
+  // its commits, should it have to be restored.
   for (const auto& [session, scope] : consents) {
     state.has_expiry_backlog |= store->remove_expired_markers(scope);
     if (has_table) state.has_expiry_backlog |= remove_expired(*session, scope, resource, state);
@@ -207,7 +213,8 @@ Recovery::Consents Recovery::reconcile(const Resource& resource, State& state, c
   for (CoordinatorSession& session : clusters_.sessions()) {
     Share* const share = &shares[&session];
     if (!is_scan && !found.empty() && share->branches.empty()) continue;
-    // Waiting would delay the next scan for the other clusters, and the reconnect starts a round anyway.
+    // Skip a disconnected cluster. Waiting would delay the next scan for the other clusters, and the
+    // reconnect starts a round anyway.
     if (clusters_.has_several() && !session.is_connected()) {
       ++share->found;
       continue;
@@ -246,7 +253,7 @@ void Recovery::reconcile_share(CoordinatorSession& session, const Resource& reso
     client.reconcile(request, options.call_timeout, std::move(done));
   };
 
-  // The first page is sent even if it is empty.
+  // Send the branches in pages, at least one, and execute the leader's resolutions.
   for (std::size_t first = 0; first == 0 || first < found.size(); first += max_outcome_queries) {
     request.page = is_scan ? static_cast<std::int32_t>(first / max_outcome_queries + 1) : 0;
     request.has_more = first + max_outcome_queries < found.size();

@@ -125,6 +125,8 @@ Response SagaRun::call(const auto& method) {
 }
 
 std::string SagaRun::step(std::string encoded) {
+  // Warn once about a function that has caught the end of its run, and then slow it down, because it may be
+  // retrying in a loop.
   if (has_ended_ && has_warned_) {
     std::this_thread::sleep_for(ended_run_delay);
   } else if (has_ended_) {
@@ -135,7 +137,8 @@ std::string SagaRun::step(std::string encoded) {
                              id(), task_.name));
   }
 
-  // An oversized frame would fail the connection, and with it every later run of this saga.
+  // Reject an oversized step here. Its frame would fail the connection, and with it every later run of this
+  // saga.
   if (encoded.size() > max_saga_request_bytes) throw saga_request_too_large(id(), "step", encoded.size());
 
   wire::AddStepRequest request;
@@ -281,7 +284,8 @@ void SagaRunner::execute(CoordinatorSession& session, Defined& defined, const Ru
 
     SagaRun run(runtime_, session, std::get<0>(key), task, defined.stop.get_token(),
                 [this] { return has_backlog(); });
-    // The result was not reported, so the coordinator will resend the command if the saga needs it.
+    // Ignore an exception. The result was not reported, so the coordinator resends the command if the saga
+    // needs it.
     (void)capture_exception([&] { run.execute(defined.function); });
 
     lock.lock();

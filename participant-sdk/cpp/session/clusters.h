@@ -88,7 +88,7 @@ class Clusters {
   const std::uint32_t home_id_ = runtime_.options().cluster_id;  // with several clusters
 
   std::mutex mutex_;
-  std::map<std::uint32_t, std::string> names_;  // of the identified clusters; guarded by mutex_
+  std::map<std::uint32_t, std::string> names_;  // by cluster ID, once known; guarded by mutex_
 
   std::deque<CoordinatorSession> sessions_;  // Last, because their threads call admit().
 };

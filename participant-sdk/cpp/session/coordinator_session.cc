@@ -107,7 +107,8 @@ void CoordinatorSession::stop() {
 
 void CoordinatorSession::time_jumped() {
   {
-    // Ensures that no thread is between reading the clock and waiting.
+    // Take the mutex before notifying. Otherwise a thread between reading the clock and waiting would miss
+    // the notification.
     const std::lock_guard lock(mutex_);
   }
   changed_.notify_all();
@@ -358,8 +359,8 @@ std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& 
   const auto opened = connection->client().open_session(request, options_.call_timeout);
   const Instant now = clock_.now();
 
-  // If this process was paused during the call, the leader's clock reading is stale, and deadlines computed
-  // from it would already have passed.
+  // Adopt the session only if the response is valid and timely. If this process was paused during the call,
+  // the leader's clock reading is stale, and deadlines computed from it would already have passed.
   const bool is_late = now - sent_at > options_.call_timeout;
   const auto clock_ms = opened ? static_cast<std::uint64_t>(opened->clock_ms) : 0;
   const bool is_valid = opened && XidGenerator::is_valid(to_session(*opened), clock_ms);
@@ -370,7 +371,8 @@ std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& 
     return connection;
   }
 
-  // A successor that the monitor has reached takes precedence over the member's hint.
+  // Close an unusable session, and choose the next member to try. A successor that the monitor has reached
+  // takes precedence over the member's hint.
   if (opened) (void)close_session(*connection, opened->session);
   const wire::Error* const rejection = opened ? nullptr : opened.error().server_error();
   if (rejection != nullptr) redirect.address = rejection->leader;

@@ -32,7 +32,7 @@ namespace vow::sdk {
 class LeaderMonitor {
  public:
   struct Options {
-    std::string address;                 // of the monitored node
+    std::string address;                 // the monitored node
     std::vector<std::string> endpoints;  // the configured members
     std::uint32_t cluster_id = 0;        // 0 accepts any cluster
     // Returns the options for a connection to a member. `attempt` counts from 1.

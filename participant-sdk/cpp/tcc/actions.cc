@@ -115,7 +115,8 @@ void Actions::run_try(const ActionDefinition& definition, const preparation& id,
     });
   } catch (const error& cause) {
     if (!callback_ran || cause.outcome() != outcome::unknown) throw;
-    // No vote will be sent for this branch, so its rollback is certain.
+    // The local commit got no response, so the row may exist. Cancel it now: no vote will be sent for this
+    // branch, so its rollback is certain.
     try_rollback(id);
     throw try_in_doubt(id, without_retry_advice(cause));
   }
@@ -130,7 +131,7 @@ void Actions::try_rollback(const preparation& id) noexcept {
 }
 
 void Actions::prepare(const ActionDefinition& definition, const preparation& id, std::string payload) {
-  // The row is committed before the hook runs, so that recovery finds the branch if this process dies.
+  // Commit the row before the hook runs, so that recovery finds the branch if this process dies.
   store_->transact(id, [&](void*, record::rows& table) {
     const bool is_added = table.add({id, definition.kind, definition.name, state::attempting, payload});
     if (!is_added) throw_rejected(id, table.find(id));
@@ -138,19 +139,21 @@ void Actions::prepare(const ActionDefinition& definition, const preparation& id,
 
   definition.on_try(nullptr, make_branch_info(id, definition.name), payload);
 
+  // Record that the hook has finished, and find out whether a rollback has overtaken it.
   bool was_cancelled = false;
   store_->transact(id, [&](void*, record::rows& table) {
     const auto found = table.find(id);
     was_cancelled = !found || found->id != id || found->state != state::attempting;
 
-    // Without a row, the tombstone has expired.
+    // Without a row, the branch was rolled back and its tombstone has expired. No later rollback can find the
+    // branch, so undo the hook here.
     if (!found) {
       definition.on_cancel(nullptr, make_branch_info(id, definition.name), payload);
       return;
     }
 
-    // A rollback that ran concurrently with the hook may have missed its effects. The state change makes that
-    // rollback run again.
+    // Set the row to prepared even if it is cancelled. A rollback that ran concurrently with the hook may
+    // have missed its effects, and the state change makes that rollback run again.
     if (found->id == id) table.update(id, state::prepared, payload);
   });
   if (was_cancelled) throw already_cancelled(id);
@@ -159,6 +162,8 @@ void Actions::prepare(const ActionDefinition& definition, const preparation& id,
 bool Actions::finish_hook(Completion completion, const row& found) {
   run(completion, nullptr, found);
 
+  // Record the final state, unless the row has changed while the hook ran. The caller of a rollback then
+  // repeats it; see prepare().
   bool is_recorded = false;
   store_->transact(found.id, [&](void*, record::rows& table) {
     const auto current = table.find(found.id);
@@ -179,6 +184,8 @@ void Actions::commit(const preparation& id) {
     is_missing = !found;
     if (is_missing) return;
 
+    // If an earlier attempt has committed the row, succeed. find() has updated it, so transact() returns only
+    // once the standbys have it (proof by update, docs/participant-sql.md).
     const bool matches = found->id == id;
     if (matches && found->state == state::committed) return;
     if (!matches || found->state != state::prepared) {
@@ -190,13 +197,15 @@ void Actions::commit(const preparation& id) {
       hook = found;
       return;
     }
-    // The row changes first, so that it shares the fate of the work even if the callback commits or rolls
-    // back.
+
+    // Change the row before the callback runs. If the callback wrongly commits or rolls back the local
+    // transaction, the row then goes with its work. Otherwise each retry could repeat committed work.
     table.update(id, state::committed, {});
     run(Completion::confirm, handle, *found, &table);
   });
 
-  // A coordinator that was restored from a backup repeats commits whose rows have expired.
+  // Accept a missing row below the expiry bound, because it was confirmed before its deletion. A coordinator
+  // that was restored from a backup repeats such commits.
   if (is_missing && !store_->is_below_expiry_bound(id)) {
     throw cannot_commit(id, "it has no record in this database");
   }
@@ -208,6 +217,7 @@ void Actions::rollback(const preparation& id) {
   do {
     hook.reset();
     store_->transact(id, [&](void* handle, record::rows& table) {
+      // Add a tombstone, which blocks a late try. If that succeeds, no try has run that must be undone.
       const bool has_added_tombstone = table.add({id, record::kind::tcc, {}, state::cancelled, {}});
       if (has_added_tombstone) return;
 

@@ -57,9 +57,9 @@ struct ActionDefinition {
   std::string name;
   record::kind kind = record::kind::tcc;
   StepMode mode = StepMode::in_database;
-  Function on_try;      // or prepare
-  Function on_confirm;  // or commit; empty for a saga step
-  Function on_cancel;   // or rollback; optional for a saga step
+  Function on_try;      // also the prepare hook
+  Function on_confirm;  // also the commit hook; empty for a saga step
+  Function on_cancel;   // also the rollback hook; optional for a saga step
 };
 
 // The coordinator's request to execute or compensate a saga step.

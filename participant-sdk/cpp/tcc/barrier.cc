@@ -37,8 +37,10 @@ std::int64_t row_deadline_ms(std::string_view xid) {
 outcome resolve_one_phase(store& records, const preparation& id) {
   auto result = outcome::unknown;
   records.transact(id, [&](void*, rows& table) {
+    // Try to add a tombstone. The insert waits for a commit that is still in flight, and blocks a later one,
+    // so the result is final. A mere lookup could miss a commit that then takes effect.
     row tombstone{id, kind::one_phase, {}, state::cancelled, {}};
-    tombstone.ignore_deadline = true;  // conflicts with a commit that is still in flight
+    tombstone.ignore_deadline = true;
     const bool has_added_tombstone = table.add(tombstone);
 
     const auto found = has_added_tombstone ? std::nullopt : table.find(id);

@@ -78,8 +78,8 @@ std::string Actions::execute_in_database(const ActionDefinition& action, const S
     store_->transact(request.id, [&](void* handle, record::rows& table) {
       insert_attempted = true;
 
-      // The row stays `attempting` during the callback, which exposes a callback that wrongly commits the
-      // local transaction.
+      // Add the row as `attempting`, and mark it committed only after the callback. If the callback wrongly
+      // commits the local transaction, later attempts then see that the step is in doubt.
       const bool is_added = table.add({request.id, record::kind::step, request.name, state::attempting, {}});
       if (!is_added) {
         output = stored_output(table.find(request.id), request.id);
@@ -93,14 +93,15 @@ std::string Actions::execute_in_database(const ActionDefinition& action, const S
     });
     return output;
   } catch (const error& cause) {
-    // Another attempt of the same step holds the row.
+    // Take a retryable error before the callback for a lock timeout: another attempt holds the row.
     if (insert_attempted && !callback_started && cause.retryable()) throw StepAlreadyRunning();
     throw;
   } catch (const refused& cause) {
     if (!request.may_refuse) throw;
 
-    // A refusal must hold for all attempts, so check for an earlier success and block later ones. An earlier
-    // refusal is thrown only after this commit, which proves that the standbys have it.
+    // Record the refusal in a new transaction, or another attempt could still take effect. If an earlier
+    // attempt has left a row, its result applies instead. Return or throw that result only after the commit,
+    // because a failover could otherwise lose the row (proof by update, docs/participant-sql.md).
     std::optional<record::row> earlier;
     store_->transact(request.id, [&](void*, record::rows& table) {
       const bool is_added =
@@ -142,7 +143,8 @@ void Actions::compensate_in_database(const ActionDefinition& action, const StepR
                                    request.manual ? state::committed : state::cancelled,
                                    request.manual ? step_output : std::string()});
     if (is_new && !request.manual) {
-      // An output proves that the step had a row. Throwing rolls back the new one, so that retries fail too.
+      // If the coordinator has an output, the step has run and its row is lost. Throw, which rolls back the
+      // new row. Otherwise the retry would find that row, and succeed without compensating.
       if (request.output) throw step_row_lost(request.id, request.name);
       return;
     }

@@ -82,10 +82,12 @@ void Transaction::vote_for(const Enlisted* enlisted, const std::vector<Enlisted*
   if (is_registered_ && !is_rolled_back) may_have_registered_ = true;
   if (response && response->verdict == wire::Verdict::accepted) return;
 
-  // A branch that may have voted is rolled back only on the coordinator's decision.
+  // Roll back only if the coordinator has decided so. After any other verdict, or none, the vote may count,
+  // so the branches must stay prepared.
   state_ = State::finished;
   if (is_rolled_back) {
-    // A registered transaction may have committed between two votes, with the branches that had voted.
+    // Leave the branches that have already voted to the coordinator, because a registered transaction may
+    // have committed with them between two votes.
     if (is_registered_) leave_in_doubt({prepared.begin(), std::ranges::find(prepared, enlisted)});
     finish(/*committed=*/false);
   } else {
@@ -208,8 +210,8 @@ bool Transaction::resolve_outcome(const std::optional<wire::TransactionResponse>
     if (response->verdict == wire::Verdict::committed) return true;
     if (response->verdict == wire::Verdict::rolled_back) return false;
 
-    // This request was rejected, but an earlier one whose response was lost may have been accepted. Only an
-    // explicit rollback makes the outcome certain.
+    // Any other verdict rejects only this request, and an earlier one whose response was lost may have been
+    // accepted. Request a rollback, and report an unknown outcome unless the leader grants it.
     if (request_rollback()) return false;
   }
 
@@ -350,8 +352,9 @@ bool Transaction::request_rollback() {
   return response && response->verdict == wire::Verdict::rolled_back;
 }
 
-// The initiator may ignore the failure of the request and commit. A process without resources votes for a
-// fictitious one, which its grant must allow.
+// Rolls back a registered transaction with a refusing vote, because its initiator may otherwise ignore the
+// failure of the request, and commit. A process without resources votes for a fictitious one, which its grant
+// must allow.
 void Transaction::refuse() {
   const std::vector<std::string> served = core_.resources().names();
   wire::Vote vote;
@@ -371,7 +374,8 @@ void Transaction::refuse() {
   const auto response =
       session_->request(call, core_.clock().now() + core_.options().call_timeout, options_.stop);
 
-  // A mismatch means that the transaction has committed, and excludes only this fictitious preparation.
+  // Warn unless the rollback is certain. A mismatch does not count: it means that the transaction has
+  // committed, and excludes only this fictitious preparation.
   const bool is_rolled_back = response && response->verdict == wire::Verdict::rolled_back;
   if (is_rolled_back && response->reason != wire::Reason::preparation_mismatch) return;
 

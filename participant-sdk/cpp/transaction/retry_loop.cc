@@ -52,7 +52,8 @@ bool run_attempt(ClientCore& core, std::string_view name, const run_options& opt
       if (!current->needed_coordinator()) throw;
     }
 
-    // The body may have caught NeedsCoordinator, or thrown another exception in its place.
+    // Check the flag instead of relying on the exception. The body may have caught NeedsCoordinator, or
+    // thrown another exception in its place.
     if (current->needed_coordinator()) throw NeedsCoordinator();
     return true;
   } catch (const NeedsCoordinator&) {

@@ -94,7 +94,7 @@ void Transaction::require_home(std::string_view feature) {
   retry_state_->needs_home = true;
   needed_coordinator_ = true;
   rollback_reason_ = fmt::format("{} needs the home cluster", feature);
-  // A before_prepare callback may catch the exception.
+  // Store the failure too, because a before_prepare callback may catch the exception.
   failure_ = std::make_exception_ptr(NeedsCoordinator());
   throw NeedsCoordinator();
 }
@@ -117,7 +117,7 @@ Transaction::Transaction(ClientCore& core, std::string name, const run_options& 
         "serve the requests of Seata services without it");
   }
 
-  // The xid's deadline refers to the leader's clock.
+  // Convert the xid's deadline from the leader's clock to the local one.
   const auto connection = connect_to_cluster(xid.cluster_id);
   const auto now = core_.clock().now();
   start_time_ms_ = context.start_time_ms != 0 ? context.start_time_ms : xid.begin_ms;
@@ -139,8 +139,8 @@ std::shared_ptr<Connection> Transaction::connect_to_cluster(std::uint32_t cluste
   const auto is_foreign = [&] { return session_->cluster_id() != 0 && session_->cluster_id() != cluster_id; };
   auto connection = is_foreign() ? nullptr : session_->connection(now + options_.timeout, options_.stop);
 
-  // No decision would finish the branches of an unconfigured cluster's transaction. A retry may use another
-  // cluster.
+  // Reject the transaction of an unconfigured cluster, because no decision would reach its branches. A retry
+  // may use another cluster.
   if (is_foreign()) throw cluster_not_configured(xid_, name_, cluster_id);
   if (!connection) throw_unavailable(target);
   return connection;
@@ -223,13 +223,14 @@ branch& Transaction::enlist(resource& target, access_mode mode) {
     track_if_distributed();
   }
 
-  // A later call may write in a shared branch.
+  // Begin a shared branch as writable, because a later call may write in it.
   if (options_.share) mode = access_mode::read_write;
   const auto make = [&](const preparation& id) {
     return target.database_->begin(
         {.id = id, .deadline = deadline(), .mode = mode, .cancellation = tracker_->cancellation()});
   };
 
+  // Tell the deadlock tracker while the branch begins, because the begin itself may wait.
   tracker_->begin_enlist(target.name());
   try {
     branch& created = options_.share ? enlist_shared(target, name, make) : enlist_as(target, name, make);

@@ -47,7 +47,7 @@ struct ConflictRow {
 // The state carried from one attempt to the next.
 struct RetryState {
   std::uint64_t start_time_ms = 0;      // start of the first attempt, or 0
-  std::optional<txn::Xid> first_xid{};  // of the first attempt that had a coordinator
+  std::optional<txn::Xid> first_xid{};  // the xid of the first attempt that had a coordinator
   // Rows with conflicts. The next attempt locks them as soon as it enlists their database, so it queues
   // instead of conflicting again.
   std::set<ConflictRow> conflicts;
@@ -59,7 +59,7 @@ struct RetryState {
   bool is_last_attempt = false;
   bool needs_home = false;                      // an attempt on another cluster needed the home
   std::optional<std::uint32_t> saga_cluster{};  // set for a saga step, which commits with its saga's record
-  TraceSpan span{};                             // of all attempts
+  TraceSpan span{};                             // covers all attempts
 };
 
 // Thrown before any prepare if a transaction without a coordinator needs one, or if a transaction on another
@@ -236,7 +236,7 @@ class Transaction {
   ClientCore& core_;
   const std::string name_;
   const run_options options_;
-  CoordinatorSession* session_ = nullptr;  // of the xid's cluster; null without a coordinator
+  CoordinatorSession* session_ = nullptr;  // leads to the xid's cluster; null without a coordinator
   std::string xid_;
   txn::Xid issued_xid_{};  // `xid_`, if this process began the transaction with a coordinator
   Instant deadline_;

@@ -136,7 +136,7 @@ void RecordStore::transact(const preparation& id, const transaction& work) {
   } catch (const refused&) {  // regardless of the connection's last error
     throw;
   } catch (const std::exception& cause) {
-    // Report transient database errors as retryable; rethrow the application's other exceptions.
+    // Make a transient error of the database retryable. Other exceptions of the application pass unchanged.
     const sql::error_info info = conn->describe_error(cause);
     if (!is_retryable(info)) throw;
     throw to_error(info, "the local transaction of " + id.name() + " (" + cause.what() + ")", id.xid);

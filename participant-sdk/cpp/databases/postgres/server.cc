@@ -90,7 +90,8 @@ bool Server::send_decision(const preparation& id, bool is_commit) {
   try {
     connections_.with_control([&](Session& conn) {
       conn.run_replicated(fmt::format("{} '{}'", phase_two_statement(is_commit), id.name()));
-      // A pooler's backend may have synchronous_commit off, or hide the warning about a cancelled wait.
+      // Do not trust a commit through a pooler, so that only a probe confirms it (proof by update). The
+      // pooler's backend may have synchronous_commit off, or hide the warning about a cancelled wait.
       is_acknowledged = !is_commit || !conn.is_behind_pooler();
     });
   } catch (const sql::failure& cause) {

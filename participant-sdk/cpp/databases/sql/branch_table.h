@@ -105,7 +105,7 @@ class Store : public record::store {
   static constexpr int max_expiry_batches = 20;
   struct ExpiryBatch {
     std::int64_t cutoff = 0;
-    std::vector<std::string> xids;   // of the expired rows
+    std::vector<std::string> xids;   // the xids of the expired rows
     std::vector<std::string> sagas;  // the xids of old steps whose sagas may still run
     std::string next;                // the xid after which the next batch starts; empty at the cluster's end
   };

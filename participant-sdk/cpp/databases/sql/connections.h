@@ -176,8 +176,8 @@ class Connections {
 
     sentinel_.reset();
     watchdog_.start_generation();
-    // A read-only server lets running transactions prepare and commit, although its successor may not receive
-    // them.
+    // Close the sockets in use too, because a read-only server lets running transactions prepare and commit,
+    // although its successor may not receive them.
     if (outage_ == Outage::read_only) watchdog_.shut_down_outdated();
     drop_idle();
   }

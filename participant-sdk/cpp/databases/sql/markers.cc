@@ -57,8 +57,9 @@ std::string Store::insert_marker_sql(const preparation& id, std::string_view non
 void Store::confirm_missing(const preparation& id, bool is_commit, const RunFunction& run_replicated) {
   if (is_below_expiry_bound(id)) return;
 
-  // The probe changes the marker, which proves that the standbys have it. It waits for a marker that is still
-  // prepared, and otherwise inserts a row that keeps the branch from ever committing.
+  // Update the marker instead of reading it, because a failover could lose a marker that only the primary has
+  // (proof by update, docs/participant-sql.md). The probe waits for a marker that is still prepared. If there
+  // is none, it inserts a row that keeps the branch from ever committing.
   const query_result probed = run_replicated(
       fmt::format(fmt::runtime(dialect_.probe), table(marker_schema), marker_key(resource_, id)));
   const std::uint64_t nonce =
@@ -85,7 +86,8 @@ std::int64_t Store::cutoff(const RunFunction& run, const expiry_scope& scope) co
 }
 
 void Store::delete_below(std::uint32_t cluster_id, std::int64_t cutoff, const std::string& statement) {
-  // One-phase commits, which have the cluster ID 0, get no commands.
+  // Raise the expiry bound before the deletion, or the deleted rows would appear to be lost. One-phase
+  // commits, which have the cluster ID 0, get no commands and need no bound.
   std::string raise_bound;
   if (cluster_id != 0) {
     raise_bound = fmt::format(fmt::runtime(dialect_.raise_bound), table(expiry_schema),
@@ -103,7 +105,8 @@ bool Store::remove_expired_markers(const expiry_scope& scope) {
   const std::string markers = table(marker_schema);
 
   for (int i = 0; i < max_expiry_batches; ++i) {
-    // Deleting an exact number keeps InnoDB from waiting for the next marker, which may be prepared.
+    // Count the expired markers, and delete exactly that many. With a higher limit, InnoDB would wait for the
+    // next marker, which may be prepared.
     std::int64_t before = 0;
     std::int64_t count = 0;
     std::string is_expired;
@@ -121,7 +124,7 @@ bool Store::remove_expired_markers(const expiry_scope& scope) {
       delete_below(scope.cluster_id, before,
                    fmt::format(fmt::runtime(dialect_.delete_markers), markers, is_expired, count));
     } catch (const error& cause) {
-      // A lock timeout: an old branch is still prepared, which the scan has reported.
+      // Ignore a lock timeout. It means that an old branch is still prepared, which the scan has reported.
       if (cause.code() != "VOW-5231") throw;
       return false;
     }

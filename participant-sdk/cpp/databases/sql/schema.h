@@ -12,7 +12,7 @@ struct TableSchema {
   std::string_view columns;     // separated by spaces
   std::string_view privileges;  // that the application's user needs
   std::string_view needed_by;
-  std::string_view code{};  // of findings about the table; empty if each database has its own
+  std::string_view code{};  // the code of the table's findings; empty if each database has its own
   // Idempotent statements that create the table and its indexes. Empty if the database does not use it.
   std::string_view postgres;
   std::string_view mysql;

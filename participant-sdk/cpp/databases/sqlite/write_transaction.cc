@@ -21,6 +21,8 @@ WriteTransaction::WriteTransaction(Database& db, Clock::time_point until, const 
   until = std::min(until, Clock::now() + db.config().lock_timeout);
   ConnectionQueue::Ticket place(db.queue());
 
+  // Take the connection and try to begin, until nothing else holds the database. The ticket keeps this
+  // transaction's place in the queue across the attempts.
   for (;;) {
     lease_ = std::make_unique<Database::Lease>(db, place, until, xid, stop);
     std::string holder;
@@ -37,9 +39,11 @@ WriteTransaction::WriteTransaction(Database& db, Clock::time_point until, const 
       throw;
     }
 
+    // If the database is held, give up the connection before waiting. Phase two of the holding branch needs
+    // it, so keeping it would block both.
     db.queue().set_holder(holder);
     if (holder.empty()) break;
-    rollback();  // phase two of that branch needs the connection
+    rollback();
   }
 
   db.begin_work(xid, writes);
@@ -57,7 +61,8 @@ std::string WriteTransaction::try_begin(Clock::time_point until, const HolderChe
   api->busy_timeout(connection(), static_cast<int>(db_.config().lock_timeout.count()));
   if (result != SQLITE_DONE) throw EngineError(connection(), result);
 
-  // The table is committed by itself, because the work may be rolled back.
+  // Create the fence table in a transaction of its own and begin again, because a rollback of the work would
+  // otherwise drop the table.
   if (db_.wants_fence_table) {
     execute(connection(), std::string(sql::fence_schema.sqlite) + "; COMMIT");
     db_.wants_fence_table = false;
