@@ -9,4 +9,16 @@ namespace vow {
 // `seed` chains checksums: checksum(b, checksum(a)) covers both a and b.
 [[nodiscard]] std::uint64_t checksum(std::string_view data, std::uint64_t seed = 0);
 
+// Sets the secret of this process. Must precede the first use of keyed_hash(). Tests and the simulator keep
+// the default, so that their runs are reproducible.
+void set_hash_key(std::uint64_t key);
+
+// Returns a hash for the tables whose keys a client can choose. A client that could predict the hash could put all of
+// its keys into one bucket, and make every operation on the table linear.
+//
+// The key determines only where a table stores an entry. Nothing that is replicated, persisted or sent may
+// depend on it, because it differs between processes. Tables with strings as keys use std::map instead.
+[[nodiscard]] std::uint64_t keyed_hash(std::uint64_t first, std::uint64_t second = 0,
+                                       std::uint64_t third = 0);
+
 }  // namespace vow

@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "common/base/check.h"
+#include "common/base/checksum.h"
 
 namespace vow::txn {
 namespace {
@@ -43,11 +44,6 @@ constexpr std::size_t digit_shift(std::size_t position) { return 5 * (7 - positi
 // Returns the position of a field's lowest bit within the two groups that contain the field.
 constexpr unsigned field_shift(unsigned offset, unsigned bits) {
   return 2 * group_bits - offset % group_bits - bits;
-}
-
-std::uint64_t mix(std::uint64_t v) {
-  v = (v ^ v >> 31) * 0x9e3779b97f4a7c15ull;
-  return v ^ v >> 29;
 }
 
 }  // namespace
@@ -97,8 +93,8 @@ std::optional<Xid> parse_xid(std::string_view text) {
 }  // namespace vow::txn
 
 std::size_t std::hash<vow::txn::Xid>::operator()(const vow::txn::Xid& xid) const {
-  using vow::txn::mix;
   const std::uint64_t session_bits = static_cast<std::uint64_t>(xid.session) << 32 | xid.sequence;
   const std::uint64_t term_bits = static_cast<std::uint64_t>(xid.term) << 32 | xid.epoch;
-  return mix(mix(session_bits) ^ mix(term_bits + xid.begin_ms) ^ xid.timeout_s);
+  const std::uint64_t time_bits = xid.begin_ms ^ (static_cast<std::uint64_t>(xid.timeout_s) << 44);
+  return vow::keyed_hash(session_bits, term_bits, time_bits);
 }

@@ -1,13 +1,18 @@
 // The `vow` binary.
 #include <iostream>
+#include <random>
 
 #include <unistd.h>
 
+#include "common/base/checksum.h"
 #include "coordinator/cli/command_line.h"
 #include "coordinator/server/logging/log.h"
 #include "coordinator/server/serve.h"
 
 int main(int argc, char** argv) {
+  std::random_device device;
+  vow::set_hash_key(std::uniform_int_distribution<std::uint64_t>()(device));
+
   vow::cli::Context context{std::cout, std::cerr};
   for (char** entry = environ; *entry != nullptr; ++entry) {
     const std::string text = *entry;

@@ -119,7 +119,9 @@ struct Latency {
 class ConsistentHash final : public Balancer {
  public:
   std::size_t pick(const Instances& instances, const txn::Xid& xid) override {
-    const std::uint64_t key = std::hash<txn::Xid>{}(xid);
+    // Every leader must pick the same instance, so this cannot use std::hash, which differs between processes.
+    const std::uint64_t key = mix(mix(xid.begin_ms, xid.session), xid.sequence);
+
     // Processes with the same name share the transactions that the name would get.
     const auto rank = [key](const Instance& instance) {
       return std::pair(mix(key, instance.process_hash), mix(key, instance.session.value()));

@@ -3,10 +3,10 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
-#include <unordered_map>
 #include <vector>
 
 #include "coordinator/service/delivery/intrusive_list.h"
@@ -91,7 +91,7 @@ class Resources {
  private:
   std::vector<std::unique_ptr<Resource>> resources_;
   std::vector<Number> free_;
-  std::unordered_map<std::string, Number> numbers_;
+  std::map<std::string, Number> numbers_;
 };
 
 }  // namespace vow::services

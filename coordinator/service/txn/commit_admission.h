@@ -4,10 +4,11 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <unordered_map>
-#include <unordered_set>
 
 #include "coordinator/service/context/leader_context.h"
 
@@ -35,7 +36,7 @@ class CommitAdmission {
   struct BitmapUsage {
     std::uint64_t hour = 0;
     std::size_t commits = 0;
-    std::unordered_set<std::uint64_t> chunks{};
+    std::set<std::uint64_t> chunks{};
   };
 
   // These checks return a rejection, and count it.
@@ -51,7 +52,7 @@ class CommitAdmission {
 
   LeaderContext& leader_;
   Ledger& ledger_;
-  std::unordered_map<std::string, AddedName> names_;
+  std::map<std::string, AddedName> names_;
   std::unordered_map<const Account*, BitmapUsage> bitmaps_;
   std::uint64_t next_release_ms_ = 0;
 };

@@ -4,6 +4,7 @@
 
 #include "common/base/bug_injection.h"
 #include "common/base/check.h"
+#include "common/base/checksum.h"
 
 namespace vow::sagas {
 namespace {
@@ -24,7 +25,7 @@ std::size_t saga_id_hash(const SagaId& saga) { return std::hash<txn::Xid>{}(saga
 }  // namespace
 
 const KeyTable::Entry* KeyTable::find(std::string_view principal, const Digest& key_hash) const {
-  return entries_.at(by_key_.find(key_hash[0], [&](Slot slot) {
+  return entries_.at(by_key_.find(keyed_hash(key_hash[0]), [&](Slot slot) {
     const Entry& entry = *entries_.at(slot);
     return entry.key_hash == key_hash && entry.principal == principal;
   }));
@@ -38,7 +39,7 @@ bool KeyTable::insert(Entry entry) {
   if (find(entry.principal, entry.key_hash) != nullptr || find(entry.saga) != nullptr) return false;
 
   const Slot slot = entries_.insert(std::move(entry));
-  by_key_.insert(entries_.at(slot)->key_hash[0], slot);
+  by_key_.insert(keyed_hash(entries_.at(slot)->key_hash[0]), slot);
   by_saga_.insert(saga_id_hash(entries_.at(slot)->saga), slot);
   track(slot);
   return true;
@@ -75,7 +76,7 @@ void KeyTable::uncharge(const Entry& entry) {
 void KeyTable::erase(Slot slot) {
   const Entry& entry = *entries_.at(slot);
   uncharge(entry);
-  by_key_.erase(entry.key_hash[0], slot);
+  by_key_.erase(keyed_hash(entry.key_hash[0]), slot);
   by_saga_.erase(saga_id_hash(entry.saga), slot);
   entries_.erase(slot);
 }

@@ -426,7 +426,7 @@ std::string_view name(Action action) {
 void OpenTransactions::check_invariants() const {
   std::array<std::size_t, 6> counted{};
   std::unordered_map<std::uint32_t, SessionCounts> sessions;
-  std::unordered_map<std::string, std::size_t> pending_names;
+  std::map<std::string, std::size_t> pending_names;
   std::size_t weight = 0;
   table_.for_each([&](const Xid& xid, const Transaction& transaction) {
     // Recompute the counters.

@@ -9,6 +9,7 @@
 #include <map>
 #include <unordered_map>
 
+#include "common/base/checksum.h"
 #include "common/base/paged_array.h"
 #include "common/types/xid.h"
 
@@ -50,9 +51,7 @@ class CommittedBits {
     bool operator==(const Key&) const = default;
   };
   struct KeyHash {
-    std::size_t operator()(const Key& key) const noexcept {
-      return (key.term * 0x9e3779b97f4a7c15ull ^ key.position) * 0xbf58476d1ce4e5b9ull >> 7;
-    }
+    std::size_t operator()(const Key& key) const noexcept { return keyed_hash(key.term, key.position); }
   };
   static Key make_key(const Xid& xid);
   void add_to_histogram(std::uint64_t max_deadline_ms) { ++by_minute_[max_deadline_ms / minute_ms]; }

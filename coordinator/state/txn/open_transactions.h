@@ -329,7 +329,7 @@ class OpenTransactions {
   SlotMap<Xid, Transaction> table_;
   std::array<std::size_t, 6> counts_{};
   // The new resource names of transactions in preparing or deciding, with the number of their branches.
-  std::unordered_map<std::string, std::size_t> pending_names_;
+  std::map<std::string, std::size_t> pending_names_;
   std::unordered_map<std::uint32_t, SessionCounts> sessions_;  // only sessions with a nonzero counter
   std::unordered_map<std::uint32_t, std::uint64_t> abort_watermarks_ms_;  // by session
   PrincipalCounts total_;  // including anonymous sessions and earlier terms

@@ -5,8 +5,8 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
-#include <unordered_map>
 #include <vector>
 
 #include "common/base/check.h"
@@ -67,7 +67,7 @@ class ResourceNames {
 
   std::vector<Entry> names_;
   std::vector<ResourceNumber> free_;
-  std::unordered_map<std::string, ResourceNumber> numbers_;
+  std::map<std::string, ResourceNumber> numbers_;
 };
 
 }  // namespace vow::txn

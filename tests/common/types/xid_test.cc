@@ -1,10 +1,12 @@
 #include "common/types/xid.h"
 
 #include <algorithm>
+#include <set>
 
 #include <gmock/gmock.h>
 
 #include "common/base/check.h"
+#include "common/base/checksum.h"
 #include "common/base/random.h"
 #include "tests/state/txn/test_util.h"
 
@@ -150,6 +152,23 @@ TEST(BranchNameTest, ValidatesLengthAndCharacters) {
   }
   for (const char* bad : {"", "01234567890", "A", "a.b", "a b", "a'", "\xc3\xa4"})
     EXPECT_FALSE(BranchName::parse(bad)) << bad;
+}
+
+TEST(XidHash, CollisionsDoNotSurviveAnotherKey) {
+  const auto bucket_of = [](std::uint32_t sequence) {
+    return std::hash<Xid>{}({.sequence = sequence}) % 256;
+  };
+  std::vector<std::uint32_t> colliding;
+  for (std::uint32_t sequence = 0; colliding.size() < 100; ++sequence) {
+    if (bucket_of(sequence) == 0) colliding.push_back(sequence);
+  }
+
+  set_hash_key(0x5eed5eed5eed5eed);
+  std::set<std::size_t> buckets;
+  for (const std::uint32_t sequence : colliding) buckets.insert(bucket_of(sequence));
+  set_hash_key(0);
+
+  EXPECT_GT(buckets.size(), 60u);
 }
 
 }  // namespace
