@@ -117,7 +117,7 @@ struct TransactionResponse {
   2: Reason reason = Reason.none,
   /** Number of branches that have not yet confirmed the outcome. */
   3: i32 unfinished = 0,
-  /** Cause of the rejection, if the verdict is `invalid` or `denied`. */
+  /** Cause of the rejection, if the verdict is `invalid`, `denied` or `overloaded`. */
   4: optional string message,
   /** Thrift address of the leader, if the verdict is `not_leader` and the leader is known. */
   5: optional string leader,

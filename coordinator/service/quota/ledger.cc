@@ -309,6 +309,8 @@ void Ledger::count_rejection(txn::Reason reason, std::uint32_t session) {
 }
 
 void Ledger::record_rejection(const LimitUsage& usage, std::string_view client) {
+  // A limit that is used up rejects every client, so the one that happens to ask is not the cause.
+  if (usage.used >= usage.max) client = {};
   last_rejection_ = {usage, std::string(client)};
 
   if (client.empty())

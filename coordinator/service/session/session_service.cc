@@ -80,6 +80,13 @@ std::optional<Error> SessionService::check_share(const OpenSessionRequest& reque
   // The ledger only decides on one more unit, so treat the other units as already used (hence `- 1`).
   Ledger& ledger = leader_.ledger;
   LimitUsage usage = ledger.usage(limit);
+  if (added > usage.max) {
+    return Error{Code::invalid,
+                 fmt::format("the session counts as {} {}, which exceeds the limit of {} ({}); serve fewer "
+                             "resources, or raise the setting",
+                             added, limit_info(limit).unit, usage.max, usage.setting()),
+                 {}};
+  }
   usage.used += added - 1;
 
   if (has_credentials(request)) {

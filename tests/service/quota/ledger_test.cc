@@ -60,5 +60,13 @@ TEST_F(LedgerTest, RejectionNamesTheLimitItsValueAndTheRemedy) {
   EXPECT_EQ(ledger.usage(Limit::leases).used, 5u);
 }
 
+TEST_F(LedgerTest, FullLimitDoesNotBlameTheClientThatAsks) {
+  const Charge others = ledger.charge(Limit::leases, nullptr, 10);
+
+  EXPECT_THAT(ledger.admit(Limit::leases, orders).value().message,
+              ::testing::StartsWith("the cluster is at"));
+  EXPECT_EQ(ledger.rejections()[Limit::leases], 1u);
+}
+
 }  // namespace
 }  // namespace vow::services
