@@ -22,6 +22,7 @@ Amounts configured_limits(const LeaderOptions& options) {
   max[Limit::sessions] = options.max_sessions;
   max[Limit::leases] = options.locks.max_leases;
   max[Limit::lock_requests] = options.locks.max_requests;
+  max[Limit::lease_requests] = options.locks.max_lease_requests;
   return max;
 }
 

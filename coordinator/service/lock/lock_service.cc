@@ -56,6 +56,17 @@ std::string revocation_error(const std::string& name, const locks::Entry& holder
                      token);
 }
 
+// Returns an error unless the lease is within its share of all requests, and below its own limit.
+std::optional<Error> admit_lease_request(Ledger& ledger, locks::LeaseId lease, const Account& account) {
+  const std::size_t own = account.charged[Limit::lock_requests];
+  const std::string name = fmt::format("lease {}", lease.value());
+  if (auto error = ledger.admit(ledger.usage(Limit::lock_requests), name, own)) return error;
+
+  LimitUsage usage = ledger.usage(Limit::lease_requests);
+  usage.used = own;
+  return ledger.admit(usage, {}, 0);
+}
+
 }  // namespace
 
 template <class Response, class OnApplied>
@@ -159,10 +170,7 @@ Result<Charge, Error> LockService::reserve_request(locks::LeaseId lease) {
   Account* const account = known != charges_.end() ? known->second.account.get() : nullptr;
 
   std::optional<Error> error = ledger.admit(Limit::lock_requests, owner);
-  if (!error && account != nullptr) {
-    error = ledger.admit(ledger.usage(Limit::lock_requests), fmt::format("lease {}", lease.value()),
-                         account->charged[Limit::lock_requests]);
-  }
+  if (!error && account != nullptr) error = admit_lease_request(ledger, lease, *account);
   if (!error) error = ledger.admit_new_work(owner);
   if (error) return Failure{*std::move(error)};
 

@@ -18,6 +18,8 @@ namespace vow::services {
 struct LockOptions {
   std::size_t max_requests = 100'000;  // held or waiting
   std::size_t max_leases = 10'000;
+  // One record ends a lease, and every node removes all of its requests in one step.
+  std::size_t max_lease_requests = 10'000;
 };
 
 class LockService final : public LockApi {

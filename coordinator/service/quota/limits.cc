@@ -35,6 +35,8 @@ constexpr std::array<std::pair<Limit, LimitInfo>, limit_count> limit_table{{
      {"session_numbers", "session numbers of this term", "reuse sessions; a new leader resets the numbers"}},
     {Limit::leases, {"locks.max_leases", "leases", raise_setting}},
     {Limit::lock_requests, {"locks.max_requests", "lock requests", raise_setting}},
+    {Limit::lease_requests,
+     {"lease_requests", "lock requests of one lease", "release locks, or use several leases"}},
     {Limit::lock_waits,
      {"deadlock_reports", "entries for deadlock detection", "lock timeouts will resolve the deadlocks"}},
     {Limit::scan_reports, {"recovery_reports", "recovery reports", "serve fewer resources"}},

@@ -37,7 +37,8 @@ enum class Limit : std::uint8_t {
   session_numbers,
   leases,
   lock_requests,
-  lock_waits,  // the waits and resource names of deadlock detection
+  lease_requests,  // the lock requests of one lease
+  lock_waits,      // the waits and resource names of deadlock detection
   scan_reports,
 };
 inline constexpr std::size_t limit_count = static_cast<std::size_t>(Limit::scan_reports) + 1;

@@ -116,12 +116,23 @@ std::optional<Error> RegisteredService::check_limits(const registered::Transacti
   // Pending branches count as registered. A retry that needs no more than its pending request is admitted.
   const std::size_t bytes = registered::memory_bytes(record);
   std::size_t branches = entry.branches.size() + 1;
+  std::size_t transaction_rows =
+      record.row_hashes.empty() ? 0 : entry.locked_rows() + record.row_hashes.size();
   if (const auto pending = pending_branches_.find(entry.xid); pending != pending_branches_.end()) {
     const auto earlier = pending->second.find(record.branch_id);
     const bool is_charged = earlier != pending->second.end() && bytes <= earlier->second.bytes.amount() &&
                             record.row_hashes.size() <= earlier->second.rows.amount();
     if (is_charged) return std::nullopt;
-    branches += pending->second.size() - pending->second.count(record.branch_id);
+
+    for (const auto& [branch_id, other] : pending->second) {
+      if (branch_id == record.branch_id) continue;
+      ++branches;
+      transaction_rows += other.rows.amount();
+    }
+  }
+  if (!record.row_hashes.empty() && transaction_rows > options_.max_transaction_rows) {
+    return limit_exceeded("the number of rows of the transaction would be", transaction_rows,
+                          options_.max_transaction_rows, "this limit is fixed; use smaller transactions");
   }
   if (branches > options_.max_branches) {
     return limit_exceeded("the number of branches would be", branches, options_.max_branches,

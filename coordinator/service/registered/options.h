@@ -25,6 +25,8 @@ struct RegisteredOptions {
   std::size_t max_branches = 1'000;
   // With the largest values that thrift/client.thrift accepts, a branch still fits one log entry.
   std::size_t max_rows = 50'000;
+  // One record releases all rows of a transaction, and every node applies it in one step.
+  std::size_t max_transaction_rows = 50'000;
   std::size_t max_data_bytes = 64u << 10;
   // In the whole cluster. A few records can release all rows, which stalls every node for up to a microsecond
   // per row.

@@ -318,12 +318,13 @@ void PhaseTwo::on_complete(const registered::Transaction& entry) {
 void PhaseTwo::propose_finish() {
   constexpr std::size_t batch_size = 1'000;
   while (complete_.size() >= batch_size || (!complete_.empty() && leader_.monotonic_ms() >= finish_due_ms_)) {
-    // Every node applies the record in one step, at a cost that is proportional to its branches.
+    // Every node applies the record in one step, at a cost that is proportional to its branches and to the
+    // rows that it releases.
     const auto limit = complete_.begin() + number(std::min(complete_.size(), batch_size));
     auto end = complete_.begin();
-    for (std::size_t branches = 0; end != limit && branches < leader_.delivery.options().work_budget; ++end) {
-      if (const auto running = running_.find(*end); running != running_.end())
-        branches += running->second.branches.size();
+    for (std::size_t cost = 0; end != limit && cost < leader_.delivery.options().work_budget; ++end) {
+      if (const registered::Transaction* const entry = leader_.machine.registered().find(*end))
+        cost += entry->branches.size() + entry->locked_rows();
     }
 
     leader_.propose(machine::Command(txn::Finish{leader_.clock_ms(), {complete_.begin(), end}}));

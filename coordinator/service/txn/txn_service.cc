@@ -135,7 +135,7 @@ void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
   const txn::Xid xid = commit.xid;
   if (const auto rejection = record_own_votes(commit)) return done(*rejection);
 
-  if (!leader_.machine.locks().transaction_requests(xid).empty())
+  if (leader_.machine.locks().has_transaction_requests(xid))
     done = confirm_leadership(leader_.node, std::move(done));
   resume(xid);
   default_to_call_trace(commit.traceparent, done);

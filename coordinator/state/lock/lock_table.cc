@@ -42,6 +42,11 @@ std::vector<Request> LockTable::transaction_requests(const txn::Xid& transaction
   return result;
 }
 
+bool LockTable::has_transaction_requests(const txn::Xid& transaction) const {
+  const auto first = by_transaction_.lower_bound({transaction, {}});
+  return first != by_transaction_.end() && first->first == transaction;
+}
+
 std::vector<std::uint64_t> LockTable::revoked_request_ids(LeaseId lease) const {
   std::vector<std::uint64_t> result;
   for (auto it = revoked_.lower_bound({lease, 0}); it != revoked_.end() && it->lease_id == lease; ++it)

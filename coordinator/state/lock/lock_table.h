@@ -77,6 +77,7 @@ class LockTable {
   // Returns the first holder of the lock, or null if it is free.
   [[nodiscard]] const Entry* first_holder(std::string_view name) const;
   [[nodiscard]] std::vector<Request> transaction_requests(const txn::Xid& transaction) const;
+  [[nodiscard]] bool has_transaction_requests(const txn::Xid& transaction) const;
   [[nodiscard]] std::vector<std::uint64_t> revoked_request_ids(LeaseId lease) const;
   [[nodiscard]] std::size_t request_count(LeaseId lease) const;
   [[nodiscard]] std::size_t held_count() const { return held_count_; }

@@ -320,6 +320,23 @@ QUOTA_TEST(LockRequest, locks.max_requests) {
   EXPECT_EQ(successes([&] { return lock(greedy); }), 20);
 }
 
+QUOTA_TEST(LeaseRequest, locks.max_lease_requests) {
+  wire::AcquireLockRequest request;
+  request.lease = lease(greedy)->lease;
+  std::string error;
+  for (request.number = 1; request.number <= 50; ++request.number) {
+    request.name = std::to_string(++names);
+    coordinator().locks().acquire_lock(request, [&](const auto& result) {
+      if (!result) error = result.error().message;
+    });
+  }
+  node.turn();
+
+  EXPECT_EQ(coordinator().machine().locks().entries().size(), 40u);
+  EXPECT_THAT(error, HasSubstr("40 of 40 lock requests of one lease"));
+  EXPECT_TRUE(lock(greedy)) << "with another lease";
+}
+
 QUOTA_TEST(Branch, transactions.open.max_open) {
   std::vector<txn::Xid> xids;
   for (int i = 0; i < 10; ++i) vote(xids.emplace_back(new_xid(greedy)), "a");

@@ -112,6 +112,27 @@ class RegisteredQuotaTest : public RegisteredTest {
   }
 };
 
+class TransactionRowsTest : public RegisteredTest {
+ protected:
+  TransactionRowsTest() : RegisteredTest(six_rows()) {}
+  static CoordinatorOptions six_rows() {
+    CoordinatorOptions config = registered_options();
+    config.leader.registered.max_transaction_rows = 6;
+    return config;
+  }
+};
+
+TEST_F(TransactionRowsTest, LimitCountsRegisteredAndPendingBranches) {
+  const txn::Xid xid = open_with({{.rows = "abcd"}});
+  node.set_disk_available(false);
+  EXPECT_TRUE(add(xid, 2, {.rows = "ef"}).is_pending());
+  EXPECT_THAT(add(xid, 3, {.rows = "g"}).error().message,
+              HasSubstr("rows of the transaction would be 7, which exceeds the limit of 6"));
+
+  node.set_disk_available(true);
+  EXPECT_EQ(add(xid, 3, {.protocol = tcc})->result, ok) << "a branch without rows";
+}
+
 TEST_F(RegisteredQuotaTest, FloodAffectsOnlyItsApplication) {
   const txn::Xid admitted = open_with({{.protocol = tcc}});
   flood("orders");
