@@ -15,6 +15,9 @@
 namespace vow::services {
 namespace {
 
+// Each waiting call receives its own copy of the output. A saga has several only while its runs overlap.
+constexpr std::size_t max_waiting_step_calls = 4;
+
 wire::AddStepResponse step_response(wire::StepOutcome::type outcome) {
   wire::AddStepResponse response;
   response.outcome = outcome;
@@ -99,9 +102,18 @@ void SagaRuns::add_step(const sagas::SagaId& id, const wire::AddStepRequest& req
 
   if (auto response = resolve(id, call, /*was_added=*/false)) {
     call.done(*std::move(response));
-  } else {
-    calls_[id].push_back(std::move(call));
+    return;
   }
+
+  std::vector<StepCall>& waiting = calls_[id];
+  waiting.push_back(std::move(call));
+  if (waiting.size() <= max_waiting_step_calls) return;
+
+  // The oldest call ends as if it had timed out, or with `stopped` if its step is not applied yet.
+  StepCall oldest = std::move(waiting.front());
+  waiting.erase(waiting.begin());
+  oldest.deadline_ms = 0;
+  oldest.done(resolve(id, oldest, /*was_added=*/true).value());
 }
 
 std::optional<Error> SagaRuns::check_new_step(const sagas::SagaId& id, const sagas::Step& step) {

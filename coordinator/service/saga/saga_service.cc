@@ -4,12 +4,33 @@
 #include <bit>
 #include <utility>
 
+#include "coordinator/state/saga/references.h"
+
 namespace vow::services {
 namespace {
 
 // Limits on the sagas, and on their steps, that a new leader resumes in one batch.
 constexpr std::size_t resume_batch_size = 200;
 constexpr std::size_t resume_batch_steps = 4'000;
+
+// Limits for each principal: the estimated work of its records in the log that are not applied yet, and the
+// outputs that wait behind them. The saga quota sees an output only once it is applied.
+constexpr std::size_t max_unapplied_work = sagas::WorkPacer::max_work_per_tick;
+constexpr std::size_t max_queued_output_bytes = std::size_t{8} << 20;
+
+std::size_t record_output_bytes(const sagas::Record& record) {
+  const auto* const completed = std::get_if<sagas::CompleteStep>(&record);
+  return completed != nullptr ? completed->output.text.size() : 0;
+}
+
+// Returns a positive upper estimate of the work of applying the record.
+std::size_t estimate_apply_work(const sagas::Saga& saga, const sagas::Record& record) {
+  const sagas::Definition& definition = saga.definition();
+  const bool may_evaluate =
+      !definition.result.empty() || std::ranges::any_of(definition.steps, &sagas::Step::is_evaluated);
+  const std::size_t bytes = 1 + saga.bytes() + record_output_bytes(record);
+  return may_evaluate ? sagas::scan_limit_for(bytes) : bytes;
+}
 
 // Returns whether the history omits this attempt, so that stuck sagas cannot evict all other entries. It
 // keeps the first four failures of a task, those up to the 16th whose error has changed, and then attempts
@@ -39,13 +60,16 @@ bool next_output_frees_saga(const sagas::Saga& saga) {
   return std::ranges::count_if(saga.steps(), is_unfinished) == 1;
 }
 
+// The output of a transactional step is already stored while its branches confirm.
+bool has_new_output(const sagas::Attempt& attempt, const sagas::AttemptResult& result) {
+  return result.kind == sagas::AttemptResult::Kind::completed && !attempt.task.compensation &&
+         !attempt.awaited_xid;
+}
+
 // Returns false, and counts a rejection, if the result has a new output for which there is no memory.
 bool admit_step_result(LeaderContext& leader, const sagas::Attempt& attempt,
                        const sagas::AttemptResult& result) {
-  // The output of a transactional step is already stored while its branches confirm.
-  const bool has_new_output = result.kind == sagas::AttemptResult::Kind::completed &&
-                              !attempt.task.compensation && !attempt.awaited_xid;
-  if (!has_new_output) return true;
+  if (!has_new_output(attempt, result)) return true;
 
   const sagas::Saga* const saga = leader.machine.sagas().find(attempt.saga);
   if (saga != nullptr && next_output_frees_saga(*saga)) return true;
@@ -157,6 +181,12 @@ void SagaService::on_applied(const sagas::Record& record) {
   const sagas::SagaId id = saga_of(record);
   proposed_.erase({id, record.index()});
 
+  const auto unapplied = unapplied_.lower_bound({id, record.index()});
+  if (unapplied != unapplied_.end() && unapplied->first == std::pair(id, record.index())) {
+    unapplied->second.queue->second.unapplied_work -= unapplied->second.work;
+    unapplied_.erase(unapplied);
+  }
+
   // A record that finishes its saga has already removed it from the table.
   const sagas::Saga* saga = leader_.machine.sagas().find(id);
   const auto& ended = leader_.machine.finished_saga();
@@ -198,7 +228,7 @@ bool SagaService::cancel(const sagas::Attempt& attempt) {
 }
 
 void SagaService::on_result(const sagas::Attempt& attempt, sagas::AttemptResult result) {
-  if (!admit_step_result(leader_, attempt, result)) {
+  if (overflows_queue(attempt, result) || !admit_step_result(leader_, attempt, result)) {
     // The step is idempotent, so a later attempt returns the output again.
     result = {.kind = sagas::AttemptResult::Kind::pending,
               .text = "there is no memory for the output (budget.sagas)",
@@ -235,9 +265,48 @@ void SagaService::propose_once(const sagas::SagaId& saga, sagas::Record record) 
   if (is_first) propose(std::move(record));
 }
 
+bool SagaService::overflows_queue(const sagas::Attempt& attempt, const sagas::AttemptResult& result) const {
+  constexpr std::size_t small_bytes = 256;  // less than the quota charges for the step
+  if (result.text.size() <= small_bytes || !has_new_output(attempt, result)) return false;
+
+  const sagas::Saga* const saga = leader_.machine.sagas().find(attempt.saga);
+  const auto queue = saga != nullptr ? queues_.find(saga->definition().principal) : queues_.end();
+  return queue != queues_.end() && queue->second.output_bytes >= max_queued_output_bytes;
+}
+
+void SagaService::enqueue(sagas::Record record) {
+  const sagas::Saga* const saga = leader_.machine.sagas().find(saga_of(record));
+  if (saga == nullptr) return propose(std::move(record));
+
+  RecordQueue& queue = queues_[saga->definition().principal];
+  queue.output_bytes += record_output_bytes(record);
+  queue.records.push_back(std::move(record));
+}
+
+void SagaService::propose_queued() {
+  for (auto it = queues_.begin(); it != queues_.end();) {
+    RecordQueue& queue = it->second;
+    while (!queue.records.empty() && queue.unapplied_work < max_unapplied_work) {
+      sagas::Record record = std::move(queue.records.front());
+      queue.records.pop_front();
+      queue.output_bytes -= record_output_bytes(record);
+
+      const sagas::SagaId id = saga_of(record);
+      if (const sagas::Saga* const saga = leader_.machine.sagas().find(id)) {
+        const std::size_t work = estimate_apply_work(*saga, record);
+        queue.unapplied_work += work;
+        unapplied_.emplace(std::pair(id, record.index()), UnappliedWork{it, work});
+      }
+      propose(std::move(record));
+    }
+    it = queue.unapplied_work == 0 ? queues_.erase(it) : std::next(it);
+  }
+}
+
 void SagaService::process_output() {
   auto [attempts, records] = scheduler_.take_output();
-  for (sagas::Record& entry : records) propose(std::move(entry));
+  for (sagas::Record& entry : records) enqueue(std::move(entry));
+  propose_queued();
 
   // The saga may have changed since these attempts were scheduled.
   for (const sagas::Attempt& planned : attempts) {

@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <optional>
 #include <set>
@@ -81,6 +82,12 @@ class SagaService final : public SagaApi {
   // Proposes a record for a client, unless one of its type is pending for the saga, so that retries cost
   // nothing.
   void propose_once(const sagas::SagaId& saga, sagas::Record record);
+  // Appends a record of the scheduler to the queue of its principal.
+  void enqueue(sagas::Record record);
+  // Proposes the queued records of each principal, in order, while its unapplied work is below the limit.
+  void propose_queued();
+  // Returns whether the queue of the saga's principal has no room for the output of this result.
+  [[nodiscard]] bool overflows_queue(const sagas::Attempt& attempt, const sagas::AttemptResult& result) const;
   void on_result(const sagas::Attempt& attempt, sagas::AttemptResult result);
   // Withdraws the attempt. Returns false if it has already been sent.
   [[nodiscard]] bool cancel(const sagas::Attempt& attempt);
@@ -105,6 +112,19 @@ class SagaService final : public SagaApi {
   void notify_waiters(const sagas::SagaId& id, const sagas::Saga& saga);
   void expire_waiters();
 
+  // The scheduler's records of one principal. The log is applied in order, so all clients wait for the work
+  // that it contains, and a participant can return the results of many paced steps at once.
+  struct RecordQueue {
+    std::deque<sagas::Record> records;  // not proposed yet
+    std::size_t output_bytes = 0;       // in `records`
+    std::size_t unapplied_work = 0;     // of the proposed records
+  };
+  using RecordQueues = std::map<std::string, RecordQueue>;
+  struct UnappliedWork {
+    RecordQueues::iterator queue;  // stays valid, because `work` is positive
+    std::size_t work = 0;
+  };
+
   LeaderContext& leader_;
   TxnService& transactions_;
   sagas::StepScheduler scheduler_;
@@ -116,6 +136,8 @@ class SagaService final : public SagaApi {
       by_transaction_;  // transactional steps with unfinished branches
   std::map<sagas::SagaId, std::vector<Waiter>> waiters_;
   std::set<std::pair<sagas::SagaId, std::size_t>> proposed_;  // by propose_once(), with the index of the type
+  RecordQueues queues_;                                       // by principal
+  std::multimap<std::pair<sagas::SagaId, std::size_t>, UnappliedWork> unapplied_;  // keyed like proposed_
   SagaRuns runs_{leader_, std::bind_front(&SagaService::propose_once, this)};
 };
 

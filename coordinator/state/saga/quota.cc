@@ -28,6 +28,14 @@ bool awaits_timer_or_signal(const Saga& saga) {
   return is_waiting && saga.state() == State::running;
 }
 
+// Returns the memory up to which the exempt sagas of a principal may grow: three quarters of what the other
+// principals leave, and enough for the outputs of one set of exempt sagas.
+std::size_t exemption_limit(std::size_t own_bytes, std::size_t total_bytes, std::size_t max_bytes) {
+  const std::size_t others = total_bytes - std::min(own_bytes, total_bytes);
+  const std::size_t left = max_bytes - std::min(others, max_bytes);
+  return left / 4 * 3 + Quota::max_exempt_sagas * Saga::max_received_bytes;
+}
+
 // Returns the service of the saga's first call, or an empty name if it waits for a timer, a signal or its
 // function.
 std::string_view awaited_service(const Saga& saga) {
@@ -107,6 +115,10 @@ bool Quota::admit_output(const SagaId& id, std::size_t bytes, const SagaTable& t
   const bool is_short = pressure == Pressure::full || free_bytes(table) == 0 ||
                         principal_bytes(principal) > 3 * free_bytes(table);
   if (is_short) {
+    // A saga that loses its exemption keeps its memory, so the number of exemptions does not bound the bytes.
+    const std::size_t own_bytes = principal_bytes(principal);
+    if (own_bytes >= exemption_limit(own_bytes, table.bytes(), max_bytes_)) return false;
+
     // A saga keeps its exemption only while it can finish by itself, and thereby free memory.
     std::set<SagaId>& exempt = exempt_[principal];
     std::erase_if(exempt, [&](const SagaId& other) {

@@ -37,12 +37,13 @@ class Quota {
   enum class Pressure : std::uint8_t {
     none,
     full,      // altogether, or for the saga's principal
-    exceeded,  // so far that snapshots could become too large to load
+    exceeded,  // so far that snapshots could become too large to load, or that others would be rejected
   };
   // Charges an output that the saga will store. Returns false if the saga's principal uses three times as
   // much as remains free, if nothing remains free, or under pressure. Unless the state quota is exceeded, a
   // few of the principal's sagas are exempt until they finish, are paused or wait for a timer or a signal, so
-  // that its sagas still make progress.
+  // that its sagas still make progress. The exemptions end once the principal is a fixed reserve beyond its
+  // share.
   static constexpr std::size_t max_exempt_sagas = 4;
   [[nodiscard]] bool admit_output(const SagaId& id, std::size_t bytes, const SagaTable& table,
                                   Pressure pressure = Pressure::none);

@@ -327,6 +327,15 @@ TEST_F(SagaRunsBudgetTest, RunsFailWithoutMemoryButCanEnd) {
   EXPECT_EQ(show(ids.back()).state, "completed");
 }
 
+TEST_F(SagaRunsTest, OnlyTheNewestCallsWaitForAStep) {
+  const auto service = open_session({{"hotels/book"}});
+  const sagas::SagaId id = start_code();
+  for (int i = 0; i < 6; ++i) add(id, 0, hotel);
+  EXPECT_THAT(take_replies(), ElementsAre("suspended", "suspended"));
+  report(service, poll(service).commands.at(0), done("12"));
+  EXPECT_THAT(take_replies(), ElementsAre("12", "12", "12", "12"));
+}
+
 TEST_F(SagaRunsTest, AwaitReportsAMissingOutcome) {
   await({start_code().xid, 1}, 60'000);
   EXPECT_THAT(take_replies(), ElementsAre(HasSubstr("history lacks its outcome")));

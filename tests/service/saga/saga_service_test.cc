@@ -356,6 +356,44 @@ TEST_F(SagaServiceTest, PrincipalWithTooMuchWorkStartsNoSagaUntilItHasRepaid) {
   EXPECT_EQ(try_start(costly), Verdict::committed);
 }
 
+TEST_F(SagaServiceTest, CostlyResultsDoNotEnterTheLogTogether) {
+  constexpr std::size_t count = 30;
+  const auto service = open_session({{"hotels/book"}});
+  sagas::Definition costly{.name = "costly", .input = '"' + std::string(60'000, 'x') + '"'};
+  costly.principal = "cert:greedy";
+  costly.result = R"("$.input")";
+  costly.steps.assign(count, {.name = "book", .call = "hotels/book", .input = "1"});
+  const sagas::SagaId costly_id{begin(), 0};
+  coordinator().transactions().commit({costly_id.xid, {}, 0, {costly}}, [](const auto&) {});
+  std::vector<Command> commands;
+  for (int i = 0; i < 10; ++i) {
+    node.advance(100);
+    for (const Command& command : poll(service).commands) commands.push_back(command);
+  }
+  ASSERT_EQ(commands.size(), count);
+  const sagas::SagaId modest_id = start(R"({"name": "hotel", "call": "hotels/book"})");
+  commands.push_back(poll(service).commands.at(0));
+
+  // The result of the other principal arrives last, but does not wait for all of the costly ones.
+  std::vector<std::string> finished;
+  for (const sagas::SagaId& id : {costly_id, modest_id}) {
+    coordinator().sagas().await_saga(id, 60'000, cancellable([&, id](const Result<SagaStatus, Error>&) {
+                                       finished.push_back(to_string(id));
+                                     }));
+  }
+  for (const Command& command : commands) {
+    Report result = done("1");
+    result.xid = command.xid;
+    result.key = command.key;
+    result.action = command.action;
+    coordinator().sessions().report(service, result);
+  }
+  node.advance(500);
+  EXPECT_EQ(finished, (std::vector{to_string(modest_id), to_string(costly_id)}));
+  EXPECT_EQ(show(costly_id).state, "completed");
+  cancel_calls();
+}
+
 TEST(RecentSagas, OutcomeOutlivesItsLargeSaga) {
   RecentSagas recent(1u << 20);
   const auto id = [](std::uint32_t sequence) { return sagas::SagaId{.xid = {.sequence = sequence}}; };

@@ -132,6 +132,29 @@ TEST_F(SagaQuotaTest, WaitingSagasLoseTheirExemption) {
   EXPECT_TRUE(admits(Quota::max_exempt_sagas));
 }
 
+TEST_F(SagaQuotaTest, RotatingExemptionsAreLimitedInBytes) {
+  principal_ = "cert:greedy";
+  Definition waiting = make_saga("");
+  waiting.steps[0].kind = StepKind::wait_for;
+  waiting.steps[0].signal = "first";
+  Step& second = waiting.steps.emplace_back();
+  second.name = second.signal = "second";
+  second.kind = StepKind::wait_for;
+  second.dependencies = {0};
+
+  const std::string body = '"' + std::string(60'000, 'x') + '"';
+  std::uint32_t admitted = 0;
+  for (; admitted < 400; ++admitted) {
+    const SagaId id{client_xid(1, admitted), 0};
+    (void)sagas_.apply(StartSaga{id, waiting, 1}, Term(1));
+    if (!quota_.admit_output(id, body.size(), sagas_)) break;
+    (void)sagas_.apply(SignalSaga{id, "second", body, 1}, Term(1));
+    quota_.scan(sagas_);
+  }
+  EXPECT_GT(admitted, Quota::max_exempt_sagas);
+  EXPECT_LT(sagas_.bytes(), 2 * max_bytes + Quota::max_exempt_sagas * Saga::max_received_bytes);
+}
+
 TEST_F(SagaQuotaTest, TableIsNotScannedWhileItHardlyChanges) {
   const auto start = [&](const std::string& call) {
     (void)sagas_.apply(StartSaga{{client_xid(1, ++sequence_), 0}, make_saga(call), 1}, Term(1));
