@@ -249,7 +249,7 @@ std::optional<Error> Ledger::admit_output(const sagas::SagaId& id, std::size_t b
   Pressure pressure = is_state_full || is_memory_full() ? Pressure::full : Pressure::none;
   if (state.used > state_quota_bytes_ + state_quota_bytes_ / 8) pressure = Pressure::exceeded;
 
-  // Exempt sagas must also leave state to the others if their principal has used its share for something else.
+  // Exempt sagas must also leave room for others if their principal has used its share for something else.
   if (is_state_full && owner != nullptr) {
     constexpr std::size_t reserve = sagas::Quota::max_exempt_sagas * sagas::Saga::max_received_bytes;
     const bool leaves_room = is_within_share(used_by(Limit::state, *owner) / 3, state.used, state.max);
