@@ -1,7 +1,7 @@
 // Tests the choice of victims for deadlocks across databases.
 #include "coordinator/service/txn/deadlock_detector.h"
 
-#include <chrono>
+#include <ctime>
 #include <map>
 #include <optional>
 #include <set>
@@ -136,9 +136,9 @@ TEST_F(DeadlocksTest, BoundsSearch) {
     for (int index = 0; index < 64; ++index) held_resources.push_back("r" + std::to_string(i * 64 + index));
     waits.push_back(wait("x", 10, held_resources, "w" + std::to_string(i)));
   }
-  const auto start = std::chrono::steady_clock::now();
+  const std::clock_t start = std::clock();
   EXPECT_THAT(report(first_session, waits), IsEmpty());
-  EXPECT_LT(std::chrono::steady_clock::now() - start, std::chrono::seconds(2)) << "300 x 19,200 edges";
+  EXPECT_LT(std::clock() - start, 2 * CLOCKS_PER_SEC) << "300 x 19,200 edges";
 }
 
 // Simulates transactions that lock rows in random databases and retry when chosen as victims.
