@@ -9,6 +9,7 @@ add_test(NAME http_steps COMMAND http_steps --seconds 10)
 add_test(NAME lock_faults COMMAND lock_faults --seconds 10 --held 1000)
 add_test(NAME lock_pauses COMMAND lock_pauses --pauses 5)
 set_tests_properties(http_steps lock_faults lock_pauses PROPERTIES LABELS slow TIMEOUT 300)
+set_tests_properties(http_steps PROPERTIES RUN_SERIAL ON) # a TLS handshake must fit into a timeout of 200 ms
 set_tests_properties(lock_faults PROPERTIES COST 50) # mostly waits, so it should not start last
 
 # The attacker must be as fast as the node, so it is optimized like the product.
