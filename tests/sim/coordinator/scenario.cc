@@ -261,8 +261,12 @@ void CoordinatorScenario::check_charges(const services::Leader& leader) {
 
   for (std::size_t i = 0; i < services::limit_count; ++i) {
     const auto limit = static_cast<Limit>(i);
-    // A session number is not reused within the term.
-    if (limit == Limit::session_numbers || ledger.charged()[limit] == expected[limit]) continue;
+
+    // These two follow the clock instead of the work: a session number is charged for the term, and a
+    // resource name until the deadline of its last commit request, even if that was rolled back.
+    if (limit == Limit::session_numbers || limit == Limit::decided_names) continue;
+    if (ledger.charged()[limit] == expected[limit]) continue;
+
     throw Violation("all charges return to zero",
                     fmt::format("the leader charges {} {} instead of {}", ledger.charged()[limit],
                                 services::limit_info(limit).unit, expected[limit]));
