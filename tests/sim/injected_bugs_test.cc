@@ -17,7 +17,8 @@ void PrintTo(const InjectedBug& bug, std::ostream* out) { *out << bug.name; }
 
 namespace {
 
-constexpr std::uint64_t max_seeds = 400;
+// The rarest bugs need a few hundred seeds, and every change to the schedules draws them anew.
+constexpr std::uint64_t max_seeds = 1'500;
 constexpr RunnerOptions runner{.processes = 2};
 
 std::vector<Job> seeds(std::uint64_t first, std::uint64_t count, std::optional<ScenarioKind> world) {
