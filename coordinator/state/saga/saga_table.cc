@@ -122,13 +122,23 @@ StepName parse_step_name(const txn::BranchName& branch) {
   return step;
 }
 
+SlotIndex::Slot SagaTable::find_slot(const SagaId& id) const {
+  return by_xid_.find(std::hash<txn::Xid>{}(id.xid),
+                      [&](SlotIndex::Slot slot) { return at(slot)->id == id; });
+}
+
 const Saga* SagaTable::find(const SagaId& saga) const {
-  const auto it = slots_.find(saga);
-  return it == slots_.end() ? nullptr : &entries_.at(it->second)->saga;
+  const SlotIndex::Slot slot = find_slot(saga);
+  return slot == SlotIndex::no_slot ? nullptr : &at(slot)->saga;
+}
+
+bool SagaTable::has_sagas(const txn::Xid& xid) const {
+  const auto is_of_transaction = [&](SlotIndex::Slot slot) { return at(slot)->id.xid == xid; };
+  return by_xid_.find(std::hash<txn::Xid>{}(xid), is_of_transaction) != SlotIndex::no_slot;
 }
 
 bool SagaTable::restore(Entry entry) {
-  const auto [it, is_new] = slots_.try_emplace(entry.id);
+  const bool is_new = ids_.insert(entry.id).second;
   if (!is_new) return false;
   if (entry.id.is_follow_up() && !VOW_INJECTED_BUG(saga_on_end_refusable)) entry.saga.forbid_refusal();
 
@@ -136,8 +146,16 @@ bool SagaTable::restore(Entry entry) {
   bytes_ += added_bytes;
   changed_bytes_ += added_bytes;
   suspended_ += entry.saga.is_suspended() ? 1 : 0;
-  it->second = entries_.insert(std::move(entry));
+
+  const std::size_t hash = std::hash<txn::Xid>{}(entry.id.xid);
+  by_xid_.insert(hash, entries_.insert(std::move(entry)));
   return true;
+}
+
+void SagaTable::erase(const SagaId& id, SlotIndex::Slot slot) {
+  by_xid_.erase(std::hash<txn::Xid>{}(id.xid), slot);
+  ids_.erase(id);
+  entries_.erase(slot);
 }
 
 void SagaTable::reset_time(std::uint64_t now_ms) {
@@ -149,7 +167,7 @@ void SagaTable::reset_time(std::uint64_t now_ms) {
 }
 
 void SagaTable::suspend_all() {
-  for (const auto& [id, slot] : slots_) entries_.edit(slot).saga.suspend();
+  for (const SagaId& id : ids_) entries_.edit(find_slot(id)).saga.suspend();
   suspended_ = size();
 }
 
@@ -160,9 +178,9 @@ SagaTable::Effect SagaTable::apply(const Record& record, Term entry_term) {
     return effect;
   }
 
-  const auto it = slots_.find(effect.saga);
-  if (it == slots_.end()) return effect;  // already finished
-  Saga& saga = entries_.edit(it->second).saga;
+  const SlotIndex::Slot slot = find_slot(effect.saga);
+  if (slot == SlotIndex::no_slot) return effect;  // already finished
+  Saga& saga = entries_.edit(slot).saga;
 
   // Remove the saga from the counters while it changes, and add it again unless it has finished.
   const std::size_t old_bytes = saga.memory_bytes();
@@ -184,8 +202,7 @@ SagaTable::Effect SagaTable::apply(const Record& record, Term entry_term) {
   // Remove the finished saga, and start its `on_end` call in the same command, so that no failure can lose
   // it.
   effect.finished = std::move(saga);
-  entries_.erase(it->second);
-  slots_.erase(it);
+  erase(effect.saga, slot);
   start_follow_up(effect.saga, *effect.finished, stamp);
   return effect;
 }
@@ -193,8 +210,8 @@ SagaTable::Effect SagaTable::apply(const Record& record, Term entry_term) {
 void SagaTable::check_invariants() const {
   std::size_t total_bytes = 0;
   std::size_t suspended_sagas = 0;
-  for (const auto& [id, slot] : slots_) {
-    const Saga& saga = at(slot)->saga;
+  for (const SagaId& id : ids_) {
+    const Saga& saga = *find(id);
     VOW_CHECK(saga.bytes() <= Saga::max_bytes, "saga {} has {} bytes", to_string(id), saga.bytes());
     total_bytes += saga.memory_bytes();
     suspended_sagas += saga.is_suspended() ? 1 : 0;

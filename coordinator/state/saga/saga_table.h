@@ -3,10 +3,11 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <optional>
+#include <set>
 
 #include "common/base/paged_array.h"
+#include "common/base/slot_index.h"
 #include "coordinator/state/saga/records.h"
 
 namespace vow::sagas {
@@ -28,10 +29,7 @@ class SagaTable {
 
   [[nodiscard]] const Saga* find(const SagaId& saga) const;
   // Returns whether any saga that the transaction started is unfinished.
-  [[nodiscard]] bool has_sagas(const txn::Xid& xid) const {
-    const auto it = slots_.lower_bound({xid, 0});
-    return it != slots_.end() && it->first.xid == xid;
-  }
+  [[nodiscard]] bool has_sagas(const txn::Xid& xid) const;
   [[nodiscard]] std::size_t size() const { return entries_.size(); }
   [[nodiscard]] std::size_t suspended() const { return suspended_; }
   [[nodiscard]] std::size_t bytes() const { return bytes_; }  // sum of Saga::memory_bytes()
@@ -52,8 +50,8 @@ class SagaTable {
   // Visits the sagas with ids greater than `saga` in ascending order, until `visit` returns false.
   template <class Visitor>
   void for_each_after(const SagaId& saga, Visitor visit) const {
-    for (auto next = slots_.upper_bound(saga); next != slots_.end(); ++next) {
-      if (!visit(*at(next->second))) return;
+    for (auto next = ids_.upper_bound(saga); next != ids_.end(); ++next) {
+      if (!visit(*at(find_slot(*next)))) return;
     }
   }
 
@@ -64,10 +62,14 @@ class SagaTable {
   [[nodiscard]] bool restore(Entry entry);
 
  private:
+  // Returns SlotIndex::no_slot if there is no such saga.
+  [[nodiscard]] SlotIndex::Slot find_slot(const SagaId& id) const;
+  void erase(const SagaId& id, SlotIndex::Slot slot);
   void start_follow_up(const SagaId& id, const Saga& finished, const Stamp& stamp);
 
   Storage entries_;
-  std::map<SagaId, Storage::Slot> slots_;
+  SlotIndex by_xid_;      // a transaction starts few sagas, so they can share a hash
+  std::set<SagaId> ids_;  // for listing in order
   std::size_t bytes_ = 0;
   std::uint64_t changed_bytes_ = 0;
   std::size_t suspended_ = 0;
