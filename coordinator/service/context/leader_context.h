@@ -107,10 +107,7 @@ class LeaderContext {
     has_proposed_ = true;
     node.submit(proposal->command, [this, alive = lifetime(), proposal](const node::CommandResult& result) {
       if (alive.expired()) return;
-      if (result.outcome == node::Outcome::rejected) return rejected_.push_back(proposal);
-
-      // The node keeps this callback until it has applied the rest of the entry.
-      proposal->charge = Charge();
+      if (result.outcome == node::Outcome::rejected) rejected_.push_back(proposal);
     });
   }
 
