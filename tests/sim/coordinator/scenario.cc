@@ -230,6 +230,11 @@ std::optional<std::string> CoordinatorScenario::retained_decisions() const {
     const machine::Machine& state = coordinator_of(*host).machine();
     const std::size_t retained = state.decisions().size() + state.registered().finished().size();
     if (retained > 0) return fmt::format("node {} still keeps {} decisions", host->id().value(), retained);
+
+    // A resource name stays charged until the deadline of its last commit request, even after a rollback.
+    const services::Leader* const leader = coordinator_of(*host).leader_state();
+    if (leader != nullptr && leader->ledger().charged()[services::Limit::decided_names] > 0)
+      return fmt::format("node {} still charges for resource names", host->id().value());
   }
   return std::nullopt;
 }
@@ -262,9 +267,8 @@ void CoordinatorScenario::check_charges(const services::Leader& leader) {
   for (std::size_t i = 0; i < services::limit_count; ++i) {
     const auto limit = static_cast<Limit>(i);
 
-    // These two follow the clock instead of the work: a session number is charged for the term, and a
-    // resource name until the deadline of its last commit request, even if that was rolled back.
-    if (limit == Limit::session_numbers || limit == Limit::decided_names) continue;
+    // A session number is not reused within the term.
+    if (limit == Limit::session_numbers) continue;
     if (ledger.charged()[limit] == expected[limit]) continue;
 
     throw Violation("all charges return to zero",
