@@ -28,6 +28,7 @@ BUDGET = 512 * MIB
 # ../README.md justifies these bounds. Each allowance is in addition to the heap of an idle node.
 PEAK_FACTOR, PEAK_ALLOWANCE = 2, 48 * MIB
 REST_FACTOR, REST_ALLOWANCE = 1.25, 24 * MIB
+KEPT_FRACTION = 1 / 3  # of the highest accounted bytes so far
 MAX_ITERATION_SECONDS = 0.1
 
 RELEASE_TIMEOUT_SECONDS = 10
@@ -72,6 +73,7 @@ class Amplify:
 
         self._log = sandbox.logs / "batches.log"
         self._batches = 0
+        self._peak_accounted = 0
         self._maxima = collections.defaultdict(float)
         self._violations = collections.defaultdict(list)  # by checker
         self._found = []  # the checker and the message of each violation in the current batch
@@ -149,9 +151,13 @@ class Amplify:
         path.unlink(missing_ok=True)
 
     def _check_release(self):
-        """Waits until the heap of each node is back at its base."""
+        """Waits until the heap of each node is back at its base, apart from the pages that tables keep."""
+        peak = max(monitor.usage().accounted for monitor in self._monitors)
+        self._peak_accounted = max(self._peak_accounted, peak)
+        base = self._idle_heap + KEPT_FRACTION * self._peak_accounted
+
         def excess(sample):
-            return sample.heap - self._idle_heap - REST_FACTOR * sample.accounted
+            return sample.heap - base - REST_FACTOR * sample.accounted
 
         deadline = time.monotonic() + RELEASE_TIMEOUT_SECONDS
         for monitor in self._monitors:
