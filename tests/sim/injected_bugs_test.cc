@@ -17,7 +17,7 @@ void PrintTo(const InjectedBug& bug, std::ostream* out) { *out << bug.name; }
 
 namespace {
 
-// The rarest bugs need a few hundred seeds, and every change to the schedules draws them anew.
+// The rarest bugs need a few hundred seeds, and every change to the schedules changes which ones.
 constexpr std::uint64_t max_seeds = 1'500;
 constexpr RunnerOptions runner{.processes = 2};
 

@@ -6,8 +6,8 @@
 //    from 90 %    only admitted work may grow
 //    from 95 %    transactions get no further weight either, and watermarks replace new tombstones
 //
-// These figures are estimates. As a backstop, the state quota also counts as 90 % full while the measured
-// heap is at Limit::memory.
+// These figures are estimates and can be too low, so the state quota also counts as 90 % full while the
+// measured heap is at Limit::memory.
 #pragma once
 
 #include <atomic>

@@ -65,7 +65,7 @@ bool HttpStepQueue::is_admitted(const Request& request) const {
   const sagas::SagaId& saga = request.attempt.saga;
   const std::size_t at_destination = by_destination_.of(destination);
 
-  // What the wider levels hold is not free for the saga, so it counts once more.
+  // The saga cannot use the requests of the wider levels, so they are counted again.
   const std::size_t used_here =
       at_destination + by_destination_and_principal_.of({destination, request.principal});
   const std::size_t used_overall = in_flight_ + by_principal_.of(request.principal) + at_destination +

@@ -86,7 +86,7 @@ class SagaService final : public SagaApi {
   void enqueue(sagas::Record record);
   // Proposes the queued records of each principal, in order, while its unapplied work is below the limit.
   void propose_queued();
-  // Returns whether the queue of the saga's principal has no room for the output of this result.
+  // Returns whether the queue of the saga's principal has no capacity for the output of this result.
   [[nodiscard]] bool overflows_queue(const sagas::Attempt& attempt, const sagas::AttemptResult& result) const;
   void on_result(const sagas::Attempt& attempt, sagas::AttemptResult result);
   // Withdraws the attempt. Returns false if it has already been sent.

@@ -49,7 +49,7 @@ void KeyTable::finish(const SagaId& id, const Saga& saga, std::uint64_t now_ms) 
   const Slot slot = saga.definition().key ? slot_of(id) : SlotIndex::no_slot;
   if (slot == SlotIndex::no_slot || entries_.at(slot)->is_finished()) return;
 
-  // The size changes, so the entry is charged anew.
+  // The size changes, so the entry is charged again.
   Entry& entry = entries_.edit(slot);
   uncharge(entry);
   entry.outcome = saga.state();
