@@ -68,35 +68,7 @@ func Enlist(ctx context.Context, r *Resource) (*Access, error) {
 	if t == nil {
 		return nil, noTransaction(ctx, r.name)
 	}
-
-	// Without this lock, two goroutines could each begin a branch on the same resource.
-	t.enlisting.Lock()
-	defer t.enlisting.Unlock()
-
-	// Look for an active branch. Every path after a successful enter must call leave, directly or through
-	// adopt. Otherwise the operation stays pending, and the transaction cannot commit.
-	var access *Access
-	err := t.enter(r.name, func() {
-		for _, b := range t.branches {
-			if b.resource == r && b.isActive() {
-				access = b.access
-			}
-		}
-	})
-	if err != nil {
-		return nil, err
-	}
-	if access != nil {
-		err = t.leave(r.name, nil, noUpdate)
-		return access, err
-	}
-
-	// Begin a branch, because this is the transaction's first use of the resource.
-	id := branchID{t.xid, preparation{Branch: branchName(t.path, r.name), Nonce: newNonce()}}
-	b := &branch{branchID: id, resource: r}
-	err = b.begin(ctx, t.deadline)
-	err = t.adopt(ctx, b, err)
-	return b.access, err
+	return t.enlist(ctx, r)
 }
 
 // use calls fn with the connection of the transaction in ctx.

@@ -26,7 +26,7 @@ type local struct {
 }
 
 func localOf(ctx context.Context) *local {
-	l, _ := ctx.Value(scopeKey{}).(*local)
+	l, _ := scopeOf(ctx).(*local)
 	return l
 }
 
@@ -122,7 +122,7 @@ func (l *local) call(ctx context.Context, fn func(context.Context) error) error 
 	l.conn.timeout = 0
 	defer func() { l.conn.timeout = localTimeout }()
 
-	work, cancel := l.conn.bind(context.WithValue(withKey(ctx, l.id), scopeKey{}, l))
+	work, cancel := l.conn.bind(withScope(withKey(ctx, l.id), l))
 	l.wrote = true
 	l.access = &Access{conn: l.conn}
 	err := func() error {

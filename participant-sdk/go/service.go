@@ -166,7 +166,7 @@ func (c *Client) Serve(ctx context.Context, name string, header func(string) str
 ) (branches string, err error) {
 	text := header(ContextHeader)
 	if text == "" && header("tx_xid") == "" {
-		return "", fn(context.WithValue(ctx, scopeKey{}, errBadContext.with(name)))
+		return "", fn(withScope(ctx, errBadContext.with(name)))
 	}
 
 	xid, path, valid := parseContext(text)

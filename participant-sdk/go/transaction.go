@@ -109,17 +109,29 @@ func formatLabels(labels map[string]string) (formatted []string, err error) {
 	return formatted, nil
 }
 
-// scopeKey selects the *transaction or *local of a context, or the error that explains its absence.
-type scopeKey struct{}
+// ContextKey is the key under which a context carries its transaction. Only the adapters of web frameworks use
+// it. It is a string, because a framework's own context type, such as Gin's, may look up no other keys.
+const ContextKey = "vow.invalid/vow.scope"
+
+// outside is the scope of work that is known to belong to no transaction.
+type outside struct{}
+
+// scopeOf returns the *transaction or *local of a context. Any other value marks the context as outside a
+// transaction: outside, or the error that explains the absence. An unmarked context yields nil.
+func scopeOf(ctx context.Context) any { return ctx.Value(ContextKey) }
+
+func withScope(ctx context.Context, scope any) context.Context {
+	return context.WithValue(ctx, ContextKey, scope)
+}
 
 func transactionOf(ctx context.Context) *transaction {
-	t, _ := ctx.Value(scopeKey{}).(*transaction)
+	t, _ := scopeOf(ctx).(*transaction)
 	return t
 }
 
 // noTransaction returns the error for an operation that needs a transaction.
 func noTransaction(ctx context.Context, what string) error {
-	if err, ok := ctx.Value(scopeKey{}).(error); ok {
+	if err, ok := scopeOf(ctx).(error); ok {
 		return err
 	}
 	return errBadOptions.with("cannot use "+what+": the context has no transaction for it",
@@ -137,7 +149,7 @@ func XID(ctx context.Context) string {
 // WithoutTransaction returns a context for work outside the transaction in ctx, such as a request to a
 // service that does not take part.
 func WithoutTransaction(ctx context.Context) context.Context {
-	return context.WithValue(ctx, scopeKey{}, nil)
+	return withScope(ctx, outside{})
 }
 
 // transaction is this process's part of one attempt, as the initiator or as a called service.
@@ -231,7 +243,7 @@ func (c *Client) awaitSession(ctx context.Context, name string, timeout time.Dur
 func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn, decide func(context.Context) error,
 ) (err error) {
 	ctx, span := t.client.startSpan(ctx, spanName, traceparent)
-	work, cancel := context.WithDeadline(context.WithValue(ctx, scopeKey{}, t), t.deadline)
+	work, cancel := context.WithDeadline(withScope(ctx, t), t.deadline)
 
 	// Release the branches on every return. If fn panics, err keeps this initial value, so they roll back.
 	err = errPanicked
@@ -379,6 +391,38 @@ func (t *transaction) leave(what string, err error, update func()) error {
 		t.failure = err
 	}
 	return err
+}
+
+// enlist returns the access to the resource's xa branch, which begins with the first call.
+func (t *transaction) enlist(ctx context.Context, r *Resource) (*Access, error) {
+	// Without this lock, two goroutines could each begin a branch on the same resource.
+	t.enlisting.Lock()
+	defer t.enlisting.Unlock()
+
+	// Look for an active branch. Every path after a successful enter must call leave, directly or through
+	// adopt. Otherwise the operation stays pending, and the transaction cannot commit.
+	var access *Access
+	err := t.enter(r.name, func() {
+		for _, b := range t.branches {
+			if b.resource == r && b.isActive() {
+				access = b.access
+			}
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	if access != nil {
+		err = t.leave(r.name, nil, noUpdate)
+		return access, err
+	}
+
+	// Begin a branch, because this is the transaction's first use of the resource.
+	id := branchID{t.xid, preparation{Branch: branchName(t.path, r.name), Nonce: newNonce()}}
+	b := &branch{branchID: id, resource: r}
+	err = b.begin(ctx, t.deadline)
+	err = t.adopt(ctx, b, err)
+	return b.access, err
 }
 
 // adopt ends an operation that produced the branch, or failed. If the transaction has ended, it rolls the
