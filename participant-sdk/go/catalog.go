@@ -32,7 +32,7 @@ var (
 		"send the headers from vow.Transport (with http.NewRequestWithContext) or vow.Call unchanged, and use compatible SDK versions on both sides; a Seata client must have begun its transaction on Vow")
 	errBadResponse = define(5009, ErrRolledBack, permanent, RolledBack,
 		"a service's response does not list its prepared branches: %v",
-		"make the service return the headers from Client.Middleware or Client.Serve unchanged")
+		"make the service return the headers from Client.Middleware or Client.Serve unchanged; if it does not use Vow, its work may have been committed")
 	errActionUnknown = define(5010, nil, retryable, Unknown,
 		"cannot finish %v: this process has no action%v",
 		"register the action at startup under its original name; Vow retries automatically")
@@ -54,6 +54,9 @@ var (
 	errCannotRollBack = define(5017, nil, permanent, Unknown,
 		"%v cannot be rolled back: it is committed",
 		"this should never happen; preserve the database and report a bug")
+	errSharedInUse = define(5018, nil, retryable, RolledBack,
+		"the shared branch on %v is in use by another call of the same transaction",
+		"make calls that share a branch sequentially")
 	errTryInDoubt = define(5019, ErrRolledBack, retryable, RolledBack,
 		"branch %v was abandoned because the outcome of its local transaction is unknown: %v",
 		"any work of the branch is cancelled, at the latest after its deadline")
@@ -114,12 +117,42 @@ var (
 	errAccessDenied = define(5046, ErrMisuse, permanent, RolledBack,
 		"the coordinator denied access for '%v': %v",
 		"fix the client's credentials or its grant")
+	errSelfDeadlock = define(5060, ErrMisuse, permanent, RolledBack,
+		"the transaction deadlocks with itself in %v: it waits for a lock that one of its earlier calls holds",
+		"serve both calls in one process with ServeOptions.Share, or do the work in one call")
 	errXAUnsupported = define(5061, ErrMisuse, permanent, RolledBack,
 		"cannot enlist %v: this SDK does not support xa on %v",
 		"use tcc or saga steps on this database, or the C++ SDK")
 	errRegisteredUnsupported = define(5061, ErrMisuse, permanent, RolledBack,
 		"cannot serve '%v': this SDK cannot join a transaction that a Seata client began",
 		"begin the transaction with a Vow SDK, or serve the request with the C++ SDK")
+	errUntrustedCaller = define(5063, ErrMisuse, permanent, RolledBack,
+		"cannot serve '%v': the request carries a transaction, but its caller is not trusted",
+		"send the credentials that ServeOptions.Trusted checks, or correct that predicate")
+	errHostNotListed = define(5064, ErrMisuse, permanent, RolledBack,
+		"cannot call %v in a transaction: the host is not listed as a participant",
+		"add it to Transport.Hosts if it runs Vow's middleware; call a third party with vow.WithoutTransaction, in vow.AfterCommit, or in a saga step")
+	errTransactionRequired = define(5065, ErrMisuse, permanent, RolledBack,
+		"%v requires a transaction, but none is active",
+		"begin one with Client.Run, and pass its context to the call")
+	errHandlerUnused = define(5066, ErrMisuse, permanent, RolledBack,
+		"'%v' reported success without using the transaction, so its work may be missing or committed separately",
+		"write through an enlisted database, and keep idempotency keys in it; if the route needs no transactional work, set ServeOptions.AllowUnused")
+	errSecondSession = define(5068, ErrMisuse, permanent, RolledBack,
+		"cannot write to %v: another database session of this transaction has uncommitted writes",
+		"commit or roll back that session first, or write through it")
+	errEarlierSession = define(5068, ErrMisuse, permanent, RolledBack,
+		"cannot use a database session of %v that began before the transaction",
+		"begin the session inside the transaction, or end its work before the transaction begins")
+	errUncommittedWrites = define(5069, ErrMisuse, permanent, RolledBack,
+		"a database session of %v has writes that it has neither committed nor rolled back",
+		"commit the session before the function or handler returns; its writes take effect with the transaction")
+	errUnmarkedContext = define(5070, ErrMisuse, permanent, RolledBack,
+		"cannot write to %v: the statement's context belongs to neither a request nor a transaction",
+		"pass the request's context, as in db.WithContext(ctx) or ExecContext; in jobs, migrations and tests, use vow.WithoutTransaction")
+	errBodyTooLarge = define(5071, ErrMisuse, permanent, RolledBack,
+		"cannot serve '%v' in a transaction: a body exceeds the buffer of %v bytes",
+		"serve large or streaming bodies outside transactions, or raise ServeOptions.MaxBody")
 	errPgMisconfigured = define(5110, ErrMisuse, permanent, RolledBack,
 		"the PostgreSQL database is misconfigured: %v",
 		"%v")
@@ -152,6 +185,9 @@ var (
 		"check that the server is running and the connection string is correct")
 	errDuplicateBranch = define(5212, nil, retryable, RolledBack,
 		"branch %v was finished by another request, so this duplicate is rolled back",
+		"no action is needed: the work takes effect at most once")
+	errDuplicateCall = define(5212, nil, retryable, RolledBack,
+		"the shared branch on %v has already served this call, so the duplicate is not run",
 		"no action is needed: the work takes effect at most once")
 	errPgCannotBePrepared = define(5214, ErrMisuse, permanent, RolledBack,
 		"preparing %v failed, and its work is rolled back: %v",

@@ -43,7 +43,7 @@ inline constexpr sdk::ErrorTemplate<vow::misuse, 1> bad_context{
     "send the headers from tx::call() unchanged, and use compatible SDK versions on both sides; a Seata client must have begun its transaction on Vow", {}};
 inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> bad_response{
     "VOW-5009", "a service's response does not list its prepared branches: {}",
-    "make the service return the headers from client::serve() unchanged", {}};
+    "make the service return the headers from client::serve() unchanged; if it does not use Vow, its work may have been committed", {}};
 inline constexpr sdk::ErrorTemplate<vow::error, 1> action_unknown{
     "VOW-5010", "cannot finish {name}: this process has no action{}",
     "register the action at startup under its original name; Vow retries automatically", sdk::retryable_unknown_outcome};
@@ -164,8 +164,14 @@ inline constexpr sdk::ErrorTemplate<vow::misuse, 1> self_deadlock{
 inline constexpr sdk::ErrorTemplate<vow::misuse, 3> needs_home{
     "VOW-5062", "'{}' runs on another cluster, but {} needs the home cluster",
     "set {}", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 1> handler_unused{
+    "VOW-5066", "'{}' reported success without using the transaction, so its work may be missing or committed separately",
+    "write through an enlisted database, and keep idempotency keys in it; if the route needs no transactional work, set run_options::allow_unused", {}};
 inline constexpr sdk::ErrorTemplate<vow::error, 0> duplicate_branch{
     "VOW-5212", "branch {branch} was finished by another request, so this duplicate is rolled back",
+    "no action is needed: the work takes effect at most once", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::error, 1> duplicate_call{
+    "VOW-5212", "the shared branch on {} has already served this call, so the duplicate is not run",
     "no action is needed: the work takes effect at most once", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::error, 0> branch_committed_manually{
     "VOW-5222", "{name} cannot be rolled back: it was committed outside Vow",
