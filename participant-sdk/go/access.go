@@ -18,6 +18,8 @@ type Access struct {
 	ended   sync.Once
 	closers sync.Map    // a set of io.Closer
 	lost    atomic.Bool // a statement has lost the connection
+
+	transient atomic.Pointer[error] // the first transient error of a statement
 }
 
 // Do calls fn with the connection, unless the access has ended.
@@ -32,17 +34,29 @@ func (a *Access) Do(fn func(Conn) error) error {
 	if err != nil && a.conn.resource.dialect.isLost(err) {
 		a.lost.Store(true)
 	}
+	if err != nil && a.isTransient(err) {
+		a.transient.CompareAndSwap(nil, &err)
+	}
 	return err
 }
 
-// end waits for the running statements, and closes the prepared ones.
-func (a *Access) end() {
+// transientError returns the first transient error of a statement, or nil.
+func (a *Access) transientError() error {
+	if err := a.transient.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// end waits for the running statements, and closes the prepared ones. An error prevents the commit.
+func (a *Access) end() error {
 	a.ended.Do(func() {
 		a.gate.Lock()
 		for closer := range a.closers.Range {
 			closer.(io.Closer).Close()
 		}
 	})
+	return nil
 }
 
 // isTransient reports whether this database caused an error of the application, and a retry may succeed.

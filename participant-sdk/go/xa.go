@@ -57,11 +57,14 @@ func (b *branch) begin(ctx context.Context, deadline time.Time) error {
 	// Close the socket after the deadline, because a frozen server would otherwise block the work forever.
 	// Claim the branch, so that recovery leaves it alone once it is prepared.
 	b.conn = conn
-	b.access = &Access{conn: conn}
+	b.openAccess()
 	b.deadline = time.AfterFunc(time.Until(deadline)+deadlineGrace, func() { conn.sever(errTimedOut) })
 	r.client.branches.claim(b.branchID.String(), nil) // cannot fail, because the nonce is new
 	return nil
 }
+
+// openAccess gives the application a new access to the connection of an active branch.
+func (b *branch) openAccess() { b.access = &Access{conn: b.conn} }
 
 // isActive reports whether the branch is an xa branch that is not yet prepared.
 func (b *branch) isActive() bool { return b.conn != nil }
