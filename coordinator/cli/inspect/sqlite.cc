@@ -55,7 +55,7 @@ class SqliteDatabase final : public ParticipantDatabase {
   void create_table(const sql::TableSchema& schema) override {
     Connection connection(path_, SQLITE_OPEN_READWRITE);
     sqlite::Transaction transaction(connection.get());
-    sqlite::execute(connection.get(), std::string(schema.sqlite));
+    sqlite::run_script(connection.get(), std::string(schema.sqlite));
     transaction.commit();
   }
 
@@ -87,7 +87,7 @@ class SqliteDatabase final : public ParticipantDatabase {
   // Reports guard triggers that block all writes because their table was dropped.
   std::vector<std::string> leaked_locks() override {
     Connection connection = open_read_only();
-    sqlite::execute(connection.get(), "BEGIN");  // so that both reads see the same state
+    sqlite::run_script(connection.get(), "BEGIN");  // so that both reads see the same state
     const std::int64_t guards = sqlite::guards::count(connection.get());
     if (guards == 0 || sqlite::records::table_exists(connection.get())) return {};
     return {std::to_string(guards) +

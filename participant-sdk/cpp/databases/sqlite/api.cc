@@ -174,7 +174,7 @@ sql::query_result query_all(sqlite3* database, const std::string& sql) {
   return result;
 }
 
-void execute(sqlite3* database, const std::string& sql) {
+void run_script(sqlite3* database, const std::string& sql) {
   const int result = api->exec(database, sql.c_str(), nullptr, nullptr, nullptr);
   if (result != SQLITE_OK) throw EngineError(database, result);
 }

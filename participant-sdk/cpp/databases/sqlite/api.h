@@ -100,7 +100,8 @@ class Statement {
   sqlite3_stmt* stmt_;
 };
 
-void execute(sqlite3* database, const std::string& sql);
+// Runs one or more statements, and discards their rows.
+void run_script(sqlite3* database, const std::string& sql);
 // Runs a single statement and returns all its rows.
 [[nodiscard]] sql::query_result query_all(sqlite3* database, const std::string& sql);
 

@@ -39,7 +39,7 @@ bool table_exists(Engine& database) {
 
 void create_table(Engine& database) {
   if (table_exists(database)) return;
-  execute(database, std::string(sql::branch_schema.sqlite));
+  run_script(database, std::string(sql::branch_schema.sqlite));
 }
 
 std::optional<record::row> find(Engine& database, const preparation& id) {

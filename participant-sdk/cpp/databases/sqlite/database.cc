@@ -113,7 +113,7 @@ void Database::claim() {
 }
 
 void Database::configure() {
-  execute(connection_, "PRAGMA synchronous = FULL");
+  run_script(connection_, "PRAGMA synchronous = FULL");
   if (options_.on_open) options_.on_open(connection_);
   const std::string mode = query_text(connection_, "PRAGMA journal_mode = WAL");
   if (mode != "wal") throw failures::no_wal(path_, mode);

@@ -64,7 +64,7 @@ std::string WriteTransaction::try_begin(Clock::time_point until, const HolderChe
   // Create the fence table in a transaction of its own and begin again, because a rollback of the work would
   // otherwise drop the table.
   if (db_.wants_fence_table) {
-    execute(connection(), std::string(sql::fence_schema.sqlite) + "; COMMIT");
+    run_script(connection(), std::string(sql::fence_schema.sqlite) + "; COMMIT");
     db_.wants_fence_table = false;
     return try_begin(until, check_holder);
   }

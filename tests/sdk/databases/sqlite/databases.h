@@ -123,7 +123,7 @@ inline preparation prepare(Database& db, const std::string& work) {
 
 // Returns options that enable foreign keys.
 inline options with_foreign_keys() {
-  return {.on_open = [](sqlite3* db) { execute(db, "PRAGMA foreign_keys = ON"); }};
+  return {.on_open = [](sqlite3* db) { run_script(db, "PRAGMA foreign_keys = ON"); }};
 }
 
 class OnSqlite : public ::testing::Test {

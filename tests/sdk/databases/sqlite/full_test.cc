@@ -15,7 +15,8 @@ class FullSqlite : public OnSqlite {
   }
   // Limits growth to `pages` more pages.
   static void limit_growth(sqlite3* db, int pages) {
-    execute(db, "PRAGMA max_page_count = " + std::to_string(query_integer(db, "PRAGMA page_count") + pages));
+    run_script(db,
+               "PRAGMA max_page_count = " + std::to_string(query_integer(db, "PRAGMA page_count") + pages));
   }
   static constexpr const char* work = "INSERT INTO t VALUES (2, zeroblob(200000))";
 

@@ -87,7 +87,7 @@ TEST_F(PermissionsOnSqlite, LeakedStatementCannotWrite) {
 }
 
 TEST_F(PermissionsOnSqlite, RejectsNonDurableDatabase) {
-  const auto weak = [](sqlite3* db) { execute(db, "PRAGMA synchronous = NORMAL"); };
+  const auto weak = [](sqlite3* db) { run_script(db, "PRAGMA synchronous = NORMAL"); };
   EXPECT_EQ(code_of([&] { const Database db(path_, {.on_open = weak}); }), "VOW-5153");
   const Database allowed(path_, {.on_open = weak, .allow_non_durable = true});
 }
@@ -148,7 +148,7 @@ TEST_F(PermissionsOnSqlite, ReportsUnusableFile) {
   const std::string wide = directory_.path() + "/wide.db";
   plain(wide).run("PRAGMA encoding = 'UTF-16'; CREATE TABLE t(a)");
   EXPECT_EQ(code_of([&] { const Database db(wide); }), "VOW-5154");
-  const auto temporary = [](sqlite3* db) { execute(db, "CREATE TEMP TABLE x(a)"); };
+  const auto temporary = [](sqlite3* db) { run_script(db, "CREATE TEMP TABLE x(a)"); };
   EXPECT_EQ(code_of([&] { const Database db(path_, {.on_open = temporary}); }), "VOW-5155");
 }
 

@@ -66,7 +66,7 @@ void run(const Database& db, const record::store::transaction& work, sqlite3* co
 std::string RecordStore::create(const sql::TableSchema& schema) {
   const std::string name(schema.name);
   between_branches(db_, "cannot create the table " + name, {},
-                   [&](Engine& conn) { execute(conn, std::string(schema.sqlite)); });
+                   [&](Engine& conn) { run_script(conn, std::string(schema.sqlite)); });
   return "main." + name;
 }
 

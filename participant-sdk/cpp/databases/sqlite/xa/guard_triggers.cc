@@ -27,7 +27,7 @@ void create_triggers(Engine& database, const Table& target) {
   stmt.bind(1, target.name);
   while (stmt.step()) old.push_back(stmt.text(0));
   stmt.reset();
-  for (const std::string& name : old) execute(database, "DROP TRIGGER main." + sql_quote(name));
+  for (const std::string& name : old) run_script(database, "DROP TRIGGER main." + sql_quote(name));
 
   const std::int64_t number =
       query_integer(database,
@@ -35,10 +35,10 @@ void create_triggers(Engine& database, const Table& target) {
                     "WHERE type = 'trigger' AND name LIKE 'vow\\_guard\\_%' ESCAPE '\\'");
 
   for (const std::string_view event : events) {
-    execute(database, "CREATE TRIGGER main.vow_guard_" + std::to_string(number) + "_" + std::string(event) +
-                          " BEFORE " + std::string(event) + " ON " + sql_quote(target.name) + " WHEN " +
-                          std::string(is_held) + " BEGIN SELECT RAISE(ABORT, '" + std::string(message) +
-                          "'); END");
+    run_script(database, "CREATE TRIGGER main.vow_guard_" + std::to_string(number) + "_" +
+                             std::string(event) + " BEFORE " + std::string(event) + " ON " +
+                             sql_quote(target.name) + " WHEN " + std::string(is_held) +
+                             " BEGIN SELECT RAISE(ABORT, '" + std::string(message) + "'); END");
   }
 }
 

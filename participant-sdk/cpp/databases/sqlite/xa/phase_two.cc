@@ -30,8 +30,8 @@ namespace {
 class RulesDisabled {
  public:
   RulesDisabled(Engine& conn, bool foreign_keys) : conn_(conn), foreign_keys_(foreign_keys) {
-    execute(conn_, "PRAGMA foreign_keys = OFF");
-    execute(conn_, "PRAGMA ignore_check_constraints = ON");
+    run_script(conn_, "PRAGMA foreign_keys = OFF");
+    run_script(conn_, "PRAGMA ignore_check_constraints = ON");
     api->db_config(conn_, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, nullptr);
   }
   ~RulesDisabled() {

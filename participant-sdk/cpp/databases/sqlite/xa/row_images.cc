@@ -115,7 +115,7 @@ Sequences sequences_of(Engine& database) {
 // Also sets the rowids, to preserve the order of sqlite_sequence.
 void set_sequences(Engine& database, const Sequences& wanted) {
   if (wanted.empty()) return;
-  execute(database, "DELETE FROM main.sqlite_sequence");
+  run_script(database, "DELETE FROM main.sqlite_sequence");
   Statement insert(database, "INSERT INTO main.sqlite_sequence(rowid, name, seq) VALUES (?1, ?2, ?3)");
   for (const auto& [name, entry] : wanted) {
     insert.bind(1, entry.rowid).bind(2, name).bind(3, entry.last).run();

@@ -15,8 +15,8 @@ class SqliteLedger final : public sdk::Ledger {
     return std::make_unique<RecordStore>(database_, retention);
   }
   void add(void* handle, int amount) override {
-    execute(static_cast<sqlite3*>(handle),
-            "UPDATE account SET balance = balance + " + std::to_string(amount));
+    run_script(static_cast<sqlite3*>(handle),
+               "UPDATE account SET balance = balance + " + std::to_string(amount));
   }
   int balance() override { return std::stoi(plain(path_).text("SELECT balance FROM account")); }
   std::string row_state(const preparation& id) override {

@@ -38,7 +38,7 @@ class RecordsInSqlite : public OnSqlite {
     });
   }
   void attempt(const preparation& id, const std::string& sql = "INSERT INTO t VALUES (2)") {
-    attempt(id, [&](sqlite3* db) { execute(db, sql); });
+    attempt(id, [&](sqlite3* db) { run_script(db, sql); });
   }
   void end(const preparation& id, record::state to) {
     store_.transact(id, [&](void*, record::rows& table) {
@@ -55,7 +55,7 @@ class RecordsInSqlite : public OnSqlite {
   static constexpr auto lock_timeout = 2'000ms;
 
   Database db_{path_,
-               {.on_open = [](sqlite3* db) { execute(db, "PRAGMA foreign_keys = ON"); },
+               {.on_open = [](sqlite3* db) { run_script(db, "PRAGMA foreign_keys = ON"); },
                 .lock_timeout = lock_timeout}};
   RecordStore store_{db_, 1h};
 };
@@ -160,7 +160,7 @@ TEST_F(RecordsInSqlite, DetectRollbackBySqlite) {
   const preparation id = recorded();
   EXPECT_EQ(code_of([&] {
               attempt(id, [](sqlite3* db) {
-                execute(db, "INSERT INTO t VALUES (2)");
+                run_script(db, "INSERT INTO t VALUES (2)");
                 sqlite3_exec(db, "INSERT OR ROLLBACK INTO t VALUES (1)", nullptr, nullptr, nullptr);
                 sqlite3_exec(db, "INSERT INTO t VALUES (3)", nullptr, nullptr, nullptr);
               });
@@ -182,7 +182,7 @@ TEST_F(RecordsInSqlite, TolerateOpenStatements) {
   attempt(recorded(), [&](sqlite3* db) {
     ASSERT_EQ(sqlite3_prepare_v2(db, "SELECT * FROM t", -1, &reading, nullptr), SQLITE_OK);
     ASSERT_EQ(sqlite3_step(reading), SQLITE_ROW);
-    execute(db, "INSERT INTO t VALUES (2)");
+    run_script(db, "INSERT INTO t VALUES (2)");
   });
   EXPECT_EQ(rows(), "1,2");
   sqlite3_finalize(reading);

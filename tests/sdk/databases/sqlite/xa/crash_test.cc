@@ -212,7 +212,7 @@ class CrashInActionOnSqlite : public CrashOnSqlite {
         : db(path, {.vfs = vfs}), store(db, std::chrono::hours(1)) {
       const auto recorder = [](const char* step) {
         return [step](void* handle, const branch_info&, std::string& bytes) {
-          execute(static_cast<sqlite3*>(handle), std::string("INSERT INTO done VALUES ('") + step + "')");
+          run_script(static_cast<sqlite3*>(handle), std::string("INSERT INTO done VALUES ('") + step + "')");
           bytes += step;
         };
       };

@@ -234,7 +234,7 @@ TEST_F(HoldOnSqlite, CommitsRowsWithExistingCheckViolation) {
   plain(path).run(
       "CREATE TABLE t(id INTEGER PRIMARY KEY, a, b check (b > 0)); PRAGMA ignore_check_constraints = ON; "
       "INSERT INTO t VALUES (1, 1, -5)");
-  Database db(path, {.on_open = [](sqlite3* conn) { execute(conn, "PRAGMA case_sensitive_like = ON"); }});
+  Database db(path, {.on_open = [](sqlite3* conn) { run_script(conn, "PRAGMA case_sensitive_like = ON"); }});
   commit_prepared(db, prepare(db, "UPDATE t SET a = 2"));
   EXPECT_EQ(plain(path).text("SELECT a || ' ' || b FROM t"), "2 -5");
 }

@@ -85,7 +85,7 @@ TEST_P(RandomWorkOnSqlite, MatchesDirectExecution) {
   make(schema);
   std::filesystem::copy_file(path_, twin);
   const auto no_sync = [](sqlite3* opened) {
-    execute(opened, "PRAGMA foreign_keys = ON; PRAGMA synchronous = OFF");
+    run_script(opened, "PRAGMA foreign_keys = ON; PRAGMA synchronous = OFF");
   };
   Database db(path_, {.on_open = no_sync, .allow_non_durable = true});
   plain direct(twin);
