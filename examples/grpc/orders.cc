@@ -11,8 +11,6 @@
 #include <vow/grpc.h>
 #include <vow/sqlite.h>
 
-#include "sql.h"
-
 int main(int argc, char** argv) {
   if (argc != 4) {
     std::cerr << "usage: orders DATABASE PAYMENTS_ADDRESS PRICE_CENTS\n";
@@ -29,8 +27,8 @@ int main(int argc, char** argv) {
 
   try {
     const shop::PayResponse response = client.run("place-order", [&](vow::tx& tx) {
-      shop::execute(orders.enlist(tx),
-                    "INSERT INTO orders(price_cents) VALUES(" + std::to_string(request.price_cents()) + ")");
+      vow::sqlite::execute(orders.enlist(tx), "INSERT INTO orders(price_cents) VALUES(?)",
+                           request.price_cents());
       return vow::grpc::call(tx, *payments, &shop::Payments::Stub::Pay, request);
     });
     std::cout << "ordered; the balance is " << response.balance_cents() << " cents\n";

@@ -11,8 +11,6 @@
 #include <vow/grpc.h>
 #include <vow/sqlite.h>
 
-#include "sql.h"
-
 namespace {
 
 class PaymentService final : public shop::Payments::Service {
@@ -23,9 +21,11 @@ class PaymentService final : public shop::Payments::Service {
                    shop::PayResponse* response) override {
     return vow::grpc::serve(client_, "pay", *context, *response, [&](vow::tx& tx) {
       sqlite3* db = accounts_.enlist(tx);
-      shop::execute(
-          db, "UPDATE account SET balance_cents = balance_cents - " + std::to_string(request->price_cents()));
-      response->set_balance_cents(shop::execute(db, "SELECT balance_cents FROM account"));
+      vow::sqlite::execute(db, "UPDATE account SET balance_cents = balance_cents - ?",
+                           request->price_cents());
+
+      const auto account = vow::sqlite::execute(db, "SELECT balance_cents FROM account").rows.at(0);
+      response->set_balance_cents(std::stoll(account[0].value()));
       if (response->balance_cents() < 0) {
         throw vow::grpc::status_error(grpc::FAILED_PRECONDITION, "insufficient funds");
       }

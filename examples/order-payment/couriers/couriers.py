@@ -102,8 +102,8 @@ class Couriers(BaseHTTPRequestHandler):
 
     def do_GET(self):
         with self.steps.database() as db:
-            table = "mail" if self.path == "/mails" else "reservation"
-            self.respond(200, dict(db.execute("SELECT * FROM " + table)))
+            query = "SELECT * FROM mail" if self.path == "/mails" else "SELECT * FROM reservation"
+            self.respond(200, dict(db.execute(query)))
 
     def respond(self, status, body):
         text = json.dumps(body).encode()

@@ -13,4 +13,21 @@ std::unique_ptr<Database> open_database(vow::client& client, const std::string& 
   throw std::invalid_argument("invalid database URL '" + url + "': expected sqlite:, postgresql: or mysql:");
 }
 
+std::vector<vow::sql::parameter> to_parameters(const Values& values) {
+  std::vector<vow::sql::parameter> parameters;
+  for (const Value& value : values) {
+    std::visit([&](const auto& held) { parameters.emplace_back(held); }, value);
+  }
+  return parameters;
+}
+
+Rows to_rows(const vow::sql::query_result& result) {
+  Rows rows;
+  for (const auto& row : result.rows) {
+    auto& fields = rows.emplace_back();
+    for (const auto& field : row) fields.push_back(field.value_or(""));
+  }
+  return rows;
+}
+
 }  // namespace shop

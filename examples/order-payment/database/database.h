@@ -15,6 +15,7 @@
 
 #include <vow/action.h>
 #include <vow/client.h>
+#include <vow/sql.h>
 
 namespace shop {
 
@@ -58,6 +59,10 @@ class Database {
 //   mysql://user:password@host:3306/orders
 [[nodiscard]] std::unique_ptr<Database> open_database(vow::client& client, const std::string& name,
                                                       const std::string& url, const std::string& schema);
+
+// Conversions for vow::mysql::execute() and vow::sqlite::execute(). NULL becomes an empty string.
+[[nodiscard]] std::vector<vow::sql::parameter> to_parameters(const Values& values);
+[[nodiscard]] Rows to_rows(const vow::sql::query_result& result);
 
 // The backends of open_database().
 [[nodiscard]] std::unique_ptr<Database> open_sqlite(vow::client& client, const std::string& name,

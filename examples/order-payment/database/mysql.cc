@@ -1,5 +1,3 @@
-#include <stdexcept>
-
 #include <Poco/URI.h>
 #include <vow/mysql.h>
 
@@ -13,36 +11,13 @@ class MysqlConnection final : public Connection {
   explicit MysqlConnection(MYSQL* connection) : connection_(connection) {}
 
   std::size_t execute(const std::string& sql, const Values& values) override {
-    (void)vow::mysql::run(connection_, interpolate(sql, values));
-    return static_cast<std::size_t>(mysql_affected_rows(connection_));
+    return vow::mysql::execute(connection_, sql, to_parameters(values)).affected_rows;
   }
   Rows query(const std::string& sql, const Values& values) override {
-    return vow::mysql::run(connection_, interpolate(sql, values));
+    return to_rows(vow::mysql::execute(connection_, sql, to_parameters(values)));
   }
 
  private:
-  [[nodiscard]] std::string interpolate(const std::string& sql, const Values& values) const {
-    std::string text;
-    std::size_t next = 0;
-    for (const char c : sql) {
-      if (c == '?') {
-        text += quote(values.at(next));
-        ++next;
-      } else {
-        text += c;
-      }
-    }
-    return text;
-  }
-  [[nodiscard]] std::string quote(const Value& value) const {
-    if (const auto* number = std::get_if<std::int64_t>(&value)) return std::to_string(*number);
-    const auto& text = std::get<std::string>(value);
-    std::string escaped(2 * text.size() + 1, '\0');
-    escaped.resize(mysql_real_escape_string(connection_, escaped.data(), text.data(),
-                                            static_cast<unsigned long>(text.size())));
-    return "'" + escaped + "'";
-  }
-
   MYSQL* connection_;
 };
 

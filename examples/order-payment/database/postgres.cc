@@ -6,6 +6,21 @@
 namespace shop {
 namespace {
 
+// Replaces the placeholders ? with $1, $2 and so on.
+std::string number_placeholders(const std::string& sql) {
+  std::string text;
+  int count = 0;
+  for (const char c : sql) {
+    if (c == '?') {
+      ++count;
+      text += '$' + std::to_string(count);
+    } else {
+      text += c;
+    }
+  }
+  return text;
+}
+
 class PostgresConnection final : public Connection {
  public:
   explicit PostgresConnection(pqxx::transaction_base& transaction) : transaction_(transaction) {}
@@ -23,19 +38,20 @@ class PostgresConnection final : public Connection {
   }
 
  private:
-  // libpqxx 6 cannot bind a variable number of parameters, so the values are quoted and interpolated.
   pqxx::result run(const std::string& sql, const Values& values) {
-    std::string text;
-    std::size_t next = 0;
-    for (const char c : sql) {
-      if (c == '?') {
-        text += std::visit([&](const auto& value) { return transaction_.quote(value); }, values.at(next));
-        ++next;
-      } else {
-        text += c;
-      }
+    std::vector<std::string> texts;
+    for (const Value& value : values) {
+      const auto* const number = std::get_if<std::int64_t>(&value);
+      texts.push_back(number != nullptr ? std::to_string(*number) : std::get<std::string>(value));
     }
-    return transaction_.exec(text);
+
+#if PQXX_VERSION_MAJOR * 100 + PQXX_VERSION_MINOR < 710
+    return transaction_.exec_params(number_placeholders(sql), pqxx::prepare::make_dynamic_params(texts));
+#else
+    pqxx::params parameters;
+    for (const std::string& text : texts) parameters.append(text);
+    return transaction_.exec(number_placeholders(sql), parameters);
+#endif
   }
 
   pqxx::transaction_base& transaction_;

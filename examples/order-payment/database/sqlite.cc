@@ -23,46 +23,13 @@ class SqliteConnection final : public Connection {
   explicit SqliteConnection(sqlite3* connection) : connection_(connection) {}
 
   std::size_t execute(const std::string& sql, const Values& values) override {
-    (void)query(sql, values);
-    return static_cast<std::size_t>(sqlite3_changes(connection_));
+    return vow::sqlite::execute(connection_, sql, to_parameters(values)).affected_rows;
   }
   Rows query(const std::string& sql, const Values& values) override {
-    sqlite3_stmt* compiled = nullptr;
-    check(sqlite3_prepare_v2(connection_, sql.c_str(), -1, &compiled, nullptr));
-    const std::unique_ptr<sqlite3_stmt, decltype(&sqlite3_finalize)> statement(compiled, sqlite3_finalize);
-    for (std::size_t i = 0; i < values.size(); ++i) bind(compiled, static_cast<int>(i) + 1, values[i]);
-
-    Rows rows;
-    int result = sqlite3_step(compiled);
-    while (result == SQLITE_ROW) {
-      rows.push_back(read_row(compiled));
-      result = sqlite3_step(compiled);
-    }
-    if (result != SQLITE_DONE) check(result);
-    return rows;
+    return to_rows(vow::sqlite::execute(connection_, sql, to_parameters(values)));
   }
 
  private:
-  void check(int result) const {
-    if (result != SQLITE_OK) throw std::runtime_error(sqlite3_errmsg(connection_));
-  }
-  void bind(sqlite3_stmt* statement, int index, const Value& value) const {
-    if (const auto* number = std::get_if<std::int64_t>(&value)) {
-      check(sqlite3_bind_int64(statement, index, *number));
-      return;
-    }
-    const auto& text = std::get<std::string>(value);
-    check(sqlite3_bind_text(statement, index, text.data(), static_cast<int>(text.size()), SQLITE_TRANSIENT));
-  }
-  static std::vector<std::string> read_row(sqlite3_stmt* statement) {
-    std::vector<std::string> row;
-    for (int i = 0; i < sqlite3_column_count(statement); ++i) {
-      const auto* text = reinterpret_cast<const char*>(sqlite3_column_text(statement, i));
-      row.emplace_back(text == nullptr ? "" : text);
-    }
-    return row;
-  }
-
   sqlite3* connection_;
 };
 

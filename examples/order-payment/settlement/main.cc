@@ -23,8 +23,8 @@ constexpr const char* schema =
 
 void log_line(const std::string& line) { std::fprintf(stderr, "%s\n", line.c_str()); }
 
-std::int64_t sum_amounts(shop::Connection& db, const std::string& table) {
-  return std::stoll(db.query("SELECT COALESCE(SUM(amount), 0) FROM " + table, {})[0][0]);
+std::int64_t query_integer(shop::Connection& db, const std::string& sql) {
+  return std::stoll(db.query(sql, {})[0][0]);
 }
 
 // Runs until vow::lock_lost is thrown. The settled total is cached, which is correct only while no other
@@ -33,14 +33,15 @@ void settle_nightly(vow::client& client, shop::Database& orders, const vow::lock
                     milliseconds interval) {
   std::int64_t settled = client.run("read-settled", [&](vow::tx& tx) {
     orders.fence(tx, lock);
-    return sum_amounts(*orders.enlist(tx), "settlement");
+    return query_integer(*orders.enlist(tx), "SELECT COALESCE(SUM(amount), 0) FROM settlement");
   });
 
   while (true) {
     const std::int64_t due = client.run("settle", [&](vow::tx& tx) {
       orders.fence(tx, lock);
       const auto db = orders.enlist(tx);
-      const std::int64_t amount = sum_amounts(*db, "purchase") - settled;
+      const std::int64_t amount =
+          query_integer(*db, "SELECT COALESCE(SUM(amount), 0) FROM purchase") - settled;
       db->execute("INSERT INTO settlement(amount, token) VALUES (?, ?)",
                   {amount, static_cast<std::int64_t>(lock.token())});
       return amount;

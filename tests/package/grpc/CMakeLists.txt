@@ -11,5 +11,4 @@ add_subdirectory(${example} example)
 target_compile_options(payments_proto PRIVATE -w)
 
 add_executable(grpc_test grpc_test.cc)
-target_include_directories(grpc_test PRIVATE ${PROJECT_SOURCE_DIR}/../../..)
 target_link_libraries(grpc_test PRIVATE payments_proto Vow::sqlite Vow::testing GTest::gmock GTest::gtest_main)

@@ -16,8 +16,6 @@
 #include <gtest/gtest.h>
 #include <payments.grpc.pb.h>
 
-#include "examples/grpc/sql.h"
-
 #include "vow/sqlite.h"
 #include "vow/testing.h"
 
@@ -36,19 +34,22 @@ class Counter {
  public:
   Counter() {
     if (mkdtemp(directory_.data()) == nullptr) std::abort();
-    query("CREATE TABLE counter(id INTEGER PRIMARY KEY, value INTEGER); INSERT INTO counter VALUES(1, 0)");
+    query("CREATE TABLE counter(id INTEGER PRIMARY KEY, value INTEGER)");
+    query("INSERT INTO counter VALUES(1, 0)");
   }
   ~Counter() { std::filesystem::remove_all(directory_); }
   [[nodiscard]] std::string path() const { return directory_ + "/counter.db"; }
-  [[nodiscard]] std::int64_t value() const { return query("SELECT value FROM counter"); }
-  static void increment(sqlite3* db) { shop::execute(db, "UPDATE counter SET value = value + 1"); }
+  [[nodiscard]] std::int64_t value() const {
+    return std::stoll(query("SELECT value FROM counter").rows.at(0)[0].value());
+  }
+  static void increment(sqlite3* db) { vow::sqlite::execute(db, "UPDATE counter SET value = value + 1"); }
 
  private:
-  std::int64_t query(const std::string& sql) const {
+  vow::sql::query_result query(const std::string& sql) const {
     sqlite3* db = nullptr;
     sqlite3_open(path().c_str(), &db);
     sqlite3_busy_timeout(db, 10'000);
-    const std::int64_t result = shop::execute(db, sql);
+    vow::sql::query_result result = vow::sqlite::execute(db, sql);
     sqlite3_close(db);
     return result;
   }

@@ -31,7 +31,7 @@ class bank {
 
  private:
   static void add(vow::tx& txn, vow::sqlite::resource& account, int amount) {
-    vow::sqlite::run(account.enlist(txn), "UPDATE account SET balance = balance + " + std::to_string(amount));
+    vow::sqlite::execute(account.enlist(txn), "UPDATE account SET balance = balance + ?", amount);
   }
 
   vow::client client_;

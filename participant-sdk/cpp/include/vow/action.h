@@ -5,8 +5,7 @@
 /// @code
 /// vow::action reserve = accounts.tcc("reserve",
 ///     [](pqxx::transaction_base& db, const vow::branch_info&, std::string& amount) {
-///       const std::string sum = db.quote(amount);
-///       db.exec("update account set free = free - " + sum + ", reserved = reserved + " + sum);
+///       db.exec_params("update account set free = free - $1, reserved = reserved + $1", amount);
 ///     },
 ///     confirm, cancel);
 /// client.run("pay", [&](vow::tx& tx) { reserve(tx, "30"); });

@@ -7,9 +7,11 @@
 ///                                                       .database = "shop"})};
 /// client.run("pay", [&](vow::tx& tx) {
 ///   MYSQL* db = payments.enlist(tx);
-///   vow::mysql::run(db, "UPDATE accounts SET ..."); // or use the C API
+///   vow::mysql::execute(db, "UPDATE account SET balance = balance - ? WHERE id = ?", cents, id);
 /// });
 /// @endcode
+///
+/// The C API works on the connection too; see throw_error() for prepared statements.
 ///
 /// The server rejects DDL, BEGIN, COMMIT, ROLLBACK, LOCK TABLES and similar statements in a branch. Only
 /// InnoDB tables are transactional: writes to other tables are never rolled back. `vow doctor` reports such
@@ -32,6 +34,7 @@
 #include <sys/socket.h>
 
 #include "vow/mysql/api.h"
+#include "vow/mysql/execute.h"
 #include "vow/mysql/options.h"
 #include "vow/resource.h"
 #include "vow/sql.h"
@@ -221,7 +224,8 @@ class resource final : public basic_resource<MYSQL*> {
 
 using rows = std::vector<std::vector<std::string>>;  ///< Result rows. NULL is returned as an empty string.
 
-/// Runs a statement and returns all its rows. Throws vow::error.
+/// Runs a statement without parameters in one round trip, and returns all its rows. Throws vow::error. Pass
+/// values with execute(), never by concatenation.
 inline rows run(MYSQL* conn, const std::string& sql) {
   rows output;
   try {
@@ -230,7 +234,7 @@ inline rows run(MYSQL* conn, const std::string& sql) {
       for (auto& cell : row) cells.push_back(std::move(cell).value_or(""));
     }
   } catch (const sql::failure& cause) {
-    throw_error(cause.info(), "\"" + sql.substr(0, 200) + "\"");
+    throw_error(cause.info(), detail::describe(sql));
   }
   return output;
 }

@@ -6,7 +6,7 @@
 ///                                [] { return std::make_unique<pqxx::connection>(dsn); }};
 /// client.run("place-order", [&](vow::tx& tx) {
 ///   pqxx::dbtransaction& db = orders.enlist(tx);
-///   db.exec("insert into orders values (" + db.quote(id) + ", " + db.quote(amount) + ")");
+///   db.exec_params("insert into orders values ($1, $2)", id, amount);
 /// });
 /// @endcode
 ///

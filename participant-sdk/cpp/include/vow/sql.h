@@ -4,14 +4,19 @@
 /// `connection` and pass a factory to postgres::open() or mysql::open().
 #pragma once
 
+#include <concepts>
+#include <cstddef>
 #include <cstdint>
 #include <exception>
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <stdexcept>
 #include <string>
+#include <string_view>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "vow/export.h"
@@ -25,7 +30,49 @@ enum class isolation : std::uint8_t { server_default, read_committed, repeatable
 struct query_result {
   std::vector<std::vector<std::optional<std::string>>> rows;
   std::uint64_t affected_rows = 0;   ///< Number of rows changed.
-  std::uint64_t last_insert_id = 0;  ///< MySQL's LAST_INSERT_ID; 0 in other databases.
+  std::uint64_t last_insert_id = 0;  ///< The generated key, after an INSERT. 0 in PostgreSQL.
+};
+
+/// An argument of mysql::execute() or sqlite::execute(). It refers to a string or to bytes without copying them.
+class parameter {
+ public:
+  using bytes = std::span<const std::byte>;
+  using value_type =
+      std::variant<std::nullopt_t, std::int64_t, std::uint64_t, double, std::string_view, bytes>;
+
+  /// Constructs NULL.
+  parameter(std::nullopt_t) {}
+  /// Constructs an integer.
+  template <std::signed_integral Number>
+  parameter(Number number) : value_(static_cast<std::int64_t>(number)) {}
+  /// Constructs an unsigned integer. A bool becomes 0 or 1.
+  template <std::unsigned_integral Number>
+  parameter(Number number) : value_(static_cast<std::uint64_t>(number)) {}
+  /// Constructs a floating-point number.
+  template <std::floating_point Number>
+  parameter(Number number) : value_(static_cast<double>(number)) {}
+  /// Constructs a string.
+  parameter(std::string_view text) : value_(text) {}
+  /// Constructs a string.
+  parameter(const std::string& text) : value_(std::string_view(text)) {}
+  /// Constructs a string, or NULL for a null pointer.
+  parameter(const char* text) {
+    if (text != nullptr) value_ = std::string_view(text);
+  }
+  /// Constructs a binary string, for example from the result of std::as_bytes().
+  template <std::size_t Size>
+  parameter(std::span<const std::byte, Size> data) : value_(bytes(data)) {}
+  /// Constructs the optional's value, or NULL.
+  template <class Value>
+  parameter(const std::optional<Value>& maybe) {
+    if (maybe) value_ = parameter(*maybe).value_;
+  }
+
+  /// Returns the value.
+  [[nodiscard]] const value_type& value() const { return value_; }
+
+ private:
+  value_type value_ = std::nullopt;
 };
 
 /// Error reported by a database or its driver.

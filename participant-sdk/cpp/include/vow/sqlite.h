@@ -5,7 +5,8 @@
 /// @code
 /// vow::sqlite::resource accounts{client, "accounts", "/var/lib/shop/accounts.db"};
 /// client.run("pay", [&](vow::tx& tx) {
-///   vow::sqlite::run(accounts.enlist(tx), "UPDATE account SET balance = balance - 10 WHERE id = 1");
+///   sqlite3* db = accounts.enlist(tx);
+///   vow::sqlite::execute(db, "UPDATE account SET balance = balance - ? WHERE id = ?", cents, id);
 /// });
 /// @endcode
 ///
@@ -22,6 +23,7 @@
 #include <utility>
 
 #include "vow/resource.h"
+#include "vow/sqlite/execute.h"
 #include "vow/sqlite/functions.h"
 #include "vow/sqlite/options.h"
 
@@ -50,13 +52,5 @@ class resource final : public basic_resource<sqlite3*> {
     return opts;
   }
 };
-
-/// Runs statements like sqlite3_exec(). Throws vow::error, with the reason for any rejection.
-inline void run(sqlite3* conn, const std::string& sql) {
-  const int result = sqlite3_exec(conn, sql.c_str(), nullptr, nullptr, nullptr);
-  if (result == SQLITE_OK) return;
-  const char* const path = sqlite3_db_filename(conn, "main");
-  throw_error(conn, result & 0xff, sqlite3_errmsg(conn), path == nullptr ? "" : path);
-}
 
 }  // namespace vow::sqlite
