@@ -20,9 +20,12 @@ from ._errors import (
 )
 from ._locks import Lock
 from ._sagas import Saga, SagaStatus, UnusableOutput
-from ._scope import Options
 from ._steps import idempotency_key
-from ._transaction import Call, Transaction, current
+from ._transaction.call import Call, expect
+from ._transaction.callbacks import after_commit
+from ._transaction.context import ThreadPoolExecutor, current, without_transaction
+from ._transaction.interface import Transaction
+from ._transaction.scope import Options
 
 __all__ = [
     "Call",
@@ -41,9 +44,13 @@ __all__ = [
     "Saga",
     "SagaStatus",
     "ServiceError",
+    "ThreadPoolExecutor",
     "Transaction",
     "Unavailable",
     "UnusableOutput",
+    "after_commit",
     "current",
+    "expect",
     "idempotency_key",
+    "without_transaction",
 ]

@@ -10,9 +10,9 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
 
 from ._errors import Error, fail
-from ._names import MAX_TERM, Preparation, Xid, barrier_name, to_json
+from ._names import MAX_TERM, Preparation, Xid, to_json
 from ._steps import Result, Step, blocking, completed, refused
-from ._transaction import Branch, current
+from ._transaction import current_attempt
 
 if TYPE_CHECKING:
     from ._database import Database
@@ -231,30 +231,17 @@ class Action(Generic[T]):
         self.callbacks = {"commit": blocking(confirm), "rollback": blocking(cancel)}
 
     def __call__(self, payload: object = None) -> T:
-        transaction = current()
+        attempt = current_attempt()
         database = self._database
-        with transaction._mutex:
-            transaction._check_active(database.name)
-            name = barrier_name(transaction._path, database.name, next(transaction._tries))
-            branch = Branch(database, Preparation.random(transaction.xid, name), work=None)
+        with attempt.trying(database) as branch:
+            database._check_client(attempt)
+            with database._local(branch.preparation.branch, database._pools.work) as work:
+                result = self._run(work, branch.preparation, to_json(payload), attempt.deadline_ms)
 
-            try:
-                transaction._add(branch)
-                database._check_enlistment(transaction)
-                with database._local(name, database._pools.work) as work:
-                    result = self._run(work, branch.preparation, to_json(payload), transaction._deadline_ms)
-
-                    # Set the flag before the local commit at the end of this block. That commit may take
-                    # effect even if it fails, and the rollback must then cancel the try.
-                    branch.prepared = True
-                return result
-            except BaseException as error:
-                # A failed try prevents the commit even if the application catches its error.
-                transaction._failure = transaction._failure or error
-                if branch.prepared and isinstance(error, Error) and error.outcome == "unknown":
-                    transaction._failure = fail("try_in_doubt", error.message, branch=name)
-                    raise transaction._failure from error
-                raise
+                # Set the flag before the local commit at the end of this block. That commit may take effect
+                # even if it fails, and the rollback must then cancel the try.
+                branch.prepared = True
+            return result
 
     def _run(self, work: Work[Any], preparation: Preparation, encoded: bytes, deadline_ms: int) -> T:
         """Adds the row, and calls the try."""

@@ -20,10 +20,11 @@ from ._locks import Lock
 from ._names import Xid
 from ._runtime import Registry, Runtime
 from ._sagas import Saga, SagaStatus
-from ._scope import Attempts, Options, Scope, serve, single_attempt
 from ._session import Settings
 from ._steps import Step, blocking, finished
-from ._transaction import CURRENT, Transaction, reject_in_local
+from ._transaction import CURRENT, reject_in_local
+from ._transaction.interface import Transaction
+from ._transaction.scope import Attempts, Options, Scope, serve, single_attempt
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack

@@ -15,9 +15,9 @@ from ._errors import Error, fail, misuse
 from ._link import REQUEST_TIMEOUT, C, Link
 from ._locks import Lock
 from ._markers import Markers
-from ._names import MAX_LOCK_NAME_BYTES, Preparation, branch_name, checked_name
+from ._names import MAX_LOCK_NAME_BYTES, Preparation, checked_name
 from ._pools import Pool, Pools
-from ._transaction import LOCAL, Branch, Transaction, current
+from ._transaction import LOCAL, Attempt, current_attempt
 from ._work import Work
 
 if TYPE_CHECKING:
@@ -196,38 +196,27 @@ class Database(Generic[C]):
                     raise fail("transaction_finished", self.name)
                 return cast("Work[C]", work)
 
-        transaction = current()
+        attempt = current_attempt()
         if self._without_xa:
             raise fail("xa_unsupported", self.name, self._without_xa)
+        return attempt.enlist(self, lambda preparation: self._begin(attempt, preparation))
 
-        # The mutex keeps two threads from each beginning a branch.
-        with transaction._mutex:
-            transaction._check_active(self.name)
-            for branch in transaction._branches:
-                if branch.work and branch.work.database is self:
-                    return branch.work
-            return self._begin(transaction)
-
-    def _begin(self, transaction: Transaction) -> Work[C]:
-        self._check_enlistment(transaction)
-        preparation = Preparation.random(transaction.xid, branch_name(transaction._path, self.name))
+    def _begin(self, attempt: Attempt, preparation: Preparation) -> Work[C]:
+        self._check_client(attempt)
 
         def begin(link: Link[C]) -> None:
             # The deadline also releases the locks of a transaction that hangs between its statements.
-            link.set_timeout(transaction.time_left + _DEADLINE_GRACE)
-            link.begin(preparation, transaction.time_left)
+            link.set_timeout(attempt.time_left + _DEADLINE_GRACE)
+            link.begin(preparation, attempt.time_left)
 
         link, _ = self._pools.work.acquire(begin)
         work = Work(self, self._pools.work, link, preparation.branch)
-        work.deadline = transaction._deadline
-        transaction._add(Branch(self, preparation, work))
+        work.deadline = attempt.deadline
         return work
 
-    def _check_enlistment(self, transaction: Transaction) -> None:
-        if transaction._runtime.registry is not self._client._registry:
+    def _check_client(self, attempt: Attempt) -> None:
+        if attempt.runtime.registry is not self._client._registry:
             raise misuse(f"{self.name} belongs to another client than the transaction", "use one client in a process")
-        if transaction.time_left <= 0:
-            raise fail("deadline_passed", self.name, "begin")
 
     @contextlib.contextmanager
     def _local(self, branch: str, pool: Pool[C]) -> Iterator[Work[C]]:

@@ -19,6 +19,7 @@ from ._session import Coordinator, Session, Settings
 from ._steps import Step
 from ._threads import Workers, log, spawn
 from ._tracing import Span
+from ._transaction.outcomes import Outcomes
 
 if TYPE_CHECKING:
     from ._database import Database
@@ -54,6 +55,7 @@ class Runtime:
         self.inherited = False  # true in a forked child, which must not use this object
         self.coordinator = Coordinator(settings, registry.announcement, self._scan_all, self._on_commands)
         self.locks = Locks(self.coordinator)
+        self.outcomes = Outcomes(self.coordinator)
 
         self._mutex = threading.RLock()
         self._in_use: dict[Hashable, int] = {}
@@ -129,6 +131,7 @@ class Runtime:
             if len(self._finished) > _MAX_FINISHED:
                 self._finished.popitem(last=False)
         self._report(preparation, action, {"completed": True})
+        self.outcomes.finished(preparation, action)
 
     def _report(self, preparation: Preparation, action: str, result: dict[str, Any]) -> None:
         xid, branch, nonce = preparation
@@ -196,12 +199,12 @@ class Runtime:
             run = command["run"]
             function = self.registry.sagas[run["name"]]
             key = (session.id, run["saga"], preparation.nonce)
-            return self._submit("sagas", _SAGA_THREADS, key, lambda: run_saga(self, session, function, run))
+            return self.submit("sagas", _SAGA_THREADS, key, lambda: run_saga(self, session, function, run))
 
         if action in ("execute_step", "compensate_step"):
             service, _, _ = resource.partition("/")
             task = functools.partial(self._run_step, preparation, command)
-            return self._submit(f"steps-{service}", _STEP_THREADS, (preparation.xid, preparation.branch, action), task)
+            return self.submit(f"steps-{service}", _STEP_THREADS, (preparation.xid, preparation.branch, action), task)
 
         if action not in ("commit", "rollback") or resource not in self.registry.databases:
             self._report_failure(preparation, action, fail("action_unknown", f" for {resource}", name=preparation))
@@ -226,9 +229,9 @@ class Runtime:
             # Confirmations run application code, which may wait for the locks of a prepared xa branch.
             kind = "tcc" if preparation.is_barrier else "xa"
             task = functools.partial(self._finish, preparation, command)
-            return self._submit(f"{kind}-{resource}", _PHASE_TWO_THREADS, preparation, task)
+            return self.submit(f"{kind}-{resource}", _PHASE_TWO_THREADS, preparation, task)
 
-    def _submit(self, pool: str, max_threads: int, key: Hashable, task: Callable[[], None]) -> bool:
+    def submit(self, pool: str, max_threads: int, key: Hashable, task: Callable[[], None]) -> bool:
         """Runs the task while its key is in use. Returns false if the key already is, or the pool is full."""
 
         def execute() -> None:

@@ -7,8 +7,8 @@ from typing import Any
 
 from ._client import Client
 from ._errors import Error
-from ._scope import ErrorResponse, observe_frameworks, problem_response, response_error
 from ._transaction import CURRENT
+from ._transaction.scope import ErrorResponse, observe_frameworks, problem_response, response_error
 
 __all__ = ["VowMiddleware"]
 

@@ -8,7 +8,9 @@ from collections.abc import Iterator
 import httpx
 
 from ._errors import fail
-from ._transaction import CURRENT, Call, Transaction
+from ._transaction import CURRENT
+from ._transaction.call import Call
+from ._transaction.interface import Transaction
 
 __all__ = ["AsyncTransport", "Transport"]
 
@@ -20,7 +22,7 @@ def _target(request: httpx.Request) -> str:
 @contextlib.contextmanager
 def _calling(transaction: Transaction, request: httpx.Request) -> Iterator[tuple[Call, httpx.Request]]:
     """Yields a copy of the request, which has the transaction's headers and does not outlast its deadline."""
-    call = transaction.call()
+    call = transaction.call(_target(request))
     headers = request.headers.copy()
     for name, value in call.headers.items():
         if name != "traceparent" or name not in headers:
@@ -38,9 +40,7 @@ def _calling(transaction: Transaction, request: httpx.Request) -> Iterator[tuple
 
 
 def _complete(call: Call, request: httpx.Request, response: httpx.Response) -> httpx.Response:
-    if not response.is_success:
-        raise call.error(_target(request), response.status_code, response.content)
-    call.complete(response.headers)
+    call.complete(response.headers, response.status_code, response.content)
     return response
 
 

@@ -7,7 +7,7 @@ from typing import Any
 
 from ._client import Client
 from ._errors import Error
-from ._scope import observe_frameworks, problem_response, response_error
+from ._transaction.scope import observe_frameworks, problem_response, response_error
 
 __all__ = ["VowMiddleware"]
 
@@ -36,7 +36,7 @@ class VowMiddleware:
             with call as transaction:
                 status, response_headers, chunks = self._buffer(environ)
                 relayed = [value for name, value in response_headers if name.lower() == "vow-branches"]
-                call.end(response_error(transaction, int(status[:3]), relayed))
+                call.end(response_error(call.transaction, int(status[:3]), relayed))
         except Error as error:
             code, response_headers, body = problem_response(error)
             start_response(f"{code.value} {code.phrase}", response_headers)

@@ -9,14 +9,21 @@ import sys
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future
 from http import HTTPStatus
-from typing import TypedDict, TypeVar
+from typing import TYPE_CHECKING, TypedDict, TypeVar
 
-from ._errors import Error, RolledBack, Unavailable, fail, verdict_error
-from ._names import Xid, format_labels, parse_context
-from ._runtime import Runtime
-from ._threads import backoff, log
-from ._tracing import Span
-from ._transaction import CURRENT, Initiator, Participant, Transaction, reject_in_local
+from .._errors import Error, RolledBack, Unavailable, fail, verdict_error
+from .._names import Xid, format_labels, parse_context
+from .._threads import backoff, log
+from .._tracing import Span
+from .attempt import Attempt
+from .callbacks import Callback
+from .context import CURRENT, reject_in_local
+from .initiator import Initiator
+from .interface import Transaction
+from .participant import Participant
+
+if TYPE_CHECKING:
+    from .._runtime import Runtime
 
 T = TypeVar("T")
 _ASYNC_THREADS = 64  # for the begins of asyncio tasks, and as many for their commits
@@ -37,7 +44,7 @@ class Options(TypedDict, total=False):
 class Scope:
     """A `with` or `async with` block that commits when it ends, or rolls back if it raises."""
 
-    def __init__(self, runtime: Runtime, begin: Callable[[], Transaction], outer: Transaction | None = None) -> None:
+    def __init__(self, runtime: Runtime, begin: Callable[[], Attempt], outer: Attempt | None = None) -> None:
         self._runtime = runtime
         self._begin = begin
         self._outer = outer
@@ -47,35 +54,49 @@ class Scope:
         return self._outer or self._enter(self._begin())
 
     async def __aenter__(self) -> Transaction:
-        if self._outer or self._runtime.coordinator.current:
-            return self.__enter__()
+        if self._outer:
+            return self._outer
 
         # Without a session, the begin would block the event loop.
-        transaction = await asyncio.wrap_future(self._in_thread("begin", self._begin))
+        if self._runtime.coordinator.current:
+            transaction = self._begin()
+        else:
+            transaction = await asyncio.wrap_future(self._in_thread("begin", self._begin))
+
+        transaction.loop = asyncio.get_running_loop()
         return self._enter(transaction)
 
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
         if self._leave(error):
             self.end(error)
+            for callback in self._due_callbacks():
+                callback.run()
 
     async def __aexit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
         if self._leave(error):
             await self.end_async(error)
+            for callback in self._due_callbacks():
+                await callback.run_async()
 
-    def _enter(self, transaction: Transaction) -> Transaction:
+    def _due_callbacks(self) -> list[Callback]:
+        """Returns the callbacks of a committed initiator. A called service learns of the commit only later."""
+        return self.transaction.callbacks if self.transaction.outcome == "committed" else []
+
+    def _enter(self, transaction: Attempt) -> Transaction:
         self.transaction = transaction
         self._previous = CURRENT.get()
         CURRENT.set(transaction)
-        transaction._span.__enter__()
+        transaction.span.__enter__()
         return transaction
 
     def _leave(self, error: BaseException | None) -> bool:
         """Returns true if the transaction has yet to end."""
         if self._outer:
-            self._outer._failure = self._outer._failure or error
+            if error:
+                self._outer.fail(error)
             return False
 
-        self.transaction._span.__exit__()
+        self.transaction.span.__exit__()
         CURRENT.set(self._previous)
         return not self._ended
 
@@ -87,7 +108,7 @@ class Scope:
         previous = CURRENT.get()
         CURRENT.set(self.transaction)
         try:
-            result = self.transaction._end(error)
+            result = self.transaction.end(error)
         finally:
             CURRENT.set(previous)
 
@@ -105,7 +126,7 @@ class Scope:
                 await asyncio.wait([done])
             except asyncio.CancelledError as raised:
                 cancellation = raised
-                self.transaction._cancel()
+                self.transaction.cancel()
 
         if cancellation:
             raise cancellation from done.exception()
@@ -128,15 +149,15 @@ class Scope:
         return future
 
 
-def _enclosing(runtime: Runtime) -> Transaction | None:
+def _enclosing(runtime: Runtime) -> Attempt | None:
     """Returns the running transaction that a new block joins."""
     reject_in_local("a transaction")
     outer = CURRENT.get()
-    if outer is None or outer._runtime is not runtime or outer.outcome == "committed":
+    if outer is None or outer.runtime is not runtime or outer.outcome == "committed":
         return None
 
     # A thread or a response body that outlives its transaction must not commit a part of the work separately.
-    outer._check_active("a nested transaction")
+    outer.check_active("a nested transaction")
     return outer
 
 
@@ -149,7 +170,7 @@ def _labels(options: Options) -> list[str]:
 def single_attempt(runtime: Runtime, name: str, options: Options) -> Scope:
     labels = _labels(options)
 
-    def begin() -> Transaction:
+    def begin() -> Attempt:
         span = Span.start("transaction", options.get("traceparent"), name=name)
         return Initiator(runtime, name, span, labels, options)
 
@@ -167,7 +188,7 @@ class Attempts:
         self._outer = _enclosing(runtime)
         self._left = 1 if self._outer else options.get("max_attempts", 12)
         self._delays = backoff(0.01, 2)
-        self._last: Transaction | None = None
+        self._last: Attempt | None = None
         self._retry_of: list[str] = []
         self._span = Span() if self._outer else Span.start("transaction", options.get("traceparent"), name=name)
 
@@ -184,7 +205,7 @@ class Attempts:
     def next(self) -> Scope:
         return Scope(self._runtime, self._begin, self._outer)
 
-    def _begin(self) -> Transaction:
+    def _begin(self) -> Attempt:
         # All later attempts refer to the first.
         if self._last and not self._retry_of:
             self._retry_of = [f"retry_of={self._last.xid}"]
@@ -210,7 +231,7 @@ class Attempts:
 def serve(runtime: Runtime, name: str, headers: Mapping[str, str]) -> Scope:
     headers = {key.lower(): value for key, value in headers.items()}
 
-    def join() -> Transaction:
+    def join() -> Attempt:
         runtime.check_open()
         reject_in_local("a served call")
 
@@ -239,11 +260,11 @@ class ErrorResponse(Exception):
     """The cause of a rollback in a service whose handler did not respond with 2xx."""
 
 
-def response_error(transaction: Transaction, status: int, relayed: list[str]) -> BaseException | None:
+def response_error(transaction: Attempt, status: int, relayed: list[str]) -> BaseException | None:
     """Returns the error with which a response ends the transaction. `relayed` has its vow-branches headers."""
     # A framework turns an exception into the status 500, and that exception may be retryable.
-    if status == HTTPStatus.INTERNAL_SERVER_ERROR and transaction._failure:
-        return transaction._failure
+    if status == HTTPStatus.INTERNAL_SERVER_ERROR and transaction.failure:
+        return transaction.failure
     if not 200 <= status < 300:
         return ErrorResponse()
 
@@ -257,7 +278,7 @@ def response_error(transaction: Transaction, status: int, relayed: list[str]) ->
 
 def _record_exception(*_: object, **__: object) -> None:
     if isinstance(transaction := CURRENT.get(), Participant):
-        transaction._failure = transaction._failure or sys.exc_info()[1]
+        transaction.failure = transaction.failure or sys.exc_info()[1]
 
 
 def observe_frameworks() -> None:

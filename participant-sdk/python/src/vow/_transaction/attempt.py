@@ -1,0 +1,358 @@
+"""One attempt of a transaction, in the initiator or in a called service.
+
+Before its vote may have been sent, any failure rolls a branch back. From then on, only a verdict finishes the branch.
+Without one, the branch stays prepared, and is released to the coordinator's commands and to recovery.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import itertools
+import math
+import threading
+import time
+from abc import abstractmethod
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING, Any
+
+from .._errors import VERDICT_CODES, Error, fail, misuse
+from .._names import Preparation, Xid, barrier_name, branch_name, call_path, format_context
+from .._threads import log
+from .._tracing import Span
+from .call import Call
+from .callbacks import Callback
+from .context import CURRENT
+from .interface import Transaction
+
+if TYPE_CHECKING:
+    from .._database import Database
+    from .._runtime import Runtime
+    from .._session import Session
+    from .._work import Work
+
+_VERDICTS = {"committed", "rolled_back", "nothing_to_commit", "accepted", "open", *VERDICT_CODES}
+_MAX_FLUSHES = 100
+
+
+def flush_all(flush: Callable[[], bool]) -> None:
+    """Repeats `flush` until it finds no changes, because the hooks of one flush may make further changes."""
+    for _ in range(_MAX_FLUSHES):
+        had_changes = flush()
+        if not had_changes:
+            return
+    raise misuse(f"a session still has changes after {_MAX_FLUSHES} flushes", "check its flush hooks for a cycle")
+
+
+class Branch:
+    """A branch of this process. An xa branch has `work` until it is prepared; a tcc branch has none."""
+
+    def __init__(self, database: Database[Any], preparation: Preparation, work: Work[Any] | None) -> None:
+        self.database = database
+        self.preparation = preparation
+        self.work = work
+        self.prepared = False
+
+
+class Attempt(Transaction):
+    """A transaction as the rest of the SDK sees it."""
+
+    def __init__(self, runtime: Runtime, session: Session, name: str, xid: Xid, path: int, span: Span) -> None:
+        self.name = name
+        self.xid = str(xid)
+        self.outcome = None
+        self.response_headers = {}
+
+        self.runtime = runtime
+        self.span = span
+        self.deadline = session.deadline(xid)
+        self.deadline_ms = xid.deadline_ms
+        self.loop: asyncio.AbstractEventLoop | None = None  # of an `async with` block
+        self.callbacks: list[Callback] = []
+        self.failure: BaseException | None = None  # prevents the commit even if the application catches it
+        self.transient: Error | None = None  # does not prevent the commit, but explains a failure
+
+        self._session = session
+        self._path = path
+        self._mutex = threading.RLock()  # held while a branch is added
+        self._branches: list[Branch] = []
+        self._calls: list[Call] = []
+        self._call_indexes = itertools.count()
+        self._try_indexes = itertools.count()
+
+        self._active = True
+        self._cancelled_until = math.inf
+        self._voted = False
+
+        span.set(xid=self.xid)
+
+    @property
+    def time_left(self) -> float:
+        return self.deadline - time.monotonic()
+
+    def call(self, target: str = "the service") -> Call:
+        path = call_path(self._path, next(self._call_indexes))
+        call = Call(target, {"vow-context": format_context(self.xid, path), **self.span.traceparent()})
+
+        # Record the call before the check. The prepare does the reverse, so one of the two fails.
+        self._calls.append(call)
+        self.check_active("call()")
+        return call
+
+    def after_commit(self, callback: Callable[[], object]) -> None:
+        self.check_active("after_commit()")
+        self.callbacks.append(Callback(callback, self.loop))
+
+    def check_active(self, what: str) -> None:
+        if self.runtime.inherited:
+            raise fail("used_after_fork")
+        if not self._active:
+            raise fail("transaction_finished", what)
+
+    def fail(self, error: BaseException) -> None:
+        """Prevents the commit. The first error is the one that the caller gets."""
+        self.failure = self.failure or error
+
+    def record_transient(self, error: Error) -> None:
+        """Remembers a transient error of a database, which the application may turn into a plain failure."""
+        self.transient = self.transient or error
+
+    def find(self, database: Database[Any]) -> Work[Any] | None:
+        """Returns the work of the database's xa branch, if it has begun. Does not block."""
+        self.check_active(database.name)
+        for branch in self._branches:
+            if branch.database is database and branch.work:
+                return branch.work
+        return None
+
+    def enlist(self, database: Database[Any], begin: Callable[[Preparation], Work[Any]]) -> Work[Any]:
+        """Returns the work of the database's xa branch, which `begin` creates if there is none."""
+        # The mutex keeps two threads from each beginning a branch.
+        with self._mutex:
+            if work := self.find(database):
+                return work
+            self._check_deadline(database, "begin")
+            return self._begin_branch(database, begin)
+
+    @contextlib.contextmanager
+    def trying(self, database: Database[Any]) -> Iterator[Branch]:
+        """Adds a tcc branch, whose try the block runs. The block sets `prepared` once the try may take effect."""
+        with self._mutex:
+            self.check_active(database.name)
+            name = barrier_name(self._path, database.name, next(self._try_indexes))
+            branch = Branch(database, Preparation.random(self.xid, name), work=None)
+
+            # A failed try prevents the commit even if the application catches its error.
+            try:
+                self._add(branch)
+                self._check_deadline(database, "begin")
+                yield branch
+            except BaseException as error:
+                if branch.prepared and isinstance(error, Error) and error.outcome == "unknown":
+                    self.failure = fail("try_in_doubt", error.message, branch=name)
+                    raise self.failure from error
+                self.fail(error)
+                raise
+
+    def _begin_branch(self, database: Database[Any], begin: Callable[[Preparation], Work[Any]]) -> Work[Any]:
+        preparation = Preparation.random(self.xid, branch_name(self._path, database.name))
+        work = begin(preparation)
+        self._add(Branch(database, preparation, work))
+        return work
+
+    def _add(self, branch: Branch) -> None:
+        self.runtime.use(branch.preparation)
+        self._branches.append(branch)
+
+    def _check_deadline(self, database: Database[Any], operation: str) -> None:
+        if self.time_left <= 0:
+            raise fail("deadline_passed", database.name, operation)
+
+    def cancel(self) -> None:
+        """Prevents a vote that has not been sent, and limits the wait for the verdict of one that has."""
+        timeout = self.runtime.coordinator.settings.call_timeout
+        self._cancelled_until = min(self._cancelled_until, time.monotonic() + timeout)
+
+    def end(self, error: BaseException | None) -> BaseException | None:
+        """Commits or votes, or rolls back after `error`. Returns the error for the caller, if any."""
+        if self.runtime.inherited:
+            return error or fail("used_after_fork")
+
+        try:
+            if error is None:
+                try:
+                    self._prepare()
+                    self._vote()
+                except BaseException as raised:
+                    error = raised
+
+            # Before the vote, roll back on any error. After it, finish the branches only by a verdict. If the
+            # outcome is unknown, they must stay prepared, because the transaction may have committed.
+            if error is not None and not self._voted:
+                error = self._abort(error)
+            elif self.outcome != "unknown":
+                self._finish("commit" if self.outcome == "committed" else "rollback")
+        finally:
+            self._release()
+
+        if isinstance(error, Error) and not error.xid:
+            error.xid = self.xid
+        self.failure = error
+
+        try:
+            self._ended(error)
+        finally:
+            outcome = "prepared" if self.response_headers else self.outcome
+            self.span.end(outcome or "unknown", error)
+        return error
+
+    def _flush(self) -> bool:
+        """Flushes all branches, and returns true if any had buffered changes."""
+        if self.failure:
+            raise self.failure
+
+        changed = False
+        for branch in self._branches:
+            if branch.work:
+                changed |= branch.work.flush()
+        return changed
+
+    def _prepare(self) -> None:
+        """Rejects further work, and prepares the xa branches. Raises an error if the transaction must not vote."""
+        with self._mutex:
+            flush_all(self._flush)
+            self._active = False
+
+        # The work of an incomplete call may be missing, even if the application has ignored its error.
+        for call in self._calls:
+            if call.branches is None:
+                raise call.error or fail("incomplete_call", self.name)
+
+        for branch in self._branches:
+            if branch.work:
+                self._prepare_branch(branch, branch.work)
+
+        # Check for a cancellation one last time. No vote has been sent yet, so the branches can still roll
+        # back.
+        if self._cancelled_until != math.inf:
+            raise fail("stopped", self.name)
+
+    def _prepare_branch(self, branch: Branch, work: Work[Any]) -> None:
+        work.revoke()
+        self._check_deadline(branch.database, "prepare")
+
+        span = self.span.child("prepare", xid=self.xid, resource=branch.database.name)
+        branch.work = None  # the prepare gives up the connection, even if it fails
+        try:
+            work.prepare(branch.preparation)
+            branch.prepared = True
+        finally:
+            span.end("prepared" if branch.prepared else "failed")
+
+    def _vote(self) -> None:
+        # Record the vote before sending it, so that end() does not roll back after an interrupt in between.
+        self.outcome = "unknown"
+        self._voted = True
+
+        try:
+            self._decide()
+        except Error:
+            raise
+        except BaseException:  # KeyboardInterrupt, or any exception from a signal handler
+            # Wait briefly for the verdict. Without it, the branches keep their locks until a command or
+            # recovery finishes them.
+            self.cancel()
+            with contextlib.suppress(Error):
+                self._decide()
+            log.warning("'%s' [%s] was interrupted, and its outcome is %s", self.name, self.xid, self.outcome)
+            raise
+
+    @abstractmethod
+    def _decide(self) -> None:
+        """Sends the votes, and sets `outcome` if a verdict arrives. Idempotent."""
+
+    def _ended(self, error: BaseException | None) -> None:
+        """Runs after all branches are finished or released."""
+
+    def _abort(self, error: BaseException) -> BaseException:
+        """Rolls back all branches before the vote, and returns the error for the caller."""
+        self.outcome = "rolled_back"
+        with self._mutex:
+            self._active = False
+
+        for branch in self._branches:
+            if branch.work:
+                work = branch.work
+                branch.work = None
+                work.roll_back(branch.preparation, error)
+        self._finish("rollback")
+
+        # A transient error of a driver becomes one that allows a retry.
+        for branch in self._branches:
+            if transient := branch.database._as_transient(self.name, error):
+                return transient
+        return error
+
+    def _finish(self, action: str) -> None:
+        """Commits or rolls back the prepared branches. A failure leaves its branch to commands and recovery."""
+        CURRENT.set(None)  # a tcc callback runs outside the transaction, as it does for a command
+
+        # Finish the xa branches first, because a tcc callback may need their locks.
+        for branch in sorted(self._branches, key=lambda branch: branch.preparation.is_barrier):
+            if not branch.prepared:
+                continue
+
+            with self.span.child("phase_two", xid=self.xid, resource=branch.database.name) as span:
+                try:
+                    branch.database._finish(branch.preparation, action)
+                except Exception as error:
+                    span.end("failed", error)
+                    log.warning("%s of %s failed, and will be retried: %s", action, branch.preparation, error)
+                    continue
+                span.end("committed" if action == "commit" else "rolled_back")
+
+            branch.prepared = False
+            if self._voted:
+                self.runtime.finished(branch.preparation, action)
+
+    def _release(self) -> None:
+        self._active = False
+        for branch in self._branches:
+            if branch.work:
+                branch.work.close(reuse=False)
+            self.runtime.release(branch.preparation)
+
+    def _preparations(self) -> list[tuple[str, int]]:
+        """Returns the name and nonce of the own and the remote branches, without duplicates."""
+        own = [(branch.preparation.branch, branch.preparation.nonce) for branch in self._branches]
+        return list(dict.fromkeys(own + self._remote()))
+
+    def _remote(self) -> list[tuple[str, int]]:
+        return [branch for call in self._calls for branch in call.branches or ()]
+
+    def _vote_of(self, branch: Branch, session: Session) -> dict[str, Any]:
+        _, name, nonce = branch.preparation
+        resource = branch.database.name
+        return {"branch": name, "nonce": nonce, "resource": resource, "vote_kind": "prepared", "session": session.id}
+
+    def _request(self, operation: str, body: Callable[[Session], object], until: float) -> dict[str, Any]:
+        """Repeats a request until it has a verdict. Raises VOW-2008 if there is none in time."""
+        coordinator = self.runtime.coordinator
+        cause = None
+
+        while True:
+            if session := coordinator.wait(0.1):
+                reply = session.request("POST", f"/v1/transactions/{self.xid}/{operation}", body(session))
+                if reply.code in ("invalid", "denied", "overloaded"):
+                    return {"verdict": reply.code, "message": reply.message}
+
+                verdict = reply.body.get("verdict") if reply.code == "ok" else None
+                if verdict in _VERDICTS:
+                    return reply.body
+                if verdict == "not_leader":
+                    coordinator.replace(session)
+                cause = verdict or reply.message
+                time.sleep(0.02)
+
+            if time.monotonic() >= min(until, self._cancelled_until) or coordinator.closed:
+                raise fail("in_doubt", self.name, cause or coordinator.last_failure.message)

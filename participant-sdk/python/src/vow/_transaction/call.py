@@ -1,0 +1,83 @@
+"""A request to another service within a transaction."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+from collections.abc import Iterator, Mapping
+from contextvars import ContextVar
+from typing import Any, cast
+
+from .._errors import Error, ServiceError, fail, misuse
+from .._names import parse_branches
+
+_EXPECTED: ContextVar[frozenset[int]] = ContextVar("vow.expected_statuses", default=frozenset())
+_RETRYABLE_STATUSES = (429, 502, 503, 504)  # unless a problem in the body says otherwise
+
+
+@contextlib.contextmanager
+def expect(*statuses: int) -> Iterator[None]:
+    """Makes the calls in the block return a response with one of these 4xx statuses, instead of raising ServiceError.
+
+    The transaction can then commit without the work of that request.
+    """
+    if not all(400 <= status < 500 for status in statuses):
+        raise misuse(f"cannot expect the statuses {statuses}", "list only statuses from 400 to 499")
+
+    token = _EXPECTED.set(_EXPECTED.get().union(statuses))
+    try:
+        yield
+    finally:
+        _EXPECTED.reset(token)
+
+
+class Call:
+    """A request to another service. The transaction cannot commit until complete() has accepted the response."""
+
+    def __init__(self, target: str, headers: dict[str, str]) -> None:
+        self.target = target
+        self.headers = headers  # for the request
+        self.branches: list[tuple[str, int]] | None = None  # of the response, once the call is complete
+        self.error: BaseException | None = None  # with which the commit fails while the call is incomplete
+        self._expected = _EXPECTED.get()
+
+    def complete(self, headers: Mapping[str, str], status: int = 200, body: bytes = b"") -> None:
+        """Takes the response. Raises ServiceError unless its status is 2xx, or is listed by vow.expect()."""
+        try:
+            self.branches = self._read(headers, status, body)
+        except Error as error:
+            self.error = error
+            raise
+
+    def _read(self, headers: Mapping[str, str], status: int, body: bytes) -> list[tuple[str, int]]:
+        header = next((value for name, value in headers.items() if name.lower() == "vow-branches"), None)
+
+        # An expected status needs the header too, which proves that the service has undone the request.
+        is_expected = status in self._expected and header is not None
+        if not (200 <= status < 300 or is_expected):
+            raise self._service_error(status, body)
+
+        if header is None:
+            raise fail("bad_response", "the header vow-branches is missing")
+        try:
+            return parse_branches(header)
+        except ValueError as error:
+            raise fail("bad_response", error) from None
+
+    def _service_error(self, status: int, body: bytes) -> ServiceError:
+        problem: Any = None
+        with contextlib.suppress(ValueError):
+            problem = json.loads(body)
+        if not isinstance(problem, dict):
+            problem = {}
+
+        retryable = problem.get("retryable", status in _RETRYABLE_STATUSES) is True
+        remedy = "the transaction is rolled back" if retryable else "check the request and the service's log"
+        detail = "".join(f": {problem[key]}" for key in ("code", "detail") if problem.get(key))
+
+        error = fail("service_failed", self.target, f"status {status}", detail, problem.get("remedy") or remedy)
+        error = cast(ServiceError, error)
+        error.status = status
+        error.body = body
+        error.retryable = retryable
+        return error

@@ -1,0 +1,65 @@
+"""The transaction of the calling thread or task."""
+
+from __future__ import annotations
+
+import concurrent.futures
+import contextlib
+import contextvars
+import functools
+from collections.abc import Callable, Iterator
+from contextvars import ContextVar
+from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
+
+from .._errors import misuse
+
+if TYPE_CHECKING:
+    from .._work import Work
+    from .attempt import Attempt
+    from .interface import Transaction
+
+P = ParamSpec("P")
+T = TypeVar("T")
+CURRENT: ContextVar[Attempt | None] = ContextVar("vow.transaction", default=None)
+LOCAL: ContextVar[tuple[Work[Any], ...]] = ContextVar("vow.local_transactions", default=())
+
+
+def current() -> Transaction:
+    """Returns the transaction of the calling thread or task. Raises Misuse if there is none."""
+    return current_attempt()
+
+
+def current_attempt() -> Attempt:
+    if (attempt := CURRENT.get()) is None:
+        remedy = (
+            'use @vow.route("required") or @client.transactional, call the endpoint from a transaction through '
+            "Vow's transport and middleware, and start threads with vow.ThreadPoolExecutor"
+        )
+        raise misuse("no transaction is running", remedy)
+    return attempt
+
+
+def reject_in_local(what: str) -> None:
+    """Raises Misuse in a local transaction, because the two would commit independently."""
+    if any(not work.closed for work in LOCAL.get()):
+        message = f"cannot begin {what} in local(), a TCC callback or a saga step of a database"
+        raise misuse(message, "use only the connection of the block or callback, or move the work to another step")
+
+
+@contextlib.contextmanager
+def without_transaction() -> Iterator[None]:
+    """Runs the block outside the current transaction. Its effects remain after a rollback, and repeat in a retry."""
+    attempt = CURRENT.set(None)
+    local = LOCAL.set(())
+    try:
+        yield
+    finally:
+        LOCAL.reset(local)
+        CURRENT.reset(attempt)
+
+
+class ThreadPoolExecutor(concurrent.futures.ThreadPoolExecutor):
+    """An executor that runs each function in the transaction of the code that submits it."""
+
+    def submit(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> concurrent.futures.Future[T]:
+        context = contextvars.copy_context()
+        return super().submit(context.run, functools.partial(fn, *args, **kwargs))

@@ -1,0 +1,49 @@
+"""The application's view of a transaction."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Mapping
+
+from .._errors import Outcome
+from .call import Call
+
+
+class Transaction(ABC):
+    """One attempt of a transaction.
+
+    `outcome` is None until the attempt ends. It is also set if an interrupt or a cancellation ends the attempt.
+    """
+
+    name: str
+    xid: str
+    outcome: Outcome | None
+    response_headers: dict[str, str]  # of a called service, once its block has ended
+
+    @property
+    @abstractmethod
+    def time_left(self) -> float:
+        """The seconds until the deadline."""
+
+    @abstractmethod
+    def call(self, target: str = "the service") -> Call:
+        """Begins a request to another service, for protocols that have no ready-made helper. Errors name `target`."""
+
+    @abstractmethod
+    def start_saga(
+        self,
+        saga: str | Mapping[str, object],
+        input: object = None,
+        *,
+        labels: Mapping[str, object] | None = None,
+        timeout: float | None = None,
+    ) -> str:
+        """Starts a saga if and only if this transaction commits, and returns its ID."""
+
+    @abstractmethod
+    def after_commit(self, callback: Callable[[], object]) -> None:
+        """Registers a function or coroutine function that runs after the commit, outside the transaction.
+
+        The callback is best effort: it is lost if the process ends first, or if the outcome stays unknown. Its
+        exceptions are logged.
+        """
