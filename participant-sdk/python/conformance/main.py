@@ -164,6 +164,7 @@ def main() -> None:
         bank = Bank(client, os.environ["BANK_NAME"], os.environ["BANK_DATABASE"])
     except vow.Error as error:
         bank = error
+    client.start()
 
     def application(environ: Json, start_response: Callable[..., Any]) -> Iterable[bytes]:
         request = json.loads(environ["wsgi.input"].read(int(environ["CONTENT_LENGTH"])))

@@ -85,9 +85,16 @@ def mariadb(servers):
 
 
 @pytest.fixture
-def client(node):
-    with vow.Client(node.address("http.listen")) as client:
-        yield client
+def idle_client(node):
+    client = vow.Client(node.address("http.listen"))
+    yield client
+    client.close()
+
+
+@pytest.fixture
+def client(idle_client):
+    idle_client.start()
+    return idle_client
 
 
 @pytest.fixture

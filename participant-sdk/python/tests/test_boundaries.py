@@ -136,8 +136,8 @@ def test_callback_must_not_return_unfinished_work(bank, lazy):
             bank.client.run(work)
 
 
-def test_step_that_returns_a_coroutine_is_retried(client):
-    outputs = [lambda: None, coroutine]
+def test_step_that_returns_a_generator_is_retried(client):
+    outputs = [lambda: None, generator]
     client.step("mail/send", compensate=lambda *_: outputs.pop()())(lambda _: None)
 
     @client.saga("abort")

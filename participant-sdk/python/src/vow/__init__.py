@@ -19,7 +19,7 @@ from ._errors import (
     Unavailable,
 )
 from ._locks import Lock
-from ._sagas import Saga, SagaStatus, UnusableOutput
+from ._sagas import AsyncSaga, Saga, SagaStatus, UnusableOutput
 from ._steps import idempotency_key
 from ._transaction.call import Call, expect
 from ._transaction.callbacks import after_commit
@@ -28,6 +28,7 @@ from ._transaction.interface import Transaction
 from ._transaction.scope import Options
 
 __all__ = [
+    "AsyncSaga",
     "Call",
     "Client",
     "Database",

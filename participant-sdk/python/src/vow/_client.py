@@ -10,6 +10,7 @@ import os
 import re
 import threading
 import time
+import weakref
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar, cast, overload
 
@@ -19,9 +20,10 @@ from ._http import parse_endpoints
 from ._locks import Lock
 from ._names import Xid
 from ._runtime import Registry, Runtime
-from ._sagas import Saga, SagaStatus
+from ._sagas import AsyncSaga, Saga, SagaStatus
 from ._session import Settings
-from ._steps import Step, blocking, finished
+from ._steps import Step, finished
+from ._threads import EventLoop, log
 from ._transaction import CURRENT, reject_in_local
 from ._transaction.interface import Transaction
 from ._transaction.scope import Attempts, Options, Scope, serve, single_attempt
@@ -31,9 +33,9 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any])
-SagaFunction = TypeVar("SagaFunction", bound=Callable[[Saga, Any], object])
+SagaFunction = TypeVar("SagaFunction", bound=Callable[[Saga, Any], object] | Callable[[AsyncSaga, Any], object])
 _TRY_LOCK_TIMEOUT = 10  # for reaching the coordinator
-_open_clients: set[Client] = set()
+_clients: weakref.WeakSet[Client] = weakref.WeakSet()
 
 
 def _setting(value: object, name: str) -> str:
@@ -45,7 +47,8 @@ class Client:
     """A connection to a Vow cluster. A process needs one, which all its threads and forked children can use.
 
     The first seven arguments default to VOW_ENDPOINTS, VOW_TOKEN, VOW_CA_FILE, VOW_CERT_FILE, VOW_KEY_FILE,
-    VOW_CLUSTER_ID and VOW_PROCESS. Durations are seconds. The client connects in the background on its first use.
+    VOW_CLUSTER_ID and VOW_PROCESS. Durations are seconds. `step_threads` limits the concurrent saga steps of each
+    resource. The constructor neither connects nor starts a thread; see start().
     """
 
     def __init__(
@@ -62,7 +65,11 @@ class Client:
         recovery_interval: float = 5,
         recovery_age: float = 3,
         lease_ttl: float = 10,
+        step_threads: int = 8,
     ) -> None:
+        if step_threads < 1:
+            raise misuse(f"step_threads is {step_threads}", "use at least 1; without start(), a process runs no steps")
+
         text = endpoints if endpoints is None or isinstance(endpoints, str) else ",".join(endpoints)
         text = _setting(text, "ENDPOINTS") or "127.0.0.1"
         addresses = parse_endpoints(text)
@@ -95,6 +102,7 @@ class Client:
             recovery_interval=recovery_interval,
             recovery_age=recovery_age,
             lease_ttl=lease_ttl,
+            step_threads=step_threads,
         )
 
         # Unusable files must fail now, and not in the background.
@@ -103,36 +111,59 @@ class Client:
         except OSError as error:
             raise misuse(f"cannot load the TLS files: {error}", "check ca_file, cert_file and key_file") from error
 
+        self.loop = EventLoop()
         self._registry = Registry()
-        self._mutex = threading.Lock()
+        self._mutex = threading.Lock()  # held while the runtime starts or ends
         self._started: Runtime | None = None
-        _open_clients.add(self)
+        self._warns_of_steps = True
+        _clients.add(self)
 
     def __enter__(self) -> Client:
+        self.start()
         return self
 
     def __exit__(self, *exception: object) -> None:
         self.close()
 
+    async def __aenter__(self) -> Client:
+        self.start()
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        await self.aclose()
+
     def start(self) -> None:
-        """Starts serving commands. Only a forked child that begins no work of its own needs to call it."""
+        """Connects in the background, recovers branches, and serves the registered steps and sagas. Idempotent.
+
+        Call it in each worker process, and not in one that forks the workers. If the caller is on an event loop,
+        `async def` steps and sagas run on that loop.
+        """
+        self.loop.adopt_running()
         with self._mutex:
-            if self._started is None:
-                if self not in _open_clients:
-                    raise misuse("the client is closed", "create a new client")
-                self._started = Runtime(self._settings, self._registry)
+            self._warns_of_steps = False
+            runtime = self._ensure_runtime(serves_steps=True)
+            if not runtime.serves_steps:
+                runtime.serves_steps = True
+                runtime.coordinator.announce_again()
 
     def close(self, timeout: float = 5) -> None:
-        """Rejects new work, waits for running work, and releases locks and connections. Also runs at exit."""
-        with self._mutex:
-            if self not in _open_clients:
-                return
-            _open_clients.remove(self)
+        """Rejects new work, waits for running work, and releases locks and connections. Also runs at exit.
 
-        if self._started:
-            self._started.close(timeout)
-        for database in self._registry.databases.values():
-            database._close()
+        Afterwards, the client is as it was before start(), so that a test can start an application repeatedly.
+        """
+        with self._mutex:
+            if self._started:
+                self._started.close(timeout)
+            for database in self._registry.databases.values():
+                database._close()
+
+            self._started = None
+            self._warns_of_steps = True
+            atexit.unregister(self.close)
+
+    async def aclose(self, timeout: float = 5) -> None:
+        """Closes the client without blocking the event loop, on which running steps may have to finish."""
+        await asyncio.to_thread(self.close, timeout)
 
     def transaction(self, name: str = "transaction", **options: Unpack[Options]) -> Scope:
         """Returns a context manager, for `with` or `async with`, that makes one attempt."""
@@ -199,7 +230,10 @@ class Client:
             time.sleep(0.05)
 
     def step(self, name: str, *, compensate: Callable[[Any, Any], object] | None = None) -> Callable[[F], F]:
-        """Registers `function(input)` as the saga step "service/action". Without a database, it must be idempotent."""
+        """Registers `function(input)` as the saga step "service/action". Without a database, it must be idempotent.
+
+        The function and its compensation may be defined with `async def`.
+        """
 
         def register(function: F) -> F:
             self._register(self._registry.steps, name, Step(name, function, compensate))
@@ -208,12 +242,15 @@ class Client:
         return register
 
     def saga(self, name: str) -> Callable[[SagaFunction], SagaFunction]:
-        """Registers `function(saga, input)` as a saga. The function is replayed, so it must be deterministic."""
+        """Registers `function(saga, input)` as a saga. The function is replayed, so it must be deterministic.
+
+        A function that is defined with `async def` receives an AsyncSaga.
+        """
         if not re.fullmatch("[A-Za-z0-9_-]{1,64}", name):
             raise misuse(f"invalid saga name {name!r}", "use 1 to 64 letters, digits, '-' and '_'")
 
         def register(function: SagaFunction) -> SagaFunction:
-            self._register(self._registry.sagas, name, blocking(function))
+            self._register(self._registry.sagas, name, function)
             return function
 
         return register
@@ -240,6 +277,9 @@ class Client:
 
     def wait_for_saga(self, saga: str, timeout: float = 60) -> SagaStatus:
         """Returns the status when the saga has finished, or after the timeout."""
+        if self.loop.is_current:
+            message = "wait_for_saga() would block the event loop on which the saga's steps run"
+            raise misuse(message, "use `await asyncio.to_thread(client.wait_for_saga, saga_id)`")
         return _sagas.wait(self._runtime.coordinator, saga, timeout)
 
     def lock(
@@ -254,36 +294,58 @@ class Client:
 
     @property
     def _runtime(self) -> Runtime:
+        """The runtime. Without start(), its first use starts phase two and recovery, which that use may need."""
+        if runtime := self._started:
+            return runtime
+
+        with self._mutex:
+            if self._started is None:
+                log.info("connecting on first use; call Client.start() in each worker to recover branches at startup")
+            runtime = self._ensure_runtime(serves_steps=False)
+            self._warn_of_unserved_steps()
+            return runtime
+
+    def _ensure_runtime(self, serves_steps: bool) -> Runtime:
         if self._started is None:
-            self.start()
-        return cast(Runtime, self._started)
+            self._started = Runtime(self._settings, self._registry, self.loop, serves_steps)
+            atexit.register(self.close)
+        return self._started
+
+    def _warn_of_unserved_steps(self) -> None:
+        names = [*self._registry.steps, *self._registry.sagas]
+        if names and self._warns_of_steps:
+            self._warns_of_steps = False
+            log.warning(
+                "this process runs no saga steps or sagas, such as '%s', because Client.start() was not called; "
+                "call it in each worker's startup hook, unless other processes run them",
+                names[0],
+            )
 
     def _register(self, table: dict[str, Any], name: str, value: object) -> None:
-        if table.setdefault(name, value) is not value:
-            raise misuse(f"'{name}' is already registered", "use each name once in a client")
-        self._runtime.coordinator.announce_again()
-
-
-def _close_all() -> None:
-    for client in list(_open_clients):
-        client.close()
+        with self._mutex:
+            if table.setdefault(name, value) is not value:
+                raise misuse(f"'{name}' is already registered", "use each name once in a client")
+            if self._started:
+                self._started.coordinator.announce_again()
+                self._warn_of_unserved_steps()
 
 
 def _restart_in_child() -> None:
     """Detaches a forked child from its parent's sessions, locks and connections."""
     CURRENT.set(None)
-    for client in _open_clients:
+    for client in _clients:
         if client._started:
             client._started.inherited = True
             client._started.locks.inherited = True
 
         # Replace the mutex, because a thread of the parent may have held it at the fork.
         client._mutex = threading.Lock()
+        client.loop = EventLoop()
         client._started = None
+        client._warns_of_steps = True
         for database in client._registry.databases.values():
             database._restart_in_child()
 
 
-atexit.register(_close_all)
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=_restart_in_child)

@@ -14,10 +14,10 @@ from ._errors import Error, describe, fail, misuse
 from ._locks import Locks
 from ._names import Preparation, to_json
 from ._recovery import Recovery
-from ._sagas import Saga, run_saga
+from ._sagas import run_saga
 from ._session import Coordinator, Session, Settings
 from ._steps import Step
-from ._threads import Workers, log, spawn
+from ._threads import EventLoop, Workers, log, spawn
 from ._tracing import Span
 from ._transaction.outcomes import Outcomes
 
@@ -30,7 +30,6 @@ _MAX_REPORT_BYTES = 400_000
 _MAX_FINISHED = 8192
 _PAUSE = 0.005
 _SAGA_THREADS = 64
-_STEP_THREADS = 8  # for each resource
 _PHASE_TWO_THREADS = 4  # for each resource, once for xa and once for tcc
 _REASSIGN_CODES = ("VOW-5010", "VOW-5030", "VOW-5031", "VOW-5061")  # another process may succeed
 
@@ -41,19 +40,17 @@ class Registry:
 
     databases: dict[str, Database[Any]] = field(default_factory=dict)
     steps: dict[str, Step] = field(default_factory=dict)
-    sagas: dict[str, Callable[[Saga, Any], object]] = field(default_factory=dict)
-
-    def announcement(self) -> dict[str, Any]:
-        resources = [{"resource": name} for name in list(self.databases)]
-        return {"resources": resources, "steps": list(self.steps), "sagas": list(self.sagas)}
+    sagas: dict[str, Callable[[Any, Any], object]] = field(default_factory=dict)
 
 
 class Runtime:
-    def __init__(self, settings: Settings, registry: Registry) -> None:
+    def __init__(self, settings: Settings, registry: Registry, loop: EventLoop, serves_steps: bool) -> None:
         self.registry = registry
+        self.loop = loop
+        self.serves_steps = serves_steps  # and sagas
         self.closing = False
         self.inherited = False  # true in a forked child, which must not use this object
-        self.coordinator = Coordinator(settings, registry.announcement, self._scan_all, self._on_commands)
+        self.coordinator = Coordinator(settings, self._announcement, self._scan_all, self._on_commands)
         self.locks = Locks(self.coordinator)
         self.outcomes = Outcomes(self.coordinator)
 
@@ -89,6 +86,12 @@ class Runtime:
                 recovery.wake()
             for workers in self._workers.values():
                 workers.close()
+
+    def _announcement(self) -> dict[str, Any]:
+        resources = [{"resource": name} for name in list(self.registry.databases)]
+        if not self.serves_steps:
+            return {"resources": resources}
+        return {"resources": resources, "steps": list(self.registry.steps), "sagas": list(self.registry.sagas)}
 
     def check_open(self) -> None:
         if self.closing:
@@ -204,7 +207,8 @@ class Runtime:
         if action in ("execute_step", "compensate_step"):
             service, _, _ = resource.partition("/")
             task = functools.partial(self._run_step, preparation, command)
-            return self.submit(f"steps-{service}", _STEP_THREADS, (preparation.xid, preparation.branch, action), task)
+            key = (preparation.xid, preparation.branch, action)
+            return self.submit(f"steps-{service}", self.coordinator.settings.step_threads, key, task)
 
         if action not in ("commit", "rollback") or resource not in self.registry.databases:
             self._report_failure(preparation, action, fail("action_unknown", f" for {resource}", name=preparation))
@@ -272,7 +276,7 @@ class Runtime:
             try:
                 if resource not in self.registry.steps:
                     raise fail("step_unknown", resource)
-                outcome, result = self.registry.steps[resource].run(action, preparation.validated(), task)
+                outcome, result = self.registry.steps[resource].run(action, preparation.validated(), task, self.loop)
             except Exception as error:
                 span.end("failed", error)
                 self._report_failure(preparation, action, error)

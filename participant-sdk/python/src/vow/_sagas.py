@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
+import inspect
 import math
+import queue
 import secrets
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
+from concurrent.futures import CancelledError, Future
 from dataclasses import dataclass
 from datetime import datetime, timedelta, timezone
 from typing import TYPE_CHECKING, Any, Literal, NoReturn
@@ -15,7 +19,8 @@ from ._errors import Error, describe, fail, misuse
 from ._http import REJECTIONS, Reply
 from ._names import format_labels, to_json
 from ._session import Coordinator, Session
-from ._threads import backoff, log
+from ._steps import awaited, finished
+from ._threads import EventLoop, Tasks, backoff, log
 from ._tracing import current_traceparent
 
 if TYPE_CHECKING:
@@ -143,10 +148,11 @@ def _in_order(http: Any) -> Any:
 class Saga:
     """One run of a saga as code. Each method may end the run with a BaseException, which must propagate."""
 
-    def __init__(self, saga_id: str, recorded: int, send: Callable[[str, dict[str, Any]], Reply]) -> None:
+    def __init__(self, saga_id: str, recorded: int, send: Callable[[str, dict[str, Any]], Reply], loop: EventLoop) -> None:
         self.id = saga_id
         self._recorded = recorded
         self._send = send
+        self._loop = loop
         self._position = 0
         self._ended = False
 
@@ -171,7 +177,7 @@ class Saga:
         value = None
         if self._position >= self._recorded and not self._ended:
             try:
-                value = compute()
+                value = awaited(self._loop, compute())
                 to_json(value)  # fails unless the value can be stored
             except Exception as error:
                 log.exception("saga %s cannot compute '%s'", self.id, name)
@@ -226,16 +232,72 @@ class Saga:
                 raise fail("saga_request_rejected", reply.message)
 
 
-def run_saga(runtime: Runtime, session: Session, function: Callable[[Saga, Any], object], run: dict[str, Any]) -> None:
+class AsyncSaga:
+    """One run of an `async def` saga, with the methods of Saga.
+
+    The calls take effect one at a time, in the order in which they are made, even if they are awaited in another.
+    """
+
+    def __init__(self, saga: Saga, requests: Tasks) -> None:
+        self.id = saga.id
+        self._saga = saga
+        self._requests = requests
+
+    def step(self, name: str, call: str | None = None, input: object = None, **members: Any) -> Awaitable[Any]:
+        return self._submit(lambda: self._saga.step(name, call, input, **members))
+
+    def record(self, name: str, compute: Callable[[], object]) -> Awaitable[Any]:
+        return self._submit(lambda: self._saga.record(name, compute))
+
+    def sleep(self, name: str, duration: float | timedelta) -> Awaitable[None]:
+        return self._submit(lambda: self._saga.sleep(name, duration))
+
+    def sleep_until(self, name: str, moment: datetime) -> Awaitable[None]:
+        return self._submit(lambda: self._saga.sleep_until(name, moment))
+
+    def wait_for(
+        self, signal: str, timeout: float | timedelta | None = None, default: object = _UNSET
+    ) -> Awaitable[Any]:
+        return self._submit(lambda: self._saga.wait_for(signal, timeout, default))
+
+    def _submit(self, request: Callable[[], object]) -> Awaitable[Any]:
+        # Queue the request now, and not when it is awaited. Otherwise a forgotten `await` would skip the step.
+        future: Future[object] = Future()
+        future.set_running_or_notify_cancel()
+
+        def execute() -> None:
+            try:
+                future.set_result(request())
+            except BaseException as error:
+                future.set_exception(error)
+
+        self._requests.put(execute)
+        return asyncio.wrap_future(future)
+
+
+def _call(function: Callable[[Any, Any], Any], saga: Saga, input: object, loop: EventLoop) -> object:
+    """Returns the result of the saga's function. Executes the requests of a coroutine on the calling thread."""
+    if not inspect.iscoroutinefunction(function):
+        return finished(function(saga, input))
+
+    requests: Tasks = queue.SimpleQueue()
+    try:
+        return finished(loop.run(function(AsyncSaga(saga, requests), input), requests))
+    except CancelledError:
+        # The loop is shutting down. Leave the saga to another process, because an error would abort it.
+        saga._stop()
+
+
+def run_saga(runtime: Runtime, session: Session, function: Callable[[Any, Any], object], run: dict[str, Any]) -> None:
     def send(operation: str, body: dict[str, Any]) -> Reply:
         if runtime.closing or not session.is_current:
             return Reply("unsent", {})
         path = f"/v1/sagas/{quote(run['saga'], '')}/{operation}"
         return session.request("POST", path, body, body.get("wait_ms", 0))
 
-    saga = Saga(run["saga"], run["steps"], send)
+    saga = Saga(run["saga"], run["steps"], send, runtime.loop)
     try:
-        result = function(saga, run.get("input"))
+        result = _call(function, saga, run.get("input"), runtime.loop)
         saga._end({"result": result})
     except _RunEnded:
         pass

@@ -38,6 +38,7 @@ class Settings:
     recovery_interval: float
     recovery_age: float
     lease_ttl: float
+    step_threads: int
 
     def load_tls(self) -> ssl.SSLContext | None:
         if not self.use_tls:

@@ -5,22 +5,30 @@ from __future__ import annotations
 import inspect
 from collections.abc import AsyncGenerator, Awaitable, Callable, Generator
 from contextvars import ContextVar
-from typing import Any, TypeVar, cast
+from typing import Any, NamedTuple, TypeVar, cast
 
 from ._errors import Refused, describe, fail, misuse
 from ._names import Preparation, is_name, to_json
+from ._threads import EventLoop
 
 T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any] | None)
 Result = tuple[str, dict[str, Any] | None]  # the outcome for the span, and the fields of the report, if any
 _MAX_OUTPUT_BYTES = 64 << 10
-_KEY: ContextVar[str] = ContextVar("vow.idempotency_key")
+
+
+class _Running(NamedTuple):
+    key: str
+    loop: EventLoop
+
+
+_RUNNING: ContextVar[_Running] = ContextVar("vow.step")
 
 
 def idempotency_key() -> str:
     """Returns a string that is the same in all attempts of the running saga step and of its compensation."""
-    if key := _KEY.get(None):
-        return key
+    if running := _RUNNING.get(None):
+        return running.key
     raise misuse("no saga step is running", "call idempotency_key() in a step or a compensation")
 
 
@@ -29,7 +37,7 @@ def finished(result: T) -> T:
     if isinstance(result, Awaitable | Generator | AsyncGenerator):
         if inspect.iscoroutine(result):
             result.close()
-        remedy = "finish the work before returning; only @client.transactional accepts an `async def` function"
+        remedy = "finish the work before returning; only steps, sagas and @client.transactional accept `async def`"
         raise misuse(f"the function returned {result!r}, which has not run", remedy)
     return result
 
@@ -41,6 +49,16 @@ def blocking(callback: F) -> F:
     if callback is None:
         return callback
     return cast(F, lambda *arguments: finished(callback(*arguments)))
+
+
+def awaited(loop: EventLoop, result: object) -> object:
+    """Returns the result of a callback, after running it on the loop if it is a coroutine."""
+    return finished(loop.run(result) if inspect.iscoroutine(result) else result)
+
+
+def _awaiting(callback: Callable[..., object]) -> Callable[..., object]:
+    """Returns a function that blocks the step's thread until the callback, with or without `async`, has finished."""
+    return lambda *arguments: awaited(_RUNNING.get().loop, callback(*arguments))
 
 
 def completed(output: object) -> Result:
@@ -56,11 +74,11 @@ class Step:
         if name.count("/") != 1 or not all(is_name(part, 64) for part in name.split("/")):
             raise misuse(f"invalid step name {name!r}", "use RESOURCE/ACTION, each with 1 to 64 bytes and without '/'")
         self.name = name
-        self._execute = blocking(execute)
-        self._compensate = blocking(compensate)
+        self._execute = _awaiting(execute)
+        self._compensate = _awaiting(compensate) if compensate else None
 
-    def run(self, action: str, preparation: Preparation, task: dict[str, Any]) -> Result:
-        token = _KEY.set(f"{preparation.xid}.{preparation.branch}")
+    def run(self, action: str, preparation: Preparation, task: dict[str, Any], loop: EventLoop) -> Result:
+        token = _RUNNING.set(_Running(f"{preparation.xid}.{preparation.branch}", loop))
         try:
             if action == "compensate_step":
                 self.compensate(preparation, task)
@@ -74,7 +92,7 @@ class Step:
                 raise
             return self.refuse(preparation, describe(refusal))
         finally:
-            _KEY.reset(token)
+            _RUNNING.reset(token)
 
     def execute(self, preparation: Preparation, task: dict[str, Any]) -> Result:
         output = self._execute(task.get("input"))

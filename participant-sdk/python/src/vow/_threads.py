@@ -1,14 +1,23 @@
-"""Threads and backoff. All threads are daemons, because Client.close() runs only after the others have ended."""
+"""Threads, event loops and backoff.
+
+All threads are daemons, because Client.close() runs only after the others have ended.
+"""
 
 from __future__ import annotations
 
+import asyncio
+import concurrent.futures
 import logging
 import queue
 import random
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Coroutine, Iterator
+from typing import Any, TypeVar
 
+T = TypeVar("T")
+Tasks = queue.SimpleQueue[Callable[[], object] | None]  # None ends the queue
 log = logging.getLogger("vow")
+_LOOP_CHECK_INTERVAL = 1
 
 
 def spawn(name: str, function: Callable[[], object]) -> threading.Thread:
@@ -29,7 +38,7 @@ class Workers:
     def __init__(self, name: str, max_threads: int) -> None:
         self._name = name
         self._max_threads = max_threads
-        self._tasks: queue.SimpleQueue[Callable[[], object] | None] = queue.SimpleQueue()
+        self._tasks: Tasks = queue.SimpleQueue()
         self._mutex = threading.Lock()
         self._threads = 0
         self.pending = 0
@@ -57,3 +66,54 @@ class Workers:
                 log.exception("a task of the pool %s failed", self._name)
             with self._mutex:
                 self.pending -= 1
+
+
+class EventLoop:
+    """The event loop of `async def` steps and sagas: the application's, or else one on a thread of its own."""
+
+    def __init__(self) -> None:
+        self._mutex = threading.Lock()
+        self._adopted: asyncio.AbstractEventLoop | None = None
+        self._own: asyncio.AbstractEventLoop | None = None
+
+    def adopt_running(self) -> None:
+        """Selects the caller's loop, if there is one, because the application's pools work only on that loop."""
+        self._adopted = asyncio._get_running_loop() or self._adopted
+
+    @property
+    def is_current(self) -> bool:
+        running = asyncio._get_running_loop()
+        return running is not None and running in (self._adopted, self._own)
+
+    def run(self, coroutine: Coroutine[Any, Any, T], tasks: Tasks | None = None) -> T:
+        """Runs the coroutine in a copy of the caller's context, and returns its result.
+
+        Meanwhile, the calling thread executes the tasks that the coroutine submits. Raises
+        concurrent.futures.CancelledError if the loop cancels the coroutine, or closes without having finished it.
+        """
+        tasks = tasks or queue.SimpleQueue()
+        loop = self._select()
+        future = asyncio.run_coroutine_threadsafe(coroutine, loop)
+        future.add_done_callback(lambda _: tasks.put(None))
+
+        while True:
+            try:
+                task = tasks.get(timeout=_LOOP_CHECK_INTERVAL)
+            except queue.Empty:
+                if loop.is_closed():
+                    raise concurrent.futures.CancelledError("the event loop is closed") from None
+                continue
+
+            if task is None:
+                return future.result()
+            task()
+
+    def _select(self) -> asyncio.AbstractEventLoop:
+        if self._adopted and not self._adopted.is_closed():
+            return self._adopted
+
+        with self._mutex:
+            if self._own is None:
+                self._own = asyncio.new_event_loop()
+                spawn("event-loop", self._own.run_forever)
+            return self._own

@@ -7,6 +7,7 @@ from typing import Any
 
 from ._client import Client
 from ._errors import Error
+from ._lifespan import serve_lifespan
 from ._transaction import CURRENT
 from ._transaction.scope import ErrorResponse, observe_frameworks, problem_response, response_error
 
@@ -46,6 +47,9 @@ class VowMiddleware:
         observe_frameworks()
 
     async def __call__(self, scope: Message, receive: Receive, send: Send) -> None:
+        if scope["type"] == "lifespan":
+            return await serve_lifespan(self.client, self.app, scope, receive, send)
+
         headers = _vow_headers(scope)
         if "vow-context" not in headers and "tx_xid" not in headers:
             # Uvicorn can start a request in the context of an earlier one on the same connection.

@@ -1,0 +1,202 @@
+"""The start of the client under real servers, with the hooks that docs/guide/python-processes.md shows."""
+
+import asyncio
+import json
+import logging
+import os
+import re
+import signal
+import subprocess
+import sys
+
+import pytest
+from conftest import fork
+from processes import ROOT, free_port, wait_until
+
+import vow
+from vow.asgi import VowMiddleware
+
+GUIDE = (ROOT / "docs/guide/python-processes.md").read_text()
+SHOP = """
+import asyncio, os
+import vow
+from vow.postgres import Postgres
+
+name = os.environ["RESOURCE"]
+client = vow.Client(recovery_interval=0.2, recovery_age=0.2)
+database = Postgres(client, name, os.environ["DATABASE"])
+database.step("unused")(print)
+database.tcc("unused", print)
+loops = []
+
+@client.step(f"{name}/locate")
+async def locate(_):
+    return {"parent": os.getppid(), "on_server_loop": asyncio.get_running_loop() in loops}
+
+def wsgi(environ, start_response):
+    raise NotImplementedError
+"""
+FASTAPI = """
+import asyncio, contextlib
+from fastapi import FastAPI
+from vow.asgi import VowMiddleware
+from shop import client, loops
+
+@contextlib.asynccontextmanager
+async def lifespan(app):
+    loops.append(asyncio.get_running_loop())
+    yield
+
+app = FastAPI(lifespan=lifespan)
+app.add_middleware(VowMiddleware, client=client)
+"""
+CELERY = """
+from celery import Celery
+app = Celery(broker="memory://")
+"""
+SERVERS = {
+    "gunicorn": "gunicorn --preload --workers 2 --bind 127.0.0.1:{port} shop:wsgi",
+    "uvicorn": "uvicorn --workers 2 --port {port} web:app",
+    "celery": "celery --app tasks worker --concurrency 2 --without-mingle --without-gossip",
+}
+
+
+def snippet(file_name):
+    return re.search(f"```python\n# {file_name}\n(.*?)```", GUIDE, re.S)[1]
+
+
+@pytest.fixture
+def shop(tmp_path, node, postgres):
+    """The environment of a service in `tmp_path`, which has a new database."""
+    name = re.sub(r"\W", "", tmp_path.name)
+    postgres.create(name)
+    files = {
+        "shop.py": SHOP,
+        "web.py": FASTAPI,
+        "tasks.py": snippet("tasks.py") + CELERY,
+        "gunicorn.conf.py": snippet("gunicorn.conf.py"),
+    }
+    for file_name, text in files.items():
+        (tmp_path / file_name).write_text(text)
+
+    variables = {"RESOURCE": name, "DATABASE": postgres.url(name), "VOW_ENDPOINTS": node.address("http.listen")}
+    return {**os.environ, **variables, "HOME": str(tmp_path)}
+
+
+def run_python(directory, environment, *arguments):
+    command = [sys.executable, *arguments]
+    return subprocess.run(command, cwd=directory, env=environment, capture_output=True, text=True, timeout=120)
+
+
+def test_import_neither_connects_nor_starts_a_thread(shop, tmp_path, postgres):
+    result = run_python(tmp_path, shop, "-c", "import shop, threading; print(threading.active_count())")
+    assert (result.stdout, result.stderr) == ("1\n", "")
+    sessions = f"select sessions from pg_stat_database where datname = '{shop['RESOURCE']}'"
+    assert postgres.query("postgres", sessions) == ["0"]
+
+
+@pytest.mark.parametrize("server", SERVERS)
+def test_idle_workers_recover_branches_and_run_steps(server, shop, tmp_path, sandbox, client, postgres):
+    name = shop["RESOURCE"]
+    with client.transaction(timeout=1) as transaction:
+        postgres.query(name, f"begin; create table lost (); prepare transaction 'vow.{transaction.xid}.a.00000001'")
+
+    # The shell records its process ID, which the master inherits.
+    command = f"echo $$ > master; exec {sys.executable} -m {SERVERS[server].format(port=free_port())}"
+    master = sandbox.spawn(server, ["sh", "-c", command], directory=tmp_path, environment=shop)
+    try:
+        wait_until(f"the branch is rolled back; see {master.log}", lambda: not postgres.prepared_branches())
+        steps = [{"name": "locate", "call": f"{name}/locate", "compensate": "none"}]
+        definition = {"name": "locate", "steps": steps, "result": "$.steps.locate"}
+        places = [client.wait_for_saga(client.start_saga(definition)).result for _ in range(6)]
+
+        master.signal(signal.SIGTERM)
+        master.wait()
+    finally:
+        if master.is_running():
+            master.signal_tree(signal.SIGKILL)
+
+    expected = {"parent": json.loads((tmp_path / "master").read_text()), "on_server_loop": server == "uvicorn"}
+    assert places == [expected] * 6
+    assert "Traceback" not in master.log.read_text()
+
+
+def test_first_use_runs_no_steps_until_the_start(idle_client, caplog):
+    client = idle_client
+    client.saga("late")(lambda saga, _: "ran")
+
+    with caplog.at_level(logging.WARNING, "vow"):
+        saga_id = client.start_saga("late")
+        assert client.wait_for_saga(saga_id, timeout=1).state == "running"
+    assert ["Client.start()" in message for message in caplog.messages] == [True]
+
+    client.start()
+    assert client.wait_for_saga(saga_id).result == "ran"
+
+
+def test_child_of_a_started_client_runs_no_steps(client):
+    client.saga("process")(lambda saga, _: os.getpid())
+    parent = os.getpid()
+
+    def child():
+        assert {client.wait_for_saga(client.start_saga("process")).result for _ in range(6)} == {parent}
+
+    assert os.waitpid(fork(child), 0)[1] == 0
+
+
+@pytest.mark.parametrize("supports_lifespan", [True, False])
+def test_lifespan_can_repeat_and_lets_a_running_step_finish(idle_client, supports_lifespan):
+    client, events = idle_client, []
+    step = f"slow-{supports_lifespan}/run"
+    definition = {"name": "slow", "steps": [{"name": "run", "call": step, "compensate": "none"}]}
+
+    @client.step(step)
+    async def run(_):
+        events.append("step began")
+        await asyncio.sleep(0.3)
+        events.append("step ended")
+
+    async def app(scope, receive, send):
+        assert supports_lifespan
+        for _ in range(2):
+            message = await receive()
+            await send({"type": f"{message['type']}.complete"})
+
+    async def send(message):
+        events.append(message["type"])
+
+    async def receive():
+        if not events:
+            return {"type": "lifespan.startup"}
+        await asyncio.to_thread(client.start_saga, definition)
+        await asyncio.to_thread(wait_until, "the step runs", lambda: "step began" in events)
+        return {"type": "lifespan.shutdown"}
+
+    for _ in range(2):
+        events.clear()
+        asyncio.run(VowMiddleware(app, client)({"type": "lifespan"}, receive, send))
+        assert events == ["lifespan.startup.complete", "step began", "step ended", "lifespan.shutdown.complete"]
+
+
+def test_alembic_leaves_only_the_tables_of_vow_alone(shop, tmp_path, client, postgres):
+    database = vow.postgres.Postgres(client, "migrated", shop["DATABASE"])
+    action = database.tcc("unused", lambda *_: None)
+    with client.transaction():
+        database.fence(("job", 1))
+        action(None)
+    postgres.query(shop["RESOURCE"], "create table vow_renewal ()")
+
+    (tmp_path / "alembic.ini").write_text("[alembic]\nscript_location = .\n")
+    (tmp_path / "versions").mkdir()
+    (tmp_path / "env.py").write_text(f"""
+import os, sqlalchemy
+from alembic import context
+target_metadata = sqlalchemy.MetaData()
+connection = sqlalchemy.create_engine(os.environ["DATABASE"].replace("postgresql", "postgresql+psycopg")).connect()
+{snippet("migrations/env.py")}
+context.run_migrations()
+""")
+    result = run_python(tmp_path, shop, "-m", "alembic", "check")
+    assert re.findall(r"'remove_\w+', \w+\('(\w+)'", result.stdout + result.stderr)[:1] == ["vow_renewal"], result
+    assert not re.search("vow_(branch|expiry|fence|xa)", result.stdout + result.stderr)
+    assert len(postgres.query(shop["RESOURCE"], "select tablename from pg_tables where tablename ~ '^vow_'")) == 5
