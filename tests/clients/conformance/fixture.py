@@ -181,17 +181,25 @@ class ConformanceTest(unittest.TestCase):
         self.assertRegex(response["remedy"], f"^{'.+'.join(map(re.escape, literals))}$")
 
 
-def for_each_sdk(scenarios):
+def for_each_sdk(scenarios, sdks=SDKS):
     """Replaces a class of scenarios with one test class for each SDK, such as CrashesCpp."""
-    for sdk in SDKS:
+    for sdk in sdks:
         name = scenarios.__name__ + sdk.name
         setattr(sys.modules[scenarios.__module__], name,
                 type(name, (scenarios,), {"sdk": sdk, "__module__": scenarios.__module__}))
 
 
-def on_each_database(scenario):
-    """Turns the method `scenario(self, bank, initiator, service)` into a test."""
-    return lambda self: self.on_banks(functools.partial(scenario, self))
+def for_each_ambient_sdk(scenarios):
+    for_each_sdk(scenarios, [sdk for sdk in SDKS if sdk.is_ambient])
+
+
+def on_databases(*databases):
+    """Returns a decorator that turns the method `scenario(self, bank, initiator, service)` into a test."""
+    return lambda scenario: lambda self: self.on_banks(functools.partial(scenario, self), databases)
+
+
+on_each_database = on_databases(*DATABASES)
+on_postgres = on_databases("postgres")
 
 
 def with_fault(trap, action, restart=None):

@@ -3,6 +3,7 @@
 The proxies parse no protocol. They search the bytes of each read, because a small message arrives in one read.
 """
 import contextlib
+import itertools
 import re
 import socket
 import threading
@@ -88,15 +89,16 @@ class Network:
 
     def proxy(self, channel, port):
         """Starts a proxy for a loopback port, and returns the proxy's port."""
-        listener = socket.create_server(("127.0.0.1", 0))
-        self._listeners.append(listener)
-        own_port = listener.getsockname()[1]
+        own_port = self._listen("127.0.0.1", channel, [port])
         if channel == "coordinator":
             # A node names the leader in its responses. The lengths in a message stay valid.
             assert len(str(port)) == len(str(own_port))
             self._addresses[b"127.0.0.1:%d" % port] = b"127.0.0.1:%d" % own_port
-        threading.Thread(target=self._accept, args=(listener, channel, port), daemon=True).start()
         return own_port
+
+    def balancer(self, host, ports):
+        """Starts a proxy that passes each connection to the next of these ports, and returns the proxy's port."""
+        return self._listen(host, "caller", ports)
 
     def partition(self):
         """Cuts the program off from the coordinator."""
@@ -110,9 +112,15 @@ class Network:
     def close(self):
         shut_down(*self._listeners, *self._connections.copy())
 
-    def _accept(self, listener, channel, port):
+    def _listen(self, host, channel, ports):
+        listener = socket.create_server((host, 0))
+        self._listeners.append(listener)
+        threading.Thread(target=self._accept, args=(listener, channel, ports), daemon=True).start()
+        return listener.getsockname()[1]
+
+    def _accept(self, listener, channel, ports):
         with listener, contextlib.suppress(OSError):
-            while True:
+            for port in itertools.cycle(ports):
                 threading.Thread(target=self._serve, args=(listener.accept()[0], channel, port), daemon=True).start()
 
     def _serve(self, client, channel, port):

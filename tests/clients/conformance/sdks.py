@@ -13,6 +13,7 @@ class Sdk:
     command: tuple
     listener: str = "http.listen"  # the port of a node that the SDK uses
     xa_databases: tuple = ("postgres", "mysql")
+    is_ambient: bool = True  # the transaction travels in a context, and not in an argument of its own
 
     @property
     def xa_servers(self):
@@ -26,7 +27,7 @@ class Sdk:
 CPP_BANK = os.environ.get("VOW_CPP_BANK", ROOT / "build/release/tests/clients/conformance/conformance_bank")
 
 SDKS = (
-    Sdk("Cpp", (CPP_BANK,), "client.listen", DATABASES),
+    Sdk("Cpp", (CPP_BANK,), "client.listen", DATABASES, is_ambient=False),
     Sdk("Python", (BUILD / "venv/bin/python", ROOT / "participant-sdk/python/conformance/main.py")),
     Sdk("Go", (BUILD / "conformance-go",)),
 )

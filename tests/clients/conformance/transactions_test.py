@@ -1,10 +1,9 @@
 """Transactions through two services, without crashes."""
 import contextlib
 import functools
-import http.server
-import threading
 import time
 
+from conformance.calls import fake_service
 from conformance.fixture import (SHORT_TIMEOUT_MS, ConformanceTest, databases_for, for_each_sdk, nightly,
                                  on_each_database, with_fault)
 from conformance.transfers import MESSAGES, statements
@@ -18,32 +17,18 @@ def relay(service, copies):
     """Yields a URL that delivers a request `copies` times, and a list with a function to deliver it once more."""
     deliveries = []
 
-    class Handler(http.server.BaseHTTPRequestHandler):
-        def do_POST(self):
-            body = self.rfile.read(int(self.headers["Content-Length"]))
-            deliveries.append(lambda: request(service.port, "POST", "/serve", body, self.headers.items()))
-            responses = [deliveries[-1]() for _ in range(copies)]
-            if not responses:
-                self.send_error(502)
-                return
-            response, content = responses[-1]
-            self.send_response(response.status)
-            for name in ("Content-Type", "vow-branches"):
-                if name in response.headers:
-                    self.send_header(name, response.headers[name])
-            self.send_header("Content-Length", str(len(content)))
-            self.end_headers()
-            self.wfile.write(content)
+    def respond(headers, body):
+        deliveries.append(lambda: request(service.port, "POST", "/serve", body, headers.items()))
+        responses = [deliveries[-1]() for _ in range(copies)]
+        if not responses:
+            return 502, {}, b""
 
-        def log_message(self, *_):
-            pass
+        response, content = responses[-1]
+        relayed = {name: response.headers[name] for name in ("Content-Type", "vow-branches") if name in response.headers}
+        return response.status, relayed, content
 
-    with http.server.HTTPServer(("127.0.0.1", 0), Handler) as server:
-        threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
-        try:
-            yield f"http://127.0.0.1:{server.server_port}/serve", deliveries
-        finally:
-            server.shutdown()
+    with fake_service(respond) as url:
+        yield url, deliveries
 
 
 @for_each_sdk

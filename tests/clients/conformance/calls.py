@@ -1,0 +1,127 @@
+"""Both ends of a call, played by the test: a caller that sees each response, and a service with a fixed response."""
+import contextlib
+import http.server
+import itertools
+import json
+import threading
+from dataclasses import dataclass
+
+from conformance.branches import JSON, new_xid, post
+from processes import wait_until
+from servers import request
+
+_numbers = itertools.count(1)
+
+
+class Journal:
+    """Statements that leave named entries in a database, for work that is not a transfer."""
+
+    def __init__(self, bank):
+        self._bank = bank
+        self._id = f"journal{next(_numbers)}"
+
+    def write(self, effect):
+        return f"INSERT INTO entry VALUES ('{self._id}', '{effect}', '')"
+
+    def write_if_visible(self, earlier, effect):
+        return (f"INSERT INTO entry SELECT transfer, '{effect}', '' FROM entry "
+                f"WHERE transfer = '{self._id}' AND effect = '{earlier}'")
+
+    def visible(self, program):
+        """Returns the sorted effects that are committed now."""
+        return program.database.effects().get(self._id, [])
+
+    def final(self, program):
+        """Returns the same once all work has finished."""
+        self._bank.check()
+        return self.visible(program)
+
+
+def in_sequence(first, *others):
+    """Returns the work that makes these calls in order."""
+    return {"call": first} | ({"then": in_sequence(*others)} if others else {})
+
+
+@dataclass
+class Reply:
+    status: int
+    branches: str  # None without the header
+    problem: dict  # empty for another body
+
+    @property
+    def error(self):
+        """The problem, in the form that `assert_error` takes."""
+        return {"outcome": "rolled_back"} | self.problem
+
+
+def send(program, route, work, headers=()):
+    response, body = request(program.port, "POST", route, json.dumps(work).encode(), JSON | dict(headers))
+    is_problem = response.headers.get_content_type() == "application/problem+json"
+    return Reply(response.status, response.headers["vow-branches"], json.loads(body) if is_problem else {})
+
+
+class Caller:
+    """The initiator of a new transaction. Its commit lists the branches of every reply."""
+
+    def __init__(self, bank, timeout_s=120):
+        self._cluster = bank.cluster
+        self._xid = new_xid(bank.cluster, timeout_s)
+        self._paths = itertools.count(1)
+        self._branches = set()
+
+    def call(self, program, route, work, path=None, headers=()):
+        """Sends a request with the next path, which starts at 1, or repeats the given one."""
+        context = f"1.{self._xid}.{path or next(self._paths):016x}"
+        reply = send(program, route, work, {"vow-context": context, **dict(headers)})
+        if reply.branches not in (None, "1"):
+            self._branches.update(tuple(element.split(".")[1:]) for element in reply.branches.split(","))
+        return reply
+
+    def commit(self):
+        """Returns the final verdict."""
+        preparations = [{"branch": branch, "nonce": int(nonce)} for branch, nonce in self._branches]
+
+        def final_verdict():
+            verdict = post(self._cluster, f"/v1/transactions/{self._xid}/commit", preparations=preparations)["verdict"]
+            return verdict != "pending" and verdict
+
+        return wait_until("the transaction is decided", final_verdict)
+
+    def roll_back(self):
+        post(self._cluster, f"/v1/transactions/{self._xid}/rollback")
+
+
+@contextlib.contextmanager
+def fake_service(respond):
+    """Yields the URL of a server that calls `respond(headers, body)` for the status, headers and body of a response."""
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_POST(self):
+            status, headers, body = respond(self.headers, self.rfile.read(int(self.headers["Content-Length"])))
+            self.send_response(status)
+            for name, value in {**headers, "Content-Length": str(len(body))}.items():
+                self.send_header(name, value)
+            self.end_headers()
+            self.wfile.write(body)
+
+        def log_message(self, *_):
+            pass
+
+    with http.server.HTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
+        try:
+            yield f"http://127.0.0.1:{server.server_port}/serve"
+        finally:
+            server.shutdown()
+
+
+@contextlib.contextmanager
+def fixed_response(status, branches=None):
+    """Yields the URL of a service that always responds alike, and the list of the headers that it has received."""
+    received = []
+
+    def respond(headers, _):
+        received.append(headers)
+        return status, {"vow-branches": branches} if branches else {}, b""
+
+    with fake_service(respond) as url:
+        yield url, received
