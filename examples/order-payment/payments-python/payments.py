@@ -22,7 +22,10 @@ SCHEMA = """CREATE TABLE IF NOT EXISTS account(
 client = vow.Client()
 accounts = Postgres(client, "payments-db", os.getenv("DATABASE", "postgresql:///payments"))
 app = FastAPI()
-app.add_middleware(VowMiddleware, client=client)  # runs a request in its caller's transaction
+
+# Runs a request in its caller's transaction. Only the shop's own services can reach this one. A service with public
+# routes must check its callers instead, for example with vow.trust_header().
+app.add_middleware(VowMiddleware, client=client, trusted=lambda request: True)
 
 
 class Account(BaseModel):

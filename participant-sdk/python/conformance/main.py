@@ -1,5 +1,6 @@
 """The conformance program of the Python SDK. tests/clients/conformance/README.md specifies its behavior."""
 
+import contextlib
 import json
 import logging
 import os
@@ -10,6 +11,7 @@ from typing import Any
 from wsgiref.simple_server import WSGIServer, make_server
 
 import httpx
+from httpx import HTTPTransport
 from opentelemetry import context, propagate, trace
 from opentelemetry.sdk.trace import TracerProvider
 
@@ -21,6 +23,13 @@ from vow.sqlite import SQLite
 from vow.wsgi import VowMiddleware
 
 Json = dict[str, Any]
+ROUTES: dict[str, Json] = {
+    "/serve": {},
+    "/serve/shared": {"share": True},
+    "/serve/unused": {"allow_unused": True},
+    "/serve/required": {"mode": "required"},
+    "/serve/mandatory": {"mode": "mandatory"},
+}
 
 
 def execute(connection: Any, statements: list[str]) -> None:
@@ -69,7 +78,8 @@ class Bank:
     def __init__(self, client: vow.Client, name: str, url: str) -> None:
         self.client = client
         self.database = open_database(client, name, url)
-        self.http = httpx.Client(transport=Transport(httpx.HTTPTransport(verify=False)), timeout=None)
+        transport = Transport(["127.0.0.1"], sticky_hosts=["127.0.0.2"], factory=lambda: HTTPTransport(verify=False))
+        self.http = httpx.Client(transport=transport, timeout=None)
         self.locks: dict[str, vow.Lock] = {}
 
         self.transfer = self.database.tcc(
@@ -87,10 +97,26 @@ class Bank:
             execute(self.database.connection(), work["xa"])
         if "tcc" in work:
             self.transfer(work["tcc"])
+        if "saga" in work:
+            self.client.start_saga(work["saga"]["saga"], work["saga"]["input"])
         if "call" in work:
-            self.http.post(work["call"]["url"], json=work["call"]["work"])
+            self.call(work["call"])
+        if "joined" in work:
+            with contextlib.suppress(Exception):
+                self.client.transactional(self.perform)(work["joined"])
+        if "then" in work:
+            self.perform(work["then"])
         if "fail" in work:
             raise RuntimeError("the work failed as requested")
+
+    def call(self, call: Json) -> None:
+        with contextlib.ExitStack() as stack:
+            stack.enter_context(vow.expect(*call.get("expect", [])))
+            if call.get("ignore"):
+                stack.enter_context(contextlib.suppress(Exception))
+            if call.get("outside"):
+                stack.enter_context(vow.without_transaction())
+            self.http.post(call["url"], json=call["work"])
 
     def run(self, request: Json) -> Json:
         timeout = request["timeout_ms"] / 1000
@@ -134,8 +160,9 @@ def error_response(error: Exception) -> Json:
 def handle(bank: Bank | vow.Error, path: str, request: Json, traceparent: str) -> Json:
     if isinstance(bank, vow.Error):
         return error_response(bank)
-    if path == "/serve":
-        bank.perform(request)
+    if path in ROUTES:
+        with contextlib.suppress(Exception) if request.get("catch") else contextlib.nullcontext():
+            bank.perform(request)
         return {}
 
     token = context.attach(propagate.extract({"traceparent": traceparent}))
@@ -171,11 +198,20 @@ def main() -> None:
         response = handle(bank, environ["PATH_INFO"], request, environ.get("HTTP_TRACEPARENT", ""))
 
         body = json.dumps(response).encode()
-        start_response("200 OK", [("Content-Type", "application/json"), ("Content-Length", str(len(body)))])
+        status = f"{request.get('status', 200)} Status"
+        start_response(status, [("Content-Type", "application/json"), ("Content-Length", str(len(body)))])
         return [body]
 
+    def is_trusted(request: vow.Request) -> bool:
+        return "bank-untrusted" not in request.headers
+
+    routes = {path: VowMiddleware(application, client, trusted=is_trusted, **ROUTES[path]) for path in ROUTES}
+
+    def dispatch(environ: Json, start_response: Callable[..., Any]) -> Iterable[bytes]:
+        return routes.get(environ["PATH_INFO"], application)(environ, start_response)
+
     port = int(os.environ["BANK_PORT"])
-    server = make_server("127.0.0.1", port, VowMiddleware(application, client), Server)
+    server = make_server("127.0.0.1", port, dispatch, Server)
     server.serve_forever()
 
 

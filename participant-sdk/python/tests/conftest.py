@@ -1,3 +1,4 @@
+import contextlib
 import itertools
 import os
 import signal
@@ -5,6 +6,7 @@ import traceback
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+import web
 from servers import Cluster, Mariadb, Mysql, Postgres, Sandbox
 
 import vow
@@ -67,6 +69,12 @@ def servers(sandbox):
     with ThreadPoolExecutor() as threads:
         starting = [threads.submit(kind, sandbox, durable=True) for kind in (Postgres, Mariadb)]
         return Cluster(sandbox, 1).nodes[0], *(server.result() for server in starting)
+
+
+@pytest.fixture(scope="session")
+def web_servers():
+    with contextlib.closing(web.Servers()) as servers:
+        yield servers
 
 
 @pytest.fixture

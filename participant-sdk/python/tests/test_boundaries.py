@@ -149,7 +149,12 @@ def test_step_that_returns_a_generator_is_retried(client):
 
 
 def test_cancel_runs_outside_the_transaction(bank):
-    http, threads = httpx.Client(transport=Transport(httpx.MockTransport(lambda _: httpx.Response(200)))), []
+    http, threads = (
+        httpx.Client(
+            transport=Transport(["service"], factory=lambda: httpx.MockTransport(lambda _: httpx.Response(200)))
+        ),
+        [],
+    )
 
     def cancel(*_):
         http.get("http://service/")

@@ -1,4 +1,3 @@
-import asyncio
 import contextlib
 import os
 import re
@@ -9,7 +8,6 @@ from pathlib import Path
 import httpx
 import pytest
 from conftest import ACCOUNTS
-from fastapi import FastAPI, Response
 from opentelemetry import trace
 from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
@@ -20,8 +18,8 @@ from sqlalchemy.exc import IntegrityError
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
 import vow
-from vow import asgi, wsgi
-from vow.httpx import AsyncTransport, Transport
+from vow import wsgi
+from vow.httpx import Transport
 from vow.mysql import MySQL
 from vow.sqlalchemy import Sessions
 from vow.sqlite import SQLite
@@ -106,59 +104,12 @@ def test_session_in_tcc_callbacks(client, mariadb, tmp_path, kind):
         assert [session().get(Account, account).balance for account in (1, 2)] == [90, 110]
 
 
-def post_to_wsgi(bank, status, served):
-    """Debits east, and credits west in a service that responds with the status. Collects its transaction."""
-
-    def service(environ, start_response):
-        start_response(f"{status} Status", [])
-        served.append(vow.current())
-        bank.add(bank.west, 10)
-        yield b"body"
-
-    http = httpx.Client(transport=Transport(httpx.WSGITransport(wsgi.VowMiddleware(service, bank.client))))
-
-    @bank.client.transactional(max_attempts=1)
-    def pay():
-        bank.add(bank.east, -10)
-        return http.post("http://service/")
-
-    return pay()
-
-
-def post_to_asgi(bank, status, served):
-    service = FastAPI()
-    service.add_middleware(asgi.VowMiddleware, client=bank.client)
-
-    @service.post("/")
-    def credit():
-        served.append(vow.current())
-        bank.add(bank.west, 10)
-        return Response("body", status)
-
-    @bank.client.transactional(max_attempts=1)
-    async def pay():
-        await asyncio.to_thread(bank.add, bank.east, -10)
-        return await httpx.AsyncClient(transport=AsyncTransport(httpx.ASGITransport(service))).post("http://service/")
-
-    return asyncio.run(pay())
-
-
-@pytest.mark.parametrize("post", [post_to_wsgi, post_to_asgi])
-def test_only_success_commits_the_service(bank, post):
-    served = []
-    with pytest.raises(vow.ServiceError) as raised:
-        post(bank, 402, served)
-    assert (raised.value.status, raised.value.body, raised.value.retryable) == (402, b"body", False)
-    assert (served[0].outcome, served[0].response_headers) == ("rolled_back", {})
-    response = post(bank, 200, [])
-    assert (response.text, response.headers["vow-branches"].count(".")) == ("body", 2)
-    assert bank.balances() == [90, 110]
-
-
 def test_service_without_middleware_prevents_commit(bank):
-    http = httpx.Client(transport=Transport(httpx.MockTransport(lambda _: httpx.Response(200))))
+    http = httpx.Client(
+        transport=Transport(["service"], factory=lambda: httpx.MockTransport(lambda _: httpx.Response(200)))
+    )
     assert http.get("http://service/").is_success
-    with pytest.raises(vow.RolledBack, match="VOW-5007"), bank.client.transaction():
+    with pytest.raises(vow.RolledBack, match="VOW-5009"), bank.client.transaction():
         bank.transfer(10)
         with pytest.raises(vow.RolledBack, match="VOW-5009"):
             http.get("http://service/")
@@ -166,11 +117,19 @@ def test_service_without_middleware_prevents_commit(bank):
 
 
 def test_spans_form_one_tree(bank):
+    def service(environ, start_response):
+        bank.add(bank.west, 10)
+        start_response("200 OK", [])
+        return []
+
+    app = wsgi.VowMiddleware(service, bank.client, trusted=lambda _: True)
+    http = httpx.Client(transport=Transport(["service"], factory=lambda: httpx.WSGITransport(app)))
+
     exporter, provider = InMemorySpanExporter(), TracerProvider()
     provider.add_span_processor(SimpleSpanProcessor(exporter))
     trace.set_tracer_provider(provider)
     with provider.get_tracer("test").start_as_current_span("request"):
-        post_to_wsgi(bank, 200, [])
+        bank.client.run(lambda _: (bank.add(bank.east, -10), http.post("http://service/")))
     wait_until("all spans have ended", lambda: len(exporter.get_finished_spans()) >= 9)
     spans = {span.context.span_id: span for span in exporter.get_finished_spans()}
     edges = [(spans[s.parent.span_id].name, s.name, s.attributes["vow.outcome"]) for s in spans.values() if s.parent]

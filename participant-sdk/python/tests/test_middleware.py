@@ -1,131 +1,189 @@
+"""The rules that all middleware shares, in each framework. The conformance runner covers their details."""
+
 import asyncio
 import contextlib
-import contextvars
-import types
+import threading
 
-import django.conf
-import django.core.wsgi
-import django.urls
-import flask
 import httpx
 import psycopg
 import pytest
-from fastapi import FastAPI, HTTPException, Response
-from fastapi.responses import StreamingResponse
+from web import FRAMEWORKS, TOKEN, TRUSTED, Site, http_client
 
 import vow
 from vow import asgi, wsgi
-from vow.httpx import Transport
+
+
+@pytest.fixture(params=FRAMEWORKS)
+def site(request, web_servers, bank):
+    with Site(web_servers, request.param, bank.client) as site:
+        yield site
 
 
 @pytest.fixture
-def service(bank):
-    service = FastAPI()
-    service.add_middleware(asgi.VowMiddleware, client=bank.client)
-    return service
+def http():
+    with http_client() as http:
+        yield http
 
 
-def post(service, headers=None):
-    return asyncio.run(httpx.AsyncClient(transport=httpx.ASGITransport(service)).post("http://s/", headers=headers))
+def credit(bank):
+    """Returns a view that credits west, and responds with the status in the request's body."""
+
+    def view(body):
+        bank.add(bank.west, 10)
+        return int(body)
+
+    return view
 
 
-def test_thread_that_outlives_its_request_cannot_write(bank, service):
-    connections = []
+def test_called_route_commits_only_with_its_caller(bank, site, http):
+    url = site(credit(bank))
 
-    @service.post("/")
-    def time_out():
-        connections.append(bank.west.connection())
-        raise HTTPException(504)
+    @bank.client.transactional
+    def pay(status, fails=False):
+        bank.add(bank.east, -10)
+        with contextlib.suppress(vow.ServiceError), vow.expect(404):
+            assert http.post(url, content=status).text == "body"
+        if fails:
+            raise KeyError
 
-    with pytest.raises(vow.RolledBack), bank.client.transaction() as transaction:
-        assert post(service, transaction.call().headers).status_code == 504
-    with pytest.raises(vow.Misuse, match="VOW-5005"):
-        connections[0].execute("update account set balance = 0")
-
-
-def test_streaming_body_cannot_commit_separately(bank, service):
-    def body():
-        bank.client.run(lambda _: bank.add(bank.west, 10))
-        yield b"body"
-
-    service.post("/")(lambda: StreamingResponse(body()))
-    with pytest.raises(vow.Misuse, match="VOW-5005"), bank.client.transaction() as transaction:
-        post(service, transaction.call().headers)
+    with pytest.raises(KeyError):
+        pay("200", fails=True)
+    with pytest.raises(vow.ServiceError, match="status 402"):
+        pay("402")
     assert bank.balances() == [100, 100]
 
-
-def test_request_does_not_inherit_a_transaction(bank, service):
-    service.post("/")(lambda: bank.client.run(lambda _: bank.transfer(10)))
-    with contextlib.suppress(KeyError), bank.client.transaction():
-        context = contextvars.copy_context()  # as Uvicorn does when it resumes reading from a connection
-        raise KeyError
-    assert context.run(post, service).is_success
-    assert bank.balances() == [90, 110]
+    pay("200")
+    pay("404")
+    assert bank.balances() == [80, 110]
 
 
-def flask_service(view):
-    service = flask.Flask("service")
-    service.add_url_rule("/", "view", view, methods=["POST"])
-    return service
+def test_untrusted_and_unused_requests_fail(bank, site, http):
+    url = site(lambda _: 200)
+    with pytest.raises(vow.ServiceError, match="status 403: VOW-5063"):
+        bank.client.run(lambda _: http.get(url, headers={"X-Token": "guess"}))
+    with pytest.raises(vow.ServiceError, match="status 500: VOW-5066"):
+        bank.client.run(lambda _: http.post(url))
+    bank.client.run(lambda _: http.get(url))
+
+    url = site(lambda _: 200, vow.route(allow_unused=True))
+    bank.client.run(lambda _: http.post(url))
 
 
-def django_service(view):
-    urls = types.ModuleType("urls")
-    urls.urlpatterns = [django.urls.path("", lambda _: django.http.HttpResponse(view()))]
-    django.conf.settings.configure(ROOT_URLCONF=urls, ALLOWED_HOSTS=["s"])
-    return django.core.wsgi.get_wsgi_application()
+def test_route_begins_a_transaction_that_commits_below_400(bank, site, http):
+    url = site(credit(bank), vow.route("required"))
+    for status in (201, 303, 402, 500):
+        assert http.post(url, content=str(status)).status_code == status
+    assert bank.balances() == [100, 120]
+
+    url = site(credit(bank), vow.route("mandatory"))
+    assert http.post(url, content="200").json()["code"] == "VOW-5008"
 
 
-def wsgi_client(bank, service):
-    transport = httpx.WSGITransport(wsgi.VowMiddleware(service, bank.client))
-    return httpx.Client(base_url="http://s", transport=Transport(transport))
+@pytest.mark.parametrize("begins", [False, True])
+def test_lock_timeout_is_retried_although_the_handler_catches_it(bank, site, http, begins):
+    bodies = []
 
-
-@pytest.mark.parametrize("framework", [flask_service, django_service])
-def test_lock_timeout_is_retried_although_the_framework_catches_it(bank, framework):
-    attempts = []
-
-    def credit():
-        attempts.append(None)
-        if len(attempts) == 2:
+    def view(body):
+        bodies.append(body)
+        if len(bodies) == 2:
             blocker.rollback()
-        bank.add(bank.west, 10)
-        return "credited"
+        try:
+            bank.west.connection().execute("set local lock_timeout = 10")
+            bank.add(bank.west, 10)
+        except psycopg.Error:
+            return 500
+        return 200
 
-    http = wsgi_client(bank, framework(credit))
+    url = site(view, vow.route("required", max_attempts=3))
     with psycopg.connect(bank.server.url("postgres")) as blocker:
         blocker.execute(f"select from {bank.west.name}.account for update")
-        bank.client.run(lambda _: http.post("/"))
-    assert (len(attempts), bank.balances()) == (2, [100, 110])
+        post = bank.client.transactional(http.post, mode="supports" if begins else "required")
+        assert post(url, content="order").status_code == 200
+    assert (bodies, bank.balances()) == ([b"order"] * 2, [100, 110])
 
 
-@pytest.mark.parametrize("interface", ["asgi", "wsgi"])
-def test_forwarded_branches_header_is_replaced(bank, service, interface):
-    def forward():
+def test_streaming_body_is_part_of_the_transaction_up_to_a_limit(bank, site, http):
+    def stream(size):
+        yield b"x" * size
         bank.add(bank.west, 10)
-        return "body", {"Vow-Branches": "1"}
+        yield b"y"
 
-    service.post("/")(lambda: Response(headers=forward()[1]))
-    with bank.client.transaction() as transaction:
-        if interface == "asgi":
-            call = transaction.call()
-            call.complete((response := post(service, call.headers)).headers)
-        else:
-            response = wsgi_client(bank, flask_service(forward)).post("/")
+    url = site(lambda body: (200, stream(int(body)), {}), max_body=100)
+    with pytest.raises(vow.ServiceError, match="VOW-5071"):
+        bank.client.run(lambda _: http.post(url, content="100"))
+    response = bank.client.run(lambda _: http.post(url, content="99"))
+    assert (len(response.content), bank.balances()) == (100, [100, 110])
+
+
+def test_handler_cannot_set_the_branches(bank, site, http):
+    def view(body):
+        bank.add(bank.west, 10)
+        return int(body), [], {"Vow-Branches": "1"}
+
+    url = site(view)
+    with pytest.raises(vow.ServiceError), vow.expect(404):
+        bank.client.run(lambda _: http.post(url, content="404"))
+    response = bank.client.run(lambda _: http.post(url, content="200"))
     assert (len(response.headers.get_list("vow-branches")), bank.balances()) == (1, [100, 110])
 
 
-@pytest.mark.parametrize("interface", ["asgi", "wsgi"])
-def test_branches_of_a_relayed_response_are_kept(bank, service, interface):
-    def credit():
-        bank.add(bank.west, 10)
-        return "credited"
+def test_after_commit_of_a_service_sees_the_committed_work(bank, site, http):
+    seen, done = [], threading.Event()
 
-    service.post("/")(credit)
-    with bank.client.transaction() as transaction:
-        if interface == "asgi":
-            call = transaction.call()
-            call.complete((response := post(asgi.VowMiddleware(service, bank.client), call.headers)).headers)
-        else:
-            response = wsgi_client(bank, wsgi.VowMiddleware(flask_service(credit), bank.client)).post("/")
+    def notify(body):
+        with bank.west.local() as connection:
+            seen.append((body, *connection.execute("select balance from account where id = 1").fetchone()))
+        done.set()
+
+    def view(body):
+        bank.add(bank.west, 10)
+        vow.after_commit(lambda: notify(body))
+        return 200
+
+    url = site(view)
+    with pytest.raises(KeyError), bank.client.transaction():
+        http.post(url, content="rolled back")
+        raise KeyError
+    assert bank.balances() == [100, 100]
+
+    bank.client.run(lambda _: http.post(url, content="committed"))
+    assert done.wait(30)
+    assert seen == [(b"committed", 110)]
+
+
+def test_route_fails_without_middleware():
+    with pytest.raises(vow.Misuse, match="install VowMiddleware"):
+        vow.route("required")(lambda: None)()
+
+
+@pytest.mark.parametrize("interface", ["asgi", "wsgi"])
+def test_branches_of_a_relayed_response_are_kept(bank, web_servers, http, interface):
+    async def asgi_app(scope, receive, send):
+        await asyncio.to_thread(bank.add, bank.west, 10)
+        await send({"type": "http.response.start", "status": 200})
+        await send({"type": "http.response.body"})
+
+    def wsgi_app(environ, start_response):
+        bank.add(bank.west, 10)
+        start_response("200 OK", [])
+        return []
+
+    app, module = (asgi_app, asgi) if interface == "asgi" else (wsgi_app, wsgi)
+    for _ in range(2):
+        app = module.VowMiddleware(app, bank.client, trusted=TRUSTED)
+
+    url = getattr(web_servers, interface)(app)
+    response = bank.client.run(lambda _: http.post(url))
     assert (response.headers["vow-branches"].count("."), bank.balances()) == (2, [100, 110])
+
+
+def test_end_user_does_not_see_the_details_of_an_error(bank, web_servers, http):
+    def view(_):
+        with contextlib.suppress(vow.Error):
+            http.get("http://internal.example/")
+        return 200
+
+    with Site(web_servers, "flask", bank.client) as site:
+        response = httpx.post(site(view, mode="required"), headers=TOKEN, verify=False)
+    assert (response.status_code, response.json()["code"]) == (500, "VOW-5064")
+    assert "internal.example" not in response.text

@@ -48,7 +48,7 @@ async def lifespan(app):
     yield
 
 app = FastAPI(lifespan=lifespan)
-app.add_middleware(VowMiddleware, client=client)
+app.add_middleware(VowMiddleware, client=client, trusted=lambda _: False)
 """
 CELERY = """
 from celery import Celery
@@ -174,7 +174,7 @@ def test_lifespan_can_repeat_and_lets_a_running_step_finish(idle_client, support
 
     for _ in range(2):
         events.clear()
-        asyncio.run(VowMiddleware(app, client)({"type": "lifespan"}, receive, send))
+        asyncio.run(VowMiddleware(app, client, trusted=lambda _: False)({"type": "lifespan"}, receive, send))
         assert events == ["lifespan.startup.complete", "step began", "step ended", "lifespan.shutdown.complete"]
 
 

@@ -101,10 +101,10 @@ def test_unknown_error_code_may_have_taken_effect(code, expected):
 
 def test_saga_starts_only_with_a_commit(bank):
     bank.client.saga("echo")(lambda saga, input: input)
-    with pytest.raises(KeyError), bank.client.transaction(timeout=2) as transaction:
-        abandoned = transaction.start_saga("echo", 1)
+    with pytest.raises(KeyError), bank.client.transaction(timeout=2):
+        abandoned = bank.client.start_saga("echo", 1)
         raise KeyError
-    started = bank.client.run(lambda transaction: transaction.start_saga("echo", 2))
+    started = bank.client.run(lambda _: bank.client.start_saga("echo", 2))
     assert bank.client.wait_for_saga(started).result == 2
     with pytest.raises(vow.Misuse, match="VOW-5036"):
         bank.client.wait_for_saga(abandoned)  # the coordinator responds at the deadline

@@ -1,7 +1,7 @@
 """Distributed transactions, sagas and locks with the Vow coordinator.
 
 The databases and frameworks have their own modules: vow.postgres, vow.mysql, vow.sqlite, vow.sqlalchemy, vow.asgi,
-vow.wsgi and vow.httpx.
+vow.wsgi, vow.django, vow.httpx and vow.requests.
 """
 
 from ._client import Client
@@ -19,11 +19,12 @@ from ._errors import (
     Unavailable,
 )
 from ._locks import Lock
+from ._propagation.routes import Request, route, trust_header
 from ._sagas import AsyncSaga, Saga, SagaStatus, UnusableOutput
 from ._steps import idempotency_key
 from ._transaction.call import Call, expect
 from ._transaction.callbacks import after_commit
-from ._transaction.context import ThreadPoolExecutor, current, without_transaction
+from ._transaction.context import ContextExecutor, current, without_transaction
 from ._transaction.interface import Transaction
 from ._transaction.scope import Options
 
@@ -31,6 +32,7 @@ __all__ = [
     "AsyncSaga",
     "Call",
     "Client",
+    "ContextExecutor",
     "Database",
     "Deadlock",
     "Error",
@@ -41,11 +43,11 @@ __all__ = [
     "Options",
     "OutcomeUnknown",
     "Refused",
+    "Request",
     "RolledBack",
     "Saga",
     "SagaStatus",
     "ServiceError",
-    "ThreadPoolExecutor",
     "Transaction",
     "Unavailable",
     "UnusableOutput",
@@ -53,5 +55,7 @@ __all__ = [
     "current",
     "expect",
     "idempotency_key",
+    "route",
+    "trust_header",
     "without_transaction",
 ]

@@ -26,7 +26,7 @@ from ._steps import Step, finished
 from ._threads import EventLoop, log
 from ._transaction import CURRENT, reject_in_local
 from ._transaction.interface import Transaction
-from ._transaction.scope import Attempts, Options, Scope, serve, single_attempt
+from ._transaction.scope import Attempts, Mode, Options, Scope, check_mode, runs_in_transaction, serve, single_attempt
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -183,19 +183,33 @@ class Client:
     @overload
     def transactional(self, function: F, /) -> F: ...
     @overload
-    def transactional(self, /, *, name: str | None = None, **options: Unpack[Options]) -> Callable[[F], F]: ...
-    def transactional(self, function: Any = None, /, *, name: str | None = None, **options: Unpack[Options]) -> Any:
-        """Decorates a function or coroutine function, so that each call executes as with run()."""
+    def transactional(
+        self, /, *, mode: Mode = "required", name: str | None = None, **options: Unpack[Options]
+    ) -> Callable[[F], F]: ...
+    def transactional(
+        self, function: Any = None, /, *, mode: Mode = "required", name: str | None = None, **options: Unpack[Options]
+    ) -> Any:
+        """Decorates a function or coroutine function, so that each call executes as with run().
+
+        The function joins a running transaction. If there is none, the mode "required" begins one, "supports" runs
+        the function without one, and "mandatory" raises Misuse.
+        """
+        check_mode(mode)
         if function is None:
-            return functools.partial(self.transactional, name=name, **options)
+            return functools.partial(self.transactional, mode=mode, name=name, **options)
         if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
             raise misuse("a generator would run after its transaction has ended", "return a list instead")
         title = name or function.__name__
 
         def call(*args: object, **kwargs: object) -> object:
+            if not runs_in_transaction(title, mode):
+                return function(*args, **kwargs)
             return self.run(lambda _: function(*args, **kwargs), title, **options)
 
         async def call_async(*args: object, **kwargs: object) -> object:
+            if not runs_in_transaction(title, mode):
+                return await function(*args, **kwargs)
+
             with Attempts(self._runtime, title, options) as attempts:
                 while True:
                     try:
@@ -206,9 +220,9 @@ class Client:
 
         return functools.wraps(function)(call_async if inspect.iscoroutinefunction(function) else call)
 
-    def serve(self, name: str, headers: Mapping[str, str]) -> Scope:
+    def serve(self, name: str, headers: Mapping[str, str], *, share: bool = False) -> Scope:
         """Returns a context manager that joins a caller's transaction. Respond with `response_headers` after it."""
-        return serve(self._runtime, name, headers)
+        return serve(self._runtime, name, headers, share)
 
     def wait_for_outcome(self, xid: str, timeout: float = 60) -> Outcome:
         """Returns "committed" or "rolled_back", or raises OutcomeUnknown."""
@@ -264,9 +278,20 @@ class Client:
         labels: Mapping[str, object] | None = None,
         timeout: float | None = None,
     ) -> str:
-        """Starts a saga by name or from a definition, and returns its ID. A repeated `key` returns the first saga."""
+        """Starts a saga by name or from a definition, and returns its ID. A repeated `key` returns the first saga.
+
+        In a transaction, the saga starts if and only if that commits, and cannot have a key.
+        """
         reject_in_local("a saga")
-        return _sagas.start(self._runtime.coordinator, _sagas.new_saga(saga, input, labels, timeout), key)
+        attempt = CURRENT.get()
+        if attempt is None:
+            return _sagas.start(self._runtime.coordinator, _sagas.new_saga(saga, input, labels, timeout), key)
+
+        try:
+            return attempt.start_saga(_sagas.new_saga(saga, input, labels, timeout), key)
+        except Exception as error:
+            attempt.fail(error)  # the transaction must not commit without its saga
+            raise
 
     def signal_saga(self, saga: str, signal: str, body: object = None, *, key: str | None = None) -> str:
         """Signals the saga with this ID or, with `key`, this name.

@@ -1,94 +1,146 @@
-"""ASGI middleware for FastAPI, Starlette, Django and other frameworks on asyncio."""
+"""ASGI middleware for FastAPI, Starlette and other frameworks. Django has its own, in vow.django.middleware."""
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterable, MutableMapping
-from typing import Any
+from collections.abc import Callable
+from http import HTTPStatus
+from typing import TYPE_CHECKING
 
 from ._client import Client
 from ._errors import Error
-from ._lifespan import serve_lifespan
-from ._transaction import CURRENT
-from ._transaction.scope import ErrorResponse, observe_frameworks, problem_response, response_error
+from ._propagation.incoming import MAX_BODY, Exchange, Response, Service
+from ._propagation.lifespan import Application, Message, Receive, Send, serve_lifespan
+from ._propagation.routes import Request, RouteOptions
+from ._propagation.starlette import RouteTable, Task, deferring_background_tasks
+from ._transaction import current_attempt
+from ._transaction.context import forget_ended_attempt
+from ._transaction.participant import Participant
+from ._transaction.scope import Mode
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
 
 __all__ = ["VowMiddleware"]
 
-Message = MutableMapping[str, Any]
-Receive = Callable[[], Awaitable[Message]]
-Send = Callable[[Message], Awaitable[None]]
-_HEADERS = (b"vow-context", b"tx_xid", b"traceparent")
-
-
-def _vow_headers(scope: Message) -> dict[str, str]:
-    """Returns the headers of an HTTP request that concern its transaction."""
-    received = scope["headers"] if scope["type"] == "http" else ()
-    return {name.lower().decode(): value.decode("latin-1") for name, value in received if name.lower() in _HEADERS}
-
-
-def _encode(headers: Iterable[tuple[str, str]]) -> list[tuple[bytes, bytes]]:
-    return [(name.encode(), value.encode()) for name, value in headers]
-
-
-async def _send_problem(send: Send, error: Error) -> None:
-    status, headers, body = problem_response(error)
-    await send({"type": "http.response.start", "status": status.value, "headers": _encode(headers)})
-    await send({"type": "http.response.body", "body": body})
-
 
 class VowMiddleware:
-    """Runs each request that carries a transaction in that transaction, and passes on the others unchanged.
+    """Runs each request in its caller's transaction, or in a new one if its mode is "required".
 
-    A 2xx response starts only after the work is prepared and has voted. Any other status rolls the work back.
+    `trusted` returns True for the requests that may carry a transaction. `mode` and `options` are the defaults for
+    vow.route(). In a transaction, a response of up to `max_body` bytes is buffered until the vote or the commit, and
+    background tasks run only after the commit. The middleware also starts and closes the client with the server.
     """
 
-    def __init__(self, app: Callable[[Message, Receive, Send], Awaitable[None]], client: Client) -> None:
+    def __init__(
+        self,
+        app: Application,
+        client: Client,
+        *,
+        trusted: Callable[[Request], bool],
+        mode: Mode = "supports",
+        max_body: int = MAX_BODY,
+        **options: Unpack[RouteOptions],
+    ) -> None:
         self.app = app
-        self.client = client
-        observe_frameworks()
+        self._service = Service(client, trusted, mode, max_body, options)
+        self._routes: RouteTable | None = None
 
     async def __call__(self, scope: Message, receive: Receive, send: Send) -> None:
         if scope["type"] == "lifespan":
-            return await serve_lifespan(self.client, self.app, scope, receive, send)
+            return await serve_lifespan(self._service.client, self.app, scope, receive, send)
 
-        headers = _vow_headers(scope)
-        if "vow-context" not in headers and "tx_xid" not in headers:
-            # Uvicorn can start a request in the context of an earlier one on the same connection.
-            token = CURRENT.set(None)
-            try:
-                return await self.app(scope, receive, send)
-            finally:
-                CURRENT.reset(token)
+        forget_ended_attempt()
+        has_context = any(name.lower() in (b"vow-context", b"tx_xid") for name, _ in scope["headers"])
+        if scope["type"] != "http":
+            # A WebSocket cannot join, and must not run outside a transaction that it carries.
+            return await (send({"type": "websocket.close"}) if has_context else self.app(scope, receive, send))
 
-        call = self.client.serve(f"{scope['method']} {scope['path']}", headers)
-        started = False
-        replaced = False  # the application's response, by an error
+        # The application may add its routes after the middleware, but not after its first request.
+        self._routes = self._routes or RouteTable.of(self.app, scope)
+        route = self._routes.find(scope)
+        if not self._service.needs_exchange(has_context, route):
+            return await self.app(scope, receive, send)
 
-        async def send_after_vote(message: Message) -> None:
-            nonlocal started, replaced
-            if message["type"] == "http.response.start" and not started:
-                started = True
-                given = list(message.get("headers", ()))
-                relayed = [value.decode("latin-1") for name, value in given if name.lower() == b"vow-branches"]
-                try:
-                    await call.end_async(response_error(call.transaction, message["status"], relayed))
-                except Error as raised:
-                    replaced = True
-                    await _send_problem(send, raised)
+        exchange = Exchange(self._service, _request(scope), route)
+        return await _Handler(self.app, exchange, scope, receive).serve(send)
 
-                # This service's header includes the relayed branches.
-                added = _encode(call.transaction.response_headers.items())
-                kept = [header for header in given if header[0].lower() != b"vow-branches"]
-                message = {**message, "headers": kept + added}
 
-            if not replaced:
-                await send(message)
+class _Handler:
+    """Runs the attempts of one request."""
 
+    def __init__(self, app: Application, exchange: Exchange, scope: Message, receive: Receive) -> None:
+        self._app = app
+        self._exchange = exchange
+        self._scope = scope
+        self._receive = receive
+        self._received: list[Message] = []  # for each attempt
+        self._committed_tasks: list[Task] = []
+
+    async def serve(self, send: Send) -> None:
         try:
-            async with call:
-                await self.app(scope, receive, send_after_vote)
-                if not started:
-                    await call.end_async(ErrorResponse())
+            if self._exchange.may_retry:
+                await self._read_body()
         except Error as error:
-            if started:
-                raise
-            await _send_problem(send, error)
+            response = self._exchange.failure(error)
+        else:
+            response = await self._exchange.run_async(self._attempt)
+
+        start, *rest = response.native or ({}, {"type": "http.response.body", "body": b"".join(response.chunks)})
+        headers = [(name.encode("latin-1"), value.encode("latin-1")) for name, value in response.headers]
+        await send({**start, "type": "http.response.start", "status": int(response.status), "headers": headers})
+        for message in rest:
+            await send(message)
+
+        await _run_all(self._committed_tasks)
+
+    async def _read_body(self) -> None:
+        body = self._exchange.new_body()
+        while not self._received or self._received[-1].get("more_body"):
+            message = await self._receive()
+            body.append(message.get("body", b""))
+            self._received.append(message)
+
+    async def _attempt(self) -> Response:
+        """Runs the application to its end, and returns its response."""
+        unread = list(reversed(self._received))
+        sent: list[Message] = []
+        body = self._exchange.new_body()
+
+        async def receive() -> Message:
+            return unread.pop() if unread else await self._receive()
+
+        async def send(message: Message) -> None:
+            body.append(message.get("body", b""))
+            if sent or message["type"] == "http.response.start":
+                sent.append(message)
+
+        # The router changes the scope, so a retry needs the original. Outer middleware may want to see the changes.
+        scope = dict(self._scope) if self._exchange.may_retry else self._scope
+        with deferring_background_tasks() as tasks:
+            await self._app(scope, receive, send)
+        if tasks:
+            self._run_after_commit(tasks)
+
+        if not sent:
+            return Response(HTTPStatus.INTERNAL_SERVER_ERROR)
+        headers = [(name.decode("latin-1"), value.decode("latin-1")) for name, value in sent[0].get("headers", ())]
+        return Response(sent[0]["status"], headers, body.chunks, sent)
+
+    def _run_after_commit(self, tasks: list[Task]) -> None:
+        attempt = current_attempt()
+        if isinstance(attempt, Participant):
+            attempt.after_commit(lambda: _run_all(tasks))
+        else:
+            # The callbacks of an initiator precede its response, which the tasks must not delay.
+            attempt.after_commit(lambda: self._committed_tasks.extend(tasks))
+
+
+async def _run_all(tasks: list[Task]) -> None:
+    for task in tasks:
+        await task()
+
+
+def _request(scope: Message) -> Request:
+    headers = {name.decode("latin-1").lower(): value.decode("latin-1") for name, value in scope["headers"]}
+    peer, _ = scope.get("client") or ("", 0)
+    return Request(scope["method"], scope["path"], headers, peer, scope)

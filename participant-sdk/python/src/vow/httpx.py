@@ -2,82 +2,111 @@
 
 from __future__ import annotations
 
-import contextlib
-from collections.abc import Iterator
+import asyncio
+import functools
+import threading
+from collections.abc import Callable, Iterable
 
 import httpx
 
-from ._errors import fail
-from ._transaction import CURRENT
-from ._transaction.call import Call
-from ._transaction.interface import Transaction
+from ._propagation.outgoing import Caller, Outgoing, StickyPools, TransportMode
 
 __all__ = ["AsyncTransport", "Transport"]
 
-
-def _target(request: httpx.Request) -> str:
-    return f"{request.method} {request.url.netloc.decode()}{request.url.path}"
+_TIMEOUTS = ("connect", "read", "write", "pool")
 
 
-@contextlib.contextmanager
-def _calling(transaction: Transaction, request: httpx.Request) -> Iterator[tuple[Call, httpx.Request]]:
-    """Yields a copy of the request, which has the transaction's headers and does not outlast its deadline."""
-    call = transaction.call(_target(request))
+def _in_transaction(request: httpx.Request, outgoing: Outgoing) -> httpx.Request:
+    """Returns a copy of the request, which has the transaction's headers and does not outlast its deadline."""
     headers = request.headers.copy()
-    for name, value in call.headers.items():
-        if name != "traceparent" or name not in headers:
-            headers[name] = value
+    headers.update(outgoing.headers(headers))
 
-    left = max(transaction.time_left, 0.001)
-    timeouts = {name: min(value or left, left) for name, value in request.extensions.get("timeout", {}).items()}
+    given = request.extensions.get("timeout", {})
+    timeouts = {name: outgoing.limit(given.get(name)) for name in _TIMEOUTS}
     extensions = {**request.extensions, "timeout": timeouts}
-    outgoing = httpx.Request(request.method, request.url, headers=headers, stream=request.stream, extensions=extensions)
-
-    try:
-        yield call, outgoing
-    except httpx.TransportError as error:
-        raise fail("service_unreachable", _target(request), 1, repr(error)) from error
-
-
-def _complete(call: Call, request: httpx.Request, response: httpx.Response) -> httpx.Response:
-    call.complete(response.headers, response.status_code, response.content)
-    return response
+    return httpx.Request(request.method, request.url, headers=headers, stream=request.stream, extensions=extensions)
 
 
 class Transport(httpx.BaseTransport):
-    """In a transaction, raises vow.ServiceError for a status other than 2xx. Outside, changes nothing.
+    """Passes the current transaction to `hosts` and `sticky_hosts`, and rejects requests to other hosts in it.
 
-    Use it only for services that take part in transactions. `transport` sends the requests.
+    In a transaction, a status other than 2xx raises vow.ServiceError, unless vow.expect() lists it. Outside one, the
+    transport changes nothing, or fails in the mode "mandatory". All calls of a transaction to a sticky host use one
+    connection. `factory` creates the transports that send the requests, for example with TLS settings.
     """
 
-    def __init__(self, transport: httpx.BaseTransport | None = None) -> None:
-        self._transport = transport or httpx.HTTPTransport()
+    def __init__(
+        self,
+        hosts: Iterable[str] = (),
+        *,
+        sticky_hosts: Iterable[str] = (),
+        mode: TransportMode = "supports",
+        factory: Callable[[], httpx.BaseTransport] | None = None,
+    ) -> None:
+        self._caller = Caller(hosts, sticky_hosts, mode)
+        self._factory = factory or functools.partial(httpx.HTTPTransport, verify=httpx.create_ssl_context())
+        self._transport = self._factory()
+        self._sticky = StickyPools[httpx.BaseTransport, threading.Lock](threading.Lock)
 
     def handle_request(self, request: httpx.Request) -> httpx.Response:
-        if (transaction := CURRENT.get()) is None:
+        outgoing = self._caller.begin(request.method, request.url)
+        if outgoing is None:
             return self._transport.handle_request(request)
-        with _calling(transaction, request) as (call, outgoing):
-            response = self._transport.handle_request(outgoing)
-            response.read()
-        return _complete(call, request, response)
+        if not outgoing.is_sticky:
+            return self._send(self._transport, request, outgoing)
+
+        transport, lock = self._sticky.borrow(outgoing, self._factory)
+        with lock:
+            return self._send(transport, request, outgoing)
 
     def close(self) -> None:
-        self._transport.close()
+        for transport in (self._transport, *self._sticky.take_idle()):
+            transport.close()
+
+    def _send(self, transport: httpx.BaseTransport, request: httpx.Request, outgoing: Outgoing) -> httpx.Response:
+        with outgoing.sending(httpx.TransportError):
+            response = transport.handle_request(_in_transaction(request, outgoing))
+            response.read()
+        outgoing.complete(response.status_code, response.headers, response.content)
+        return response
 
 
 class AsyncTransport(httpx.AsyncBaseTransport):
     """The same as Transport, for httpx.AsyncClient."""
 
-    def __init__(self, transport: httpx.AsyncBaseTransport | None = None) -> None:
-        self._transport = transport or httpx.AsyncHTTPTransport()
+    def __init__(
+        self,
+        hosts: Iterable[str] = (),
+        *,
+        sticky_hosts: Iterable[str] = (),
+        mode: TransportMode = "supports",
+        factory: Callable[[], httpx.AsyncBaseTransport] | None = None,
+    ) -> None:
+        self._caller = Caller(hosts, sticky_hosts, mode)
+        self._factory = factory or functools.partial(httpx.AsyncHTTPTransport, verify=httpx.create_ssl_context())
+        self._transport = self._factory()
+        self._sticky = StickyPools[httpx.AsyncBaseTransport, asyncio.Lock](asyncio.Lock)
 
     async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
-        if (transaction := CURRENT.get()) is None:
+        outgoing = self._caller.begin(request.method, request.url)
+        if outgoing is None:
             return await self._transport.handle_async_request(request)
-        with _calling(transaction, request) as (call, outgoing):
-            response = await self._transport.handle_async_request(outgoing)
-            await response.aread()
-        return _complete(call, request, response)
+        if not outgoing.is_sticky:
+            return await self._send(self._transport, request, outgoing)
+
+        transport, lock = self._sticky.borrow(outgoing, self._factory)
+        async with lock:
+            return await self._send(transport, request, outgoing)
 
     async def aclose(self) -> None:
-        await self._transport.aclose()
+        for transport in (self._transport, *self._sticky.take_idle()):
+            await transport.aclose()
+
+    async def _send(
+        self, transport: httpx.AsyncBaseTransport, request: httpx.Request, outgoing: Outgoing
+    ) -> httpx.Response:
+        with outgoing.sending(httpx.TransportError):
+            response = await transport.handle_async_request(_in_transaction(request, outgoing))
+            await response.aread()
+        outgoing.complete(response.status_code, response.headers, response.content)
+        return response

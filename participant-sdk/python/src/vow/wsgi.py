@@ -1,69 +1,117 @@
-"""WSGI middleware for Flask, Django and other frameworks."""
+"""WSGI middleware for Flask and other frameworks. Django has its own, in vow.django.middleware."""
 
 from __future__ import annotations
 
+import io
+import math
 from collections.abc import Callable, Iterable
-from typing import Any
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Any
 
 from ._client import Client
 from ._errors import Error
-from ._transaction.scope import observe_frameworks, problem_response, response_error
+from ._propagation.incoming import MAX_BODY, Exchange, Response, Service
+from ._propagation.routes import Request, Route, RouteOptions, declared_route, find_in_wrapped, is_any_declared
+from ._transaction.scope import Mode
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
 
 __all__ = ["VowMiddleware"]
 
-Application = Callable[[dict[str, Any], Callable[..., Any]], Iterable[bytes]]
-_HEADERS = {"HTTP_VOW_CONTEXT": "vow-context", "HTTP_TX_XID": "tx_xid", "HTTP_TRACEPARENT": "traceparent"}
+Environ = dict[str, Any]
+Application = Callable[[Environ, Callable[..., Any]], Iterable[bytes]]
+_READ_BYTES = 65536
 
 
 class VowMiddleware:
-    """Runs each request that carries a transaction in that transaction, and passes on the others unchanged.
+    """Runs each request in its caller's transaction, or in a new one if its mode is "required".
 
-    The response is buffered until the work is prepared and has voted. A status other than 2xx rolls the work back.
+    `trusted` returns True for the requests that may carry a transaction. `mode` and `options` are the defaults for
+    vow.route(). In a transaction, a response of up to `max_body` bytes is buffered until the vote or the commit.
     """
 
-    def __init__(self, app: Application, client: Client) -> None:
+    def __init__(
+        self,
+        app: Application,
+        client: Client,
+        *,
+        trusted: Callable[[Request], bool],
+        mode: Mode = "supports",
+        max_body: int = MAX_BODY,
+        **options: Unpack[RouteOptions],
+    ) -> None:
         self.app = app
-        self.client = client
-        observe_frameworks()
+        self._service = Service(client, trusted, mode, max_body, options)
 
-    def __call__(self, environ: dict[str, Any], start_response: Callable[..., Any]) -> Iterable[bytes]:
-        headers = {name: environ[key] for key, name in _HEADERS.items() if key in environ}
-        if "vow-context" not in headers and "tx_xid" not in headers:
+    def __call__(self, environ: Environ, start_response: Callable[..., Any]) -> Iterable[bytes]:
+        route = self._find_route(environ)
+        has_context = "HTTP_VOW_CONTEXT" in environ or "HTTP_TX_XID" in environ
+        if not self._service.needs_exchange(has_context, route):
             return self.app(environ, start_response)
 
-        call = self.client.serve(f"{environ['REQUEST_METHOD']} {environ.get('PATH_INFO', '')}", headers)
+        response = self._respond(Exchange(self._service, _request(environ), route), environ)
+        start_response(response.native or f"{response.status} {HTTPStatus(response.status).phrase}", response.headers)
+        return response.chunks
+
+    def _find_route(self, environ: Environ) -> Route | None:
+        """Returns the route of a Flask view."""
+        flask = find_in_wrapped(self.app, "view_functions") if is_any_declared() else None
+        if flask is None:
+            return None
+
         try:
-            with call as transaction:
-                status, response_headers, chunks = self._buffer(environ)
-                relayed = [value for name, value in response_headers if name.lower() == "vow-branches"]
-                call.end(response_error(call.transaction, int(status[:3]), relayed))
+            endpoint, _ = flask.create_url_adapter(flask.request_class(environ, populate_request=False)).match()
+        except Exception:  # Flask responds to the same error, such as NotFound
+            return None
+        return declared_route(flask.view_functions.get(endpoint), environ["REQUEST_METHOD"])
+
+    def _respond(self, exchange: Exchange, environ: Environ) -> Response:
+        if not exchange.may_retry:
+            return exchange.run(lambda: self._buffer(exchange, environ))
+
+        # Each attempt needs its own copy of the request, because the application consumes and changes it.
+        try:
+            body = _read_body(exchange, environ)
         except Error as error:
-            code, response_headers, body = problem_response(error)
-            start_response(f"{code.value} {code.phrase}", response_headers)
-            return [body]
+            return exchange.failure(error)
+        return exchange.run(lambda: self._buffer(exchange, {**environ, "wsgi.input": io.BytesIO(body)}))
 
-        # This service's header includes the relayed branches.
-        kept = [header for header in response_headers if header[0].lower() != "vow-branches"]
-        start_response(status, [*kept, *transaction.response_headers.items()])
-        return chunks
-
-    def _buffer(self, environ: dict[str, Any]) -> tuple[str, list[tuple[str, str]], list[bytes]]:
-        """Runs the application, and returns the status, headers and body of its response."""
-        started: list[tuple[str, list[tuple[str, str]]]] = []
-        chunks: list[bytes] = []
+    def _buffer(self, exchange: Exchange, environ: Environ) -> Response:
+        """Runs the application to its end, and returns its response."""
+        response = Response(HTTPStatus.INTERNAL_SERVER_ERROR)
+        body = exchange.new_body()
 
         def start_response(status: str, headers: list[tuple[str, str]], exc_info: object = None) -> object:
-            started.append((status, headers))
-            chunks.clear()
-            return chunks.append
+            body.chunks.clear()  # a second start replaces the response with an error page
+            response.status = int(status[:3])
+            response.headers = headers
+            response.native = status
+            return body.append
 
-        body = self.app(environ, start_response)
+        result = self.app(environ, start_response)
         try:
-            chunks.extend(body)
+            for chunk in result:
+                body.append(chunk)
         finally:
-            if hasattr(body, "close"):
-                body.close()
+            if hasattr(result, "close"):
+                result.close()
 
-        # A later start replaces the response with an error page.
-        status, headers = started[-1]
-        return status, headers, chunks
+        response.chunks = body.chunks
+        return response
+
+
+def _request(environ: Environ) -> Request:
+    headers = {key[5:].lower().replace("_", "-"): value for key, value in environ.items() if key.startswith("HTTP_")}
+    path = environ.get("PATH_INFO", "")
+    return Request(environ["REQUEST_METHOD"], path, headers, environ.get("REMOTE_ADDR", ""), environ)
+
+
+def _read_body(exchange: Exchange, environ: Environ) -> bytes:
+    # Without a length, reading to the end is safe only if the server says so.
+    left = math.inf if environ.get("wsgi.input_terminated") else int(environ.get("CONTENT_LENGTH") or 0)
+    body = exchange.new_body()
+    while left > 0 and (chunk := environ["wsgi.input"].read(min(left, _READ_BYTES))):
+        body.append(chunk)
+        left -= len(chunk)
+    return b"".join(body.chunks)

@@ -16,7 +16,7 @@ from abc import abstractmethod
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
-from .._errors import VERDICT_CODES, Error, fail, misuse
+from .._errors import Error, fail, misuse
 from .._names import Preparation, Xid, barrier_name, branch_name, call_path, format_context
 from .._threads import log
 from .._tracing import Span
@@ -24,6 +24,7 @@ from .call import Call
 from .callbacks import Callback
 from .context import CURRENT
 from .interface import Transaction
+from .verdicts import request_verdict
 
 if TYPE_CHECKING:
     from .._database import Database
@@ -31,7 +32,6 @@ if TYPE_CHECKING:
     from .._session import Session
     from .._work import Work
 
-_VERDICTS = {"committed", "rolled_back", "nothing_to_commit", "accepted", "open", *VERDICT_CODES}
 _MAX_FLUSHES = 100
 
 
@@ -70,7 +70,8 @@ class Attempt(Transaction):
         self.loop: asyncio.AbstractEventLoop | None = None  # of an `async with` block
         self.callbacks: list[Callback] = []
         self.failure: BaseException | None = None  # prevents the commit even if the application catches it
-        self.transient: Error | None = None  # does not prevent the commit, but explains a failure
+        self.cleanups: list[Callable[[], None]] = []  # run when the attempt ends
+        self.written_hosts: set[str] = set()  # that have prepared a branch for an unsafe method
 
         self._session = session
         self._path = path
@@ -80,6 +81,7 @@ class Attempt(Transaction):
         self._call_indexes = itertools.count()
         self._try_indexes = itertools.count()
 
+        self._errors: list[Error] = []  # explain the failure of a handler
         self._active = True
         self._cancelled_until = math.inf
         self._voted = False
@@ -90,9 +92,18 @@ class Attempt(Transaction):
     def time_left(self) -> float:
         return self.deadline - time.monotonic()
 
+    @property
+    def is_used(self) -> bool:
+        """True if the attempt has a branch or a call."""
+        return bool(self._branches or self._calls)
+
+    @abstractmethod
+    def start_saga(self, request: dict[str, Any], key: str | None) -> str:
+        """Adds a saga that starts if and only if the transaction commits, and returns its ID."""
+
     def call(self, target: str = "the service") -> Call:
         path = call_path(self._path, next(self._call_indexes))
-        call = Call(target, {"vow-context": format_context(self.xid, path), **self.span.traceparent()})
+        call = Call(target, {"vow-context": format_context(self.xid, path), **self.span.traceparent()}, self.fail)
 
         # Record the call before the check. The prepare does the reverse, so one of the two fails.
         self._calls.append(call)
@@ -112,10 +123,17 @@ class Attempt(Transaction):
     def fail(self, error: BaseException) -> None:
         """Prevents the commit. The first error is the one that the caller gets."""
         self.failure = self.failure or error
+        if isinstance(error, Error):
+            self._errors.append(error)
 
     def record_transient(self, error: Error) -> None:
         """Remembers a transient error of a database, which the application may turn into a plain failure."""
-        self.transient = self.transient or error
+        self._errors.append(error)
+
+    def recorded_error(self) -> Error | None:
+        """Returns the first retryable error of the SDK or a database, or else the first error of the SDK."""
+        retryable = [error for error in self._errors if error.retryable]
+        return next(iter(retryable or self._errors), None)
 
     def find(self, database: Database[Any]) -> Work[Any] | None:
         """Returns the work of the database's xa branch, if it has begun. Does not block."""
@@ -131,8 +149,13 @@ class Attempt(Transaction):
         with self._mutex:
             if work := self.find(database):
                 return work
-            self._check_deadline(database, "begin")
-            return self._begin_branch(database, begin)
+
+            try:
+                self._check_deadline(database, "begin")
+                return self._begin_branch(database, begin)
+            except Error as error:
+                self.fail(error)
+                raise
 
     @contextlib.contextmanager
     def trying(self, database: Database[Any]) -> Iterator[Branch]:
@@ -202,7 +225,7 @@ class Attempt(Transaction):
         try:
             self._ended(error)
         finally:
-            outcome = "prepared" if self.response_headers else self.outcome
+            outcome = "prepared" if self.response_headers and self._voted else self.outcome
             self.span.end(outcome or "unknown", error)
         return error
 
@@ -224,9 +247,8 @@ class Attempt(Transaction):
             self._active = False
 
         # The work of an incomplete call may be missing, even if the application has ignored its error.
-        for call in self._calls:
-            if call.branches is None:
-                raise call.error or fail("incomplete_call", self.name)
+        if any(call.branches is None for call in self._calls):
+            raise fail("incomplete_call", self.name)
 
         for branch in self._branches:
             if branch.work:
@@ -321,6 +343,8 @@ class Attempt(Transaction):
             if branch.work:
                 branch.work.close(reuse=False)
             self.runtime.release(branch.preparation)
+        for cleanup in self.cleanups:
+            cleanup()
 
     def _preparations(self) -> list[tuple[str, int]]:
         """Returns the name and nonce of the own and the remote branches, without duplicates."""
@@ -337,22 +361,6 @@ class Attempt(Transaction):
 
     def _request(self, operation: str, body: Callable[[Session], object], until: float) -> dict[str, Any]:
         """Repeats a request until it has a verdict. Raises VOW-2008 if there is none in time."""
+        path = f"{self.xid}/{operation}"
         coordinator = self.runtime.coordinator
-        cause = None
-
-        while True:
-            if session := coordinator.wait(0.1):
-                reply = session.request("POST", f"/v1/transactions/{self.xid}/{operation}", body(session))
-                if reply.code in ("invalid", "denied", "overloaded"):
-                    return {"verdict": reply.code, "message": reply.message}
-
-                verdict = reply.body.get("verdict") if reply.code == "ok" else None
-                if verdict in _VERDICTS:
-                    return reply.body
-                if verdict == "not_leader":
-                    coordinator.replace(session)
-                cause = verdict or reply.message
-                time.sleep(0.02)
-
-            if time.monotonic() >= min(until, self._cancelled_until) or coordinator.closed:
-                raise fail("in_doubt", self.name, cause or coordinator.last_failure.message)
+        return request_verdict(coordinator, self.name, path, body, lambda: min(until, self._cancelled_until))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextvars import ContextVar
 from typing import Any, cast
 
@@ -31,30 +31,51 @@ def expect(*statuses: int) -> Iterator[None]:
         _EXPECTED.reset(token)
 
 
+def is_retryable(status: int, body: bytes) -> bool:
+    """Returns true if a new transaction may succeed after this error response."""
+    return _parse_problem(body).get("retryable", status in _RETRYABLE_STATUSES) is True
+
+
+def _parse_problem(body: bytes) -> dict[str, Any]:
+    try:
+        problem = json.loads(body)
+    except ValueError:
+        return {}
+    return problem if isinstance(problem, dict) else {}
+
+
 class Call:
     """A request to another service. The transaction cannot commit until complete() has accepted the response."""
 
-    def __init__(self, target: str, headers: dict[str, str]) -> None:
+    def __init__(self, target: str, headers: dict[str, str], on_failure: Callable[[Error], None]) -> None:
         self.target = target
         self.headers = headers  # for the request
         self.branches: list[tuple[str, int]] | None = None  # of the response, once the call is complete
-        self.error: BaseException | None = None  # with which the commit fails while the call is incomplete
+        self._on_failure = on_failure
         self._expected = _EXPECTED.get()
 
     def complete(self, headers: Mapping[str, str], status: int = 200, body: bytes = b"") -> None:
-        """Takes the response. Raises ServiceError unless its status is 2xx, or is listed by vow.expect()."""
+        """Takes the response. Raises ServiceError unless its status is 2xx, or is listed by vow.expect().
+
+        An error prevents the commit even if the application catches it.
+        """
         try:
             self.branches = self._read(headers, status, body)
         except Error as error:
-            self.error = error
+            self._on_failure(error)
             raise
 
     def _read(self, headers: Mapping[str, str], status: int, body: bytes) -> list[tuple[str, int]]:
         header = next((value for name, value in headers.items() if name.lower() == "vow-branches"), None)
 
-        # An expected status needs the header too, which proves that the service has undone the request.
-        is_expected = status in self._expected and header is not None
-        if not (200 <= status < 300 or is_expected):
+        if not 200 <= status < 300:
+            # The header shows that the service has undone the request. It may list only shared branches, which
+            # hold the work of earlier calls.
+            if status in self._expected and header is not None:
+                with contextlib.suppress(ValueError):
+                    branches = parse_branches(header)
+                    if all(nonce == 0 for _, nonce in branches):
+                        return branches
             raise self._service_error(status, body)
 
         if header is None:
@@ -65,13 +86,8 @@ class Call:
             raise fail("bad_response", error) from None
 
     def _service_error(self, status: int, body: bytes) -> ServiceError:
-        problem: Any = None
-        with contextlib.suppress(ValueError):
-            problem = json.loads(body)
-        if not isinstance(problem, dict):
-            problem = {}
-
-        retryable = problem.get("retryable", status in _RETRYABLE_STATUSES) is True
+        problem = _parse_problem(body)
+        retryable = is_retryable(status, body)
         remedy = "the transaction is rolled back" if retryable else "check the request and the service's log"
         detail = "".join(f": {problem[key]}" for key in ("code", "detail") if problem.get(key))
 

@@ -32,7 +32,7 @@ def current_attempt() -> Attempt:
     if (attempt := CURRENT.get()) is None:
         remedy = (
             'use @vow.route("required") or @client.transactional, call the endpoint from a transaction through '
-            "Vow's transport and middleware, and start threads with vow.ThreadPoolExecutor"
+            "Vow's transport and middleware, and start threads with vow.ContextExecutor"
         )
         raise misuse("no transaction is running", remedy)
     return attempt
@@ -43,6 +43,13 @@ def reject_in_local(what: str) -> None:
     if any(not work.closed for work in LOCAL.get()):
         message = f"cannot begin {what} in local(), a TCC callback or a saga step of a database"
         raise misuse(message, "use only the connection of the block or callback, or move the work to another step")
+
+
+def forget_ended_attempt() -> None:
+    """Clears the transaction of an earlier request, in whose context Uvicorn can start the next one."""
+    attempt = CURRENT.get()
+    if attempt and attempt.outcome is not None:
+        CURRENT.set(None)
 
 
 @contextlib.contextmanager
@@ -57,8 +64,8 @@ def without_transaction() -> Iterator[None]:
         CURRENT.reset(attempt)
 
 
-class ThreadPoolExecutor(concurrent.futures.ThreadPoolExecutor):
-    """An executor that runs each function in the transaction of the code that submits it."""
+class ContextExecutor(concurrent.futures.ThreadPoolExecutor):
+    """A thread pool that runs each function in the transaction of the code that submits it."""
 
     def submit(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> concurrent.futures.Future[T]:
         context = contextvars.copy_context()

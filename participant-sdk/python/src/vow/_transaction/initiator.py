@@ -5,12 +5,11 @@ from __future__ import annotations
 import json
 import math
 import time
-from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, cast
 
-from .._errors import Error, Outcome, describe, verdict_error
+from .._errors import Error, Outcome, describe, misuse, verdict_error
 from .._names import to_json
-from .._sagas import check_size, new_saga
+from .._sagas import check_size
 from .._tracing import Span
 from .attempt import Attempt
 
@@ -45,16 +44,17 @@ class Initiator(Attempt):
         if labels:
             self._description["labels"] = labels
 
-    def start_saga(
-        self,
-        saga: str | Mapping[str, object],
-        input: object = None,
-        *,
-        labels: Mapping[str, object] | None = None,
-        timeout: float | None = None,
-    ) -> str:
+    @property
+    def is_used(self) -> bool:
+        return super().is_used or bool(self._sagas)
+
+    def start_saga(self, request: dict[str, Any], key: str | None) -> str:
+        if key is not None:
+            remedy = "remove the key; the saga starts once, if and only if the transaction commits"
+            raise misuse("a saga that starts in a transaction cannot have a key", remedy)
+
         # Copy the request, because the caller may change its objects before the commit.
-        request = json.loads(to_json(new_saga(saga, input, labels, timeout)))
+        request = json.loads(to_json(request))
 
         with self._mutex:
             self.check_active("start_saga()")

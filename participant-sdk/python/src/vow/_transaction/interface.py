@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 
 from .._errors import Outcome
 from .call import Call
@@ -28,17 +28,6 @@ class Transaction(ABC):
     @abstractmethod
     def call(self, target: str = "the service") -> Call:
         """Begins a request to another service, for protocols that have no ready-made helper. Errors name `target`."""
-
-    @abstractmethod
-    def start_saga(
-        self,
-        saga: str | Mapping[str, object],
-        input: object = None,
-        *,
-        labels: Mapping[str, object] | None = None,
-        timeout: float | None = None,
-    ) -> str:
-        """Starts a saga if and only if this transaction commits, and returns its ID."""
 
     @abstractmethod
     def after_commit(self, callback: Callable[[], object]) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+from typing import Any
 
 from .._errors import misuse, verdict_error
 from .._names import format_branches
@@ -11,11 +12,24 @@ from .attempt import Attempt
 _CALLBACK_THREADS = 16
 
 
+class ExpectedError(Exception):
+    """The cause of a rollback after which the caller may continue its transaction."""
+
+
 class Participant(Attempt):
     """The part of a caller's transaction that one request to this service executes."""
 
-    def start_saga(self, *_: object, **__: object) -> str:
-        raise misuse("a called service cannot start a saga in its caller's transaction", "start it in the initiator")
+    def start_saga(self, request: dict[str, Any], key: str | None) -> str:
+        remedy = "start it in the initiator, or with vow.after_commit()"
+        raise misuse("a called service cannot start a saga in its caller's transaction", remedy)
+
+    def _abort(self, error: BaseException) -> BaseException:
+        # The caller can continue only if nothing remains of the request. A nested call may have voted.
+        is_expected = isinstance(error, ExpectedError) and not self._calls and not self.recorded_error()
+        error = super()._abort(error)
+        if is_expected:
+            self.response_headers["vow-branches"] = format_branches([])
+        return error
 
     def _decide(self) -> None:
         until = self.deadline + self.runtime.coordinator.settings.call_timeout

@@ -4,14 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
-import json
-import sys
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future
-from http import HTTPStatus
-from typing import TYPE_CHECKING, TypedDict, TypeVar
+from typing import TYPE_CHECKING, Literal, TypedDict, TypeVar, get_args
 
-from .._errors import Error, RolledBack, Unavailable, fail, verdict_error
+from .._errors import Error, fail, misuse, verdict_error
 from .._names import Xid, format_labels, parse_context
 from .._threads import backoff, log
 from .._tracing import Span
@@ -26,6 +23,7 @@ if TYPE_CHECKING:
     from .._runtime import Runtime
 
 T = TypeVar("T")
+Mode = Literal["supports", "required", "mandatory"]
 _ASYNC_THREADS = 64  # for the begins of asyncio tasks, and as many for their commits
 _MAX_SESSION_WAIT = 10  # the seconds that a called service waits for a session
 
@@ -48,7 +46,6 @@ class Scope:
         self._runtime = runtime
         self._begin = begin
         self._outer = outer
-        self._ended = False
 
     def __enter__(self) -> Transaction:
         return self._outer or self._enter(self._begin())
@@ -68,57 +65,54 @@ class Scope:
 
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
         if self._leave(error):
-            self.end(error)
+            self._end(error)
             for callback in self._due_callbacks():
                 callback.run()
 
     async def __aexit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
         if self._leave(error):
-            await self.end_async(error)
+            await self._end_async(error)
             for callback in self._due_callbacks():
                 await callback.run_async()
 
     def _due_callbacks(self) -> list[Callback]:
         """Returns the callbacks of a committed initiator. A called service learns of the commit only later."""
-        return self.transaction.callbacks if self.transaction.outcome == "committed" else []
+        return self._attempt.callbacks if self._attempt.outcome == "committed" else []
 
     def _enter(self, transaction: Attempt) -> Transaction:
-        self.transaction = transaction
+        self._attempt = transaction
         self._previous = CURRENT.get()
         CURRENT.set(transaction)
         transaction.span.__enter__()
         return transaction
 
     def _leave(self, error: BaseException | None) -> bool:
-        """Returns true if the transaction has yet to end."""
+        """Returns true if the block has begun the transaction, and must end it."""
         if self._outer:
             if error:
                 self._outer.fail(error)
             return False
 
-        self.transaction.span.__exit__()
+        self._attempt.span.__exit__()
         CURRENT.set(self._previous)
-        return not self._ended
+        return True
 
-    def end(self, error: BaseException | None) -> None:
+    def _end(self, error: BaseException | None) -> None:
         """Ends the transaction. Raises the resulting error, unless that is the application's own `error`."""
-        self._ended = True
-
         # Flushing a session may run application code, which needs the transaction.
         previous = CURRENT.get()
-        CURRENT.set(self.transaction)
+        CURRENT.set(self._attempt)
         try:
-            result = self.transaction.end(error)
+            result = self._attempt.end(error)
         finally:
             CURRENT.set(previous)
 
         if result is not None and (result is not error or isinstance(result, Error)):
             raise result
 
-    async def end_async(self, error: BaseException | None) -> None:
+    async def _end_async(self, error: BaseException | None) -> None:
         """Ends the transaction on a thread. A cancellation is raised only after the outcome is set."""
-        self._ended = True
-        done = asyncio.wrap_future(self._in_thread("commit", lambda: self.end(error)))
+        done = asyncio.wrap_future(self._in_thread("commit", lambda: self._end(error)))
 
         cancellation = None
         while not done.done():
@@ -126,7 +120,7 @@ class Scope:
                 await asyncio.wait([done])
             except asyncio.CancelledError as raised:
                 cancellation = raised
-                self.transaction.cancel()
+                self._attempt.cancel()
 
         if cancellation:
             raise cancellation from done.exception()
@@ -159,6 +153,21 @@ def _enclosing(runtime: Runtime) -> Attempt | None:
     # A thread or a response body that outlives its transaction must not commit a part of the work separately.
     outer.check_active("a nested transaction")
     return outer
+
+
+def check_mode(mode: Mode) -> None:
+    if mode not in get_args(Mode):
+        raise misuse(f"invalid mode {mode!r}", "use 'supports', 'required' or 'mandatory'")
+
+
+def runs_in_transaction(name: str, mode: Mode) -> bool:
+    """Returns true if a function in this mode joins or begins a transaction."""
+    outer = CURRENT.get()
+    if outer is not None and outer.outcome != "committed":
+        return True
+    if mode == "mandatory":
+        raise fail("transaction_required", f"'{name}'")
+    return mode == "required"
 
 
 def _labels(options: Options) -> list[str]:
@@ -228,14 +237,14 @@ class Attempts:
         return next(self._delays)
 
 
-def serve(runtime: Runtime, name: str, headers: Mapping[str, str]) -> Scope:
+def serve(runtime: Runtime, name: str, headers: Mapping[str, str], share: bool) -> Scope:
     headers = {key.lower(): value for key, value in headers.items()}
 
     def join() -> Attempt:
         runtime.check_open()
         reject_in_local("a served call")
 
-        if "tx_xid" in headers and "vow-context" not in headers:
+        if "vow-context" not in headers and ("tx_xid" in headers or "tx-xid" in headers):
             raise fail("registered_unsupported", name)
         try:
             text, path = parse_context(headers.get("vow-context", ""))
@@ -254,61 +263,3 @@ def serve(runtime: Runtime, name: str, headers: Mapping[str, str]) -> Scope:
         return Participant(runtime, session, name, xid, path, span)
 
     return Scope(runtime, join)
-
-
-class ErrorResponse(Exception):
-    """The cause of a rollback in a service whose handler did not respond with 2xx."""
-
-
-def response_error(transaction: Attempt, status: int, relayed: list[str]) -> BaseException | None:
-    """Returns the error with which a response ends the transaction. `relayed` has its vow-branches headers."""
-    # A framework turns an exception into the status 500, and that exception may be retryable.
-    if status == HTTPStatus.INTERNAL_SERVER_ERROR and transaction.failure:
-        return transaction.failure
-    if not 200 <= status < 300:
-        return ErrorResponse()
-
-    try:
-        for header in relayed:  # a proxy's own header replaces these, so it must include their branches
-            transaction.call().complete({"vow-branches": header})
-    except Error as error:
-        return error
-    return None
-
-
-def _record_exception(*_: object, **__: object) -> None:
-    if isinstance(transaction := CURRENT.get(), Participant):
-        transaction.failure = transaction.failure or sys.exc_info()[1]
-
-
-def observe_frameworks() -> None:
-    """Subscribes to the exceptions that Flask and Django turn into status 500, because some are retryable."""
-    for name in ("flask.signals", "django.core.signals"):
-        if signals := sys.modules.get(name):
-            signals.got_request_exception.connect(_record_exception)
-
-
-def problem_response(error: Error) -> tuple[HTTPStatus, list[tuple[str, str]], bytes]:
-    """Returns the status, headers and body with which a service reports the error."""
-    headers = [("content-type", "application/problem+json")]
-    if error.code == "VOW-5008" or (error.code == "VOW-5061" and not error.xid):
-        status = HTTPStatus.BAD_REQUEST
-    elif isinstance(error, Unavailable) or error.outcome == "unknown":
-        status = HTTPStatus.SERVICE_UNAVAILABLE
-        headers.append(("retry-after", "1"))
-    elif error.retryable or error.outcome == "committed" or isinstance(error, RolledBack):
-        status = HTTPStatus.CONFLICT
-    else:
-        status = HTTPStatus.INTERNAL_SERVER_ERROR
-        log.error("a served call failed: %s", error)
-
-    problem = {
-        "status": status.value,
-        "title": status.phrase,
-        "detail": error.message,
-        "code": error.code,
-        "remedy": error.remedy,
-        "retryable": error.retryable or error.outcome == "unknown",
-    }
-    body = json.dumps(problem).encode()
-    return status, [*headers, ("content-length", str(len(body)))], body

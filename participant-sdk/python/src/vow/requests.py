@@ -1,0 +1,87 @@
+"""A session of the library Requests that passes the current transaction to the called service."""
+
+from __future__ import annotations
+
+import copy
+import threading
+from collections.abc import Iterable
+from typing import Any
+
+import requests
+from requests.adapters import BaseAdapter
+
+from ._propagation.outgoing import Caller, Outgoing, StickyPools, TransportMode
+
+__all__ = ["Session"]
+
+
+class Session(requests.Session):
+    """Passes the current transaction to `hosts` and `sticky_hosts`, and rejects requests to other hosts in it.
+
+    In a transaction, a status other than 2xx raises vow.ServiceError, unless vow.expect() lists it. Outside one, the
+    session changes nothing, or fails in the mode "mandatory". All calls of a transaction to a sticky host use one
+    connection, of a copy of the mounted adapter.
+    """
+
+    def __init__(
+        self, hosts: Iterable[str] = (), *, sticky_hosts: Iterable[str] = (), mode: TransportMode = "supports"
+    ) -> None:
+        super().__init__()
+        self._caller = Caller(hosts, sticky_hosts, mode)
+        self._sticky = StickyPools[BaseAdapter, threading.Lock](threading.Lock)
+
+    def get_adapter(self, url: str) -> BaseAdapter:
+        # Wrap the adapter here, so that one that the application mounts cannot bypass the transaction.
+        return _Adapter(super().get_adapter(url), self._caller, self._sticky)
+
+    def close(self) -> None:
+        super().close()
+        for adapter in self._sticky.take_idle():
+            adapter.close()
+
+
+class _Adapter(BaseAdapter):
+    def __init__(self, adapter: BaseAdapter, caller: Caller, sticky: StickyPools[BaseAdapter, threading.Lock]) -> None:
+        self._adapter = adapter
+        self._caller = caller
+        self._sticky = sticky
+
+    def send(self, request: requests.PreparedRequest, *args: Any, **options: Any) -> requests.Response:
+        outgoing = self._caller.begin(request.method or "", request.url)
+        if outgoing is None:
+            return self._adapter.send(request, *args, **options)
+
+        request = request.copy()
+        request.headers.update(outgoing.headers(request.headers))
+        options["timeout"] = _limit(options.get("timeout"), outgoing)
+        if not outgoing.is_sticky:
+            return _send(self._adapter, request, options, outgoing)
+
+        # A copy of an HTTPAdapter has the same settings, and new connections.
+        adapter, lock = self._sticky.borrow(outgoing, lambda: copy.copy(self._adapter))
+        with lock:
+            return _send(adapter, request, options, outgoing)
+
+    def close(self) -> None:
+        self._adapter.close()
+
+
+def _limit(timeout: Any, outgoing: Outgoing) -> object:
+    """Limits a timeout in any of the library's forms: a number or None, a pair of those, or urllib3's Timeout."""
+    if isinstance(timeout, tuple):
+        return tuple(outgoing.limit(part) for part in timeout)
+    if hasattr(timeout, "clone"):
+        timeout = timeout.clone()
+        timeout.total = outgoing.limit(timeout.total)
+        return timeout
+    return outgoing.limit(timeout)
+
+
+def _send(
+    adapter: BaseAdapter, request: requests.PreparedRequest, options: dict[str, Any], outgoing: Outgoing
+) -> requests.Response:
+    with outgoing.sending(requests.RequestException):
+        response = adapter.send(request, **options)
+        body = response.content
+    outgoing.complete(response.status_code, response.headers, body)
+    return response

@@ -1,0 +1,92 @@
+"""Dependencies, background tasks and contexts in FastAPI."""
+
+import asyncio
+import contextlib
+import contextvars
+import queue
+
+import httpx
+import pytest
+from fastapi import BackgroundTasks, Depends, FastAPI, HTTPException, Response
+from web import TOKEN, TRUSTED, http_client
+
+import vow
+from vow.asgi import VowMiddleware
+
+
+@pytest.fixture
+def app(bank):
+    app = FastAPI()
+    app.add_middleware(VowMiddleware, client=bank.client, trusted=TRUSTED)
+    return app
+
+
+def post(app, headers=()):
+    http = httpx.AsyncClient(transport=httpx.ASGITransport(app), headers=TOKEN)
+    return asyncio.run(http.post("http://service/", headers=dict(headers)))
+
+
+@pytest.mark.parametrize("mode", ["supports", "required"], ids=["begins", "called"])
+def test_dependency_writes_after_its_yield_and_tasks_run_after_the_commit(bank, app, web_servers, mode):
+    seen = queue.SimpleQueue()
+
+    def audit():
+        yield
+        bank.add(bank.east, -10)
+
+    def notify(status):
+        with bank.east.local() as connection:
+            seen.put((status, *connection.execute("select balance from account where id = 1").fetchone()))
+
+    @app.post("/", dependencies=[Depends(audit)])
+    @vow.route("required")
+    def credit(status: int, tasks: BackgroundTasks):
+        bank.add(bank.west, 10)
+        tasks.add_task(notify, status)
+        return Response(status_code=status)
+
+    url = web_servers.asgi(app)
+    with http_client() as http:
+        send = bank.client.transactional(http.post, mode=mode)
+        with contextlib.suppress(vow.ServiceError):
+            send(url, params={"status": 402})
+        send(url, params={"status": 200})
+
+    assert seen.get(timeout=30) == (200, 90)
+    assert bank.balances() == [90, 110]
+
+
+def test_route_is_found_in_a_mounted_application_in_either_order_of_decorators(bank, app, web_servers):
+    inner = FastAPI()
+    app.mount("/v1", inner)
+
+    @vow.route("required")
+    @inner.post("/accounts/{number}")
+    async def transfer(number: int):
+        return vow.current().name
+
+    with http_client() as http:
+        assert http.post(web_servers.asgi(app) + "v1/accounts/1").json() == "transfer"
+
+
+def test_thread_that_outlives_its_request_cannot_write(bank, app):
+    connections = []
+
+    @app.post("/")
+    def time_out():
+        connections.append(bank.west.connection())
+        raise HTTPException(504)
+
+    with pytest.raises(vow.RolledBack), bank.client.transaction() as transaction:
+        assert post(app, transaction.call().headers).status_code == 504
+    with pytest.raises(vow.Misuse, match="VOW-5005"):
+        connections[0].execute("update account set balance = 0")
+
+
+def test_request_does_not_inherit_a_transaction(bank, app):
+    app.post("/")(lambda: bank.client.run(lambda _: bank.transfer(10)))
+    with contextlib.suppress(KeyError), bank.client.transaction():
+        context = contextvars.copy_context()  # as Uvicorn does when it resumes reading from a connection
+        raise KeyError
+    assert context.run(post, app).is_success
+    assert bank.balances() == [90, 110]
