@@ -45,6 +45,10 @@ type Config struct {
 
 	Logger *slog.Logger // slog.Default()
 	Tracer Tracer       // none
+
+	// Rehearse is for the package vowtest. Run calls it before each transaction that may be retried. attempt
+	// runs the transaction's function once, and rolls it back.
+	Rehearse func(name string, attempt func())
 }
 
 // Client is the connection of a process to a cluster. Until it is closed, it finishes branches, recovers
@@ -61,6 +65,8 @@ type Client struct {
 
 	branches branchTable
 	running  sync.Map // the keys of the steps and sagas in progress
+	shared   sync.Map // the *sharedBranch of each branch key
+	warned   sync.Map // the keys of warnOnce
 	reports  reportQueue
 	leasing  chan struct{} // held while a lease is being opened
 
@@ -154,6 +160,13 @@ func (c *Client) spawn(fn func()) {
 	defer c.mu.Unlock()
 	if c.ctx.Err() == nil {
 		c.workers.Go(fn)
+	}
+}
+
+// warnOnce logs a warning, unless it has already been logged for this subject.
+func (c *Client) warnOnce(ctx context.Context, message, attribute, subject string) {
+	if _, isRepeated := c.warned.LoadOrStore([2]string{message, subject}, true); !isRepeated {
+		c.log.WarnContext(ctx, message, attribute, subject)
 	}
 }
 

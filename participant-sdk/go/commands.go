@@ -125,6 +125,8 @@ func (c *Client) dispatch(cmd *command) bool {
 	switch cmd.Action {
 	case "execute_step", "compensate_step":
 		return c.startOnce(cmd.key()+" "+cmd.Action, cmd, c.runStep)
+	case "prepare":
+		return c.startOnce(cmd.key()+" "+cmd.Action, cmd, c.prepareShared)
 	case "commit", "rollback":
 		return c.startPhaseTwo(cmd, name)
 	default:
@@ -135,10 +137,14 @@ func (c *Client) dispatch(cmd *command) bool {
 
 // startPhaseTwo reports whether it started to commit or roll back the branch with this prepared name.
 func (c *Client) startPhaseTwo(cmd *command, name string) bool {
-	// The nonce 0 denotes an unprepared shared branch of another process, which has nothing to roll back
-	// here.
-	isNoOp := cmd.Action == "rollback" && cmd.Nonce == 0
-	if isNoOp || c.branches.wasFinished(name, cmd.Action) {
+	// The nonce 0 denotes a shared branch that has not voted.
+	if cmd.Action == "rollback" && cmd.Nonce == 0 {
+		return c.startOnce(cmd.key()+" "+cmd.Action, cmd, func(cmd *command) {
+			c.report(cmd.result(c.dropShared(cmd)), noDelay)
+		})
+	}
+
+	if c.branches.wasFinished(name, cmd.Action) {
 		c.report(cmd.result(nil), noDelay)
 		return false
 	}
@@ -156,6 +162,9 @@ func (c *Client) startPhaseTwo(cmd *command, name string) bool {
 	c.spawn(func() {
 		err := b.finish(c.ctx, cmd.Action, cmd.Traceparent)
 		c.report(cmd.result(err), noDelay)
+
+		// Best effort: the entry of a shared branch also expires by itself.
+		_ = c.dropShared(cmd)
 	})
 	return true
 }

@@ -183,6 +183,8 @@ type vote struct {
 	Resource string `json:"resource"`
 	Kind     string `json:"vote_kind"`
 	Session  string `json:"session"`
+
+	Enlistment uint64 `json:"enlistment,string,omitempty"` // of a shared branch
 }
 
 // preparations returns the own and the remote branches, sorted and without duplicates.
@@ -316,8 +318,7 @@ func (t *transaction) execute(ctx context.Context, action string) bool {
 // WaitOutcome waits until a transaction has committed or rolled back, or ctx ends. Call it with [Error.XID]
 // after [ErrOutcomeUnknown]. The result is [Unknown] exactly if the error is not nil.
 func (c *Client) WaitOutcome(ctx context.Context, xid string) (Outcome, error) {
-	path := "/v1/transactions/" + url.PathEscape(xid) + "/outcome"
-	v, err := c.decide(ctx, request{method: "GET", path: path})
+	v, err := c.decide(ctx, outcomeRequest(xid))
 	switch {
 	case err != nil:
 		return Unknown, errInDoubt.with(xid, err)
@@ -327,4 +328,90 @@ func (c *Client) WaitOutcome(ctx context.Context, xid string) (Outcome, error) {
 		return RolledBack, nil
 	}
 	return Unknown, v.asError(xid, Unknown)
+}
+
+// outcomeRequest returns a query that leaves an open transaction unchanged.
+func outcomeRequest(xid string) request {
+	return request{method: "GET", path: "/v1/transactions/" + url.PathEscape(xid) + "/outcome"}
+}
+
+// peekOutcome returns the transaction's current verdict, or the zero value if the leader does not respond.
+func (c *Client) peekOutcome(ctx context.Context, xid string) (v verdict) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+
+	if _, err := c.call(ctx, outcomeRequest(xid), &v); err != nil {
+		return verdict{}
+	}
+	return v
+}
+
+// AfterCommit arranges for fn to run once the transaction in ctx has committed, for example to invalidate a
+// cache or to send a mail. fn gets a context without a transaction, and its error is logged. It is lost if the
+// process exits first or the outcome is unknown, so work that must happen belongs in a saga.
+//
+// In the process that began the transaction, fn runs before [Client.Run] returns. In a called service, it runs
+// on another goroutine, and only if the transaction has a branch or a saga in any service.
+//
+// In a request without a transaction, or after [WithoutTransaction], AfterCommit calls fn immediately, and
+// returns its error.
+func AfterCommit(ctx context.Context, fn func(context.Context) error) error {
+	const what = "vow.AfterCommit"
+
+	switch scope := scopeOf(ctx).(type) {
+	case outside:
+		return fn(ctx)
+	case *local:
+		return errBadOptions.with("cannot use "+what+" in a step, a TCC callback or a local transaction",
+			"move the work to a later saga step, or run it after the local transaction")
+	case *transaction:
+		if err := scope.enter(what, noUpdate); err != nil {
+			return err
+		}
+		return scope.leave(what, nil, func() { scope.callbacks = append(scope.callbacks, fn) })
+	}
+
+	// The caller may have lost the context of a transaction that has not committed yet.
+	return errTransactionRequired.with(what)
+}
+
+// runCallbacks calls the functions of AfterCommit in order.
+func (t *transaction) runCallbacks(ctx context.Context) {
+	for _, callback := range t.callbacks {
+		err := protect(func() error { return callback(WithoutTransaction(ctx)) })
+		if err != nil {
+			t.client.log.ErrorContext(ctx, "a callback of AfterCommit failed",
+				"name", t.name, "xid", t.xid, "error", err)
+		}
+	}
+}
+
+// runCallbacksLater runs the callbacks of a called service if its transaction commits. It polls the outcome,
+// because the commands for the service's branches may go to another process.
+func (t *transaction) runCallbacksLater(ctx context.Context) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(t.client.ctx, cancel)()
+
+	committed := false
+	giveUp := t.deadline.Add(defaultOutcomeTimeout)
+	for polls := 0; time.Now().Before(giveUp); polls++ {
+		if !sleep(ctx, backoff(polls, retryPause, time.Second)) {
+			return
+		}
+		v := t.client.peekOutcome(ctx, t.xid)
+
+		// Like the initiator, wait a little for the branches, so that the callbacks see their changes.
+		if v.Verdict == "committed" && !committed {
+			committed = true
+			giveUp = time.Now().Add(confirmTimeout)
+		}
+		if v.isOutcome() && (!committed || v.Unfinished == 0) {
+			break
+		}
+	}
+
+	if committed {
+		t.runCallbacks(ctx)
+	}
 }

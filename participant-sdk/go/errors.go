@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -133,7 +134,10 @@ func outcomeOf(err error) Outcome {
 }
 
 // verdict is the coordinator's response about a transaction.
-type verdict struct{ Verdict, Reason, Message string }
+type verdict struct {
+	Verdict, Reason, Message string
+	Unfinished               int // branches that have not confirmed the outcome
+}
 
 func (v verdict) String() string {
 	cause := v.Reason
@@ -155,6 +159,11 @@ func (v verdict) isFinal() bool {
 		return true
 	}
 	return false
+}
+
+// isOutcome reports whether the verdict shows that the transaction has ended.
+func (v verdict) isOutcome() bool {
+	return slices.Contains([]string{"committed", "rolled_back", "nothing_to_commit", "forgotten"}, v.Verdict)
 }
 
 // verdictCodes has the error codes of the verdicts that reject a request.

@@ -87,6 +87,8 @@ func statusOf(e *Error) int {
 	switch {
 	case e.Code == "VOW-5008" || e.Remedy == errRegisteredUnsupported.remedy:
 		return http.StatusBadRequest
+	case e.Code == "VOW-5063":
+		return http.StatusForbidden
 	case e.Is(ErrUnavailable) || e.Outcome == Unknown:
 		return http.StatusServiceUnavailable
 	case e.Retryable || e.Outcome == Committed || e.Is(ErrRolledBack):
@@ -95,123 +97,189 @@ func statusOf(e *Error) int {
 	return http.StatusInternalServerError
 }
 
-// Call extends the transaction in ctx to a request over any protocol. [Transport] uses it for HTTP.
-//
-// send must transmit the headers, and return the response's [BranchesHeader]. If the service responds with an
-// error, send returns one that wraps a [*Problem]; any other error means that there was no response. After an
-// error, the transaction cannot commit.
-func Call(ctx context.Context, target string, send func(headers map[string]string) (branches string, err error)) error {
-	t := transactionOf(ctx)
-	if t == nil {
-		return noTransaction(ctx, target)
-	}
+// UnusedPolicy selects the result of a handler that succeeds in its caller's transaction without using a
+// database or calling a service. Its work may be missing, or may have committed by itself.
+type UnusedPolicy int
 
-	// Each call has its own path, from which the called service derives the names of its branches.
-	var index uint32
-	err := t.enter(target, func() {
-		index = t.calls
-		t.calls++
-	})
-	if err != nil {
-		return err
-	}
-	headers := map[string]string{ContextHeader: formatContext(t.xid, callPath(t.path, index))}
-	if traceparent := t.client.traceparent(ctx); traceparent != "" {
-		headers["traceparent"] = traceparent
-	}
+// The policies for unused handlers.
+const (
+	FailIfUnused UnusedPolicy = iota // for requests that are expected to write
+	WarnIfUnused                     // for protocols that do not reveal whether a request writes
+	AllowUnused
+)
 
-	header, err := send(headers)
-	branches, valid := parseBranches(header)
-	if p := as[*Problem](err); p != nil {
-		err = serviceFailure(target, p, err)
-	} else if err != nil {
-		err = errServiceUnreachable.with(target, 1, err)
-		if !time.Now().Before(t.deadline) {
-			t.hung.Store(true)
-		}
-	} else if !valid {
-		err = errBadResponse.with(target + " sent no valid " + BranchesHeader +
-			" header (call a service that does not use Vow with vow.WithoutTransaction)")
-	}
+// Incoming describes a request to [Client.Serve].
+type Incoming struct {
+	Name    string
+	Header  func(name string) string // returns a header by its lowercase name
+	Trusted func() bool              // reports whether the caller may send a transaction; nil trusts nobody
+	Share   bool                     // see ServeOptions.Share
+	Unused  UnusedPolicy
 
-	return t.leave(target, err, func() { t.remote = append(t.remote, branches...) })
-}
-
-// serviceFailure returns the Error for the error response of a service. err wraps p.
-func serviceFailure(target string, p *Problem, err error) *Error {
-	code := ""
-	if p.Code != "" {
-		code = p.Code + ": "
-	}
-	remedy := "check the request and the service's log"
-	if p.Retryable {
-		remedy = "the transaction is rolled back"
-	}
-
-	failure := errServiceFailed.retryableIf(p.Retryable).with(target, code, err, cmp.Or(p.Remedy, remedy))
-	failure.class = ErrRolledBack
-	return failure
+	// RunOptions applies to a request without a transaction. Here, Mode is Supports by default, and MaxAttempts
+	// is 1.
+	RunOptions
 }
 
 // Serve runs fn in the transaction of a request over any protocol. [Client.Middleware] uses it for HTTP.
 //
-// header returns a header of the request by its lowercase name. If fn succeeds, Serve prepares the work,
-// votes, and returns the [BranchesHeader] for the response, which must not be sent earlier. For an error, see
-// [ProblemOf].
+// If fn succeeds, Serve prepares the work, votes, and returns the [BranchesHeader] for the response, which must
+// not be sent earlier. For an error, see [ProblemOf]. If fn rejects the request with a [*Problem] of the class
+// 4xx, Serve may return the header together with that error; a caller that expects the rejection can then continue.
 //
-// If the request has no transaction, Serve calls fn and returns "". All transactional work in fn then fails.
-// If an outer Serve already handles the request, fn joins it, and the result is also "". If fn then fails or
-// panics, the outer Serve fails too.
-func (c *Client) Serve(ctx context.Context, name string, header func(string) string, fn func(context.Context) error,
+// If the request has no transaction, the mode decides, and there is no header. If an outer Serve already handles
+// the request, fn joins it, and there is no header either. If fn then fails or panics, the outer Serve fails too.
+func (c *Client) Serve(ctx context.Context, in Incoming, fn func(context.Context) error,
 ) (branches string, err error) {
-	text := header(ContextHeader)
-	if text == "" && header("tx_xid") == "" {
-		return "", fn(withScope(ctx, errBadContext.with(name)))
+	text := in.Header(ContextHeader)
+	hasContext := text != "" || in.Header("tx_xid") != ""
+
+	if t := transactionOf(ctx); t != nil && (!hasContext || t.isNamedBy(text)) {
+		t.applyOptions(in)
+		return "", t.join(ctx, in.Name, fn)
+	}
+	if !hasContext {
+		return "", c.serveWithoutContext(ctx, in, fn)
 	}
 
-	xid, path, valid := parseContext(text)
-	if t := transactionOf(ctx); t != nil && t.xid == xid && t.path == path {
-		return "", t.join(ctx, name, fn)
+	if in.Trusted == nil || !in.Trusted() {
+		return "", errUntrustedCaller.with(in.Name)
+	}
+	t, err := c.accept(ctx, in.Name, text)
+	if err != nil {
+		return "", err
+	}
+	t.applyOptions(in)
+	return t.serve(ctx, in, fn)
+}
+
+// serveWithoutContext handles a request that arrives without a transaction.
+func (c *Client) serveWithoutContext(ctx context.Context, in Incoming, fn func(context.Context) error) error {
+	if in.Mode == Mandatory {
+		return errBadContext.with(in.Name)
 	}
 
+	// Mark the context, so that the database adapters can tell it from a forgotten one.
+	if localOf(ctx) == nil {
+		ctx = withScope(ctx, outside{request: in.Name})
+	}
+
+	options := in.RunOptions
+	options.Mode = cmp.Or(options.Mode, Supports)
+	options.MaxAttempts = cmp.Or(options.MaxAttempts, 1)
+	return c.RunWith(ctx, in.Name, options, fn)
+}
+
+// isNamedBy reports whether the header is the context with which this part of the transaction was called.
+func (t *transaction) isNamedBy(header string) bool {
+	xid, path, _ := parseContext(header)
+	return t.xid == xid && t.path == path
+}
+
+// applyOptions adds the options of a route to those of the routes around it.
+func (t *transaction) applyOptions(in Incoming) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	if t.origin == nil && !t.closed {
+		t.share = t.share || in.Share
+		t.allowUnused = t.allowUnused || in.Unused == AllowUnused
+	}
+}
+
+// accept returns this service's part of the transaction that a context header names.
+func (c *Client) accept(ctx context.Context, name, header string) (*transaction, error) {
+	xid, path, valid := parseContext(header)
 	x, _ := parseXID(xid)
-	if text == "" || x.registered() {
-		return "", errRegisteredUnsupported.with(name)
+	if header == "" || x.registered() {
+		return nil, errRegisteredUnsupported.with(name)
 	}
 	if !valid {
-		return "", errBadContext.with(name)
+		return nil, errBadContext.with(name)
 	}
 
 	// The session identifies the cluster, and converts the xid's deadline to the local clock.
 	timeout := min(time.Duration(x.timeoutS)*time.Second, time.Minute)
 	s, err := c.awaitSession(ctx, name, timeout)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	if x.cluster != s.ClusterID {
-		return "", verdict{Verdict: "wrong_cluster"}.asError(name, RolledBack)
+		return nil, verdict{Verdict: "wrong_cluster"}.asError(name, RolledBack)
 	}
 	c.mu.Lock()
 	deadline := s.localTime(x.deadlineMs())
 	c.mu.Unlock()
 
-	t := &transaction{client: c, name: name, xid: xid, path: path, deadline: deadline}
-	if err := t.run(ctx, "vow.serve", header("traceparent"), fn, t.vote); err != nil {
-		return "", err
+	return &transaction{client: c, name: name, xid: xid, path: path, deadline: deadline}, nil
+}
+
+// serve runs the handler of a called service, and returns the results of Serve.
+func (t *transaction) serve(ctx context.Context, in Incoming, fn func(context.Context) error) (string, error) {
+	defer t.abandonShared() // after a panic or a failure, the request still has its shared branches
+
+	handle := func(ctx context.Context) error {
+		err := fn(ctx)
+		if err == nil {
+			t.checkUsed(ctx, in.Unused)
+		}
+		return err
 	}
+	failure := t.run(ctx, "vow.serve", in.Header("traceparent"), handle, t.vote)
+	if failure != nil && !t.isCleanRejection(failure) {
+		return "", failure
+	}
+
+	shared, err := t.handOverShared(ctx, failure == nil)
+	if err != nil {
+		return "", withXID(t.blameTransient(ctx, err), t.xid)
+	}
+	if failure != nil {
+		return formatBranches(shared), failure
+	}
+
+	if t.callbacks != nil {
+		t.client.spawn(func() { t.runCallbacksLater(ctx) })
+	}
+	t.remote = append(t.remote, shared...)
 	return formatBranches(t.preparations()), nil
 }
 
-// join runs a nested handler. Its failure prevents the commit, even if the code between the two handlers
-// hides it.
-func (t *transaction) join(ctx context.Context, name string, fn func(context.Context) error) (err error) {
-	if err := t.enter(name, noUpdate); err != nil {
-		return err
-	}
+// checkUsed applies the policy if the handler has done nothing in the transaction.
+func (t *transaction) checkUsed(ctx context.Context, policy UnusedPolicy) {
+	t.mu.Lock()
+	isUsed := len(t.accesses) > 0 || t.tries > 0 || t.calls > 0 || t.relayed
+	isAllowed := t.allowUnused
+	t.mu.Unlock()
 
-	err = errPanicked
-	defer func() { err = t.leave(name, t.classify(ctx, err), noUpdate) }()
-	return fn(ctx)
+	switch {
+	case isUsed || isAllowed:
+	case policy == WarnIfUnused:
+		t.client.warnOnce(ctx, "a handler succeeded without using the transaction; "+
+			"if it writes, enlist its database (see `vow explain VOW-5066`)", "name", t.name)
+	default:
+		t.fail(errHandlerUnused.with(t.name))
+	}
+}
+
+// isCleanRejection reports whether the handler has rejected the request for a reason of its own, and has left no
+// work anywhere. Only then may the caller commit without this request (an expected error).
+func (t *transaction) isCleanRejection(err error) bool {
+	p := chosenProblem(err)
+	if p == nil || p.Retryable {
+		return false
+	}
+	isRejection := p.Status < http.StatusInternalServerError && p.Status != http.StatusTooManyRequests
+
+	// After a failure, a status such as 404 may be false.
+	hasFailed := t.recorded != nil || as[*Error](err) != nil || t.transientError() != nil
+	mayHaveWork := t.voted || t.calls > 0 || t.relayed
+
+	// Without the shared branch, this request could be the duplicate of one that has succeeded in another
+	// process. A later call would then list that work.
+	mayBeDuplicate := t.share && t.shared == nil
+
+	return isRejection && !hasFailed && !mayHaveWork && !mayBeDuplicate
 }
 
 // vote sends the votes of a called service. The leader's commands finish the accepted branches.
@@ -230,14 +298,20 @@ func (t *transaction) vote(ctx context.Context) error {
 
 // voteFor returns nil if the leader has accepted the vote of the branch.
 func (t *transaction) voteFor(ctx context.Context, b *branch) error {
-	body := &vote{preparation: b.preparation, Resource: b.resource.name, Kind: "prepared"}
-	r := request{
-		path:   "/v1/transactions/" + t.xid + "/votes",
-		body:   body,
-		before: func(s *session) { body.Session = s.ID },
-	}
+	ballot := vote{preparation: b.preparation, Resource: b.resource.name, Kind: "prepared"}
+	return t.checkAccepted(t.client.sendVote(ctx, t.xid, ballot))
+}
 
-	v, err := t.client.decide(ctx, r)
+func (c *Client) sendVote(ctx context.Context, xid string, ballot vote) (verdict, error) {
+	return c.decide(ctx, request{
+		path:   "/v1/transactions/" + xid + "/votes",
+		body:   &ballot,
+		before: func(s *session) { ballot.Session = s.ID },
+	})
+}
+
+// checkAccepted returns the error for the result of a vote or an enlistment, or nil if the leader has accepted it.
+func (t *transaction) checkAccepted(v verdict, err error) error {
 	switch {
 	case err != nil:
 		return errInDoubt.with(t.name, err)

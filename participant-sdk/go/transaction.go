@@ -19,8 +19,19 @@ const (
 	maxLabelBytes      = 128
 )
 
+// Mode selects what a function or route does without a transaction. In every mode, it joins an existing one.
+type Mode string
+
+// The modes of functions and routes.
+const (
+	Supports  Mode = "supports"  // runs without a transaction; the default of routes
+	Required  Mode = "required"  // begins a transaction; the default of functions
+	Mandatory Mode = "mandatory" // fails
+)
+
 // RunOptions configures a transaction. The zero value of a field selects its default.
 type RunOptions struct {
+	Mode           Mode              // Required
 	Timeout        time.Duration     // limits each attempt, and its wait for a coordinator; 60 s
 	MaxAttempts    int               // 12
 	OutcomeTimeout time.Duration     // for which a lost outcome is queried after the deadline; 30 s
@@ -34,6 +45,9 @@ type RunOptions struct {
 // have no effects outside the transaction. Other errors and panics of fn roll back the transaction and reach
 // the caller. An error that matches [ErrOutcomeUnknown] means that the transaction may have committed; after
 // any other, it has not.
+//
+// If ctx already has a transaction, fn joins it, and the options of that transaction apply. Run then calls fn
+// once and returns without a commit. An error or a panic of fn prevents the commit, even if the caller hides it.
 //
 // Cancelling ctx rolls back the transaction until the commit request is sent. From then on, Run waits for the
 // true outcome for two more seconds.
@@ -50,8 +64,31 @@ func (c *Client) RunWith(ctx context.Context, name string, options RunOptions, f
 	if err != nil {
 		return err
 	}
-	if transactionOf(ctx) != nil || localOf(ctx) != nil {
-		return errNested.with(name)
+	if t := transactionOf(ctx); t != nil {
+		return t.join(ctx, name, fn)
+	}
+
+	switch cmp.Or(options.Mode, Required) {
+	case Supports:
+		return fn(ctx)
+	case Mandatory:
+		return errTransactionRequired.with("'" + name + "'")
+	case Required:
+		if localOf(ctx) != nil {
+			return errNested.with(name)
+		}
+		return c.runAttempts(ctx, name, options, labels, fn)
+	}
+	return errBadOptions.with(fmt.Sprintf("the mode %q is unknown", options.Mode),
+		"use vow.Supports, vow.Required or vow.Mandatory")
+}
+
+// runAttempts runs fn in new transactions, until one commits or must not be retried.
+func (c *Client) runAttempts(ctx context.Context, name string, options RunOptions, labels []string,
+	fn func(context.Context) error,
+) (err error) {
+	if c.config.Rehearse != nil && options.MaxAttempts != 1 {
+		c.config.Rehearse(name, func() { c.rehearse(ctx, name, options, fn) })
 	}
 
 	ctx, span := c.startSpan(ctx, "vow.transaction", "")
@@ -74,6 +111,11 @@ func (c *Client) RunWith(ctx context.Context, name string, options RunOptions, f
 		}
 
 		err = t.run(ctx, "vow.attempt", "", fn, t.commit)
+		if err == nil {
+			t.runCallbacks(context.WithoutCancel(ctx))
+			return nil
+		}
+
 		isLast := attempt >= cmp.Or(options.MaxAttempts, defaultMaxAttempts)
 		if !canRetry(err) || t.hung.Load() || isLast {
 			return err
@@ -84,6 +126,25 @@ func (c *Client) RunWith(ctx context.Context, name string, options RunOptions, f
 			return err
 		}
 	}
+}
+
+// rehearse runs an attempt that always rolls back. It ignores errors, because the real attempt follows.
+func (c *Client) rehearse(ctx context.Context, name string, options RunOptions, fn func(context.Context) error) {
+	if t, err := c.begin(ctx, name, options); err == nil {
+		refuse := func(context.Context) error { return errors.New("the attempt was a rehearsal") }
+		_ = t.run(ctx, "vow.attempt", "", fn, refuse)
+	}
+}
+
+// join runs a nested function or handler. Its failure prevents the commit, even if the outer code hides it.
+func (t *transaction) join(ctx context.Context, name string, fn func(context.Context) error) (err error) {
+	if err := t.enter(name, noUpdate); err != nil {
+		return err
+	}
+
+	err = errPanicked
+	defer func() { err = t.leave(name, t.classify(ctx, err), noUpdate) }()
+	return fn(ctx)
 }
 
 // canRetry is false after an unknown outcome, because that attempt may have committed.
@@ -114,10 +175,11 @@ func formatLabels(labels map[string]string) (formatted []string, err error) {
 const ContextKey = "vow.invalid/vow.scope"
 
 // outside is the scope of work that is known to belong to no transaction.
-type outside struct{}
+type outside struct {
+	request string // the name of the request that arrived without a transaction, if that is the reason
+}
 
-// scopeOf returns the *transaction or *local of a context. Any other value marks the context as outside a
-// transaction: outside, or the error that explains the absence. An unmarked context yields nil.
+// scopeOf returns the *transaction, the *local or the outside of a context. An unmarked context yields nil.
 func scopeOf(ctx context.Context) any { return ctx.Value(ContextKey) }
 
 func withScope(ctx context.Context, scope any) context.Context {
@@ -131,8 +193,8 @@ func transactionOf(ctx context.Context) *transaction {
 
 // noTransaction returns the error for an operation that needs a transaction.
 func noTransaction(ctx context.Context, what string) error {
-	if err, ok := scopeOf(ctx).(error); ok {
-		return err
+	if scope, _ := scopeOf(ctx).(outside); scope.request != "" {
+		return errBadContext.with(scope.request)
 	}
 	return errBadOptions.with("cannot use "+what+": the context has no transaction for it",
 		"pass the context from Client.Run or the callback; in a handler, use Client.Middleware and r.Context()")
@@ -146,8 +208,8 @@ func XID(ctx context.Context) string {
 	return ""
 }
 
-// WithoutTransaction returns a context for work outside the transaction in ctx, such as a request to a
-// service that does not take part.
+// WithoutTransaction returns a context for work that belongs to no transaction, even if ctx has one. Use it for
+// requests to third parties, and for the writes of jobs, migrations and tests, which then commit by themselves.
 func WithoutTransaction(ctx context.Context) context.Context {
 	return withScope(ctx, outside{})
 }
@@ -160,19 +222,32 @@ type transaction struct {
 	deadline  time.Time
 	options   RunOptions
 	labels    []string
-	origin    *session    // generated the xid; nil in a called service
-	enlisting sync.Mutex  // held while an xa branch begins
-	hung      atomic.Bool // a service was silent until the deadline, so a retry would probably take as long
-	voted     bool        // a vote may have been sent, so only the coordinator can decide
+	origin    *session        // generated the xid; nil in a called service
+	work      context.Context // ends when the function returns, or at the deadline
+	enlisting sync.Mutex      // held while an xa branch begins
+	hung      atomic.Bool     // a service was silent until the deadline, so a retry would probably take as long
+	voted     bool            // a vote may have been sent, so only the coordinator can decide
+
+	selfDeadlock atomic.Pointer[Error] // a statement has waited for an earlier call of this transaction
 
 	mu           sync.Mutex // guards the fields below until closed is set; then only the owner uses them
 	closed       bool
 	pending      int // operations in progress
 	calls, tries uint32
-	failure      error // prevents the commit
+	failure      error  // prevents the commit
+	recorded     *Error // the first failure that the SDK has detected
 	branches     []*branch
+	accesses     []*Access // to the xa branches, including the shared ones
 	remote       []preparation
 	sagas        []object
+	callbacks    []func(context.Context) error // of AfterCommit
+	writtenHosts []string                      // hosts that hold writes in unshared branches
+
+	// Only a called service uses these.
+	share       bool
+	shared      []*sharedBranch
+	allowUnused bool
+	relayed     bool // the handler's response had branches of another service
 }
 
 // begin generates an xid from the current session. It sends no request.
@@ -244,6 +319,7 @@ func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn,
 ) (err error) {
 	ctx, span := t.client.startSpan(ctx, spanName, traceparent)
 	work, cancel := context.WithDeadline(withScope(ctx, t), t.deadline)
+	t.work = work
 
 	// Release the branches on every return. If fn panics, err keeps this initial value, so they roll back.
 	err = errPanicked
@@ -259,16 +335,19 @@ func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn,
 		span.set("vow.name", t.name).end(t.xid, err, success, outcomeOf(err))
 	}()
 
-	// An operation that failed prevents the commit even if fn has ignored its error.
 	failure := t.classify(work, fn(work))
 	t.close(cancel)
-	failure = cmp.Or(failure, t.failure)
+	if failure != nil {
+		return failure
+	}
 
+	// An operation that failed prevents the commit even if fn has ignored its error.
+	failure = t.failure
 	if failure == nil && ctx.Err() == nil {
 		failure = t.prepare(ctx)
 	}
 	if failure != nil {
-		return failure
+		return t.blameTransient(ctx, failure)
 	}
 
 	// Check for a cancellation one last time. No vote has been sent yet, so the branches can still roll back.
@@ -306,46 +385,81 @@ func withXID(err error, xid string) error {
 // close rejects further work, and takes the connections back from the application.
 func (t *transaction) close(interrupt context.CancelFunc) {
 	t.mu.Lock()
-	if !t.closed && t.pending > 0 && t.failure == nil {
-		t.failure = errIncompleteCall.with(t.name)
+	if t.closed {
+		t.mu.Unlock()
+		return
+	}
+	if t.pending > 0 {
+		t.record(errIncompleteCall.with(t.name))
 	}
 	t.closed = true
 	t.mu.Unlock()
 
 	interrupt()
-	for _, b := range t.branches {
-		if b.access != nil {
-			b.access.end()
-		}
+	for _, access := range t.accesses {
+		err := access.end()
+
+		// A goroutine that has outlived the function may still classify its errors.
+		t.mu.Lock()
+		t.record(err)
+		t.mu.Unlock()
 	}
 }
 
 // classify makes an error of the application retryable if the deadline, a database or a service caused it.
+// Applications often replace such a cause with an error or a status of their own, so the recorded ones count too.
 func (t *transaction) classify(ctx context.Context, err error) error {
 	if err == nil || as[*Error](err) != nil {
 		return err
 	}
 
+	if deadlock := t.selfDeadlock.Load(); deadlock != nil {
+		return fmt.Errorf("%w (%w)", deadlock, err)
+	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	for _, b := range t.branches {
-		isTransient := b.access != nil && b.access.isTransient(err)
+	for _, access := range t.accesses {
+		cause := err
+		isTransient := access.isTransient(err)
+		if recorded := access.transientError(); recorded != nil && !isTransient {
+			cause = fmt.Errorf("%w (%w)", err, recorded)
+			isTransient = true
+		}
+
 		mayBeTimeout := isTransient || errors.Is(err, context.DeadlineExceeded)
 		if mayBeTimeout && time.Now().After(t.deadline) {
-			return errDeadlinePassed.with(b.resource.name, fmt.Errorf("continue (%w)", err))
+			return errDeadlinePassed.with(access.conn.resource.name, fmt.Errorf("continue (%w)", cause))
 		}
 		if ctx.Err() == nil && isTransient {
-			return errTransient.with(t.name, err)
+			return errTransient.with(t.name, cause)
 		}
 	}
 
-	if as[*Error](t.failure) != nil {
-		// The application has described a failed call in its own words; the SDK's error decides about a
-		// retry.
-		return fmt.Errorf("%w (%w)", err, t.failure)
+	if t.recorded != nil {
+		return fmt.Errorf("%w (%w)", err, t.recorded)
 	}
 	return err
+}
+
+// transientError returns the first transient error of the application's statements. It requires t.closed.
+func (t *transaction) transientError() error {
+	for _, access := range t.accesses {
+		if err := access.transientError(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// blameTransient explains a failure that follows the function's success. If the function has swallowed a
+// transient error, that error has probably broken the branch, and a retry may succeed.
+func (t *transaction) blameTransient(ctx context.Context, failure error) error {
+	if transient := t.transientError(); transient != nil && !canRetry(failure) {
+		return t.classify(ctx, transient)
+	}
+	return failure
 }
 
 // enter starts an operation that must succeed before the transaction can commit. It calls update under the
@@ -369,8 +483,18 @@ func noUpdate() {}
 func (t *transaction) fail(err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.closed && t.failure == nil {
+	if !t.closed {
+		t.record(err)
+	}
+}
+
+// record keeps the first failure, and the first one that is an Error. It requires t.mu.
+func (t *transaction) record(err error) {
+	if t.failure == nil {
 		t.failure = err
+	}
+	if t.recorded == nil {
+		t.recorded = as[*Error](err)
 	}
 }
 
@@ -387,9 +511,8 @@ func (t *transaction) leave(what string, err error, update func()) error {
 	t.pending--
 	if err == nil {
 		update()
-	} else if t.failure == nil {
-		t.failure = err
 	}
+	t.record(err)
 	return err
 }
 
@@ -402,10 +525,12 @@ func (t *transaction) enlist(ctx context.Context, r *Resource) (*Access, error) 
 	// Look for an active branch. Every path after a successful enter must call leave, directly or through
 	// adopt. Otherwise the operation stays pending, and the transaction cannot commit.
 	var access *Access
+	var share bool
 	err := t.enter(r.name, func() {
-		for _, b := range t.branches {
-			if b.resource == r && b.isActive() {
-				access = b.access
+		share = t.share
+		for _, existing := range t.accesses {
+			if existing.conn.resource == r {
+				access = existing
 			}
 		}
 	})
@@ -417,18 +542,35 @@ func (t *transaction) enlist(ctx context.Context, r *Resource) (*Access, error) 
 		return access, err
 	}
 
-	// Begin a branch, because this is the transaction's first use of the resource.
-	id := branchID{t.xid, preparation{Branch: branchName(t.path, r.name), Nonce: newNonce()}}
-	b := &branch{branchID: id, resource: r}
-	err = b.begin(ctx, t.deadline)
-	err = t.adopt(ctx, b, err)
-	return b.access, err
+	// Get a branch, because this is the first use of the resource.
+	if share {
+		access, err = t.enlistShared(ctx, r)
+	} else {
+		id := branchID{t.xid, preparation{Branch: branchName(t.path, r.name), Nonce: newNonce()}}
+		b := &branch{branchID: id, resource: r}
+		err = t.adopt(ctx, b, b.begin(ctx, t.deadline))
+		access = b.access
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	// Watch only a direct connection, because behind a pooler the process ID does not identify the session.
+	if state := access.conn.state; t.origin == nil && r.dialect == Postgres && state.direct {
+		go t.watchForSelfDeadlock(access, state.PID)
+	}
+	return access, nil
 }
 
 // adopt ends an operation that produced the branch, or failed. If the transaction has ended, it rolls the
 // branch back.
 func (t *transaction) adopt(ctx context.Context, b *branch, err error) error {
-	late := t.leave(b.resource.name, err, func() { t.branches = append(t.branches, b) })
+	late := t.leave(b.resource.name, err, func() {
+		t.branches = append(t.branches, b)
+		if b.isActive() {
+			t.accesses = append(t.accesses, b.access)
+		}
+	})
 	if late != nil && err == nil {
 		// Best effort: if the rollback fails, recovery rolls the branch back.
 		_ = b.finish(context.WithoutCancel(ctx), "rollback", "")

@@ -7,11 +7,12 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"log/slog"
-	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 )
 
 // The limits for reading the body of an error response.
@@ -28,43 +29,56 @@ var retryableStatuses = []int{
 	http.StatusGatewayTimeout,
 }
 
+// maxIdleLanes limits the connections to each sticky host that a Transport keeps between transactions.
+const maxIdleLanes = 100
+
 // Transport is an [http.RoundTripper] that adds a request to the transaction in its context. Requests without
 // a transaction pass unchanged.
 //
-// After any status other than 2xx, the transaction cannot commit. The application still receives the
-// response; see [CheckResponse]. Transport follows the redirects 307 and 308 within one origin. Any other
-// redirect is an error, because it would change the request or disclose the transaction.
+// After any status other than 2xx, the transaction cannot commit, unless the caller [Expect]s it. The
+// application still receives the response; see [CheckResponse]. Transport follows the redirects 307 and 308
+// within one origin. Any other redirect is an error, because it would change the request or disclose the
+// transaction.
+//
+// A Transport must not be copied or changed after its first use.
 type Transport struct {
+	// Hosts lists the services that take part, each as "HOST", "HOST:PORT" or "*.DOMAIN". In a transaction, a
+	// request to any other host fails before it is sent.
+	Hosts []string
+	// StickyHosts also take part. A transaction sends its requests to such a host over one connection, so that
+	// they reach the process that holds its shared branches. Base must then be an *http.Transport.
+	StickyHosts []string
+	// Mandatory makes a request without a transaction fail, which reveals a lost context.
+	Mandatory bool
+
 	Base http.RoundTripper // http.DefaultTransport if nil
+
+	mu    sync.Mutex
+	lanes map[*transaction]*http.Transport // each has one connection to a host
+	idle  []*http.Transport
 }
 
 // RoundTrip implements [http.RoundTripper].
 func (t *Transport) RoundTrip(request *http.Request) (response *http.Response, err error) {
-	base, ctx := t.Base, request.Context()
-	if base == nil {
-		base = http.DefaultTransport
-	}
-	if transactionOf(ctx) == nil {
-		return base.RoundTrip(request)
+	ctx := request.Context()
+	txn := transactionOf(ctx)
+	if txn == nil && !t.Mandatory {
+		return t.base().RoundTrip(request)
 	}
 
 	sent := false
 	target := request.Method + " " + request.URL.Host + request.URL.Path
-	err = Call(ctx, target, func(headers map[string]string) (string, error) {
-		sent = true
-		client := &http.Client{Transport: base, CheckRedirect: checkRedirect}
-		response, err = client.Do(withHeaders(request, headers))
-		if err != nil {
-			return "", errors.Unwrap(err) // the application's client adds the URL
-		}
-		if err := CheckResponse(response); err != nil {
-			return "", err
-		}
-		return strings.Join(response.Header.Values(BranchesHeader), ","), nil
-	})
+	base, err := t.route(txn, target, request.URL)
+	if err == nil {
+		err = Call(ctx, target, func(ctx context.Context, headers map[string]string) (branches string, err error) {
+			sent = true
+			response, branches, err = t.send(txn, base, withHeaders(ctx, request, headers))
+			return branches, err
+		})
+	}
 
-	// Pass on a response with an error status, so that the application can read it. The status has already
-	// failed the transaction.
+	// Pass on a response with an error status, so that the application can read it. Unless the status was
+	// expected, it has already failed the transaction.
 	hasErrorStatus := response != nil && response.StatusCode >= http.StatusBadRequest
 	if err == nil || hasErrorStatus {
 		return response, nil
@@ -79,10 +93,176 @@ func (t *Transport) RoundTrip(request *http.Request) (response *http.Response, e
 	return nil, err
 }
 
+func (t *Transport) base() http.RoundTripper { return cmp.Or(t.Base, http.DefaultTransport) }
+
+// route returns the transport for a request that needs a transaction. An error prevents the commit.
+func (t *Transport) route(txn *transaction, target string, address *url.URL) (base http.RoundTripper, err error) {
+	switch {
+	case txn == nil:
+		return nil, errTransactionRequired.with(target)
+	case isListed(t.StickyHosts, address):
+		base, err = t.laneOf(txn)
+	case isListed(t.Hosts, address):
+		base = t.base()
+	default:
+		err = errHostNotListed.with(address.Host)
+	}
+
+	if err != nil {
+		txn.fail(err)
+	}
+	return base, err
+}
+
+// isListed reports whether an element of hosts matches the URL.
+func isListed(hosts []string, address *url.URL) bool {
+	name := strings.ToLower(address.Hostname())
+	port := cmp.Or(address.Port(), "80")
+	if address.Port() == "" && address.Scheme == "https" {
+		port = "443"
+	}
+
+	return slices.ContainsFunc(hosts, func(host string) bool {
+		listed := url.URL{Host: strings.ToLower(host)}
+		if listed.Port() != "" && listed.Port() != port {
+			return false
+		}
+		if domain, isWildcard := strings.CutPrefix(listed.Hostname(), "*."); isWildcard {
+			return strings.HasSuffix(name, "."+domain)
+		}
+		return name == listed.Hostname()
+	})
+}
+
+// laneOf returns a transport that has one connection to each host, and serves no other transaction until this
+// one's function returns. Another transaction could occupy the connection while it waits for this one's locks.
+func (t *Transport) laneOf(txn *transaction) (http.RoundTripper, error) {
+	base, ok := t.base().(*http.Transport)
+	if !ok {
+		return nil, errBadOptions.with("Transport.StickyHosts needs an *http.Transport as Transport.Base",
+			"wrap other transports around the vow.Transport")
+	}
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	lane := t.lanes[txn]
+	if lane != nil {
+		return lane, nil
+	}
+
+	if last := len(t.idle) - 1; last >= 0 {
+		lane = t.idle[last]
+		t.idle = t.idle[:last]
+	} else {
+		lane = base.Clone()
+		lane.MaxConnsPerHost = 1
+		lane.DisableKeepAlives = false
+	}
+
+	if t.lanes == nil {
+		t.lanes = map[*transaction]*http.Transport{}
+	}
+	t.lanes[txn] = lane
+	context.AfterFunc(txn.work, func() { t.releaseLane(txn) })
+	return lane, nil
+}
+
+func (t *Transport) releaseLane(txn *transaction) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	lane := t.lanes[txn]
+	delete(t.lanes, txn)
+	if len(t.idle) < maxIdleLanes {
+		t.idle = append(t.idle, lane)
+	} else {
+		lane.CloseIdleConnections()
+	}
+}
+
+// send makes one call, and returns its response and the results for Call.
+func (t *Transport) send(txn *transaction, base http.RoundTripper, request *http.Request,
+) (response *http.Response, branches string, err error) {
+	ctx, host := request.Context(), request.URL.Host
+	txn.warnIfWritten(ctx, host)
+
+	client := &http.Client{Transport: base, CheckRedirect: checkRedirect}
+	response, err = client.Do(request)
+	if err != nil {
+		return nil, "", errors.Unwrap(err) // the application's client adds the URL
+	}
+
+	// Read the body now. Left unread, it would block the connection, and closing it would close the connection.
+	if isListed(t.StickyHosts, request.URL) {
+		peek(response, defaultMaxBody)
+	}
+
+	branches = strings.Join(response.Header.Values(BranchesHeader), ",")
+	expected, _ := ctx.Value(expectKey{}).([]int)
+	isExpected := response.StatusCode/100 == 4 && slices.Contains(expected, response.StatusCode)
+	if isExpected && IsRolledBack(branches) {
+		return response, branches, nil
+	}
+	if err := CheckResponse(response); err != nil {
+		return response, "", err
+	}
+
+	if isUnsafe(request.Method) && hasPrepared(branches) {
+		txn.noteWritten(host)
+	}
+	return response, branches, nil
+}
+
+// isUnsafe reports whether an HTTP method is expected to write.
+func isUnsafe(method string) bool {
+	return slices.Contains([]string{http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete}, method)
+}
+
+// noteWritten remembers that the host holds writes in a branch that later calls cannot continue.
+func (t *transaction) noteWritten(host string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.writtenHosts = append(t.writtenHosts, host)
+}
+
+func (t *transaction) warnIfWritten(ctx context.Context, host string) {
+	t.mu.Lock()
+	isWritten := slices.Contains(t.writtenHosts, host)
+	t.mu.Unlock()
+
+	if isWritten {
+		t.client.warnOnce(ctx, "a transaction calls a service again after a write; the call cannot see that write, "+
+			"and waits for its locks; set ServeOptions.Share in the service, and list it in Transport.StickyHosts",
+			"host", host)
+	}
+}
+
+type expectKey struct{}
+
+// Expect returns a context for a request whose caller handles these 4xx statuses, such as 404. If the service
+// has rolled back the request and responds with one of them, the transaction can still commit.
+func Expect(ctx context.Context, statuses ...int) context.Context {
+	return context.WithValue(ctx, expectKey{}, statuses)
+}
+
+// IsRolledBack reports whether the [BranchesHeader] of an error response confirms that the service has rolled
+// back the request. If the application expects that error, the function of [Call] returns the header instead.
+func IsRolledBack(branches string) bool {
+	_, valid := parseBranches(branches)
+	return valid && !hasPrepared(branches)
+}
+
+// hasPrepared reports whether a header lists any branch other than a shared one.
+func hasPrepared(branches string) bool {
+	list, _ := parseBranches(branches)
+	return slices.ContainsFunc(list, func(p preparation) bool { return p.Nonce != 0 })
+}
+
 // withHeaders returns a copy of the request with the SDK's headers. The application's own take precedence,
 // except for the transaction's context.
-func withHeaders(original *http.Request, headers map[string]string) *http.Request {
-	request := original.Clone(original.Context())
+func withHeaders(ctx context.Context, original *http.Request, headers map[string]string) *http.Request {
+	request := original.Clone(ctx)
 	request.RequestURI = "" // a proxy keeps it, and http.Client rejects it
 
 	for name, value := range headers {
@@ -114,7 +294,8 @@ func CheckResponse(response *http.Response) error {
 	contentType := response.Header.Get("Content-Type")
 	switch {
 	case strings.HasPrefix(contentType, "application/problem+json"):
-		_ = json.Unmarshal(peek(response, maxProblemBytes), p) // if the body is invalid, the status suffices
+		// Ignore any text that outer middleware has appended. If the body is invalid, the status suffices.
+		_ = json.NewDecoder(bytes.NewReader(peek(response, maxProblemBytes))).Decode(p)
 	case strings.HasPrefix(contentType, "text/plain"):
 		text := strings.ToValidUTF8(string(peek(response, maxDetailBytes)), "")
 		p.Detail = cmp.Or(strings.TrimSpace(text), p.Detail)
@@ -135,137 +316,65 @@ func peek(response *http.Response, limit int64) []byte {
 	return start
 }
 
-var errStatus = errors.New("the handler responded with a status other than 2xx")
-
-// Middleware runs a handler in the caller's transaction. It holds back the response until the work is
-// prepared and has voted, so the handler cannot stream. A status other than 2xx, even after a write, or a
-// panic rolls the work back. If the handler is a proxy, the branches in its response join those of this
-// service.
+// Call extends the transaction in ctx to a request over any protocol. [Transport] uses it for HTTP.
 //
-// Requests without a transaction pass through. Their transactional work fails with VOW-5008.
-func (c *Client) Middleware(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var held *heldResponse // nil unless the handler ran in a transaction
-		handle := func(ctx context.Context) error {
-			t := transactionOf(ctx)
-			if t == nil {
-				next.ServeHTTP(w, r.WithContext(ctx))
-				return nil
-			}
+// send must transmit the headers, and return the response's [BranchesHeader]. If the service responds with an
+// error, send returns one that wraps a [*Problem]; any other error means that there was no response. After an
+// error, the transaction cannot commit.
+func Call(ctx context.Context, target string,
+	send func(ctx context.Context, headers map[string]string) (branches string, err error),
+) error {
+	t := transactionOf(ctx)
+	if t == nil {
+		return errTransactionRequired.with(target)
+	}
 
-			held = &heldResponse{header: w.Header().Clone()}
-			next.ServeHTTP(held, r.WithContext(ctx))
-			held.WriteHeader(http.StatusOK) // unless the handler has set a status
-			if held.failed {
-				return errStatus
-			}
-			return t.forward(held.header.Values(BranchesHeader))
-		}
-		branches, err := c.Serve(r.Context(), r.Method+" "+r.URL.Path, r.Header.Get, handle)
-
-		// The handler's own error response stands, but its success must not reach the caller after a failure.
-		hasErrorResponse := held != nil && held.status/100 != 2
-		if err != nil && !hasErrorResponse {
-			WriteError(w, r, err)
-		} else if held != nil {
-			held.send(w, branches)
-		}
+	// Each call has its own path, from which the called service derives the names of its branches.
+	var index uint32
+	err := t.enter(target, func() {
+		index = t.calls
+		t.calls++
 	})
+	if err != nil {
+		return err
+	}
+	headers := map[string]string{ContextHeader: formatContext(t.xid, callPath(t.path, index))}
+	if traceparent := t.client.traceparent(ctx); traceparent != "" {
+		headers["traceparent"] = traceparent
+	}
+
+	// Apply the deadline even to a context that hides it, as Gin's does. The response's body outlives this function.
+	ctx, cancel := context.WithDeadline(ctx, t.deadline)
+	context.AfterFunc(t.work, cancel)
+
+	header, err := send(ctx, headers)
+	branches, valid := parseBranches(header)
+	if p := as[*Problem](err); p != nil {
+		err = serviceFailure(target, p, err)
+	} else if err != nil {
+		err = errServiceUnreachable.with(target, 1, err)
+		if !time.Now().Before(t.deadline) {
+			t.hung.Store(true)
+		}
+	} else if !valid {
+		err = errBadResponse.with(target + " sent no valid " + BranchesHeader + " header")
+	}
+
+	return t.leave(target, err, func() { t.remote = append(t.remote, branches...) })
 }
 
-// forward adds the branches of a response that the handler has relayed.
-func (t *transaction) forward(headers []string) error {
-	branches, valid := parseBranches(strings.Join(headers, ","))
-	if headers != nil && !valid {
-		return errBadResponse.with(t.name + " relayed an invalid " + BranchesHeader + " header")
+// serviceFailure returns the Error for the error response of a service. err wraps p.
+func serviceFailure(target string, p *Problem, err error) *Error {
+	code := ""
+	if p.Code != "" {
+		code = p.Code + ": "
+	}
+	remedy := "check the request and the service's log"
+	if p.Retryable {
+		remedy = "the transaction is rolled back"
 	}
 
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if !t.closed { // a nested handler may outlive the transaction, which has then failed
-		t.remote = append(t.remote, branches...)
-	}
-	return nil
-}
-
-// WriteError responds with the [ProblemOf] an error. Unlike [http.Error], it lets the caller retry after a
-// deadlock or another transient failure. It prevents the commit, and logs the errors that the response does
-// not describe. To choose the status, pass a [*Problem].
-//
-// A request without a transaction may come from an end user. Its response omits the message of an [Error],
-// which can name internal addresses, and never invites a retry after [ErrOutcomeUnknown].
-func WriteError(w http.ResponseWriter, r *http.Request, err error) {
-	ctx := r.Context()
-	p := ProblemOf(ctx, err)
-	log := slog.Default()
-	isChosen := chosenProblem(err) != nil
-	described := p.Code != "" || isChosen
-
-	mayBeEndUser := r.Header.Get(ContextHeader) == "" && r.Header.Get("tx_xid") == ""
-	if t := transactionOf(ctx); t != nil {
-		t.fail(t.classify(ctx, cmp.Or(err, errStatus))) // w ignores the status after a write
-		log = t.client.log.With("name", t.name, "xid", t.xid)
-	} else if mayBeEndUser && !isChosen && !errors.Is(err, ErrMisuse) {
-		p.redact(outcomeOf(err))
-		described = false
-	}
-	if !described {
-		log.ErrorContext(ctx, "the handler failed", "error", err)
-	}
-
-	w.Header().Set("Content-Type", "application/problem+json")
-	if p.Status == http.StatusServiceUnavailable {
-		w.Header().Set("Retry-After", "1")
-	}
-	w.WriteHeader(p.Status)
-	_ = json.NewEncoder(w).Encode(p) // a caller without the response rolls back
-}
-
-// redact makes the problem suitable for an end user.
-func (p *Problem) redact(outcome Outcome) {
-	p.Detail = "the handler failed"
-	p.Remedy = ""
-
-	if outcome == Unknown {
-		p.Status = http.StatusInternalServerError
-		p.Title = http.StatusText(p.Status)
-		p.Detail = "the request may have taken effect"
-		p.Retryable = false
-	}
-}
-
-// heldResponse buffers a handler's response until its work has voted.
-type heldResponse struct {
-	header http.Header
-	status int
-	failed bool // any status, not only the first, was above 2xx
-	body   bytes.Buffer
-}
-
-func (h *heldResponse) Header() http.Header { return h.header }
-
-func (h *heldResponse) WriteHeader(status int) {
-	if status < http.StatusOK {
-		return // an informational status precedes the real one
-	}
-	h.status = cmp.Or(h.status, status)
-	h.failed = h.failed || status >= http.StatusMultipleChoices
-}
-
-func (h *heldResponse) Write(data []byte) (int, error) {
-	h.WriteHeader(http.StatusOK)
-	return h.body.Write(data)
-}
-
-// send writes the response to w, with these branches instead of any that the handler has set.
-func (h *heldResponse) send(w http.ResponseWriter, branches string) {
-	clear(w.Header())
-	maps.Copy(w.Header(), h.header)
-	w.Header().Del(BranchesHeader)
-	if branches != "" {
-		w.Header().Set(BranchesHeader, branches)
-	}
-
-	w.WriteHeader(h.status)
-	_, _ = h.body.WriteTo(w) // a caller without the response rolls back
+	failure := errServiceFailed.retryableIf(p.Retryable).with(target, code, err, cmp.Or(p.Remedy, remedy))
+	failure.class = ErrRolledBack
+	return failure
 }

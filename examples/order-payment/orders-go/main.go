@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log"
 	"net/http"
+	"net/url"
 	"os"
 	"os/signal"
 	"syscall"
@@ -52,12 +53,23 @@ func run(ctx context.Context) error {
 	s := &service{
 		client:    client,
 		db:        db,
-		http:      &http.Client{Transport: &vow.Transport{}},
 		inventory: setting("INVENTORY", "http://127.0.0.1:7501"),
 		payments:  setting("PAYMENTS", "http://127.0.0.1:7502"),
 		couriers:  setting("COURIERS", "http://127.0.0.1:7503"),
 		timeout:   timeout,
 	}
+
+	// Only these services take part in transactions. A request without one is a bug, so it fails.
+	transport := &vow.Transport{Mandatory: true}
+	for _, address := range []string{s.inventory, s.payments} {
+		parsed, err := url.Parse(address)
+		if err != nil {
+			return err
+		}
+		transport.Hosts = append(transport.Hosts, parsed.Host)
+	}
+	s.http = &http.Client{Transport: transport}
+
 	if err := s.registerDelivery(ctx); err != nil {
 		return err
 	}

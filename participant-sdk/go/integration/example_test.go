@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -21,15 +22,20 @@ import (
 	"vow.invalid/vow/vowpgx"
 )
 
+// internal accepts transactions from this machine. In production, authenticate the calling service.
+var internal = vow.ServeOptions{
+	Trusted: func(r *http.Request) bool { return strings.HasPrefix(r.RemoteAddr, "127.0.0.1:") },
+}
+
 func paymentsHandler(client *vow.Client, db *vowpgx.DB) http.Handler {
-	return client.Middleware(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return client.Middleware(internal)(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, err := db.Exec(r.Context(), "UPDATE account SET balance = balance + 10 WHERE id = 1"); err != nil {
 			vow.WriteError(w, r, err) // tells the caller whether to retry
 		}
 	}))
 }
 
-var services = &http.Client{Transport: &vow.Transport{}}
+var services = &http.Client{Transport: &vow.Transport{Hosts: []string{"payments", "127.0.0.1"}}}
 
 func placeOrder(ctx context.Context, client *vow.Client, db *vowpgx.DB, paymentsURL string) error {
 	options := vow.RunOptions{Timeout: 5 * time.Second}
@@ -62,7 +68,7 @@ func Example_services() {
 }
 
 func chargeHandler(client *vow.Client, db *vowpgx.DB) http.Handler {
-	return client.Middleware(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return client.Middleware(internal)(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		tag, err := db.Exec(r.Context(), "UPDATE account SET balance = balance - 500 WHERE id = 1 AND balance >= 500")
 		if err == nil && tag.RowsAffected() == 0 {
 			err = &vow.Problem{Status: 402, Detail: "insufficient funds"} // vow.Refuse would yield 422
@@ -81,9 +87,10 @@ func ordersHandler(client *vow.Client, db *vowpgx.DB, chargeURL string) http.Han
 	}
 }
 
-func grpcOptions(client *vow.Client) (grpc.ServerOption, grpc.DialOption) {
-	return grpc.ChainUnaryInterceptor(vowgrpc.UnaryServerInterceptor(client)), // for grpc.NewServer
-		grpc.WithChainUnaryInterceptor(vowgrpc.UnaryClientInterceptor()) // for grpc.NewClient
+func grpcOptions(client *vow.Client, trusted func(context.Context) bool) (grpc.ServerOption, grpc.DialOption) {
+	server := vowgrpc.UnaryServerInterceptor(client, vowgrpc.ServerOptions{Trusted: trusted})
+	caller := vowgrpc.UnaryClientInterceptor(vowgrpc.ClientOptions{})
+	return grpc.ChainUnaryInterceptor(server), grpc.WithChainUnaryInterceptor(caller)
 }
 
 type payment struct {

@@ -45,7 +45,7 @@ var twice = vow.RunOptions{MaxAttempts: 2}
 func TestMiddlewareAppliedTwiceSharesOneBranch(t *testing.T) {
 	s := startService(t, vow.Config{})
 	inner := paymentsHandler(s.Client, s.db)
-	_, err := s.post(serve(t, s.Middleware(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	_, err := s.post(serve(t, s.Middleware(internal)(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		vow.Must(s.db.Exec(r.Context(), "UPDATE account SET balance = balance + 1 WHERE id = 1"))
 		inner.ServeHTTP(w, r)
 	}))), twice)
@@ -60,11 +60,11 @@ func TestHiddenFailureOfANestedHandlerRollsBack(t *testing.T) {
 		"panic":  func(http.ResponseWriter, *http.Request) { panic("bug") },
 	} {
 		t.Run(name, func(t *testing.T) {
-			inner := s.Middleware(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			inner := s.Middleware(internal)(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				vow.Must(s.db.Exec(r.Context(), withdraw))
 				fail(w, r)
 			}))
-			_, err := s.post(serve(t, s.Middleware(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			_, err := s.post(serve(t, s.Middleware(internal)(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 				defer func() { _ = recover() }()
 				inner.ServeHTTP(httptest.NewRecorder(), r) // as a batch endpoint does
 			}))), twice)
@@ -77,10 +77,10 @@ func TestHiddenFailureOfANestedHandlerRollsBack(t *testing.T) {
 func TestMiddlewareAroundAProxyKeepsTheBranches(t *testing.T) {
 	gateway, payments := startService(t, vow.Config{}), startService(t, vow.Config{})
 	upstream := vow.Must(url.Parse(serve(t, paymentsHandler(payments.Client, payments.db))))
-	for i, transport := range []http.RoundTripper{nil, &vow.Transport{}} {
+	for i, transport := range []http.RoundTripper{nil, services.Transport} {
 		proxy := httputil.NewSingleHostReverseProxy(upstream)
 		proxy.Transport = transport
-		_, err := gateway.post(serve(t, gateway.Middleware(proxy)), twice)
+		_, err := gateway.post(serve(t, gateway.Middleware(internal)(proxy)), twice)
 		expectError(t, err, nil)
 		payments.expectBalance(t, 110+10*i)
 	}
@@ -98,7 +98,7 @@ func TestErrorAfterAPartialResponseRollsBack(t *testing.T) {
 	writeError := failLate(func(w http.ResponseWriter, r *http.Request) { vow.WriteError(w, r, errors.New("bug")) })
 	hidden := http.TimeoutHandler(writeError, time.Minute, "") // drops the second status
 	for _, handler := range []http.Handler{writeError, hidden, failLate(http.NotFound)} {
-		_, err := s.post(serve(t, s.Middleware(handler)), twice)
+		_, err := s.post(serve(t, s.Middleware(internal)(handler)), twice)
 		expectCode(t, err, "VOW-5020")
 		s.expectBalance(t, 100)
 	}
@@ -108,7 +108,7 @@ func TestErrorAfterAPartialResponseRollsBack(t *testing.T) {
 func TestHandlerThatOutlivesItsTimeoutLosesTheConnection(t *testing.T) {
 	s := startService(t, vow.Config{})
 	ended := make(chan bool)
-	address := serve(t, s.Middleware(http.TimeoutHandler(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	address := serve(t, s.Middleware(internal)(http.TimeoutHandler(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		ctx := context.WithoutCancel(r.Context())
 		for s.withdraw(ctx) == nil && s.db.QueryRow(ctx, "SELECT 1").Scan(new(int)) == nil {
 			rows, _ := s.db.Query(ctx, "SELECT generate_series(1, 2000)")
@@ -163,7 +163,7 @@ func TestHungServiceAndPlainConflictAreNotRetried(t *testing.T) {
 
 func TestHandlerChoosesTheProblem(t *testing.T) {
 	s := startService(t, vow.Config{})
-	_, err := s.post(serve(t, s.Middleware(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	_, err := s.post(serve(t, s.Middleware(internal)(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		vow.WriteError(w, r, &vow.Problem{Status: 402, Detail: "declined"})
 	}))), twice)
 	problem := new(vow.Problem)
@@ -179,7 +179,7 @@ func TestEndUserReceivesRejectionsButNoAddresses(t *testing.T) {
 	}
 	for want, callee := range map[string]http.Handler{
 		"402 insufficient funds": chargeHandler(payments.Client, payments.db),
-		"422 sold out":           payments.Middleware(http.HandlerFunc(refuse)),
+		"422 sold out":           payments.Middleware(internal)(http.HandlerFunc(refuse)),
 		"410 discontinued":       plain(410, "discontinued"),
 		"409 the handler failed": plain(500, "cannot reach 127.0.0.1"),
 	} {
@@ -209,7 +209,7 @@ func TestEndUserMustNotRetryAnUnknownOutcome(t *testing.T) {
 
 func TestRejectionRemainsAnErrorInGRPC(t *testing.T) {
 	s := startService(t, vow.Config{})
-	_, err := vowgrpc.UnaryServerInterceptor(s.Client)(background, nil, &grpc.UnaryServerInfo{},
+	_, err := vowgrpc.UnaryServerInterceptor(s.Client, vowgrpc.ServerOptions{})(background, nil, &grpc.UnaryServerInfo{},
 		func(ctx context.Context, _ any) (any, error) {
 			return nil, placeOrder(ctx, s.Client, s.db, serve(t, http.NotFoundHandler()))
 		})
@@ -218,7 +218,8 @@ func TestRejectionRemainsAnErrorInGRPC(t *testing.T) {
 
 func TestCallWithoutTheTransportNamesTheRemedy(t *testing.T) {
 	s := startService(t, vow.Config{})
-	response := vow.Must(http.Post(serve(t, paymentsHandler(s.Client, s.db)), "", nil))
+	mandatory := s.Middleware(vow.ServeOptions{Mode: vow.Mandatory})
+	response := vow.Must(http.Post(serve(t, mandatory(paymentsHandler(s.Client, s.db))), "", nil))
 	defer response.Body.Close()
 	text := vow.CheckResponse(response).Error()
 	expect(t, "the remedy in "+text, strings.Contains(text, "; send the headers from vow.Transport"), true)

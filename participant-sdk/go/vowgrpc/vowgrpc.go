@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -25,28 +26,54 @@ const (
 	remedyKey    = "vow-remedy-bin"
 )
 
-// UnaryClientInterceptor adds each call to the transaction in its context. Calls without a transaction pass
-// unchanged.
+// ClientOptions configures [UnaryClientInterceptor].
+type ClientOptions struct {
+	Mandatory bool // makes a call without a transaction fail, which reveals a lost context
+}
+
+// UnaryClientInterceptor adds each call to the transaction in its context. Install it only on connections to
+// services that take part. Calls without a transaction pass unchanged.
 //
-// After an error, the transaction cannot commit. The error is a [*vow.Error], for which [status.Code] still
-// works.
-func UnaryClientInterceptor() grpc.UnaryClientInterceptor {
+// After an error that the caller does not [Expect], the transaction cannot commit. The error is a [*vow.Error],
+// for which [status.Code] still works.
+func UnaryClientInterceptor(o ClientOptions) grpc.UnaryClientInterceptor {
 	return func(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn,
 		invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
-		if vow.XID(ctx) == "" {
+		if vow.XID(ctx) == "" && !o.Mandatory {
 			return invoke(ctx, method, request, reply, conn, options...)
 		}
 
-		return vow.Call(ctx, method, func(headers map[string]string) (string, error) {
+		var expected error
+		err := vow.Call(ctx, method, func(ctx context.Context, headers map[string]string) (string, error) {
 			var trailer metadata.MD
 			options := append([]grpc.CallOption{grpc.Trailer(&trailer)}, options...)
 			err := invoke(withHeaders(ctx, headers), method, request, reply, conn, options...)
-			if err != nil {
+
+			branches := value(trailer, vow.BranchesHeader)
+			if err != nil && !(isExpected(err, options) && vow.IsRolledBack(branches)) {
 				return "", describe(err, trailer)
 			}
-			return value(trailer, vow.BranchesHeader), nil
+			expected = err
+			return branches, nil
 		})
+		return cmp.Or(err, expected)
 	}
+}
+
+type expectation struct {
+	grpc.EmptyCallOption
+	codes []codes.Code
+}
+
+// Expect returns an option for a call whose caller handles these codes, such as NotFound. If the service has
+// rolled back the request and responds with one of them, the transaction can still commit.
+func Expect(expected ...codes.Code) grpc.CallOption { return expectation{codes: expected} }
+
+func isExpected(err error, options []grpc.CallOption) bool {
+	return slices.ContainsFunc(options, func(option grpc.CallOption) bool {
+		e, _ := option.(expectation)
+		return slices.Contains(e.codes, status.Code(err))
+	})
 }
 
 // withHeaders adds the SDK's headers to the outgoing metadata. The application's own take precedence, except
@@ -92,52 +119,94 @@ func describe(err error, trailer metadata.MD) error {
 	return serviceError{err, p}
 }
 
+// ServerOptions configures [UnaryServerInterceptor]. Its fields are those of [vow.ServeOptions].
+type ServerOptions struct {
+	Trusted func(context.Context) bool // nil trusts nobody
+	Mode    vow.Mode
+	Share   bool
+}
+
 // UnaryServerInterceptor runs each handler in the caller's transaction, and responds once the work is
 // prepared and has voted. An error or a panic rolls the work back. The handler's own errors keep their
-// status.
+// status, unless they hide a transient failure.
 //
-// Calls without a transaction pass through. Their transactional work fails with VOW-5008.
-func UnaryServerInterceptor(client *vow.Client) grpc.UnaryServerInterceptor {
+// A call without a transaction passes through with a marked context, unless the mode says otherwise.
+func UnaryServerInterceptor(client *vow.Client, o ServerOptions) grpc.UnaryServerInterceptor {
 	return func(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 		incoming, _ := metadata.FromIncomingContext(ctx)
-		header := func(name string) string { return value(incoming, name) }
+		in := vow.Incoming{
+			Name:       info.FullMethod,
+			Header:     func(name string) string { return value(incoming, name) },
+			Trusted:    func() bool { return o.Trusted != nil && o.Trusted(ctx) },
+			Share:      o.Share,
+			Unused:     vow.WarnIfUnused,
+			RunOptions: vow.RunOptions{Mode: o.Mode},
+		}
 
 		var reply any
-		branches, err := client.Serve(ctx, info.FullMethod, header, func(ctx context.Context) (err error) {
-			reply, err = handler(ctx, request)
-			return err
+		var own error
+		branches, err := client.Serve(ctx, in, func(ctx context.Context) error {
+			reply, own = handler(ctx, request)
+			if isRejection(own) {
+				return serviceError{own, &vow.Problem{Status: http.StatusBadRequest}}
+			}
+			return own
 		})
-		if err != nil {
-			return nil, respondWithError(ctx, err)
-		}
 
-		if branches == "" {
-			return reply, nil
+		if branches != "" {
+			if err := grpc.SetTrailer(ctx, metadata.Pairs(vow.BranchesHeader, branches)); err != nil {
+				return nil, err
+			}
 		}
-		return reply, grpc.SetTrailer(ctx, metadata.Pairs(vow.BranchesHeader, branches))
+		if err != nil {
+			return nil, respondWithError(ctx, err, own, in.Header(vow.ContextHeader) != "")
+		}
+		return reply, nil
 	}
+}
+
+// rejections are the codes that correspond to a final 4xx status of HTTP.
+var rejections = []codes.Code{
+	codes.InvalidArgument, codes.NotFound, codes.AlreadyExists, codes.PermissionDenied,
+	codes.FailedPrecondition, codes.Aborted, codes.OutOfRange, codes.Unauthenticated,
+}
+
+// isRejection reports whether a handler has chosen to reject its request, and does not just pass on a failure.
+func isRejection(err error) bool {
+	return slices.Contains(rejections, status.Code(err)) && !errors.As(err, new(*vow.Error))
 }
 
 var statusCodes = map[int]codes.Code{
 	http.StatusBadRequest:          codes.InvalidArgument,
+	http.StatusForbidden:           codes.PermissionDenied,
 	http.StatusConflict:            codes.Aborted,
 	http.StatusInternalServerError: codes.Internal,
 	http.StatusServiceUnavailable:  codes.Unavailable,
 }
 
-// respondWithError sets the trailers for an error, and returns its status.
-func respondWithError(ctx context.Context, err error) error {
+// respondWithError sets the trailers for the failure of a request, and returns its status. own is the handler's
+// error, if any.
+func respondWithError(ctx context.Context, err, own error, hasContext bool) error {
 	p := vow.ProblemOf(ctx, err)
+	code := cmp.Or(statusCodes[p.Status], codes.FailedPrecondition)
+
+	// A caller without a transaction must not repeat a request that may have committed.
+	if !hasContext && errors.Is(err, vow.ErrOutcomeUnknown) {
+		p.Retryable = false
+		code = codes.Unknown
+	}
+
 	trailer := metadata.Pairs(
 		retryableKey, strconv.FormatBool(p.Retryable),
 		codeKey, p.Code,
 		remedyKey, clip(p.Remedy))
 	_ = grpc.SetTrailer(ctx, trailer) // without it, the caller judges by the status
 
-	if !errors.As(err, new(*vow.Error)) {
-		return err
+	isFromApplication := !errors.As(err, new(*vow.Error))
+	if isFromApplication || (isRejection(own) && !p.Retryable) {
+		return cmp.Or(own, err)
 	}
-	return status.Error(cmp.Or(statusCodes[p.Status], codes.FailedPrecondition), clip(p.Detail))
+	return status.Error(code, clip(p.Detail))
 }
 
 // clip shortens a text, because some clients reject more than 8 KiB of metadata.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -20,13 +21,21 @@ import (
 )
 
 type work struct {
-	XA   []string
-	TCC  *transfer
-	Call *struct {
-		URL  string
-		Work json.RawMessage
-	}
-	Fail bool
+	XA           []string
+	TCC          *transfer
+	Saga         *struct{ Saga, Input json.RawMessage }
+	Call         *call
+	Joined, Then *work
+	Fail         bool
+	Status       int
+	Catch        bool
+}
+
+type call struct {
+	URL             string
+	Work            json.RawMessage
+	Expect          []int
+	Ignore, Outside bool
 }
 
 type transfer struct {
@@ -54,7 +63,7 @@ type bank struct {
 	locks    sync.Map // *vow.Lock by name
 }
 
-var services = &http.Client{Transport: &vow.Transport{}}
+var services = &http.Client{Transport: &vow.Transport{Hosts: []string{"127.0.0.1"}, StickyHosts: []string{"127.0.0.2"}}}
 
 func openBank(ctx context.Context, client *vow.Client, name, address string) (b *bank, err error) {
 	b = &bank{client: client}
@@ -160,14 +169,24 @@ func (b *bank) perform(ctx context.Context, w work) error {
 		}
 	}
 
-	if w.Call != nil {
-		request := vow.Must(http.NewRequestWithContext(ctx, "POST", w.Call.URL, bytes.NewReader(w.Call.Work)))
-		response, err := services.Do(request)
-		if err != nil {
+	if w.Saga != nil {
+		if _, err := b.client.StartSaga(ctx, w.Saga.Saga, w.Saga.Input, vow.SagaOptions{}); err != nil {
 			return err
 		}
-		defer response.Body.Close()
-		if err := vow.CheckResponse(response); err != nil {
+	}
+
+	if w.Call != nil {
+		if err := w.Call.send(ctx); err != nil && !w.Call.Ignore {
+			return err
+		}
+	}
+
+	if w.Joined != nil {
+		_ = b.client.Run(ctx, "joined", func(ctx context.Context) error { return b.perform(ctx, *w.Joined) })
+	}
+
+	if w.Then != nil {
+		if err := b.perform(ctx, *w.Then); err != nil {
 			return err
 		}
 	}
@@ -178,14 +197,35 @@ func (b *bank) perform(ctx context.Context, w work) error {
 	return nil
 }
 
+func (c *call) send(ctx context.Context) error {
+	if c.Outside {
+		ctx = vow.WithoutTransaction(ctx)
+	}
+	ctx = vow.Expect(ctx, c.Expect...)
+
+	response, err := services.Do(vow.Must(http.NewRequestWithContext(ctx, "POST", c.URL, bytes.NewReader(c.Work))))
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+
+	if slices.Contains(c.Expect, response.StatusCode) {
+		return nil
+	}
+	return vow.CheckResponse(response)
+}
+
 func (b *bank) serve(w http.ResponseWriter, r *http.Request) {
 	var in work
 	err := json.NewDecoder(r.Body).Decode(&in)
 	if err == nil {
 		err = b.perform(r.Context(), in)
 	}
-	if err != nil {
+
+	if err != nil && !in.Catch {
 		vow.WriteError(w, r, err)
+	} else if in.Status != 0 {
+		w.WriteHeader(in.Status)
 	}
 }
 

@@ -17,6 +17,14 @@ import (
 	"vow.invalid/vow"
 )
 
+var routes = map[string]vow.ServeOptions{
+	"/serve":           {},
+	"/serve/shared":    {Share: true},
+	"/serve/unused":    {AllowUnused: true},
+	"/serve/required":  {Mode: vow.Required},
+	"/serve/mandatory": {Mode: vow.Mandatory},
+}
+
 func main() {
 	client := vow.Must(vow.NewClient(vow.Config{
 		RecoveryInterval: milliseconds("BANK_RECOVERY_MS"),
@@ -29,7 +37,10 @@ func main() {
 	if err != nil {
 		handle("/run", func(context.Context, request) (object, error) { return nil, err })
 	} else {
-		http.Handle("/serve", client.Middleware(http.HandlerFunc(b.serve)))
+		for path, options := range routes {
+			options.Trusted = func(r *http.Request) bool { return r.Header.Get("bank-untrusted") == "" }
+			http.Handle(path, client.Middleware(options)(http.HandlerFunc(b.serve)))
+		}
 		handle("/run", b.run)
 		handle("/lock", b.lock)
 		handle("/unlock", b.unlock)

@@ -1,0 +1,291 @@
+package vow
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"log/slog"
+	"maps"
+	"net/http"
+	"strings"
+	"time"
+)
+
+const defaultMaxBody = 16 << 20
+
+// ServeOptions configures the middleware of a server or a route. The zero value of a field selects its default.
+type ServeOptions struct {
+	// Trusted reports whether the sender of a request may attach a transaction to it. Authenticate the calling
+	// service here, because a forged transaction can hold row locks until its deadline. Other senders receive
+	// 403. If Trusted is nil, nobody is trusted.
+	Trusted func(*http.Request) bool
+
+	// Mode selects what happens to a request without a transaction; Supports by default.
+	Mode Mode
+	// Share lets the calls of one transaction continue one database transaction, so that they see each other's
+	// writes. All of them must reach the same process; see Transport.StickyHosts.
+	Share bool
+	// AllowUnused accepts a successful POST, PUT, PATCH or DELETE that uses no database and calls no service.
+	AllowUnused bool
+	// MaxBody limits the bytes of a response in a transaction, and of a request that may be retried; 16 MiB.
+	MaxBody int
+
+	Timeout     time.Duration // of a transaction that the route begins; 60 s
+	MaxAttempts int           // of a transaction that the route begins; 1
+}
+
+var errStatus = errors.New("the handler responded with a failure")
+
+// Middleware returns a wrapper that runs handlers in their caller's transaction. It holds back the response until
+// the work is prepared and has voted, so the handler cannot stream. A status other than 2xx, even after a write,
+// or a panic rolls the work back. If the handler is a proxy, the branches in its response join those of this
+// service.
+//
+// A request without a transaction passes through with a marked context, unless the mode says otherwise. A route
+// in the mode [Required] commits if its status is below 400, and then responds.
+//
+// Wrap the whole server once. To give a route other options, wrap it again; it needs no second predicate.
+func (c *Client) Middleware(options ServeOptions) func(http.Handler) http.Handler {
+	options.MaxBody = cmp.Or(options.MaxBody, defaultMaxBody)
+
+	return func(next http.Handler) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			e := &exchange{options: options, next: next, w: w, r: r}
+			branches, err := c.Serve(r.Context(), e.describe(), e.handle)
+			e.respond(branches, err)
+		})
+	}
+}
+
+// exchange is one request in the middleware.
+type exchange struct {
+	options ServeOptions
+	next    http.Handler
+	w       http.ResponseWriter
+	r       *http.Request
+
+	body []byte        // the request's body; nil unless it is kept for retries
+	held *heldResponse // of the latest attempt; nil unless the handler ran in a transaction
+}
+
+func (e *exchange) describe() Incoming {
+	o, r := e.options, e.r
+	in := Incoming{
+		Name:       r.Method + " " + r.URL.Path,
+		Header:     r.Header.Get,
+		Trusted:    func() bool { return o.Trusted != nil && o.Trusted(r) },
+		Share:      o.Share,
+		RunOptions: RunOptions{Mode: o.Mode, Timeout: o.Timeout, MaxAttempts: o.MaxAttempts},
+	}
+	if o.AllowUnused || !isUnsafe(r.Method) {
+		in.Unused = AllowUnused
+	}
+	return in
+}
+
+// handle runs the application's handler once.
+func (e *exchange) handle(ctx context.Context) error {
+	r := e.r.WithContext(ctx)
+	t := transactionOf(ctx)
+	if t == nil {
+		e.next.ServeHTTP(e.w, r)
+		return nil
+	}
+
+	isInitiator := t.origin != nil
+	if isInitiator && e.options.MaxAttempts > 1 {
+		if err := e.keepBody(t); err != nil {
+			return err
+		}
+		r.Body = io.NopCloser(bytes.NewReader(e.body))
+	}
+
+	// A redirect is a success for an end user, but a calling service would not follow it.
+	held := &heldResponse{name: t.name, header: e.w.Header().Clone(), limit: e.options.MaxBody}
+	held.firstFailure = http.StatusMultipleChoices
+	if isInitiator {
+		held.firstFailure = http.StatusBadRequest
+	}
+
+	e.held = held
+	e.next.ServeHTTP(held, r)
+	held.WriteHeader(http.StatusOK) // unless the handler has set a status
+
+	relayErr := t.forward(held.header.Values(BranchesHeader))
+	return cmp.Or(held.failure(), relayErr)
+}
+
+// keepBody reads the request's body during the first attempt.
+func (e *exchange) keepBody(t *transaction) (err error) {
+	if e.body != nil || e.r.Body == nil {
+		return nil
+	}
+
+	limit := e.options.MaxBody
+	e.body, err = io.ReadAll(io.LimitReader(e.r.Body, int64(limit)+1))
+	if len(e.body) > limit {
+		return errBodyTooLarge.with(t.name, limit)
+	}
+	return err
+}
+
+// respond sends the handler's response, or the error that replaces it.
+func (e *exchange) respond(branches string, err error) {
+	if err != nil && (e.held == nil || !e.held.explains(err)) {
+		WriteError(e.w, e.r, err)
+	} else if e.held != nil {
+		e.held.send(e.w, branches)
+	}
+}
+
+// forward adds the branches of a response that the handler has relayed.
+func (t *transaction) forward(headers []string) error {
+	if headers == nil {
+		return nil
+	}
+	branches, valid := parseBranches(strings.Join(headers, ","))
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.closed { // a nested handler may outlive the transaction, which has then failed
+		t.relayed = true
+		t.remote = append(t.remote, branches...)
+	}
+
+	if !valid {
+		return errBadResponse.with(t.name + " relayed an invalid " + BranchesHeader + " header")
+	}
+	return nil
+}
+
+// WriteError responds with the [ProblemOf] an error. Unlike [http.Error], it lets the caller retry after a
+// deadlock or another transient failure. It prevents the commit, and logs the errors that the response does
+// not describe. To choose the status, pass a [*Problem].
+//
+// A request that arrives without a transaction may come from an end user. Its response omits the message of an
+// [Error], which can name internal addresses, and never invites a retry after [ErrOutcomeUnknown].
+func WriteError(w http.ResponseWriter, r *http.Request, err error) {
+	ctx := r.Context()
+	p := ProblemOf(ctx, err)
+	log := slog.Default()
+	isChosen := chosenProblem(err) != nil
+	described := p.Code != "" || isChosen
+
+	if t := transactionOf(ctx); t != nil {
+		t.fail(t.classify(ctx, cmp.Or(err, errStatus))) // w ignores the status after a write
+		log = t.client.log.With("name", t.name, "xid", t.xid)
+	}
+
+	mayBeEndUser := r.Header.Get(ContextHeader) == "" && r.Header.Get("tx_xid") == ""
+	if mayBeEndUser && !isChosen && !errors.Is(err, ErrMisuse) {
+		p.redact(outcomeOf(err))
+		described = false
+	}
+	if !described {
+		log.ErrorContext(ctx, "the handler failed", "error", err)
+	}
+
+	w.Header().Set("Content-Type", "application/problem+json")
+	if p.Status == http.StatusServiceUnavailable {
+		w.Header().Set("Retry-After", "1")
+	}
+	w.WriteHeader(p.Status)
+	_ = json.NewEncoder(w).Encode(p) // a caller without the response rolls back
+}
+
+// redact makes the problem suitable for an end user.
+func (p *Problem) redact(outcome Outcome) {
+	p.Detail = "the handler failed"
+	p.Remedy = ""
+
+	if outcome == Unknown {
+		p.Status = http.StatusInternalServerError
+		p.Title = http.StatusText(p.Status)
+		p.Detail = "the request may have taken effect"
+		p.Retryable = false
+	}
+}
+
+// heldResponse buffers a handler's response until its work has voted.
+type heldResponse struct {
+	name         string
+	firstFailure int // the lowest status that rolls back
+	limit        int
+
+	header http.Header
+	status int
+	failed bool // any status, not only the first, was a failure
+	body   bytes.Buffer
+
+	overflow error // the body is incomplete
+}
+
+func (h *heldResponse) Header() http.Header { return h.header }
+
+func (h *heldResponse) WriteHeader(status int) {
+	if status < http.StatusOK {
+		return // an informational status precedes the real one
+	}
+	h.status = cmp.Or(h.status, status)
+	h.failed = h.failed || status >= h.firstFailure
+}
+
+func (h *heldResponse) Write(data []byte) (int, error) {
+	h.WriteHeader(http.StatusOK)
+
+	if h.overflow == nil && h.body.Len()+len(data) > h.limit {
+		h.overflow = errBodyTooLarge.with(h.name, h.limit)
+	}
+	if h.overflow != nil {
+		return 0, h.overflow
+	}
+	return h.body.Write(data)
+}
+
+// failure returns nil if the response allows the commit. A status of the class 4xx yields its Problem.
+func (h *heldResponse) failure() error {
+	switch {
+	case h.overflow != nil:
+		return h.overflow
+	case h.status/100 == 4:
+		return CheckResponse(&http.Response{
+			Status:     http.StatusText(h.status),
+			StatusCode: h.status,
+			Header:     h.header,
+			Body:       io.NopCloser(bytes.NewReader(h.body.Bytes())),
+		})
+	case h.failed:
+		return errStatus
+	}
+	return nil
+}
+
+// explains reports whether the handler's response can stand for the failure of its request. It cannot if it
+// reports success, if it hides that a retry may succeed, or if it is a server error without the SDK's remedy.
+func (h *heldResponse) explains(err error) bool {
+	if h.status < h.firstFailure || h.overflow != nil {
+		return false
+	}
+
+	e := as[*Error](err)
+	if e == nil {
+		return true
+	}
+	return !e.Retryable && e.Outcome == RolledBack && h.status < http.StatusInternalServerError
+}
+
+// send writes the response to w, with these branches instead of any that the handler has set.
+func (h *heldResponse) send(w http.ResponseWriter, branches string) {
+	clear(w.Header())
+	maps.Copy(w.Header(), h.header)
+	w.Header().Del(BranchesHeader)
+	if branches != "" {
+		w.Header().Set(BranchesHeader, branches)
+	}
+
+	w.WriteHeader(h.status)
+	_, _ = h.body.WriteTo(w) // a caller without the response rolls back
+}

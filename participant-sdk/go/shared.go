@@ -1,0 +1,315 @@
+package vow
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"time"
+)
+
+// sharedPath replaces the path of a request in the names of shared branches, so that all calls agree on them.
+const sharedPath = math.MaxUint64
+
+// Each request on a shared branch has a savepoint, to which an expected error returns.
+const (
+	beginCall  = "savepoint vow_call"
+	revertCall = "rollback to savepoint vow_call"
+	endCall    = "release savepoint vow_call"
+)
+
+// sharedBranch is an xa branch that several calls of one transaction continue. It keeps its connection until the
+// coordinator's command prepares it. One request or command holds it at a time, and only the holder may use its
+// fields or remove it.
+//
+// The coordinator knows the branch by its enlistment. If the branch is lost, or a call reaches another process,
+// the successor has another enlistment, and the coordinator rolls back the transaction.
+type sharedBranch struct {
+	*branch
+	enlistment uint64
+	paths      map[uint64]bool // of the requests that it has served
+	isPrepared bool            // the entry remains, so that a repeated command gets the same vote
+
+	idle    chan struct{}   // has a token while nobody holds the branch
+	removed context.Context // ends when the branch leaves the client's table
+	expire  context.CancelFunc
+}
+
+// newSharedBranch returns a branch that the caller holds, and that has not begun.
+func newSharedBranch(xid string, r *Resource) *sharedBranch {
+	id := branchID{xid, preparation{Branch: branchName(sharedPath, r.name), Nonce: newNonce()}}
+	s := &sharedBranch{
+		branch:     &branch{branchID: id, resource: r},
+		enlistment: 1 + rand.Uint64N(math.MaxInt64),
+		paths:      map[uint64]bool{},
+		idle:       make(chan struct{}, 1),
+	}
+	s.removed, s.expire = context.WithCancel(context.Background())
+	return s
+}
+
+// takeShared waits until the caller holds the branch with this key. If there is none, it adds and returns
+// fresh, which may be nil.
+func (c *Client) takeShared(key, resource string, fresh *sharedBranch) (*sharedBranch, error) {
+	timeout := time.After(callTimeout)
+	for {
+		entry, exists := c.shared.Load(key)
+		if !exists && fresh != nil {
+			entry, exists = c.shared.LoadOrStore(key, fresh)
+		}
+		if !exists {
+			return fresh, nil
+		}
+
+		s := entry.(*sharedBranch)
+		select {
+		case <-s.idle:
+			return s, nil
+		case <-s.removed.Done():
+		case <-timeout:
+			return nil, errSharedInUse.with(resource)
+		}
+	}
+}
+
+// put lets the next request or command take the branch.
+func (s *sharedBranch) put() { s.idle <- struct{}{} }
+
+// remove forgets the branch, and rolls it back unless it is prepared.
+func (s *sharedBranch) remove() {
+	if s.isActive() {
+		s.abort(context.Background())
+	}
+	s.resource.client.shared.Delete(s.key())
+	s.expire()
+}
+
+// watch removes the branch at the deadline, at shutdown, or when its transaction has ended without a command for
+// it, as after a change of the leader.
+func (s *sharedBranch) watch(deadline time.Time) {
+	c := s.resource.client
+	ctx, cancel := context.WithDeadline(c.ctx, deadline)
+	defer cancel()
+	context.AfterFunc(s.removed, cancel)
+
+	for sleep(ctx, c.config.RecoveryInterval) {
+		if c.peekOutcome(ctx, s.XID).isOutcome() {
+			break
+		}
+	}
+
+	select {
+	case <-s.idle:
+		s.remove()
+	case <-s.removed.Done():
+	}
+}
+
+// enlistShared ends the operation that enlist has entered, with an access to the resource's shared branch.
+func (t *transaction) enlistShared(ctx context.Context, r *Resource) (*Access, error) {
+	ctx, cancel := context.WithDeadline(ctx, t.deadline)
+	defer cancel()
+
+	s, err := t.continueShared(ctx, r)
+	if err != nil {
+		return nil, t.leave(r.name, err, noUpdate)
+	}
+
+	access := s.access
+	err = t.leave(r.name, nil, func() {
+		t.shared = append(t.shared, s)
+		t.accesses = append(t.accesses, access)
+	})
+	if err != nil {
+		s.remove()
+	}
+	return access, err
+}
+
+// continueShared takes or creates the resource's shared branch, and begins this request in it.
+func (t *transaction) continueShared(ctx context.Context, r *Resource) (*sharedBranch, error) {
+	fresh := newSharedBranch(t.xid, r)
+	s, err := t.client.takeShared(fresh.key(), r.name, fresh)
+	if err != nil {
+		return nil, err
+	}
+
+	// Reject a duplicate or late request without harming the work of the others.
+	if s.paths[t.path] {
+		s.put()
+		return nil, errDuplicateCall.with(r.name)
+	}
+	if s.isPrepared {
+		s.put()
+		return nil, verdict{Verdict: "rolled_back", Reason: "voted_after_commit"}.asError(t.name, RolledBack)
+	}
+	s.paths[t.path] = true
+
+	if s == fresh {
+		err = t.beginShared(ctx, s)
+	} else {
+		s.openAccess()
+	}
+	if err == nil {
+		err = s.exec(ctx, beginCall)
+	}
+	if err != nil {
+		s.remove()
+		return nil, err
+	}
+	return s, nil
+}
+
+// beginShared enlists a new branch, and begins it. The enlistment comes first, because in the wrong process the
+// handler would miss the writes of earlier calls, and could respond with a false 404.
+func (t *transaction) beginShared(ctx context.Context, s *sharedBranch) error {
+	t.client.spawn(func() { s.watch(t.deadline) }) // if the client is closed, the enlistment fails
+
+	body := object{"branch": s.Branch, "resource": s.resource.name, "enlistment": fmt.Sprint(s.enlistment)}
+	v, err := t.client.decide(ctx, request{
+		path:   "/v1/transactions/" + t.xid + "/enlistments",
+		body:   body,
+		before: func(current *session) { body["session"] = current.ID },
+	})
+	if err := t.checkAccepted(v, err); err != nil {
+		return err
+	}
+	return s.begin(ctx, t.deadline)
+}
+
+// exec runs statements of the SDK in the branch.
+func (s *sharedBranch) exec(ctx context.Context, statements ...string) error {
+	if err := s.conn.execAll(ctx, statements...); err != nil {
+		return s.resource.dialect.wrap(opLocal, s.Branch, err)
+	}
+	return nil
+}
+
+// handOverShared keeps or reverts the request's work in its shared branches, and leaves them to later calls. It
+// returns their entries for the response.
+func (t *transaction) handOverShared(ctx context.Context, keep bool) (list []preparation, err error) {
+	// Releasing the savepoint fails if the handler has swallowed an error that broke the branch.
+	statements := []string{revertCall, endCall}
+	if keep {
+		statements = []string{endCall}
+	}
+	for _, s := range t.shared {
+		if err := s.exec(context.WithoutCancel(ctx), statements...); err != nil {
+			return nil, err
+		}
+	}
+
+	for _, s := range t.shared {
+		list = append(list, preparation{Branch: s.Branch}) // the nonce 0 means that it has not voted
+		s.put()
+	}
+	t.shared = nil
+	return list, nil
+}
+
+// abandonShared rolls back the shared branches that the request has not handed over.
+func (t *transaction) abandonShared() {
+	for _, s := range t.shared {
+		s.remove()
+	}
+}
+
+// dropShared removes the shared branch that a command names, if this process has it.
+func (c *Client) dropShared(cmd *command) error {
+	s, err := c.takeShared(cmd.key(), cmd.Resource, nil)
+	if s != nil {
+		s.remove()
+	}
+	return err
+}
+
+// prepareShared executes the command prepare: it votes for a shared branch.
+func (c *Client) prepareShared(cmd *command) {
+	s, err := c.takeShared(cmd.key(), cmd.Resource, nil)
+	if err != nil {
+		c.report(cmd.result(err), noDelay)
+		return
+	}
+
+	// Start with a refusal, which stands if the branch is lost or fails to prepare.
+	ballot := vote{preparation: preparation{cmd.Branch, newNonce()}, Resource: cmd.Resource, Kind: "refused"}
+	if s != nil {
+		ballot.preparation = s.preparation
+		ballot.Enlistment = s.enlistment
+		if s.prepareOnce(cmd.Traceparent) {
+			ballot.Kind = "prepared"
+		}
+	}
+
+	ctx, cancel := context.WithTimeout(c.ctx, callTimeout)
+	defer cancel()
+	v, err := c.sendVote(ctx, cmd.XID, ballot)
+	c.report(cmd.result(err), noDelay)
+
+	switch {
+	case s == nil:
+	case !s.isPrepared:
+		s.remove()
+	default:
+		// After any verdict other than a rollback, or none, the vote may count, so the branch stays prepared.
+		s.release(unfinished)
+		s.put()
+		if v.Verdict == "rolled_back" {
+			c.dispatch(&command{branchID: s.branchID, Action: "rollback", Resource: cmd.Resource})
+		}
+	}
+}
+
+// prepareOnce prepares the branch unless an earlier command has, and reports whether it is prepared.
+func (s *sharedBranch) prepareOnce(traceparent string) bool {
+	if s.isPrepared {
+		return true
+	}
+
+	c := s.resource.client
+	ctx, span := c.startSpan(context.Background(), "vow.prepare", traceparent)
+	err := protect(func() error { return s.prepare(ctx) })
+	span.set("vow.resource", s.resource.name).end(s.XID, err, "prepared", "failed")
+
+	if err != nil {
+		c.log.WarnContext(ctx, "cannot prepare a shared branch", "xid", s.XID, "error", err)
+	}
+	s.isPrepared = err == nil
+	return s.isPrepared
+}
+
+// The checks for a self-deadlock slow down, because pg_locks is expensive when many transactions wait.
+const (
+	firstDeadlockCheck = 200 * time.Millisecond
+	maxDeadlockCheck   = 800 * time.Millisecond
+)
+
+// selfDeadlockQuery returns a row if the session waits for a prepared branch of the transaction, either directly
+// or behind the first waiter for the same row.
+const selfDeadlockQuery = `with locks as materialized (select * from pg_catalog.pg_locks)
+	select 1 from locks w join pg_catalog.pg_prepared_xacts on transaction = w.transactionid
+	where not w.granted and starts_with(gid, 'vow.%[1]s.')
+	and (w.pid = %[2]d or w.pid in (
+		select head.pid from locks own join locks head using (locktype, database, relation, page, tuple)
+		where own.pid = %[2]d and not own.granted and head.granted))`
+
+// watchForSelfDeadlock detects that a statement waits for a lock of an earlier, unshared call. Its lock timeout
+// is then VOW-5060, because every retry would wait again. It returns when the handler does.
+func (t *transaction) watchForSelfDeadlock(access *Access, pid uint32) {
+	r := access.conn.resource
+
+	for pause := firstDeadlockCheck; sleep(t.work, pause); pause = min(2*pause, maxDeadlockCheck) {
+		// Best effort: without the result, the lock timeout is retried. A cancellation would close the connection.
+		var rows [][]string
+		ctx := context.WithoutCancel(t.work)
+		_ = r.withControl(ctx, func(conn *connection) (err error) {
+			rows, err = conn.query(ctx, fmt.Sprintf(selfDeadlockQuery, t.xid, pid))
+			return err
+		})
+
+		if len(rows) > 0 {
+			t.selfDeadlock.Store(errSelfDeadlock.with(r.name))
+			return
+		}
+	}
+}
