@@ -176,7 +176,7 @@ class ConformanceTest(unittest.TestCase):
         if remedy is None:
             expected = next(error for error in ERRORS if error.code == code)
             self.assert_outcome(response, expected.outcome)
-            remedy = expected.remedy["cpp"]
+            remedy = expected.remedy["cpp" if "cpp" in expected.sdks else self.sdk.name.lower()]
         literals = re.split(r"\w+::\w+(?:\(\))?|\w+\(\)|\{}", remedy)
         self.assertRegex(response["remedy"], f"^{'.+'.join(map(re.escape, literals))}$")
 
