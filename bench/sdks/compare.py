@@ -1,4 +1,5 @@
-"""Compares the Python and Go SDKs with a bare two-phase commit loop in the same language, in alternating runs."""
+"""Compares the Python and Go SDKs with a bare two-phase commit loop in the same language, and an enlisted SQLAlchemy
+engine outside transactions with a plain one, in alternating runs."""
 import argparse
 import json
 import os
@@ -14,13 +15,14 @@ from servers import Cluster, Postgres, Sandbox
 
 PROGRAMS = {"python": [BUILD / "venv/bin/python", ROOT / "participant-sdk/python/bench/main.py"],
             "go": [BUILD / "bench-go"]}
+ENGINE = [BUILD / "venv/bin/python", ROOT / "participant-sdk/python/bench/engine.py"]
 
 
-def compare(run, rounds):
+def compare(run, rounds, mode, baseline):
     """Returns the medians of both modes, and the median and range of the ratios of their throughput."""
-    runs = alternate(("vow", "bare"), rounds, run)
-    result = {mode: medians(results) for mode, results in runs.items()}
-    result["ratio_to_bare"], result["ratio_range"] = ratio(runs["vow"], runs["bare"], "per_second")
+    runs = alternate((mode, baseline), rounds, run)
+    result = {name: medians(results) for name, results in runs.items()}
+    result[f"ratio_to_{baseline}"], result["ratio_range"] = ratio(runs[mode], runs[baseline], "per_second")
     return result
 
 
@@ -29,7 +31,7 @@ def main():
     parser.add_argument("--seconds", type=int, default=8, help="duration of each run")
     parser.add_argument("--rounds", type=int, default=5, help="runs of each mode")
     parser.add_argument("--threads", type=int, default=16, help="concurrent transactions")
-    parser.add_argument("--only", choices=PROGRAMS, help="run only this language")
+    parser.add_argument("--only", choices=[*PROGRAMS, "engine"], help="run only this comparison")
     options = parser.parse_args()
     result = {"benchmark": "sdks", "threads": options.threads}
     with Sandbox("bench-sdks") as sandbox:
@@ -38,14 +40,19 @@ def main():
         flags = ["--east", east, "--west", west, "--threads", options.threads, "--seconds", options.seconds,
                  "--directory", sandbox.directory()]
         environment = os.environ | {"VOW_ENDPOINTS": node.address("http.listen")}
-        for language in [options.only] if options.only else PROGRAMS:
-            def run(mode, language=language):
-                sandbox.run(language, [*PROGRAMS[language], "--mode", mode, *flags], environment=environment)
-                line = (sandbox.logs / f"{language}.log").read_text().splitlines()[-1]
-                print(f"{language:7} {mode:5} {line}", flush=True)
+        comparisons = {language: ([*program, *flags], "vow", "bare") for language, program in PROGRAMS.items()}
+        comparisons["engine"] = ([*ENGINE, "--database", east, "--seconds", options.seconds], "enlisted", "plain")
+
+        for name in [options.only] if options.only else comparisons:
+            command, *modes = comparisons[name]
+
+            def run(mode, name=name, command=command):
+                sandbox.run(name, [*command, "--mode", mode], environment=environment)
+                line = (sandbox.logs / f"{name}.log").read_text().splitlines()[-1]
+                print(f"{name:7} {mode:8} {line}", flush=True)
                 return json.loads(line)
 
-            result[language] = compare(run, options.rounds)
+            result[name] = compare(run, options.rounds, *modes)
     print(json.dumps(result))
 
 

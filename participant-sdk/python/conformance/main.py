@@ -5,12 +5,14 @@ import json
 import logging
 import os
 import secrets
+import sys
 from collections.abc import Callable, Iterable
 from socketserver import ThreadingMixIn
 from typing import Any
 from wsgiref.simple_server import WSGIServer, make_server
 
 import httpx
+from enlisted import Enlisted
 from httpx import HTTPTransport
 from opentelemetry import context, propagate, trace
 from opentelemetry.sdk.trace import TracerProvider
@@ -66,10 +68,15 @@ def run_saga(saga: vow.Saga, elements: list[Json]) -> list[object]:
     return outputs
 
 
-def open_database(client: vow.Client, name: str, url: str) -> vow.Database[Any]:
+def open_database(client: vow.Client, name: str, url: str) -> SQLite | MySQL | Postgres | Enlisted:
+    """Opens the database. The program's arguments, if any, are the drivers of an engine for PostgreSQL and MySQL."""
     if url.startswith("sqlite:"):
         return SQLite(client, name, url.removeprefix("sqlite:"))
-    return MySQL(client, name, url) if url.startswith("mysql:") else Postgres(client, name, url)
+
+    is_mysql = url.startswith("mysql:")
+    if drivers := sys.argv[1:]:
+        return Enlisted(client, name, url, drivers[is_mysql])
+    return MySQL(client, name, url) if is_mysql else Postgres(client, name, url)
 
 
 class Bank:
@@ -91,6 +98,7 @@ class Bank:
         register_step = self.database.step("apply", compensate=compensate_step)
         register_step(execute_step)
         client.saga(name)(run_saga)
+        self.database.check()
 
     def perform(self, work: Json) -> None:
         if "xa" in work:

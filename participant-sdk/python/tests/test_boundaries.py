@@ -90,7 +90,7 @@ def test_lost_connection_does_not_reconnect(database, mariadb):
 @databases("postgres", "mysql")
 def test_deadline_releases_an_unprepared_branch(client, database):
     def is_unlocked():
-        with contextlib.suppress(vow.RolledBack), database.local() as connection:
+        with contextlib.suppress(vow.RolledBack), vow.without_transaction(), database.local() as connection:
             connection.cursor().execute("select * from account for update")
             return True
 
@@ -131,7 +131,8 @@ async def async_generator():
 @pytest.mark.parametrize("lazy", [coroutine, generator, async_generator])
 def test_callback_must_not_return_unfinished_work(bank, lazy):
     action = bank.east.tcc("lazy", lambda *_: lazy())
-    for work in (lambda _: lazy(), lambda _: action(None) and None):
+    works = [lambda _: lazy(), lambda _: action(None) and None]
+    for work in works[:1] if lazy is coroutine else works:  # the coroutine of a TCC callback is awaited
         with pytest.raises(vow.Misuse, match="VOW-5004"):
             bank.client.run(work)
 

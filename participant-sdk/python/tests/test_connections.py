@@ -33,7 +33,7 @@ def test_handshake_with_a_frozen_server_times_out(client, mariadb):
     with ThreadPoolExecutor() as threads:
         mariadb.process.signal(signal.SIGSTOP)
         try:
-            error = threads.submit(MySQL, client, "frozen", mariadb.url("mysql"), connect_timeout=1).exception(20)
+            error = threads.submit(MySQL(client, "frozen", mariadb.url("mysql"), connect_timeout=1).check).exception(20)
         finally:
             mariadb.process.signal(signal.SIGCONT)
     assert (error.code, error.retryable) == ("VOW-5230", True)
@@ -62,7 +62,7 @@ def test_forked_child_replaces_its_old_connections(bank):
             return connection.info.backend_pid
 
     def child():
-        vow._pools._MAX_GENERATION_AGE = 1
+        vow._resource.pools._MAX_GENERATION_AGE = 1
         first = session()
         wait_until("the connection is replaced", lambda: session() != first, 20)
 

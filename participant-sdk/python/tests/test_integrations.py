@@ -1,4 +1,3 @@
-import contextlib
 import os
 import re
 import subprocess
@@ -7,101 +6,15 @@ from pathlib import Path
 
 import httpx
 import pytest
-from conftest import ACCOUNTS
 from opentelemetry import trace
 from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 from processes import free_port, wait_until
-from sqlalchemy import event
-from sqlalchemy.exc import IntegrityError
-from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
 import vow
 from vow import wsgi
 from vow.httpx import Transport
-from vow.mysql import MySQL
-from vow.sqlalchemy import Sessions
-from vow.sqlite import SQLite
-
-
-class Base(DeclarativeBase):
-    pass
-
-
-class Account(Base):
-    __tablename__ = "account"
-    id: Mapped[int] = mapped_column(primary_key=True)
-    balance: Mapped[int]
-
-
-def test_sessions_are_flushed_and_commit_only_with_the_transaction(bank):
-    east, west = Sessions(bank.east), Sessions(bank.west)
-
-    def transfer():
-        east().get(Account, 1).balance -= 10
-        east().commit()
-        with west() as session:
-            session.get(Account, 1).balance += 10
-
-    bank.client.run(lambda _: transfer())
-    with pytest.raises(KeyError), bank.client.transaction():
-        transfer()
-        raise KeyError
-    assert bank.balances() == [90, 110]
-
-
-def test_changes_by_flush_hooks_are_flushed(bank):
-    east, west = Sessions(bank.east), Sessions(bank.west)
-    with bank.client.transaction():
-        target = west().get(Account, 1)
-        event.listen(east(), "before_flush", lambda *_: setattr(target, "balance", 110))
-        east().get(Account, 1).balance -= 10
-    assert bank.balances() == [90, 110]
-
-
-def test_endless_flush_hook_prevents_commit(bank):
-    session = Sessions(bank.east)
-    with pytest.raises(vow.Misuse, match="flush"), bank.east.local():
-        account = session().get(Account, 1)
-        event.listen(session(), "after_flush_postexec", lambda *_: setattr(account, "balance", account.balance + 1))
-        account.balance += 1
-    assert bank.balances() == [100, 100]
-
-
-def test_session_rollback_prevents_commit_unless_nested(bank):
-    session = Sessions(bank.east)
-    with pytest.raises(vow.Misuse), bank.client.transaction():
-        session().get(Account, 1).balance -= 10
-        session().flush()
-        session().rollback()
-    with bank.client.transaction():
-        session().get(Account, 1).balance -= 1
-        with contextlib.suppress(IntegrityError), session().begin_nested():
-            session().add(Account(id=2, balance=0))
-    assert bank.balances() == [99, 100]
-
-
-@pytest.mark.parametrize("kind", ["mariadb", "sqlite"])
-def test_session_in_tcc_callbacks(client, mariadb, tmp_path, kind):
-    if kind == "mariadb":
-        mariadb.create("shop")
-    database = MySQL(client, kind, mariadb.url("shop")) if kind == "mariadb" else SQLite(client, kind, tmp_path / "db")
-    for statement in ACCOUNTS.split(";"):
-        if kind == "mariadb":
-            mariadb.query("shop", statement)
-        else:
-            with database.local() as connection:
-                connection.execute(statement)
-    session = Sessions(database)
-
-    def add(account, amount):
-        session().get(Account, account).balance += amount
-
-    move = database.tcc("move", lambda _, amount: add(1, -amount), lambda _, amount: add(2, amount))
-    client.run(lambda _: move(10))
-    with database.local():
-        assert [session().get(Account, account).balance for account in (1, 2)] == [90, 110]
 
 
 def test_service_without_middleware_prevents_commit(bank):

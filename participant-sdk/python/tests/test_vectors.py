@@ -7,11 +7,11 @@ from processes import ROOT
 
 import vow
 from vow import _names as names
-from vow import mysql, postgres
 from vow._catalog import ERRORS
+from vow._drivers import mysql, postgres
 from vow._errors import fail, verdict_error
 from vow._http import Reply, parse_endpoints
-from vow._markers import marker_key
+from vow._resource.markers import marker_key
 
 VECTORS = json.loads((ROOT / "participant-sdk/vectors.json").read_text())
 
@@ -151,7 +151,7 @@ def assert_finding(errors, case):
 def test_postgres_settings(case):
     errors = []
     try:
-        postgres._check_settings(list(case["settings"].values()), allow_non_durable=False)
+        postgres.check_settings(list(case["settings"].values()), allow_non_durable=False)
     except vow.Misuse as error:
         errors.append(error)
     assert_finding(errors, case)
@@ -159,18 +159,18 @@ def test_postgres_settings(case):
 
 @each("mysql_settings")
 def test_mysql_settings(case):
-    assert_finding(list(mysql._setting_errors(case["database"], case["settings"])), case)
+    assert_finding(list(mysql.setting_errors(case["database"], case["settings"])), case)
 
 
 @each("mysql_errors")
 def test_mysql_error(case):
     for number in case["numbers"]:
-        error = mysql._translate(Exception(number, "text"), "operation")
+        error = mysql.translate(Exception(number, "text"), "operation")
         assert (error.code, error.retryable) == (case["code"], case["retryable"])
         assert case["cause"] in error.message
         assert_same_text(error.remedy, case["remedy"])
 
 
 def test_every_error_key_exists():
-    source = "".join(path.read_text() for path in (ROOT / "participant-sdk/python/src/vow").glob("*.py"))
+    source = "".join(path.read_text() for path in (ROOT / "participant-sdk/python/src/vow").rglob("*.py"))
     assert set(re.findall(r'\bfail\(\s*"([\w.]+)"', source)) - set(ERRORS) == set()

@@ -5,7 +5,7 @@ import time
 from concurrent.futures import wait
 
 from conformance.branches import WITHOUT_RECOVERY, Branch
-from conformance.fixture import QUICK, ConformanceTest, background, for_each_sdk, nightly
+from conformance.fixture import QUICK, ConformanceTest, background, for_each_adapter, for_each_sdk, nightly
 from conformance.pairs import borrowed_pair
 from conformance.pooler import Pooler
 from conformance.program import Database
@@ -291,4 +291,5 @@ for _failover in ("silent", "frozen", "read_only"):
     add_case(Failover.run_resume_after, _failover)
 for _mode in ("xa", "tcc"):
     add_case(Failover.run_one_prepare_at_a_time_after_timeout_of, _mode)
+for_each_adapter(Failover)
 Failover = for_each_sdk(Failover)

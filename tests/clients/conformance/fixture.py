@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from conformance.branches import finish_manually
 from conformance.program import Database, Program
-from conformance.sdks import DATABASES, SDKS
+from conformance.sdks import ADAPTERS, DATABASES, SDKS
 from conformance.transfers import Transfer
 from processes import ROOT, suite_scope, wait_until
 from servers import Cluster, Mariadb, Mysql, Postgres, Sandbox, Sqlite
@@ -191,6 +191,12 @@ def for_each_sdk(scenarios, sdks=SDKS):
 
 def for_each_ambient_sdk(scenarios):
     for_each_sdk(scenarios, [sdk for sdk in SDKS if sdk.is_ambient])
+
+
+def for_each_adapter(scenarios):
+    """Adds nightly test classes in which a library's own pool and driver serve the SDK."""
+    members = {"__module__": scenarios.__module__}
+    for_each_sdk(nightly(type(scenarios.__name__, (scenarios,), members)), ADAPTERS)
 
 
 def on_databases(*databases):

@@ -26,8 +26,16 @@ class Sdk:
 
 CPP_BANK = os.environ.get("VOW_CPP_BANK", ROOT / "build/release/tests/clients/conformance/conformance_bank")
 
+PYTHON_BANK = (BUILD / "venv/bin/python", ROOT / "participant-sdk/python/conformance/main.py")
+
 SDKS = (
     Sdk("Cpp", (CPP_BANK,), "client.listen", DATABASES, is_ambient=False),
-    Sdk("Python", (BUILD / "venv/bin/python", ROOT / "participant-sdk/python/conformance/main.py")),
+    Sdk("Python", PYTHON_BANK),
     Sdk("Go", (BUILD / "conformance-go",)),
+)
+
+# The Python program with an enlisted SQLAlchemy engine. The arguments are the drivers for PostgreSQL and for MySQL.
+ADAPTERS = (
+    Sdk("Psycopg2Python", (*PYTHON_BANK, "psycopg2", "mysqldb")),
+    Sdk("AsyncpgPython", (*PYTHON_BANK, "asyncpg", "aiomysql")),
 )

@@ -3,7 +3,7 @@ import contextlib
 import functools
 import threading
 
-from conformance.fixture import SHORT_TIMEOUT_MS, ConformanceTest, background, for_each_sdk, nightly
+from conformance.fixture import SHORT_TIMEOUT_MS, ConformanceTest, background, for_each_adapter, for_each_sdk, nightly
 from conformance.pooler import Pooler
 from conformance.program import Database
 from conformance.transfers import MESSAGES, statements
@@ -155,4 +155,5 @@ class StandbyBehindPooler(Standby):
         return Database(Pooler(self.bank.sandbox, primary()))
 
 
+for_each_adapter(Standby)
 Standby = for_each_sdk(Standby)

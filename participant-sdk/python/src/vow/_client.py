@@ -112,7 +112,7 @@ class Client:
             raise misuse(f"cannot load the TLS files: {error}", "check ca_file, cert_file and key_file") from error
 
         self.loop = EventLoop()
-        self._registry = Registry()
+        self.registry = Registry(self._announce)
         self._mutex = threading.Lock()  # held while the runtime starts or ends
         self._started: Runtime | None = None
         self._warns_of_steps = True
@@ -154,8 +154,8 @@ class Client:
         with self._mutex:
             if self._started:
                 self._started.close(timeout)
-            for database in self._registry.databases.values():
-                database._close()
+            for database in self.registry.databases.values():
+                database.close()
 
             self._started = None
             self._warns_of_steps = True
@@ -250,7 +250,7 @@ class Client:
         """
 
         def register(function: F) -> F:
-            self._register(self._registry.steps, name, Step(name, function, compensate))
+            self.registry.add(self.registry.steps, name, Step(name, function, compensate))
             return function
 
         return register
@@ -264,7 +264,7 @@ class Client:
             raise misuse(f"invalid saga name {name!r}", "use 1 to 64 letters, digits, '-' and '_'")
 
         def register(function: SagaFunction) -> SagaFunction:
-            self._register(self._registry.sagas, name, function)
+            self.registry.add(self.registry.sagas, name, function)
             return function
 
         return register
@@ -332,12 +332,12 @@ class Client:
 
     def _ensure_runtime(self, serves_steps: bool) -> Runtime:
         if self._started is None:
-            self._started = Runtime(self._settings, self._registry, self.loop, serves_steps)
+            self._started = Runtime(self._settings, self.registry, self.loop, serves_steps)
             atexit.register(self.close)
         return self._started
 
     def _warn_of_unserved_steps(self) -> None:
-        names = [*self._registry.steps, *self._registry.sagas]
+        names = [*self.registry.steps, *self.registry.sagas]
         if names and self._warns_of_steps:
             self._warns_of_steps = False
             log.warning(
@@ -346,10 +346,8 @@ class Client:
                 names[0],
             )
 
-    def _register(self, table: dict[str, Any], name: str, value: object) -> None:
+    def _announce(self) -> None:
         with self._mutex:
-            if table.setdefault(name, value) is not value:
-                raise misuse(f"'{name}' is already registered", "use each name once in a client")
             if self._started:
                 self._started.coordinator.announce_again()
                 self._warn_of_unserved_steps()
@@ -368,8 +366,8 @@ def _restart_in_child() -> None:
         client.loop = EventLoop()
         client._started = None
         client._warns_of_steps = True
-        for database in client._registry.databases.values():
-            database._restart_in_child()
+        for database in client.registry.databases.values():
+            database.restart_in_child()
 
 
 if hasattr(os, "register_at_fork"):

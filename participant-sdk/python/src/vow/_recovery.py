@@ -14,7 +14,7 @@ from ._names import Preparation
 from ._threads import log, spawn
 
 if TYPE_CHECKING:
-    from ._database import Database
+    from ._resource import Resource
     from ._runtime import Runtime
 
 _PAGE_SIZE = 1000
@@ -23,7 +23,7 @@ _MAX_EXPIRY_BATCHES = 20
 
 
 class Recovery:
-    def __init__(self, runtime: Runtime, database: Database[Any]) -> None:
+    def __init__(self, runtime: Runtime, database: Resource[Any]) -> None:
         self._runtime = runtime
         self._database = database
         self._errors: dict[str, str] = {}  # the errors of the previous scan, by branch name
@@ -31,9 +31,10 @@ class Recovery:
         self._failovers = 0
         self._due = threading.Event()
         self.wake = self._due.set
+        database.on_failover = self._wake_after_failover
         spawn(f"recovery-{database.name}", self._run)
 
-    def wake_after_failover(self) -> None:
+    def _wake_after_failover(self) -> None:
         self._failovers += 1
         self.wake()
 
@@ -81,7 +82,7 @@ class Recovery:
             "min_age_ms": round(coordinator.settings.recovery_age * 1000),
             **fields,
         }
-        if write_error := self._database._pools.throttle.write_error():
+        if write_error := self._database.pools.throttle.write_error():
             body["write_error"] = write_error
 
         reply = coordinator.request("POST", "/v1/reconcile", body, timeout=0)
@@ -91,7 +92,8 @@ class Recovery:
 
     def _scan(self) -> bool:
         """Returns true after a repair or a new error, and while expired rows remain."""
-        table_id = self._database._rows.table_id()
+        self._database.open()
+        table_id = self._database.rows.table_id()
         found = self._list_branches()
 
         # Send the listing in pages, at least one, and execute the leader's resolutions.
@@ -119,7 +121,7 @@ class Recovery:
     def _list_branches(self) -> list[dict[str, Any]]:
         """Returns the open branches with valid names, in the form of a reconcile request."""
         found = []
-        for name, age_ms, can_finish in self._database._list_open(self._runtime.coordinator.cluster_id):
+        for name, age_ms, can_finish in self._database.list_open(self._runtime.coordinator.cluster_id):
             try:
                 in_use = self._runtime.is_in_use(Preparation.parse(name))
             except ValueError:
@@ -151,7 +153,7 @@ class Recovery:
         try:
             # Do not probe a branch from a listing. Its marker may belong to another resource, so the probe
             # would miss it, and report a committed branch as lost.
-            if not self._database._finish(preparation, action, may_probe=False):
+            if not self._database.finish(preparation, action, may_probe=False):
                 return False
             self._runtime.finished(preparation, action)
             log.info("recovery: %s of %s in %s", action, name, self._database.name)
@@ -165,8 +167,8 @@ class Recovery:
     def _expire(self, keep_rows: bool, finished_before: int) -> bool:
         """Returns true while expired rows remain."""
         database = self._database
-        sql = database._link_type
-        rows = database._query("reading the clock", f"select {sql.NOW} limit 1")
+        sql = database.link_type
+        rows = database.query("reading the clock", f"select {sql.NOW} limit 1")
         cutoff = int(rows[0][0]) - sql.RETENTION_MS
 
         has_backlog = self._expire_rows(0, cutoff)  # One-phase commits belong to no cluster.
@@ -178,24 +180,24 @@ class Recovery:
         cluster_id = self._runtime.coordinator.cluster_id
         cutoff = min(cutoff, finished_before)
         has_backlog |= self._expire_rows(cluster_id, cutoff)
-        if not database._without_xa:
+        if not database.without_xa:
             has_backlog |= self._expire_markers(cluster_id, cutoff)
         return has_backlog
 
     def _expire_markers(self, cluster_id: int, cutoff: int) -> bool:
         """Returns true if it reached its limit."""
         for _ in range(_MAX_EXPIRY_BATCHES):
-            was_full = self._database._markers.expire(cluster_id, cutoff)
+            was_full = self._database.markers.expire(cluster_id, cutoff)
             if not was_full:
                 return False
         return True
 
     def _expire_rows(self, cluster_id: int, cutoff: int) -> bool:
         """Returns true if it reached its limit while it was changing barrier rows."""
-        if "vow_branch" not in self._database._tables:
+        if "vow_branch" not in self._database.tables:
             return False
 
-        rows = self._database._rows
+        rows = self._database.rows
         has_changed_rows = False
         for _ in range(_MAX_EXPIRY_BATCHES):
             expired, sagas, after = rows.find_expired(cluster_id, cutoff, self._positions.get(cluster_id, ""))

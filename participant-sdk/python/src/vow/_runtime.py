@@ -22,7 +22,7 @@ from ._tracing import Span
 from ._transaction.outcomes import Outcomes
 
 if TYPE_CHECKING:
-    from ._database import Database
+    from ._resource import Resource
 
 Command = dict[str, Any]
 _MAX_QUEUED = 10_000  # commands of one pool, or reports; the coordinator resends the commands beyond that
@@ -38,9 +38,16 @@ _REASSIGN_CODES = ("VOW-5010", "VOW-5030", "VOW-5031", "VOW-5061")  # another pr
 class Registry:
     """The databases, steps and sagas that a client serves. A forked child inherits them."""
 
-    databases: dict[str, Database[Any]] = field(default_factory=dict)
+    on_change: Callable[[], None]
+    databases: dict[str, Resource[Any]] = field(default_factory=dict)
     steps: dict[str, Step] = field(default_factory=dict)
     sagas: dict[str, Callable[[Any, Any], object]] = field(default_factory=dict)
+
+    def add(self, table: dict[str, Any], name: str, value: object) -> None:
+        """Adds the value to one of the three tables."""
+        if table.setdefault(name, value) is not value:
+            raise misuse(f"'{name}' is already registered", "use each name once in a client")
+        self.on_change()
 
 
 class Runtime:
@@ -174,10 +181,6 @@ class Runtime:
             size += len(report)
         return batch
 
-    def scan_after_failover(self, resource: str) -> None:
-        if recovery := self._recoveries.get(resource):
-            recovery.wake_after_failover()
-
     def _scan_all(self) -> None:
         with self._mutex:
             for name, database in list(self.registry.databases.items()):
@@ -260,7 +263,7 @@ class Runtime:
         action, resource = command["action"], command["resource"]
         with Span.start("phase_two", command.get("traceparent"), xid=preparation.xid, resource=resource) as span:
             try:
-                self.registry.databases[resource]._finish(preparation.validated(), action)
+                self.registry.databases[resource].finish(preparation.validated(), action)
             except Exception as error:
                 span.end("failed", error)
                 self._report_failure(preparation, action, error)

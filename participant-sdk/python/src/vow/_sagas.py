@@ -148,7 +148,9 @@ def _in_order(http: Any) -> Any:
 class Saga:
     """One run of a saga as code. Each method may end the run with a BaseException, which must propagate."""
 
-    def __init__(self, saga_id: str, recorded: int, send: Callable[[str, dict[str, Any]], Reply], loop: EventLoop) -> None:
+    def __init__(
+        self, saga_id: str, recorded: int, send: Callable[[str, dict[str, Any]], Reply], loop: EventLoop
+    ) -> None:
         self.id = saga_id
         self._recorded = recorded
         self._send = send

@@ -92,7 +92,7 @@ class EventLoop:
         concurrent.futures.CancelledError if the loop cancels the coroutine, or closes without having finished it.
         """
         tasks = tasks or queue.SimpleQueue()
-        loop = self._select()
+        loop = self.select()
         future = asyncio.run_coroutine_threadsafe(coroutine, loop)
         future.add_done_callback(lambda _: tasks.put(None))
 
@@ -108,7 +108,7 @@ class EventLoop:
                 return future.result()
             task()
 
-    def _select(self) -> asyncio.AbstractEventLoop:
+    def select(self) -> asyncio.AbstractEventLoop:
         if self._adopted and not self._adopted.is_closed():
             return self._adopted
 

@@ -1,95 +1,247 @@
-"""SQLAlchemy sessions that take part in Vow's transactions."""
+"""SQLAlchemy engines that take part in Vow's transactions.
+
+Importing this module makes SQLAlchemy reject, in a transaction, the statements of all engines that are neither
+enlisted nor exempt.
+"""
 
 from __future__ import annotations
 
-from contextvars import ContextVar
-from typing import Any, cast
+import contextlib
+import functools
+import weakref
+from collections.abc import Awaitable, Callable, Collection
+from typing import TYPE_CHECKING, Any, TypeVar
 
-from sqlalchemy import Connection, NullPool, create_engine
-from sqlalchemy.orm import Session
+from sqlalchemy import Dialect, Engine, NullPool, Pool, event, exc, util
+from sqlalchemy.pool import PoolProxiedConnection
 
-from ._database import Database
+from ._client import Client
 from ._errors import misuse
+from .adapter import (
+    Adapter,
+    Cursor,
+    EnlistedDatabase,
+    Loan,
+    PoolTimeout,
+    Session,
+    in_transaction,
+    reject,
+    reject_unenlisted,
+)
 
-__all__ = ["Sessions"]
+if TYPE_CHECKING:
+    from sqlalchemy.ext.asyncio import AsyncEngine
 
-_CONNECTING: ContextVar[_Adapter] = ContextVar("vow.connecting")
-_URLS = {"vow.postgres": "postgresql+psycopg://", "vow.mysql": "mysql+pymysql://", "vow.sqlite": "sqlite://"}
+__all__ = ["enlist", "exempt"]
 
+T = TypeVar("T")
 
-class _Adapter:
-    """The driver's connection as SQLAlchemy sees it. Only Vow ends the transaction."""
-
-    def __init__(self, connection: object) -> None:
-        self._connection = connection
-        self.rolled_back = False
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self._connection, name)
-
-    def commit(self) -> None:
-        pass
-
-    def rollback(self) -> None:
-        self.rolled_back = True
-
-    def close(self) -> None:
-        pass
-
-    def add_notice_handler(self, handler: object) -> None:
-        """Ignores the handler, which SQLAlchemy would add to the same pooled connection in every transaction."""
+# The database of each enlisted engine, or None for an exempt one. The key is the dialect, because the copies that
+# Engine.execution_options() returns share it.
+_declared: weakref.WeakKeyDictionary[Dialect, EnlistedDatabase | None] = weakref.WeakKeyDictionary()
 
 
-class _Session(Session):
-    adapter: _Adapter
+def enlist(
+    client: Client,
+    name: str,
+    engine: Engine | AsyncEngine,
+    *,
+    lock_timeout: float = 2,
+    allow_non_durable: bool = False,
+    ignored_findings: Collection[str] = (),
+) -> EnlistedDatabase:
+    """Makes the engine's sessions and connections join the current transaction, step or TCC callback.
 
-    def close(self) -> None:
-        """Keeps the session open until its transaction ends, so that a `with` block does not discard changes."""
-
-    def flush_changes(self) -> bool:
-        changed = bool(self.new or self.dirty or self.deleted)
-        self.flush()
-        if self.adapter.rolled_back:
-            raise misuse("the session was rolled back", "let its error propagate, or use Session.begin_nested()")
-        return changed
-
-    def detach(self) -> None:
-        super().close()
-        cast(Connection, self.bind).close()
-
-
-class Sessions:
-    """A callable that returns the session of the current transaction, local transaction or callback.
-
-    The session is flushed before the commit and closed after it, so it needs no commit(). `engine_options` are passed
-    to create_engine(), and further keyword arguments to Session().
+    Other work is unchanged. All processes that use the database must give it the same name. This function does not
+    connect. EnlistedDatabase describes the options.
     """
+    engine = _undeclared(engine)
+    adapter = _AsyncAdapter(engine) if engine.dialect.is_async else _Adapter(engine)
+    database = EnlistedDatabase(
+        client,
+        name,
+        adapter,
+        lock_timeout=lock_timeout,
+        allow_non_durable=allow_non_durable,
+        ignored_findings=ignored_findings,
+    )
 
-    def __init__(self, database: Database[Any], engine_options: dict[str, Any] | None = None, **options: Any) -> None:
-        url = _URLS[database._link_type.__module__]
-        engine_options = {"poolclass": NullPool, "pool_reset_on_return": None, **(engine_options or {})}
-        if url.startswith("postgresql"):
-            engine_options["use_native_hstore"] = False  # its lookup rejects the adapter
+    _declared[engine.dialect] = database
+    _Interceptor(engine, database)
+    return database
 
+
+def exempt(engine: Engine | AsyncEngine) -> None:
+    """Lets the engine run statements during transactions. They commit by themselves, and again in each retry."""
+    _declared[_undeclared(engine).dialect] = None
+
+
+def _undeclared(engine: Engine | AsyncEngine) -> Engine:
+    """Returns the blocking engine, which an asynchronous one wraps."""
+    blocking = engine if isinstance(engine, Engine) else engine.sync_engine
+    if blocking.dialect in _declared:
+        raise misuse(f"{blocking!r} is already enlisted or exempt", "declare each engine once")
+    return blocking
+
+
+def _check_statement(cursor: object, *arguments: Any) -> None:
+    """Rejects a statement that would commit outside the current transaction."""
+    if not in_transaction() or isinstance(cursor, Cursor):
+        return
+
+    # The last argument is the execution context. A column's default is evaluated with that of its statement.
+    context = arguments[-1]
+    if context.dialect not in _declared:
+        remedy = "pass the engine to vow.sqlalchemy.enlist(), or to exempt() if it may commit separately"
+        reject_unenlisted(repr(context.engine.url), remedy)
+    if database := _declared[context.dialect]:
+        database.reject_earlier_session()
+
+
+# Use the events of dialects, because those of engines slow down every statement.
+for _name in ("do_execute", "do_execute_no_params", "do_executemany"):
+    event.listen(Dialect, _name, _check_statement, insert=True)
+
+
+def _configured_isolation(dialect: Dialect) -> str | None:
+    """Returns the isolation_level of create_engine()."""
+    level: str | None = getattr(dialect, "_on_connect_isolation_level", None)
+    return level and level.replace("_", " ").upper()
+
+
+class _Interceptor:
+    """The hooks that give an engine sessions in place of its connections during a transaction."""
+
+    def __init__(self, engine: Engine, database: EnlistedDatabase) -> None:
+        self._dialect = engine.dialect
         self._database = database
-        self._engine = create_engine(url, creator=lambda: _CONNECTING.get(), **engine_options)
-        self._options = {"expire_on_commit": False, "close_resets_only": False, **options}
+        self._sessions = NullPool(self._new_session, dialect=engine.dialect)
+        self._intercept(engine.pool)
 
-    def __call__(self) -> Session:
-        work = self._database._work()
-        if self not in work.attachments:
-            work.attachments[self] = self._open(work.handle)
-        return cast(Session, work.attachments[self])
+        self._set_real_isolation = engine.dialect.set_isolation_level
+        engine.dialect.set_isolation_level = self._set_isolation  # type: ignore[method-assign]
 
-    def _open(self, connection: object) -> _Session:
-        # The engine's creator takes no arguments, so the connection reaches it through the context.
-        adapter = _Adapter(connection)
-        token = _CONNECTING.set(adapter)
+    def _intercept(self, pool: Pool) -> Pool:
+        connect = pool.connect
+        recreate = pool.recreate
+
+        def connect_or_join() -> PoolProxiedConnection:
+            return self._join() if in_transaction() else connect()
+
+        pool.connect = connect_or_join  # type: ignore[method-assign]
+        pool.recreate = lambda: self._intercept(recreate())  # type: ignore[method-assign]
+        return pool
+
+    def _new_session(self) -> Any:
+        return self._database.session(autocommit=_configured_isolation(self._dialect) == "AUTOCOMMIT")
+
+    def _join(self) -> PoolProxiedConnection:
+        connection = self._sessions.connect()
+        session: Any = connection.dbapi_connection
+        session.cursor = functools.partial(self._client_side_cursor, session)
+        return connection
+
+    def _client_side_cursor(self, session: Session, *arguments: Any, **options: Any) -> Cursor:
+        """Drops the arguments with which the dialects request a cursor that would occupy the shared connection."""
+        streaming = getattr(self._dialect, "_sscursor", None)
+        arguments = tuple(value for value in arguments if not isinstance(value, str) and value is not streaming)
+        options = {key: value for key, value in options.items() if key not in ("name", "server_side")}
+        return Session.cursor(session, *arguments, **options)
+
+    def _set_isolation(self, dbapi_connection: Any, level: Any) -> None:
+        if not isinstance(dbapi_connection, Session):
+            self._set_real_isolation(dbapi_connection, level)
+            return
+
+        # The transaction has begun with the engine's level.
+        dbapi_connection.autocommit = level == "AUTOCOMMIT"
+        if level not in ("AUTOCOMMIT", _configured_isolation(self._dialect) or self._dialect.default_isolation_level):
+            message = f"cannot change the isolation level of {self._database.name} in a transaction"
+            reject(misuse(message, "pass isolation_level to create_engine()"))
+
+
+class _Adapter(Adapter):
+    def __init__(self, engine: Engine) -> None:
+        self._engine = engine
+        self.driver = engine.dialect.driver
+        if engine.dialect.name not in ("postgresql", "mysql", "mariadb"):
+            self.driver = f"{engine.dialect.name}+{self.driver}"
+
+    def connect(self) -> Any:
+        # Bypass the pool and its events, but not the engine's arguments, creator and do_connect event.
+        connection = self._engine.pool._invoke_creator(None)  # type: ignore[arg-type]
+        return self._engine.dialect.get_driver_connection(connection)
+
+    def borrow(self) -> Any:
         try:
-            session = _Session(self._engine.connect(), **self._options)
-        finally:
-            _CONNECTING.reset(token)
+            pooled = self._engine.pool.connect()
+        except exc.TimeoutError as error:
+            raise PoolTimeout(error.args[0]) from error
 
-        adapter.rolled_back = False  # the engine inspects its first connection, and then calls rollback()
-        session.adapter = adapter
-        return session
+        connection: Any = pooled.dbapi_connection
+        loan = Loan(pooled.driver_connection, functools.partial(self._give_back, pooled), pooled.info, connection)
+
+        # Keep the settings of the application's listeners, which PostgreSQL's drivers run in a transaction.
+        if self._engine.dialect.name == "postgresql":
+            try:
+                connection.commit()
+            except BaseException:
+                pooled.invalidate()
+                raise
+        return loan
+
+    def _give_back(self, pooled: PoolProxiedConnection, is_reusable: bool) -> None:
+        if is_reusable:
+            pooled.close()
+        else:
+            pooled.invalidate()
+
+    def unwrap(self, error: BaseException) -> BaseException:
+        return error.orig if isinstance(error, exc.DBAPIError) and error.orig else error
+
+
+class _AsyncAdapter(_Adapter):
+    """An adapter whose blocking-style methods run in SQLAlchemy's greenlets."""
+
+    def __init__(self, engine: Engine) -> None:
+        super().__init__(engine)
+        if self.driver == "psycopg":
+            self.driver = "psycopg_async"
+
+    async def connect(self) -> Any:
+        return await util.greenlet_spawn(super().connect)
+
+    async def borrow(self) -> Loan:
+        loan: Loan = await util.greenlet_spawn(super().borrow)
+        give_back = self._take_over_asyncpg(loan) if self.driver == "asyncpg" else loan.give_back
+        loan.give_back = functools.partial(util.greenlet_spawn, give_back)
+        return loan
+
+    def _take_over_asyncpg(self, loan: Loan) -> Callable[[bool], None]:
+        """Keeps SQLAlchemy from beginning transactions, which it does itself for this driver."""
+        connection = loan.dbapi_connection
+        level = connection.isolation_level
+        give_back = loan.give_back
+
+        if level and level != "autocommit":
+            loan.isolation = level.replace("_", " ")
+        connection.isolation_level = "autocommit"
+
+        def restore(is_reusable: bool) -> None:
+            connection.isolation_level = level
+            give_back(is_reusable)
+
+        return restore
+
+    def unwrap(self, error: BaseException) -> BaseException:
+        # SQLAlchemy translates the errors of asyncpg into DB-API classes of its own.
+        error = super().unwrap(error)
+        is_translated = self.driver == "asyncpg" and isinstance(error, self._engine.dialect.loaded_dbapi.Error)
+        return (error.__cause__ or error) if is_translated else error
+
+    def suspend(self, awaitable: Awaitable[T]) -> T:
+        with contextlib.suppress(exc.MissingGreenlet):
+            return util.await_only(awaitable)
+
+        message = "cannot wait for an asynchronous engine in blocking code on its event loop"
+        raise misuse(message, "begin the transaction with `async with`, and call fence() with asyncio.to_thread()")

@@ -11,11 +11,11 @@ from collections.abc import Sequence
 from typing import Any
 
 from ._client import Client
-from ._database import Database
+from ._database import DriverDatabase
+from ._drivers.link import Fault, Handle, Link, LinkOptions
 from ._errors import Error, fail
-from ._link import Fault, Handle, Link
 from ._names import Preparation
-from ._work import Work
+from ._resource import Resource, Work
 
 __all__ = ["SQLite"]
 
@@ -69,22 +69,22 @@ class _Handle(Handle):
 
 
 class _Link(Link[sqlite3.Connection]):
-    DRIVER_ERROR = sqlite3.Error
+    DRIVER_ERROR = (sqlite3.Error,)
     HANDLE = _Handle
     NOW = "CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)"
     IS_SERVER = False
     RETENTION_MS = 24 * 3_600_000
-    without_xa = "SQLite"
 
     def __init__(self, path: str, lock_timeout: float) -> None:
         self._path = path
         try:
-            self.connection = sqlite3.connect(path, lock_timeout, isolation_level=None, check_same_thread=False)
+            connection = sqlite3.connect(path, lock_timeout, isolation_level=None, check_same_thread=False)
         except sqlite3.Error as error:
             raise fail("sqlite.cannot_use", path, error) from error
-        super().__init__(lock_timeout)
+        super().__init__(connection, LinkOptions(lock_timeout))
+        self.facts["without_xa"] = "SQLite"
 
-    def set_up(self, is_control: bool, require_writable: bool) -> None:
+    def configure(self, is_control: bool) -> None:
         try:
             self.query("PRAGMA synchronous = FULL")
             mode = self.query("PRAGMA journal_mode = WAL")[0][0]
@@ -95,8 +95,16 @@ class _Link(Link[sqlite3.Connection]):
         if mode != "wal":
             raise fail("sqlite.no_wal", self._path, mode)
 
-    @staticmethod
-    def classify(error: BaseException) -> Fault | None:
+    @classmethod
+    def connect_error(cls, error: Exception) -> Error:
+        return fail("sqlite.cannot_use", "the file", error)
+
+    @classmethod
+    def exhausted_error(cls, resource: str, size: int, timeout: float) -> Error:
+        return fail("sqlite.busy", resource, "another thread uses the connection")
+
+    @classmethod
+    def classify(cls, error: BaseException) -> Fault | None:
         is_busy = isinstance(error, sqlite3.OperationalError) and "database is locked" in str(error)
         return "conflict" if is_busy else None
 
@@ -156,10 +164,8 @@ class _Link(Link[sqlite3.Connection]):
         self.connection.close()
 
 
-class SQLite(Database[sqlite3.Connection]):
+class SQLite(DriverDatabase[sqlite3.Connection]):
     """A SQLite file, which is switched to WAL mode. Create one object for each file. Durations are seconds."""
-
-    _link_type = _Link
 
     def __init__(
         self,
@@ -170,31 +176,23 @@ class SQLite(Database[sqlite3.Connection]):
         pool_timeout: float = 5,
         lock_timeout: float = 2,
     ) -> None:
-        self._path = os.path.abspath(path)
+        connect = functools.partial(_Link, os.path.abspath(path), lock_timeout)
+        super().__init__(Resource(client, name, _Link, connect, 1, pool_timeout))
+
         self._forking: list[Link[sqlite3.Connection]] = []
-        super().__init__(client, name, lambda: _Link(self._path, lock_timeout), 1, pool_timeout)
         if hasattr(os, "register_at_fork"):
-            os.register_at_fork(before=self._before_fork, after_in_parent=self._after_fork)
-
-    def _restart_in_child(self) -> None:
-        super()._restart_in_child()
-        self._forking = []
-
-    def _prepare_tables(self) -> None:
-        for table in _TABLES:  # a later creation would need a second connection
-            self._table(table)
-
-    def _exhausted(self, size: int) -> Error:
-        return fail("sqlite.busy", self._path, "another thread uses the connection")
+            os.register_at_fork(
+                before=self._before_fork, after_in_parent=self._after_fork, after_in_child=self._forking.clear
+            )
 
     def _before_fork(self) -> None:
         # SQLite tracks its file locks in process memory, so a child would assume locks that only its parent
         # holds.
-        if not self._pools.closed.is_set():
+        if self._resource.is_open:
             with contextlib.suppress(Error):
-                link, _ = self._pools.work.acquire(lambda link: link.close(), is_work=False)
+                link, _ = self._resource.pools.work.acquire(lambda link: link.close(), is_work=False)
                 self._forking.append(link)
 
     def _after_fork(self) -> None:
         while self._forking:
-            self._pools.work.release(self._forking.pop(), reuse=False)
+            self._resource.pools.work.release(self._forking.pop(), reuse=False)

@@ -16,7 +16,7 @@ from abc import abstractmethod
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
-from .._errors import Error, fail, misuse
+from .._errors import Error, fail
 from .._names import Preparation, Xid, barrier_name, branch_name, call_path, format_context
 from .._threads import log
 from .._tracing import Span
@@ -27,27 +27,16 @@ from .interface import Transaction
 from .verdicts import request_verdict
 
 if TYPE_CHECKING:
-    from .._database import Database
+    from .._resource import Resource
+    from .._resource.work import BranchWork
     from .._runtime import Runtime
     from .._session import Session
-    from .._work import Work
-
-_MAX_FLUSHES = 100
-
-
-def flush_all(flush: Callable[[], bool]) -> None:
-    """Repeats `flush` until it finds no changes, because the hooks of one flush may make further changes."""
-    for _ in range(_MAX_FLUSHES):
-        had_changes = flush()
-        if not had_changes:
-            return
-    raise misuse(f"a session still has changes after {_MAX_FLUSHES} flushes", "check its flush hooks for a cycle")
 
 
 class Branch:
     """A branch of this process. An xa branch has `work` until it is prepared; a tcc branch has none."""
 
-    def __init__(self, database: Database[Any], preparation: Preparation, work: Work[Any] | None) -> None:
+    def __init__(self, database: Resource[Any], preparation: Preparation, work: BranchWork[Any] | None) -> None:
         self.database = database
         self.preparation = preparation
         self.work = work
@@ -135,7 +124,7 @@ class Attempt(Transaction):
         retryable = [error for error in self._errors if error.retryable]
         return next(iter(retryable or self._errors), None)
 
-    def find(self, database: Database[Any]) -> Work[Any] | None:
+    def find(self, database: Resource[Any]) -> BranchWork[Any] | None:
         """Returns the work of the database's xa branch, if it has begun. Does not block."""
         self.check_active(database.name)
         for branch in self._branches:
@@ -143,7 +132,7 @@ class Attempt(Transaction):
                 return branch.work
         return None
 
-    def enlist(self, database: Database[Any], begin: Callable[[Preparation], Work[Any]]) -> Work[Any]:
+    def enlist(self, database: Resource[Any], begin: Callable[[Preparation], BranchWork[Any]]) -> BranchWork[Any]:
         """Returns the work of the database's xa branch, which `begin` creates if there is none."""
         # The mutex keeps two threads from each beginning a branch.
         with self._mutex:
@@ -158,7 +147,7 @@ class Attempt(Transaction):
                 raise
 
     @contextlib.contextmanager
-    def trying(self, database: Database[Any]) -> Iterator[Branch]:
+    def trying(self, database: Resource[Any]) -> Iterator[Branch]:
         """Adds a tcc branch, whose try the block runs. The block sets `prepared` once the try may take effect."""
         with self._mutex:
             self.check_active(database.name)
@@ -177,7 +166,9 @@ class Attempt(Transaction):
                 self.fail(error)
                 raise
 
-    def _begin_branch(self, database: Database[Any], begin: Callable[[Preparation], Work[Any]]) -> Work[Any]:
+    def _begin_branch(
+        self, database: Resource[Any], begin: Callable[[Preparation], BranchWork[Any]]
+    ) -> BranchWork[Any]:
         preparation = Preparation.random(self.xid, branch_name(self._path, database.name))
         work = begin(preparation)
         self._add(Branch(database, preparation, work))
@@ -187,7 +178,7 @@ class Attempt(Transaction):
         self.runtime.use(branch.preparation)
         self._branches.append(branch)
 
-    def _check_deadline(self, database: Database[Any], operation: str) -> None:
+    def _check_deadline(self, database: Resource[Any], operation: str) -> None:
         if self.time_left <= 0:
             raise fail("deadline_passed", database.name, operation)
 
@@ -229,22 +220,12 @@ class Attempt(Transaction):
             self.span.end(outcome or "unknown", error)
         return error
 
-    def _flush(self) -> bool:
-        """Flushes all branches, and returns true if any had buffered changes."""
-        if self.failure:
-            raise self.failure
-
-        changed = False
-        for branch in self._branches:
-            if branch.work:
-                changed |= branch.work.flush()
-        return changed
-
     def _prepare(self) -> None:
         """Rejects further work, and prepares the xa branches. Raises an error if the transaction must not vote."""
         with self._mutex:
-            flush_all(self._flush)
             self._active = False
+        if self.failure:
+            raise self.failure
 
         # The work of an incomplete call may be missing, even if the application has ignored its error.
         if any(call.branches is None for call in self._calls):
@@ -259,7 +240,7 @@ class Attempt(Transaction):
         if self._cancelled_until != math.inf:
             raise fail("stopped", self.name)
 
-    def _prepare_branch(self, branch: Branch, work: Work[Any]) -> None:
+    def _prepare_branch(self, branch: Branch, work: BranchWork[Any]) -> None:
         work.revoke()
         self._check_deadline(branch.database, "prepare")
 
@@ -311,7 +292,7 @@ class Attempt(Transaction):
 
         # A transient error of a driver becomes one that allows a retry.
         for branch in self._branches:
-            if transient := branch.database._as_transient(self.name, error):
+            if transient := branch.database.as_transient(self.name, error):
                 return transient
         return error
 
@@ -326,7 +307,7 @@ class Attempt(Transaction):
 
             with self.span.child("phase_two", xid=self.xid, resource=branch.database.name) as span:
                 try:
-                    branch.database._finish(branch.preparation, action)
+                    branch.database.finish(branch.preparation, action)
                 except Exception as error:
                     span.end("failed", error)
                     log.warning("%s of %s failed, and will be retried: %s", action, branch.preparation, error)

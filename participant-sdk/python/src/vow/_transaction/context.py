@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 from .._errors import misuse
 
 if TYPE_CHECKING:
-    from .._work import Work
+    from .._resource import Work
     from .attempt import Attempt
     from .interface import Transaction
 

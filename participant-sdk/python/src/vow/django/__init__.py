@@ -1,19 +1,9 @@
-"""Django's middleware, and the client that it uses."""
+"""Django: the database backends vow.django.postgresql and vow.django.mysql, and the middleware.
 
-from __future__ import annotations
+Importing this package makes Django reject, in a transaction, the statements of all databases that have another
+backend and lack the setting VOW_EXEMPT.
+"""
 
-import functools
+from ._databases import client, database
 
-from django.conf import settings
-from django.utils.module_loading import import_string
-
-from .._client import Client
-
-__all__ = ["client"]
-
-
-@functools.cache
-def client() -> Client:
-    """Returns the client whose dotted path is settings.VOW["CLIENT"], or else one with the default settings."""
-    path = getattr(settings, "VOW", {}).get("CLIENT")
-    return import_string(path) if path else Client()
+__all__ = ["client", "database"]

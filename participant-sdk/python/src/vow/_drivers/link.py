@@ -9,20 +9,43 @@ import socket
 import threading
 import time
 from abc import ABC, abstractmethod
-from collections.abc import Sequence
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, TypeVar
 
-from ._errors import Error, fail, misuse
-from ._names import Preparation
+from .._errors import Error, fail, misuse
+from .._names import Preparation
 
 if TYPE_CHECKING:
-    from ._work import Work
+    from asyncio import AbstractEventLoop
+
+    from .._resource.work import Work
+    from .bridge import Runner
 
 C = TypeVar("C")
 Fault = Literal["lost", "read_only", "lock_timeout", "conflict"]
 
 REQUEST_TIMEOUT = 5
 _TCP_OPTIONS = {"TCP_USER_TIMEOUT": 5000, "TCP_KEEPIDLE": 2, "TCP_KEEPINTVL": 1}
+
+
+@dataclass(frozen=True)
+class LinkOptions:
+    lock_timeout: float
+    isolation: str | None = None
+    allow_non_durable: bool = False
+    ignored_findings: Collection[str] = ()
+
+
+class Rejection(Exception):
+    """A failure that the SDK has detected, in the form of a driver's error. `code` is a SQLSTATE or a MySQL number."""
+
+    def __init__(self, code: str | int, message: str) -> None:
+        super().__init__(code, message)
+        self.sqlstate = code
+
+    def __str__(self) -> str:
+        return str(self.args[1])
 
 
 class Handle:
@@ -42,14 +65,15 @@ class Handle:
         """Replaces the driver's finalizer, which would close the connection."""
 
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
-        self._work.failure = self._work.failure or error
+        if error:
+            self._work.fail(error)
 
     def commit(self) -> None:
         raise misuse("cannot commit a connection that belongs to Vow", "remove the call; Vow commits at the end")
 
     def rollback(self) -> None:
         error = misuse("cannot roll back or close a connection that belongs to Vow", "raise an exception instead")
-        self._work.failure = self._work.failure or error
+        self._work.fail(error)
         raise error
 
     close = rollback
@@ -58,12 +82,15 @@ class Handle:
 class Link(ABC, Generic[C]):
     """A connection with the statements of docs/participant-sql.md.
 
-    The methods that set up the connection, or begin, check or end a transaction, raise vow.Error. The others raise the
-    driver's errors.
+    A subclass for each database has the statements, and its subclasses execute them with a driver. All methods block,
+    also with an asynchronous driver. Those that set up the connection, or begin, check or end a transaction, raise
+    vow.Error. The others raise the driver's errors.
     """
 
-    DRIVER_ERROR: ClassVar[type[Exception]]
-    HANDLE: ClassVar[type[Handle]]
+    DRIVER_ERROR: ClassVar[tuple[type[Exception], ...]]
+    HANDLE: ClassVar[type[Handle]]  # only for the drivers that have a pool in the SDK
+    IS_ASYNC: ClassVar[bool] = False
+    MOVE_SAVEPOINT: ClassVar[str] = "release savepoint {0}; savepoint {0}"
     NOW: ClassVar[str]
     FROM_DUAL: ClassVar[str] = ""
     ON_CONFLICT: ClassVar[str] = "on conflict do nothing"
@@ -74,26 +101,44 @@ class Link(ABC, Generic[C]):
     DELETE_BATCH: ClassVar[str] = "delete from {rows}"
     IS_SERVER: ClassVar[bool] = True
     RETENTION_MS: ClassVar[int] = 3_600_000
-    connection: C
-    without_xa = ""  # the product's name, if it does not support xa
+    run: Runner  # of an asynchronous driver: runs a coroutine on the connection's event loop
+    loop: AbstractEventLoop | None = None  # that loop, if it is the application's
+    cursor_source: Any  # of a borrowed connection: the object from which its library creates cursors
 
-    def __init__(self, lock_timeout: float) -> None:
-        """Takes over `connection`, which the subclass has opened."""
-        self.lock_timeout = lock_timeout
+    def __init__(self, connection: C, options: LinkOptions) -> None:
+        self.connection = connection
+        self.options = options
+        self.facts: dict[str, Any] = {}  # found by inspect(); they last as long as the connection
         self.generation = 0
         self.timed_out = False
+        self.busy_since = math.inf  # the start of the application's running statement
+        self.on_slow: Callable[[], object] | None = None  # called once on a thread, if that statement takes long
         self._mutex = threading.RLock()  # guards the members below
         self._deadline = math.inf
         # Duplicate the descriptor. The driver can close its own at any time, after which the number may
         # belong to another connection.
         self._socket = socket.socket(fileno=socket.dup(self.fileno())) if self.IS_SERVER else None
 
+    @property
+    def without_xa(self) -> str:
+        """The product's name, if it does not support xa."""
+        return str(self.facts.get("without_xa", ""))
+
+    def set_up(self, is_control: bool, require_writable: bool) -> None:
+        """Configures a new connection of the SDK."""
         if self._socket:
             with contextlib.suppress(OSError):  # a Unix socket has no TCP options
                 self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
                 for name, value in _TCP_OPTIONS.items():
                     if hasattr(socket, name):
                         self._socket.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
+
+        try:
+            self.adopt()
+            self.inspect(require_writable)
+            self.configure(is_control)
+        except self.DRIVER_ERROR as error:
+            raise self.connect_error(error) from error
 
     def set_timeout(self, seconds: float) -> None:
         """Replaces the deadline at which the socket is shut down."""
@@ -118,6 +163,10 @@ class Link(ABC, Generic[C]):
     def close(self) -> None:
         with contextlib.suppress(Exception):
             self.close_driver()
+        self.detach()
+
+    def detach(self) -> None:
+        """Stops watching the connection, and leaves it open."""
         with self._mutex:
             if self._socket:
                 self._socket.close()
@@ -130,9 +179,18 @@ class Link(ABC, Generic[C]):
             with open(os.devnull, "rb") as nothing, contextlib.suppress(Exception):
                 os.dup2(nothing.fileno(), self.fileno(), inheritable=False)
 
-    @staticmethod
+    @classmethod
     @abstractmethod
-    def classify(error: BaseException) -> Fault | None:
+    def connect_error(cls, error: Exception) -> Error: ...
+
+    @classmethod
+    @abstractmethod
+    def exhausted_error(cls, resource: str, size: int, timeout: float) -> Error:
+        """Returns the error for a pool of the SDK that has no free connection."""
+
+    @classmethod
+    @abstractmethod
+    def classify(cls, error: BaseException) -> Fault | None:
         """Returns the kind of a transient error of the driver, or None for any other error."""
 
     @abstractmethod
@@ -177,9 +235,28 @@ class Link(ABC, Generic[C]):
     @abstractmethod
     def close_driver(self) -> None: ...
 
-    @abstractmethod
-    def set_up(self, is_control: bool, require_writable: bool) -> None:
-        """Configures a new connection."""
+    def adopt(self) -> None:
+        """Makes the connection fit for the SDK's transactions."""
+
+    def restore(self) -> None:
+        """Reverts adopt(), for a connection that returns to the application."""
+
+    def inspect(self, require_writable: bool) -> None:
+        """Sets `facts`."""
+
+    def configure(self, is_control: bool) -> None:
+        """Sets the permanent settings of a connection that the SDK owns."""
+
+    def check_settings(self) -> None:
+        """Raises an error if the server's settings are unsuitable."""
+
+    def send(self, sql: str) -> None:
+        """Executes a statement that has no parameters and no result."""
+        self.query(sql)
+
+    def waits_for_own_branch(self, control: Link[C], preparation: Preparation) -> bool:
+        """Returns true if this connection waits for a lock of another prepared branch of the same transaction."""
+        return False
 
     def raise_fence(self, table: str, name: str, token: int) -> bool:
         """Returns false if the token is stale."""

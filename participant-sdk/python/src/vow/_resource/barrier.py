@@ -9,15 +9,15 @@ import json
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
 
-from ._errors import Error, fail
-from ._names import MAX_TERM, Preparation, Xid, to_json
-from ._steps import Result, Step, blocking, completed, refused
-from ._transaction import current_attempt
+from .._errors import Error, fail
+from .._names import MAX_TERM, Preparation, Xid, to_json
+from .._steps import Result, Step, awaited, completed, finished, refused
+from .._transaction import current_attempt
 
 if TYPE_CHECKING:
-    from ._database import Database
-    from ._link import Link
-    from ._work import Work
+    from .._drivers.link import Link
+    from .resource import Resource
+    from .work import LocalWork
 
 T = TypeVar("T")
 Callback = Callable[..., object]
@@ -58,16 +58,21 @@ class Row(NamedTuple):
 class Rows:
     """The statements on the table of one database."""
 
-    def __init__(self, database: Database[Any]) -> None:
-        self._database = database
-        self._sql = database._link_type
-        self._expects_id = False
+    def __init__(self, resource: Resource[Any]) -> None:
+        self._resource = resource
+        self._sql = resource.link_type
+        self.expects_id = False  # the resource has actions or steps
+        self.has_id = False
+
+    @property
+    def lacks_id(self) -> bool:
+        return self.expects_id and not self.has_id
 
     @property
     def _table(self) -> str:
-        return self._database._table("vow_branch")
+        return self._resource.table("vow_branch")
 
-    def add(self, work: Work[Any], xid: str, row: Row, deadline_ms: int) -> bool:
+    def add(self, work: LocalWork[Any], xid: str, row: Row, deadline_ms: int) -> bool:
         """Inserts the row, unless there is one or the deadline has passed."""
         return work.write(
             f"insert into {self._table} (xid, branch, nonce, kind, action, state, payload, created_at, deadline) "
@@ -77,7 +82,7 @@ class Rows:
             row.payload,
         )
 
-    def find(self, work: Work[Any], xid: str) -> Row | None:
+    def find(self, work: LocalWork[Any], xid: str) -> Row | None:
         """Locks and returns the row. Do not report a finished row before the local transaction has committed."""
         key = _key(xid, work.branch)
         lock = "for update" if self._sql.IS_SERVER else ""
@@ -92,7 +97,7 @@ class Rows:
             work.write(f"update {self._table} set created_at = created_at + 1 where {key}")
         return row._replace(payload=bytes(row.payload or b""))
 
-    def set(self, work: Work[Any], xid: str, state: str, payload: bytes | None = None) -> None:
+    def set(self, work: LocalWork[Any], xid: str, state: str, payload: bytes | None = None) -> None:
         changes = f"state = '{state}', payload = %s, created_at = {self._sql.NOW}"
         work.write(f"update {self._table} set {changes} where {_key(xid, work.branch)}", payload)
 
@@ -107,22 +112,22 @@ class Rows:
                     return []
                 raise
 
-        return self._database._pools.control.run("scanning vow_branch", query)
+        return self._resource.pools.control.run("scanning vow_branch", query)
 
     def ensure_table_id(self) -> None:
         """Creates the table and its permanent row, by which the leader notices a dropped or a second table."""
-        if not self._expects_id and self._read_id() == _MISSING_ID:
+        if self._read_id() == _MISSING_ID:
             nonce = Preparation.random(_ID_XID, "id").nonce
-            self._database._query(
+            self._resource.query(
                 "inserting the ID of vow_branch",
                 f"insert into {self._table} (xid, branch, nonce, kind, action, state, created_at, deadline) "
                 f"values ('{_ID_XID}', 'id', {nonce}, 'id', '', 'permanent', 0, 0) {self._sql.ON_CONFLICT}",
             )
-        self._expects_id = True
+        self.has_id = True
 
     def table_id(self) -> int:
         """Returns the ID, -1 if it is missing, or 0 if the resource has no actions or steps."""
-        return self._read_id() if self._expects_id else 0
+        return self._read_id() if self.has_id else 0
 
     def _read_id(self) -> int:
         rows = self._query(f"select nonce from {self._table} where {_key(_ID_XID, 'id')} limit 1")
@@ -130,7 +135,7 @@ class Rows:
 
     def list_open(self, cluster_id: int) -> list[tuple[str, int, bool]]:
         """Returns the name and age of each open row, and whether this process can finish it."""
-        if not self._database._find_table("vow_branch"):
+        if not self._resource.find_table("vow_branch"):
             return []
 
         def select(condition: str) -> dict[tuple[str, str], Sequence[Any]]:
@@ -151,7 +156,7 @@ class Rows:
 
         listed = []
         for xid, branch, nonce, kind, action, age in rows.values():
-            can_finish = kind == "tcc" and action in self._database._actions
+            can_finish = kind == "tcc" and action in self._resource.actions
             listed.append((str(Preparation(xid, branch, nonce)), max(0, int(age)), can_finish))
         return listed
 
@@ -211,7 +216,7 @@ class Rows:
             f"delete /*+ INDEX(vow_branch PRIMARY) */ from {self._table} where xid in ('{listed}') "
             f"and coalesce(state, '') in ('committed', 'cancelled') and created_at < {cutoff} and deadline < {cutoff}"
         )
-        self._database._markers.delete_below(cluster_id, cutoff, delete)
+        self._resource.markers.delete_below(cluster_id, cutoff, delete)
 
 
 class Action(Generic[T]):
@@ -219,23 +224,33 @@ class Action(Generic[T]):
 
     def __init__(
         self,
-        database: Database[Any],
+        resource: Resource[Any],
         name: str,
         try_: Callable[..., T],
         confirm: Callback | None,
         cancel: Callback | None,
     ) -> None:
-        self._database = database
+        self._resource = resource
         self._name = name
-        self._try = blocking(try_)
-        self.callbacks = {"commit": blocking(confirm), "rollback": blocking(cancel)}
+        self._try = self._awaiting(try_)
+        self.callbacks = {"commit": confirm and self._awaiting(confirm), "rollback": cancel and self._awaiting(cancel)}
+
+    def _awaiting(self, callback: Callback) -> Callable[..., Any]:
+        """Returns a function that blocks until the callback, with or without `async`, has finished."""
+
+        def call(*arguments: object) -> object:
+            loop = self._resource.client.loop
+            result = callback(*arguments)
+            return finished(result) if loop.is_current else awaited(loop, result)
+
+        return call
 
     def __call__(self, payload: object = None) -> T:
         attempt = current_attempt()
-        database = self._database
-        with attempt.trying(database) as branch:
-            database._check_client(attempt)
-            with database._local(branch.preparation.branch, database._pools.work) as work:
+        resource = self._resource
+        with attempt.trying(resource) as branch:
+            resource.check_client(attempt)
+            with resource.local(branch.preparation.branch) as work:
                 result = self._run(work, branch.preparation, to_json(payload), attempt.deadline_ms)
 
                 # Set the flag before the local commit at the end of this block. That commit may take effect
@@ -243,15 +258,15 @@ class Action(Generic[T]):
                 branch.prepared = True
             return result
 
-    def _run(self, work: Work[Any], preparation: Preparation, encoded: bytes, deadline_ms: int) -> T:
+    def _run(self, work: LocalWork[Any], preparation: Preparation, encoded: bytes, deadline_ms: int) -> T:
         """Adds the row, and calls the try."""
-        rows = self._database._rows
+        rows = self._resource.rows
         row = Row(preparation.nonce, "tcc", self._name, "prepared", encoded)
         if not rows.add(work, preparation.xid, row, deadline_ms):
             raise self._rejection(work, preparation)
 
         payload = _decode(encoded)
-        result = work.call(self._try, payload)
+        result: T = work.call(self._try, payload)
 
         # The confirm or cancel must see the try's changes to the payload.
         changed = to_json(payload)
@@ -259,9 +274,9 @@ class Action(Generic[T]):
             rows.set(work, preparation.xid, "prepared", changed)
         return result
 
-    def _rejection(self, work: Work[Any], preparation: Preparation) -> Error:
+    def _rejection(self, work: LocalWork[Any], preparation: Preparation) -> Error:
         """Returns the reason why the row of a try was not added."""
-        row = self._database._rows.find(work, preparation.xid)
+        row = self._resource.rows.find(work, preparation.xid)
         if row is None:
             return fail("database_deadline_passed", "be tried", name=preparation)
 
@@ -269,14 +284,14 @@ class Action(Generic[T]):
         return fail(key, branch=work.branch, name=preparation._replace(nonce=row.nonce))
 
 
-def finish_action(database: Database[Any], preparation: Preparation, action: str) -> None:
+def finish_action(resource: Resource[Any], preparation: Preparation, action: str) -> None:
     """Confirms or cancels a tcc branch. Idempotent."""
-    rows = database._rows
+    rows = resource.rows
     xid = preparation.xid
     is_confirm = action == "commit"
     final_state = "committed" if is_confirm else "cancelled"
 
-    with database._local(preparation.branch, database._pools.confirmations) as work:
+    with resource.local(preparation.branch, is_confirmation=True) as work:
         # Add a tombstone, which blocks a late try. If that succeeds, no try has run that must be undone.
         if not is_confirm:
             tombstone = Row(preparation.nonce, "tcc", "", "cancelled", b"")
@@ -285,15 +300,15 @@ def finish_action(database: Database[Any], preparation: Preparation, action: str
 
         # Accept a missing row below the expiry bound, because it was confirmed before its deletion.
         row = rows.find(work, xid)
-        if row is None and is_confirm and database._markers.has_expired(work, preparation):
+        if row is None and is_confirm and resource.markers.has_expired(work, preparation):
             return
 
         # A row with another nonce belongs to another try, and counts as missing.
         state = row.state if row and row.nonce == preparation.nonce else None
         if row and state is not None and state not in _FINISHED:
-            if row.kind != "tcc" or row.action not in database._actions:
+            if row.kind != "tcc" or row.action not in resource.actions:
                 raise fail("action_unknown", f" '{row.action}'", name=preparation)
-            callback = database._actions[row.action].callbacks[action]
+            callback = resource.actions[row.action].callbacks[action]
 
             # Change the row before the callback runs. A callback that wrongly commits the local transaction
             # then commits the row with its work. Otherwise each retry would repeat the work.
@@ -317,17 +332,17 @@ def finish_action(database: Database[Any], preparation: Preparation, action: str
 
 
 class DatabaseStep(Step):
-    def __init__(self, database: Database[Any], action: str, execute: Callback, compensate: Callback | None) -> None:
-        super().__init__(f"{database.name}/{action}", execute, compensate)
-        self._database = database
-        self._rows = database._rows
+    def __init__(self, resource: Resource[Any], action: str, execute: Callback, compensate: Callback | None) -> None:
+        super().__init__(f"{resource.name}/{action}", execute, compensate)
+        self._resource = resource
+        self._rows = resource.rows
         self._action = action
 
-    def _add(self, work: Work[Any], xid: str, state: str, payload: bytes = b"") -> bool:
+    def _add(self, work: LocalWork[Any], xid: str, state: str, payload: bytes = b"") -> bool:
         row = Row(nonce=1, kind="step", action=self._action, state=state, payload=payload)
         return self._rows.add(work, xid, row, _NO_DEADLINE)
 
-    def _recorded_result(self, work: Work[Any], xid: str) -> Result:
+    def _recorded_result(self, work: LocalWork[Any], xid: str) -> Result:
         """Returns the result of the earlier attempt that added the row.
 
         It returns a refusal instead of raising it, so that the local transaction commits (proof by update).
@@ -344,7 +359,7 @@ class DatabaseStep(Step):
         xid = preparation.xid
         added = False
         try:
-            with self._database._local(preparation.branch, self._database._pools.work) as work:
+            with self._resource.local(preparation.branch) as work:
                 added = self._add(work, xid, "attempting")
                 if not added:
                     return self._recorded_result(work, xid)
@@ -354,13 +369,13 @@ class DatabaseStep(Step):
                 self._rows.set(work, xid, "committed", output)
                 return completed(_decode(output))
         except Error as error:
-            if not added and self._database._link_type.classify(error.__cause__ or error) == "lock_timeout":
+            if not added and self._resource.link_type.classify(error.__cause__ or error) == "lock_timeout":
                 return "duplicate", None  # another attempt is running, and will report
             raise
 
     def refuse(self, preparation: Preparation, reason: str) -> Result:
         # Record the refusal before it is reported. Without a row, another attempt could still take effect.
-        with self._database._local(preparation.branch, self._database._pools.work) as work:
+        with self._resource.local(preparation.branch) as work:
             if self._add(work, preparation.xid, "cancelled", reason.encode()):
                 return refused(reason)
             return self._recorded_result(work, preparation.xid)
@@ -368,7 +383,7 @@ class DatabaseStep(Step):
     def compensate(self, preparation: Preparation, task: dict[str, Any]) -> None:
         xid = preparation.xid
         manual = task.get("manual")
-        with self._database._local(preparation.branch, self._database._pools.work) as work:
+        with self._resource.local(preparation.branch) as work:
             # A manually completed step may have no row. For any other, a new row blocks a late attempt.
             if manual:
                 self._add(work, xid, "committed", to_json(task.get("output")))

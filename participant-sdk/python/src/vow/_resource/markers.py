@@ -9,13 +9,13 @@ from __future__ import annotations
 import functools
 from typing import TYPE_CHECKING, Any
 
-from ._errors import Error, fail
-from ._link import REQUEST_TIMEOUT, Link
-from ._names import Preparation, Xid, fnv1a
+from .._drivers.link import REQUEST_TIMEOUT, Link
+from .._errors import Error, fail
+from .._names import Preparation, Xid, fnv1a
 
 if TYPE_CHECKING:
-    from ._database import Database
-    from ._work import Work
+    from .resource import Resource
+    from .work import LocalWork
 
 _EXPIRY_BATCH = 1000
 
@@ -34,14 +34,14 @@ def marker_key(preparation: Preparation, resource: str) -> str:
 class Markers:
     """The statements on the two tables of one database."""
 
-    def __init__(self, database: Database[Any]) -> None:
-        self._database = database
-        self._resource = database.name
-        self._bounds = database._table("vow_expiry")
-        self._table = "vow_xa" if database._without_xa else database._table("vow_xa")
+    def __init__(self, resource: Resource[Any]) -> None:
+        self._resource = resource
+        self._name = resource.name
+        self._bounds = resource.table("vow_expiry")
+        self._table = "vow_xa" if resource.without_xa else resource.table("vow_xa")
 
     def prepare(self, link: Link[Any], preparation: Preparation) -> None:
-        link.prepare(preparation, self._table, marker_key(preparation, self._resource))
+        link.prepare(preparation, self._table, marker_key(preparation, self._name))
 
     def verify(self, link: Link[Any], preparation: Preparation, action: str) -> None:
         """Raises an error unless a missing branch has the outcome of the action, also on the standbys."""
@@ -52,7 +52,7 @@ class Markers:
             # Probe the marker instead of reading it, because a failover could lose a marker that only the
             # primary has (proof by update, docs/participant-sql.md).
             link.set_timeout(REQUEST_TIMEOUT)
-            nonce = link.probe(self._table, marker_key(preparation, self._resource))
+            nonce = link.probe(self._table, marker_key(preparation, self._name))
         except link.DRIVER_ERROR as error:
             raise link.phase_two_error(error, preparation, action) from error
 
@@ -61,10 +61,10 @@ class Markers:
         if action == "rollback" and nonce == preparation.nonce:
             raise fail("branch_committed_manually", name=preparation)
 
-    def has_expired(self, connection: Link[Any] | Work[Any], preparation: Preparation) -> bool:
+    def has_expired(self, connection: Link[Any] | LocalWork[Any], preparation: Preparation) -> bool:
         """Returns true if the branch is below the expiry bound, so that its row may have been deleted."""
         xid = Xid.parse(preparation.xid)
-        sql = f"select deadline from {self._bounds} where scope = {scope(xid.cluster_id, self._resource)} limit 1"
+        sql = f"select deadline from {self._bounds} where scope = {scope(xid.cluster_id, self._name)} limit 1"
         return any(xid.deadline_ms < bound for (bound,) in connection.query(sql))
 
     def delete_below(self, cluster_id: int, cutoff: int, delete: str) -> None:
@@ -74,18 +74,18 @@ class Markers:
         # the deletion but without the bound, and the deleted rows would appear to be lost.
         def execute(link: Link[Any]) -> None:
             if cluster_id:
-                values = {"table": self._bounds, "scope": scope(cluster_id, self._resource), "cutoff": cutoff}
+                values = {"table": self._bounds, "scope": scope(cluster_id, self._name), "cutoff": cutoff}
                 link.query(link.RAISE_BOUND.format(**values))
             link.query(delete)
 
-        self._database._pools.control.run("deleting expired rows", execute)
+        self._resource.pools.control.run("deleting expired rows", execute)
 
     def expire(self, cluster_id: int, cutoff: int) -> bool:
         """Deletes a batch of expired markers, and returns true if it was full."""
-        sql = self._database._link_type
-        expired = f"{self._table} where scope = {scope(cluster_id, self._resource)} and deadline < {cutoff}"
+        sql = self._resource.link_type
+        expired = f"{self._table} where scope = {scope(cluster_id, self._name)} and deadline < {cutoff}"
         query = f"select count(*) from (select 1 from {expired} limit {_EXPIRY_BATCH}) as expired limit 1"
-        count = int(self._database._query("scanning vow_xa", query)[0][0])
+        count = int(self._resource.query("scanning vow_xa", query)[0][0])
         if not count:
             return False
 

@@ -9,8 +9,8 @@ import time
 from collections.abc import Iterator
 from typing import Generic
 
-from ._errors import describe, fail
-from ._link import C, Link
+from .._drivers.link import C, Link
+from .._errors import Error, describe, fail
 
 _TURN_TIMEOUT = 2
 _REPORT_DELAY = 5
@@ -72,10 +72,13 @@ class Throttle(Generic[C]):
         began = time.monotonic()
         try:
             yield
-        except Exception as error:
-            with self._changed:
-                self._record_failure(describe(error), began)
+        except Error as error:
+            self.record_connect_failure(error, began)
             raise
+
+    def record_connect_failure(self, error: Error, began: float) -> None:
+        with self._changed:
+            self._record_failure(describe(error), began)
 
     def write_error(self) -> str:
         """Returns a message while the attempts keep failing or hang, and otherwise an empty string."""

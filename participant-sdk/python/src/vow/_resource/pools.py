@@ -9,19 +9,27 @@ import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Generic, Literal, TypeVar
 
-from ._link import REQUEST_TIMEOUT, C, Link
-from ._threads import log, spawn
-from ._throttle import Throttle
+from .._drivers.link import REQUEST_TIMEOUT, C, Link
+from .._errors import fail
+from .._threads import log, spawn
+from .throttle import Throttle
 
 if TYPE_CHECKING:
-    from ._database import Database
+    from .resource import Resource
 
 T = TypeVar("T")
+Borrow = Callable[[], tuple[Link[C], Callable[[bool], None]]]
 _MIN_PHASE_TWO_CONNECTIONS = 4
 _DEADLINE_INTERVAL = 0.2
 _MONITOR_INTERVAL = 1
 _RECONNECT_INTERVAL = 0.5
 _MAX_GENERATION_AGE = 30 * 60
+_SLOW_STATEMENT = 0.2
+_MAX_UNKNOWN_FAILURES = 3
+
+
+class PoolTimeout(Exception):
+    """The application's pool had no free connection in time."""
 
 
 class Pool(Generic[C]):
@@ -36,11 +44,11 @@ class Pool(Generic[C]):
 
     def acquire(self, begin: Callable[[Link[C]], T], is_work: bool = True) -> tuple[Link[C], T]:
         """Returns a connection and the result of `begin`, which is repeated if an idle connection is dead."""
-        database = self.pools.database
+        resource = self.pools.resource
         if is_work:
             self.pools.throttle.record_request()
-        if not self._slots.acquire(timeout=database._pool_timeout):
-            raise database._exhausted(self._size)
+        if not self._slots.acquire(timeout=resource.pool_timeout):
+            raise resource.link_type.exhausted_error(resource.name, self._size, resource.pool_timeout)
 
         try:
             while True:
@@ -101,39 +109,127 @@ class Pool(Generic[C]):
         return None
 
 
+class BorrowedPool(Generic[C]):
+    """The application's pool. `borrow` returns one of its connections, and the function that gives it back."""
+
+    def __init__(self, pools: Pools[C], borrow: Borrow[C]) -> None:
+        self.pools = pools
+        self._borrow = borrow
+        self._loans: dict[Link[C], Callable[[bool], None]] = {}
+
+    def acquire(self, begin: Callable[[Link[C]], T], is_work: bool = True) -> tuple[Link[C], T]:
+        """Returns a connection and the result of `begin`. Discards connections that are dead or were cut off."""
+        self.pools.throttle.record_request()
+        unknown_failures = 0
+
+        while True:
+            link = self._take()
+            is_known = "generation" in link.facts
+            if is_known and self.pools.predates_failure(link.facts["generation"]):
+                self.release(link, reuse=False)
+                continue
+
+            try:
+                self._adopt(link, is_known)
+                return link, begin(link)
+            except BaseException as error:
+                self.release(link, reuse=False)
+
+                # A connection that the SDK has not seen before may be idle, or else new. In the second case,
+                # the next one would fail too.
+                unknown_failures += not is_known
+                is_stale = link.classify(error.__cause__ or error) in ("lost", "read_only") and not link.timed_out
+                if not is_stale or unknown_failures > _MAX_UNKNOWN_FAILURES:
+                    raise
+
+    def release(self, link: Link[C], reuse: bool) -> None:
+        if self.pools.inherited:
+            return
+
+        is_restored = False
+        try:
+            if reuse and link.is_reusable() and not self.pools.predates_failure(link.generation):
+                link.set_timeout(REQUEST_TIMEOUT)
+                with contextlib.suppress(Exception):
+                    link.restore()
+                    is_restored = True
+        finally:
+            # Shut down the socket of any other connection. That rolls back its work, even if the pool cannot
+            # close it now.
+            if not is_restored:
+                link.shut_down()
+            self.pools.forget(link)
+            self._loans.pop(link)(is_restored and not link.timed_out)
+
+    def close_idle(self) -> None:
+        """Leaves the idle connections to the application. acquire() discards those of a failed server."""
+
+    def _take(self) -> Link[C]:
+        generation = self.pools.generation
+        try:
+            with self.pools.throttle.connecting():
+                link, give_back = self._borrow()
+        except PoolTimeout as error:
+            raise fail("transient", self.pools.resource.name, error) from error
+
+        link.generation = generation
+        self._loans[link] = give_back
+        return link
+
+    def _adopt(self, link: Link[C], is_known: bool) -> None:
+        link.set_timeout(REQUEST_TIMEOUT)
+        self.pools.watch(link)
+        try:
+            link.adopt()
+            if not is_known:
+                link.inspect(require_writable=True)
+                link.facts["generation"] = link.generation
+        except link.DRIVER_ERROR as error:
+            failure = link.connect_error(error)
+            self.pools.throttle.record_connect_failure(failure, time.monotonic())
+            raise failure from error
+
+
 class Pools(Generic[C]):
     """The pools of a database in one process. Their threads start on first use, so a forked child starts its own."""
 
-    def __init__(self, database: Database[C], size: int) -> None:
-        self.database = database
-        self.throttle = Throttle[C](database.name)
+    def __init__(self, resource: Resource[C], size: int, borrow: Borrow[C] | None) -> None:
+        self.resource = resource
+        self.throttle = Throttle[C](resource.name)
         self.closed = threading.Event()
         self.inherited = False
-        self._generation = 0
+        self.generation = 0
+        self._failed_generation = -1  # the last one that ended with a failure of the server
         self._mutex = threading.Lock()  # guards the members below
         self._links: set[Link[C]] = set()
         self._watchdog: threading.Thread | None = None
         self._monitor: threading.Thread | None = None
 
         # Several writing connections in a process can corrupt a WAL database before SQLite 3.51.3.
-        self.work = self.confirmations = self.control = Pool(self, size)
-        if database._link_type.IS_SERVER:
-            # Application work can wait for the locks that a confirmation releases, and both for a prepared
-            # branch.
+        self.control = Pool(self, size)
+        self.work: Pool[C] | BorrowedPool[C] = self.control
+        self.confirmations: Pool[C] | BorrowedPool[C] = self.control
+
+        # Application work can wait for the locks that a confirmation releases, and both for a prepared branch.
+        if resource.link_type.IS_SERVER:
             self.confirmations = Pool(self, _MIN_PHASE_TWO_CONNECTIONS)
             self.control = Pool(self, max(_MIN_PHASE_TWO_CONNECTIONS, size // 2), is_control=True)
 
+        # Callbacks use the application's library, which works only on its own connections.
+        if borrow:
+            self.work = self.confirmations = BorrowedPool(self, borrow)
+
     def open(self, is_control: bool, require_writable: bool = True) -> Link[C]:
         """Returns a new connection, which the caller must pass to discard()."""
-        generation = self._generation
+        generation = self.generation
         deadline = time.monotonic() + REQUEST_TIMEOUT
-        link = self.database._connect()
+        link = self.resource.connect()
         link.generation = generation
 
         try:
             # The driver may have spent its timeout on another host of its list.
             link.set_timeout(max(1, deadline - time.monotonic()))
-            self._watch(link)
+            self.watch(link)
             link.set_up(is_control, require_writable)
         except BaseException:
             self.discard(link)
@@ -141,11 +237,19 @@ class Pools(Generic[C]):
         return link
 
     def can_reuse(self, link: Link[C]) -> bool:
-        return link.generation == self._generation and not self.closed.is_set() and link.is_reusable()
+        return link.generation == self.generation and not self.closed.is_set() and link.is_reusable()
+
+    def predates_failure(self, generation: int) -> bool:
+        """Returns true if connections of the generation may lead to a former primary."""
+        return generation <= self._failed_generation
 
     def discard(self, link: Link[C]) -> None:
         link.set_timeout(REQUEST_TIMEOUT)
         link.close()
+        self.forget(link)
+
+    def forget(self, link: Link[C]) -> None:
+        link.detach()
         with self._mutex:
             self._links.discard(link)
 
@@ -163,20 +267,20 @@ class Pools(Generic[C]):
             link.disown()
 
     def _start_generation(self) -> None:
-        self._generation += 1
+        self.generation += 1
         for pool in (self.work, self.confirmations, self.control):
             pool.close_idle()
 
-    def _watch(self, link: Link[C]) -> None:
+    def watch(self, link: Link[C]) -> None:
         with self._mutex:
             self._links.add(link)
             if not link.IS_SERVER:
                 return
 
             if not self._watchdog:
-                self._watchdog = spawn(f"deadlines-{self.database.name}", self._enforce_deadlines)
+                self._watchdog = spawn(f"deadlines-{self.resource.name}", self._enforce_deadlines)
             if not self._monitor:
-                self._monitor = spawn(f"monitor-{self.database.name}", self._follow_primary)
+                self._monitor = spawn(f"monitor-{self.resource.name}", self._follow_primary)
 
     def _enforce_deadlines(self) -> None:
         """Runs while there are connections, because a request can outlast close()."""
@@ -188,11 +292,21 @@ class Pools(Generic[C]):
                     return
                 for link in self._links:
                     link.enforce_deadline()
+                    self._report_if_slow(link)
+
+    def _report_if_slow(self, link: Link[C]) -> None:
+        on_slow = link.on_slow
+        if on_slow and time.monotonic() - link.busy_since >= _SLOW_STATEMENT:
+            link.on_slow = None
+            with contextlib.suppress(RuntimeError):  # no thread could be started
+                spawn(f"lock-wait-{self.resource.name}", on_slow)
 
     def _follow_primary(self) -> None:
         link = self._reconnect()
         while link:
             state = self._monitor_generation(link)
+            if state:
+                self._failed_generation = self.generation
             self._start_generation()
             if state == "read_only":  # the server still lets running transactions prepare and commit
                 self._shut_down_old_generations()
@@ -201,7 +315,7 @@ class Pools(Generic[C]):
             if link:
                 if state == "silent":
                     self._shut_down_old_generations()
-                self.database._scan_after_failover()
+                self.resource.on_failover()
 
     def _reconnect(self) -> Link[C] | None:
         """Returns a connection to a writable server, or None after close()."""
@@ -209,12 +323,12 @@ class Pools(Generic[C]):
             try:
                 return self.open(is_control=True)
             except Exception as error:
-                log.debug("the monitor of %s cannot connect: %s", self.database.name, error)
+                log.debug("the monitor of %s cannot connect: %s", self.resource.name, error)
                 self.closed.wait(_RECONNECT_INTERVAL)
         return None
 
-    def _monitor_generation(self, link: Link[C]) -> Literal["read_only", "silent"] | None:
-        """Checks the server until the generation must end. Returns its state, if that concerns all connections."""
+    def _monitor_generation(self, link: Link[C]) -> Literal["lost", "read_only", "silent"] | None:
+        """Checks the server until the generation must end. Returns the failure, if there is one."""
         until = time.monotonic() + _MAX_GENERATION_AGE
         try:
             link.set_timeout(math.inf)
@@ -225,15 +339,15 @@ class Pools(Generic[C]):
             return None
         except Exception as error:
             link.enforce_deadline()  # the kernel's timeout may have come before the watchdog
-            log.warning("reconnecting to %s: %s", self.database.name, "no response" if link.timed_out else error)
+            log.warning("reconnecting to %s: %s", self.resource.name, "no response" if link.timed_out else error)
             if link.classify(error) == "read_only":
                 return "read_only"
-            return "silent" if link.timed_out else None
+            return "silent" if link.timed_out else "lost"
         finally:
             self.discard(link)
 
     def _shut_down_old_generations(self) -> None:
         with self._mutex:
             for link in self._links:
-                if link.generation < self._generation:
+                if link.generation < self.generation:
                     link.shut_down()

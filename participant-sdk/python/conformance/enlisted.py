@@ -1,0 +1,57 @@
+"""An enlisted SQLAlchemy engine with the interface of vow.postgres.Postgres, so that the scenarios can test it."""
+
+import contextlib
+import functools
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import vow
+
+
+class Enlisted:
+    """The database, which also serves as its own connection and cursor."""
+
+    def __init__(self, client: vow.Client, name: str, url: str, driver: str) -> None:
+        # Import SQLAlchemy only here, because that takes longer than the rest of the program's startup.
+        from sqlalchemy import create_engine, make_url
+        from sqlalchemy.ext.asyncio import create_async_engine
+        from sqlalchemy.util import greenlet_spawn
+
+        from vow.sqlalchemy import enlist
+
+        parsed = make_url(url)
+        parsed = parsed.set(drivername=f"{parsed.drivername}+{driver}")
+        is_async = parsed.get_dialect().is_async
+        engine = create_async_engine(parsed) if is_async else create_engine(parsed)
+
+        self._run: Callable[[Any], object] = lambda function: (
+            client.loop.run(greenlet_spawn(function)) if is_async else function()
+        )
+        self._engine: Any = getattr(engine, "sync_engine", engine).execution_options(isolation_level="AUTOCOMMIT")
+        self._database = enlist(client, name, engine)
+        self.check = self._database.check
+        self.fence = self._database.fence
+
+    def connection(self) -> "Enlisted":
+        return self
+
+    cursor = connection
+
+    def execute(self, statement: str) -> None:
+        def execute() -> None:
+            with self._engine.connect() as connection:
+                connection.exec_driver_sql(statement, execution_options={"no_parameters": True})
+
+        self._run(execute)
+
+    @contextlib.contextmanager
+    def local(self) -> Iterator["Enlisted"]:
+        with self._database.local():
+            yield self
+
+    def tcc(self, name: str, *callbacks: Callable[..., Any]) -> Callable[[Any], Any]:
+        return self._database.tcc(name, *(functools.partial(callback, self) for callback in callbacks))
+
+    def step(self, name: str, *, compensate: Callable[..., Any]) -> Callable[[Callable[..., Any]], object]:
+        register = self._database.step(name, compensate=functools.partial(compensate, self))
+        return lambda function: register(functools.partial(function, self))

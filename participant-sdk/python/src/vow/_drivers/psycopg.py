@@ -1,0 +1,133 @@
+"""psycopg 3, with its blocking and its asynchronous connection."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, TypeVar
+
+import psycopg
+from psycopg.pq import ExecStatus
+from psycopg.pq.abc import PGresult
+from psycopg.rows import tuple_row
+
+from .link import Handle, Rejection
+from .postgres import CANCELLED_WAIT, PostgresLink
+
+P = TypeVar("P", psycopg.Connection[Any], psycopg.AsyncConnection[Any])
+
+
+class _Handle(Handle, psycopg.Connection[Any]):
+    def wait(self, *arguments: Any, **options: Any) -> Any:
+        return self._work.guarded(super().wait, *arguments, **options)
+
+
+class _BaseLink(PostgresLink[P]):
+    DRIVER_ERROR = (psycopg.Error, Rejection)
+
+    @classmethod
+    def is_network_error(cls, error: BaseException) -> bool:
+        return isinstance(error, psycopg.OperationalError)
+
+    def adopt(self) -> None:
+        self._had_autocommit = self.connection.autocommit
+        self._notice_sources = sources = set[str | None]()
+        self._on_notice = lambda notice: sources.add(notice.source_function)
+        self.connection.add_notice_handler(self._on_notice)
+        if not self._had_autocommit:
+            self._set_autocommit(True)
+
+    def restore(self) -> None:
+        self.connection.remove_notice_handler(self._on_notice)
+        if not self._had_autocommit:
+            self._set_autocommit(False)
+
+    def _set_autocommit(self, value: bool) -> None:
+        raise NotImplementedError
+
+    def configure(self, is_control: bool) -> None:
+        super().configure(is_control)
+        if self.facts["pooled"]:  # prepared statements are session state
+            self.connection.prepare_threshold = None
+
+    def isolation(self) -> str | None:
+        level = self.connection.isolation_level
+        return level.name.replace("_", " ") if level else super().isolation()
+
+    def take_cancelled_wait(self) -> bool:
+        is_cancelled = CANCELLED_WAIT in self._notice_sources
+        self._notice_sources.clear()
+        return is_cancelled
+
+    def process_id(self) -> int:
+        return self.connection.info.backend_pid
+
+    def fileno(self) -> int:
+        return self.connection.pgconn.socket
+
+
+class PsycopgLink(_BaseLink[psycopg.Connection[Any]]):
+    HANDLE = _Handle
+
+    def _set_autocommit(self, value: bool) -> None:
+        self.connection.autocommit = value
+
+    def _execute(self, sql: str) -> PGresult:
+        """Executes statements in one round trip. Unlike a cursor, it does not cancel them on KeyboardInterrupt."""
+        with self.connection.lock:
+            result = self.connection.pgconn.exec_(sql.encode())
+
+        if result.status not in (ExecStatus.COMMAND_OK, ExecStatus.TUPLES_OK):
+            error = psycopg.errors.error_from_result(result)
+            if error.sqlstate:
+                raise error
+            raise psycopg.OperationalError("the server did not respond in time" if self.timed_out else str(error))
+        return result
+
+    def send(self, sql: str) -> None:
+        self._execute(sql)
+
+    def send_and_fetch(self, sql: str) -> Any:
+        return self._execute(sql).get_value(0, 0)
+
+    def query(self, sql: str, *parameters: object) -> Sequence[Sequence[Any]]:
+        cursor = psycopg.Cursor(self.connection, row_factory=tuple_row)
+        cursor.execute(sql, parameters or None, prepare=False)
+        return cursor.fetchall() if cursor.description else []
+
+    def write(self, sql: str, *parameters: object) -> bool:
+        return psycopg.Cursor(self.connection).execute(sql, parameters, prepare=False).rowcount > 0
+
+    def close_driver(self) -> None:
+        with self.connection.lock:
+            self.connection.close()
+
+
+class AsyncPsycopgLink(_BaseLink[psycopg.AsyncConnection[Any]]):
+    IS_ASYNC = True
+
+    def _set_autocommit(self, value: bool) -> None:
+        self.run(self.connection.set_autocommit(value))
+
+    async def _execute(self, sql: str, parameters: Sequence[object]) -> tuple[list[Any], int]:
+        """Returns the rows of the last statement, and the number of rows that it has affected."""
+        cursor = psycopg.AsyncCursor(self.connection, row_factory=tuple_row)
+        await cursor.execute(sql, parameters or None, prepare=False)
+        while cursor.nextset():
+            pass
+
+        rows = await cursor.fetchall() if cursor.description else []
+        return rows, cursor.rowcount
+
+    def send_and_fetch(self, sql: str) -> Any:
+        return self.query(sql)[0][0]
+
+    def query(self, sql: str, *parameters: object) -> Sequence[Sequence[Any]]:
+        rows, _ = self.run(self._execute(sql, parameters))
+        return rows
+
+    def write(self, sql: str, *parameters: object) -> bool:
+        _, count = self.run(self._execute(sql, parameters))
+        return count > 0
+
+    def close_driver(self) -> None:
+        self.run(self.connection.close())

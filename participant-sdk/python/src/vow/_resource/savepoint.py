@@ -1,0 +1,113 @@
+"""The savepoint on which the sessions of the application commit and roll back.
+
+The sessions of one transaction share a connection. A session that has written or failed since the savepoint was set is
+its owner, and only the owner can move it or return to it. docs/participant-sql.md has the rules.
+"""
+
+from __future__ import annotations
+
+import re
+import threading
+
+from .._errors import fail, misuse
+
+_NAME = "vow_app"
+_PREFIX = r"(?:\s|\(|--[^\n]*\n|/\*(?!!).*?\*/)*"  # comments, except those that MySQL executes
+_READ = re.compile(_PREFIX + r"(?:select|with|show|describe)\b", re.I | re.S)
+_NOT_ONLY_READ = re.compile(r"\b(?:insert|update|delete|merge|into|for\s+(?:key\s+)?share|share\s+mode)\b|;\s*\S", re.I)
+_CONTROL = re.compile(
+    _PREFIX + r"(?:begin(?!\s+not\b)|start\s+transaction|commit|end|abort|rollback(?!\s+(?:\w+\s+)?to\b)|xa)\b",
+    re.I | re.S,
+)
+
+
+def is_write(statement: object) -> bool:
+    """Returns true unless the statement is known to be a read. Raises Misuse if it would end the transaction."""
+    if not isinstance(statement, str):
+        return True
+
+    if _CONTROL.match(statement):
+        message = f"cannot run {statement[:40]!r} in a transaction of Vow"
+        raise misuse(message, "begin, commit and roll back through the library's methods, not with SQL")
+    return not _READ.match(statement) or bool(_NOT_ONLY_READ.search(statement))
+
+
+class Savepoint:
+    """The state of the savepoint. Thread-safe.
+
+    It performs no I/O. A commit or rollback takes effect through the statements that precede the next use of the
+    connection, so a finalizer or a cancelled task can end a session.
+    """
+
+    def __init__(self, resource: str, move: str) -> None:
+        self._resource = resource
+        self._move = move.format(_NAME)
+        self._mutex = threading.RLock()  # reentrant, because the garbage collector may close a session
+        self._exists = False
+        self._is_current = False  # nothing has been committed since it was set
+        self._must_return = False
+        self._owner: object = None
+        self._users: set[object] = set()  # the sessions that have run a statement since it was set
+
+    def admit(self, session: object, writes: bool, autocommit: bool) -> list[str]:
+        """Returns the statements that must precede one of the session."""
+        with self._mutex:
+            if writes and self._owner not in (None, session):
+                raise fail("second_session", self._resource)
+            statements = self._take_return()
+
+            if autocommit:
+                if self._owner is None:
+                    self._keep()
+                return statements
+
+            if not self._is_current:
+                statements.append(self._move if self._exists else f"savepoint {_NAME}")
+                self._exists = self._is_current = True
+            self._users.add(session)
+            if writes:
+                self._owner = session
+            return statements
+
+    def is_owned_by(self, session: object) -> bool:
+        return self._owner is session
+
+    def record_failure(self, session: object) -> None:
+        """Lets the session return to the savepoint, which PostgreSQL needs after any failed statement."""
+        with self._mutex:
+            if self._owner is None and session in self._users:
+                self._owner = session
+
+    def commit(self, session: object) -> None:
+        with self._mutex:
+            # A read can call a function that writes, so its commit counts too, unless there is an owner.
+            if session in self._users and self._owner in (None, session):
+                self._keep()
+            self._users.discard(session)
+
+    def roll_back(self, session: object) -> None:
+        with self._mutex:
+            # For the same reason, return after a read, unless that could revert the work of another session.
+            if self._owner is session or self._users == {session}:
+                self._must_return = True
+                self._owner = None
+                self._users.clear()
+            self._users.discard(session)
+
+    def settle(self) -> list[str]:
+        """Returns the statements that must precede one of the SDK, which no session may revert."""
+        with self._mutex:
+            if self._owner is not None:
+                raise fail("uncommitted_writes", self._resource)
+            self._keep()
+            return self._take_return()
+
+    def _keep(self) -> None:
+        self._is_current = False
+        self._owner = None
+        self._users.clear()
+
+    def _take_return(self) -> list[str]:
+        statements = [f"rollback to savepoint {_NAME}"] if self._must_return else []
+        self._must_return = False
+        return statements

@@ -1,0 +1,353 @@
+"""A database transaction on a pooled connection, from its begin until it is prepared, committed or rolled back."""
+
+from __future__ import annotations
+
+import contextlib
+import math
+import time
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
+
+from .._drivers.link import REQUEST_TIMEOUT, C, Link
+from .._errors import Error, fail
+from .._names import Preparation
+from .._threads import backoff, log
+from .savepoint import Savepoint
+
+if TYPE_CHECKING:
+    from .._transaction import Attempt
+    from .pools import BorrowedPool, Pool
+    from .resource import Resource
+
+T = TypeVar("T")
+_DEADLINE_GRACE = 0.5  # lets a prepare that began just before the deadline finish
+
+
+class Work(Generic[C]):
+    """The base class of an xa branch and a local transaction. The application's statements run one at a time."""
+
+    link: Link[C]  # set by open()
+    handle: C  # the application's view of a connection that the SDK owns
+
+    def __init__(self, resource: Resource[C], pool: Pool[C] | BorrowedPool[C], branch: str) -> None:
+        self.resource = resource
+        self.pool = pool
+        self.branch = branch
+        self.attempt: Attempt | None = None  # the transaction that learns of failures
+        self.failure: BaseException | None = None  # prevents the commit even if the application catches it
+        self.savepoint = Savepoint(resource.name, resource.link_type.MOVE_SAVEPOINT)
+        self.deadline = math.inf
+        self.has_written = False  # by a statement of the SDK
+        self.revoked = False
+        self.closed = False
+
+        self._mutex = resource.new_mutex()  # held during a statement of the application
+        self._has_link = False
+        self._is_interrupted = False
+        self._transient: Error | None = None
+
+    def open(self) -> None:
+        """Takes a connection and begins the transaction, unless that has happened."""
+        if self._has_link:
+            return
+
+        with self._mutex:
+            self._check_usable()
+            if not self._has_link:
+                self._connect()
+
+    def _connect(self) -> None:
+        try:
+            self.link, _ = self.pool.acquire(self._begin)
+        except Error as error:
+            if error.retryable:
+                self._record_transient(error)
+            raise
+
+        if not self.resource.is_borrowed:
+            self.handle = cast(C, self.link.HANDLE(self))
+        self._has_link = True
+
+    def _begin(self, link: Link[C]) -> None:
+        raise NotImplementedError
+
+    def after_commit(self, callback: Callable[[], object]) -> None:
+        raise NotImplementedError
+
+    def fail(self, error: BaseException) -> None:
+        """Prevents the commit."""
+        self.failure = self.failure or error
+        if self.attempt and isinstance(error, Error):
+            self.attempt.fail(error)
+
+    def guarded(self, statement: Callable[..., T], *arguments: object, **options: object) -> T:
+        """Executes a statement of the application, unless its handle is revoked."""
+        with self._mutex:
+            self._check_usable()
+            self._check_deadline()
+
+            self.link.busy_since = time.monotonic()
+            self._watch_statement()
+            try:
+                return statement(*arguments, **options)
+            except Exception as error:
+                self._examine(error)
+                raise
+            except BaseException:
+                # A cancellation leaves the state of the statement and of the connection unknown.
+                self._is_interrupted = True
+                self.fail(fail("transient", self.resource.name, "a statement was cancelled"))
+                raise
+            finally:
+                self.link.busy_since = math.inf
+
+    def run_if_usable(self, function: Callable[[], object]) -> None:
+        """Calls a function that touches the connection, unless the connection may have another user by now."""
+        with self._mutex:
+            if not self.revoked:
+                function()
+
+    def _watch_statement(self) -> None:
+        """Runs before each statement of the application."""
+
+    def _examine(self, error: Exception) -> None:
+        """Records a transient error, which the application may hide, or raises a more specific one."""
+        if self.link.timed_out:
+            self._check_deadline()
+        if transient := self.resource.as_transient(self.attempt.name if self.attempt else self.resource.name, error):
+            self._record_transient(transient)
+
+    def _record_transient(self, error: Error) -> None:
+        self._transient = self._transient or error
+        if self.attempt:
+            self.attempt.record_transient(error)
+
+    def _check_usable(self) -> None:
+        if self.revoked or self._is_interrupted:
+            if self.failure and not self.closed:
+                raise self.failure
+            raise fail("transaction_finished", "a connection")
+
+    def _check_deadline(self) -> None:
+        if time.monotonic() >= self.deadline:
+            raise fail("deadline_passed", self.resource.name, "continue")
+
+    def send_savepoints(self, statements: Sequence[str]) -> None:
+        """Executes statements on the SDK's savepoints. A failure prevents the commit, because work may be missing."""
+        try:
+            for statement in statements:
+                self.link.send(statement)
+        except self.link.DRIVER_ERROR as error:
+            # Report an earlier transient error, such as a MySQL deadlock, which removes all savepoints.
+            failure = self._transient or self.resource.as_transient(self.resource.name, error)
+            failure = failure or fail("savepoint_failed", self.resource.name, error)
+            self.fail(failure)
+            raise failure from error
+
+    def settle(self) -> None:
+        """Applies the last commit or rollback of a session. Raises an error if one has uncommitted writes."""
+        self.send_savepoints(self.savepoint.settle())
+
+    def revoke(self) -> None:
+        """Waits for the application's running statement, and rejects later ones, such as those of a stray thread."""
+        with self._mutex:
+            self.revoked = True
+
+    def _end_statements(self) -> None:
+        """Revokes the handle, and raises an error if the application's work must not commit."""
+        self.revoke()
+        if self.failure:
+            raise self.failure
+        self.settle()
+
+    def roll_back(self, preparation: Preparation | None, cause: BaseException) -> None:
+        """Gives up the connection. It is reused only after a successful rollback; otherwise closing it rolls back."""
+        is_read_only = self.resource.classify(cause.__cause__ or cause) == "read_only"
+        clean = False
+
+        try:
+            self.revoke()
+            is_intact = self._has_link and not self._is_interrupted and not self.pool.pools.inherited
+            if is_intact and isinstance(cause, Exception) and not is_read_only:
+                self.link.set_timeout(REQUEST_TIMEOUT)
+                with contextlib.suppress(Exception):
+                    self.link.roll_back(preparation)
+                    clean = True
+        finally:
+            self.close(reuse=clean)
+
+    def close(self, reuse: bool) -> None:
+        """Returns the connection to the pool, or closes it, which rolls back unprepared work."""
+        if not self.closed:
+            self.closed = self.revoked = True
+            if self._has_link:
+                self.link.on_slow = None
+                self.pool.release(self.link, reuse)
+
+
+class LocalWork(Work[C]):
+    """A local transaction: local(), a TCC callback or a saga step."""
+
+    def __init__(self, resource: Resource[C], pool: Pool[C] | BorrowedPool[C], branch: str) -> None:
+        super().__init__(resource, pool, branch)
+        self.callbacks: list[Callable[[], object]] = []
+
+    def _begin(self, link: Link[C]) -> None:
+        link.begin_local(self.branch)
+
+    def after_commit(self, callback: Callable[[], object]) -> None:
+        self.callbacks.append(callback)
+
+    def query(self, sql: str, *parameters: object) -> Sequence[Sequence[Any]]:
+        return self._translated(self.link.query, sql, parameters)
+
+    def write(self, sql: str, *parameters: object) -> bool:
+        changed = self._translated(self.link.write, sql, parameters)
+        self.has_written |= changed
+        return changed
+
+    def _translated(self, method: Callable[..., T], sql: str, parameters: tuple[object, ...]) -> T:
+        self.link.set_timeout(REQUEST_TIMEOUT + self.link.options.lock_timeout)
+        try:
+            return method(sql, *parameters)
+        except self.link.DRIVER_ERROR as error:
+            raise self.link.translate(error, "accessing vow_branch", self.branch) from error
+
+    def call(self, callback: Callable[..., T], *arguments: object) -> T:
+        """Runs the application's callback. One of an adapter gets no connection, because it uses its library."""
+        self.link.set_timeout(math.inf)  # the monitor ends a callback that waits for a failed server
+        result = callback(*arguments) if self.resource.is_borrowed else callback(self.handle, *arguments)
+        self.check()
+        return result
+
+    def check(self) -> None:
+        if not self.revoked:
+            self._end_statements()
+            self.link.check_local(self.branch)
+
+    def commit(self) -> None:
+        """Commits the local transaction, and gives up the connection."""
+        if self.pool.pools.inherited:
+            raise fail("used_after_fork")
+        self.check()
+
+        with self.pool.pools.throttle.admit(self.link, self.has_written):
+            self.link.set_timeout(REQUEST_TIMEOUT)
+            self.link.commit_local(self.branch)
+        self.close(reuse=True)
+
+
+class BranchWork(Work[C]):
+    """An xa branch. It takes its connection on first use, so that its creation never waits."""
+
+    attempt: Attempt
+
+    def __init__(self, resource: Resource[C], attempt: Attempt, preparation: Preparation) -> None:
+        super().__init__(resource, resource.pools.work, preparation.branch)
+        self.attempt = attempt
+        self.deadline = attempt.deadline
+        self._preparation = preparation
+        self._needs_call_savepoint = False
+        self._has_call_savepoint = False
+        self._waits_for_itself = False
+
+    def open(self) -> None:
+        super().open()
+        if self._needs_call_savepoint:
+            self.guarded(self._set_call_savepoint)
+
+    def _begin(self, link: Link[C]) -> None:
+        time_left = self.deadline - time.monotonic()
+        if time_left <= 0:
+            raise fail("deadline_passed", self.resource.name, "begin")
+
+        # The deadline also releases the locks of a transaction that hangs between its statements.
+        link.set_timeout(time_left + _DEADLINE_GRACE)
+        link.begin(self._preparation, time_left)
+
+    def after_commit(self, callback: Callable[[], object]) -> None:
+        self.attempt.after_commit(callback)
+
+    def begin_call(self, attempt: Attempt) -> None:
+        """Admits the statements of a request on a shared branch. Does not block."""
+        self.attempt = attempt
+        self.savepoint = Savepoint(self.resource.name, self.resource.link_type.MOVE_SAVEPOINT)
+        self._transient = None
+        self._needs_call_savepoint = True
+        self.revoked = self.closed
+
+    def _set_call_savepoint(self) -> None:
+        if self._needs_call_savepoint:
+            self.send_savepoints(["savepoint vow_call"])
+            self._needs_call_savepoint = False
+            self._has_call_savepoint = True
+
+    def end_call(self, keep: bool) -> None:
+        """Keeps or reverts the work of a request. Raises an error if the whole branch must be rolled back."""
+        statements = ["release savepoint vow_call"]  # fails if the request has failed or ended the transaction
+        if keep:
+            self._end_statements()
+        else:
+            self.revoke()
+            if self._is_interrupted and self.failure:
+                raise self.failure
+            self.failure = None
+            statements.insert(0, "rollback to savepoint vow_call")
+
+        self.savepoint = Savepoint(self.resource.name, self.resource.link_type.MOVE_SAVEPOINT)
+        self._needs_call_savepoint = False
+        if self._has_call_savepoint:
+            self._has_call_savepoint = False
+            self.send_savepoints(statements)
+
+    def prepare(self, preparation: Preparation) -> None:
+        """Prepares the branch, and gives up the connection. After a failure, the branch is left to recovery."""
+        try:
+            self._end_statements()
+            if not self._has_link:
+                self._connect()
+        except BaseException as error:
+            self.roll_back(preparation, error)
+            raise
+
+        prepared = False
+        try:
+            self._check_deadline()  # slow work must not count as a failure of the database
+            with self.pool.pools.throttle.admit(self.link):
+                self._check_deadline()
+                self.resource.markers.prepare(self.link, preparation)
+            prepared = True
+        finally:
+            self.close(reuse=prepared)
+
+    def _watch_statement(self) -> None:
+        self._waits_for_itself = False
+        self.link.on_slow = self._detect_self_deadlock
+
+    def _detect_self_deadlock(self) -> None:
+        """Looks for a lock of an earlier call of the transaction, for as long as the statement runs."""
+        link = self.link
+        started = link.busy_since
+
+        def query(control: Link[C]) -> bool:
+            return link.waits_for_own_branch(control, self._preparation)
+
+        for delay in backoff(0.4, 10):
+            if link.busy_since != started or started == math.inf:
+                return
+            try:
+                if self.pool.pools.control.run("examining a lock wait", query):
+                    self._waits_for_itself = link.busy_since == started
+                    return
+            except Error as error:
+                log.debug("cannot examine a lock wait in %s: %s", self.resource.name, error)
+                return
+            time.sleep(delay)
+
+    def _examine(self, error: Exception) -> None:
+        # Every retry would wait for the same lock.
+        if self._waits_for_itself and self.resource.classify(error) == "lock_timeout":
+            failure = fail("self_deadlock", self.resource.name)
+            self.fail(failure)
+            raise failure from error
+        super()._examine(error)

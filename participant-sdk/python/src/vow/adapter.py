@@ -1,0 +1,369 @@
+"""The interface by which a database library joins transactions with the application's own connections.
+
+vow.sqlalchemy and vow.django use nothing else. An adapter lends connections to Vow. Whenever its library wants a
+connection in a transaction, step or TCC callback, the adapter gives it a Session instead.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import dataclasses
+import functools
+import os
+from abc import ABC, abstractmethod
+from collections.abc import Awaitable, Callable, Collection, Iterator
+from concurrent import futures
+from typing import Any, NoReturn, TypeVar
+
+from ._client import Client
+from ._database import Database
+from ._drivers import link_type
+from ._drivers.bridge import Runner, run_on
+from ._drivers.link import REQUEST_TIMEOUT, Link, LinkOptions
+from ._errors import Error, fail, misuse
+from ._resource import Resource, Work
+from ._resource.pools import PoolTimeout
+from ._resource.savepoint import is_write
+from ._threads import EventLoop, spawn
+from ._transaction import CURRENT, LOCAL, without_transaction
+
+__all__ = [
+    "Adapter",
+    "Cursor",
+    "EnlistedDatabase",
+    "Loan",
+    "PoolTimeout",
+    "Session",
+    "in_transaction",
+    "reject",
+    "reject_unenlisted",
+]
+
+T = TypeVar("T")
+_STATEMENT_METHODS = {"callproc", "copy", "copy_expert", "copy_from", "copy_to", "stream"}
+_own_loop = EventLoop()  # of the SDK's asynchronous connections, so that phase two does not depend on the application
+
+
+def _replace_own_loop() -> None:
+    global _own_loop
+    _own_loop = EventLoop()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_replace_own_loop)
+
+
+@dataclasses.dataclass
+class Loan:
+    """One of the application's connections, outside any transaction, for Vow's exclusive use."""
+
+    connection: Any  # the driver's object
+    give_back: Callable[[bool], Any]  # called once, on any thread; after false, the connection must be closed
+    notes: dict[str, Any]  # for Vow's use; a dictionary that lasts as long as the connection saves round trips
+    dbapi_connection: Any = None  # the source of cursors, if the library wraps the driver's object
+    isolation: str | None = None  # such as "repeatable read", if the library and not the driver has that setting
+
+
+class Adapter(ABC):
+    """A library's pool, as Vow needs it.
+
+    With an asynchronous driver, connect(), borrow() and Loan.give_back() return awaitables, and suspend() is required.
+    """
+
+    driver: str  # psycopg, psycopg_async, psycopg2, asyncpg, pymysql, mysqldb or aiomysql
+
+    @abstractmethod
+    def connect(self) -> Any:
+        """Returns a new connection of the driver for phase two and recovery, which the pool does not count."""
+
+    @abstractmethod
+    def borrow(self) -> Loan | Awaitable[Loan]:
+        """Takes a connection from the pool, or raises PoolTimeout. Runs outside the transaction."""
+
+    def unwrap(self, error: BaseException) -> BaseException:
+        """Returns the driver's error inside one of the library, or else the argument."""
+        return error
+
+    def suspend(self, awaitable: Awaitable[T]) -> T:
+        """Awaits on behalf of blocking-style code that the library runs on an event loop."""
+        raise NotImplementedError
+
+
+def in_transaction() -> bool:
+    """Returns true in a transaction, in local(), and in a step or TCC callback of a database."""
+    return CURRENT.get() is not None or bool(LOCAL.get())
+
+
+def reject(error: Error) -> NoReturn:
+    """Raises the error, and prevents the commit even if the application catches it."""
+    for work in LOCAL.get():
+        work.fail(error)
+    if attempt := CURRENT.get():
+        attempt.fail(error)
+    raise error
+
+
+def reject_unenlisted(database: str, remedy: str) -> NoReturn:
+    """Rejects a statement on a database that is neither enlisted nor exempt. `remedy` says how to make it either."""
+    reject(fail("database_not_enlisted", database, remedy))
+
+
+class EnlistedDatabase(Database[None]):
+    """A database whose connections belong to the application. The constructor does not connect.
+
+    `lock_timeout` limits the wait for a row lock in a transaction, in seconds. `allow_non_durable` accepts a PostgreSQL
+    server without fsync, for tests. `ignored_findings` lists error codes of MySQL settings to accept.
+    """
+
+    def __init__(
+        self,
+        client: Client,
+        name: str,
+        adapter: Adapter,
+        *,
+        lock_timeout: float = 2,
+        allow_non_durable: bool = False,
+        ignored_findings: Collection[str] = (),
+    ) -> None:
+        options = LinkOptions(lock_timeout, None, allow_non_durable, ignored_findings)
+        source = _Source(client, adapter, options)
+        suspend = adapter.suspend if source.link_type.IS_ASYNC else None
+
+        resource = Resource(
+            client, name, source.link_type, source.connect, borrow=source.borrow, unwrap=adapter.unwrap, suspend=suspend
+        )
+        super().__init__(resource)
+
+    def session(self, *, autocommit: bool = False) -> Session:
+        """Returns a new session of the current transaction, which borrows a connection on first use."""
+        return Session(self._resource.work(), autocommit)
+
+    def reject_earlier_session(self) -> NoReturn:
+        """Rejects a statement of a library's session that has a connection from before the transaction."""
+        reject(fail("earlier_session", self.name))
+
+
+class Session:
+    """A DB-API connection for one of the library's sessions. All sessions of a transaction share one real connection.
+
+    commit() keeps the session's writes for the transaction's commit, and rollback() and close() revert them. None of
+    the three blocks. Other attributes are those of the real connection.
+    """
+
+    def __init__(self, work: Work[Any], autocommit: bool) -> None:
+        self.autocommit = autocommit  # each statement is followed by commit()
+        self.dbapi_connection = work.link.cursor_source
+        self._work = work
+        self._savepoint = work.savepoint
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.dbapi_connection, name)
+
+    @property
+    def is_current(self) -> bool:
+        """True if the session belongs to the caller's transaction, and that has not ended."""
+        return self._is_live and self._work.resource.find_work() is self._work
+
+    @property
+    def _is_live(self) -> bool:
+        # Each request on a shared branch has a new savepoint.
+        return not self._work.revoked and self._work.savepoint is self._savepoint
+
+    def cursor(self, *arguments: Any, **options: Any) -> Cursor:
+        """Returns a cursor, which must fetch its rows when it executes, because the connection is shared."""
+        return self.guard(self.dbapi_connection.cursor, *arguments, **options)
+
+    def guard(self, create_cursor: Callable[..., Any], *arguments: Any, **options: Any) -> Cursor:
+        """Returns the cursor that the function creates on `dbapi_connection`, as one of this session."""
+        self._check_live()
+        return Cursor(self, create_cursor(*arguments, **options))
+
+    def execute(self, *arguments: Any, **options: Any) -> Any:
+        """Executes a statement with a new cursor, as the connections of psycopg do."""
+        return self.cursor().execute(*arguments, **options)
+
+    def commit(self) -> None:
+        # A commit after the end must not appear to succeed, because the writes were rejected or rolled back.
+        if not self._is_live and self._savepoint.is_owned_by(self):
+            raise fail("transaction_finished", "a database session")
+        self._savepoint.commit(self)
+
+    def rollback(self) -> None:
+        self._savepoint.roll_back(self)
+
+    close = terminate = rollback
+
+    def after_commit(self, callback: Callable[[], object]) -> None:
+        """Calls the function once the transaction has really committed. It is lost in a crash."""
+        self._work.after_commit(callback)
+
+    def run(self, statement: object, execute: Callable[[], T]) -> T:
+        """Calls a function that executes the statement. Anything but a string with a read counts as a write."""
+        return self._work.guarded(lambda: self._run(statement, execute))
+
+    def run_if_live(self, function: Callable[[], object]) -> None:
+        """Calls a function that releases an object of the connection, unless that has returned to its pool."""
+        self._work.run_if_usable(function)
+
+    def _run(self, statement: object, execute: Callable[[], T]) -> T:
+        self._check_live()
+        work = self._work
+        self._check_caller()
+
+        try:
+            preceding = self._savepoint.admit(self, is_write(statement), self.autocommit)
+        except Error as error:
+            work.fail(error)
+            raise
+        work.send_savepoints(preceding)
+
+        try:
+            return execute()
+        except Exception:
+            self._savepoint.record_failure(self)
+            raise
+
+    def _check_live(self) -> None:
+        if not self._is_live:
+            if in_transaction():
+                reject(fail("earlier_session", self._work.resource.name))
+            raise fail("transaction_finished", "a database session")
+
+    def _check_caller(self) -> None:
+        # A thread that has lost the context may use the session, whose statements join its transaction anyway.
+        if in_transaction() and not self.is_current:
+            reject(fail("earlier_session", self._work.resource.name))
+
+        loop = self._work.link.loop
+        if loop and asyncio._get_running_loop() not in (None, loop):
+            message = f"{self._work.resource.name} is used on two event loops in one transaction or step"
+            reject(misuse(message, "use one loop in a process, and call Client.start() on it"))
+
+
+class Cursor:
+    """A DB-API cursor whose statements belong to a session."""
+
+    session: Session
+    _cursor: Any
+
+    def __init__(self, session: Session, cursor: Any) -> None:
+        self.__dict__.update(session=session, _cursor=cursor)
+
+    def __getattr__(self, name: str) -> Any:
+        value = getattr(self._cursor, name)
+        return functools.partial(self._call, None, value) if name in _STATEMENT_METHODS else value
+
+    def __setattr__(self, name: str, value: object) -> None:
+        setattr(self._cursor, name, value)
+
+    def __iter__(self) -> Iterator[Any]:
+        yield from self._cursor
+
+    def __enter__(self) -> Cursor:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+    def execute(self, statement: object, *arguments: Any, **options: Any) -> Any:
+        return self._call(statement, self._cursor.execute, statement, *arguments, **options)
+
+    def executemany(self, statement: object, *arguments: Any, **options: Any) -> Any:
+        return self._call(statement, self._cursor.executemany, statement, *arguments, **options)
+
+    def close(self) -> None:
+        self.session.run_if_live(self._cursor.close)
+
+    def _call(self, statement: object, method: Callable[..., Any], /, *arguments: Any, **options: Any) -> Any:
+        result = self.session.run(statement, lambda: method(*arguments, **options))
+        return self if result is self._cursor else result
+
+
+class _Source:
+    """An adapter's connections, as links."""
+
+    def __init__(self, client: Client, adapter: Adapter, options: LinkOptions) -> None:
+        self.link_type = link_type(adapter.driver)
+        self._client = client
+        self._adapter = adapter
+        self._options = options
+
+    def connect(self) -> Link[Any]:
+        """Opens a connection for the SDK. The application's settings may have no timeout, so a thread does that."""
+        future: futures.Future[Link[Any]] = futures.Future()
+
+        def connect() -> None:
+            try:
+                future.set_result(self._connect())
+            except BaseException as error:
+                future.set_exception(error)
+
+        spawn("connect", connect)
+        if not futures.wait([future], REQUEST_TIMEOUT).done:
+            future.add_done_callback(lambda late: None if late.exception() else late.result().close())
+            raise self.link_type.connect_error(TimeoutError("the server did not respond in time"))
+        return future.result()
+
+    def _connect(self) -> Link[Any]:
+        with self._connecting():
+            if not self.link_type.IS_ASYNC:
+                return self.link_type(self._adapter.connect(), self._options)
+
+            link = self.link_type(_own_loop.run(_awaited(self._adapter.connect)), self._options)
+            link.run = _own_loop.run
+            return link
+
+    def borrow(self) -> tuple[Link[Any], Callable[[bool], None]]:
+        loop = self._select_loop() if self.link_type.IS_ASYNC else None
+        run: Runner | None = functools.partial(run_on, loop, self._adapter.suspend) if loop else None
+
+        with without_transaction(), self._connecting():
+            loan: Loan = run(_awaited(self._adapter.borrow)) if run else self._adapter.borrow()  # type: ignore[assignment]
+            give_back = functools.partial(self._give_back, loan, loop)
+
+            options = dataclasses.replace(self._options, isolation=loan.isolation) if loan.isolation else self._options
+            try:
+                link = self.link_type(loan.connection, options)
+            except Exception as error:  # the connection has no socket
+                give_back(False)
+                raise ConnectionError("the pool returned a closed connection") from error
+
+        link.facts = loan.notes.setdefault("vow", {})
+        link.cursor_source = loan.dbapi_connection or loan.connection
+        link.loop = loop
+        if run:
+            link.run = run
+        return link, give_back
+
+    def _select_loop(self) -> asyncio.AbstractEventLoop:
+        """Returns the application's loop, because an asynchronous pool works only on that."""
+        self._client.loop.adopt_running()
+        attempt = CURRENT.get()
+        return asyncio._get_running_loop() or (attempt.loop if attempt else None) or self._client.loop.select()
+
+    def _give_back(self, loan: Loan, loop: asyncio.AbstractEventLoop | None, is_reusable: bool) -> None:
+        # The transaction has ended, so a failure of the pool must not change its result.
+        with without_transaction(), contextlib.suppress(Exception):
+            if loop is None:
+                loan.give_back(is_reusable)
+            elif asyncio._get_running_loop() is loop:
+                # Use a task, which completes even if the caller is cancelled, or cannot be suspended.
+                self._adapter.suspend(asyncio.shield(loan.give_back(is_reusable)))
+            else:
+                run_on(loop, self._adapter.suspend, _awaited(lambda: loan.give_back(is_reusable)))
+
+    @contextlib.contextmanager
+    def _connecting(self) -> Iterator[None]:
+        try:
+            yield
+        except Exception as error:
+            cause = self._adapter.unwrap(error)
+            kinds: tuple[type[Exception], ...] = (*self.link_type.DRIVER_ERROR, OSError, asyncio.TimeoutError)
+            if isinstance(cause, kinds):
+                raise self.link_type.connect_error(cause) from error
+            raise
+
+
+async def _awaited(function: Callable[[], Any]) -> Any:
+    return await function()

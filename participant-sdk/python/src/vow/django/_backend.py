@@ -1,0 +1,176 @@
+"""The part of the database backends that PostgreSQL and MySQL share.
+
+A transaction takes the connection out of the wrapper of the thread that first needs it, and puts it back at its end.
+Meanwhile, each wrapper that works in the transaction has a session on that connection. Django therefore cannot close
+it at the end of a request, and a shared branch can keep it while the thread serves other requests.
+"""
+
+from __future__ import annotations
+
+import functools
+import threading
+import time
+from collections.abc import Callable
+from typing import Any
+
+from django.db.backends.base.base import BaseDatabaseWrapper
+from django.db.backends.base.creation import BaseDatabaseCreation
+
+from .. import without_transaction
+from .._errors import misuse
+from ..adapter import Loan, Session, in_transaction, reject
+from ._databases import close_database, database
+
+_ATOMIC_REMEDY = "end the atomic block first; with ATOMIC_REQUESTS, mark the view with @transaction.non_atomic_requests"
+
+
+class Creation(BaseDatabaseCreation):  # type: ignore[misc]
+    """The management of test databases, which PostgreSQL neither drops nor copies while they have connections."""
+
+    def destroy_test_db(self, *arguments: Any, **options: Any) -> Any:
+        close_database(self.connection.alias)
+        return super().destroy_test_db(*arguments, **options)
+
+    def create_test_db(self, *arguments: Any, **options: Any) -> Any:
+        close_database(self.connection.alias)
+        return super().create_test_db(*arguments, **options)
+
+    def clone_test_db(self, *arguments: Any, **options: Any) -> Any:
+        close_database(self.connection.alias)
+        return super().clone_test_db(*arguments, **options)
+
+
+class Wrapper(BaseDatabaseWrapper):  # type: ignore[misc]
+    vow_driver: str
+
+    def __init__(self, *arguments: Any, **options: Any) -> None:
+        self._session: Session | None = None
+        self._loan_mutex = threading.Lock()  # orders the return of a connection, which any thread may perform
+        self._lent: Any = None  # the connection that the wrapper wants back
+        self._notes: dict[str, Any] = {}
+        super().__init__(*arguments, **options)
+
+    @property
+    def connection(self) -> Any:
+        """The driver's connection: the transaction's, or else the wrapper's own."""
+        session = self._session
+        return session.dbapi_connection if session and session.is_current else self._own
+
+    @connection.setter
+    def connection(self, value: Any) -> None:
+        self._own = value
+
+    def connect(self) -> None:
+        self._notes = {}
+        super().connect()
+
+    def ensure_connection(self) -> None:
+        if in_transaction():
+            self._join()
+            return
+
+        if self._session:
+            self._leave()
+        if self._lent:
+            self._abandon_loan()
+        super().ensure_connection()
+
+    @property
+    def _has_begun(self) -> bool:
+        """True in an atomic block or a manual transaction."""
+        is_manual = self._own is not None and not self.autocommit
+        return self.in_atomic_block or is_manual or not self.settings_dict["AUTOCOMMIT"]
+
+    def _join(self) -> Session:
+        """Returns the wrapper's session of the current transaction."""
+        if self._session and self._session.is_current:
+            return self._session
+
+        if self._has_begun:
+            database(self.alias).reject_earlier_session()
+        self._session = database(self.alias).session(autocommit=True)
+        self.autocommit = True
+        return self._session
+
+    def _leave(self) -> None:
+        # The wrapper has one stack of atomic blocks, which cannot serve two connections.
+        if self.in_atomic_block:
+            reject(misuse("cannot query outside a transaction in one of its atomic blocks", _ATOMIC_REMEDY))
+        self._session = None
+        self.autocommit = True
+
+    def lend(self) -> Loan:
+        """Takes the connection out of the wrapper."""
+        if self._has_begun:
+            raise misuse("cannot begin a fence, a TCC action or local() in an earlier atomic block", _ATOMIC_REMEDY)
+
+        self.ensure_connection()
+        connection = self._lent = self._own
+        self._own = None
+        return Loan(connection, functools.partial(self._take_back, connection), self._notes)
+
+    def _abandon_loan(self) -> None:
+        """Has the lent connection closed at the end of its transaction."""
+        with self._loan_mutex:
+            self._lent = None
+
+    def _take_back(self, connection: Any, is_reusable: bool) -> None:
+        pool = getattr(connection, "_pool", None)  # with OPTIONS["pool"]
+        with self._loan_mutex:
+            if self._lent is connection:
+                if is_reusable and not pool:
+                    self._own = connection
+                    self._lent = None
+                    return
+                self._lent = None
+
+        if not (pool and is_reusable):
+            connection.close()
+        if pool:
+            pool.putconn(connection)
+
+    def close(self) -> None:
+        self._abandon_loan()
+        with without_transaction():
+            super().close()
+
+    def close_if_unusable_or_obsolete(self) -> None:
+        if self.close_at is not None and time.monotonic() >= self.close_at:
+            self._abandon_loan()
+        with without_transaction():
+            super().close_if_unusable_or_obsolete()
+
+    def close_if_health_check_failed(self) -> None:
+        if not in_transaction():  # which replaces a dead connection itself
+            super().close_if_health_check_failed()
+
+    def create_cursor(self, name: str | None = None) -> Any:
+        if self._session is None:
+            return super().create_cursor(name)
+
+        # Omit the name. A server-side cursor would be declared WITH HOLD, which prevents the prepare.
+        return self._session.guard(super().create_cursor)
+
+    def _set_autocommit(self, autocommit: bool) -> None:
+        if self._session is None:
+            super()._set_autocommit(autocommit)
+        else:
+            self._session.autocommit = autocommit
+
+    def _commit(self) -> None:
+        if self._session is None:
+            super()._commit()
+        else:
+            self._session.commit()
+
+    def _rollback(self) -> None:
+        if self._session is None:
+            super()._rollback()
+        else:
+            self._session.rollback()
+
+    def on_commit(self, func: Callable[[], object], robust: bool = False) -> None:
+        """Defers the function until the real commit. Django still drops it if its atomic block is rolled back."""
+        if in_transaction():
+            func = functools.partial(self._join().after_commit, func)
+        super().on_commit(func, robust)

@@ -1,0 +1,104 @@
+"""The process's client, and the databases of Django's settings."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+from typing import Any
+
+from django.conf import settings
+from django.core.exceptions import ImproperlyConfigured
+from django.db import DEFAULT_DB_ALIAS, Error, connections
+from django.db.backends.signals import connection_created
+from django.db.utils import load_backend
+from django.utils.module_loading import import_string
+
+from .._client import Client
+from ..adapter import Adapter, EnlistedDatabase, Loan, in_transaction, reject_unenlisted
+
+_mutex = threading.RLock()  # guards the two members below
+_client: Client | None = None
+_databases: dict[str, EnlistedDatabase] = {}
+
+
+def client() -> Client:
+    """Returns the client that settings.VOW["CLIENT"] names, or else a default one. It serves the enlisted databases."""
+    global _client
+    if _client:
+        return _client
+
+    # Import before taking the mutex, because the client's module may call database().
+    path = getattr(settings, "VOW", {}).get("CLIENT")
+    configured = import_string(path) if path else None
+    backends = {alias: load_backend(values["ENGINE"]).DatabaseWrapper for alias, values in connections.settings.items()}
+
+    with _mutex:
+        if _client is None:
+            chosen = configured or Client()
+            for alias, backend in backends.items():
+                if hasattr(backend, "vow_driver"):
+                    _databases[alias] = _enlist(chosen, alias, backend.vow_driver)
+            _client = chosen
+        return _client
+
+
+def database(alias: str = DEFAULT_DB_ALIAS) -> EnlistedDatabase:
+    """Returns the enlisted database, for saga steps, TCC actions and fences."""
+    client()
+    if alias not in _databases:
+        raise ImproperlyConfigured(f"set DATABASES['{alias}']['ENGINE'] to vow.django.postgresql or vow.django.mysql")
+    return _databases[alias]
+
+
+def close_database(alias: str) -> None:
+    """Closes the SDK's own connections to the database, if there are any."""
+    if alias in _databases:
+        _databases[alias].close()
+
+
+def _enlist(client: Client, alias: str, driver: str) -> EnlistedDatabase:
+    values = connections.settings[alias]
+    if "VOW_RESOURCE" not in values:
+        remedy = "name the database as all services call it, such as 'orders'"
+        raise ImproperlyConfigured(f"DATABASES['{alias}'] lacks VOW_RESOURCE; {remedy}")
+    return EnlistedDatabase(client, values["VOW_RESOURCE"], _Adapter(alias, driver), **values.get("VOW_OPTIONS", {}))
+
+
+class _Adapter(Adapter):
+    def __init__(self, alias: str, driver: str) -> None:
+        self.driver = driver
+        self._alias = alias
+
+    def connect(self) -> Any:
+        # Read the settings for each connection, because the test runner changes the database's name.
+        wrapper = connections.create_connection(self._alias)
+        return wrapper.Database.connect(**wrapper.get_connection_params())
+
+    def borrow(self) -> Loan:
+        loan: Loan = connections[self._alias].lend()
+        return loan
+
+    def unwrap(self, error: BaseException) -> BaseException:
+        return (error.__cause__ or error) if isinstance(error, Error) else error
+
+
+def _reject_in_transaction(execute: Callable[..., Any], sql: str, params: Any, many: bool, context: Any) -> Any:
+    if in_transaction():
+        remedy = "use the ENGINE vow.django.postgresql or vow.django.mysql, or VOW_EXEMPT if it may commit alone"
+        reject_unenlisted(f"DATABASES['{context['connection'].alias}']", remedy)
+    return execute(sql, params, many, context)
+
+
+def _guard(connection: Any, **_: object) -> None:
+    if hasattr(connection, "vow_driver") or connection.settings_dict.get("VOW_EXEMPT"):
+        return
+
+    # Insert it first, because the block of execute_wrapper() removes the last element.
+    if _reject_in_transaction not in connection.execute_wrappers:
+        connection.execute_wrappers.insert(0, _reject_in_transaction)
+
+
+connection_created.connect(_guard)
+if settings.configured:
+    for _connection in connections.all(initialized_only=True):
+        _guard(_connection)

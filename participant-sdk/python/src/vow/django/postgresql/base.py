@@ -1,0 +1,14 @@
+"""Django's PostgreSQL backend, with connections that join Vow's transactions."""
+
+from django.db.backends.postgresql import base, creation
+
+from .._backend import Creation, Wrapper
+
+
+class DatabaseCreation(Creation, creation.DatabaseCreation):  # type: ignore[misc]
+    pass
+
+
+class DatabaseWrapper(Wrapper, base.DatabaseWrapper):  # type: ignore[misc]
+    creation_class = DatabaseCreation
+    vow_driver = base.Database.__name__

@@ -1,0 +1,165 @@
+import asyncio
+import contextlib
+
+from django.core.signals import request_finished
+from django.db import IntegrityError, connection, connections, transaction
+from django.db.models import F
+from django.test import TestCase, TransactionTestCase
+
+import vow
+import vow.django
+
+from .models import Account
+
+client = vow.django.client()
+database = vow.django.database()
+
+
+def add(account, amount):
+    Account.objects.filter(id=account).update(balance=F("balance") + amount)
+
+
+def balances():
+    return list(Account.objects.order_by("id").values_list("balance", flat=True))
+
+
+def session_id():
+    with connection.cursor() as cursor:
+        cursor.execute("select pg_backend_pid()" if connection.vendor == "postgresql" else "select connection_id()")
+        return cursor.fetchone()[0]
+
+
+@contextlib.contextmanager
+def rolled_back():
+    with contextlib.suppress(KeyError), client.transaction():
+        yield
+        raise KeyError
+
+
+class OrdinaryTest(TestCase):
+    def test_needs_no_transaction(self):
+        Account.objects.create(id=1, balance=5)
+        self.assertEqual(balances(), [5])
+
+
+class BackendTest(TransactionTestCase):
+    databases = "__all__"
+
+    def setUp(self):
+        Account.objects.bulk_create([Account(1, 100), Account(2, 100)])
+
+    def test_writes_commit_only_with_the_transaction(self):
+        def transfer():
+            add(1, -10)
+            with contextlib.suppress(IntegrityError), transaction.atomic():
+                add(1, -1)
+                Account.objects.create(id=2, balance=0)
+            with transaction.atomic():
+                Account.objects.select_for_update().get(id=2)
+                add(2, 10)
+                with contextlib.suppress(KeyError), transaction.atomic():
+                    add(2, 1)
+                    raise KeyError
+            self.assertEqual([account.balance for account in Account.objects.order_by("id").iterator(1)], [90, 110])
+
+        with rolled_back():
+            transfer()
+        self.assertEqual(balances(), [100, 100])
+        with client.transaction():
+            transfer()
+        self.assertEqual(balances(), [90, 110])
+
+    def test_transaction_borrows_the_connection_of_the_thread(self):
+        before = session_id()
+        with client.transaction():
+            self.assertEqual(session_id(), before)
+        if not getattr(connection, "pool", None):
+            self.assertEqual(session_id(), before)
+
+    def test_end_of_a_request_closes_the_connection_after_the_commit(self):
+        with client.transaction():
+            self.client.post("/credit")  # in ATOMIC_REQUESTS
+            borrowed = connection.connection
+            request_finished.send(None)
+            add(2, 10)
+        self.assertIsNot(connection.connection, borrowed)
+        self.assertEqual(balances(), [110, 110])
+
+    def test_on_commit_waits_for_the_real_commit(self):
+        seen = []
+
+        def work():
+            with transaction.atomic():
+                add(1, 10)
+                transaction.on_commit(lambda: seen.append(balances()))
+                with contextlib.suppress(KeyError), transaction.atomic():
+                    transaction.on_commit(lambda: seen.append("dropped"))
+                    raise KeyError
+            transaction.on_commit(lambda: seen.append("autocommit"))
+            self.assertEqual(seen, [])
+
+        with rolled_back():
+            work()
+        with client.transaction():
+            work()
+        self.assertEqual(seen, [[110, 100], "autocommit"])
+
+    def test_other_database_is_rejected_unless_exempt(self):
+        with self.assertRaisesRegex(vow.Misuse, "VOW-5067"), client.transaction():
+            add(1, 10)
+            with contextlib.suppress(vow.Misuse):
+                Account.objects.using("other").create(id=1, balance=1)
+        with rolled_back():
+            Account.objects.using("audit").create(id=1, balance=1)
+
+        counts = [Account.objects.using(alias).count() for alias in ("other", "audit")]
+        self.assertEqual((balances(), counts), ([100, 100], [0, 1]))
+
+    def test_atomic_block_around_the_transaction_is_rejected(self):
+        with transaction.atomic(), self.assertRaisesRegex(vow.Misuse, "VOW-5068"), client.transaction():
+            add(1, 10)
+        self.assertEqual(balances(), [100, 100])
+
+    def test_without_transaction_uses_another_connection(self):
+        with rolled_back():
+            add(1, 10)
+            with vow.without_transaction():
+                add(2, 1)
+            add(1, 10)
+        self.assertEqual(balances(), [100, 101])
+
+        rejected = self.assertRaisesRegex(vow.Misuse, "atomic")
+        with rejected, client.transaction(), transaction.atomic(), vow.without_transaction():
+            add(2, 1)
+        self.assertEqual(balances(), [100, 101])
+
+    def test_threads_and_tasks_share_the_branch(self):
+        async def credit():
+            await Account.objects.filter(id=1).aupdate(balance=F("balance") + 10)
+
+        with rolled_back(), vow.ThreadPoolExecutor(1) as threads:
+            add(1, 10)
+            threads.submit(add, 1, 10).result()
+            asyncio.run(credit())
+            self.assertEqual(balances(), [130, 100])
+        self.assertEqual(balances(), [100, 100])
+
+    def test_step_and_action_use_the_orm(self):
+        committed = []
+
+        @database.step("withdraw", compensate=lambda amount, _: add(1, amount))
+        def withdraw(amount):
+            with transaction.atomic():
+                add(1, -amount)
+                transaction.on_commit(lambda: committed.append(amount))
+                transaction.on_commit(connections.close_all)  # PostgreSQL cannot drop a database that is in use
+            if amount > 50:
+                raise vow.Refused("too much")
+
+        client.saga("pay")(lambda saga, amount: saga.step("withdraw", f"{database.name}/withdraw", amount))
+        reserve = database.tcc("reserve", lambda amount: add(1, -amount), lambda amount: add(2, amount))
+        with client:
+            states = [client.wait_for_saga(client.start_saga("pay", amount)).state for amount in (60, 1)]
+            with client.transaction():
+                reserve(10)
+        self.assertEqual((states, committed, balances()), (["compensated", "completed"], [1], [89, 110]))

@@ -1,0 +1,9 @@
+from django.db import migrations, models
+
+
+class Migration(migrations.Migration):
+    operations = (
+        migrations.CreateModel(
+            "Account", [("id", models.IntegerField(primary_key=True)), ("balance", models.IntegerField())]
+        ),
+    )

@@ -1,0 +1,36 @@
+"""Runs ledger/checks.py with Django's test runner, which also creates, migrates and drops a test database."""
+
+import json
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+
+@pytest.mark.parametrize("driver", ["psycopg", "pool", "psycopg2", "mysqlclient"])
+def test_backend(request, node, driver):
+    server = request.getfixturevalue("mysql" if driver == "mysqlclient" else "postgres")
+    name = f"ledger_{driver}"
+    server.create(name)
+    database = {
+        "ENGINE": "vow.django.mysql" if driver == "mysqlclient" else "vow.django.postgresql",
+        "VOW_RESOURCE": name,
+        "NAME": name,
+        "USER": "root" if driver == "mysqlclient" else "test",
+        "HOST": "127.0.0.1",
+        "PORT": server.port,
+        "OPTIONS": {"pool": {"max_size": 10}} if driver == "pool" else {},
+    }
+    environment = {
+        **os.environ,
+        "LEDGER_DRIVER": driver,
+        "LEDGER_DATABASE": json.dumps(database),
+        "VOW_ENDPOINTS": node.address("http.listen"),
+    }
+
+    command = [sys.executable, "-B", "-m", "django", "test", "ledger.checks", "--settings=ledger.settings", "--noinput"]
+    result = subprocess.run(command, cwd=Path(__file__).parent, env=environment, capture_output=True, timeout=180)
+    assert result.returncode == 0, result.stderr.decode()
+    assert b"Ran 10 tests" in result.stderr

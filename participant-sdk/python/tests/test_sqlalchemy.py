@@ -1,0 +1,439 @@
+"""Enlisted engines. Each test runs on every driver; those of asynchronous engines run in SQLAlchemy's greenlet."""
+
+import asyncio
+import contextlib
+import functools
+import itertools
+import threading
+
+import pytest
+from conftest import ACCOUNTS, CREDIT
+from processes import free_port, wait_until
+from sqlalchemy import create_engine, event, select, text
+from sqlalchemy.exc import DBAPIError, IntegrityError
+from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
+from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
+from sqlalchemy.util import greenlet_spawn
+
+import vow
+from vow.sqlalchemy import enlist, exempt
+
+BLOCKING = ["postgresql+psycopg", "postgresql+psycopg2", "mysql+pymysql", "mysql+mysqldb"]
+ASYNCHRONOUS = ["postgresql+psycopg_async", "postgresql+asyncpg", "mysql+aiomysql"]
+_numbers = itertools.count()
+
+
+class Base(DeclarativeBase):
+    pass
+
+
+class Account(Base):
+    __tablename__ = "account"
+    id: Mapped[int] = mapped_column(primary_key=True)
+    balance: Mapped[int]
+
+
+class Shop:
+    """A new database with the accounts, an enlisted engine, and the application's event loop."""
+
+    def __init__(self, client, server, driver, loop):
+        self.client, self.server, self.driver, self.loop = client, server, driver, loop
+        self.is_postgres = driver.startswith("postgresql")
+        self.name = f"shop{next(_numbers)}"
+        server.create(self.name)
+        server.query(self.name, ACCOUNTS)
+        self.url = driver + "://" + server.url(self.name).partition("://")[2]
+        self.engines = []
+
+    @functools.cached_property
+    def database(self):
+        return self.enlist()
+
+    def create_engine(self, **options):
+        engine = (create_async_engine if self.driver in ASYNCHRONOUS else create_engine)(self.url, **options)
+        self.engines.append(getattr(engine, "sync_engine", engine))
+        return engine
+
+    def enlist(self, **options):
+        self.async_engine = self.create_engine(**options)
+        self.engine = self.engines[-1]
+        self.database = enlist(self.client, self.name, self.async_engine, lock_timeout=0.5)
+        return self.database
+
+    def session(self):
+        assert self.database
+        return Session(self.engine)
+
+    def wait(self, coroutine):
+        return asyncio.run_coroutine_threadsafe(coroutine, self.loop).result(60)
+
+    def call(self, function):
+        """Calls blocking-style code outside a transaction."""
+        return self.wait(greenlet_spawn(function)) if self.driver in ASYNCHRONOUS else function()
+
+    def run(self, function, **options):
+        """Calls blocking-style code in a transaction."""
+        if self.driver in BLOCKING:
+            return self.client.run(lambda _: function(), **options)
+        return self.wait(self.client.transactional(**options)(greenlet_spawn)(function))
+
+    def callback(self, function):
+        """Returns the blocking-style function as a callback for this engine."""
+
+        async def call(*arguments):
+            return await greenlet_spawn(function, *arguments)
+
+        return call if self.driver in ASYNCHRONOUS else function
+
+    def add(self, account, amount):
+        with self.session() as session:
+            session.get(Account, account, with_for_update=True).balance += amount
+            session.commit()
+
+    def balances(self):
+        """Returns the balances. Fails if a transaction keeps one locked."""
+        timeout = "set lock_timeout = '20s'" if self.is_postgres else "set innodb_lock_wait_timeout = 20"
+        sql = f"{timeout}; select balance from account order by id for update"
+        return [int(balance) for balance in self.server.query(self.name, sql)]
+
+
+@pytest.fixture(scope="module")
+def loop():
+    loop = asyncio.new_event_loop()
+    thread = threading.Thread(target=loop.run_forever, daemon=True)
+    thread.start()
+    yield loop
+    loop.call_soon_threadsafe(loop.stop)
+    thread.join()
+
+
+@pytest.fixture
+def shop(request, client, loop):
+    server = request.getfixturevalue("postgres" if request.param.startswith("postgresql") else "mysql")
+    shop = Shop(client, server, request.param, loop)
+    shop.wait(client.__aenter__())
+    yield shop
+
+    for engine in shop.engines:
+        wait_until("the pool has its connections back", lambda engine=engine: engine.pool.checkedout() == 0, 10)
+        shop.call(engine.dispose)
+
+
+def drivers(*names):
+    return pytest.mark.parametrize("shop", names, indirect=True)
+
+
+all_drivers = drivers(*BLOCKING, *ASYNCHRONOUS)
+some_drivers = drivers("postgresql+asyncpg", "mysql+pymysql")
+
+
+@all_drivers
+def test_sessions_commit_only_with_the_transaction(shop):
+    def transfer():
+        shop.add(1, -10)
+        with shop.session() as session:
+            session.get(Account, 1).balance = 0
+            session.flush()
+            session.rollback()
+
+            session.add(Account(id=1, balance=0))
+            with pytest.raises(IntegrityError):
+                session.commit()
+            session.rollback()
+
+            with contextlib.suppress(IntegrityError), session.begin_nested():
+                session.add(Account(id=2, balance=0))
+            streamed = session.scalars(select(Account).order_by(Account.id).execution_options(yield_per=1))
+            assert [account.balance for account in streamed] == [90, 100]
+            session.commit()
+        shop.add(2, 10)
+
+    def fail():
+        transfer()
+        raise KeyError
+
+    with pytest.raises(KeyError):
+        shop.run(fail)
+    assert shop.balances() == [100, 100]
+    shop.run(transfer)
+    assert shop.balances() == [90, 110]
+
+
+@all_drivers
+def test_connection_returns_with_the_applications_settings(shop):
+    shop.enlist(pool_size=1, max_overflow=0, isolation_level="SERIALIZABLE")
+    if shop.is_postgres:
+        setting = "set app.tenant = '7'"
+        query = "select pg_backend_pid(), current_setting('app.tenant'), current_setting('transaction_isolation')"
+        timeout = "show lock_timeout"
+    else:
+        setting = "set @tenant = 7"
+        query = "select connection_id(), @tenant, @@transaction_isolation, @@autocommit"
+        timeout = "select @@innodb_lock_wait_timeout"
+
+    def inspect():
+        with shop.engine.connect() as connection:
+            connection.execute(text(CREDIT))  # is rolled back
+            return connection.execute(text(query)).one(), connection.scalar(text(timeout))
+
+    def configure():
+        with shop.engine.begin() as connection:
+            connection.execute(text(setting))
+
+    shop.call(configure)
+    before, inside, after = shop.call(inspect), shop.run(inspect), shop.call(inspect)
+    assert before == after
+    assert (inside[0], str(inside[1])) == (before[0], "500ms" if shop.is_postgres else "1")
+    assert shop.balances() == [100, 100]
+
+
+@all_drivers
+def test_steps_and_actions_use_the_engine(shop):
+    def withdraw(amount):
+        shop.add(1, -amount)
+        if amount > 50:
+            raise vow.Refused("too much")
+        return amount
+
+    refund = shop.callback(lambda amount, *_: shop.add(1, amount))
+    shop.database.step("withdraw", compensate=refund)(shop.callback(withdraw))
+    reserve = shop.database.tcc("reserve", shop.callback(withdraw), shop.callback(lambda n: shop.add(2, n)), refund)
+
+    @shop.client.saga("pay")
+    def pay(saga, amounts):
+        for amount in amounts:
+            saga.step(str(amount), f"{shop.name}/withdraw", amount)
+
+    sagas = [shop.client.start_saga("pay", amounts) for amounts in ([1], [2, 60])]
+    assert [shop.client.wait_for_saga(saga).state for saga in sagas] == ["completed", "compensated"]
+
+    async def reserve_async():
+        async with shop.client.transaction():
+            return await reserve(10)
+
+    assert (shop.client.run(lambda _: reserve(10)) if shop.driver in BLOCKING else shop.wait(reserve_async())) == 10
+    assert shop.balances() == [89, 110]
+
+
+@all_drivers
+def test_dead_connections_are_replaced_or_retried(shop):
+    attempts = []
+
+    def kill():
+        with shop.session() as session:
+            number = session.scalar(text("select pg_backend_pid()" if shop.is_postgres else "select connection_id()"))
+        shop.server.query(
+            shop.name, f"select pg_terminate_backend({number}, 9000)" if shop.is_postgres else f"kill {number}"
+        )
+
+    def credit():
+        attempts.append(None)
+        shop.add(1, 10)
+        if len(attempts) == 1:
+            kill()
+        shop.add(2, 10)
+
+    shop.call(kill)
+    shop.run(credit)
+    assert (len(attempts), shop.balances()) == (2, [110, 110])
+
+
+@some_drivers
+@pytest.mark.parametrize("mistake", ["uncommitted", "second", "earlier", "unenlisted", "sql", "isolation", "local"])
+def test_caught_mistake_prevents_commit(shop, mistake):
+    codes = {"uncommitted": "VOW-5069", "second": "VOW-5068", "earlier": "VOW-5068", "unenlisted": "VOW-5067"}
+    first, second = shop.session(), shop.session()
+    shop.create_engine()
+    if mistake == "earlier":
+        shop.call(lambda: first.get(Account, 1))
+
+    def work():
+        shop.add(2, 10)
+        with contextlib.suppress(vow.Misuse):
+            if mistake == "unenlisted":
+                with shop.engines[-1].begin() as connection:
+                    connection.execute(text(CREDIT))
+            elif mistake == "isolation":
+                first.connection(execution_options={"isolation_level": "SERIALIZABLE"})
+            elif mistake == "local":
+                shop.database.local().__enter__()
+            else:
+                first.execute(text("commit" if mistake == "sql" else CREDIT))
+
+            if mistake == "second":
+                second.execute(text(CREDIT))
+        if mistake != "uncommitted":
+            first.close()
+
+    with pytest.raises(vow.Misuse, match=codes.get(mistake, "VOW-5004")):
+        shop.run(work)
+    shop.call(first.close)
+    shop.call(second.close)
+    assert shop.balances() == [100, 100]
+
+
+@some_drivers
+def test_reader_does_not_end_the_writers_work(shop):
+    def work():
+        with shop.session() as writer:
+            writer.execute(text(CREDIT))
+            with shop.session() as reader:
+                assert reader.get(Account, 1).balance == 110
+            writer.commit()
+
+            writer.execute(text(CREDIT))
+            with shop.session() as reader, reader.begin():
+                reader.get(Account, 1)
+
+    shop.run(work)
+    assert shop.balances() == [110, 100]
+
+
+@drivers("postgresql+psycopg")
+def test_function_that_writes_follows_its_session(shop):
+    shop.server.query(shop.name, f"create function credit() returns void language sql as '{CREDIT}'")
+
+    def work():
+        for end in (Session.commit, Session.rollback, Session.commit):
+            with shop.session() as session:
+                session.execute(text("select credit()"))
+                end(session)
+
+    shop.run(work)
+    assert shop.balances() == [120, 100]
+
+
+@some_drivers
+def test_exempt_and_autocommit_engines(shop):
+    audit = shop.create_engine()
+    exempt(audit)
+    audit = shop.engines[-1]
+
+    def work():
+        with shop.session() as session:
+            session.connection(execution_options={"isolation_level": "AUTOCOMMIT"}).execute(text(CREDIT))
+        with audit.begin() as connection:
+            connection.execute(text("update account set balance = balance + 1 where id = 2"))
+
+    def fail():
+        work()
+        raise KeyError
+
+    shop.run(work)
+    with pytest.raises(KeyError):
+        shop.run(fail)
+    assert shop.balances() == [110, 102]
+
+
+@drivers("postgresql+psycopg2")
+def test_rollback_of_a_session_keeps_the_fence(shop):
+    def work():
+        with shop.session() as session:
+            session.get(Account, 1)
+            shop.database.fence(("job", 8))
+            session.execute(text(CREDIT))
+
+    shop.run(work)
+    with pytest.raises(vow.LockLost):
+        shop.run(lambda: shop.database.fence(("job", 7)))
+    assert shop.balances() == [100, 100]
+
+
+@drivers("postgresql+psycopg2")
+def test_warning_of_a_deferred_trigger_is_not_a_cancelled_wait(shop):
+    shop.server.query(
+        shop.name,
+        "create function warn() returns trigger language plpgsql as $$ begin raise warning 'w'; return null; end $$; "
+        "create constraint trigger warn after update on account initially deferred "
+        "for each row execute function warn()",
+    )
+    shop.run(lambda: shop.add(1, 10), max_attempts=1)
+    assert shop.balances() == [110, 100]
+
+
+@drivers("postgresql+asyncpg", "mysql+mysqldb")
+def test_hidden_lock_timeout_is_recorded(shop):
+    def work():
+        with contextlib.suppress(DBAPIError):
+            shop.add(1, 10)
+        return vow.current().recorded_error().code
+
+    with create_engine(shop.url.replace("asyncpg", "psycopg")).connect() as blocker:
+        blocker.execute(text(CREDIT))
+        assert shop.run(work) == "VOW-5023"
+
+
+@drivers(*ASYNCHRONOUS)
+def test_tasks_share_a_branch_and_transactions_share_a_small_pool(shop):
+    shop.enlist(pool_size=2, max_overflow=0)
+
+    async def read():
+        async with AsyncSession(shop.async_engine) as session:
+            return [account.id async for account in await session.stream_scalars(select(Account).order_by(Account.id))]
+
+    @shop.client.transactional
+    async def credit():
+        assert await asyncio.gather(read(), read(), read()) == [[1, 2]] * 3
+        async with shop.async_engine.begin() as connection:
+            await connection.execute(text(CREDIT))
+
+    async def main():
+        await asyncio.gather(*(credit() for _ in range(8)))
+
+    shop.wait(main())
+    assert shop.balances() == [180, 100]
+
+
+@drivers(*ASYNCHRONOUS)
+def test_cancelled_statement_prevents_commit(shop):
+    shop.enlist()
+
+    async def work():
+        async with shop.client.transaction():
+            await greenlet_spawn(shop.add, 1, 10)
+            with contextlib.suppress(asyncio.TimeoutError):
+                async with shop.async_engine.connect() as connection:
+                    sleep = "pg_sleep" if shop.is_postgres else "sleep"
+                    await asyncio.wait_for(connection.execute(text(f"select {sleep}(1)")), 0.1)
+
+    with pytest.raises(vow.RolledBack, match="cancelled"):
+        shop.wait(work())
+    assert shop.balances() == [100, 100]
+
+
+@drivers("postgresql+asyncpg")
+def test_blocking_block_on_the_event_loop_fails(shop):
+    async def work():
+        with shop.client.transaction():
+            await greenlet_spawn(shop.add, 1, 10)
+
+    with pytest.raises(vow.Misuse, match="async with"):
+        shop.wait(work())
+    assert shop.balances() == [100, 100]
+
+
+@drivers("postgresql+psycopg")
+def test_full_pool_is_transient_and_dispose_keeps_the_enlistment(shop):
+    shop.enlist(pool_size=1, max_overflow=0, pool_timeout=0.1)
+    shop.engine.dispose()
+    with shop.engine.connect(), pytest.raises(vow.RolledBack, match=r"VOW-5023.*QueuePool"):
+        shop.run(lambda: shop.add(1, 10), max_attempts=1)
+    shop.run(lambda: shop.add(1, 10))
+    assert shop.balances() == [110, 100]
+
+
+def test_engine_needs_no_coordinator_outside_transactions(postgres):
+    threads, connections = set(threading.enumerate()), []
+    engine = create_engine(postgres.url("postgres").replace("postgresql", "postgresql+psycopg"))
+    event.listen(engine, "do_connect", lambda *_: connections.append(None))
+    enlist(vow.Client(f"127.0.0.1:{free_port()}"), "idle", engine)
+    assert connections == []
+
+    with engine.begin() as connection:
+        assert connection.scalar(text("select 1")) == 1
+    assert (len(connections), set(threading.enumerate()) - threads) == (1, set())
+
+
+def test_unsupported_driver_is_rejected():
+    with pytest.raises(vow.Misuse, match=r"sqlite\+pysqlite.*use psycopg"):
+        enlist(vow.Client(), "file", create_engine("sqlite://"))
