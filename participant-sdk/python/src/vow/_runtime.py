@@ -20,6 +20,7 @@ from ._steps import Step
 from ._threads import EventLoop, Workers, log, spawn
 from ._tracing import Span
 from ._transaction.outcomes import Outcomes
+from ._transaction.shared import SharedBranches
 
 if TYPE_CHECKING:
     from ._resource import Resource
@@ -31,6 +32,7 @@ _MAX_FINISHED = 8192
 _PAUSE = 0.005
 _SAGA_THREADS = 64
 _PHASE_TWO_THREADS = 4  # for each resource, once for xa and once for tcc
+_SHARED_THREADS = 16  # for each resource, once for prepares and once for rollbacks
 _REASSIGN_CODES = ("VOW-5010", "VOW-5030", "VOW-5031", "VOW-5061")  # another process may succeed
 
 
@@ -60,6 +62,7 @@ class Runtime:
         self.coordinator = Coordinator(settings, self._announcement, self._scan_all, self._on_commands)
         self.locks = Locks(self.coordinator)
         self.outcomes = Outcomes(self.coordinator)
+        self.shared = SharedBranches(self)
 
         self._mutex = threading.RLock()
         self._in_use: dict[Hashable, int] = {}
@@ -80,6 +83,8 @@ class Runtime:
         until = time.monotonic() + timeout
         while self._in_use and time.monotonic() < until:
             time.sleep(0.01)
+
+        self.shared.close()
 
         # The last reports need the session.
         self._stopped = True
@@ -213,19 +218,20 @@ class Runtime:
             key = (preparation.xid, preparation.branch, action)
             return self.submit(f"steps-{service}", self.coordinator.settings.step_threads, key, task)
 
-        if action not in ("commit", "rollback") or resource not in self.registry.databases:
+        if action not in ("prepare", "commit", "rollback") or resource not in self.registry.databases:
             self._report_failure(preparation, action, fail("action_unknown", f" for {resource}", name=preparation))
             return False
+
+        # The nonce 0 denotes a shared branch. Its prepare may wait for locks, so it has other threads than phase two.
+        if action == "prepare" or (action == "rollback" and preparation.nonce == 0):
+            task = functools.partial(self._end_shared, preparation, command)
+            return self.submit(f"{action}-shared-{resource}", _SHARED_THREADS, (preparation, action), task)
         return self._dispatch_phase_two(session, preparation, command)
 
     def _dispatch_phase_two(self, session: Session, preparation: Preparation, command: Command) -> bool:
         """Returns true if the commit or rollback was passed to a thread."""
         action, resource = command["action"], command["resource"]
         with self._mutex:
-            # The nonce 0 denotes an unprepared shared branch of another process, which cannot commit.
-            if preparation.nonce == 0:
-                self._report(preparation, action, {"completed": action == "rollback"})
-                return False
             if self._finished.get(preparation) == action:
                 self._report(preparation, action, {"completed": True})
                 return False
@@ -270,6 +276,19 @@ class Runtime:
             else:
                 span.end("committed" if action == "commit" else "rolled_back")
                 self.finished(preparation, action)
+
+    def _end_shared(self, preparation: Preparation, command: Command) -> None:
+        action, resource = command["action"], self.registry.databases[command["resource"]]
+        try:
+            xid, name, _ = preparation.validated()
+            if action == "prepare":
+                self.shared.prepare(xid, name, resource, command.get("traceparent"))
+            else:
+                self.shared.roll_back(xid, name, resource)
+        except Exception as error:
+            self._report_failure(preparation, action, error)
+        else:
+            self._report(preparation, action, {"completed": True})
 
     def _run_step(self, preparation: Preparation, command: Command) -> None:
         action, resource, task = command["action"], command["resource"], command["step"]

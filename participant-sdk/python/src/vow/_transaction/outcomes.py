@@ -13,7 +13,6 @@ from .._threads import log, spawn
 
 _TICK = 0.05
 _MAX_DELAY = 1  # between the queries for one transaction
-_GRACE = 30  # the seconds after a deadline for which an outcome is awaited
 _NOT_COMMITTED = ("rolled_back", "nothing_to_commit", "forgotten", "wrong_cluster")
 
 
@@ -39,14 +38,14 @@ class Outcomes:
         self._watches: dict[str, list[_Watch]] = {}
         self._is_polling = False
 
-    def watch(self, xid: str, deadline: float, branches: Iterable[Preparation], notify: Callable[[bool], None]) -> None:
+    def watch(self, xid: str, until: float, branches: Iterable[Preparation], notify: Callable[[bool], None]) -> None:
         """Calls `notify` once: with true after the commit of the transaction and of `branches`, else with false.
 
-        `notify` must not block.
+        It also gets false if the outcome is still unknown at the time `until`. It must not block.
         """
         unfinished = set(branches)
         delay = _MAX_DELAY if unfinished else _TICK
-        watch = _Watch(notify, unfinished, delay, due=time.monotonic() + delay, until=deadline + _GRACE)
+        watch = _Watch(notify, unfinished, delay, due=time.monotonic() + delay, until=until)
 
         with self._mutex:
             self._watches.setdefault(xid, []).append(watch)

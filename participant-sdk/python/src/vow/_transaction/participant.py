@@ -2,14 +2,25 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
-from typing import Any
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
 
-from .._errors import misuse, verdict_error
-from .._names import format_branches
+from .._errors import Error, fail, misuse, verdict_error
+from .._names import Preparation, Xid, format_branches
+from .._tracing import Span
 from .attempt import Attempt
+from .shared import SharedBranch
+
+if TYPE_CHECKING:
+    from .._resource import Resource
+    from .._resource.work import BranchWork
+    from .._runtime import Runtime
+    from .._session import Session
 
 _CALLBACK_THREADS = 16
+_OUTCOME_TIMEOUT = 30  # the seconds after the deadline for which callbacks await the outcome
 
 
 class ExpectedError(Exception):
@@ -19,17 +30,100 @@ class ExpectedError(Exception):
 class Participant(Attempt):
     """The part of a caller's transaction that one request to this service executes."""
 
+    def __init__(
+        self, runtime: Runtime, session: Session, name: str, xid: Xid, path: int, span: Span, share: bool
+    ) -> None:
+        super().__init__(runtime, session, name, xid, path, span)
+        self._share = share
+        self._shared: list[SharedBranch] = []  # that this request has taken
+
+    @property
+    def is_used(self) -> bool:
+        return super().is_used or bool(self._shared)
+
     def start_saga(self, request: dict[str, Any], key: str | None) -> str:
         remedy = "start it in the initiator, or with vow.after_commit()"
         raise misuse("a called service cannot start a saga in its caller's transaction", remedy)
 
+    def find(self, database: Resource[Any]) -> BranchWork[Any] | None:
+        own = super().find(database)
+        return own or next((branch.work for branch in self._shared if branch.database is database), None)
+
+    def _begin_branch(
+        self, database: Resource[Any], begin: Callable[[Preparation], BranchWork[Any]]
+    ) -> BranchWork[Any]:
+        if not self._share:
+            return super()._begin_branch(database, begin)
+
+        # Leave the branch unchanged for a duplicate or late request, because the transaction may still commit.
+        table = self.runtime.shared
+        branch = table.take(self.xid, database, self.deadline)
+        if self._path in branch.paths or branch.prepared:
+            table.put_back(branch)
+            raise fail("duplicate_call", database.name)
+
+        try:
+            if branch.work is None:
+                self._enlist_with_coordinator(branch)
+                branch.work = begin(branch.preparation)
+            branch.work.begin_call(self)
+        except BaseException as error:
+            table.remove(branch, error)
+            raise
+
+        branch.paths.add(self._path)
+        self._shared.append(branch)
+        return branch.work
+
+    def _enlist_with_coordinator(self, branch: SharedBranch) -> None:
+        """Fails if another process has the branch. A statement here would not see that work, and could mislead."""
+
+        def body(session: Session) -> object:
+            names = {"branch": branch.preparation.branch, "resource": branch.database.name}
+            return {**names, "session": session.id, "enlistment": str(branch.enlistment)}
+
+        response = self._request("enlistments", body, self.deadline)
+        if response["verdict"] != "accepted":
+            raise verdict_error(self.name, response, "rolled_back")
+
+    def _end_shared_calls(self, keep: bool) -> None:
+        for branch in self._shared:
+            if branch.work:
+                branch.work.end_call(keep)
+
+    def _prepare(self) -> None:
+        super()._prepare()
+        self._end_shared_calls(keep=True)
+
     def _abort(self, error: BaseException) -> BaseException:
-        # The caller can continue only if nothing remains of the request. A nested call may have voted.
-        is_expected = isinstance(error, ExpectedError) and not self._calls and not self.recorded_error()
-        error = super()._abort(error)
-        if is_expected:
-            self.response_headers["vow-branches"] = format_branches([])
-        return error
+        result = super()._abort(error)
+
+        # The caller can continue only if nothing remains of the request, and a nested call may have voted. A sharing
+        # request without a branch may be the duplicate of one that has succeeded in another process.
+        is_clean = not self._calls and not self.recorded_error() and (bool(self._shared) or not self._share)
+        if isinstance(error, ExpectedError) and is_clean:
+            with contextlib.suppress(Error):
+                self._end_shared_calls(keep=False)
+                self.response_headers["vow-branches"] = format_branches(self._shared_names())
+
+        for branch in self._shared:
+            if transient := branch.database.as_transient(self.name, error):
+                return transient
+        return result
+
+    def _release(self) -> None:
+        # Keep the shared branches only if the response lists them.
+        try:
+            for branch in self._shared:
+                if self.response_headers:
+                    self.runtime.shared.put_back(branch)
+                else:
+                    self.runtime.shared.remove(branch)
+        finally:
+            super()._release()
+
+    def _shared_names(self) -> list[tuple[str, int]]:
+        return [(branch.preparation.branch, 0) for branch in self._shared]
 
     def _decide(self) -> None:
         until = self.deadline + self.runtime.coordinator.settings.call_timeout
@@ -40,12 +134,12 @@ class Participant(Attempt):
             if response["verdict"] != "accepted":
                 raise verdict_error(self.name, response, self.outcome or "unknown")
 
-        self.response_headers["vow-branches"] = format_branches(self._preparations())
+        self.response_headers["vow-branches"] = format_branches(self._preparations() + self._shared_names())
 
         # Watch before the branches are released, because their commands may follow immediately.
         if self.callbacks:
-            preparations = [branch.preparation for branch in self._branches]
-            self.runtime.outcomes.watch(self.xid, self.deadline, preparations, self._on_outcome)
+            preparations = [branch.preparation for branch in (*self._branches, *self._shared)]
+            self.runtime.outcomes.watch(self.xid, self.deadline + _OUTCOME_TIMEOUT, preparations, self._on_outcome)
 
     def _on_outcome(self, committed: bool) -> None:
         def run_callbacks() -> None:

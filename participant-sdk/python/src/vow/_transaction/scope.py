@@ -260,6 +260,6 @@ def serve(runtime: Runtime, name: str, headers: Mapping[str, str], share: bool) 
             raise verdict_error(name, {"verdict": "wrong_cluster"}, "rolled_back")
 
         span = Span.start("serve", headers.get("traceparent"), name=name)
-        return Participant(runtime, session, name, xid, path, span)
+        return Participant(runtime, session, name, xid, path, span, share)
 
     return Scope(runtime, join)

@@ -1,0 +1,196 @@
+"""Branches that several calls of one transaction share, and that the coordinator has prepared at the commit.
+
+            first call            end of a call            prepare
+    (none) ───────────▶ in use ─────────────────▶ idle ───────────────▶ prepared
+                          ▲        next call        │
+                          └─────────────────────────┘
+
+A failed call, a rollback, the deadline or any final outcome removes the branch. A removed branch never returns: its
+successor has another enlistment, from which the coordinator detects the lost work.
+"""
+
+from __future__ import annotations
+
+import secrets
+import threading
+import time
+from typing import TYPE_CHECKING, Any
+
+from .._errors import fail
+from .._names import Preparation, branch_name
+from .._threads import log
+from .._tracing import Span
+from .attempt import Branch
+from .verdicts import request_verdict
+
+if TYPE_CHECKING:
+    from .._resource import Resource
+    from .._runtime import Runtime
+    from .._session import Session
+
+_SHARED_PATH = (1 << 64) - 1
+_CLEANUP_THREADS = 4
+
+
+class SharedBranch(Branch):
+    def __init__(self, resource: Resource[Any], preparation: Preparation) -> None:
+        super().__init__(resource, preparation, work=None)
+        self.enlistment = 1 + secrets.randbelow((1 << 63) - 1)
+        self.paths: set[int] = set()  # of the calls that it has served
+        self.in_use = False
+        self.is_obsolete = False  # its transaction has ended
+
+
+class SharedBranches:
+    """The shared branches of this process. Thread-safe; only the thread that has taken a branch may use it."""
+
+    def __init__(self, runtime: Runtime) -> None:
+        self._runtime = runtime
+        self._changed = threading.Condition()  # guards the table, `in_use` and `is_obsolete`
+        self._branches: dict[tuple[str, str], SharedBranch] = {}
+
+    def take(self, xid: str, resource: Resource[Any], deadline: float) -> SharedBranch:
+        """Takes the transaction's branch, or a new one without work. The caller must put it back or remove it."""
+        name = branch_name(_SHARED_PATH, resource.name)
+        with self._changed:
+            if branch := self._take_existing(xid, name, resource):
+                return branch
+            branch = SharedBranch(resource, Preparation.random(xid, name))
+            self._branches[xid, name] = branch
+            self._mark_in_use(branch)
+
+        self._runtime.outcomes.watch(xid, deadline, [branch.preparation], lambda _: self._expire(branch))
+        return branch
+
+    def put_back(self, branch: SharedBranch) -> None:
+        with self._changed:
+            if not branch.is_obsolete:
+                self._mark_idle(branch)
+                return
+        self.remove(branch)
+
+    def remove(self, branch: SharedBranch, cause: BaseException | None = None) -> None:
+        """Removes a taken branch, and rolls back its work. A prepared branch is left to commands and recovery."""
+        work, branch.work = branch.work, None
+        try:
+            if work:
+                work.roll_back(branch.preparation, cause or Exception("the transaction has ended"))
+        finally:
+            with self._changed:
+                del self._branches[branch.preparation.xid, branch.preparation.branch]
+                branch.is_obsolete = True
+                self._mark_idle(branch)
+
+    def close(self) -> None:
+        """Rolls back the idle branches, and each of the others when it is put back."""
+        with self._changed:
+            branches = list(self._branches.values())
+        for branch in branches:
+            if self._take_as_obsolete(branch):
+                self.remove(branch)
+
+    def roll_back(self, xid: str, name: str, resource: Resource[Any]) -> None:
+        """Executes the command `rollback` with the nonce 0."""
+        branch = self._take_existing(xid, name, resource)
+        if branch is None:
+            return
+
+        # The coordinator lacks the nonce of a prepared branch if its vote has not arrived.
+        try:
+            self._roll_back_prepared(branch)
+        finally:
+            self.remove(branch)
+
+    def prepare(self, xid: str, name: str, resource: Resource[Any], traceparent: str | None) -> None:
+        """Executes the command `prepare`. Raises an error if the vote gets no response."""
+        vote: dict[str, Any] = {"branch": name, "resource": resource.name, "vote_kind": "refused", "nonce": 1}
+        branch = self._take_existing(xid, name, resource)
+        if branch is None:
+            self._send_vote(xid, vote)
+            return
+
+        # The command is repeated until the vote arrives, so the branch may already be prepared. It stays in the
+        # table for the same reason.
+        try:
+            self._prepare_work(branch, traceparent)
+            vote.update(nonce=branch.preparation.nonce, enlistment=str(branch.enlistment))
+            if branch.prepared:
+                vote.update(vote_kind="prepared")
+
+            # After any other verdict, or none, the vote may count, so only a command may finish the branch.
+            if self._send_vote(xid, vote) == "rolled_back":
+                self._roll_back_prepared(branch)
+        finally:
+            if branch.prepared:
+                self.put_back(branch)
+            else:
+                self.remove(branch)
+
+    def _prepare_work(self, branch: SharedBranch, traceparent: str | None) -> None:
+        """Sets `prepared` if it succeeds. A failure is only logged, because the vote reports it."""
+        work, branch.work = branch.work, None  # the prepare gives up the connection, even if it fails
+        if work is None:
+            return
+
+        span = Span.start("prepare", traceparent, xid=branch.preparation.xid, resource=branch.database.name)
+        try:
+            work.prepare(branch.preparation)
+            branch.prepared = True
+        except Exception as error:
+            log.warning("the shared branch %s cannot be prepared: %s", branch.preparation, error)
+        finally:
+            span.end("prepared" if branch.prepared else "failed")
+
+    def _send_vote(self, xid: str, vote: dict[str, Any]) -> str:
+        def body(session: Session) -> object:
+            return {**vote, "session": session.id}
+
+        coordinator = self._runtime.coordinator
+        until = time.monotonic() + coordinator.settings.call_timeout
+        return str(request_verdict(coordinator, xid, f"{xid}/votes", body, lambda: until)["verdict"])
+
+    def _roll_back_prepared(self, branch: SharedBranch) -> None:
+        if branch.prepared:
+            branch.database.finish(branch.preparation, "rollback")
+            branch.prepared = False
+            self._runtime.finished(branch.preparation, "rollback")
+
+    def _expire(self, branch: SharedBranch) -> None:
+        """Removes the branch after its transaction has ended, without blocking the caller."""
+        if not self._take_as_obsolete(branch):
+            return
+        if branch.work:
+            self._runtime.workers("shared", _CLEANUP_THREADS).submit(lambda: self.remove(branch))
+        else:
+            self.remove(branch)
+
+    def _take_as_obsolete(self, branch: SharedBranch) -> bool:
+        """Returns false if the branch is already gone, or is in use, in which case put_back() removes it."""
+        with self._changed:
+            is_idle = not branch.in_use and not branch.is_obsolete
+            branch.is_obsolete = True
+            if is_idle:
+                self._mark_in_use(branch)
+            return is_idle
+
+    def _take_existing(self, xid: str, name: str, resource: Resource[Any]) -> SharedBranch | None:
+        def is_free() -> bool:
+            branch = self._branches.get((xid, name))
+            return branch is None or not branch.in_use
+
+        with self._changed:
+            if not self._changed.wait_for(is_free, self._runtime.coordinator.settings.call_timeout):
+                raise fail("shared_in_use", resource.name)
+            if branch := self._branches.get((xid, name)):
+                self._mark_in_use(branch)
+            return branch
+
+    def _mark_in_use(self, branch: SharedBranch) -> None:
+        # Also tell the runtime, which keeps phase two and recovery away while the branch is prepared and votes.
+        branch.in_use = True
+        self._runtime.use(branch.preparation)
+
+    def _mark_idle(self, branch: SharedBranch) -> None:
+        branch.in_use = False
+        self._runtime.release(branch.preparation)
+        self._changed.notify_all()
