@@ -6,7 +6,7 @@
 #include "vow/branch.h"
 #include "vow/log.h"
 #include "vow/outcome.h"
-#include "vow/step.h"
+#include "vow/testing/step.h"
 
 namespace vow {
 

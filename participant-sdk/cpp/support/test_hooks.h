@@ -10,7 +10,7 @@
 
 #include "common/rpc/caller.h"
 
-#include "vow/step.h"
+#include "vow/testing/step.h"
 
 namespace vow::sdk {
 

@@ -23,7 +23,7 @@
 
 #include "vow/client.h"
 #include "vow/outcome.h"
-#include "vow/step.h"
+#include "vow/testing/step.h"
 
 namespace vow::testing {
 
