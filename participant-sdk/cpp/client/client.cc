@@ -103,6 +103,7 @@ client::~client() {
   if (core_->is_owner_process()) {
     core_->sagas().finish();
     core_->runs().finish();
+    core_->serves().finish();  // after the runs, which may wait for calls to this process
     core_->tasks().finish();
   } else {
     (void)new (std::nothrow) std::shared_ptr<sdk::ClientCore>(std::move(core_));
@@ -152,6 +153,19 @@ void as_initiator(const auto& work) {
   }
 }
 
+// Queues the task of run_async() or serve_async(), or throws. `option` is the name of `limits`.
+void submit(sdk::ThreadPool& pool, const pool_options& limits, std::string_view option, std::string_view name,
+            std::function<void()> task) {
+  switch (pool.try_post(std::move(task), limits.max_queued)) {
+    case sdk::ThreadPool::Admission::queued:
+      return;
+    case sdk::ThreadPool::Admission::full:
+      throw sdk::queue_full(name, limits.workers, limits.max_queued, option);
+    case sdk::ThreadPool::Admission::finished:  // A callback may start more work during shutdown.
+      throw sdk::stopped(name);
+  }
+}
+
 }  // namespace
 
 vow::lock client::lock(std::string_view name, const lock_options& options) {
@@ -174,27 +188,43 @@ void client::commit(tx& txn) {
 
 void client::rollback(tx& txn) { txn.impl().rollback(); }
 
-void client::commit_async(tx txn, blocking_function<std::exception_ptr> callback) {
-  core_->throw_if_forked();
-  core_->tasks().post([this, txn = std::move(txn), callback = std::move(callback)]() mutable {
-    callback(sdk::capture_exception([&] { commit(txn); }));
-  });
-}
-
 void client::run_async(std::string name, blocking_function<tx&> body,
                        blocking_function<std::exception_ptr> callback, run_options options) {
   core_->throw_if_forked();
-  // A callback may start another run, so reject new runs during shutdown.
-  if (core_->runs().has_finished()) {
-    callback(std::make_exception_ptr(sdk::stopped(name)));
-    return;
+  options.traceparent = sdk::choose_parent(core_->tracer(), options.traceparent);
+
+  auto task = [this, name, body = std::move(body), callback, options = std::move(options)] {
+    callback(sdk::capture_exception([&] { run_erased(name, options, body); }));
+  };
+  const std::exception_ptr rejection = sdk::capture_exception([&] {
+    as_initiator(
+        [&] { submit(core_->runs(), core_->options().run_pool, "run_pool", name, std::move(task)); });
+  });
+  if (rejection) callback(rejection);
+}
+
+void client::serve_async_erased(std::string name, headers request, std::function<std::string(tx&)> body,
+                                std::function<void(std::exception_ptr, reply)> callback,
+                                run_options options) {
+  core_->throw_if_forked();
+  if (tracer* const source = core_->tracer()) {
+    // Choose the parent now, because the pool's thread does not have the caller's current span.
+    std::string parent = sdk::choose_parent(source, sdk::find_traceparent(request));
+    request[std::string(traceparent_header)] = std::move(parent);
   }
 
-  options.traceparent = sdk::choose_parent(core_->tracer(), options.traceparent);
-  core_->runs().post([this, name = std::move(name), body = std::move(body), callback = std::move(callback),
-                      options = std::move(options)] {
-    callback(sdk::capture_exception([&] { run_erased(name, options, body); }));
-  });
+  auto task = [this, name, request = std::move(request), body = std::move(body), callback,
+               options = std::move(options)] {
+    reply served;
+    const std::exception_ptr failure = sdk::capture_exception([&] {
+      if (options.stop.stop_requested()) throw sdk::stopped(name);
+      served = serve_erased(name, request, body, options);
+    });
+    callback(failure, std::move(served));
+  };
+  const std::exception_ptr rejection = sdk::capture_exception(
+      [&] { submit(core_->serves(), core_->options().serve_pool, "serve_pool", name, std::move(task)); });
+  if (rejection) callback(rejection, {});
 }
 
 reply client::serve_erased(std::string_view name, const headers& request,

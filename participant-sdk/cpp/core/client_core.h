@@ -27,8 +27,10 @@ class ClientCore final : public Runtime, private ProbeTarget {
   [[nodiscard]] DedupCache& served_calls() { return served_calls_; }
   [[nodiscard]] SagaRunner& sagas() { return sagas_; }
   [[nodiscard]] ThreadPool& tasks() { return tasks_; }
-  // The pool for run_async(). Its transactions wait for databases, so they must not occupy tasks().
+  // The pools for run_async() and serve_async(). Their bodies wait for databases, so they must not occupy
+  // tasks().
   [[nodiscard]] ThreadPool& runs() { return runs_; }
+  [[nodiscard]] ThreadPool& serves() { return serves_; }
   [[nodiscard]] bool is_dead() const override { return Runtime::is_dead(); }
 
   // Registers the resource and starts its recovery thread.
@@ -67,7 +69,8 @@ class ClientCore final : public Runtime, private ProbeTarget {
   std::atomic<std::uint32_t> parallel_calls_{0};  // concurrent run_parallel() calls
   // If all threads are busy, the caller of run_parallel() does the work itself.
   ThreadPool helpers_{64};
-  ThreadPool runs_{64};
+  ThreadPool runs_{options().run_pool.workers};
+  ThreadPool serves_{options().serve_pool.workers};
   ThreadPool tasks_{options().workers};  // Last, because its tasks use all other members.
 };
 

@@ -167,6 +167,9 @@ inline constexpr sdk::ErrorTemplate<vow::misuse, 3> needs_home{
 inline constexpr sdk::ErrorTemplate<vow::misuse, 1> handler_unused{
     "VOW-5066", "'{}' reported success without using the transaction, so its work may be missing or committed separately",
     "write through an enlisted database, and keep idempotency keys in it; if the route needs no transactional work, set run_options::allow_unused", {}};
+inline constexpr sdk::ErrorTemplate<vow::unavailable, 4> queue_full{
+    "VOW-5090", "cannot begin '{}': all threads are busy (workers = {}) and the queue is full (max_queued = {})",
+    "reduce the load, or raise these limits in client_options::{}", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::error, 0> duplicate_branch{
     "VOW-5212", "branch {branch} was finished by another request, so this duplicate is rolled back",
     "no action is needed: the work takes effect at most once", sdk::may_retry};

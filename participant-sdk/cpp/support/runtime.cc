@@ -22,6 +22,12 @@ client_options validate_options(client_options options) {
     throw bad_options(fmt::format("invalid number of workers: {}", options.workers),
                       "choose 1 to 1000; the default is 4");
   }
+  for (const pool_options& pool : {options.run_pool, options.serve_pool}) {
+    if (pool.workers == 0 || pool.max_queued == 0) {
+      throw bad_options("workers and max_queued of run_pool and serve_pool must not be 0",
+                        "choose at least 1; the defaults are 64 and 1024");
+    }
+  }
   if (options.lease_ttl < std::chrono::milliseconds(100) || options.lease_ttl > std::chrono::minutes(10)) {
     throw bad_options(fmt::format("a lease of {} ms is not allowed", options.lease_ttl.count()),
                       "choose 100 ms to 10 minutes; the default is 10 s");

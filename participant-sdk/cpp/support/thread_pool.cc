@@ -28,8 +28,22 @@ void ThreadPool::post(std::function<void()> task) {
     return;
   }
 
+  enqueue(std::move(lock), std::move(task));
+}
+
+ThreadPool::Admission ThreadPool::try_post(std::function<void()> task, std::size_t max_queued) {
+  std::unique_lock lock(mutex_);
+  if (finished_) return Admission::finished;
+  // Count free threads as capacity. In a burst, tasks_ also holds the tasks that they are about to take.
+  if (running_ + tasks_.size() >= max_threads_ + max_queued) return Admission::full;
+
+  enqueue(std::move(lock), std::move(task));
+  return Admission::queued;
+}
+
+void ThreadPool::enqueue(std::unique_lock<std::mutex> lock, std::function<void()> task) {
   tasks_.push_back(std::move(task));
-  if (idle_ < tasks_.size() && threads_.size() < max_threads_) {
+  if (running_ + tasks_.size() > threads_.size() && threads_.size() < max_threads_) {
     try {
       threads_.emplace_back([this] { run(); });
       pthread_setname_np(threads_.back().native_handle(), "vow-sdk-task");
@@ -47,18 +61,19 @@ void ThreadPool::post(std::function<void()> task) {
 }
 
 void ThreadPool::run() {
+  std::unique_lock lock(mutex_);
   while (true) {
-    std::function<void()> task;
-    {
-      std::unique_lock lock(mutex_);
-      ++idle_;
-      changed_.wait(lock, [&] { return finished_ || !tasks_.empty(); });
-      --idle_;
-      if (tasks_.empty()) return;
-      task = std::move(tasks_.front());
-      tasks_.pop_front();
-    }
+    changed_.wait(lock, [&] { return finished_ || !tasks_.empty(); });
+    if (tasks_.empty()) return;
+    std::function<void()> task = std::move(tasks_.front());
+    tasks_.pop_front();
+    ++running_;
+
+    lock.unlock();
     task();
+    task = nullptr;  // The destructors of its captures may block, or post further tasks.
+    lock.lock();
+    --running_;
   }
 }
 

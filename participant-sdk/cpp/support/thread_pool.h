@@ -30,21 +30,21 @@ class ThreadPool {
 
   // Queues a task, which must not throw. Throws if the pool has no thread and cannot start one.
   void post(std::function<void()> task);
+  // Same as post(), but drops the task if `max_queued` tasks already wait for a thread, or after finish().
+  enum class Admission : std::uint8_t { queued, full, finished };
+  [[nodiscard]] Admission try_post(std::function<void()> task, std::size_t max_queued);
   // Waits for all queued tasks. Tasks posted later run inline. Must not be called from a task.
   void finish();
-  [[nodiscard]] bool has_finished() {
-    const std::lock_guard lock(mutex_);
-    return finished_;
-  }
 
  private:
+  void enqueue(std::unique_lock<std::mutex> lock, std::function<void()> task);
   void run();
 
   const std::uint32_t max_threads_;
   std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;
   bool finished_ = false;
-  std::uint32_t idle_ = 0;
+  std::uint32_t running_ = 0;  // threads that are in a task
   std::deque<std::function<void()>> tasks_;
   std::vector<std::thread> threads_;
 };

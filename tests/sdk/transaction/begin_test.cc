@@ -1,4 +1,4 @@
-// Tests the explicit and asynchronous transaction API for event-driven applications.
+// Tests the explicit and asynchronous transaction API.
 #include <atomic>
 #include <future>
 
@@ -21,12 +21,6 @@ class BeginTest : public ClusterFixture {
     stock_->enlist(txn).add("thing", -1);
     orders_->enlist(txn).add("thing", 1);
     return txn;
-  }
-  std::future<std::exception_ptr> commit_async(tx txn) {
-    auto result = std::make_shared<std::promise<std::exception_ptr>>();
-    client_->commit_async(std::move(txn),
-                          [result](const std::exception_ptr& failure) { result->set_value(failure); });
-    return result->get_future();
   }
   static std::string error_message(const std::exception_ptr& failure) {
     try {
@@ -104,31 +98,12 @@ TEST_F(BeginTest, DroppedTransactionMayOutliveResource) {
   EXPECT_GE(databases, 1) << "the branch was rolled back in a database that was destroyed";
 }
 
-TEST_F(BeginTest, CommitsAsyncOnAnotherThread) {
-  const auto caller_thread = std::this_thread::get_id();
-  std::promise<std::thread::id> callback_thread;
-  client_->commit_async(work(), [&](const std::exception_ptr& failure) {
-    EXPECT_EQ(failure, nullptr);
-    callback_thread.set_value(std::this_thread::get_id());
-  });
-  EXPECT_NE(callback_thread.get_future().get(), caller_thread);
-  expect_moved(1);
-}
-
-TEST_F(BeginTest, CommitsManyConcurrently) {
-  std::vector<std::future<std::exception_ptr>> futures;
-  for (int i = 0; i < 100; ++i) futures.push_back(commit_async(work()));
-  for (auto& item : futures) EXPECT_EQ(error_message(item.get()), "");
-  expect_moved(100);
-}
-
-TEST_F(BeginTest, CommitAsyncReportsError) {
+TEST_F(BeginTest, CommitReportsError) {
   order_store_.set_fault_hook([](Step step, const std::string&) {
     if (step == Step::prepare) throw std::runtime_error("disk full");
   });
-  const std::exception_ptr failure = commit_async(work()).get();
-  ASSERT_NE(failure, nullptr);
-  EXPECT_THROW(std::rethrow_exception(failure), std::runtime_error);
+  tx txn = work();
+  EXPECT_THROW(client_->commit(txn), std::runtime_error);
   expect_moved(0);
 }
 
@@ -182,7 +157,9 @@ void expect_compiles(bool expected) {
   EXPECT_EQ(expected, (requires(client& owner) { owner.serve("", {}, body); }));
   EXPECT_EQ(expected, (requires(client& owner) { owner.run_async("", body, {}); }));
   EXPECT_EQ(expected, (requires(client& owner) { owner.run_async("", {}, body); }));
-  EXPECT_EQ(expected, (requires(client& owner, tx& txn) { owner.commit_async(txn, body); }));
+  EXPECT_EQ(expected, (requires(client& owner) { owner.serve_async("", {}, body, {}); }));
+  EXPECT_EQ(expected,
+            (requires(client& owner, void (*plain)(tx&)) { owner.serve_async("", {}, plain, body); }));
   EXPECT_EQ(expected, (requires(client& owner) { owner.define_saga("", body); }));
 
   EXPECT_EQ(expected, (requires(tx& txn) { txn.before_prepare(body); }));

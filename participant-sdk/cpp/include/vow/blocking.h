@@ -1,7 +1,7 @@
 /// @file
 /// Compile-time checks that a body or callback is not a coroutine. Vow treats a function's return as the end
 /// of its work, so it would commit before a coroutine has run. From a coroutine, pass an ordinary function to
-/// client::run_async().
+/// client::run_async() or client::serve_async(), or to their wrappers in asio.h.
 #pragma once
 
 #include <concepts>

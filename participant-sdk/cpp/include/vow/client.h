@@ -46,6 +46,14 @@ class ClientCore;
 class Probe;
 }  // namespace sdk
 
+/// The size of the thread pool behind client::run_async() or client::serve_async().
+struct pool_options {
+  /// The maximum number of bodies that run concurrently, each on its own thread. Threads start on demand.
+  std::uint32_t workers = 64;
+  /// The maximum number of bodies that wait for a thread. Further ones fail with unavailable (VOW-5090).
+  std::uint32_t max_queued = 1'024;
+};
+
 /// Options for connecting to the coordinator and for the client's background work.
 struct VOW_EXPORT client_options {
   /// Addresses ("host:port") of cluster members. The client discovers the leader through any of them. For
@@ -68,6 +76,11 @@ struct VOW_EXPORT client_options {
   /// The maximum number of saga functions (see client::define_saga()) that run concurrently, each on its own
   /// thread.
   std::uint32_t saga_workers = 256;
+  /// The threads of client::run_async().
+  pool_options run_pool{};
+  /// The threads of client::serve_async(). They are separate, so that transactions which wait for calls to
+  /// this process cannot take the threads that serve those calls.
+  pool_options serve_pool{};
   /// The timeout for one request to the coordinator, after which it is retried, possibly on another member.
   std::chrono::milliseconds call_timeout{2'000};
   /// The interval between recovery scans of each resource for orphaned prepared branches.
@@ -200,23 +213,21 @@ class VOW_EXPORT client {
     }
   }
 
-  /// Begins a transaction explicitly, for work that does not fit in one function. The work blocks, so an
-  /// event loop should use run_async() instead.
-  /// Finish it with commit(), commit_async() or rollback(). If its last copy is destroyed first, the
-  /// transaction is rolled back in the background.
+  /// Begins a transaction explicitly, for work that does not fit in one function. Finish it with commit() or
+  /// rollback(). If its last copy is destroyed first, the transaction is rolled back in the background.
+  ///
+  /// Never call this on an event loop: it blocks, as does all work in the transaction. Use run_async().
   [[nodiscard]] tx begin(std::string_view name, const run_options& options = run_options{});
   /// Commits a transaction from begin(). Throws the same errors as run(). The transaction cannot be used
   /// afterwards, regardless of the outcome.
   void commit(tx& txn);
   /// Rolls back a transaction from begin(); see commit().
   void rollback(tx& txn);
-  /// Runs commit() on a client thread, then calls `callback` there once, with null on success or the
-  /// exception on failure. `callback` must not throw.
-  void commit_async(tx txn, blocking_function<std::exception_ptr> callback);
 
-  /// Executes run() on a client thread, then calls `callback` there once, with null on success or the
-  /// exception on failure. Up to 64 transactions run concurrently. `callback` must not throw, and the
-  /// resources that `body` uses must exist until it has been called.
+  /// Executes run() on a thread of client_options::run_pool, then calls `callback` there once, with null on
+  /// success or the exception on failure. If the pool's queue is full, calls `callback` with unavailable
+  /// before returning. `callback` must not throw, and the resources that `body` uses must exist until it has
+  /// been called. See docs/guide/event-loops.md, and asio.h for coroutines.
   void run_async(std::string name, blocking_function<tx&> body,
                  blocking_function<std::exception_ptr> callback, run_options options = run_options{});
 
@@ -271,15 +282,16 @@ class VOW_EXPORT client {
   template <blocking<tx&> Body>
   [[nodiscard]] reply serve(std::string_view name, const headers& request, Body&& body,
                             const run_options& options = run_options{}) {
-    if constexpr (std::is_void_v<std::invoke_result_t<Body&, tx&>>) {
-      const auto with_empty_result = [&](tx& txn) {
-        body(txn);
-        return std::string();
-      };
-      return serve_erased(name, request, with_empty_result, options);
-    } else {
-      return serve_erased(name, request, [&](tx& txn) -> std::string { return body(txn); }, options);
-    }
+    return serve_erased(name, request, returning_string(std::ref(body)), options);
+  }
+  /// Executes serve() on a thread of client_options::serve_pool, then calls `callback` there once, with null
+  /// and the reply on success, or with the exception on failure. The rules of run_async() apply.
+  template <blocking<tx&> Body>
+  void serve_async(std::string name, headers request, Body body,
+                   blocking_function<std::exception_ptr, reply> callback,
+                   run_options options = run_options{}) {
+    serve_async_erased(std::move(name), std::move(request), returning_string(std::move(body)),
+                       std::move(callback), std::move(options));
   }
 
   /// Waits for the final outcome of a transaction. Returns `unknown` after `timeout`.
@@ -290,9 +302,23 @@ class VOW_EXPORT client {
   [[nodiscard]] const std::shared_ptr<sdk::ClientCore>& core() const { return core_; }
 
  private:
+  template <class Body>
+  static std::function<std::string(tx&)> returning_string(Body body) {
+    return [body = std::move(body)](tx& txn) mutable -> std::string {
+      if constexpr (std::is_void_v<std::invoke_result_t<Body&, tx&>>) {
+        body(txn);
+        return {};
+      } else {
+        return body(txn);
+      }
+    };
+  }
+
   void run_erased(std::string_view name, const run_options& options, const std::function<void(tx&)>& body);
   [[nodiscard]] reply serve_erased(std::string_view name, const headers& request,
                                    const std::function<std::string(tx&)>& body, const run_options& options);
+  void serve_async_erased(std::string name, headers request, std::function<std::string(tx&)> body,
+                          std::function<void(std::exception_ptr, reply)> callback, run_options options);
 
   std::shared_ptr<sdk::ClientCore> core_;
 };

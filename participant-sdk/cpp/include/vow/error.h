@@ -7,7 +7,7 @@
 /// ├─ rolled_back       the transaction is definitely rolled back
 /// │  └─ conflict       another transaction changed a row that this one depends on
 /// ├─ outcome_unknown   the transaction may have committed; call client::wait(xid) before retrying
-/// ├─ unavailable       no coordinator is reachable, and the transaction has not begun
+/// ├─ unavailable       no coordinator or thread is available, and the transaction has not begun
 /// └─ misuse            a bug or misconfiguration in the application
 /// @endverbatim
 #pragma once
@@ -71,7 +71,7 @@ class VOW_EXPORT outcome_unknown : public error {
   using error::error;
 };
 
-/// No coordinator was reached before the timeout or a stop request. The transaction has not begun.
+/// The transaction has not begun: no coordinator was reached, a stop was requested, or a queue is full.
 class VOW_EXPORT unavailable : public error {
   using error::error;
 };
