@@ -2,6 +2,7 @@
 set(action_contracts hook_contract.cc step_contract.cc table_contract.cc tcc_contract.cc)
 list(TRANSFORM action_contracts PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/tcc/)
 
+add_subdirectory(asio)
 add_subdirectory(client)
 add_subdirectory(clusters)
 add_subdirectory(tcc)

@@ -9,7 +9,7 @@ packages_of() { # COMMAND
   )
   local build=(
     g++ clang-19 cmake ninja-build ccache mold pkg-config python3 thrift-compiler "${libraries[@]}"
-    libgtest-dev libgmock-dev librapidcheck-dev libbenchmark-dev libnghttp2-dev curl
+    libgtest-dev libgmock-dev librapidcheck-dev libbenchmark-dev libnghttp2-dev libasio-dev curl
   )
   # Tests start private database servers.
   local databases=(postgresql mariadb-server sqlite3)
