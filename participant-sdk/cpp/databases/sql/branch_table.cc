@@ -182,13 +182,27 @@ std::int64_t Store::table_id() {
 bool Store::has_committed_branch(const std::string& xid) {
   if (!txn::parse_xid(xid)) return false;  // one that parses needs no quoting
 
-  bool exists = false;
+  query_result found;
   with_table("looking up " + xid, [&](const RunFunction& run) {
-    const query_result found =
-        run("select 1 from vow_branch where state = 'committed' and xid = '" + xid + "' limit 1");
-    exists = !found.rows.empty();
+    found = run("select branch, nonce, kind from vow_branch where state = 'committed' and xid = '" + xid +
+                "' limit 1");
   });
-  return exists;
+  if (found.rows.empty()) return false;
+
+  // Any other row follows from the coordinator's decision, which no failover of the database can change.
+  const auto& cells = found.rows[0];
+  const bool is_one_phase = text(cells[2]) == record::name(record::kind::one_phase);
+  if (!is_one_phase || !has_standbys()) return true;
+
+  // The row is the only record of a one-phase commit, and the primary can show it while its standbys lack it.
+  // This transaction commits only once they have it (proof by update, docs/participant-sql.md).
+  const preparation id{xid, text(cells[0]), static_cast<std::uint64_t>(number(cells[1]))};
+  bool is_committed = false;
+  transact(id, [&](void*, record::rows& table) {
+    const auto row = table.find(id);
+    is_committed = row && row->state == record::state::committed;
+  });
+  return is_committed;
 }
 
 Store::ExpiryBatch Store::find_expired(const RunFunction& run, const expiry_scope& scope,

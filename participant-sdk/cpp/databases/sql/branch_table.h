@@ -109,6 +109,8 @@ class Store : public record::store {
     std::vector<std::string> sagas;  // the xids of old steps whose sagas may still run
     std::string next;                // the xid after which the next batch starts; empty at the cluster's end
   };
+  // Only the databases that can fail over have markers.
+  [[nodiscard]] bool has_standbys() const { return !dialect_.probe.empty(); }
   // Examines the cluster's rows after the xid `after`, or else its first rows, without locking them.
   [[nodiscard]] ExpiryBatch find_expired(const RunFunction& run, const expiry_scope& scope,
                                          const std::string& after) const;

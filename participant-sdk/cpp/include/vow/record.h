@@ -139,7 +139,8 @@ class VOW_EXPORT store {
     std::vector<std::string> xids{};            ///< If not empty, selects only these xids.
     std::size_t limit = 0;
   };
-  /// Returns true if the table has a committed branch of the transaction.
+  /// Returns true if the table has a committed branch of the transaction. Throws if a failover could still lose
+  /// that commit.
   [[nodiscard]] virtual bool has_committed_branch(const std::string& /*xid*/) { return false; }
   /// Function that returns those of `xids` whose sagas have finished, or nullopt if no row may be removed
   /// now.

@@ -98,6 +98,23 @@ TEST_F(OnePhase, ResolvesLostCommitResponse) {
   EXPECT_EQ(row(), "committed");
 }
 
+// The row may be visible only because its own wait for the standby was cancelled.
+TEST_F(OnePhase, AnotherProcessReportsCommitOnlyOnceReplicated) {
+  active_branch()->commit_one_phase(id_);
+  const auto other = open_adapter();
+  block_commits();
+
+  auto lookup =
+      std::async(std::launch::async, [&] { return other->records()->has_committed_branch(id_.xid); });
+  const auto is_over = [&] { return lookup.wait_for(milliseconds(0)) == std::future_status::ready; };
+  EXPECT_TRUE(eventually_true([&] { return waits("SyncRep") || is_over(); }));
+  query("select pg_cancel_backend(pid) from pg_stat_activity where wait_event = 'SyncRep'");
+  EXPECT_THROW((void)lookup.get(), error);
+
+  set_standby("");
+  EXPECT_TRUE(other->records()->has_committed_branch(id_.xid));
+}
+
 TEST_F(OnePhase, ReportsUnknownOutcomeWhenServerIsDown) {
   options impatient;
   impatient.in_doubt_timeout = milliseconds(50);
