@@ -636,7 +636,7 @@ constexpr Explanation all_explanations[] = {
      "The table records up to which time Vow's other rows have expired. A resource creates it if the user may create tables, and fails otherwise.",
      "`vow doctor --fix` creates a missing table, and `vow doctor --print-sql` prints its SQL. Never drop the table while services run, and exclude it from migration tools that drop unknown tables."},
     {"VOW-5210", "PostgreSQL pool exhausted", "Timed out waiting for a free PostgreSQL connection.",
-     "There are more concurrent transactions than options::max_connections.",
+     "There are more concurrent transactions than the pool allows. The C++ SDK reserves an eighth of options::max_connections for actions and saga steps.",
      "Raise the limit, or run fewer transactions concurrently. Run the transaction again only if its initiator received this error with the outcome `rolled_back`. If it is reported from phase two, recovery or a saga step, do not: Vow retries automatically."},
     {"VOW-5211", "PostgreSQL connection failed", "Cannot connect to PostgreSQL.",
      "The server is down, unreachable or out of connections, or the connection string is wrong.",

@@ -62,11 +62,11 @@ void commit(Session& conn, const preparation& id, bool has_written) {
 }
 
 // Returns true if the session can be reused. Without the savepoint, the application may have enabled
-// autocommit.
+// autocommit. A session that earlier work has made read-only would fail every retry.
 bool rollback(Session& conn) {
   const bool is_intact = !conn.try_run("RELEASE SAVEPOINT vow_work");
   const bool is_rolled_back = !conn.try_run("ROLLBACK AND NO CHAIN NO RELEASE");
-  return is_intact && is_rolled_back;
+  return is_intact && is_rolled_back && conn.may_write();
 }
 
 // Checks for the table first, because a user with access to it may lack the CREATE privilege.

@@ -53,9 +53,13 @@ Session::Session(std::unique_ptr<sql::connection> conn, sql::Watchdog& watchdog,
   run(setup_sql_);
 }
 
-const char* Session::isolation_variable() const {
+bool Session::has_old_variable_names() const {
   const int renamed_in = is_mariadb() ? 11'01'00 : 5'07'20;
-  return version_.number < renamed_in ? "tx_isolation" : "transaction_isolation";
+  return version_.number < renamed_in;
+}
+
+const char* Session::isolation_variable() const {
+  return has_old_variable_names() ? "tx_isolation" : "transaction_isolation";
 }
 
 std::string Session::setup_sql(sql::Role role, const options& opts) const {
@@ -94,6 +98,15 @@ void Session::capture_settings(bool for_reset) {
   for (const char* name : numbers) query += fmt::format(",',{0}=',@@{0}", name);
   for (const char* name : strings) query += fmt::format(",',{0}=',QUOTE(@@{0})", name);
   release_sql_ = sql::text(run(query + ") LIMIT 1").rows.at(0).at(0));
+}
+
+bool Session::may_write() {
+  const char* const variable = has_old_variable_names() ? "tx_read_only" : "transaction_read_only";
+  try {
+    return !run(fmt::format("SELECT 1 FROM DUAL WHERE NOT @@{} LIMIT 1", variable)).rows.empty();
+  } catch (const sql::failure&) {
+    return false;
+  }
 }
 
 bool Session::reset() {
@@ -135,8 +148,8 @@ error Session::connect_error(const std::string& message) {
   return to_error({.sqlstate = {}, .message = message, .connection_lost = true}, "connecting");
 }
 
-error Session::pool_error(std::size_t size, const options& opts) {
-  return failures::pool_exhausted(size, opts.pool_timeout.count());
+error Session::pool_error(std::size_t in_use, const options& opts) {
+  return failures::pool_exhausted(in_use, opts.pool_timeout.count());
 }
 
 }  // namespace vow::mysql

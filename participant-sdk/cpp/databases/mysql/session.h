@@ -47,6 +47,8 @@ class Session final : public sql::Session {
   // Returns the name of one of Vow's tables, qualified because the application may change the default
   // database.
   [[nodiscard]] std::string qualify(std::string_view table) const;
+  // Returns false if the application has made the session read-only, or if it does not respond.
+  [[nodiscard]] bool may_write();
   // Implements options::reset_session. Returns false if the session must be closed.
   [[nodiscard]] bool reset();
 
@@ -58,9 +60,10 @@ class Session final : public sql::Session {
   [[nodiscard]] bool was_writable() const { return was_writable_; }
   [[nodiscard]] static bool is_lost(const sql::error_info& cause);
   [[nodiscard]] static error connect_error(const std::string& message);
-  [[nodiscard]] static error pool_error(std::size_t size, const options& opts);
+  [[nodiscard]] static error pool_error(std::size_t in_use, const options& opts);
 
  private:
+  [[nodiscard]] bool has_old_variable_names() const;
   [[nodiscard]] const char* isolation_variable() const;
   [[nodiscard]] std::string setup_sql(sql::Role role, const options& opts) const;
   void capture_settings(bool for_reset);

@@ -134,7 +134,8 @@ void XaBranch::commit() {
 void XaBranch::rollback() {
   if (state_ == State::rolled_back) return;
   if (state_ == State::active) {
-    const bool is_clean = send_rollback();
+    // Close a session that earlier work has made read-only, because it would fail every later branch too.
+    const bool is_clean = send_rollback() && session().may_write();
     leave_session(is_clean);
     return;
   }

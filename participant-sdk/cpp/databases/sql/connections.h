@@ -157,7 +157,7 @@ class Connections {
 
   [[nodiscard]] Pool<Session> make_pool(Role role, std::size_t size) {
     return {size, !is_borrowed(role), [this, role] { return open(role, is_following_); },
-            [this, size] { return Session::pool_error(size, options_); }};
+            [this](std::size_t in_use) { return Session::pool_error(in_use, options_); }};
   }
   [[nodiscard]] bool is_borrowed(Role role) const { return role == Role::work && !options_.keep_connections; }
   [[nodiscard]] Instant pool_deadline() const {

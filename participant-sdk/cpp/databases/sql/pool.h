@@ -32,9 +32,9 @@ class Pool {
  public:
   using TimePoint = std::chrono::steady_clock::time_point;
 
-  // `exhausted_error` creates the error that acquire() throws on timeout.
+  // `exhausted_error` creates the error that acquire() throws on timeout, from the number of sessions in use.
   Pool(std::size_t max_sessions, bool keeps_idle, std::function<std::unique_ptr<Session>()> open,
-       std::function<error()> exhausted_error)
+       std::function<error(std::size_t)> exhausted_error)
       : max_sessions_(max_sessions),
         keeps_idle_(keeps_idle),
         open_(std::move(open)),
@@ -95,7 +95,8 @@ class Pool {
     {
       std::unique_lock lock(mutex_);
       const auto has_slot = [&] { return leased_ + headroom < max_sessions_; };
-      if (!has_slot() && !slot_freed_.wait_until(lock, stop, until, has_slot)) throw exhausted_error_();
+      if (!has_slot() && !slot_freed_.wait_until(lock, stop, until, has_slot))
+        throw exhausted_error_(leased_);
       ++leased_;
     }
 
@@ -161,7 +162,7 @@ class Pool {
   const std::size_t max_sessions_;
   const bool keeps_idle_;
   const std::function<std::unique_ptr<Session>()> open_;
-  const std::function<error()> exhausted_error_;
+  const std::function<error(std::size_t)> exhausted_error_;
   const ::pid_t owner_ = ::getpid();
   mutable std::mutex mutex_;  // guards the members below
   std::condition_variable_any slot_freed_;

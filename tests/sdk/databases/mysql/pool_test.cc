@@ -117,6 +117,12 @@ TEST_F(Connections, BorrowedAreReturnedUnchanged) {
   EXPECT_NE(::mysql_ping(one.get()), 0) << "a session in an unknown state was returned to the pool";
 }
 
+TEST_F(Connections, BorrowingRequiresOwnConnectionsForPhaseTwo) {
+  const error cause =
+      error_of([&] { (void)database_.open_adapter({.keep_connections = false, .ignored_findings = {}}); });
+  EXPECT_THAT(cause.remedy(), HasSubstr("phase_two_connect"));
+}
+
 TEST_F(Connections, AreClosedUnlessReleased) {
   {
     const Server::Lease dropped = database_.adapter().connections().acquire_for_action();

@@ -109,6 +109,33 @@ TEST_F(SessionReuse, SettingsDoNotAffectTheOutcome) {
   }
 }
 
+TEST_F(SessionReuse, ReadOnlySessionFailsOnlyOneBranch) {
+  pay(adapter_, "SET SESSION TRANSACTION READ ONLY");
+  const auto failing = begin(adapter_, new_preparation());
+  EXPECT_EQ(error_of([&] { debit(db(*failing)); }).code(), "VOW-5242");
+  failing->rollback();
+
+  pay(adapter_);
+  EXPECT_EQ(database_.cents(1), "98");
+}
+
+TEST_F(SessionReuse, ReadOnlySessionFailsOnlyOneLocalTransaction) {
+  pay(adapter_, "SET SESSION TRANSACTION READ ONLY");
+  EXPECT_EQ(error_of([&] { commit_locally("DO 1"); }).code(), "VOW-5242");
+
+  commit_locally("DO 1");
+  EXPECT_EQ(durable_rows(), "1");
+}
+
+TEST_F(SessionReuse, ReadOnlyBranchLeavesSessionWritable) {
+  database_.reader(new_preparation())->rollback();
+  EXPECT_EQ(database_.reader(new_preparation())->prepare(), prepare_result::read_only);
+  ASSERT_EQ(adapter_.connections().work_pool().idle(), 1u);
+
+  pay(adapter_);
+  EXPECT_EQ(database_.cents(1), "99");
+}
+
 TEST_F(SessionReuse, SelectLimitCannotHideRecords) {
   const preparation id = live_preparation();
   database_.begin_payment(id)->commit_one_phase(id);

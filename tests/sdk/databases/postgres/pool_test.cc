@@ -239,6 +239,8 @@ TEST_F(PoolOnPostgres, ReservesSlotsForPhaseTwo) {
     code = code_of([&] { active.push_back(begin(preparation_of("b", active.size() + 1))); });
   EXPECT_EQ(code, "VOW-5210");
   EXPECT_EQ(active.size(), 3u);
+  EXPECT_THAT([&] { (void)begin(some_preparation); },
+              ::testing::ThrowsMessage<error>(::testing::HasSubstr("all 3 are in use")));
   EXPECT_NO_THROW(adapter().records()->transact(some_preparation, [](void*, record::rows&) {}))
       << "action callbacks have reserved slots too";
   prepared_branch->commit();

@@ -18,7 +18,7 @@ using sql::isolation;
 
 /// Options of a mysql::resource. All have defaults.
 struct options {
-  /// Size of the pool for branches and actions. Phase two and recovery open up to half as many more
+  /// Size of the pool for branches and actions; an eighth is reserved for actions. Phase two and recovery open up to half as many more
   /// connections, or four if that is greater, and one connection monitors the server. On MariaDB, a prepared
   /// branch holds its connection until phase two.
   std::uint32_t max_connections = 32;

@@ -16,7 +16,7 @@ using sql::isolation;
 
 /// Options of a postgres::resource. All have defaults.
 struct options {
-  /// Size of the pool for branches and actions. Phase two and recovery open up to half as many more
+  /// Size of the pool for branches and actions; an eighth is reserved for actions. Phase two and recovery open up to half as many more
   /// connections, or four if that is greater, and one connection monitors the server.
   std::size_t max_connections = 32;
   /// Maximum wait for a free connection.
