@@ -125,10 +125,12 @@ void SharedBranches::query_outcomes(CoordinatorSession& session) {
     return;
   }
 
+  // A commit includes only prepared branches, so even then an idle one is a leftover of a late duplicate.
   for (std::size_t i = 0; i < std::min(queries.size(), responses->size()); ++i) {
-    if ((*responses)[i].verdict == wire::Verdict::rolled_back) {
-      discard(branches[i].first, "the transaction is rolled back");
-    }
+    const auto verdict = (*responses)[i].verdict;
+    const bool is_final = verdict == wire::Verdict::rolled_back || verdict == wire::Verdict::committed ||
+                          verdict == wire::Verdict::nothing_to_commit;
+    if (is_final) discard(branches[i].first, "the transaction has finished");
   }
 }
 

@@ -5,7 +5,9 @@
 //    (none) ────────────▶ in use ─────────────────▶ idle ───────────────────────────────▶ (none)
 //                          │  ▲       next call       │
 //                          │  └───────────────────────┘
-//                          └──▶ (none), if the handler throws
+//                          └──▶ (none), if the call fails
+//
+// Each call has a savepoint, to which an expected error returns. That counts as a served call.
 //
 // The thread that takes a branch has exclusive use of it. A branch that is dropped unprepared never returns:
 // a later branch with the same name has a different enlistment id, from which the coordinator detects the
@@ -13,7 +15,9 @@
 #pragma once
 
 #include <map>
+#include <set>
 
+#include "participant-sdk/cpp/propagation/context.h"
 #include "participant-sdk/cpp/session/clusters.h"
 #include "participant-sdk/cpp/support/runtime.h"
 
@@ -27,6 +31,7 @@ struct SharedBranch {
   std::uint64_t enlistment = 0;  // random; new for each instance of the branch
   Instant deadline;
   std::unique_ptr<vow::branch> work;
+  std::set<Path> served_paths{};
 };
 
 // Thread-safe.
@@ -52,7 +57,7 @@ class SharedBranches {
   [[nodiscard]] std::vector<std::unique_ptr<SharedBranch>> take_all(const std::string& resource);
   // Rolls back the branch if it exists. Throws if it remains in use.
   void rollback(const std::string& xid, const std::string& branch);
-  // Periodically rolls back branches whose transactions have expired or were rolled back. Returns on
+  // Periodically rolls back branches whose transactions have expired or finished. Returns on
   // shutdown.
   void run_cleanup();
 

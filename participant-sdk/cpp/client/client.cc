@@ -56,14 +56,20 @@ std::uint64_t tx::lock(std::string_view name, const lock_options& options) {
   return transaction_->take_lock(name, options);
 }
 
-vow::call tx::call() {
-  auto [index, request] = transaction_->next_call();
+vow::call tx::call(std::string_view host, access_mode mode) {
+  auto [index, request] = transaction_->next_call(host, mode);
   return {transaction_, index, std::move(request)};
 }
 
 void call::complete(const vow::headers& response_headers) {
   transaction_->complete_call(index_, response_headers);
 }
+
+bool call::complete_expected(const vow::headers& response_headers) {
+  return transaction_->complete_expected_call(index_, response_headers);
+}
+
+void call::fail(std::exception_ptr cause) { transaction_->fail_call(index_, std::move(cause)); }
 
 client_options client_options::resolved() const {
   client_options options = *this;
@@ -247,7 +253,7 @@ reply client::serve_erased(std::string_view name, const headers& request,
       participant->rollback();
       throw sdk::served_elsewhere(context->xid, name, cause.info().message);
     } catch (...) {
-      std::rethrow_exception(participant->rollback_after(std::current_exception()));
+      std::rethrow_exception(participant->fail_request(std::current_exception()));
     }
   };
 

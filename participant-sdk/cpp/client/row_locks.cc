@@ -17,6 +17,9 @@ namespace vow {
 using Kind = row_request::kind;
 
 bool branch::access_row(const row_request& request) { throw sdk::no_rows(request.table); }
+void branch::end_call(bool keep) {
+  if (!keep) throw std::logic_error("this branch type does not support savepoints");
+}
 void branch::commit_one_phase(const preparation& /*record_id*/) {
   throw std::logic_error("this branch type does not support one-phase commit");
 }

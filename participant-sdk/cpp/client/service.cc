@@ -28,6 +28,17 @@ void request_retrier::give_up(const std::string& cause) const {
   throw sdk::service_unreachable(txn_.xid(), target_, std::max(failures_, 1U), cause);
 }
 
+int http_status(const error& failure) {
+  if (failure.code() == sdk::bad_context.code()) return 400;
+
+  const bool is_unavailable = dynamic_cast<const unavailable*>(&failure) != nullptr;
+  if (is_unavailable || failure.outcome() == outcome::unknown) return 503;
+
+  const bool is_finished =
+      failure.outcome() == outcome::committed || dynamic_cast<const rolled_back*>(&failure) != nullptr;
+  return failure.retryable() || is_finished ? 409 : 500;
+}
+
 // Reports an unknown outcome as retryable. The service's vote may have been accepted, but after this error
 // the caller will not request the commit, so a new transaction cannot repeat committed work.
 error_response to_error_response(const error& failure) {

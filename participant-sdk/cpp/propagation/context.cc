@@ -95,6 +95,11 @@ std::string to_base32(std::uint64_t hash, std::size_t size) {
   return text;
 }
 
+bool is_header(std::string_view name, std::string_view expected) {
+  return std::equal(name.begin(), name.end(), expected.begin(), expected.end(),
+                    [](char a, char b) { return (a >= 'A' && a <= 'Z' ? a - 'A' + 'a' : a) == b; });
+}
+
 }  // namespace
 
 Path call_path(Path caller, std::uint32_t call_index) {
@@ -142,11 +147,6 @@ std::optional<Context> parse_context(std::string_view text) {
   return context;
 }
 
-bool is_header(std::string_view name, std::string_view expected) {
-  return std::equal(name.begin(), name.end(), expected.begin(), expected.end(),
-                    [](char a, char b) { return (a >= 'A' && a <= 'Z' ? a - 'A' + 'a' : a) == b; });
-}
-
 std::optional<Context> find_context(const headers& request) {
   std::optional<Context> seata;
   for (const auto& [name, value] : request) {
@@ -160,10 +160,15 @@ std::optional<Context> find_context(const headers& request) {
 }
 
 std::string_view find_traceparent(const headers& request) {
-  for (const auto& [name, value] : request) {
-    if (is_header(name, traceparent_header)) return value;
+  const std::string* const value = find_header(request, traceparent_header);
+  return value != nullptr ? std::string_view(*value) : std::string_view();
+}
+
+const std::string* find_header(const headers& all, std::string_view name) {
+  for (const auto& [candidate, value] : all) {
+    if (is_header(candidate, name)) return &value;
   }
-  return {};
+  return nullptr;
 }
 
 std::string encode(const std::vector<preparation>& branches) {

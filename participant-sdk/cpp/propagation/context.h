@@ -59,7 +59,8 @@ struct Context {
 [[nodiscard]] std::optional<Context> find_context(const headers& request);
 // Returns the unvalidated `traceparent` header, or an empty string.
 [[nodiscard]] std::string_view find_traceparent(const headers& request);
-[[nodiscard]] bool is_header(std::string_view name, std::string_view expected);
+// Returns the value of a header, or null. `name` is in lower case.
+[[nodiscard]] const std::string* find_header(const headers& all, std::string_view name);
 
 [[nodiscard]] std::string encode(const std::vector<preparation>& branches);
 // `xid` is the transaction of all these branches.

@@ -84,6 +84,15 @@ bool Runtime::wait_for_reconnect(std::uint64_t& seen, Instant until, const bool&
   return !stopping_ && !cancelled;
 }
 
+void Runtime::warn_once(const std::string& message) {
+  constexpr std::size_t max_warnings = 1'000;
+  {
+    const Lock guard = lock();
+    if (warnings_.size() == max_warnings || !warnings_.insert(message).second) return;
+  }
+  log(log_level::warning, message);
+}
+
 bool Runtime::is_owner_process() const { return ::getpid() == process_; }
 
 void Runtime::throw_if_forked() const {

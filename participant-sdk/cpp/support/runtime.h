@@ -6,6 +6,8 @@
 #include <condition_variable>
 #include <memory>
 #include <mutex>
+#include <set>
+#include <string>
 
 #include "common/base/backoff.h"
 #include "common/rpc/credentials.h"
@@ -44,6 +46,8 @@ class Runtime {
   void log(log_level level, const std::string& message) const {
     if (options_.log) options_.log(level, message);
   }
+  // Logs a warning unless the same one was logged before.
+  void warn_once(const std::string& message);
   // Returns false in the child of a fork().
   [[nodiscard]] bool is_owner_process() const;
   // Throws misuse in the child of a fork().
@@ -94,6 +98,7 @@ class Runtime {
   std::condition_variable_any changed_;
   bool stopping_ = false;
   std::uint64_t connections_ = 0;
+  std::set<std::string> warnings_;  // from warn_once()
 };
 
 }  // namespace vow::sdk

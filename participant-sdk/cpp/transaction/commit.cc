@@ -48,18 +48,23 @@ void run_callbacks(const Runtime& runtime, const CompletionCallbacks& callbacks,
 // A participant waits for each vote to be accepted before it responds to its caller.
 std::vector<preparation> Transaction::vote() {
   begin_commit();
+  const bool is_unused = branches_.empty() && barrier_branches_ == 0 && calls_.empty();
+  if (is_unused && !options_.allow_unused) throw handler_unused(xid_, name_);
+
+  end_shared_calls(/*keep=*/true);
   const std::vector<Enlisted*> prepared = prepare();
   defer_callbacks();
 
-  // The response lists the branches of called services, the shared branches and the prepared ones.
+  // The response lists the branches of called services, the prepared branches and the shared ones.
   std::vector<preparation> result = remote_branches();
-  const std::vector<preparation> shared = hand_over_shared();
-  result.insert(result.end(), shared.begin(), shared.end());
-
   for (Enlisted* enlisted : prepared) {
     result.push_back(enlisted->id);
     vote_for(enlisted, prepared);
   }
+
+  // Release the shared branches to later calls only now, so that a failure above rolls them back.
+  const std::vector<preparation> shared = hand_over_shared();
+  result.insert(result.end(), shared.begin(), shared.end());
 
   state_ = State::finished;
   leave_in_doubt(prepared);  // The coordinator will send the outcome.
@@ -96,36 +101,6 @@ void Transaction::vote_for(const Enlisted* enlisted, const std::vector<Enlisted*
 
   if (response) throw_verdict(*response, xid_, name_);
   throw in_doubt(xid_, name_, session_->last_error());
-}
-
-// If the coordinator rejects the enlistment, the work of this and earlier calls is lost, and the transaction
-// can only roll back.
-std::vector<preparation> Transaction::hand_over_shared() {
-  std::vector<preparation> result;
-  for (Enlisted& enlisted : branches_) {
-    if (!enlisted.shared) continue;
-
-    const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
-      wire::Enlistment enlistment;
-      enlistment.xid = xid_;
-      enlistment.branch = enlisted.id.branch;
-      enlistment.resource = enlisted.resource;
-      enlistment.session = connection.session();
-      enlistment.enlistment = static_cast<std::int64_t>(enlisted.shared->enlistment);
-      connection.client().enlist(enlistment, timeout, done);
-    };
-
-    const auto response = session_->request(call, deadline_, options_.stop);
-    if (!response) throw in_doubt(xid_, name_, session_->last_error());
-    if (response->verdict != wire::Verdict::accepted) throw_verdict(*response, xid_, name_);
-    result.push_back({.xid = xid_, .branch = enlisted.id.branch, .nonce = 0});
-  }
-
-  // Release the branches to later calls only now, so that a failure above rolls back all of them.
-  for (Enlisted& enlisted : branches_) {
-    if (enlisted.shared) core_.shared().put(std::move(enlisted.shared));
-  }
-  return result;
 }
 
 // Commits in one phase, because no other party knows the transaction. The xid's cluster id is cleared, since

@@ -262,31 +262,6 @@ branch& Transaction::enlist_as(resource& target, std::string name, const MakeBra
   return *branches_.back().work;
 }
 
-// Takes the shared branch from earlier calls, or creates it.
-branch& Transaction::enlist_shared(resource& target, const std::string& name, const MakeBranch& make) {
-  check_may_enlist(target);
-  const Clock& clock = core_.clock();
-  const Instant until = std::min(deadline_, clock.now() + core_.options().call_timeout);
-  auto taken = core_.shared().take(xid_, name, clock.to_steady(until));
-  if (taken.found == SharedBranches::Found::in_use) throw shared_in_use(xid_, target.name());
-
-  if (taken.found == SharedBranches::Found::none) {
-    try {
-      preparation id{xid_, name, core_.random_nonce()};
-      auto work = make(id);
-      work->keep_alive(target.branch_dependencies());
-      taken.branch = std::make_unique<SharedBranch>(
-          SharedBranch{target.name(), std::move(id), core_.random_nonce(), deadline_, std::move(work)});
-    } catch (...) {
-      core_.shared().drop(xid_, name);
-      throw;
-    }
-  }
-
-  branches_.push_back({.resource = target.name(), .id = taken.branch->id, .shared = std::move(taken.branch)});
-  return *branches_.back().active_branch();
-}
-
 bool Transaction::is_transient(const std::exception& thrown) const {
   return std::any_of(branches_.begin(), branches_.end(), [&](const Enlisted& b) {
     return b.active_branch() && b.active_branch()->is_transient(thrown);
@@ -343,13 +318,21 @@ std::exception_ptr Transaction::rollback_after(std::exception_ptr thrown) {
   return thrown;
 }
 
-std::pair<std::uint32_t, headers> Transaction::next_call() {
+std::pair<std::uint32_t, headers> Transaction::next_call(std::string_view host, access_mode mode) {
   if (state_ != State::active) throw transaction_finished(xid_, "another service");
   require_coordinator();
 
+  if (!host.empty() && has_prepared_branch_at(host)) {
+    core_.warn_once(fmt::format(
+        "a transaction calls {} again, and that call cannot see or change what the earlier one wrote; if it "
+        "needs to, serve both with the option share, and send them over one keep-alive connection",
+        host));
+  }
+
   const std::lock_guard lock(calls_mutex_);
   const auto index = static_cast<std::uint32_t>(calls_.size());
-  calls_.push_back({.path = call_path(path_, index), .completed = false, .branches = {}});
+  calls_.push_back({.path = call_path(path_, index)});
+  if (mode == access_mode::read_write) calls_.back().host = host;
   track_if_distributed();
 
   headers request;
@@ -363,25 +346,63 @@ std::pair<std::uint32_t, headers> Transaction::next_call() {
   return {index, std::move(request)};
 }
 
+bool Transaction::has_prepared_branch_at(std::string_view host) const {
+  const auto is_prepared = [](const preparation& id) { return id.nonce != 0 && !id.is_barrier(); };
+  const std::lock_guard lock(calls_mutex_);
+  return std::ranges::any_of(calls_, [&](const Call& call) {
+    return call.host == host && std::ranges::any_of(call.branches, is_prepared);
+  });
+}
+
 void Transaction::complete_call(std::uint32_t call_index, const headers& response_headers) {
   if (is_registered_) {  // The service has registered its branches with the coordinator.
-    const std::lock_guard lock(calls_mutex_);
-    calls_[call_index].completed = true;
+    mark_completed(call_index, {});
     return;
   }
 
-  for (const auto& [name, value] : response_headers) {
-    if (!is_header(name, branches_header)) continue;
-    auto branches = parse_branches(value, xid_);
-    if (!branches) throw bad_response(xid_, fmt::format("{} is '{}'", branches_header, value));
-
-    const std::lock_guard lock(calls_mutex_);
-    calls_[call_index].branches = *std::move(branches);
-    calls_[call_index].completed = true;
+  const std::string* const listed = find_header(response_headers, branches_header);
+  auto branches = listed != nullptr ? parse_branches(*listed, xid_) : std::nullopt;
+  if (branches) {
+    mark_completed(call_index, *std::move(branches));
     return;
   }
 
-  throw bad_response(xid_, fmt::format("the header {} is missing", branches_header));
+  const std::string problem = listed != nullptr ? fmt::format("{} is '{}'", branches_header, *listed)
+                                                : fmt::format("the header {} is missing", branches_header);
+  const rolled_back failure = bad_response(xid_, problem);
+  fail_call(call_index, std::make_exception_ptr(failure));
+  throw failure;
+}
+
+bool Transaction::complete_expected_call(std::uint32_t call_index, const headers& response_headers) {
+  const std::string* const listed = find_header(response_headers, branches_header);
+  auto branches = listed != nullptr ? parse_branches(*listed, xid_) : std::nullopt;
+
+  // Accept only shared branches. A prepared one would commit work of the failed request.
+  const auto is_shared = [](const preparation& id) { return id.nonce == 0; };
+  if (!branches || !std::ranges::all_of(*branches, is_shared)) return false;
+
+  mark_completed(call_index, *std::move(branches));
+  return true;
+}
+
+void Transaction::mark_completed(std::uint32_t call_index, std::vector<preparation> branches) {
+  const std::lock_guard lock(calls_mutex_);
+  calls_[call_index].branches = std::move(branches);
+  calls_[call_index].completed = true;
+}
+
+void Transaction::fail_call(std::uint32_t call_index, std::exception_ptr cause) {
+  const std::lock_guard lock(calls_mutex_);
+  calls_[call_index].failure = std::move(cause);
+}
+
+std::exception_ptr Transaction::call_failure() const {
+  const std::lock_guard lock(calls_mutex_);
+  for (const Call& call : calls_) {
+    if (!call.completed && call.failure) return call.failure;
+  }
+  return nullptr;
 }
 
 std::vector<preparation> Transaction::remote_branches() const {
@@ -457,10 +478,8 @@ void Transaction::begin_commit() {
   if (failure_) std::rethrow_exception(failure_);
 
   stop_deadlock_tracking();
-  if (!std::ranges::all_of(calls_, &Call::completed)) {
-    rollback();
-    throw incomplete_call(xid_, name_);
-  }
+  if (const auto failed = call_failure()) std::rethrow_exception(failed);
+  if (!std::ranges::all_of(calls_, &Call::completed)) throw incomplete_call(xid_, name_);
 
   state_ = State::committing;
 }

@@ -32,6 +32,7 @@
 #include "participant-sdk/cpp/transaction/completion_callbacks.h"
 
 #include "vow/resource.h"
+#include "vow/service.h"
 
 namespace vow::sdk {
 
@@ -103,10 +104,12 @@ class Transaction {
   // transaction.
   using MakeBranch = std::function<std::unique_ptr<branch>(const preparation& id)>;
   void enlist_barrier(resource& target, const MakeBranch& make);
-  // Returns the index and request headers of a new outgoing call. This function and complete_call() are
-  // thread-safe.
-  [[nodiscard]] std::pair<std::uint32_t, headers> next_call();
+  // Returns the index and request headers of a new outgoing call. This function and the next three implement
+  // vow::call, and are thread-safe.
+  [[nodiscard]] std::pair<std::uint32_t, headers> next_call(std::string_view host, access_mode mode);
   void complete_call(std::uint32_t call_index, const headers& response_headers);
+  [[nodiscard]] bool complete_expected_call(std::uint32_t call_index, const headers& response_headers);
+  void fail_call(std::uint32_t call_index, std::exception_ptr cause);
 
   // Executes a row operation. Returns false if the row is missing or has another version. After an exception,
   // the transaction cannot commit.
@@ -146,6 +149,9 @@ class Transaction {
   // Rolls back after the application threw. Returns the exception for the caller: the original, or a
   // retryable rolled_back if the cause is transient.
   [[nodiscard]] std::exception_ptr rollback_after(std::exception_ptr thrown);
+  // Same as rollback_after(), for a served request. Lets the caller continue after an expected error, and
+  // prefers an error that the handler has caught to the handler's own (docs/participant-protocol.md).
+  [[nodiscard]] std::exception_ptr fail_request(std::exception_ptr thrown);
   // Rolls back without throwing for failed branches, which are rolled back when their connection closes or
   // their deadline passes.
   void rollback();
@@ -173,11 +179,37 @@ class Transaction {
   // A request to another service.
   struct Call {
     Path path = root_path;
+    std::string host{};  // set if the call may write
     bool completed = false;
-    std::vector<preparation> branches;  // from the response
+    std::vector<preparation> branches{};  // from the response
+    std::exception_ptr failure{};         // why the call is incomplete, if that is known
   };
 
+  void mark_completed(std::uint32_t call_index, std::vector<preparation> branches);
+  // Returns whether an earlier call has left a prepared branch, with its writes, at the host.
+  [[nodiscard]] bool has_prepared_branch_at(std::string_view host) const;
+  // Returns the error of the first call that has failed, or null.
+  [[nodiscard]] std::exception_ptr call_failure() const;
+
+  // Continues the shared branch in this request. After an exception, the request cannot succeed.
   [[nodiscard]] branch& enlist_shared(resource& target, const std::string& name, const MakeBranch& make);
+  // Takes the shared branch from earlier calls, or creates it.
+  [[nodiscard]] std::unique_ptr<SharedBranch> take_shared(resource& target, const std::string& name,
+                                                          const MakeBranch& make);
+  // Enlists a new shared branch with the coordinator, which requests its vote at commit time.
+  void send_enlistment(const SharedBranch& created);
+  // Ends this request's savepoint in each shared branch.
+  void end_shared_calls(bool keep);
+  // Releases the shared branches to later calls, and returns their entries for `vow-branches`.
+  [[nodiscard]] std::vector<preparation> hand_over_shared();
+  // Returns the error that prevents this request's success whatever its handler does, or null.
+  [[nodiscard]] std::exception_ptr recorded_error();
+  // Returns `caught`, which the handler has replaced with its own error, if it is retryable. Otherwise null.
+  [[nodiscard]] std::exception_ptr retryable_cause(const std::exception_ptr& caught) const;
+  // Implements fail_request() for a handler that has chosen a status. Throws the error that replaces it, if any.
+  void fail_with_status(service::http_error& response);
+  [[nodiscard]] bool may_continue_after(int status) const;
+
   [[nodiscard]] bool is_transient(const std::exception& thrown) const;
   // Enables deadlock detection if the transaction spans resources or processes. Requires `calls_mutex_`.
   void track_if_distributed();
@@ -186,8 +218,6 @@ class Transaction {
   void check_may_enlist(const resource& target) const;
   // Votes for one of the `prepared` branches. Unless the vote is accepted, ends the transaction and throws.
   void vote_for(const Enlisted* enlisted, const std::vector<Enlisted*>& prepared);
-  // Enlists the shared branches with the coordinator, which requests their votes at commit time.
-  [[nodiscard]] std::vector<preparation> hand_over_shared();
   branch& enlist_as(resource& target, std::string name, const MakeBranch& make);
   [[noreturn]] void throw_unavailable(const Target& target) const;
   // Sets a participant's session, and returns its connection. Throws if the cluster is unconfigured or

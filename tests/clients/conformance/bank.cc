@@ -88,6 +88,30 @@ std::string run_saga(vow::saga& saga, const std::string& input) {
   return '[' + outputs + ']';
 }
 
+// The keep-alive connections of one transaction to the sticky host, by port.
+using Sessions = std::map<std::uint16_t, Poco::Net::HTTPClientSession>;
+
+void call_service(vow::tx& tx, const Object& call, Sessions& sticky) {
+  const Poco::URI url(text(call, "url"));
+  const bool is_sticky = url.getHost() == "127.0.0.2";
+  Sessions single_use;
+  Sessions& sessions = is_sticky ? sticky : single_use;
+  auto& session = sessions.try_emplace(url.getPort(), url.getHost(), url.getPort()).first->second;
+  session.setKeepAlive(is_sticky);
+
+  vow::poco::send_options options;
+  if (const auto expected = call.getArray("expect")) {
+    for (const Var& status : *expected) options.expect.push_back(status.convert<int>());
+  }
+
+  const Poco::Net::HTTPRequest request("POST", url.getPath(), Poco::Net::HTTPMessage::HTTP_1_1);
+  try {
+    vow::poco::send(tx, session, request, to_json(call.get("work")), options);
+  } catch (const vow::error&) {
+    if (!call.optValue("ignore", false)) throw;
+  }
+}
+
 class Bank {
  public:
   template <class Resource>
@@ -109,10 +133,24 @@ class Bank {
   }
 
   void serve(HTTPServerRequest& request, HTTPServerResponse& response, const Object& work) {
-    vow::poco::serve(client_, "transfer", request, response, [&](vow::tx& tx) { perform(tx, work); });
+    const auto handler = [&](vow::tx& tx) {
+      const int status = work.optValue("status", 200);
+      try {
+        Sessions sticky;
+        perform(tx, work, sticky);
+      } catch (const std::exception& cause) {
+        if (work.optValue("catch", false)) throw vow::poco::http_error(status, cause.what());
+        throw;
+      }
+      response.setStatusAndReason(static_cast<HTTPServerResponse::HTTPStatus>(status));
+    };
+
+    const std::string& path = request.getURI();
+    vow::poco::serve(client_, "transfer", request, response, handler,
+                     {.share = path == "/serve/shared", .allow_unused = path == "/serve/unused"});
   }
 
-  // Returns the response to any request other than /serve.
+  // Returns the response to any request other than those to /serve.
   std::string handle(const std::string& path, const Object& request) {
     if (path == "/run") return run(request);
     if (path == "/lock") return lock(request);
@@ -133,15 +171,13 @@ class Bank {
     const char* list_;
   };
 
-  void perform(vow::tx& tx, const Object& work) {
+  void perform(vow::tx& tx, const Object& work, Sessions& sticky) {
     if (work.has("xa")) run_in_branch_(tx, work.get("xa"));
     if (work.has("tcc")) transfer_(tx, to_json(work.get("tcc")));
-    if (const auto call = work.getObject("call")) {
-      const Poco::URI url(text(*call, "url"));
-      Poco::Net::HTTPClientSession session(url.getHost(), url.getPort());
-      Poco::Net::HTTPRequest request("POST", url.getPath(), Poco::Net::HTTPMessage::HTTP_1_1);
-      vow::poco::send(tx, session, request, to_json(call->get("work")));
-    }
+    if (const auto saga = work.getObject("saga"))
+      tx.start_saga(to_json(saga->get("saga")), to_json(saga->get("input")));
+    if (const auto call = work.getObject("call")) call_service(tx, *call, sticky);
+    if (const auto next = work.getObject("then")) perform(tx, *next, sticky);
     if (work.has("fail")) throw std::runtime_error("the work failed as requested");
   }
 
@@ -149,7 +185,10 @@ class Bank {
     const milliseconds timeout(request.getValue<int>("timeout_ms"));
     const vow::retry retry{.max_attempts = request.getValue<std::uint32_t>("attempts")};
     client_.run("transfer", {.timeout = timeout, .retry = retry, .outcome_timeout = timeout},
-                [&](vow::tx& tx) { perform(tx, *request.getObject("work")); });
+                [&](vow::tx& tx) {
+                  Sessions sticky;
+                  perform(tx, *request.getObject("work"), sticky);
+                });
     return to_json({{"outcome", "committed"}});
   }
 
@@ -257,7 +296,8 @@ class Handler final : public Poco::Net::HTTPRequestHandler {
   void handleRequest(HTTPServerRequest& request, HTTPServerResponse& response) override {
     const auto body = Poco::JSON::Parser().parse(request.stream()).extract<Object::Ptr>();
     Bank* const bank = application_.bank.get();
-    if (bank != nullptr && request.getURI() == "/serve") return bank->serve(request, response, *body);
+    if (bank != nullptr && request.getURI().starts_with("/serve"))
+      return bank->serve(request, response, *body);
     std::string result = application_.startup_error;
     try {
       const auto scope = enter_context(request.get("traceparent", ""));

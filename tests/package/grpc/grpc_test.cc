@@ -187,6 +187,29 @@ TEST_F(GrpcTest, DoesNotRepeatARequestThatTheServiceRejected) {
   expect_committed(0);
 }
 
+TEST_F(GrpcTest, ContinuesOnlyAfterAListedStatus) {
+  after_work_ = [&] {
+    if (executions_ % 2 == 1) throw vow::grpc::status_error(grpc::NOT_FOUND, "no such account");
+  };
+  const auto try_twice = [&](grpc::StatusCode expected) {
+    return shop_.try_run("order", {}, [&](vow::tx& tx) {
+      Counter::increment(orders_.enlist(tx));
+      EXPECT_ANY_THROW(
+          vow::grpc::call(tx, *stub_, &Payments::Stub::Pay, PayRequest(), {.expect = {expected}}));
+      vow::grpc::call(tx, *stub_, &Payments::Stub::Pay, PayRequest());
+    });
+  };
+
+  const auto unlisted = try_twice(grpc::ALREADY_EXISTS);
+  ASSERT_FALSE(unlisted);
+  EXPECT_THAT(unlisted.error().what(), HasSubstr("no such account"));
+  EXPECT_EQ(requests_, 2);
+  expect_committed(0);
+
+  EXPECT_TRUE(try_twice(grpc::NOT_FOUND));
+  expect_committed(1);
+}
+
 TEST_F(GrpcTest, PassesOnTheDetailsOfAnError) {
   after_work_ = [] {
     throw vow::rolled_back(

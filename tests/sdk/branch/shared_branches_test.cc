@@ -8,6 +8,8 @@
 #include "tests/sdk/client/fake_resource.h"
 #include "tests/sdk/client/fixture.h"
 
+#include "vow/service.h"
+
 namespace vow::sdk {
 namespace {
 
@@ -153,6 +155,23 @@ TEST_F(ShareTest, RollsBackIfLaterCallReachesAnotherInstance) {
                            payment_call.complete(pay(other, accounts, payment_call.headers()).headers);
                          }),
                rolled_back);
+  expect_balance(0);
+}
+
+TEST_F(ShareTest, AnotherInstanceFailsBeforeItsFirstStatement) {
+  client other{options("payments, another instance")};
+  FakeResource accounts{other, "accounts-db", account_store_};
+  tx txn = shop_.begin("order");
+  order(txn);
+
+  const auto look_up = [&](tx& part) {
+    EXPECT_THROW((void)accounts.enlist(part), rolled_back);
+    throw service::http_error(404, "no such account");
+  };
+  EXPECT_THAT([&] { (void)other.serve("get", txn.call().headers(), look_up, {.share = true}); },
+              ::testing::ThrowsMessage<rolled_back>(::testing::HasSubstr("VOW-2109")));
+
+  shop_.rollback(txn);
   expect_balance(0);
 }
 

@@ -35,7 +35,7 @@ TEST(Context, RoundTripsArbitraryResourceNames) {
 }
 
 TEST(Context, HeaderNameIsCaseInsensitive) {
-  EXPECT_TRUE(is_header("@AZ[az", "@az[az"));
+  EXPECT_NE(find_header({{"@AZ[az", "value"}}, "@az[az"), nullptr);
   EXPECT_EQ(find_context({{"Vow-Context", encode(Context{xid, 1})}}), (Context{xid, 1}));
   EXPECT_EQ(find_context({{"vow-contexts", encode(Context{xid, 1})}}), std::nullopt);
 }

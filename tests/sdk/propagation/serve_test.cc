@@ -269,10 +269,11 @@ TEST_F(ServeTest, EvictsOldestResponsesAtByteLimit) {
   constexpr int calls = 1 + (64 << 20) / static_cast<int>(size);
   int executions = 0;
   const auto count = [&](const headers& request) {
-    return payments_.serve("count", request, [&](tx&) {
+    const auto handler = [&](tx&) {
       ++executions;
       return std::string(size, 'x');
-    });
+    };
+    return payments_.serve("count", request, handler, {.allow_unused = true});
   };
   shop_.run("order", [&](tx& txn) {
     std::vector<headers> sent;

@@ -144,7 +144,7 @@ TEST_F(TracingTest, MalformedContextIsIgnored) {
     call outgoing = txn.call();
     headers request = outgoing.headers();
     request.at("traceparent") += "\r\nx: y";
-    outgoing.complete(payments_.serve("pay", request, [](tx&) {}).headers);
+    outgoing.complete(payments_.serve("pay", request, [](tx&) {}, {.allow_unused = true}).headers);
   });
   // The service runs on the caller's thread, so the attempt is its current span.
   EXPECT_THAT(tracer_->finished(), Contains("transaction/attempt/serve: prepared"));

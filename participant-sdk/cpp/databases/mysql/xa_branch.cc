@@ -29,6 +29,24 @@ bool XaBranch::access_row(const row_request& request) {
   return execute_row_request(session(), column, request);
 }
 
+void XaBranch::begin_call() { run_savepoint_sql("SAVEPOINT vow_call"); }
+
+// The release fails if the application has swallowed a deadlock, or has left the branch.
+void XaBranch::end_call(bool keep) {
+  if (!keep) run_savepoint_sql("ROLLBACK TO SAVEPOINT vow_call");
+  run_savepoint_sql("RELEASE SAVEPOINT vow_call");
+}
+
+void XaBranch::run_savepoint_sql(const std::string& sql) {
+  require_state(State::active, "cannot run statements");
+  std::optional<sql::error_info> problem = session().try_run(sql);
+  if (!problem) return;
+
+  // A deadlock rolls back the branch, which removes its savepoints.
+  if (problem->code == code::no_such_savepoint) problem->code = code::xa_rolled_back;
+  throw abort_with(*problem, sql);
+}
+
 bool XaBranch::is_transient(const std::exception& cause) const {
   if (const auto* known = dynamic_cast<const error*>(&cause)) return known->retryable();
   if (const auto* info = dynamic_cast<const sql::failure*>(&cause)) return is_retryable(info->info());

@@ -37,6 +37,8 @@ class XaBranch final : public branch {
   [[nodiscard]] void* handle() override;
   [[nodiscard]] std::int64_t session_id() const override { return lease_ ? (*lease_)->id() : 0; }
   [[nodiscard]] bool access_row(const row_request& request) override;
+  void begin_call() override;
+  void end_call(bool keep) override;
   [[nodiscard]] prepare_result prepare() override;
   // One-phase commit requires vow_branch, whose row records the outcome.
   [[nodiscard]] bool can_commit_one_phase() const override { return owner_.records()->table_exists(); }
@@ -51,6 +53,7 @@ class XaBranch final : public branch {
 
   [[nodiscard]] Session& session() const { return **lease_; }
   void require_state(State expected, const char* operation) const;
+  void run_savepoint_sql(const std::string& sql);
   void send_prepare();
   void finish_read_only();
   void finish(bool is_commit);

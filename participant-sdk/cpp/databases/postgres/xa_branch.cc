@@ -46,6 +46,26 @@ bool XaBranch::access_row(const row_request& request) {
   return server_.execute_row_request(**lease_, request);
 }
 
+void XaBranch::begin_call() { run_savepoint_sql("savepoint vow_call"); }
+
+// The release fails if the application has swallowed an error, or has ended the transaction.
+void XaBranch::end_call(bool keep) {
+  const std::string release = "release savepoint vow_call";
+  run_savepoint_sql(keep ? release : "rollback to savepoint vow_call; " + release);
+}
+
+void XaBranch::run_savepoint_sql(const std::string& sql) {
+  if (state_ != State::active) throw failures::ended_by_application(id_);
+  try {
+    (*lease_)->run(sql);
+  } catch (const sql::failure& cause) {
+    // The errors are no_active_sql_transaction and invalid_savepoint_specification.
+    const std::string& state = cause.info().sqlstate;
+    if (state == "25P01" || state == "3B001") throw failures::ended_by_application(id_);
+    throw_rolled_back(cause.info());
+  }
+}
+
 bool XaBranch::is_transient(const std::exception& cause) const {
   if (!lease_) return false;
   const sql::error_info info = (*lease_)->describe_error(cause);

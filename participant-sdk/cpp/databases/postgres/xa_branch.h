@@ -33,6 +33,8 @@ class XaBranch final : public branch {
   [[nodiscard]] void* handle() override;
   [[nodiscard]] std::int64_t session_id() const override { return backend_pid_; }
   [[nodiscard]] bool access_row(const row_request& request) override;
+  void begin_call() override;
+  void end_call(bool keep) override;
   [[nodiscard]] prepare_result prepare() override;
   // One-phase commit requires vow_branch, whose row records the outcome.
   [[nodiscard]] bool can_commit_one_phase() const override { return server_.records()->table_exists(); }
@@ -46,6 +48,7 @@ class XaBranch final : public branch {
 
   // Ends the state `active`. The returned session is closed unless the caller releases it.
   [[nodiscard]] Server::Lease take_session();
+  void run_savepoint_sql(const std::string& sql);
   void finish_read_only();
   void resolve_one_phase(const preparation& record_id, const std::string& problem);
   // Throws the error for work that has certainly been rolled back.

@@ -98,6 +98,11 @@ class VOW_EXPORT branch {
   /// version. Throws sql::failure on a database error, or misuse if the database does not support rows. Locks
   /// must be held until the transaction finishes, even if the branch changes nothing.
   [[nodiscard]] virtual bool access_row(const row_request& request);
+  /// Sets a savepoint before a call uses this shared branch.
+  virtual void begin_call() {}
+  /// Releases that savepoint, and first returns to it unless `keep` is true. Throws if the work of this or an
+  /// earlier call is lost; the branch can then only be rolled back.
+  virtual void end_call(bool keep);
   /// Prepares the branch. Throws if that fails; the work is then rolled back, by recovery if necessary.
   [[nodiscard]] virtual prepare_result prepare() = 0;
   /// Returns true if the branch supports commit_one_phase(). Called only for an unprepared branch that is the

@@ -11,6 +11,7 @@
 #pragma once
 
 #include <cstdint>
+#include <exception>
 #include <map>
 #include <memory>
 #include <string>
@@ -48,6 +49,12 @@ class VOW_EXPORT call {
   /// if the `vow-branches` header is missing or malformed, except in a Seata transaction, which needs no
   /// header.
   void complete(const vow::headers& response_headers);
+  /// Completes the call with the headers of an error response that the application expects, such as a 404.
+  /// Returns false, and leaves the call incomplete, unless the service confirms that the request had no effect.
+  [[nodiscard]] bool complete_expected(const vow::headers& response_headers);
+  /// Records why the call has failed. If the application catches that error and continues, the commit throws it
+  /// again, instead of the retryable VOW-5007. Has no effect on a completed call.
+  void fail(std::exception_ptr cause);
 
  private:
   std::shared_ptr<sdk::Transaction> transaction_;

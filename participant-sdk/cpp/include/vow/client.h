@@ -138,6 +138,9 @@ struct run_options {
   std::string routing_key{};
   /// With several clusters, runs the transaction on the home cluster, as tx::lock() requires.
   bool home = false;
+  /// Applies to serve() only. Lets a request succeed although it has neither used a resource nor called a
+  /// service. Otherwise it fails with VOW-5066, because its work has probably bypassed the transaction.
+  bool allow_unused = false;
 };
 
 /// The result of try_run(): a value or an error.
@@ -272,13 +275,14 @@ class VOW_EXPORT client {
   /// duplicate is rejected and the caller may retry in a new transaction.
   ///
   /// If `body` throws, its work is rolled back and the exception propagates. A transient failure, such as a
-  /// deadlock, is thrown as a retryable rolled_back.
+  /// deadlock, is thrown as a retryable rolled_back. After a service::http_error with a 4xx status, the caller
+  /// may continue its transaction; send the exception's headers with the response.
   ///
   /// A request with Seata's header `TX_XID` instead of `vow-context` joins a transaction that a Seata client
   /// began. Such requests are not deduplicated, and `share` is rejected.
   ///
-  /// Only `stop`, `share` and `timeout` of `options` apply. `timeout` limits the wait for a coordinator; the
-  /// work itself is bound by the transaction's deadline.
+  /// Only `stop`, `share`, `allow_unused` and `timeout` of `options` apply. `timeout` limits the wait for a
+  /// coordinator; the work itself is bound by the transaction's deadline.
   template <blocking<tx&> Body>
   [[nodiscard]] reply serve(std::string_view name, const headers& request, Body&& body,
                             const run_options& options = run_options{}) {

@@ -16,7 +16,7 @@
 /// @endcode
 ///
 /// If a response is lost, the request is retried, but its work takes effect only once. If the work fails, the
-/// whole transaction is rolled back.
+/// whole transaction is rolled back, unless the caller expects that status (see send_options).
 #pragma once
 
 #include "vow/poco/send.h"

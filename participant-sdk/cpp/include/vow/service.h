@@ -10,9 +10,12 @@
 
 #include <chrono>
 #include <cstdint>
+#include <exception>
+#include <stdexcept>
 #include <string>
 #include <utility>
 
+#include "vow/call.h"
 #include "vow/error.h"
 #include "vow/export.h"
 #include "vow/retry.h"
@@ -47,6 +50,39 @@ class VOW_EXPORT request_retrier {
   const retry policy_;
   std::uint32_t failures_ = 0;
 };
+
+/// The exception that a handler throws to roll back its work and respond with a given status. Other protocols
+/// map their errors to these statuses.
+///
+/// If it is thrown while another exception is being handled, and that one is a deadlock or another transient
+/// failure, the caller receives that failure instead, and retries.
+class VOW_EXPORT http_error : public std::runtime_error, public std::nested_exception {
+ public:
+  /// Constructs the exception with the HTTP status and the message of the response.
+  http_error(int status, const std::string& message) : std::runtime_error(message), status_(status) {}
+
+  /// Returns the HTTP status of the response.
+  [[nodiscard]] int status() const { return status_; }
+  /// Returns the headers that the response must have. client::serve() adds `vow-branches` if the request had no
+  /// effect, which lets a caller that expects the status continue.
+  [[nodiscard]] const vow::headers& headers() const { return headers_; }
+  /// @private
+  void set_headers(vow::headers response) { headers_ = std::move(response); }
+
+ private:
+  int status_;
+  vow::headers headers_;
+};
+
+/// Returns the HTTP status for an error.
+///
+/// @verbatim
+/// 400  the request has no valid vow-context or TX_XID header
+/// 409  the transaction is rolled back or finished; "retryable" says whether to retry in a new one
+/// 500  a bug or misconfiguration in the service
+/// 503  no coordinator is reachable, or the result of the vote is unknown
+/// @endverbatim
+[[nodiscard]] VOW_EXPORT int http_status(const error& failure);
 
 /// The error that a service returns to its caller.
 struct error_response {

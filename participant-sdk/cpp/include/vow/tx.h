@@ -64,7 +64,10 @@ class VOW_EXPORT tx {
   std::uint64_t lock(std::string_view name, const lock_options& options = lock_options{});
 
   /// Creates a call to another service. Use the same call for all retries of the request.
-  [[nodiscard]] vow::call call();
+  ///
+  /// If `host` names the service, the client logs a warning when the call cannot see the writes of an earlier
+  /// one. `mode` says whether this request may write.
+  [[nodiscard]] vow::call call(std::string_view host = {}, access_mode mode = access_mode::read_write);
 
   /// @private
   [[nodiscard]] sdk::Transaction& impl() const { return *transaction_; }

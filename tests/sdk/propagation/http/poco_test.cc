@@ -215,7 +215,7 @@ TEST_F(PocoSendTest, StopsRetryingAtDeadline) {
     HTTPClientSession silent("127.0.0.1", service.port());
     silent.setTimeout(Poco::Timespan(3'600, 0));
     try {
-      (void)send(txn, silent, post(), {}, retry::exponential(1'000));
+      (void)send(txn, silent, post(), {}, {.retry = retry::exponential(1'000)});
     } catch (...) {
       EXPECT_GE(std::chrono::steady_clock::now() + 200ms, txn.deadline());
       EXPECT_LE(std::chrono::steady_clock::now(), txn.deadline() + 10s);
@@ -239,7 +239,7 @@ TEST_F(PocoSendTest, RollsBackIfServiceIsUnreachable) {
 }
 
 TEST_F(PocoSendTest, DerivesRetryabilityFromStatus) {
-  const std::vector<std::pair<int, bool>> statuses{{409, true},  {429, true},  {502, true},  {503, true},
+  const std::vector<std::pair<int, bool>> statuses{{409, false}, {429, true},  {502, true},  {503, true},
                                                    {504, true},  {400, false}, {402, false}, {404, false},
                                                    {422, false}, {500, false}, {302, false}};
   for (const auto& [status, retryable] : statuses) {
@@ -287,6 +287,58 @@ TEST_F(PocoSendTest, ExposesErrorResponseToCaller) {
                          }),
                bad_status);
   expect_orders(0);
+}
+
+TEST_F(PocoSendTest, ContinuesOnlyAfterListedStatus) {
+  const HttpService declining([this](HTTPServerRequest& request, HTTPServerResponse& response) {
+    serve(payments_, "pay", request, response, [&](tx& txn) {
+      (void)pay(txn);
+      throw http_error(HTTPResponse::HTTP_PAYMENT_REQUIRED, "insufficient funds");
+    });
+  });
+  int attempts = 0;
+  const auto try_both = [&](int expected) {
+    return shop_.try_run("order", {}, [&](tx& txn) {
+      ++attempts;
+      try {
+        HTTPClientSession session("127.0.0.1", declining.port());
+        EXPECT_EQ(send(txn, session, post(), {}, {.expect = {expected}}).head.getStatus(), 402);
+      } catch (const bad_status&) {
+        EXPECT_NE(expected, 402);
+      }
+      (void)order(txn, service_.port());
+    });
+  };
+
+  const auto unlisted = try_both(404);
+  ASSERT_FALSE(unlisted.ok());
+  EXPECT_THAT(unlisted.error().what(), AllOf(HasSubstr("VOW-5020"), HasSubstr("insufficient funds")));
+  EXPECT_EQ(attempts, 1);
+  expect_orders(0);
+
+  EXPECT_TRUE(try_both(402).ok());
+  expect_orders(1);
+}
+
+TEST_F(PocoSendTest, WarnsOnceIfHostIsCalledAgainAfterWrite) {
+  std::atomic<int> warnings{0};
+  client_options counting = options("another shop");
+  counting.log = [&](log_level, std::string_view message) {
+    warnings += message.starts_with("a transaction calls");
+  };
+  client shop(counting);
+  const auto call_in_turn = [&](const std::vector<std::string>& methods) {
+    shop.run("order", [&](tx& txn) {
+      HTTPClientSession session("127.0.0.1", service_.port());
+      for (const std::string& method : methods)
+        (void)send(txn, session, {method, "/pay", HTTPRequest::HTTP_1_1});
+    });
+  };
+
+  call_in_turn({"GET", "POST"});
+  EXPECT_EQ(warnings, 0);
+  call_in_turn({"POST", "GET", "GET"});
+  EXPECT_EQ(warnings, 1);
 }
 
 }  // namespace

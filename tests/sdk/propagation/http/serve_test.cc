@@ -138,6 +138,73 @@ TEST_F(PocoServeTest, HttpErrorRollsBackAndSetsStatus) {
   expect_orders(0);
 }
 
+TEST_F(PocoServeTest, StatusOfHandlerRollsBackAndKeepsBody) {
+  const HttpService service([this](HTTPServerRequest& request, HTTPServerResponse& response) {
+    serve(payments_, "pay", request, response, [&](tx& txn) {
+      (void)pay(txn);
+      response.setStatus(HTTPResponse::HTTP_NOT_FOUND);
+      return "no such account";
+    });
+  });
+
+  shop_.run("order", [&](tx& txn) {
+    HTTPClientSession session("127.0.0.1", service.port());
+    EXPECT_EQ(send(txn, session, post(), {}, {.expect = {404}}).body, "no such account");
+  });
+  expect_orders(0);
+}
+
+TEST_F(PocoServeTest, TransientCauseReplacesStatusOfHandler) {
+  const auto replacing = [this](const char* cause) {
+    return response_for([this, cause](tx& txn) -> std::string {
+      try {
+        (void)pay(txn);
+        throw std::runtime_error(cause);
+      } catch (const std::exception&) {
+        throw http_error(HTTPResponse::HTTP_NOT_FOUND, "no such account");
+      }
+    });
+  };
+
+  const http_response transient = replacing("deadlock");
+  EXPECT_THAT(transient.body, AllOf(HasSubstr("VOW-5023"), HasSubstr(R"("retryable":true)")));
+  EXPECT_FALSE(transient.head.has("vow-branches"));
+
+  const http_response permanent = replacing("no rows");
+  EXPECT_EQ(permanent.head.getStatus(), HTTPResponse::HTTP_NOT_FOUND);
+  EXPECT_EQ(permanent.head.get("vow-branches", ""), "1");
+}
+
+TEST_F(PocoServeTest, RecordedErrorDecidesResponse) {
+  const struct {
+    bool is_retryable;
+    int own_status;
+    int status;
+  } cases[] = {{true, 404, 409}, {false, 404, 404}, {false, 500, 409}};
+
+  for (const auto& item : cases) {
+    const rolled_back cause(
+        {.code = "X-1", .message = {}, .remedy = {}, .xid = {}, .retryable = item.is_retryable});
+    const http_response result = response_for([&](tx& txn) -> std::string {
+      txn.call().fail(std::make_exception_ptr(cause));
+      throw http_error(item.own_status, "the call has failed");
+    });
+    EXPECT_EQ(result.head.getStatus(), item.status) << result.body;
+    EXPECT_FALSE(result.head.has("vow-branches"));
+  }
+}
+
+TEST_F(PocoServeTest, OnlyWritesMustUseTransaction) {
+  const http_response unused = response_for([](tx&) { return "cached"; });
+  EXPECT_EQ(unused.head.getStatus(), HTTPResponse::HTTP_INTERNAL_SERVER_ERROR);
+  EXPECT_THAT(unused.body, HasSubstr("VOW-5066"));
+
+  shop_.run("look", [&](tx& txn) {
+    HTTPClientSession session("127.0.0.1", service_.port());
+    EXPECT_EQ(send(txn, session, {HTTPRequest::HTTP_GET, "/pay", HTTPRequest::HTTP_1_1}).body, "cached");
+  });
+}
+
 // Captures the exception that POCO reports for a handler.
 class ExceptionCatcher : public Poco::ErrorHandler {
  public:
@@ -181,7 +248,7 @@ TEST_F(PocoServeTest, UnreadBodyDoesNotBreakKeepAlive) {
   for (int i = 0; i < 3; ++i) {
     shop_.run("order", {.retry = retry::never()}, [&](tx& txn) {
       orders_.enlist(txn).add("order", 1);
-      (void)send(txn, payments, post(), larger_than_buffers, retry::never());
+      (void)send(txn, payments, post(), larger_than_buffers, {.retry = retry::never()});
     });
     EXPECT_TRUE(payments.connected());
   }

@@ -15,6 +15,7 @@ struct PayResponse {
 
 exception NoSuchAccount {
   1: string account
+  2: vow.Branches vow
 }
 
 service Payments {

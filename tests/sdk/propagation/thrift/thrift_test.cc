@@ -78,7 +78,8 @@ class ThriftTest : public sdk::ClusterFixture {
    public:
     explicit Handler(ThriftTest& test) : test_(test) {}
     void pay(PayResponse& response, const PayRequest& request) override {
-      serve(test_.payments_, "pay", request, response, [&](tx& txn) { test_.work_(txn, response); });
+      serve<payments::NoSuchAccount>(test_.payments_, "pay", request, response,
+                                     [&](tx& txn) { test_.work_(txn, response); });
     }
     void pay_from(PayResponse& response, const PayRequest& request, const std::string&) override {
       pay(response, request);
@@ -257,6 +258,30 @@ TEST_F(ThriftTest, DeclaredExceptionReachesCaller) {
   PaymentsClient payments = make_client(server_.port());
   EXPECT_THROW(shop_.run("order", [&](tx& txn) { (void)order(txn, payments); }), payments::NoSuchAccount);
   expect_orders(0);
+}
+
+TEST_F(ThriftTest, ContinuesOnlyAfterListedException) {
+  work_ = [this](tx& txn, PayResponse& response) {
+    pay(txn, response);
+    if (payments_made_ % 2 == 1) throw payments::NoSuchAccount();
+  };
+  PaymentsClient stub = make_client(server_.port());
+
+  const auto unlisted = shop_.try_run("order", {}, [&](tx& txn) {
+    EXPECT_THROW(call(txn, stub, &PaymentsClient::pay, PayRequest()), payments::NoSuchAccount);
+    (void)order(txn, stub);
+  });
+  ASSERT_FALSE(unlisted.ok());
+  EXPECT_THAT(unlisted.error().what(), AllOf(HasSubstr("VOW-5020"), HasSubstr("NoSuchAccount")));
+  EXPECT_EQ(payments_made_, 2) << "the transaction must not be retried";
+  expect_orders(0);
+
+  shop_.run("order", [&](tx& txn) {
+    EXPECT_THROW(call<payments::NoSuchAccount>(txn, stub, &PaymentsClient::pay, PayRequest()),
+                 payments::NoSuchAccount);
+    (void)order(txn, stub);
+  });
+  expect_orders(1);
 }
 
 TEST_F(ThriftTest, SupportsManualPropagation) {

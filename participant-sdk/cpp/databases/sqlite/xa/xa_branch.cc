@@ -24,6 +24,26 @@ bool XaBranch::access_row(const row_request& request) {
   return db_.execute_row_request(request);
 }
 
+void XaBranch::begin_call() { run_savepoint_sql("SAVEPOINT vow_call"); }
+
+// The write set keeps the keys of a reverted call. That is harmless, because their rows are then unchanged.
+void XaBranch::end_call(bool keep) {
+  if (!keep) run_savepoint_sql("ROLLBACK TO vow_call");
+  run_savepoint_sql("RELEASE vow_call");
+}
+
+void XaBranch::run_savepoint_sql(std::string_view sql) {
+  if (api->get_autocommit(connection()) != 0) throw failures::rolled_back_by_sqlite(id_.xid, db_.path());
+  try {
+    db_.as_adapter([&] {
+      reset_statements(connection());
+      Statement(transaction_->cached(), sql).run();
+    });
+  } catch (const EngineError& cause) {
+    throw failures::prepare_failed(id_, db_.path(), cause.what());
+  }
+}
+
 std::string XaBranch::try_start(Engine& conn) const {
   records::create_table(conn);
   check_record(conn);

@@ -13,6 +13,7 @@
 #include <optional>
 #include <stop_token>
 #include <string>
+#include <string_view>
 
 #include "participant-sdk/cpp/databases/sqlite/database.h"
 #include "participant-sdk/cpp/databases/sqlite/write_set.h"
@@ -36,6 +37,8 @@ class XaBranch final : public vow::branch {
   [[nodiscard]] void* handle() override { return connection(); }
   [[nodiscard]] bool access_row(const row_request& request) override;
 
+  void begin_call() override;
+  void end_call(bool keep) override;
   [[nodiscard]] prepare_result prepare() override;
   [[nodiscard]] bool can_commit_one_phase() const override { return true; }
   void commit_one_phase(const preparation& record_id) override;
@@ -46,6 +49,7 @@ class XaBranch final : public vow::branch {
   // Returns a description of the database's holder, or an empty string if the work may begin.
   std::string try_start(Engine& conn) const;
   void check_record(Engine& conn) const;
+  void run_savepoint_sql(std::string_view sql);
   void run_final_step(const std::function<void(Engine& conn)>& step);
   prepare_result store_images(Engine& conn);
   void commit_locally(Engine& conn, const preparation& record_id);

@@ -4,10 +4,12 @@
 
 #include <algorithm>
 #include <chrono>
+#include <exception>
 #include <functional>
 #include <string>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 #include <grpcpp/client_context.h>
 #include <grpcpp/support/status.h>
@@ -15,6 +17,7 @@
 #include "vow/call.h"
 #include "vow/error.h"
 #include "vow/grpc/metadata.h"
+#include "vow/grpc/status.h"
 #include "vow/retry.h"
 #include "vow/service.h"
 #include "vow/tx.h"
@@ -28,9 +31,12 @@ struct call_options {
   vow::retry retry = service::default_retry;
   /// Runs before each attempt, for example to add credentials or metadata to its context.
   std::function<void(::grpc::ClientContext&)> configure{};
+  /// The codes after which the transaction can continue, such as `{grpc::NOT_FOUND}`. call() throws
+  /// status_error for them if the service confirms that the request had no effect.
+  std::vector<::grpc::StatusCode> expect{};
 };
 
-/// The call ended with a status other than OK.
+/// The call ended with a status that is neither OK nor expected.
 class bad_status : public rolled_back {
  public:
   /// Constructs the error from the call's status.
@@ -64,6 +70,29 @@ inline service::error_response parse_error_response(const ::grpc::Status& status
           .retryable = is_retryable};
 }
 
+// The status and the trailing metadata of a response.
+struct call_result {
+  ::grpc::Status status;
+  headers trailers;
+};
+
+// Repeats `attempt` until a response arrives.
+inline call_result call_with_retries(service::request_retrier& retrier, const headers& metadata,
+                                     const call_options& options,
+                                     const std::function<::grpc::Status(::grpc::ClientContext&)>& attempt) {
+  while (true) {
+    ::grpc::ClientContext context;  // A context serves only one attempt.
+    if (options.configure) options.configure(context);
+    context.set_deadline(std::chrono::system_clock::now() + std::min(retrier.time_left(), options.timeout));
+    for (const auto& [name, value] : metadata) context.AddMetadata(name, value);
+
+    call_result result{.status = attempt(context),
+                       .trailers = to_headers(context.GetServerTrailingMetadata())};
+    if (!is_lost(result.status, result.trailers)) return result;
+    retrier.wait_before_retry(result.status.error_message());
+  }
+}
+
 }  // namespace detail
 
 /// Calls the unary `method` on a generated stub as part of the transaction and returns the response.
@@ -71,8 +100,9 @@ inline service::error_response parse_error_response(const ::grpc::Status& status
 /// If the connection fails or an attempt times out, retries the call according to `options` until the
 /// transaction's deadline. In a Seata transaction, the call is not retried.
 ///
-/// Throws bad_status if the service fails, and rolled_back if it does not respond; client::run() retries if
-/// the error is retryable.
+/// Throws status_error for an expected status; catch it to continue. Throws bad_status for any other failure of the
+/// service, and rolled_back if it does not respond. The transaction then cannot commit, even if the application
+/// catches the error; client::run() retries if the error is retryable.
 template <class Stub, class Owner, class Request, class Response>
 Response call(tx& txn, Stub& stub,
               ::grpc::Status (Owner::*method)(::grpc::ClientContext*, const Request&, Response*),
@@ -81,25 +111,26 @@ Response call(tx& txn, Stub& stub,
   const std::string target = "the gRPC service for " + std::string(request.GetTypeName());
   service::request_retrier retrier(txn, target, options.retry);
 
-  while (true) {
-    ::grpc::ClientContext context;  // A context serves only one attempt.
-    if (options.configure) options.configure(context);
-    context.set_deadline(std::chrono::system_clock::now() + std::min(retrier.time_left(), options.timeout));
-    for (const auto& [name, value] : outgoing.headers()) context.AddMetadata(name, value);
-
-    Response response;
-    const ::grpc::Status status = (stub.*method)(&context, request, &response);
-    const headers trailers = detail::to_headers(context.GetServerTrailingMetadata());
+  Response response;
+  const auto attempt = [&](::grpc::ClientContext& context) {
+    return (stub.*method)(&context, request, &response);
+  };
+  try {
+    const auto [status, trailers] = detail::call_with_retries(retrier, outgoing.headers(), options, attempt);
     if (status.ok()) {
       outgoing.complete(trailers);
       return response;
     }
 
-    if (!detail::is_lost(status, trailers)) {
-      throw bad_status(service::call_failure(txn, target, detail::parse_error_response(status, trailers)),
-                       status);
+    const bool is_expected = std::ranges::find(options.expect, status.error_code()) != options.expect.end();
+    if (is_expected && outgoing.complete_expected(trailers)) {
+      throw status_error(status.error_code(), status.error_message());
     }
-    retrier.wait_before_retry(status.error_message());
+    throw bad_status(service::call_failure(txn, target, detail::parse_error_response(status, trailers)),
+                     status);
+  } catch (...) {
+    outgoing.fail(std::current_exception());
+    throw;
   }
 }
 

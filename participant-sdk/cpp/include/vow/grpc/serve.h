@@ -3,7 +3,6 @@
 #pragma once
 
 #include <cstddef>
-#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -15,40 +14,10 @@
 #include "vow/client.h"
 #include "vow/error.h"
 #include "vow/grpc/metadata.h"
+#include "vow/grpc/status.h"
 #include "vow/service.h"
 
 namespace vow::grpc {
-
-/// The exception that a handler throws to roll back its work and respond with a given status.
-class status_error : public std::runtime_error {
- public:
-  /// Constructs the exception with the code and the message of the status. OK is replaced by UNKNOWN.
-  status_error(::grpc::StatusCode code, const std::string& message)
-      : std::runtime_error(message), code_(code == ::grpc::OK ? ::grpc::UNKNOWN : code) {}
-  /// Returns the code of the status.
-  [[nodiscard]] ::grpc::StatusCode code() const { return code_; }
-
- private:
-  ::grpc::StatusCode code_;
-};
-
-/// Returns the gRPC status code for an error.
-///
-/// @verbatim
-/// INVALID_ARGUMENT  the request has no valid vow-context or tx_xid metadata
-/// ABORTED           the transaction is rolled back or finished; vow-retryable says whether to retry in a new
-///                   one
-/// INTERNAL          a bug or misconfiguration in the service
-/// UNAVAILABLE       no coordinator is reachable, or the result of the vote is unknown
-/// @endverbatim
-[[nodiscard]] inline ::grpc::StatusCode status_code(const error& failure) {
-  if (failure.code() == "VOW-5008") return ::grpc::INVALID_ARGUMENT;
-  const bool is_unavailable = dynamic_cast<const unavailable*>(&failure) != nullptr;
-  if (is_unavailable || failure.outcome() == outcome::unknown) return ::grpc::UNAVAILABLE;
-  const bool is_finished =
-      failure.outcome() == outcome::committed || dynamic_cast<const rolled_back*>(&failure) != nullptr;
-  return failure.retryable() || is_finished ? ::grpc::ABORTED : ::grpc::INTERNAL;
-}
 
 namespace detail {
 
@@ -73,7 +42,8 @@ inline ::grpc::Status fail(::grpc::ServerContextBase& context, ::grpc::StatusCod
 template <class Response, blocking<tx&> Handler>
 [[nodiscard]] ::grpc::Status serve(client& owner, std::string_view name, ::grpc::ServerContextBase& context,
                                    Response& response, Handler&& handler,
-                                   const run_options& options = run_options{}) {
+                                   run_options options = run_options{}) {
+  options.allow_unused = true;  // gRPC does not reveal whether a method writes.
   const auto run_and_serialize = [&](tx& txn) {
     static_assert(std::is_void_v<decltype(handler(txn))>,
                   "to fail, the handler must throw vow::grpc::status_error");
@@ -90,6 +60,7 @@ template <class Response, blocking<tx&> Handler>
     for (const auto& [header, value] : served.headers) context.AddTrailingMetadata(header, value);
     return ::grpc::Status::OK;
   } catch (const status_error& failure) {
+    for (const auto& [header, value] : failure.headers()) context.AddTrailingMetadata(header, value);
     return detail::fail(context, failure.code(),
                         {.code = {}, .message = failure.what(), .remedy = {}, .retryable = false});
   } catch (const error& failure) {

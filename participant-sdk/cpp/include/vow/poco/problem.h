@@ -41,9 +41,18 @@ inline constexpr const char* problem_type = "application/problem+json";
 
 /// Returns whether the status suggests that a new transaction may succeed. Used if the body does not say.
 [[nodiscard]] inline bool is_retryable(HTTPResponse::HTTPStatus status) {
-  return status == HTTPResponse::HTTP_CONFLICT || status == HTTPResponse::HTTP_TOO_MANY_REQUESTS ||
-         status == HTTPResponse::HTTP_BAD_GATEWAY || status == HTTPResponse::HTTP_SERVICE_UNAVAILABLE ||
-         status == HTTPResponse::HTTP_GATEWAY_TIMEOUT;
+  return status == HTTPResponse::HTTP_TOO_MANY_REQUESTS || status == HTTPResponse::HTTP_BAD_GATEWAY ||
+         status == HTTPResponse::HTTP_SERVICE_UNAVAILABLE || status == HTTPResponse::HTTP_GATEWAY_TIMEOUT;
+}
+
+/// Returns whether the status is 2xx.
+[[nodiscard]] inline bool is_success(HTTPResponse::HTTPStatus status) {
+  return status >= 200 && status <= 299;
+}
+
+/// Returns whether a request with this method is expected to change something.
+[[nodiscard]] inline bool is_write(const std::string& method) {
+  return method == "POST" || method == "PUT" || method == "PATCH" || method == "DELETE";
 }
 
 /// Extracts the error from a response. Falls back to the HTTP status if the service does not use Vow.

@@ -4,10 +4,12 @@
 
 #include <algorithm>
 #include <chrono>
+#include <exception>
 #include <istream>
 #include <ostream>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include <Poco/Exception.h>
 #include <Poco/Net/HTTPClientSession.h>
@@ -28,13 +30,21 @@ namespace vow::poco {
 using Poco::Net::HTTPClientSession;
 using Poco::Net::HTTPRequest;
 
+/// Options for one call.
+struct send_options {
+  /// The 4xx statuses after which the transaction continues, such as `{404}`. send() returns such a response
+  /// if the service confirms that the request had no effect.
+  std::vector<int> expect{};
+  vow::retry retry = service::default_retry;
+};
+
 /// A service's HTTP response.
 struct http_response {
   HTTPResponse head;
   std::string body;
 };
 
-/// The service responded with a status other than 2xx.
+/// The service responded with a status that is neither 2xx nor expected.
 class bad_status : public rolled_back {
  public:
   /// Constructs the error from the service's response.
@@ -116,41 +126,56 @@ inline http_response send_with_retries(service::request_retrier& request_retrier
   }
 }
 
+// Returns false if the response is a failure.
+inline bool complete(vow::call& outgoing, const HTTPResponse& head, const std::vector<int>& expected) {
+  const std::string name(branches_header);
+  const headers branches = head.has(name) ? headers{{name, head.get(name)}} : headers();
+  if (is_success(head.getStatus())) {
+    outgoing.complete(branches);
+    return true;
+  }
+
+  const int status = head.getStatus();
+  const bool is_expected = status / 100 == 4 && std::ranges::find(expected, status) != expected.end();
+  return is_expected && outgoing.complete_expected(branches);
+}
+
 }  // namespace detail
 
-/// Sends `request` with `body` as part of the transaction and returns the successful response. The request's
-/// own headers, such as traceparent, are preserved.
+/// Sends `request` with `body` as part of the transaction and returns the successful or expected response. The
+/// request's own headers, such as traceparent, are preserved.
 ///
 /// If the connection fails or the session times out before the response is complete, retries the call
-/// according to `policy` until the transaction's deadline. The body is a string so that it can be resent. Set
+/// according to `options` until the transaction's deadline. The body is a string so that it can be resent. Set
 /// a session timeout of a few seconds to leave time for retries. In a Seata transaction, the call is not
 /// retried.
 ///
-/// Throws bad_status if the status is not 2xx, and rolled_back if there is no response; client::run() retries
-/// if the error is retryable. Redirects are not followed. Truncation of a response without Content-Length is
-/// not detected, but does not affect atomicity.
+/// Throws bad_status for any other status, and rolled_back if there is no response. The transaction then cannot
+/// commit, even if the application catches the error; client::run() retries if the error is retryable. Redirects are not
+/// followed. Truncation of a response without Content-Length is not detected, but does not affect atomicity.
 inline http_response send(tx& txn, HTTPClientSession& session, HTTPRequest request,
-                          const std::string& body = {}, const retry& policy = service::default_retry) {
-  vow::call call = txn.call();
+                          const std::string& body = {}, const send_options& options = {}) {
+  const std::string host = session.getHost() + ":" + std::to_string(session.getPort());
+  vow::call call =
+      txn.call(host, is_write(request.getMethod()) ? access_mode::read_write : access_mode::read_only);
   for (const auto& [name, value] : call.headers()) {
     if (name != traceparent_header || !request.has(name)) request.set(name, value);
   }
 
-  const std::string target = request.getMethod() + (session.secure() ? " https://" : " http://") +
-                             session.getHost() + ":" + std::to_string(session.getPort()) + request.getURI();
-  service::request_retrier retrier(txn, target, policy);
-  http_response received = detail::send_with_retries(retrier, session, request, body);
+  const std::string target =
+      request.getMethod() + (session.secure() ? " https://" : " http://") + host + request.getURI();
+  service::request_retrier retrier(txn, target, options.retry);
+  try {
+    http_response received = detail::send_with_retries(retrier, session, request, body);
+    if (detail::complete(call, received.head, options.expect)) return received;
 
-  const int status = received.head.getStatus();
-  if (status < 200 || status > 299) {
     error::details fields =
         service::call_failure(txn, target, parse_error_response(received.head, received.body));
     throw bad_status(std::move(fields), std::move(received));
+  } catch (...) {
+    call.fail(std::current_exception());
+    throw;
   }
-
-  const std::string branches(branches_header);
-  call.complete(received.head.has(branches) ? headers{{branches, received.head.get(branches)}} : headers());
-  return received;
 }
 
 }  // namespace vow::poco

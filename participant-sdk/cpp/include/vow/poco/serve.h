@@ -3,9 +3,10 @@
 #pragma once
 
 #include <istream>
-#include <stdexcept>
 #include <string>
 #include <string_view>
+#include <type_traits>
+#include <utility>
 
 #include <Poco/Net/HTTPServerRequest.h>
 #include <Poco/Net/HTTPServerResponse.h>
@@ -18,38 +19,38 @@
 
 namespace vow::poco {
 
-/// The exception that a handler throws to roll back its work and respond with a given status.
-class http_error : public std::runtime_error {
- public:
-  /// Constructs the exception with the HTTP status and the message of the response.
-  http_error(HTTPResponse::HTTPStatus status, const std::string& message)
-      : std::runtime_error(message), status_(status) {}
-  /// Returns the HTTP status of the response.
-  [[nodiscard]] HTTPResponse::HTTPStatus status() const { return status_; }
-
- private:
-  HTTPResponse::HTTPStatus status_;
-};
-
-/// Returns the HTTP status for an error.
-///
-/// @verbatim
-/// 400  the request has no valid vow-context or TX_XID header
-/// 409  the transaction is rolled back or finished; "retryable" says whether to retry in a new one
-/// 500  a bug or misconfiguration in the service
-/// 503  no coordinator is reachable, or the result of the vote is unknown
-/// @endverbatim
-[[nodiscard]] inline HTTPResponse::HTTPStatus http_status(const error& failure) {
-  if (failure.code() == "VOW-5008") return HTTPResponse::HTTP_BAD_REQUEST;
-  const bool is_unavailable = dynamic_cast<const unavailable*>(&failure) != nullptr;
-  if (is_unavailable || failure.outcome() == outcome::unknown) return HTTPResponse::HTTP_SERVICE_UNAVAILABLE;
-  const bool is_finished =
-      failure.outcome() == outcome::committed || dynamic_cast<const rolled_back*>(&failure) != nullptr;
-  return failure.retryable() || is_finished ? HTTPResponse::HTTP_CONFLICT
-                                            : HTTPResponse::HTTP_INTERNAL_SERVER_ERROR;
-}
+using service::http_error;
 
 namespace detail {
+
+// Fails a request whose handler has set a status other than 2xx, and carries the handler's body.
+struct unsuccessful_response : http_error {
+  unsuccessful_response(const HTTPResponse& head, std::string text)
+      : http_error(head.getStatus(), head.getReason()), body(std::move(text)) {}
+  std::string body;
+};
+
+inline headers propagated_headers(const Poco::Net::HTTPServerRequest& request) {
+  headers propagated;
+  for (const std::string_view header : {context_header, seata_header, traceparent_header}) {
+    const std::string name(header);
+    if (request.has(name)) propagated[name] = request.get(name);
+  }
+  return propagated;
+}
+
+template <class Handler>
+std::string run_handler(Handler& handler, tx& txn, const HTTPResponse& response) {
+  std::string body;
+  if constexpr (std::is_void_v<std::invoke_result_t<Handler&, tx&>>) {
+    handler(txn);
+  } else {
+    body = handler(txn);
+  }
+
+  if (!is_success(response.getStatus())) throw unsuccessful_response(response, std::move(body));
+  return body;
+}
 
 // Discards the unread request body, which would otherwise be parsed as the connection's next request.
 inline void skip_body(Poco::Net::HTTPServerRequest& request, Poco::Net::HTTPServerResponse& response) {
@@ -59,58 +60,67 @@ inline void skip_body(Poco::Net::HTTPServerRequest& request, Poco::Net::HTTPServ
   if (rest.good()) response.setKeepAlive(false);
 }
 
-inline void send_problem(Poco::Net::HTTPServerResponse& response, HTTPResponse::HTTPStatus status,
-                         const service::error_response& failure) {
+// Sends the response. Its only vow-branches is that of `added`, because a failure must not complete the call.
+inline void respond(Poco::Net::HTTPServerRequest& request, Poco::Net::HTTPServerResponse& response,
+                    const headers& added, const std::string& body) {
+  skip_body(request, response);
+  response.erase(std::string(branches_header));
+  for (const auto& [name, value] : added) response.set(name, value);
+  response.sendBuffer(body.data(), body.size());
+}
+
+// Sets the status and the headers of an error response, and returns its body.
+inline std::string set_problem(HTTPResponse& response, int code, const service::error_response& failure) {
+  const auto status = static_cast<HTTPResponse::HTTPStatus>(code);
   response.setStatusAndReason(status);
   response.setContentType(problem_type);
   if (status == HTTPResponse::HTTP_SERVICE_UNAVAILABLE) response.set("Retry-After", "1");
-  const std::string body = encode_problem(status, failure);
-  response.sendBuffer(body.data(), body.size());
+  return encode_problem(status, failure);
+}
+
+inline service::error_response plain_failure(std::string message) {
+  return {.code = {}, .message = std::move(message), .remedy = {}, .retryable = false};
 }
 
 }  // namespace detail
 
 /// Runs `handler` as part of the caller's transaction (see client::serve()) and responds with the string that
-/// it returns, if any. Set the status and headers of `response` before this call, because a duplicate request
+/// it returns, if any. Set the status and headers of a successful `response` before this call, because a duplicate request
 /// gets the same response without running `handler`.
 ///
-/// If `handler` throws a vow::error or an http_error, responds with an application/problem+json body. For any
+/// If `handler` sets a status other than 2xx, its work is rolled back. If it throws a vow::error or an http_error, the
+/// response also gets an application/problem+json body. For any
 /// other exception, responds with 500 without revealing the message and rethrows to POCO's ErrorHandler.
+///
+/// run_options::allow_unused is implied unless the method is POST, PUT, PATCH or DELETE.
 template <blocking<tx&> Handler>
 void serve(client& owner, std::string_view name, Poco::Net::HTTPServerRequest& request,
-           Poco::Net::HTTPServerResponse& response, Handler&& handler,
-           const run_options& options = run_options{}) {
-  headers propagated;
-  for (const std::string& header : {std::string(context_header), std::string(seata_header)}) {
-    propagated[header] = request.get(header, "");
-  }
-  const std::string trace(traceparent_header);
-  if (request.has(trace)) propagated[trace] = request.get(trace);
+           Poco::Net::HTTPServerResponse& response, Handler&& handler, run_options options = run_options{}) {
+  if (!is_write(request.getMethod())) options.allow_unused = true;
+  const auto run = [&](tx& txn) { return detail::run_handler(handler, txn, response); };
 
-  reply served;
+  reply result;
   try {
-    served = owner.serve(name, propagated, handler, options);
+    result = owner.serve(name, detail::propagated_headers(request), run, options);
+  } catch (const detail::unsuccessful_response& failure) {
+    result.body = failure.body;
+    if (!parse_error_response(response, failure.body).retryable) result.headers = failure.headers();
   } catch (const http_error& failure) {
-    detail::skip_body(request, response);
-    detail::send_problem(response, failure.status(),
-                         {.code = {}, .message = failure.what(), .remedy = {}, .retryable = false});
-    return;
+    result.body = detail::set_problem(response, failure.status(), detail::plain_failure(failure.what()));
+    result.headers = failure.headers();
   } catch (const error& failure) {
-    detail::skip_body(request, response);
-    detail::send_problem(response, http_status(failure), service::to_error_response(failure));
-    return;
+    result.body =
+        detail::set_problem(response, service::http_status(failure), service::to_error_response(failure));
   } catch (...) {
     // Without a response, POCO would close the connection and the caller would retry.
     response.setKeepAlive(false);
-    detail::send_problem(
-        response, HTTPResponse::HTTP_INTERNAL_SERVER_ERROR,
-        {.code = {}, .message = "the request handler failed", .remedy = {}, .retryable = false});
+    const std::string body = detail::set_problem(response, HTTPResponse::HTTP_INTERNAL_SERVER_ERROR,
+                                                 detail::plain_failure("the request handler failed"));
+    detail::respond(request, response, {}, body);
     throw;
   }
 
-  detail::skip_body(request, response);
-  for (const auto& [header, value] : served.headers) response.set(header, value);
-  response.sendBuffer(served.body.data(), served.body.size());
+  detail::respond(request, response, result.headers, result.body);
 }
 
 }  // namespace vow::poco

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <exception>
 #include <string>
 
 #include <thrift/TApplicationException.h>
@@ -112,31 +113,15 @@ void call_with_retries(service::request_retrier& retrier, Stub& stub, Method met
   }
 }
 
-}  // namespace detail
-
-/// Calls `method` on a generated Thrift client as part of the transaction and returns the response. Opens the
-/// transport if necessary.
-///
-/// If the connection fails or times out before the response arrives, reconnects and retries the call
-/// according to `options` until the transaction's deadline.
-///
-/// Throws rolled_back if the service fails or does not respond; client::run() retries if the error is
-/// retryable. Declared exceptions other than vow.CallFailed propagate.
-template <class Stub, class Owner, class Response, class Request>
-Response call(tx& txn, Stub& stub, void (Owner::*method)(Response&, const Request&), Request request,
-              const call_options& options = {}) {
-  vow::call outgoing = txn.call();
-  request.vow = make_context(outgoing);
-  const auto transport = stub.getInputProtocol()->getTransport();
-  const std::string target = "the service at " + detail::peer_name(*transport);
+// Same as call_with_retries(), but converts the failures that Thrift or Vow report to rolled_back.
+template <class Stub, class Method, class Response, class Request>
+void call_or_throw(const tx& txn, const std::string& target, Stub& stub, Method method, Response& response,
+                   const Request& request, const call_options& options) {
   service::request_retrier retrier(txn, target, options.retry);
-
-  Response response;
   service::error_response failure;
   try {
-    detail::call_with_retries(retrier, stub, method, response, request, options);
-    complete(outgoing, response.vow);
-    return response;
+    call_with_retries(retrier, stub, method, response, request, options);
+    return;
   } catch (const CallFailed& cause) {
     failure = {
         .code = cause.code, .message = cause.message, .remedy = cause.remedy, .retryable = cause.retryable};
@@ -147,8 +132,52 @@ Response call(tx& txn, Stub& stub, void (Owner::*method)(Response&, const Reques
   }
 
   // A response that failed to parse may be only partly consumed.
-  if (failure.code.empty()) detail::close(*transport);
+  if (failure.code.empty()) close(*stub.getInputProtocol()->getTransport());
   throw rolled_back(service::call_failure(txn, target, failure));
+}
+
+// Completes the call if `thrown` is an `Expected` whose request had no effect.
+template <class Expected>
+bool complete_expected(vow::call& outgoing, const TException& thrown) {
+  const auto* const expected = dynamic_cast<const Expected*>(&thrown);
+  return expected != nullptr &&
+         outgoing.complete_expected({{std::string(branches_header), expected->vow.branches}});
+}
+
+}  // namespace detail
+
+/// Calls `method` on a generated Thrift client as part of the transaction and returns the response. Opens the
+/// transport if necessary.
+///
+/// If the connection fails or times out before the response arrives, reconnects and retries the call
+/// according to `options` until the transaction's deadline.
+///
+/// Throws rolled_back if the service fails or does not respond; client::run() retries if the error is
+/// retryable. Declared exceptions other than vow.CallFailed propagate. The transaction can commit after one of
+/// them only if both this call and the service's serve() list its type in `Expected`.
+template <class... Expected, class Stub, class Owner, class Response, class Request>
+Response call(tx& txn, Stub& stub, void (Owner::*method)(Response&, const Request&), Request request,
+              const call_options& options = {}) {
+  vow::call outgoing = txn.call();
+  request.vow = make_context(outgoing);
+  const std::string target = "the service at " + detail::peer_name(*stub.getInputProtocol()->getTransport());
+
+  try {
+    Response response;
+    detail::call_or_throw(txn, target, stub, method, response, request, options);
+    complete(outgoing, response.vow);
+    return response;
+  } catch (const detail::TException& declared) {
+    if ((detail::complete_expected<Expected>(outgoing, declared) || ...)) throw;
+
+    const service::error_response failure{
+        .code = {}, .message = declared.what(), .remedy = {}, .retryable = false};
+    outgoing.fail(std::make_exception_ptr(rolled_back(service::call_failure(txn, target, failure))));
+    throw;
+  } catch (...) {
+    outgoing.fail(std::current_exception());
+    throw;
+  }
 }
 
 }  // namespace vow::thrift

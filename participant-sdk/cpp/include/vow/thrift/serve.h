@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <exception>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -41,17 +42,52 @@ void deserialize(const std::string& bytes, Struct& out) {
   out.read(&protocol);
 }
 
+// Carries a declared exception through client::serve(), which treats it like a 4xx status.
+struct expected_error : service::http_error {
+  explicit expected_error(const std::exception& declared) : http_error(400, declared.what()) {}
+};
+
+inline Branches to_branches(const headers& response) {
+  Branches result;
+  const auto found = response.find(std::string(branches_header));
+  if (found != response.end()) result.branches = found->second;
+  return result;
+}
+
+template <class Expected>
+void set_branches(std::exception& declared, const headers& response) {
+  if (auto* const expected = dynamic_cast<Expected*>(&declared)) expected->__set_vow(to_branches(response));
+}
+
+// Throws the declared exception, with the branches that client::serve() has listed.
+template <class... Expected>
+[[noreturn]] void throw_declared(const expected_error& carrier) {
+  try {
+    carrier.rethrow_nested();
+  } catch ([[maybe_unused]] std::exception& declared) {
+    (set_branches<Expected>(declared, carrier.headers()), ...);
+    throw;
+  }
+}
+
 }  // namespace detail
 
 /// Runs `handler`, which fills in `response`, as part of the caller's transaction (see client::serve()). A
 /// duplicate request gets the same response without running `handler`.
 ///
-/// A vow::error from `handler` reaches the caller as vow.CallFailed. Other exceptions propagate.
-template <class Request, class Response, blocking<tx&> Handler>
+/// A vow::error from `handler` reaches the caller as vow.CallFailed. Other exceptions propagate. `Expected` lists
+/// the declared exceptions after which the caller may continue; each needs a field `vow` of type vow.Branches.
+template <class... Expected, class Request, class Response, blocking<tx&> Handler>
 void serve(client& owner, std::string_view name, const Request& request, Response& response,
-           Handler&& handler, const run_options& options = run_options{}) {
+           Handler&& handler, run_options options = run_options{}) {
+  options.allow_unused = true;  // Thrift does not reveal whether a method writes.
   const auto run_and_serialize = [&](tx& txn) {
-    handler(txn);
+    try {
+      handler(txn);
+    } catch (const std::exception& thrown) {
+      if ((dynamic_cast<const Expected*>(&thrown) || ...)) throw detail::expected_error(thrown);
+      throw;
+    }
     return detail::serialize(response);
   };
 
@@ -61,10 +97,9 @@ void serve(client& owner, std::string_view name, const Request& request, Respons
     if (!request.vow.traceparent.empty()) propagated.emplace(traceparent_header, request.vow.traceparent);
     const reply served = owner.serve(name, propagated, run_and_serialize, options);
     if (served.replayed) detail::deserialize(served.body, response);
-
-    Branches branches;
-    branches.branches = served.headers.at(std::string(branches_header));
-    response.__set_vow(branches);
+    response.__set_vow(detail::to_branches(served.headers));
+  } catch (const detail::expected_error& carrier) {
+    detail::throw_declared<Expected...>(carrier);
   } catch (const error& cause) {
     const service::error_response failure = service::to_error_response(cause);
     CallFailed exception;
