@@ -8,8 +8,10 @@ from pathlib import Path
 
 import pytest
 
+OTHER_DRIVERS = [] if os.environ.get("VOW_QUICK") else ["pool", "psycopg2", "mysqlclient"]
 
-@pytest.mark.parametrize("driver", ["psycopg", "pool", "psycopg2", "mysqlclient"])
+
+@pytest.mark.parametrize("driver", ["psycopg", *OTHER_DRIVERS])
 def test_backend(request, node, driver):
     server = request.getfixturevalue("mysql" if driver == "mysqlclient" else "postgres")
     name = f"ledger_{driver}"

@@ -1,14 +1,17 @@
-"""Enlisted engines. Each test runs on every driver; those of asynchronous engines run in SQLAlchemy's greenlet."""
+"""Enlisted engines. With an asynchronous one, the blocking-style code of a test runs in SQLAlchemy's greenlet."""
 
 import asyncio
 import contextlib
 import functools
 import itertools
+import os
+import re
 import threading
 
+import httpx
 import pytest
 from conftest import ACCOUNTS, CREDIT
-from processes import free_port, wait_until
+from processes import ROOT, free_port, wait_until
 from sqlalchemy import create_engine, event, select, text
 from sqlalchemy.exc import DBAPIError, IntegrityError
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
@@ -16,6 +19,8 @@ from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 from sqlalchemy.util import greenlet_spawn
 
 import vow
+from vow import wsgi
+from vow.httpx import Transport
 from vow.sqlalchemy import enlist, exempt
 
 BLOCKING = ["postgresql+psycopg", "postgresql+psycopg2", "mysql+pymysql", "mysql+mysqldb"]
@@ -120,7 +125,9 @@ def shop(request, client, loop):
 
 
 def drivers(*names):
-    return pytest.mark.parametrize("shop", names, indirect=True)
+    """Runs a test on the drivers. A quick run takes only the first and the last."""
+    selected = list(dict.fromkeys([names[0], names[-1]])) if os.environ.get("VOW_QUICK") else names
+    return pytest.mark.parametrize("shop", selected, indirect=True)
 
 
 all_drivers = drivers(*BLOCKING, *ASYNCHRONOUS)
@@ -189,8 +196,11 @@ def test_connection_returns_with_the_applications_settings(shop):
 
 @all_drivers
 def test_steps_and_actions_use_the_engine(shop):
+    committed = []
+
     def withdraw(amount):
         shop.add(1, -amount)
+        vow.after_commit(lambda: committed.append(amount))
         if amount > 50:
             raise vow.Refused("too much")
         return amount
@@ -213,6 +223,8 @@ def test_steps_and_actions_use_the_engine(shop):
 
     assert (shop.client.run(lambda _: reserve(10)) if shop.driver in BLOCKING else shop.wait(reserve_async())) == 10
     assert shop.balances() == [89, 110]
+    wait_until("the callbacks have run", lambda: len(committed) >= 3)
+    assert sorted(committed) == [1, 2, 10]
 
 
 @all_drivers
@@ -287,6 +299,42 @@ def test_reader_does_not_end_the_writers_work(shop):
 
     shop.run(work)
     assert shop.balances() == [110, 100]
+
+
+@some_drivers
+def test_calls_share_a_branch_and_an_expected_error_reverts_only_its_own(shop):
+    def service(environ, start_response):
+        shop.call(lambda: shop.add(1, 10))
+        start_response(environ["PATH_INFO"][1:] + " Status", [])
+        return []
+
+    middleware = wsgi.VowMiddleware(service, shop.client, trusted=lambda _: True, share=True)
+    http = httpx.Client(transport=Transport(["service"], factory=lambda: httpx.WSGITransport(middleware)))
+    assert shop.database
+    with shop.client.transaction(), vow.expect(404):
+        for status in (404, 200, 404, 200):
+            http.post(f"http://service/{status}")
+    assert shop.balances() == [120, 100]
+
+
+@drivers("postgresql+psycopg")
+def test_adapter_of_the_guide(shop):
+    guide = (ROOT / "docs/guide/python-databases.md").read_text()
+    example = re.findall("```python\n(.*?)```", guide, re.S)[-1].replace("dbname=orders", shop.server.url(shop.name))
+    names = {"client": shop.client}
+    exec(example, names)
+
+    def credit():
+        with names["connection"]() as connection:
+            connection.execute(CREDIT)
+
+    with names["pool"]:
+        credit()
+        shop.run(credit)
+        with pytest.raises(KeyError), shop.client.transaction():
+            credit()
+            raise KeyError
+    assert shop.balances() == [120, 100]
 
 
 @drivers("postgresql+psycopg")

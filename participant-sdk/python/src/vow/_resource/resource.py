@@ -16,7 +16,6 @@ from .._drivers.bridge import Suspend, TaskMutex, wait_for
 from .._drivers.link import REQUEST_TIMEOUT, C, Fault, Link
 from .._errors import Error, fail, misuse
 from .._names import Preparation, checked_name
-from .._threads import log
 from .._transaction import CURRENT, LOCAL, Attempt, current_attempt, reject_in_local, without_transaction
 from .barrier import Action, Rows, finish_action
 from .markers import Markers
@@ -237,18 +236,7 @@ class Resource(Generic[C]):
             LOCAL.set(previous)
 
         for callback in work.callbacks:
-            self._after_local_commit(callback, work.attempt)
-
-    def _after_local_commit(self, callback: Callable[[], object], attempt: Attempt | None) -> None:
-        # The work of a try is final only when its transaction commits.
-        if attempt:
-            attempt.after_commit(callback)
-            return
-
-        try:
-            callback()
-        except Exception:
-            log.exception("a callback failed after a commit in %s", self.name)
+            callback.run()
 
     def classify(self, error: BaseException) -> Fault | None:
         return self.link_type.classify(self._unwrap(error))

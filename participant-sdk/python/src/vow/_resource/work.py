@@ -12,6 +12,7 @@ from .._drivers.link import REQUEST_TIMEOUT, C, Link
 from .._errors import Error, fail
 from .._names import Preparation
 from .._threads import backoff, log
+from .._transaction.callbacks import Callback
 from .savepoint import Savepoint
 
 if TYPE_CHECKING:
@@ -190,13 +191,18 @@ class LocalWork(Work[C]):
 
     def __init__(self, resource: Resource[C], pool: Pool[C] | BorrowedPool[C], branch: str) -> None:
         super().__init__(resource, pool, branch)
-        self.callbacks: list[Callable[[], object]] = []
+        self.callbacks: list[Callback] = []
 
     def _begin(self, link: Link[C]) -> None:
         link.begin_local(self.branch)
 
     def after_commit(self, callback: Callable[[], object]) -> None:
-        self.callbacks.append(callback)
+        if self.attempt:  # the work of a try is final only when its transaction commits
+            self.attempt.after_commit(callback)
+        elif self.closed:
+            raise fail("transaction_finished", "after_commit()")
+        else:
+            self.callbacks.append(Callback(callback))
 
     def query(self, sql: str, *parameters: object) -> Sequence[Sequence[Any]]:
         return self._translated(self.link.query, sql, parameters)

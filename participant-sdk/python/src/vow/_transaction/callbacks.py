@@ -8,7 +8,7 @@ import inspect
 from collections.abc import Awaitable, Callable
 
 from .._threads import log
-from .context import CURRENT, without_transaction
+from .context import CURRENT, LOCAL, without_transaction
 
 _scheduled: set[object] = set()  # an event loop holds its tasks only weakly
 
@@ -16,10 +16,12 @@ _scheduled: set[object] = set()  # an event loop holds its tasks only weakly
 def after_commit(callback: Callable[[], object]) -> None:
     """Runs the callback after the current transaction has committed, or immediately if there is none.
 
-    Transaction.after_commit() describes the guarantees.
+    In local() or a step of a database, it follows that commit. Transaction.after_commit() describes the guarantees.
     """
     if attempt := CURRENT.get():
         attempt.after_commit(callback)
+    elif local := LOCAL.get():
+        local[-1].after_commit(callback)
     else:
         Callback(callback).run()
 
