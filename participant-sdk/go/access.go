@@ -10,54 +10,195 @@ import (
 )
 
 // Access is the application's right to use a connection, which ends when the function of its transaction
-// returns. A goroutine or a statement that outlives the function would otherwise write outside the
-// transaction. Only driver adapters use this type.
+// returns. A goroutine that outlives the function would otherwise write outside the transaction. Only driver
+// adapters use this type.
 type Access struct {
-	conn    *connection
-	gate    sync.RWMutex // shared by the statements; end takes it permanently
-	ended   sync.Once
-	closers sync.Map    // a set of io.Closer
+	conn *connection
+	turn chan struct{} // held by the running statement
+
+	ended   atomic.Bool
+	endOnce sync.Once
 	lost    atomic.Bool // a statement has lost the connection
 
 	transient atomic.Pointer[error] // the first transient error of a statement
+	failure   atomic.Pointer[error] // the first error that prevents the commit
+
+	savepoint savepoint // guarded by turn
 }
 
-// Do calls fn with the connection, unless the access has ended.
-func (a *Access) Do(fn func(Conn) error) error {
-	if !a.gate.TryRLock() {
-		return errTransactionFinished.with(a.conn.resource.name)
-	}
-	defer a.gate.RUnlock()
+func newAccess(conn *connection) *Access { return &Access{conn: conn, turn: make(chan struct{}, 1)} }
 
-	err := fn(a.conn.native)
-	a.conn.observe(err)
-	if err != nil && a.conn.resource.dialect.isLost(err) {
-		a.lost.Store(true)
+// Joins reports whether the statements with this context belong to a transaction or a step on the resource.
+func Joins(ctx context.Context, r *Resource) bool {
+	switch scope := scopeOf(ctx).(type) {
+	case *transaction:
+		return true
+	case *local:
+		return scope.Resource == r
 	}
-	if err != nil && a.isTransient(err) {
-		a.transient.CompareAndSwap(nil, &err)
+	return false
+}
+
+// Route decides where a driver adapter runs a statement of the application. tx is nil in autocommit mode.
+//
+// In a transaction or a step, Route returns the access to its connection. Otherwise it returns nil, and the
+// adapter runs the statement as if there were no Vow. It fails if the statement might commit separately from
+// the transaction that it was meant for.
+func Route(ctx context.Context, r *Resource, tx *Tx, statement string) (*Access, error) {
+	switch {
+	case tx != nil:
+		return tx.route(ctx, r, statement)
+	case Joins(ctx, r):
+		return r.enlist(ctx)
+	}
+	return nil, r.checkOutside(ctx, statement)
+}
+
+// enlist returns the access to the local transaction in ctx, or else to the resource's xa branch, which
+// begins with the first call.
+func (r *Resource) enlist(ctx context.Context) (*Access, error) {
+	if l := localOf(ctx); l != nil && l.Resource == r {
+		return l.access, nil
+	}
+	t := transactionOf(ctx)
+	if t == nil {
+		return nil, noTransaction(ctx, r.name)
+	}
+	return t.enlist(ctx, r)
+}
+
+// checkOutside rejects a write that joins no transaction, unless its context is marked for that.
+func (r *Resource) checkOutside(ctx context.Context, statement string) error {
+	if isOutside(ctx) || isRead(statement) {
+		return nil
+	}
+
+	if l := localOf(ctx); l != nil {
+		return preventCommit(ctx, errOtherDatabase.with(r.name, l.name))
+	}
+	if r.options.LogUnmarked {
+		r.logUnmarked(ctx, statement)
+		return nil
+	}
+	return errUnmarkedContext.with(r.name)
+}
+
+// isOutside reports whether ctx is marked as belonging to no transaction and no step.
+func isOutside(ctx context.Context) bool {
+	switch scopeOf(ctx).(type) {
+	case nil, *transaction, *local:
+		return false
+	}
+	return true
+}
+
+// logUnmarked logs each statement once. It omits the text from the first string literal on, which may be
+// confidential.
+func (r *Resource) logUnmarked(ctx context.Context, statement string) {
+	const maxRemembered = 1000
+	start := statementStart(statement)
+	if _, isKnown := r.unmarked.Load(start); isKnown {
+		return
+	}
+
+	if r.unmarkedCount.Add(1) <= maxRemembered {
+		r.unmarked.Store(start, nil)
+	}
+	r.client.log.WarnContext(ctx, "a write commits outside any transaction",
+		"statement", start, "error", errUnmarkedContext.with(r.name))
+}
+
+// preventCommit fails the transaction or the callback in ctx, even if the application ignores the returned
+// error.
+func preventCommit(ctx context.Context, err error) error {
+	if l := localOf(ctx); l != nil {
+		l.access.fail(err)
+	}
+	if t := transactionOf(ctx); t != nil {
+		t.fail(err)
 	}
 	return err
 }
 
-// transientError returns the first transient error of a statement, or nil.
-func (a *Access) transientError() error {
-	if err := a.transient.Load(); err != nil {
-		return *err
-	}
-	return nil
+// Run calls send, which must run the statement and read its whole result. Statements run one at a time. tx is
+// nil in autocommit mode.
+func (a *Access) Run(ctx context.Context, tx *Tx, statement string, send func(context.Context, Conn) error) error {
+	return a.Do(ctx, func() error {
+		if err := a.beforeStatement(tx, !isRead(statement)); err != nil {
+			return err
+		}
+
+		ctx, cancel := a.conn.bind(ctx)
+		defer cancel()
+		err := send(ctx, a.conn.native)
+		a.observe(err)
+		a.afterStatement(tx, err)
+		return err
+	})
 }
 
-// end waits for the running statements, and closes the prepared ones. An error prevents the commit.
+// Do calls fn while no statement runs, unless the access has ended. An adapter uses it to decode a result
+// with the state of the connection.
+func (a *Access) Do(ctx context.Context, fn func() error) error {
+	// A free turn takes precedence over a context that has ended, so that the driver reports that itself.
+	select {
+	case a.turn <- struct{}{}:
+	default:
+		select {
+		case a.turn <- struct{}{}:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	defer func() { <-a.turn }()
+
+	if a.ended.Load() {
+		return errTransactionFinished.with(a.conn.resource.name)
+	}
+	return fn()
+}
+
+// observe records what the result of a statement says about the connection and about a retry.
+func (a *Access) observe(err error) {
+	if err == nil {
+		return
+	}
+
+	a.conn.observe(err)
+	if a.conn.resource.dialect.isLost(err) {
+		a.lost.Store(true)
+	}
+	if a.isTransient(err) {
+		a.transient.CompareAndSwap(nil, &err)
+	}
+}
+
+// fail prevents the commit, and returns err.
+func (a *Access) fail(err error) error {
+	a.failure.CompareAndSwap(nil, &err)
+	return err
+}
+
+// revoke rejects all further statements. It must precede the end of the function's context, upon which
+// database/sql rolls back a forgotten Tx. The rest of the transaction would then commit without that work.
+func (a *Access) revoke() { a.ended.Store(true) }
+
+// end revokes the access, and waits for the running statement. An error prevents the commit.
 func (a *Access) end() error {
-	a.ended.Do(func() {
-		a.gate.Lock()
-		for closer := range a.closers.Range {
-			closer.(io.Closer).Close()
+	a.endOnce.Do(func() {
+		a.revoke()
+		a.turn <- struct{}{}
+		defer func() { <-a.turn }()
+
+		if a.savepoint.isOwned {
+			a.fail(errUncommittedWrites.with(a.conn.resource.name))
 		}
 	})
-	return nil
+	return loadOrZero(&a.failure)
 }
+
+// transientError returns the first transient error of a statement, or nil.
+func (a *Access) transientError() error { return loadOrZero(&a.transient) }
 
 // isTransient reports whether this database caused an error of the application, and a retry may succeed.
 func (a *Access) isTransient(err error) bool {
@@ -71,25 +212,9 @@ func (a *Access) isTransient(err error) bool {
 	return a.conn.resource.dialect.isTransient(err) && (!isAmbiguous || a.lost.Load())
 }
 
-// Enlist returns the access through which a driver adapter runs the application's statements. Its connection
-// is that of the local transaction in ctx, or else of the resource's xa branch, which begins with the first
-// call.
-func Enlist(ctx context.Context, r *Resource) (*Access, error) {
-	if l := localOf(ctx); l != nil && l.Resource == r {
-		return l.access, nil
+func loadOrZero[T any](pointer *atomic.Pointer[T]) (value T) {
+	if stored := pointer.Load(); stored != nil {
+		value = *stored
 	}
-	t := transactionOf(ctx)
-	if t == nil {
-		return nil, noTransaction(ctx, r.name)
-	}
-	return t.enlist(ctx, r)
-}
-
-// use calls fn with the connection of the transaction in ctx.
-func (r *Resource) use(ctx context.Context, fn func(*Access) error) error {
-	access, err := Enlist(ctx, r)
-	if err != nil {
-		return err
-	}
-	return access.Do(func(Conn) error { return fn(access) })
+	return value
 }

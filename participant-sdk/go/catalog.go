@@ -138,12 +138,18 @@ var (
 	errHandlerUnused = define(5066, ErrMisuse, permanent, RolledBack,
 		"'%v' reported success without using the transaction, so its work may be missing or committed separately",
 		"write through an enlisted database, and keep idempotency keys in it; if the route needs no transactional work, set ServeOptions.AllowUnused")
+	errOtherDatabase = define(5067, ErrMisuse, permanent, RolledBack,
+		"cannot write to %v in a local transaction, step or callback of %v: the write would commit separately",
+		"give each database a step or action of its own, or run an idempotent write with vow.WithoutTransaction")
 	errSecondSession = define(5068, ErrMisuse, permanent, RolledBack,
 		"cannot write to %v: another database session of this transaction has uncommitted writes",
 		"commit or roll back that session first, or write through it")
 	errEarlierSession = define(5068, ErrMisuse, permanent, RolledBack,
 		"cannot use a database session of %v that began before the transaction",
 		"begin the session inside the transaction, or end its work before the transaction begins")
+	errSessionIsolation = define(5068, ErrMisuse, permanent, RolledBack,
+		"cannot begin a database session of %v at the isolation level %v: the transaction runs at %v",
+		"set DBOptions.Isolation to the stricter level; in a saga step or a TCC callback, lock the rows instead")
 	errUncommittedWrites = define(5069, ErrMisuse, permanent, RolledBack,
 		"a database session of %v has writes that it has neither committed nor rolled back",
 		"commit the session before the function or handler returns; its writes take effect with the transaction")
@@ -153,6 +159,9 @@ var (
 	errBodyTooLarge = define(5071, ErrMisuse, permanent, RolledBack,
 		"cannot serve '%v' in a transaction: a body exceeds the buffer of %v bytes",
 		"serve large or streaming bodies outside transactions, or raise ServeOptions.MaxBody")
+	errSavepointFailed = define(5078, ErrMisuse, permanent, RolledBack,
+		"cannot continue on %v, because an earlier statement has failed or ended the transaction: %v",
+		"roll back a session after its error, and run statements that may fail in a session, not in autocommit mode")
 	errPgMisconfigured = define(5110, ErrMisuse, permanent, RolledBack,
 		"the PostgreSQL database is misconfigured: %v",
 		"%v")

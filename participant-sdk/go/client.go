@@ -1,6 +1,6 @@
 // Package vow is the Go SDK of Vow, a coordinator for distributed transactions, sagas and named locks.
 //
-// A process creates one [Client], and opens each database with [Open] or the package vowpgx. [Client.Run]
+// A process creates one [Client], and adds each database with the package vowsql or vowpgx. [Client.Run]
 // runs a function in a transaction, which travels in the function's context: all work on those databases
 // commits or rolls back together. [Transport] and [Client.Middleware] extend the transaction to other
 // services.

@@ -51,7 +51,9 @@ func (b *branch) finish(ctx context.Context, action, traceparent string) (err er
 
 	// Run phase two. Without support for xa, leave an xa branch to another process of the resource.
 	ctx, span := r.client.startSpan(ctx, "vow.phase_two", traceparent)
-	switch {
+	switch err = r.Ready(ctx); {
+	case err != nil:
+		err = reassign{err}
 	case b.isBarrier():
 		err = b.finishBarrierIsolated(ctx, action == "commit")
 	case r.xaError != nil:

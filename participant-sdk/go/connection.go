@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	lockTimeout    = 2 * time.Second // ends the deadlocks that span several databases
-	poolTimeout    = 5 * time.Second // includes connecting
-	requestTimeout = 5 * time.Second
+	defaultLockTimeout = 2 * time.Second // control connections always use it
+	poolTimeout        = 5 * time.Second // includes connecting
+	requestTimeout     = 5 * time.Second
 )
 
 // The arguments of connection.release and Conn.Release.
@@ -32,7 +32,7 @@ var (
 	errReadOnly   = errors.New("the server is a standby or read-only")
 )
 
-// Conn is a connection of a driver adapter, such as the package vowpgx. Applications do not use it.
+// Conn is a connection of a driver adapter, such as the package vowsql. Applications do not use it.
 //
 // If the context of a request ends, the adapter closes the socket. It must not cancel a request without
 // arguments, because the server would stop waiting for its standby.
@@ -124,6 +124,9 @@ func (r *Resource) take(ctx context.Context, pool Pool) (*connection, error) {
 	if err == context.DeadlineExceeded && ctx.Err() == nil {
 		return nil, r.dialect.wrap(opWaitForPool, fmt.Sprint(r.options.MaxConns), err)
 	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = fmt.Errorf("%w (%v)", errTimedOut, err)
+	}
 	if err != nil {
 		err = r.dialect.wrap(opConnect, r.name, err)
 		r.connectFailed(ctx, pool, err, began)
@@ -179,6 +182,10 @@ func (c *connection) release(reusable bool) {
 // acquire returns a connection on which first has succeeded. It skips idle connections that turn out to be
 // dead, so first must be safe to repeat.
 func (r *Resource) acquire(ctx context.Context, pool Pool, first func(*connection) error) (*connection, error) {
+	if err := r.Ready(ctx); err != nil {
+		return nil, err
+	}
+
 	for {
 		began := time.Now()
 		conn, err := r.take(ctx, pool)
@@ -216,7 +223,7 @@ func (r *Resource) withControl(ctx context.Context, fn func(*connection) error) 
 }
 
 // bind returns a context that also ends with the connection. Nothing else interrupts a statement of
-// database/sql.
+// a driver that hides its socket.
 func (c *connection) bind(ctx context.Context) (context.Context, context.CancelFunc) {
 	bound, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(c.alive, cancel)
@@ -224,6 +231,14 @@ func (c *connection) bind(ctx context.Context) (context.Context, context.CancelF
 		stop()
 		cancel()
 	}
+}
+
+// lockTimeout returns the limit of each wait for a lock.
+func (c *connection) lockTimeout() time.Duration {
+	if c.isControl {
+		return defaultLockTimeout
+	}
+	return c.resource.options.LockTimeout
 }
 
 // observe inspects the result of any statement, of the SDK or the application.

@@ -5,10 +5,8 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"time"
 )
-
-// localTimeout limits each of the SDK's requests in a local transaction.
-const localTimeout = requestTimeout + lockTimeout
 
 // local is a local transaction, which may hold the barrier row of a branch.
 type local struct {
@@ -18,8 +16,7 @@ type local struct {
 	access *Access
 	check  string // SQL that fails if the application has ended the transaction; empty once it has run
 
-	fenceErr error // prevents the commit, even if the callback ignores it
-	wrote    bool  // the transaction has changed its row or run a callback
+	wrote bool // the transaction has changed its row or run a callback
 	// hasOnlyProof means that find has updated a finished row (proof by update), and set has not changed it
 	// since. The transaction then commits even if its body fails.
 	hasOnlyProof bool
@@ -29,6 +26,9 @@ func localOf(ctx context.Context) *local {
 	l, _ := scopeOf(ctx).(*local)
 	return l
 }
+
+// localTimeout returns the limit of each of the SDK's requests in a local transaction.
+func (r *Resource) localTimeout() time.Duration { return requestTimeout + r.options.LockTimeout }
 
 // Local runs fn in an ordinary transaction of this database alone, without the coordinator and without
 // retries. Its main use is a write under [Resource.Fence] on a database without xa.
@@ -54,7 +54,7 @@ func (r *Resource) transact(ctx context.Context, pool Pool, id branchID, body fu
 	l := &local{Resource: r, id: id}
 	r.throttle.recordRequest()
 	l.conn, err = r.acquire(ctx, pool, func(conn *connection) (err error) {
-		conn.timeout = localTimeout
+		conn.timeout = r.localTimeout()
 		l.check, err = r.dialect.beginLocal(ctx, conn)
 		return l.wrap(opLocal, err)
 	})
@@ -120,26 +120,28 @@ func (l *local) call(ctx context.Context, fn func(context.Context) error) error 
 	// Lift the timeout, because the callback and its deferred triggers may take long. If the server freezes
 	// meanwhile, the monitor closes the connection.
 	l.conn.timeout = 0
-	defer func() { l.conn.timeout = localTimeout }()
+	defer func() { l.conn.timeout = l.localTimeout() }()
 
 	work, cancel := l.conn.bind(withScope(withKey(ctx, l.id), l))
 	l.wrote = true
-	l.access = &Access{conn: l.conn}
+	l.access = newAccess(l.conn)
 	err := func() error {
 		defer l.access.end()
 		defer cancel() // interrupts the statements of other goroutines
+		defer l.access.revoke()
 		return fn(work)
 	}()
 
-	// A failed fence counts even if the callback has ignored its error.
-	err = cmp.Or(err, l.fenceErr)
+	// A failed fence or a rejected statement counts even if the callback has ignored its error.
+	err = cmp.Or(err, l.access.end())
 	if err == nil {
 		return l.verify(ctx)
 	}
 
-	// Make a transient error of the database retryable. Other errors of the application pass unchanged.
+	// Make a transient error of the database retryable, even if the callback has described it in its own
+	// words. Other errors of the application pass unchanged.
 	isClassified := as[*Error](err) != nil || as[*refusal](err) != nil
-	if !isClassified && l.access.isTransient(err) {
+	if !isClassified && l.access.transientError() != nil {
 		return errTransient.with(l.name, err)
 	}
 	return err
@@ -257,22 +259,10 @@ func (r *Resource) fence(ctx context.Context, name string, token uint64, err err
 	if err == nil {
 		err = r.raiseFence(ctx, name, token)
 	}
-	if err == nil {
-		return nil
+	if err != nil {
+		return preventCommit(ctx, err)
 	}
-
-	// The transaction must not commit even if the application ignores the error.
-	if l := localOf(ctx); l != nil {
-		// Do fails only if the callback has returned, and then there is no commit left to prevent.
-		_ = l.access.Do(func(Conn) error {
-			l.fenceErr = err
-			return nil
-		})
-	}
-	if t := transactionOf(ctx); t != nil {
-		t.fail(err)
-	}
-	return err
+	return nil
 }
 
 // raiseFence records the token in the transaction in ctx, and fails if the database has seen a later one.
@@ -282,9 +272,15 @@ func (r *Resource) raiseFence(ctx context.Context, name string, token uint64) er
 		return err
 	}
 
+	access, err := r.enlist(ctx)
+	if err != nil {
+		return err
+	}
+
+	// Run the fence like a write in autocommit mode, so that no rollback of the application can undo it.
 	var count int64
-	err = r.use(ctx, func(a *Access) (err error) {
-		count, err = r.writeFence(ctx, a.conn, table, name, token)
+	err = access.Run(ctx, nil, r.dialect.text().fence[0], func(ctx context.Context, _ Conn) (err error) {
+		count, err = r.writeFence(ctx, access.conn, table, name, token)
 		return err
 	})
 

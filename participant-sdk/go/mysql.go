@@ -64,7 +64,8 @@ var mysqlText = statements{
 	commit: "COMMIT AND NO CHAIN NO RELEASE",
 	// Also turn autocommit off. A callback that has turned it on fails the check, and so ends here. Otherwise
 	// the connection's next barrier row would commit without its work.
-	rollback: []string{"ROLLBACK AND NO CHAIN NO RELEASE", "SET autocommit = 0"},
+	rollback:      []string{"ROLLBACK AND NO CHAIN NO RELEASE", "SET autocommit = 0"},
+	moveSavepoint: []string{"SAVEPOINT vow_app"}, // replaces the earlier one
 	fence: []string{`INSERT INTO %[1]s (name, token) VALUES (%[2]s, %[3]d)
 		ON DUPLICATE KEY UPDATE token = GREATEST(token, VALUES(token)), uses = uses + 1`,
 		"SELECT 1 FROM %[1]s WHERE name = %[2]s AND token = %[3]d LIMIT 1 FOR UPDATE"},
@@ -139,7 +140,7 @@ func (mysql) wrap(op operation, subject string, err error) error {
 func (mysql) connect(ctx context.Context, conn *connection) error {
 	settings := fmt.Sprintf("SET SESSION autocommit = %t, "+
 		"innodb_lock_wait_timeout = %d, lock_wait_timeout = %[2]d, @vow_session = 1",
-		conn.isControl, lockTimeout/time.Second)
+		conn.isControl, (conn.lockTimeout()+time.Second-1)/time.Second)
 	if conn.resource.xaError == nil {
 		settings += ", xa_detach_on_prepare = 1" // a new primary may have another default
 	}

@@ -22,6 +22,7 @@ const (
 	pgInvalidText           = "22P02"
 	pgUniqueViolation       = "23505"
 	pgReadOnlyTransaction   = "25006"
+	pgIdleTimeout           = "25P03"
 	pgInvalidSchemaName     = "3F000"
 	pgTransactionRollback   = "40"
 	pgCompletionUnknown     = "40003"
@@ -49,7 +50,7 @@ const upsertBound = `insert into %s as e values (%d, %d)
 const lockCreation = "set local lock_timeout = 0; select pg_advisory_xact_lock(8534170860177681253);"
 
 // limitLockWait precedes a write on a control connection, which has no settings of its own behind a pooler.
-var limitLockWait = fmt.Sprintf("set local lock_timeout = %d;\n", lockTimeout.Milliseconds())
+var limitLockWait = fmt.Sprintf("set local lock_timeout = %d;\n", defaultLockTimeout.Milliseconds())
 
 var postgresText = statements{
 	now:        "(extract(epoch from clock_timestamp()) * 1000)::bigint",
@@ -75,10 +76,11 @@ var postgresText = statements{
 		"vow_expiry": {lockCreation + `
 			create table if not exists vow_expiry (scope bigint primary key, deadline bigint not null)`},
 	},
-	commit:     "commit",
-	rollback:   []string{"rollback"},
-	fence:      []string{upsertFence},
-	raiseBound: limitLockWait + upsertBound,
+	commit:        "commit",
+	rollback:      []string{"rollback"},
+	moveSavepoint: []string{"release savepoint vow_app; savepoint vow_app"},
+	fence:         []string{upsertFence},
+	raiseBound:    limitLockWait + upsertBound,
 	deleteMarkers: limitLockWait + `delete from %[1]s where ctid = any (array(
 		select ctid from %[1]s where %[2]s order by deadline limit %[3]d))`,
 	retention: time.Hour,
@@ -102,7 +104,8 @@ func hasState(err error, prefixes ...string) bool {
 }
 
 func (postgres) isLost(err error) bool {
-	return hasState(err, pgConnectionException, pgSessionTerminated, pgCompletionUnknown) || isNetworkError(err)
+	return hasState(err, pgConnectionException, pgSessionTerminated, pgIdleTimeout, pgCompletionUnknown) ||
+		isNetworkError(err)
 }
 
 func (p postgres) isTransient(err error) bool {
@@ -217,7 +220,7 @@ func (postgres) connect(ctx context.Context, conn *connection) error {
 	settings := fmt.Sprintf("set session authorization default; reset role; "+
 		"set synchronous_commit = %s; set client_min_messages = warning; "+
 		"set statement_timeout = 0; set lock_timeout = %d",
-		level, lockTimeout.Milliseconds())
+		level, conn.lockTimeout().Milliseconds())
 	return conn.execAll(ctx, settings)
 }
 
@@ -236,7 +239,7 @@ func (postgres) checkPrimary(ctx context.Context, conn *connection) error {
 	case hasStandbys && !conn.state.ReportsCancelledWaits:
 		return errPgMisconfigured.with(
 			"the server has synchronous standbys, but the driver hides the warning that a commit has not reached them",
-			"open the database with vowpgx.Open or vowpgx.New")
+			"use the driver pgx, and pass its connector directly to vowsql.Connector")
 	}
 	return nil
 }
@@ -269,12 +272,18 @@ func postgresBegin(level sql.IsolationLevel, lockWait time.Duration, nonce uint6
 
 func (postgres) beginLocal(ctx context.Context, conn *connection) (string, error) {
 	check := endWork + "; select " + currentNonce + "; " + conn.state.durable // accepts any nonce
-	return check, conn.execAll(ctx, postgresBegin(sql.LevelDefault, lockTimeout, 1))
+	return check, conn.execAll(ctx, postgresBegin(sql.LevelDefault, conn.lockTimeout(), 1))
 }
 
 func (p postgres) begin(ctx context.Context, conn *connection, b *branch, deadline time.Time) error {
-	lockWait := min(lockTimeout, time.Until(deadline))
-	if err := conn.execAll(ctx, postgresBegin(b.resource.options.Isolation, lockWait, b.Nonce)); err != nil {
+	timeLeft := time.Until(deadline)
+	statements := postgresBegin(b.resource.options.Isolation, min(conn.lockTimeout(), timeLeft), b.Nonce)
+
+	// Make the server end the branch if this process freezes, because its own timer would not fire.
+	idleTimeout := max(timeLeft, 0) + deadlineGrace
+	statements += fmt.Sprint("; set local idle_in_transaction_session_timeout = ", idleTimeout.Milliseconds())
+
+	if err := conn.execAll(ctx, statements); err != nil {
 		return errPgBeginFailed.retryableIf(p.isRetryable(err)).with(b.Branch, err)
 	}
 	return nil

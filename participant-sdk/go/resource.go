@@ -1,6 +1,7 @@
 package vow
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"fmt"
@@ -13,12 +14,20 @@ import (
 
 // DBOptions configures a database. The zero value of a field selects its default.
 type DBOptions struct {
-	// MaxConns limits the connections for the application's work; 16 by default. Tries, phase two and the
-	// monitor have their own.
+	// MaxConns limits the connections that vowsql opens for transactions and steps; 16 by default. vowpgx uses
+	// the application's pool instead. Tries, phase two and the monitor have their own connections.
 	MaxConns int
 	// Isolation is the level of xa branches; by default the database's on PostgreSQL, and read committed on
-	// MySQL.
+	// MySQL. The application cannot begin a stricter transaction inside a branch.
 	Isolation sql.IsolationLevel
+	// LockTimeout limits each wait for a lock in a transaction or step, which ends the deadlocks that span
+	// several databases; 2 s by default. MySQL rounds it up to seconds.
+	LockTimeout time.Duration
+	// LogUnmarked logs a write whose context belongs to neither a request nor a transaction, instead of
+	// rejecting it with VOW-5070. Such a write commits by itself, so use this only to find them.
+	LogUnmarked bool
+	// Dialect is needed only if vowsql does not recognize the driver.
+	Dialect Dialect
 
 	AllowNonDurable bool     // accepts a PostgreSQL server without fsync or full_page_writes, for tests
 	IgnoredFindings []string // codes of MySQL settings to accept, such as "VOW-5132"
@@ -78,14 +87,15 @@ type statements struct {
 	findTable                            string // yields the qualified name and the engine of the table %s
 	createTable                          map[string][]string
 	commit                               string
-	rollback                             []string
+	rollback, moveSavepoint              []string
 	fence                                []string // with the table, the parameter for the name, and the token
 	raiseBound                           string   // with the table, the scope and the cutoff
 	deleteMarkers                        string   // with the table, the condition and the count
 	retention                            time.Duration
 }
 
-// Resource is a database that takes part in transactions. [DB] and vowpgx.DB embed it.
+// Resource is a database that takes part in transactions. The types of the packages vowsql and vowpgx
+// embed it.
 type Resource struct {
 	client  *Client
 	name    string
@@ -93,9 +103,15 @@ type Resource struct {
 	server  serverDialect // nil on SQLite
 	pools   Pools
 	options DBOptions
-	xaError *Error   // the reason why xa is unsupported
+	xaError *Error   // the reason why xa is unsupported; valid once the resource is ready
 	tables  sync.Map // qualified names by plain name
 	actions sync.Map // finishers by the name of their action
+
+	opening atomic.Pointer[opening] // the successful attempt, or else the current or next one
+	openNow chan struct{}           // ends the pause between two attempts
+
+	unmarked      sync.Map // the statements that LogUnmarked has logged
+	unmarkedCount atomic.Int64
 
 	rescan      chan struct{} // notifies recovery of a new session
 	reconnected chan struct{} // notifies recovery of a new generation
@@ -106,7 +122,7 @@ type Resource struct {
 	expectsTableID atomic.Bool // an action or a step is registered
 }
 
-// Database is a [DB] or a vowpgx.DB.
+// Database is the result of vowsql.Connector or vowpgx.Wrap.
 type Database interface{ resource() *Resource }
 
 func (r *Resource) resource() *Resource { return r }
@@ -121,40 +137,115 @@ func checkName(name string) error {
 	return nil
 }
 
-// NewResource registers a database for a driver adapter. It takes over the pools, even if it fails.
-func NewResource(ctx context.Context, c *Client, name string, d Dialect, pools Pools, o DBOptions,
-) (*Resource, error) {
+// opening is an attempt to open a database.
+type opening struct {
+	done chan struct{}
+	err  error // valid once done is closed
+}
+
+func newOpening() *opening { return &opening{done: make(chan struct{})} }
+
+// NewResource registers a database for a driver adapter, and opens it in the background. It takes over the
+// pools. [Resource.Ready] reports any error, and so does each transaction that uses the resource.
+func NewResource(c *Client, name string, pools Pools, options DBOptions) *Resource {
+	options.LockTimeout = cmp.Or(options.LockTimeout, defaultLockTimeout)
 	r := &Resource{
 		client:      c,
 		name:        name,
-		dialect:     d,
+		dialect:     options.Dialect,
 		pools:       pools,
-		options:     o,
+		options:     options,
+		openNow:     make(chan struct{}, 1),
 		rescan:      make(chan struct{}, 1),
 		reconnected: make(chan struct{}, 1),
 		throttle:    newThrottle(name),
 	}
-	r.server, _ = d.(serverDialect)
+	r.server, _ = r.dialect.(serverDialect)
+	first := newOpening()
+	r.opening.Store(first)
 
-	// Announce the resource only after the database has passed its checks, because the leader then starts to
-	// send commands for it.
-	err := checkName(name)
-	if err == nil {
-		err = r.open(ctx)
-	}
+	// Announce the resource before it is open. An announcement replaces the session, so a later one would
+	// fail the transaction that has waited for it.
+	err := r.checkOptions()
 	if err == nil {
 		err = announce(c, c.resources, name, r)
 	}
 	if err != nil {
+		c.log.Error("the database cannot take part in transactions", "resource", name, "error", err)
 		r.close()
-		return nil, err
+		first.err = err
+		close(first.done)
+		return r
 	}
 
-	c.spawn(r.keepRecovering)
+	c.spawn(r.serve)
+	return r
+}
+
+func (r *Resource) checkOptions() error {
+	switch {
+	case r.dialect == nil:
+		return errBadOptions.with("the driver of "+r.name+" is unknown", "set DBOptions.Dialect")
+	case r.options.LockTimeout < time.Millisecond:
+		return errBadOptions.with("the lock timeout of "+r.name+" is below 1 ms", "raise DBOptions.LockTimeout")
+	}
+	return checkName(r.name)
+}
+
+// Ready waits until the database has passed its checks, or an attempt to open it has failed. Call it at
+// startup to notice a wrong address or setting before the first transaction does. It needs no coordinator.
+func (r *Resource) Ready(ctx context.Context) error {
+	attempt := r.opening.Load()
+	select {
+	case <-attempt.done:
+		return attempt.err
+	default:
+	}
+
+	notify(r.openNow)
+	select {
+	case <-attempt.done:
+		return attempt.err
+	case <-ctx.Done():
+		return r.dialect.wrap(opConnect, r.name, ctx.Err())
+	case <-r.client.ctx.Done():
+		return errBadOptions.with(errClosed, "create a new client")
+	}
+}
+
+// serve opens the database, and then monitors it and recovers its branches until the client is closed.
+func (r *Resource) serve() {
+	c := r.client
+	var logged time.Time
+	for err := r.attemptOpen(); err != nil; err = r.attemptOpen() {
+		if c.ctx.Err() == nil && time.Since(logged) > warningInterval {
+			logged = time.Now()
+			c.log.Warn("the database cannot take part in transactions yet", "resource", r.name, "error", err)
+		}
+
+		select {
+		case <-c.ctx.Done():
+			return
+		case <-r.openNow:
+		case <-time.After(monitorInterval):
+		}
+	}
+
 	if r.server != nil {
 		c.spawn(r.keepMonitoring)
 	}
-	return r, nil
+	r.keepRecovering()
+}
+
+// attemptOpen publishes the result of one attempt to the callers of Ready.
+func (r *Resource) attemptOpen() error {
+	attempt := r.opening.Load()
+	attempt.err = r.open(r.client.ctx)
+	if attempt.err != nil {
+		r.opening.Store(newOpening())
+	}
+	close(attempt.done)
+	return attempt.err
 }
 
 // open checks the database, and creates the tables that must exist from the start.

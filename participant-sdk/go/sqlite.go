@@ -31,11 +31,12 @@ var sqliteText = statements{
 		"vow_expiry": {
 			"CREATE TABLE IF NOT EXISTS main.vow_expiry(scope INTEGER PRIMARY KEY, deadline INTEGER NOT NULL)"},
 	},
-	commit:     "COMMIT",
-	rollback:   []string{"ROLLBACK"},
-	fence:      []string{upsertFence},
-	raiseBound: upsertBound,
-	retention:  24 * time.Hour,
+	commit:        "COMMIT",
+	rollback:      []string{"ROLLBACK"},
+	moveSavepoint: []string{"RELEASE SAVEPOINT vow_app", "SAVEPOINT vow_app"},
+	fence:         []string{upsertFence},
+	raiseBound:    upsertBound,
+	retention:     24 * time.Hour,
 }
 
 func (sqlite) text() *statements { return &sqliteText }
@@ -61,7 +62,7 @@ func (s sqlite) wrap(op operation, subject string, err error) error {
 }
 
 func (sqlite) connect(ctx context.Context, conn *connection) error {
-	return conn.execAll(ctx, fmt.Sprint("PRAGMA busy_timeout = ", lockTimeout.Milliseconds()),
+	return conn.execAll(ctx, fmt.Sprint("PRAGMA busy_timeout = ", conn.resource.options.LockTimeout.Milliseconds()),
 		"PRAGMA synchronous = FULL")
 }
 

@@ -395,6 +395,9 @@ func (t *transaction) close(interrupt context.CancelFunc) {
 	t.closed = true
 	t.mu.Unlock()
 
+	for _, access := range t.accesses {
+		access.revoke()
+	}
 	interrupt()
 	for _, access := range t.accesses {
 		err := access.end()

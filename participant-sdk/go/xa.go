@@ -30,12 +30,15 @@ func (b *branch) markerKey() string {
 // begin starts the xa branch on a connection, which it keeps until the prepare or the deadline.
 func (b *branch) begin(ctx context.Context, deadline time.Time) error {
 	r := b.resource
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+
+	if err := r.Ready(ctx); err != nil {
+		return err
+	}
 	if r.xaError != nil {
 		return r.xaError
 	}
-
-	ctx, cancel := context.WithDeadline(ctx, deadline)
-	defer cancel()
 
 	// Take a connection, and begin. If the deadline has passed meanwhile, report that instead of the error
 	// that it caused, and close the connection to roll back a branch that has begun.
@@ -64,7 +67,7 @@ func (b *branch) begin(ctx context.Context, deadline time.Time) error {
 }
 
 // openAccess gives the application a new access to the connection of an active branch.
-func (b *branch) openAccess() { b.access = &Access{conn: b.conn} }
+func (b *branch) openAccess() { b.access = newAccess(b.conn) }
 
 // isActive reports whether the branch is an xa branch that is not yet prepared.
 func (b *branch) isActive() bool { return b.conn != nil }

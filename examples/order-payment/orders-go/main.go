@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgxpool"
+
 	"vow.invalid/vow"
 	"vow.invalid/vow/vowpgx"
 )
@@ -42,13 +44,14 @@ func run(ctx context.Context) error {
 	}
 	defer client.Close()
 
-	db, err := vowpgx.Open(ctx, client, "orders-db", setting("DATABASE", "postgresql:///orders"))
+	pool, err := pgxpool.New(ctx, setting("DATABASE", "postgresql:///orders"))
 	if err != nil {
 		return err
 	}
-	if _, err := db.Pool.Exec(ctx, schema); err != nil {
+	if _, err := pool.Exec(ctx, schema); err != nil {
 		return err
 	}
+	db := vowpgx.Wrap(client, "orders-db", pool)
 
 	s := &service{
 		client:    client,

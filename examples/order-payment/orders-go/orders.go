@@ -16,7 +16,7 @@ import (
 
 type service struct {
 	client                        *vow.Client
-	db                            *vowpgx.DB
+	db                            *vowpgx.Pool
 	http                          *http.Client // adds each request to the transaction in its context
 	inventory, payments, couriers string       // base URLs
 	timeout                       time.Duration

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/url"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,6 +15,7 @@ import (
 
 	"vow.invalid/vow"
 	"vow.invalid/vow/vowpgx"
+	"vow.invalid/vow/vowsql"
 )
 
 // setStandby makes all of PostgreSQL's commits wait for the named standby, or for none.
@@ -38,10 +41,8 @@ func TestStalledPreparesAreLimitedAndNeverCancelled(t *testing.T) {
 	run := func(timeout time.Duration) {
 		options := vow.RunOptions{Timeout: timeout, MaxAttempts: 1}
 		results <- s.RunWith(background, "stall", options, func(ctx context.Context) error {
-			return s.db.WithConn(ctx, func(c *pgx.Conn) error {
-				sockets <- c.PgConn().Conn()
-				return nil
-			})
+			sockets <- s.socket(ctx)
+			return nil
 		})
 	}
 	waiting := func() int { return s.query("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'") }
@@ -81,7 +82,7 @@ func TestBorrowedConnectionKeepsItsSettings(t *testing.T) {
 
 	client := vow.Must(vow.NewClient(vow.Config{}))
 	defer client.Close()
-	db := vow.Must(vowpgx.New(background, client, uniqueName(), pool, vow.DBOptions{}))
+	db := vowpgx.Wrap(client, uniqueName(), pool)
 	for _, result := range []error{nil, errors.New("declined")} {
 		work := func(ctx context.Context) error {
 			vow.Must(db.Exec(ctx, "SELECT 1"))
@@ -94,7 +95,8 @@ func TestBorrowedConnectionKeepsItsSettings(t *testing.T) {
 }
 
 func TestSQLDeadlineReleasesTheLocksOfARunningFunction(t *testing.T) {
-	forEachDriver(t, func(t *testing.T, client *vow.Client, db *vow.DB, _ string) {
+	forEachDriver(t, func(t *testing.T, client *vow.Client, db database) {
+		t.Parallel()
 		work := func(ctx context.Context) error {
 			_, err := db.ExecContext(ctx, withdraw)
 			return err
@@ -115,7 +117,7 @@ func TestSQLDeadlineReleasesTheLocksOfARunningFunction(t *testing.T) {
 func TestSQLAutocommitDoesNotOutliveItsCallback(t *testing.T) {
 	client := vow.Must(vow.NewClient(vow.Config{}))
 	defer client.Close()
-	db := openMySQL(t, client)
+	db := openSQL(t, client, "mysql", vow.DBOptions{})
 
 	declined := errors.New("declined")
 	for _, statement := range []string{"SET autocommit = 1", withdraw} {
@@ -124,18 +126,80 @@ func TestSQLAutocommitDoesNotOutliveItsCallback(t *testing.T) {
 			return declined
 		}), declined)
 	}
-	expectSQLBalance(t, db, 100)
+	db.expectBalance(t, 100)
 }
 
-// database/sql hides PostgreSQL's handshake, so the SDK cannot exclude a pooler.
-func TestSQLCommitOnPostgresIsProbed(t *testing.T) {
-	s := startService(t, vow.Config{})
-	source := vow.Source{Dialect: vow.Postgres, Driver: "pgx", DSN: s.db.Pool.Config().ConnString()}
-	db := vow.Must(vow.Open(background, s.Client, uniqueName(), source))
+// Other drivers than pgx hide PostgreSQL's handshake, so the SDK cannot exclude a pooler.
+func TestOnlyCommitsThroughOtherDriversAreProbed(t *testing.T) {
+	client := newClient(t, vow.Config{})
+	for driver, want := range map[string]int{"pgx": 0, "postgres": 1} {
+		db := openSQL(t, client, driver, vow.DBOptions{})
+		expectError(t, client.Run(background, "withdraw", db.withdraw), nil)
 
-	expectError(t, s.Run(background, "withdraw", func(ctx context.Context) error {
-		_, err := db.ExecContext(ctx, withdraw)
-		return err
+		probed := db.scanInt(background, "SELECT count(*) FROM vow_xa WHERE nonce > 0 AND probes > 0")
+		expect(t, "the number of probed markers with "+driver, probed, want)
+	}
+}
+
+func TestOnlyPgxIsAcceptedWithSynchronousStandbys(t *testing.T) {
+	client := newClient(t, vow.Config{})
+	address := openSQL(t, client, "postgres", vow.DBOptions{}).dsn // creates Vow's tables
+	setStandby(t, "absent")
+	defer setStandby(t, "")
+
+	ready := func(driver string) error {
+		return vowsql.Connector(client, uniqueName(), vow.Must(vowsql.FromDSN(driver, address))).Ready(background)
+	}
+	expectCode(t, ready("postgres"), "VOW-5110")
+	expectError(t, ready("pgx"), nil)
+}
+
+// The server must release the locks by itself if the process freezes, because the SDK's timer then stops too.
+func TestServerEndsAnIdleBranchAfterItsDeadline(t *testing.T) {
+	s := startService(t, vow.Config{})
+	const query = "SELECT setting::int FROM pg_settings WHERE name = 'idle_in_transaction_session_timeout'"
+
+	var timeoutMs int
+	options := vow.RunOptions{Timeout: 30 * time.Second}
+	expectError(t, s.RunWith(background, "idle", options, func(ctx context.Context) error {
+		return s.db.QueryRow(ctx, query).Scan(&timeoutMs)
 	}), nil)
-	expect(t, "the number of probed markers", s.query("SELECT count(*) FROM vow_xa WHERE nonce > 0 AND probes > 0"), 1)
+	expect(t, "a timeout near the deadline", timeoutMs > 10_000 && timeoutMs <= 31_000, true)
+}
+
+func TestLockTimeoutIsConfigurable(t *testing.T) {
+	client := newClient(t, vow.Config{})
+	for driver, query := range map[string]string{
+		"pgx":   "SELECT setting::int FROM pg_settings WHERE name = 'lock_timeout'",
+		"mysql": "SELECT @@innodb_lock_wait_timeout * 1000",
+	} {
+		db := openSQL(t, client, driver, vow.DBOptions{LockTimeout: 7 * time.Second})
+		check := func(ctx context.Context) error {
+			expect(t, "the lock timeout with "+driver, db.scanInt(ctx, query), 7000)
+			return nil
+		}
+		expectError(t, client.Run(background, "check", check), nil)
+		expectError(t, db.Local(background, check), nil)
+	}
+}
+
+func TestDatabaseThatIsMissingAtStartupJoinsLater(t *testing.T) {
+	client := newClient(t, vow.Config{})
+	address := vow.Must(url.Parse(newPostgres()))
+	template := strings.TrimPrefix(address.Path, "/")
+	address.Path = uniqueName()
+
+	pool := vowpgx.Wrap(client, uniqueName(), vow.Must(pgxpool.New(background, address.String())))
+	s := service{Client: client, db: pool}
+	defer s.Close()
+	once := vow.RunOptions{MaxAttempts: 1}
+	expectCode(t, pool.Ready(background), "VOW-5211")
+	expectCode(t, s.RunWith(background, "early", once, s.withdraw), "VOW-5211")
+
+	admin := vow.Must(pgx.Connect(background, os.Getenv("VOW_TEST_POSTGRES")))
+	defer admin.Close(background)
+	vow.Must(admin.Exec(background, "CREATE DATABASE "+address.Path+" TEMPLATE "+template))
+	waitUntil(t, "the database is ready", func() bool { return pool.Ready(background) == nil })
+	expectError(t, s.RunWith(background, "late", once, s.withdraw), nil)
+	s.expectBalance(t, 90)
 }

@@ -27,7 +27,7 @@ var internal = vow.ServeOptions{
 	Trusted: func(r *http.Request) bool { return strings.HasPrefix(r.RemoteAddr, "127.0.0.1:") },
 }
 
-func paymentsHandler(client *vow.Client, db *vowpgx.DB) http.Handler {
+func paymentsHandler(client *vow.Client, db *vowpgx.Pool) http.Handler {
 	return client.Middleware(internal)(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, err := db.Exec(r.Context(), "UPDATE account SET balance = balance + 10 WHERE id = 1"); err != nil {
 			vow.WriteError(w, r, err) // tells the caller whether to retry
@@ -37,7 +37,7 @@ func paymentsHandler(client *vow.Client, db *vowpgx.DB) http.Handler {
 
 var services = &http.Client{Transport: &vow.Transport{Hosts: []string{"payments", "127.0.0.1"}}}
 
-func placeOrder(ctx context.Context, client *vow.Client, db *vowpgx.DB, paymentsURL string) error {
+func placeOrder(ctx context.Context, client *vow.Client, db *vowpgx.Pool, paymentsURL string) error {
 	options := vow.RunOptions{Timeout: 5 * time.Second}
 	return client.RunWith(ctx, "place-order", options, func(ctx context.Context) error {
 		if _, err := db.Exec(ctx, "UPDATE account SET balance = balance - 10 WHERE id = 1"); err != nil {
@@ -67,7 +67,7 @@ func Example_services() {
 	// Output: <nil> 90 110
 }
 
-func chargeHandler(client *vow.Client, db *vowpgx.DB) http.Handler {
+func chargeHandler(client *vow.Client, db *vowpgx.Pool) http.Handler {
 	return client.Middleware(internal)(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		tag, err := db.Exec(r.Context(), "UPDATE account SET balance = balance - 500 WHERE id = 1 AND balance >= 500")
 		if err == nil && tag.RowsAffected() == 0 {
@@ -79,7 +79,7 @@ func chargeHandler(client *vow.Client, db *vowpgx.DB) http.Handler {
 	}))
 }
 
-func ordersHandler(client *vow.Client, db *vowpgx.DB, chargeURL string) http.HandlerFunc {
+func ordersHandler(client *vow.Client, db *vowpgx.Pool, chargeURL string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if err := placeOrder(r.Context(), client, db, chargeURL); err != nil {
 			vow.WriteError(w, r, err) // the end user receives 402 and "insufficient funds"
@@ -98,7 +98,7 @@ type payment struct {
 	Amount  int `json:"amount"`
 }
 
-func registerReservation(ctx context.Context, db *vowpgx.DB) (*vow.Action[payment], error) {
+func registerReservation(ctx context.Context, db *vowpgx.Pool) (*vow.Action[payment], error) {
 	change := func(ctx context.Context, account, balance, reserved int) error {
 		_, err := db.Exec(ctx, "UPDATE account SET balance = balance + $2, reserved = reserved + $3 WHERE id = $1",
 			account, balance, reserved)
@@ -125,7 +125,7 @@ func Example_tcc() {
 	// Output: <nil> 70 0
 }
 
-func registerCharge(ctx context.Context, db *vowpgx.DB) error {
+func registerCharge(ctx context.Context, db *vowpgx.Pool) error {
 	charge := func(ctx context.Context, p payment) error {
 		tag, err := db.Exec(ctx, "UPDATE account SET balance = balance - $2 WHERE id = $1 AND balance >= $2",
 			p.Account, p.Amount)
@@ -182,7 +182,7 @@ func Example_saga() {
 	// <nil> compensated 70
 }
 
-func addInterest(ctx context.Context, client *vow.Client, db *vowpgx.DB) error {
+func addInterest(ctx context.Context, client *vow.Client, db *vowpgx.Pool) error {
 	lock, err := client.Lock(ctx, "interest", vow.LockOptions{Wait: 5 * time.Second})
 	if err != nil {
 		return err

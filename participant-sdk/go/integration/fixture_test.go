@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"log"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 
 	"vow.invalid/vow"
 	"vow.invalid/vow/vowpgx"
@@ -55,13 +57,27 @@ func newPostgres() string {
 // service is a client with its own database.
 type service struct {
 	*vow.Client
-	db   *vowpgx.DB
+	db   *vowpgx.Pool
 	name string
 }
 
 func newService(name string, config vow.Config) service {
 	client := vow.Must(vow.NewClient(config))
-	return service{client, vow.Must(vowpgx.Open(background, client, name, newPostgres())), name}
+	return service{client, wrap(client, name, newPostgres()), name}
+}
+
+// wrap returns an open database on a new pool.
+func wrap(client *vow.Client, name, address string) *vowpgx.Pool {
+	pool := vowpgx.Wrap(client, name, vow.Must(pgxpool.New(background, address)))
+	if err := pool.Ready(background); err != nil {
+		panic(err)
+	}
+	return pool
+}
+
+func (s service) Close() {
+	s.Client.Close()
+	s.db.Close()
 }
 
 // startService disables periodic recovery, which could hide a branch that the SDK has left behind.
@@ -77,8 +93,13 @@ func (s service) withdraw(ctx context.Context) error {
 	return err
 }
 
+// socket returns the socket of the transaction in ctx.
+func (s service) socket(ctx context.Context) *net.TCPConn {
+	return vow.Must(s.db.Acquire(ctx)).Conn().PgConn().Conn().(*net.TCPConn)
+}
+
 func (s service) query(statement string) (value int) {
-	if err := s.db.Pool.QueryRow(background, statement).Scan(&value); err != nil {
+	if err := s.db.Unwrap().QueryRow(background, statement).Scan(&value); err != nil {
 		panic(err)
 	}
 	return value

@@ -362,7 +362,7 @@ func TestMiddlewareJoinsTheTransactionOfItsProcess(t *testing.T) {
 
 // connect returns a connection that outlives the service's client.
 func (s service) connect(t *testing.T) *pgx.Conn {
-	conn := vow.Must(pgx.ConnectConfig(background, s.db.Pool.Config().ConnConfig))
+	conn := vow.Must(pgx.ConnectConfig(background, s.db.Unwrap().Config().ConnConfig))
 	t.Cleanup(func() { conn.Close(background) })
 	return conn
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -17,10 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"vow.invalid/vow"
-	"vow.invalid/vow/vowpgx"
 )
 
 func TestCancellationAfterPrepareRollsBack(t *testing.T) {
@@ -151,7 +147,8 @@ func TestPlainStepIsCompensatedWithTheSameKey(t *testing.T) {
 // Neither database sees the cycle, so only the lock timeout ends it.
 func TestDeadlockAcrossDatabasesIsRetried(t *testing.T) {
 	s := startService(t, vow.Config{})
-	other := service{s.Client, vow.Must(vowpgx.Open(background, s.Client, uniqueName(), newPostgres())), ""}
+	other := service{s.Client, wrap(s.Client, uniqueName(), newPostgres()), ""}
+	defer other.Close()
 	var attempts atomic.Int32
 	var bothLocked sync.WaitGroup
 	bothLocked.Add(2)
@@ -178,29 +175,9 @@ func TestDeadlockAcrossDatabasesIsRetried(t *testing.T) {
 	other.expectBalance(t, 80)
 }
 
-func TestPgxBatchAndCopyAreTransactional(t *testing.T) {
-	s := startService(t, vow.Config{})
-	for _, c := range []struct {
-		result error
-		sum    int
-	}{{errors.New("declined"), 200}, {nil, 195}} {
-		expectError(t, s.Run(background, "native", func(ctx context.Context) error {
-			var batch pgx.Batch
-			batch.Queue(withdraw)
-			expectError(t, s.db.WithConn(ctx, func(conn *pgx.Conn) error {
-				rows := pgx.CopyFromRows([][]any{{3, 5}})
-				vow.Must(conn.CopyFrom(ctx, pgx.Identifier{"account"}, []string{"id", "balance"}, rows))
-				return conn.SendBatch(ctx, &batch).Close()
-			}), nil)
-			return c.result
-		}), c.result)
-		expect(t, "the sum", s.query("SELECT sum(balance) FROM account"), c.sum)
-	}
-}
-
 func TestStatementsOutsideTheTransactionFail(t *testing.T) {
 	s := startService(t, vow.Config{})
-	expectCode(t, s.withdraw(background), "VOW-5004")
+	expectCode(t, s.withdraw(background), "VOW-5070")
 	var kept context.Context
 	expectError(t, s.Run(background, "keep", func(ctx context.Context) error {
 		kept = context.WithoutCancel(ctx)
@@ -240,12 +217,13 @@ func goroutines() []string {
 func TestCloseEndsAllGoroutinesAndReleasesLocks(t *testing.T) {
 	before := goroutines()
 	s := startService(t, vow.Config{LeaseTTL: time.Minute})
-	db := openMySQL(t, s.Client)
+	db := openSQL(t, s.Client, "mysql", vow.DBOptions{})
 	expectError(t, s.Run(background, "both", func(ctx context.Context) error {
 		vow.Must(db.ExecContext(ctx, withdraw))
 		return s.withdraw(ctx)
 	}), nil)
 	lock := vow.Must(s.Lock(background, s.name, vow.LockOptions{}))
+	db.Close()
 	s.Close()
 	waitUntil(t, "the new goroutines have ended", func() bool {
 		return !slices.ContainsFunc(goroutines(), func(id string) bool { return !slices.Contains(before, id) })
@@ -274,7 +252,8 @@ func TestTryDoesNotWaitForTheConnectionOfItsOwnBranch(t *testing.T) {
 	s := startService(t, vow.Config{})
 	address := vow.Must(url.Parse(newPostgres()))
 	address.RawQuery += "&pool_max_conns=1"
-	s.db = vow.Must(vowpgx.Open(background, s.Client, uniqueName(), address.String()))
+	s.db = wrap(s.Client, uniqueName(), address.String())
+	defer s.Close()
 	reserve := vow.Must(registerReservation(background, s.db))
 	expectError(t, s.RunWith(background, "both", vow.RunOptions{MaxAttempts: 1}, func(ctx context.Context) error {
 		return errors.Join(s.withdraw(ctx), reserve.Try(ctx, &payment{Account: 2, Amount: 5}))
@@ -302,7 +281,7 @@ func TestUnexpectedEOFIsRetriedOnlyIfItComesFromTheDatabase(t *testing.T) {
 	for want, fail := range map[int]func(context.Context) error{
 		1: func(context.Context) error { return io.ErrUnexpectedEOF },
 		2: func(ctx context.Context) error {
-			_ = s.db.WithConn(ctx, func(c *pgx.Conn) error { return c.PgConn().Conn().(*net.TCPConn).CloseRead() })
+			_ = s.socket(ctx).CloseRead()
 			return s.db.QueryRow(ctx, "SELECT pg_sleep(0.5)").Scan(nil)
 		},
 	} {

@@ -4,53 +4,37 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net"
-	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"vow.invalid/vow"
+	"vow.invalid/vow/internal/pgxconn"
 )
 
-const socketTimeout = 5 * time.Second
-
-// pool is the vow.Pool of a pgx pool.
-type pool struct {
+// sdkPool is the vow.Pool of a pgx pool.
+type sdkPool struct {
 	pool  *pgxpool.Pool
-	owned bool
+	owned bool // false for the application's pool
 }
 
-// skipPing marks the context of the SDK's own Acquire.
-type skipPing struct{}
-
-// newPool returns a pool whose slots a silent or frozen server cannot occupy for long.
-func newPool(ctx context.Context, config *pgxpool.Config) (pool, error) {
-	config = config.Copy()
-	config.ConnConfig.ConnectTimeout = cmp.Or(config.ConnConfig.ConnectTimeout, socketTimeout)
+// newSDKPool returns a pool with the application's configuration, whose slots a silent or frozen server
+// cannot occupy for long.
+func newSDKPool(application *pgxpool.Pool, size int) sdkPool {
+	config := application.Config()
+	config.MaxConns = int32(size)
+	config.MinConns = 0
+	config.MinIdleConns = 0
+	config.ConnConfig.ConnectTimeout = cmp.Or(config.ConnConfig.ConnectTimeout, pgxconn.SocketTimeout)
 
 	// The SDK replaces dead connections itself, and could not interrupt a ping.
-	config.ShouldPing = func(ctx context.Context, params pgxpool.ShouldPingParams) bool {
-		return ctx.Value(skipPing{}) == nil && params.IdleDuration > time.Second
-	}
+	config.ShouldPing = func(context.Context, pgxpool.ShouldPingParams) bool { return false }
 
-	dial := config.ConnConfig.DialFunc
-	config.ConnConfig.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
-		socket, err := dial(ctx, network, address)
-		if tcp, ok := socket.(*net.TCPConn); ok && err == nil {
-			// Where the system rejects these options, the deadlines still apply.
-			keepAlive := net.KeepAliveConfig{Enable: true, Idle: 2 * time.Second, Interval: time.Second}
-			_ = tcp.SetKeepAliveConfig(keepAlive)
-			setUserTimeout(tcp)
-		}
-		return socket, err
-	}
-
-	native, err := pgxpool.NewWithConfig(context.WithoutCancel(ctx), config)
-	return pool{pool: native, owned: true}, err
+	pool := vow.Must(pgxpool.NewWithConfig(context.Background(), config)) // only an invalid size fails
+	return sdkPool{pool: pool, owned: true}
 }
 
-func (p pool) Acquire(ctx context.Context) (vow.Conn, error) {
-	c, err := p.pool.Acquire(context.WithValue(ctx, skipPing{}, true))
+func (p sdkPool) Acquire(ctx context.Context) (vow.Conn, error) {
+	pooled, err := p.pool.Acquire(ctx)
 	// The plain error would claim that all connections stayed in use.
 	if err == context.DeadlineExceeded && p.pool.Stat().AcquiredConns() < p.pool.Stat().MaxConns() {
 		return nil, fmt.Errorf("no connection became ready: %w", err)
@@ -59,19 +43,48 @@ func (p pool) Acquire(ctx context.Context) (vow.Conn, error) {
 		return nil, err
 	}
 
-	session := c.Conn().PgConn()
-	state, known := session.CustomData()["vow"].(*vow.ConnState)
-	if !known {
-		state = &vow.ConnState{PID: session.PID(), ReportsCancelledWaits: true}
-		session.CustomData()["vow"] = state
+	c := &sdkConn{Conn: pgxconn.Conn{Native: pooled.Conn()}, pool: p.pool, pooled: pooled}
+	data := c.Native.PgConn().CustomData()
+	c.state, _ = data["vow"].(*vow.ConnState)
+	if c.state == nil {
+		c.state = c.NewState()
+		data["vow"] = c.state
+		if p.owned {
+			c.DetectSilence()
+		}
 	}
-	return &conn{pool: p.pool, pooled: c, native: c.Conn(), state: state}, nil
+	return c, nil
 }
 
-func (p pool) Reset() { p.pool.Reset() }
+func (p sdkPool) Reset() { p.pool.Reset() }
 
-func (p pool) Close() {
+func (p sdkPool) Close() {
 	if p.owned {
 		p.pool.Close()
+	}
+}
+
+// sdkConn is the vow.Conn of a pooled connection.
+type sdkConn struct {
+	pgxconn.Conn
+	pool   *pgxpool.Pool
+	pooled *pgxpool.Conn
+	state  *vow.ConnState
+}
+
+func (c *sdkConn) State() *vow.ConnState { return c.state }
+
+func (c *sdkConn) Release(reusable bool) {
+	if reusable {
+		c.pooled.Release()
+		return
+	}
+
+	// The pool would keep the slot for 15 s while pgx tries to cancel an application's statement on a frozen
+	// server.
+	c.Close()
+	c.pooled.Hijack()
+	if hook := c.pool.Config().BeforeClose; hook != nil {
+		hook(c.Native)
 	}
 }

@@ -59,7 +59,7 @@ class GoSdk(unittest.TestCase):
 
     def test_readme_first_program(self):
         program, (install, prepare, run) = readme_blocks("go")[0], readme_blocks("sh")[:3]
-        self.assertLessEqual(len(program.splitlines()), 25)
+        self.assertLessEqual(len(program.splitlines()), 26)
         postgres, directory = servers().postgres, servers().sandbox.directory()
         (directory / "main.go").write_text(program)
         script = install.replace("/path/to/vow", str(ROOT)) + prepare + run

@@ -1,14 +1,19 @@
-// The benchmark of the Go SDK: transfers between two PostgreSQL databases, with Vow or with a bare loop of
-// prepare and commit. bench/sdks/compare.py runs it.
+// The benchmark of the Go SDK: transfers between two PostgreSQL databases. bench/sdks/compare.py runs it.
+//
+// The modes vow and bare compare a transaction with a bare loop of prepare and commit. The other modes compare
+// an enlisted database outside a transaction with a plain one, through database/sql and through pgx.
 package main
 
 import (
 	"context"
 	"crypto/rand"
+	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"flag"
 	"fmt"
 	"log"
+	"log/slog"
 	mathrand "math/rand/v2"
 	"os"
 	"path/filepath"
@@ -18,10 +23,13 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
+	_ "github.com/jackc/pgx/v5/stdlib"
 
 	"vow.invalid/vow"
 	"vow.invalid/vow/vowpgx"
+	"vow.invalid/vow/vowsql"
 )
 
 const (
@@ -30,7 +38,7 @@ const (
 )
 
 var (
-	mode      = flag.String("mode", "vow", "bare or vow")
+	mode      = flag.String("mode", "vow", "vow, bare, enlisted, plain, enlisted-pgx or plain-pgx")
 	east      = flag.String("east", "", "the URL of the first database")
 	west      = flag.String("west", "", "the URL of the second database")
 	threads   = flag.Int("threads", 16, "concurrent transactions")
@@ -54,13 +62,19 @@ func main() {
 	case "vow":
 		client := vow.Must(vow.NewClient(vow.Config{}))
 		defer client.Close()
-		dbs := [2]*vowpgx.DB{
-			vow.Must(vowpgx.New(ctx, client, "go-east", pools[0], vow.DBOptions{})),
-			vow.Must(vowpgx.New(ctx, client, "go-west", pools[1], vow.DBOptions{})),
+		dbs := wrapBoth(client, pools)
+		transfer = func(ctx context.Context) error {
+			return client.Run(ctx, "transfer", func(ctx context.Context) error { return updateBoth(ctx, dbs) })
 		}
-		transfer = func(ctx context.Context) error { return vowTransfer(ctx, client, dbs) }
+	case "plain-pgx":
+		transfer = func(ctx context.Context) error { return updateBoth(ctx, pools) }
+	case "enlisted-pgx":
+		dbs := wrapBoth(newClientWithoutCoordinator(), pools)
+		transfer = func(ctx context.Context) error { return updateBoth(vow.WithoutTransaction(ctx), dbs) }
+	case "plain", "enlisted":
+		transfer = sqlTransfer(*mode == "enlisted")
 	default:
-		log.Fatal("--mode must be bare or vow")
+		log.Fatal("unknown --mode " + *mode)
 	}
 
 	warmUp := repeat(ctx, time.Second, transfer)
@@ -120,15 +134,58 @@ func cpuTime() time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-func vowTransfer(ctx context.Context, client *vow.Client, dbs [2]*vowpgx.DB) error {
-	return client.Run(ctx, "transfer", func(ctx context.Context) error {
+// newClientWithoutCoordinator shows that work outside a transaction needs none.
+func newClientWithoutCoordinator() *vow.Client {
+	return vow.Must(vow.NewClient(vow.Config{Endpoints: []string{"127.0.0.1:1"}, Logger: slog.New(slog.DiscardHandler)}))
+}
+
+func wrapBoth(client *vow.Client, pools [2]*pgxpool.Pool) [2]*vowpgx.Pool {
+	return [2]*vowpgx.Pool{vowpgx.Wrap(client, "go-east", pools[0]), vowpgx.Wrap(client, "go-west", pools[1])}
+}
+
+type execer interface {
+	Exec(ctx context.Context, sql string, args ...any) (pgconn.CommandTag, error)
+}
+
+func updateBoth[DB execer](ctx context.Context, dbs [2]DB) error {
+	for i, db := range dbs {
+		if _, err := db.Exec(ctx, update, amounts[i], mathrand.N(accounts)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sqlTransfer returns a transfer that reads and updates each database through database/sql, without a
+// distributed transaction.
+func sqlTransfer(isEnlisted bool) func(context.Context) error {
+	connectors := [2]driver.Connector{vow.Must(vowsql.FromDSN("pgx", *east)), vow.Must(vowsql.FromDSN("pgx", *west))}
+	if isEnlisted {
+		client := newClientWithoutCoordinator()
+		connectors[0] = vowsql.Connector(client, "go-east", connectors[0])
+		connectors[1] = vowsql.Connector(client, "go-west", connectors[1])
+	}
+
+	var dbs [2]*sql.DB
+	for i, connector := range connectors {
+		dbs[i] = sql.OpenDB(connector)
+		dbs[i].SetMaxIdleConns(*threads)
+	}
+
+	return func(ctx context.Context) error {
 		for i, db := range dbs {
-			if _, err := db.Exec(ctx, update, amounts[i], mathrand.N(accounts)); err != nil {
+			// The read has no marked context, which is the slower case: the connector must examine its SQL.
+			id := mathrand.N(accounts)
+			err := db.QueryRowContext(ctx, "SELECT balance FROM bench_go WHERE id = $1", id).Scan(new(int64))
+			if err != nil {
+				return err
+			}
+			if _, err := db.ExecContext(vow.WithoutTransaction(ctx), update, amounts[i], id); err != nil {
 				return err
 			}
 		}
 		return nil
-	})
+	}
 }
 
 func bareTransfer(ctx context.Context, pools [2]*pgxpool.Pool, decisions *os.File) error {

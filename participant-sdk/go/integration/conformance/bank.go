@@ -3,21 +3,26 @@ package main
 import (
 	"bytes"
 	"context"
+	"database/sql"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	_ "github.com/go-sql-driver/mysql"
+	"github.com/jackc/pgx/v5/pgxpool"
+	_ "github.com/jackc/pgx/v5/stdlib"
 	_ "github.com/mattn/go-sqlite3"
 
 	"vow.invalid/vow"
 	"vow.invalid/vow/vowpgx"
+	"vow.invalid/vow/vowsql"
 )
 
 type work struct {
@@ -88,27 +93,33 @@ func openBank(ctx context.Context, client *vow.Client, name, address string) (b 
 	return b, errors.Join(err, stepErr, sagaErr)
 }
 
+// connect uses vowpgx for PostgreSQL, unless BANK_DRIVER names a driver of database/sql.
 func (b *bank) connect(ctx context.Context, name string, address *url.URL) error {
-	source := vow.Source{Dialect: vow.SQLite, Driver: "sqlite3", DSN: address.Path}
+	driver, dsn := "sqlite3", address.Path
 	switch address.Scheme {
 	case "mysql":
-		dsn := fmt.Sprintf("%s@tcp(%s)%s", address.User, address.Host, address.Path)
-		source = vow.Source{Dialect: vow.MySQL, Driver: "mysql", DSN: dsn}
+		driver, dsn = "mysql", fmt.Sprintf("%s@tcp(%s)%s", address.User, address.Host, address.Path)
 	case "postgresql":
-		db, err := vowpgx.Open(ctx, b.client, name, address.String())
-		if err != nil {
-			return err
-		}
-		b.resource, b.exec = db.Resource, withoutResult(db.Exec)
-		return nil
+		driver, dsn = os.Getenv("BANK_DRIVER"), address.String()
 	}
 
-	db, err := vow.Open(ctx, b.client, name, source)
-	if err != nil {
-		return err
+	if driver == "" {
+		pool := vowpgx.Wrap(b.client, name, newPool(ctx, dsn))
+		b.resource, b.exec = pool.Resource, withoutResult(pool.Exec)
+	} else {
+		connector := vowsql.Connector(b.client, name, vow.Must(vowsql.FromDSN(driver, dsn)))
+		b.resource, b.exec = connector.Resource, withoutResult(sql.OpenDB(connector).ExecContext)
 	}
-	b.resource, b.exec = db.Resource, withoutResult(db.ExecContext)
-	return nil
+	return b.resource.Ready(ctx)
+}
+
+// newPool returns a pool with the settings that the guide recommends for failovers.
+func newPool(ctx context.Context, address string) *pgxpool.Pool {
+	config := vow.Must(pgxpool.ParseConfig(address))
+	config.MaxConns = 16
+	config.ConnConfig.ConnectTimeout = 5 * time.Second
+	config.ShouldPing = func(context.Context, pgxpool.ShouldPingParams) bool { return false }
+	return vow.Must(pgxpool.NewWithConfig(ctx, config))
 }
 
 func withoutResult[R any](exec func(context.Context, string, ...any) (R, error)) func(context.Context, string) error {

@@ -168,7 +168,7 @@ ERRORS = {
         "serve large or streaming bodies outside transactions, or raise the middleware's max_body"),
     "savepoint_failed": Template("VOW-5078", "Misuse", "rolled_back", False,
         "cannot continue on {}, because an earlier statement has failed or ended the transaction: {}",
-        "roll back a session after its error, and run statements that may fail in a session or atomic block"),
+        "roll back a session after its error, and run statements that may fail in a session, not in autocommit mode"),
     "postgres.misconfigured": Template("VOW-5110", "Misuse", "rolled_back", False,
         "the PostgreSQL database is misconfigured: {}",
         "{}"),

@@ -1,4 +1,5 @@
-package vowpgx
+// Package pgxconn runs the SDK's own statements on a connection of pgx, for the packages vowpgx and vowsql.
+package pgxconn
 
 import (
 	"cmp"
@@ -7,12 +8,13 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
+	"net"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"vow.invalid/vow"
 )
@@ -21,61 +23,61 @@ var errWaitCancelled error = &pgconn.PgError{
 	Severity: "ERROR", Code: "57014", Message: "the wait for a synchronous standby was cancelled",
 }
 
-// conn is the vow.Conn of a pooled connection.
-type conn struct {
-	pool   *pgxpool.Pool
-	pooled *pgxpool.Conn
-	native *pgx.Conn
-	state  *vow.ConnState
+// SocketTimeout limits the time for which a connection waits for a silent server.
+const SocketTimeout = 5 * time.Second
+
+// Conn implements the requests of [vow.Conn].
+type Conn struct{ Native *pgx.Conn }
+
+// NewState returns the state of a connection that the SDK has not used yet.
+func (c Conn) NewState() *vow.ConnState {
+	return &vow.ConnState{PID: c.Native.PgConn().PID(), ReportsCancelledWaits: true}
 }
 
-func (c *conn) State() *vow.ConnState { return c.state }
-
-func (c *conn) CloseSocket() {
-	socket := c.native.PgConn().Conn()
+func (c Conn) socket() net.Conn {
+	socket := c.Native.PgConn().Conn()
 	if secure, ok := socket.(*tls.Conn); ok {
-		socket = secure.NetConn() // the closing alert could block
+		return secure.NetConn()
 	}
-	socket.Close()
+	return socket
 }
 
-// close ends the session without a cancel request.
-func (c *conn) close() {
+// DetectSilence makes the socket fail if the server stops acknowledging data. Where the system rejects these
+// options, the SDK's deadlines still apply.
+func (c Conn) DetectSilence() {
+	if tcp, ok := c.socket().(*net.TCPConn); ok {
+		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: 2 * time.Second, Interval: time.Second})
+		setUserTimeout(tcp)
+	}
+}
+
+// CloseSocket bypasses TLS, whose closing alert could block.
+func (c Conn) CloseSocket() { c.socket().Close() }
+
+// Close ends the session without a cancel request.
+func (c Conn) Close() {
 	c.CloseSocket()
-	c.native.Close(context.Background())
+	c.Native.Close(context.Background())
 }
 
-func (c *conn) Release(reusable bool) {
-	if reusable {
-		c.pooled.Release()
-		return
-	}
-
-	// The pool would keep the slot for 15 s while pgx tries to cancel an application's statement on a frozen
-	// server.
-	c.close()
-	c.pooled.Hijack()
-	if hook := c.pool.Config().BeforeClose; hook != nil {
-		hook(c.native)
-	}
-}
-
-func (c *conn) Exec(ctx context.Context, query string, args ...any) (sql.Result, error) {
+// Exec implements [vow.Conn].
+func (c Conn) Exec(ctx context.Context, query string, args ...any) (sql.Result, error) {
 	if len(args) == 0 {
 		_, err := c.Query(ctx, query)
 		return driver.ResultNoRows, err
 	}
 	// The SDK's statements rarely repeat, so they bypass the statement cache.
-	tag, err := c.native.Exec(ctx, query, append([]any{pgx.QueryExecModeExec}, args...)...)
+	tag, err := c.Native.Exec(ctx, query, append([]any{pgx.QueryExecModeExec}, args...)...)
 	return driver.RowsAffected(tag.RowsAffected()), err
 }
 
-func (c *conn) Query(ctx context.Context, query string, args ...any) ([][]string, error) {
+// Query implements [vow.Conn].
+func (c Conn) Query(ctx context.Context, query string, args ...any) ([][]string, error) {
 	if len(args) > 0 {
 		return nil, errors.ErrUnsupported // only the MySQL dialect binds arguments of queries
 	}
 
-	session := c.native.PgConn()
+	session := c.Native.PgConn()
 	if session.IsBusy() || session.IsClosed() || ctx.Err() != nil {
 		return nil, session.Exec(ctx, query).Close() // fails with pgx's own error, and sends nothing
 	}
@@ -86,7 +88,7 @@ func (c *conn) Query(ctx context.Context, query string, args ...any) ([][]string
 		err = ctx.Err()
 	}
 	if err != nil {
-		c.close()
+		c.Close()
 	}
 	return result.rows, cmp.Or(result.failure, err)
 }

@@ -1,4 +1,4 @@
-package vowpgx
+package pgxconn
 
 import (
 	"net"
@@ -15,7 +15,7 @@ func setUserTimeout(socket *net.TCPConn) {
 		return
 	}
 
-	timeoutMs := int(socketTimeout.Milliseconds())
+	timeoutMs := int(SocketTimeout.Milliseconds())
 	_ = raw.Control(func(fd uintptr) {
 		_ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpUserTimeout, timeoutMs)
 	})

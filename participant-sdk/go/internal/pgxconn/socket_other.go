@@ -1,6 +1,6 @@
 //go:build !linux
 
-package vowpgx
+package pgxconn
 
 import "net"
 

@@ -1,0 +1,240 @@
+package vow
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"fmt"
+	"strings"
+)
+
+// Tx is a transaction that the application has begun through its driver. Only driver adapters use this type.
+//
+// Inside a distributed transaction or a step, a Tx has no connection of its own. Its commit and rollback are
+// operations on one savepoint, as docs/participant-sql.md specifies under "The application's connection".
+type Tx struct {
+	ctx       context.Context // of its begin
+	access    *Access         // nil outside a distributed transaction
+	hasFailed bool            // PostgreSQL has rejected its last statement; guarded by the access's turn
+}
+
+// savepoint is the state of the savepoint vow_app. While a Tx is its holder, all work that the application
+// has committed precedes it, so a return to it undoes only the work of that Tx.
+type savepoint struct {
+	exists  bool
+	holder  *Tx
+	isOwned bool // the holder has written, locked or failed, so the savepoint must stay where it is
+}
+
+// Begin begins a Tx. Unless that is [Tx.Joined], the adapter must also begin a transaction of the driver.
+func Begin(ctx context.Context, r *Resource, level sql.IsolationLevel) (*Tx, error) {
+	if !Joins(ctx, r) {
+		return &Tx{ctx: ctx}, nil
+	}
+
+	// The level of a running transaction cannot change, and a weaker one could corrupt data silently.
+	actual := sql.LevelReadCommitted
+	if transactionOf(ctx) != nil {
+		actual = cmp.Or(r.options.Isolation, actual)
+	}
+	if level > actual && r.dialect != SQLite {
+		return nil, preventCommit(ctx, errSessionIsolation.with(r.name, level, actual))
+	}
+
+	access, err := r.enlist(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &Tx{ctx: ctx, access: access}, nil
+}
+
+// Joined reports whether tx is part of a distributed transaction or a step.
+func (tx *Tx) Joined() bool { return tx.access != nil }
+
+// route is [Route] for a statement of tx. Such a statement needs no context of its own.
+func (tx *Tx) route(ctx context.Context, r *Resource, statement string) (*Access, error) {
+	switch {
+	case Joins(ctx, r) && scopeOf(ctx) != scopeOf(tx.ctx):
+		return nil, preventCommit(ctx, errEarlierSession.with(r.name))
+	case tx.Joined():
+		return tx.access, nil
+	case scopeOf(ctx) == nil:
+		ctx = tx.ctx
+	}
+	return nil, r.checkOutside(ctx, statement)
+}
+
+// Commit keeps the work of a joined Tx for the enclosing transaction. After a failed statement on PostgreSQL,
+// it rolls the work back instead, as the server would.
+func (tx *Tx) Commit() (rolledBack bool, err error) {
+	a := tx.access
+	err = a.Do(context.Background(), func() error {
+		rolledBack = tx.hasFailed
+		if rolledBack {
+			return a.undo(tx)
+		}
+		a.letGo(tx)
+		return nil
+	})
+	return rolledBack, err
+}
+
+// Rollback undoes the work of a joined Tx.
+func (tx *Tx) Rollback() error {
+	return tx.access.Do(context.Background(), func() error { return tx.access.undo(tx) })
+}
+
+// beforeStatement prepares the savepoint for a statement of tx, which is nil in autocommit mode.
+func (a *Access) beforeStatement(tx *Tx, isWrite bool) error {
+	s := &a.savepoint
+	switch {
+	case s.isOwned && s.holder != tx && isWrite:
+		// The owner's rollback would also undo this write.
+		return a.fail(errSecondSession.with(a.conn.resource.name))
+	case s.isOwned:
+		return nil
+	case tx == nil:
+		s.holder = nil // the statement is committed, so the next Tx must move the savepoint behind it
+		return nil
+	}
+
+	// Move the savepoint even before a read. The read can fail, or call a function that writes.
+	if s.holder != tx {
+		statements := []string{"savepoint vow_app"}
+		if s.exists {
+			statements = a.conn.resource.dialect.text().moveSavepoint
+		}
+		if err := a.execSavepoint(statements...); err != nil {
+			return err
+		}
+	}
+	*s = savepoint{exists: true, holder: tx, isOwned: isWrite}
+	return nil
+}
+
+// afterStatement records the result of a statement of tx, which is nil in autocommit mode.
+func (a *Access) afterStatement(tx *Tx, err error) {
+	if tx == nil {
+		return
+	}
+
+	// An error of the driver alone changes nothing in the server. After an error of the server, only a return
+	// to one of the application's own savepoints can succeed.
+	if err == nil || sqlState(err) != "" {
+		tx.hasFailed = err != nil
+	}
+	if tx.hasFailed && a.savepoint.holder == tx {
+		a.savepoint.isOwned = true
+	}
+}
+
+// undo returns to the savepoint if tx holds it.
+func (a *Access) undo(tx *Tx) error {
+	if a.savepoint.holder != tx {
+		return nil
+	}
+	a.letGo(tx)
+	return a.execSavepoint("rollback to savepoint vow_app")
+}
+
+// letGo ends the claim of tx on the savepoint, if it has one.
+func (a *Access) letGo(tx *Tx) {
+	if a.savepoint.holder == tx {
+		a.savepoint = savepoint{exists: true}
+	}
+}
+
+// execSavepoint runs statements on the savepoint. A failure prevents the commit.
+func (a *Access) execSavepoint(statements ...string) error {
+	err := a.conn.execAll(context.Background(), statements...)
+	if err == nil {
+		return nil
+	}
+
+	// Report an earlier deadlock or lock timeout, which has removed the savepoint or failed the transaction.
+	a.observe(err)
+	name := a.conn.resource.name
+	if cause := a.transientError(); cause != nil {
+		return a.fail(errTransient.with(name, cause))
+	}
+	return a.fail(errSavepointFailed.with(name, err))
+}
+
+// isRead reports whether the SQL consists of queries that neither write nor lock. It cannot see what a
+// function does. In doubt, it returns false.
+func isRead(text string) bool {
+	previous := ";"
+	for {
+		var token string
+		token, text = nextToken(text)
+		switch {
+		case token == "":
+			return text == ""
+		case previous == ";" && token == "(":
+			continue
+		case previous == ";" && !isOneOf(token, "select", "with", "show", ";"):
+			return false
+		case isOneOf(token, "into", "update", "delete"):
+			return false
+		case isOneOf(token, "share") && isOneOf(previous, "for", "key", "in"):
+			return false
+		}
+		previous = token
+	}
+}
+
+func isOneOf(token string, words ...string) bool {
+	for _, word := range words {
+		if len(token) == len(word) && strings.EqualFold(token, word) {
+			return true
+		}
+	}
+	return false
+}
+
+// nextToken skips spaces and comments, and returns a word, a quoted text or another character. An empty token
+// means the end if the rest is empty too, and otherwise a text that the dialects read differently.
+func nextToken(text string) (token, rest string) {
+	for {
+		switch {
+		case text == "" || strings.HasPrefix(text, "/*!"):
+			return "", text
+		case text[0] <= ' ':
+			text = text[1:]
+		case strings.HasPrefix(text, "--"):
+			_, text, _ = strings.Cut(text, "\n")
+		case strings.HasPrefix(text, "/*"):
+			_, text, _ = strings.Cut(text, "*/")
+		default:
+			length := tokenLength(text)
+			return text[:length], text[length:]
+		}
+	}
+}
+
+// tokenLength returns the length of the token at the start of the text, or 0 if its end is ambiguous.
+func tokenLength(text string) int {
+	if first := text[0]; first == '\'' || first == '"' || first == '`' {
+		closing := strings.IndexByte(text[1:], first) + 1
+		if closing == 0 || text[closing-1] == '\\' {
+			return 0
+		}
+		return closing + 1
+	}
+
+	length := 0
+	for length < len(text) && isWordByte(text[length]) {
+		length++
+	}
+	return max(length, 1)
+}
+
+func isWordByte(b byte) bool {
+	return 'a' <= b && b <= 'z' || 'A' <= b && b <= 'Z' || '0' <= b && b <= '9' || b == '_' || b >= 0x80
+}
+
+// statementStart returns the start of a statement for a log, up to its first string literal.
+func statementStart(statement string) string {
+	start, _, _ := strings.Cut(statement, "'")
+	return fmt.Sprintf("%.200s", start)
+}

@@ -1,0 +1,36 @@
+package vow
+
+import "testing"
+
+func TestOnlyQueriesWithoutWritesOrLocksAreReads(t *testing.T) {
+	for _, text := range []string{
+		"SELECT * FROM `orders` WHERE `orders`.`deleted_at` IS NULL",
+		"-- name: UpdateCandidates :many\nselect id, updated_at, share from account;\n",
+		"/* update */ (SELECT 1) UNION (SELECT 2)",
+		`SELECT "update", 'it''s; delete from t' FROM t`,
+		"WITH recent AS (SELECT 1) SELECT * FROM recent",
+		"SHOW server_version; SELECT 1",
+	} {
+		if !isRead(text) {
+			t.Errorf("%q counts as a write", text)
+		}
+	}
+
+	for _, text := range []string{
+		"-- name: SelectWinner :one\nUPDATE account SET balance = 0 RETURNING id",
+		"SELECT 1 FROM account FOR UPDATE",
+		"SELECT 1 FROM account FOR KEY SHARE",
+		"SELECT 1 FROM account LOCK IN SHARE MODE",
+		"SELECT * INTO copy FROM account",
+		"WITH gone AS (DELETE FROM account RETURNING id) SELECT * FROM gone",
+		"WITH new AS (SELECT 1) INSERT INTO account SELECT * FROM new",
+		"SELECT 1; TRUNCATE account",
+		"SELECT 1 /*! FOR UPDATE */",
+		`SELECT '\''; DROP TABLE account; -- '`,
+		"CALL transfer()",
+	} {
+		if isRead(text) {
+			t.Errorf("%q counts as a read", text)
+		}
+	}
+}

@@ -1,0 +1,105 @@
+// Package vowsql lets a database of database/sql take part in Vow's transactions, and with it GORM, sqlc and
+// other libraries that use a [sql.DB]:
+//
+//	db := sql.OpenDB(vowsql.Connector(client, "orders", connector))
+//
+// Each statement joins the transaction, saga step or TCC callback of its context. Other statements reach the
+// driver as before.
+package vowsql
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"reflect"
+	"strings"
+
+	"vow.invalid/vow"
+)
+
+const defaultMaxConns = 16
+
+// Database is a [driver.Connector] for [sql.OpenDB], and a [vow.Database].
+type Database struct {
+	*vow.Resource
+	connector driver.Connector
+}
+
+// Connector serves the connector's database under a name, until the client is closed. All processes that
+// serve a database must use the same name and the same login role, and no other database may have that name.
+//
+// database/sql takes a connection back after each statement, so a transaction holds a connection of its own,
+// from the same connector. [vow.DBOptions.MaxConns] limits those. Do not call [sql.DB.SetMaxOpenConns]:
+// statements that wait for a transaction could use up that limit, and block it until they time out.
+//
+// Connector does not wait for the database or the coordinator; see [vow.Resource.Ready].
+func Connector(client *vow.Client, name string, connector driver.Connector) *Database {
+	return ConnectorWith(client, name, connector, vow.DBOptions{})
+}
+
+// ConnectorWith is like [Connector], with options.
+func ConnectorWith(client *vow.Client, name string, connector driver.Connector, options vow.DBOptions) *Database {
+	options.MaxConns = cmp.Or(options.MaxConns, defaultMaxConns)
+	options.Dialect = cmp.Or(options.Dialect, dialectOf(connector.Driver()))
+
+	newPool := func(size int) vow.Pool { return newSDKPool(connector, size) }
+	if options.Dialect == vow.SQLite {
+		// Several writers can corrupt the database before SQLite 3.51.3.
+		only := newSDKPool(connector, 1)
+		newPool = func(int) vow.Pool { return only }
+	}
+
+	pools := vow.NewPools(newPool(options.MaxConns), options.MaxConns, newPool)
+	return &Database{Resource: vow.NewResource(client, name, pools, options), connector: connector}
+}
+
+// dialectOf recognizes a driver by the path of its package, or returns nil.
+func dialectOf(d driver.Driver) vow.Dialect {
+	t := reflect.TypeOf(d)
+	if t == nil {
+		return nil
+	}
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+
+	switch path := t.PkgPath(); {
+	case strings.Contains(path, "/pgx") || strings.HasSuffix(path, "/pq"):
+		return vow.Postgres
+	case strings.Contains(path, "mysql"):
+		return vow.MySQL
+	case strings.Contains(path, "sqlite"):
+		return vow.SQLite
+	}
+	return nil
+}
+
+// Connect implements [driver.Connector]. The result connects only when it runs a statement outside a
+// transaction.
+func (d *Database) Connect(context.Context) (driver.Conn, error) { return &conn{database: d}, nil }
+
+// Driver implements [driver.Connector].
+func (d *Database) Driver() driver.Driver { return d.connector.Driver() }
+
+// FromDSN returns the connector that [sql.Open] would use for these arguments.
+func FromDSN(driverName, dsn string) (driver.Connector, error) {
+	db, err := sql.Open(driverName, dsn)
+	if err != nil {
+		return nil, err
+	}
+	defer db.Close()
+
+	if opener, ok := db.Driver().(driver.DriverContext); ok {
+		return opener.OpenConnector(dsn)
+	}
+	return dsnConnector{db.Driver(), dsn}, nil
+}
+
+type dsnConnector struct {
+	driver driver.Driver
+	dsn    string
+}
+
+func (c dsnConnector) Connect(context.Context) (driver.Conn, error) { return c.driver.Open(c.dsn) }
+func (c dsnConnector) Driver() driver.Driver                        { return c.driver }
