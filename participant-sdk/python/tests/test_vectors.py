@@ -112,7 +112,8 @@ def test_saga_step(case):
         sent.append(names.to_json(body["step"]).decode())
         return Reply("ok", {"outcome": "completed", "output": None})
 
-    saga, members = vow.Saga("id", 0, send), {key: case[key] for key in case if key not in ("kind", "json")}
+    saga = vow.Saga("id", 0, send, vow._threads.EventLoop())
+    members = {key: case[key] for key in case if key not in ("kind", "json")}
     name, seconds = case["name"], case["duration_ms"] / 1000 if "duration_ms" in case else None
     if "retry" in case:
         members["retry"] = json.loads(case["json"])["retry"]  # the SDK passes it on unchanged

@@ -89,7 +89,7 @@ class Client:
         ca_file = _setting(ca_file, "CA_FILE")
         cert_file = _setting(cert_file, "CERT_FILE")
         key_file = _setting(key_file, "KEY_FILE")
-        self._settings = Settings(
+        self.settings = Settings(
             endpoints=addresses,
             use_tls="https://" in text or any((ca_file, cert_file, key_file, token)),
             ca_file=ca_file or None,
@@ -107,7 +107,7 @@ class Client:
 
         # Unusable files must fail now, and not in the background.
         try:
-            self._settings.load_tls()
+            self.settings.load_tls()
         except OSError as error:
             raise misuse(f"cannot load the TLS files: {error}", "check ca_file, cert_file and key_file") from error
 
@@ -332,7 +332,7 @@ class Client:
 
     def _ensure_runtime(self, serves_steps: bool) -> Runtime:
         if self._started is None:
-            self._started = Runtime(self._settings, self.registry, self.loop, serves_steps)
+            self._started = Runtime(self.settings, self.registry, self.loop, serves_steps)
             atexit.register(self.close)
         return self._started
 

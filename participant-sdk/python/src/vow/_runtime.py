@@ -24,6 +24,7 @@ from ._transaction.shared import SharedBranches
 
 if TYPE_CHECKING:
     from ._resource import Resource
+    from ._transaction.initiator import Initiator
 
 Command = dict[str, Any]
 _MAX_QUEUED = 10_000  # commands of one pool, or reports; the coordinator resends the commands beyond that
@@ -44,6 +45,7 @@ class Registry:
     databases: dict[str, Resource[Any]] = field(default_factory=dict)
     steps: dict[str, Step] = field(default_factory=dict)
     sagas: dict[str, Callable[[Any, Any], object]] = field(default_factory=dict)
+    first_attempt: Callable[..., Initiator] | None = None  # set by vow.testing, for transactions that may be retried
 
     def add(self, table: dict[str, Any], name: str, value: object) -> None:
         """Adds the value to one of the three tables."""

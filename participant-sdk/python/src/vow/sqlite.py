@@ -72,6 +72,9 @@ class _Link(Link[sqlite3.Connection]):
     DRIVER_ERROR = (sqlite3.Error,)
     HANDLE = _Handle
     NOW = "CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)"
+    LIST_TABLES = (
+        """SELECT name, printf('"%w"', name) FROM sqlite_master WHERE type = 'table' AND name NOT GLOB 'sqlite_*'"""
+    )
     IS_SERVER = False
     RETENTION_MS = 24 * 3_600_000
 

@@ -92,6 +92,7 @@ class Link(ABC, Generic[C]):
     IS_ASYNC: ClassVar[bool] = False
     MOVE_SAVEPOINT: ClassVar[str] = "release savepoint {0}; savepoint {0}"
     NOW: ClassVar[str]
+    LIST_TABLES: ClassVar[str]  # returns the plain and the quoted name of each of the application's tables
     FROM_DUAL: ClassVar[str] = ""
     ON_CONFLICT: ClassVar[str] = "on conflict do nothing"
     RAISE_BOUND: ClassVar[str] = (

@@ -85,6 +85,10 @@ def setting_errors(database: str, settings: Mapping[str, str]) -> Iterator[Error
 class MySQLLink(Link[C]):
     MOVE_SAVEPOINT = "savepoint {0}"  # replaces one of the same name
     NOW = "(TIMESTAMPDIFF(MICROSECOND,'1970-01-01',UTC_TIMESTAMP(3)) DIV 1000)"
+    LIST_TABLES = (
+        "SELECT table_name, CONCAT('`', REPLACE(table_name, '`', '``'), '`') FROM information_schema.tables "
+        "WHERE table_schema = DATABASE() AND table_type = 'BASE TABLE'"
+    )
     FROM_DUAL = "FROM DUAL"
     # INSERT IGNORE would take a shared lock, on which two callers deadlock.
     ON_CONFLICT = "ON DUPLICATE KEY UPDATE state=IF(LAST_INSERT_ID(1),vow_branch.state,NULL)"

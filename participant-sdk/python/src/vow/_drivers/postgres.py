@@ -127,6 +127,10 @@ class PostgresLink(Link[C]):
     """A PostgreSQL connection. Its driver is in autocommit mode, so that the SDK sends the begin itself."""
 
     NOW = "(extract(epoch from clock_timestamp()) * 1000)::bigint"
+    LIST_TABLES = (
+        "select tablename::text, quote_ident(schemaname) || '.' || quote_ident(tablename) from pg_catalog.pg_tables "
+        "where schemaname !~ '^(pg_|information_schema$)' and has_schema_privilege(schemaname, 'usage')"
+    )
     DELETE_BATCH = "delete from {table} where ctid = any (array(select ctid from {rows}))"
 
     @classmethod

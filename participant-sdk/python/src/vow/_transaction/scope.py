@@ -219,9 +219,12 @@ class Attempts:
         if self._last and not self._retry_of:
             self._retry_of = [f"retry_of={self._last.xid}"]
 
+        is_first_of_several = self._last is None and self._left > 1
+        begin = (self._runtime.registry.first_attempt if is_first_of_several else None) or Initiator
+
         span = self._span.child("attempt", name=self._name)
         self._last = None  # remains if the attempt cannot begin
-        self._last = Initiator(self._runtime, self._name, span, self._labels + self._retry_of, self._options)
+        self._last = begin(self._runtime, self._name, span, self._labels + self._retry_of, self._options)
         return self._last
 
     def delay(self, error: Error) -> float:

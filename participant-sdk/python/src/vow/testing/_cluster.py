@@ -1,0 +1,116 @@
+"""A private coordinator for an application's tests."""
+
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import os
+import shutil
+import socket
+import subprocess
+import tempfile
+import time
+from collections.abc import Collection, Iterator
+from pathlib import Path
+
+from .._client import Client
+from .._errors import misuse
+from .._http import Channel
+from ._rollback import RollbackCheck, wait_until_finished
+
+_START_TIMEOUT = 60
+
+
+def _find_binary() -> str:
+    name = os.environ.get("VOW_BINARY", "vow")
+    if path := shutil.which(name):
+        return os.path.abspath(path)
+    raise misuse(f"cannot find the program '{name}'", "install Vow, or set VOW_BINARY to the path of `vow`")
+
+
+class Cluster:
+    """A process of `vow serve --dev` on free loopback ports, whose data is deleted by close().
+
+    `flags` are further flags of `vow serve`. `endpoints` is the value of VOW_ENDPOINTS for other processes.
+    """
+
+    def __init__(self, *flags: str) -> None:
+        binary = _find_binary()
+        with contextlib.ExitStack() as self._cleanup:
+            directory = Path(self._cleanup.enter_context(tempfile.TemporaryDirectory(prefix="vow-test-")))
+            addresses = {listener: self._reserve_address() for listener in ("client", "peer", "http")}
+            listeners = [f"--{listener}.listen={address}" for listener, address in addresses.items()]
+            self.endpoints = f"http://{addresses['http']},vow://{addresses['client']}"
+            self._address = addresses["http"]
+            self._log = directory / "vow.log"
+
+            # The developer's variables may configure another cluster.
+            environment = {name: value for name, value in os.environ.items() if not name.startswith("VOW_")}
+            command = [binary, "serve", "--dev", *listeners, *flags]
+            with self._log.open("wb") as log:
+                self._process = subprocess.Popen(command, cwd=directory, env=environment, stdout=log, stderr=log)
+            self._cleanup.callback(self._process.wait)
+            self._cleanup.callback(self._process.kill)
+
+            self._cluster_id = self._wait_until_ready()
+            self._cleanup = self._cleanup.pop_all()
+
+    def __enter__(self) -> Cluster:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        self._cleanup.close()
+
+    @contextlib.contextmanager
+    def connect(
+        self, client: Client, *, check_rollback: bool = False, ignore: Collection[str] = ()
+    ) -> Iterator[Client]:
+        """Starts the application's client on this cluster, whatever its configuration, and closes it after the block.
+
+        With `check_rollback`, the first attempt of each transaction that may be retried is rolled back. The test fails
+        if that attempt has changed a table of the client's databases, other than those in `ignore`.
+        """
+        client.close()
+        original = client.settings
+        client.settings = dataclasses.replace(
+            original, endpoints=[self._address], use_tls=False, token=None, cluster_id=0
+        )
+        check = RollbackCheck(client, ignore)
+        client.registry.first_attempt = check.first_attempt if check_rollback else None
+
+        try:
+            client.start()
+            yield client
+
+            # A branch that outlives this cluster would keep its locks until an operator finishes it.
+            client.start()  # the application's lifespan may have closed the client
+            wait_until_finished(client, self._cluster_id)
+        finally:
+            client.close()
+            client.settings = original
+            client.registry.first_attempt = None
+
+        # The application may have caught the failure, or turned it into a response.
+        if check.failures:
+            raise AssertionError(check.failures[0])
+
+    def _reserve_address(self) -> str:
+        """Returns a free address. Until close(), only a server that names its port can bind it."""
+        holder = self._cleanup.enter_context(socket.socket())
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        holder.bind(("127.0.0.1", 0))
+        return f"127.0.0.1:{holder.getsockname()[1]}"
+
+    def _wait_until_ready(self) -> int:
+        """Returns the cluster's ID."""
+        until = time.monotonic() + _START_TIMEOUT
+        with contextlib.closing(Channel(self._address, tls=None, token=None)) as channel:
+            while self._process.poll() is None and time.monotonic() < until:
+                reply = channel.request("GET", "/v1/cluster", None, timeout=1)
+                if reply.body.get("is_leader"):
+                    return int(reply.body["cluster_id"])
+                time.sleep(0.02)
+        raise RuntimeError(f"`vow serve --dev` has not started:\n{self._log.read_text(errors='replace')}")
