@@ -171,6 +171,18 @@ def test_after_commit_runs_once_outside_the_transaction(bank, caplog):
     assert "no transaction is running" in caplog.text
 
 
+def test_after_commit_waits_for_a_local_transaction(bank):
+    seen = []
+    for fails in (True, False):
+        with contextlib.suppress(KeyError), bank.east.local():
+            bank.add(bank.east, 10)
+            vow.after_commit(lambda: seen.append("committed"))
+            assert not seen
+            if fails:
+                raise KeyError
+    assert seen == ["committed"]
+
+
 def test_service_without_a_branch_polls_for_the_commit(bank):
     committed = threading.Event()
     with bank.client.transaction() as transaction:

@@ -4,14 +4,19 @@ import asyncio
 import contextlib
 import contextvars
 import queue
+from typing import Annotated
 
 import httpx
 import pytest
+from conftest import ACCOUNTS
 from fastapi import BackgroundTasks, Depends, FastAPI, HTTPException, Response
+from sqlalchemy import NullPool, text
+from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from web import TOKEN, TRUSTED, http_client
 
 import vow
 from vow.asgi import VowMiddleware
+from vow.sqlalchemy import enlist
 
 
 @pytest.fixture
@@ -54,6 +59,32 @@ def test_dependency_writes_after_its_yield_and_tasks_run_after_the_commit(bank, 
 
     assert seen.get(timeout=30) == (200, 90)
     assert bank.balances() == [90, 110]
+
+
+def test_calls_share_the_branch_of_an_asynchronous_engine(bank, app, web_servers):
+    name = f"{bank.west.name}_shared"
+    bank.server.create(name)
+    bank.server.query(name, ACCOUNTS)
+    url = bank.server.url(name).replace("postgresql:", "postgresql+asyncpg:")
+    engine = create_async_engine(url, poolclass=NullPool)
+    enlist(bank.client, name, engine)
+
+    async def get_session():
+        async with AsyncSession(engine) as session:
+            yield session
+            await session.commit()
+
+    @app.post("/")
+    @vow.route(share=True)
+    async def withdraw(amount: int, session: Annotated[AsyncSession, Depends(get_session)]):
+        balance = await session.scalar(text(f"update account set balance = balance - {amount} returning balance"))
+        return Response(status_code=402 if balance < 0 else 200)
+
+    url = web_servers.asgi(app)
+    with http_client() as http, bank.client.transaction(), vow.expect(402):
+        statuses = [http.post(url, params={"amount": amount}).status_code for amount in (80, 80, 15)]
+    assert statuses == [200, 402, 200]
+    assert bank.server.query(name, "select balance from account where id = 1 for update") == ["5"]
 
 
 def test_route_is_found_in_a_mounted_application_in_either_order_of_decorators(bank, app, web_servers):

@@ -177,6 +177,17 @@ def test_branches_of_a_relayed_response_are_kept(bank, web_servers, http, interf
     assert (response.headers["vow-branches"].count("."), bank.balances()) == (2, [100, 110])
 
 
+def test_swallowed_transient_error_is_retryable_despite_a_success(bank, web_servers, http):
+    def view(_):
+        with contextlib.suppress(psycopg.Error):
+            bank.west.connection().execute("do $$ begin raise sqlstate '40001'; end $$")
+        return 200
+
+    with Site(web_servers, "flask", bank.client) as site, pytest.raises(vow.ServiceError) as raised:
+        bank.client.run(lambda _: http.post(site(view)), max_attempts=1)
+    assert (raised.value.status, raised.value.retryable) == (409, True)
+
+
 def test_end_user_does_not_see_the_details_of_an_error(bank, web_servers, http):
     def view(_):
         with contextlib.suppress(vow.Error):

@@ -1,10 +1,11 @@
 import asyncio
 import contextlib
 
+from asgiref.sync import async_to_sync
 from django.core.signals import request_finished
 from django.db import IntegrityError, connection, connections, transaction
 from django.db.models import F
-from django.test import TestCase, TransactionTestCase
+from django.test import TestCase, TransactionTestCase, override_settings
 
 import vow
 import vow.django
@@ -85,6 +86,22 @@ class BackendTest(TransactionTestCase):
         self.assertIsNot(connection.connection, borrowed)
         self.assertEqual(balances(), [110, 110])
 
+    @override_settings(MIDDLEWARE=["vow.django.middleware.VowMiddleware"], VOW={"TRUSTED": lambda _: True})
+    def test_middleware_encloses_atomic_requests(self):
+        for post in (self.client.post, async_to_sync(self.async_client.post)):
+            for status in (302, 402):
+                self.assertEqual(post(f"/respond/{status}").status_code, status)
+
+            # The second call updates the same row, which works only in a shared branch.
+            with client.transaction() as caller, vow.expect(404):
+                for status in (200, 404, 200):
+                    call = caller.call()
+                    response = post(f"/respond/{status}", headers=call.headers)
+                    call.complete(response.headers, response.status_code, response.content)
+
+        with transaction.atomic():
+            self.assertEqual(Account.objects.select_for_update().get(id=1).balance, 160)
+
     def test_on_commit_waits_for_the_real_commit(self):
         seen = []
 
@@ -137,7 +154,7 @@ class BackendTest(TransactionTestCase):
         async def credit():
             await Account.objects.filter(id=1).aupdate(balance=F("balance") + 10)
 
-        with rolled_back(), vow.ThreadPoolExecutor(1) as threads:
+        with rolled_back(), vow.ContextExecutor(1) as threads:
             add(1, 10)
             threads.submit(add, 1, 10).result()
             asyncio.run(credit())

@@ -2,6 +2,8 @@ from django.db.models import F
 from django.http import HttpResponse
 from django.urls import path
 
+import vow
+
 from .models import Account
 
 
@@ -10,4 +12,10 @@ def credit(request):
     return HttpResponse()
 
 
-urlpatterns = [path("credit", credit)]
+@vow.route("required", share=True)
+def respond(request, status):
+    credit(request)
+    return HttpResponse(status=status)
+
+
+urlpatterns = [path("respond/<int:status>", respond), path("credit", credit)]

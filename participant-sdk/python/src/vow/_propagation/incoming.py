@@ -131,11 +131,15 @@ class Exchange:
 
     def failure(self, error: Exception) -> Response:
         """Returns the response after the transaction has ended with an error."""
-        if isinstance(error, Error):
-            return _problem(self._name, error, self._is_called)
+        if not isinstance(error, Error):
+            assert self._failed_response is not None
+            return self._with_branches(self._failed_response)
 
-        assert self._failed_response is not None
-        return self._with_branches(self._failed_response)
+        # A handler that swallows a transient error and reports success fails only in the prepare.
+        recorded = self._attempts[-1].recorded_error() if self._attempts else None
+        if recorded and recorded.retryable and not error.retryable and error.outcome == "rolled_back":
+            error = recorded
+        return _problem(self._name, error, self._is_called)
 
     def _admit(self) -> None:
         if not self._is_called:

@@ -16,12 +16,12 @@ _scheduled: set[object] = set()  # an event loop holds its tasks only weakly
 def after_commit(callback: Callable[[], object]) -> None:
     """Runs the callback after the current transaction has committed, or immediately if there is none.
 
-    In local() or a step of a database, it follows that commit. Transaction.after_commit() describes the guarantees.
+    In local() or a saga step of a database, it waits for that commit. Transaction.after_commit() has the details.
     """
     if attempt := CURRENT.get():
         attempt.after_commit(callback)
-    elif local := LOCAL.get():
-        local[-1].after_commit(callback)
+    elif unfinished := [work for work in LOCAL.get() if not work.closed]:
+        unfinished[-1].after_commit(Callback(callback).run)
     else:
         Callback(callback).run()
 
