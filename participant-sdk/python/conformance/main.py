@@ -7,15 +7,14 @@ import os
 import secrets
 import sys
 from collections.abc import Callable, Iterable
-from socketserver import ThreadingMixIn
 from typing import Any
-from wsgiref.simple_server import WSGIServer, make_server
 
 import httpx
 from enlisted import Enlisted
 from httpx import HTTPTransport
 from opentelemetry import context, propagate, trace
 from opentelemetry.sdk.trace import TracerProvider
+from server import Server
 
 import vow
 from vow.httpx import Transport
@@ -182,10 +181,6 @@ def handle(bank: Bank | vow.Error, path: str, request: Json, traceparent: str) -
         context.detach(token)
 
 
-class Server(ThreadingMixIn, WSGIServer):
-    request_queue_size = 128
-
-
 def main() -> None:
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(name)s %(message)s")
     trace.set_tracer_provider(TracerProvider())
@@ -218,9 +213,7 @@ def main() -> None:
     def dispatch(environ: Json, start_response: Callable[..., Any]) -> Iterable[bytes]:
         return routes.get(environ["PATH_INFO"], application)(environ, start_response)
 
-    port = int(os.environ["BANK_PORT"])
-    server = make_server("127.0.0.1", port, dispatch, Server)
-    server.serve_forever()
+    Server(int(os.environ["BANK_PORT"]), dispatch).serve_forever()
 
 
 if __name__ == "__main__":

@@ -85,10 +85,14 @@ class _Handler:
         else:
             response = await self._exchange.run_async(self._attempt)
 
-        start, *rest = response.native or ({}, {"type": "http.response.body", "body": b"".join(response.chunks)})
+        # An error of the SDK has no messages of the application.
+        messages: list[Message] = response.native or [
+            {"type": "http.response.start", "status": int(response.status)},
+            {"type": "http.response.body", "body": b"".join(response.chunks)},
+        ]
         headers = [(name.encode("latin-1"), value.encode("latin-1")) for name, value in response.headers]
-        await send({**start, "type": "http.response.start", "status": int(response.status), "headers": headers})
-        for message in rest:
+        messages[0] = {**messages[0], "headers": headers}
+        for message in messages:
             await send(message)
 
         await _run_all(self._committed_tasks)

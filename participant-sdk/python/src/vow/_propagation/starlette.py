@@ -23,7 +23,9 @@ class RouteTable:
         # Newer versions of FastAPI keep included routers nested.
         flatten = getattr(sys.modules.get("fastapi.routing"), "iter_route_contexts", iter)
         self._entries = [(route, RouteTable(getattr(route, "routes", ()))) for route in flatten(routes)]
-        self._declared = [route for route, mounted in self._entries if mounted._declared or _is_declared(route)]
+        self._declared: list[Any] = [
+            route for route, mounted in self._entries if mounted._declared or _is_declared(route)
+        ]
 
     @staticmethod
     def of(app: object, scope: Mapping[str, Any]) -> RouteTable:
