@@ -31,7 +31,7 @@ def main():
     parser.add_argument("--seconds", type=int, default=8, help="duration of each run")
     parser.add_argument("--rounds", type=int, default=5, help="runs of each mode")
     parser.add_argument("--threads", type=int, default=16, help="concurrent transactions")
-    parser.add_argument("--only", choices=[*PROGRAMS, "engine"], help="run only this comparison")
+    parser.add_argument("--only", choices=[*PROGRAMS, "engine", "go-sql", "go-pgx"], help="run only this comparison")
     options = parser.parse_args()
     result = {"benchmark": "sdks", "threads": options.threads}
     with Sandbox("bench-sdks") as sandbox:
@@ -42,6 +42,12 @@ def main():
         environment = os.environ | {"VOW_ENDPOINTS": node.address("http.listen")}
         comparisons = {language: ([*program, *flags], "vow", "bare") for language, program in PROGRAMS.items()}
         comparisons["engine"] = ([*ENGINE, "--database", east, "--seconds", options.seconds], "enlisted", "plain")
+
+        # Without a flush for each write, the disk does not hide the cost of the adapters.
+        unflushed = [*PROGRAMS["go"], *flags, "--east", f"{east}?synchronous_commit=off",
+                     "--west", f"{west}?synchronous_commit=off"]
+        comparisons["go-sql"] = (unflushed, "enlisted", "plain")
+        comparisons["go-pgx"] = (unflushed, "enlisted-pgx", "plain-pgx")
 
         for name in [options.only] if options.only else comparisons:
             command, *modes = comparisons[name]

@@ -5,8 +5,8 @@
 // commits or rolls back together. [Transport] and [Client.Middleware] extend the transaction to other
 // services.
 //
-// A Client and its databases are safe for concurrent use. Within one transaction, only one goroutine at a
-// time may use each database.
+// A Client and its databases are safe for concurrent use. Within one transaction, the statements on each
+// database run one at a time.
 package vow
 
 import (
