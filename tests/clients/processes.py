@@ -63,6 +63,16 @@ class Process:
     def signal(self, number):
         self._child.send_signal(number)
 
+    def signal_group(self, number):
+        """Signals the process and the descendants that have stayed in its process group."""
+        if self.is_running():
+            os.killpg(self._child.pid, number)
+
+    def children(self):
+        """Returns the command line of each child, by its process ID."""
+        pids = Path(f"/proc/{self._child.pid}/task/{self._child.pid}/children").read_text().split()
+        return {int(pid): Path(f"/proc/{pid}/cmdline").read_text() for pid in pids}
+
     def signal_tree(self, number):
         """Signals the process and its descendants, each parent before its children are listed."""
         pids = [str(self._child.pid)]

@@ -144,7 +144,7 @@ class MysqlFamily(Server):
 
     def __init__(self, sandbox, durable=False, flags=()):
         self._sandbox = sandbox
-        self._flags = [f"--innodb-flush-log-at-trx-commit={1 if durable else 2}", *flags]
+        self._flags = [f"--innodb-flush-log-at-trx-commit={1 if durable else 2}", "--max-connections=300", *flags]
 
         data = sandbox.directory(self._user)
         sandbox.run(self.name, self._install_command(data), user=self._user, directory=data)

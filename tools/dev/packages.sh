@@ -40,6 +40,7 @@ packages_of() { # COMMAND
     go) echo ca-certificates gcc libc6-dev ;; # for downloading modules, and for cgo
     python) echo python3-venv python3-dev gcc pkg-config libmariadb-dev ;; # PyPI has mysqlclient only as source
     bench | chaos) echo "${build[@]}" "${databases[@]}" ;;
+    chaos_frameworks) echo haproxy ;;
     chaos_patroni) echo patroni python3-etcd etcd-server haproxy procps ;;
     bench_compare) echo gnuplot-nox ;;
     bench_locks) echo etcd-server ;;

@@ -56,7 +56,7 @@ def report(history, violations, summary, directory):
 def main():
     options = parse_options()
     if options.print_needs:
-        print(*(sdk.name.lower() for sdk in options.sdks), *options.databases)
+        print(options.workload, *(sdk.name.lower() for sdk in options.sdks), *options.databases)
         return 0
 
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the data directories are removed

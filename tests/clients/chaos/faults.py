@@ -37,6 +37,11 @@ class ServiceFault(Fault):
         return {describe(service): service for service in system.services}
 
 
+class WorkerFault(ServiceFault):
+    def applies_to(self, options):
+        return options.workload == "frameworks"  # The other services have only one process.
+
+
 @dataclass(frozen=True)
 class DatabaseFault(Fault):
     covered: tuple = tuple(MEMBERS)  # the databases on which Vow's guarantee holds under this fault
@@ -55,6 +60,10 @@ def kill_service(system, service, chooser):
     service.kill()
     time.sleep(chooser.uniform(0, 1))
     service.start()
+
+
+def kill_worker(system, service, chooser):
+    service.kill_worker(chooser)
 
 
 def pause_service(system, service, chooser):
@@ -115,6 +124,7 @@ def failover(name, inject, *arguments):
 
 
 FAULTS = (
+    WorkerFault("worker_kill", kill_worker),
     ServiceFault("service_kill", kill_service),
     ServiceFault("service_pause", pause_service),
     Fault("leader_kill", kill_leader),

@@ -55,5 +55,8 @@ class History:
     def failovers(self):
         return [injection for injection in self.injections if injection.promoted]
 
+    def kills(self):
+        return [injection for injection in self.injections if injection.name.endswith("_kill")]
+
     def report(self, message):
         print(f"{self.now():7.1f} s  {message}", flush=True)

@@ -50,6 +50,10 @@ def observe_recovery(system, history, injection):
 
 
 def is_complete(history, options):
+    if history.outcomes()["committed"] < options.commits:
+        return False
+    if options.kills:
+        return len(history.kills()) >= options.kills
     if options.failovers:
         return len(history.failovers()) >= options.failovers
     return history.now() >= options.seconds

@@ -4,6 +4,7 @@ import math
 import random
 
 from chaos.faults import FAULTS
+from chaos.frameworks import FRAMEWORKS
 from chaos.workloads import WORKLOADS
 from conformance.sdks import DATABASES, SDKS
 
@@ -25,13 +26,23 @@ def parse_numbers(text):
     return [number for bounds in ranges for number in range(bounds[0], bounds[-1] + 1)]
 
 
+def check_frameworks(parser, options):
+    frameworks = [framework for framework in FRAMEWORKS if framework.sdk in options.sdks]
+    if not set(options.databases) <= {"postgres", "mysql", "patroni"}:
+        parser.error("the workload frameworks runs only on postgres, mysql and patroni")
+    if not any(framework.can_initiate for framework in frameworks) or len(frameworks) * len(options.databases) < 2:
+        parser.error("the workload frameworks needs at least two services, one of them in Python or Go")
+
+
 def parse_options():
     parser = argparse.ArgumentParser(prog="./dev chaos", usage="see ./dev help chaos", add_help=False)
     parser.add_argument("workload", choices=WORKLOADS)
     length = parser.add_mutually_exclusive_group()
     length.add_argument("--seconds", type=float, default=120)
     length.add_argument("--failovers", type=int)
+    length.add_argument("--kills", type=int)
     length.add_argument("--batches", type=parse_numbers)
+    parser.add_argument("--commits", type=int, default=0)
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
     add_list(parser, "--faults", {fault.name: fault for fault in FAULTS})
     add_list(parser, "--sdks", {sdk.name.lower(): sdk for sdk in SDKS})
@@ -53,4 +64,8 @@ def parse_options():
         parser.error("none of these faults applies to these databases; --unsafe allows every failover of MariaDB")
     if options.failovers and not any(fault.promotes for fault in options.faults):
         parser.error("--failovers needs a fault that is a failover of one of these databases")
+    if options.kills and not any(fault.name.endswith("_kill") for fault in options.faults):
+        parser.error("--kills needs worker_kill, service_kill or leader_kill")
+    if options.workload == "frameworks":
+        check_frameworks(parser, options)
     return options

@@ -17,6 +17,11 @@ RECOVERY_MS = 500
 _numbers = itertools.count(1)
 
 
+def inherited_environment():
+    return {name: value for name, value in os.environ.items()
+            if not name.startswith("VOW_") and not name.lower().endswith("_proxy")}
+
+
 class Database:
     """Accounts, and one entry for each effect of a transfer. Entries have no key, so that a duplicate is visible."""
 
@@ -70,9 +75,7 @@ class Program:
         self.port = free_port()
         self.url = f"http://127.0.0.1:{self._route('caller', self.port)}/serve"
         endpoints = [self._route("coordinator", node.ports[sdk.listener]) for node in cluster.nodes]
-        inherited = {name: value for name, value in os.environ.items()
-                     if not name.startswith("VOW_") and not name.lower().endswith("_proxy")}
-        self._environment = inherited | {
+        self._environment = inherited_environment() | {
             "VOW_ENDPOINTS": ",".join(f"127.0.0.1:{port}" for port in endpoints), "BANK_PORT": str(self.port),
             "BANK_NAME": self.name, "BANK_RECOVERY_MS": str(RECOVERY_MS), "BANK_LEASE_MS": str(LEASE_MS),
             **dict(environment)}

@@ -28,11 +28,10 @@ CPP_BANK = os.environ.get("VOW_CPP_BANK", ROOT / "build/release/tests/clients/co
 
 PYTHON_BANK = (BUILD / "venv/bin/python", ROOT / "participant-sdk/python/conformance/main.py")
 
-SDKS = (
-    Sdk("Cpp", (CPP_BANK,), "client.listen", DATABASES, is_ambient=False),
-    Sdk("Python", PYTHON_BANK),
-    Sdk("Go", (BUILD / "conformance-go",)),
-)
+CPP = Sdk("Cpp", (CPP_BANK,), "client.listen", DATABASES, is_ambient=False)
+PYTHON = Sdk("Python", PYTHON_BANK)
+GO = Sdk("Go", (BUILD / "conformance-go",))
+SDKS = (CPP, PYTHON, GO)
 
 # The Python program with an enlisted SQLAlchemy engine. The arguments are the drivers for PostgreSQL and for MySQL.
 ADAPTERS = (

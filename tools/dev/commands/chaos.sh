@@ -3,13 +3,17 @@
 # Runs a workload on real nodes, databases and services under random faults, and checks the result.
 #
 #   WORKLOAD          bank: transfers between databases
+#                     frameworks: transfers through Django, FastAPI, GORM and Asio, behind a retrying proxy
 #                     amplify: requests that are expensive to serve, with checks of memory and CPU time
 #   --seconds S       inject faults, or send batches, for this long (default: 120)
 #   --batches LIST    instead, send only these batches of amplify, such as 3,7-9
 #   --failovers N     instead, inject faults until the databases have failed over this many times in total
+#   --kills N         instead, inject faults until this many workers, services and leaders have been killed
+#   --commits N       in any case, inject faults until this many operations have committed
 #   --seed N          repeat the order of faults and operations, but not their timing (default: random)
-#   --faults LIST     service_kill, service_pause, leader_kill, restart, and the database failovers: crash, switchover,
-#                     silent, frozen, read_only, renamed, double_failover, cancelled_waits, killed_waits, crashed_waits
+#   --faults LIST     worker_kill, service_kill, service_pause, leader_kill, restart, and the database failovers: crash,
+#                     switchover, silent, frozen, read_only, renamed, double_failover, cancelled_waits, killed_waits,
+#                     crashed_waits
 #   --sdks LIST       cpp, python, go
 #   --databases LIST  postgres, mysql, mariadb, sqlite, patroni (PostgreSQL under Patroni, behind HAProxy)
 #   --callers N       the number of concurrent callers (default: 6)
@@ -18,9 +22,10 @@
 #   --memory-limit N  limit each node to this many MiB with a cgroup, as a container does; needs root
 #   --unsafe          also inject the failovers in which MariaDB may lose acknowledged writes
 #
-# A list is separated by commas, and its default is everything but patroni. amplify uses no SDKs or
-# databases, has 2 callers at a rate of 40, and injects no faults unless it is given --faults leader_kill.
-# VOW_BINARY and VOW_CPP_BANK name binaries to use instead of building them. The last line is JSON with the
+# A list is separated by commas, and its default is everything but patroni. frameworks runs on postgres and mysql, by
+# default under the first four faults. amplify uses no SDKs or databases, has 2 callers at a rate of 40, and injects no
+# faults unless it is given --faults leader_kill.
+# VOW_BINARY, VOW_CPP_BANK and VOW_ASIO_BANK name binaries to use instead of building them. The last line is JSON with the
 # numbers of `operations`, `faults` and `violations`, and the statistics of the workload.
 # tests/clients/chaos/README.md describes the faults and the checks.
 
@@ -32,10 +37,11 @@ source tools/dev/clients.sh
 need_packages_of build
 harness=(env PYTHONPATH="$PWD/tests/clients" python3 -B -m chaos "$@")
 needed=$("${harness[@]}" --print-needs)
-needs() { [[ " $needed " == *" $1 "* ]]; } # SDK_OR_DATABASE
+needs() { [[ " $needed " == *" $1 "* ]]; } # WORKLOAD_OR_SDK_OR_DATABASE
 
 # These may install packages. They come first, so that sudo does not prompt after a long build.
-if [ -n "$needed" ]; then need_packages_of chaos; fi
+if [ "$needed" != amplify ]; then need_packages_of chaos; fi
+if needs frameworks; then need_packages_of chaos_frameworks; fi
 if needs python; then need_python_sdk test; fi
 if needs go; then need_go; fi
 if needs patroni; then need_packages_of chaos_patroni; fi
@@ -45,7 +51,12 @@ if needs mysql; then
 fi
 
 if [ -z "${VOW_BINARY:-}" ]; then build release vow; fi
-if needs cpp && [ -z "${VOW_CPP_BANK:-}" ]; then build release conformance_bank; fi
-if needs go; then build_go_program; fi
+if needs frameworks; then
+  if needs cpp && [ -z "${VOW_ASIO_BANK:-}" ]; then build release bank_asio; fi
+  if needs go; then go build -C examples/frameworks/gorm -o "$PWD/build/clients/bank-gorm" .; fi
+else
+  if needs cpp && [ -z "${VOW_CPP_BANK:-}" ]; then build release conformance_bank; fi
+  if needs go; then build_go_program; fi
+fi
 
 exec "${harness[@]}"

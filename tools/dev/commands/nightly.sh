@@ -1,24 +1,25 @@
 # shellcheck shell=bash
-# ./dev nightly [release|heavy|clients|chaos|amplify|patroni|openapi|tracing|package|asan|tsan|headers|plain|tidy|newest|arm64|bench]...
+# ./dev nightly [release|heavy|clients|chaos|frameworks|amplify|patroni|openapi|tracing|package|asan|tsan|headers|plain|tidy|newest|arm64|bench]...
 # Runs the checks that are too slow for every change: the named ones, or all of them.
 #
-#   release  the test suite with the optimized GCC build, which is shipped
-#   heavy    the tests labelled `full`: all ways to link the installed SDK, and the complete crash matrix
-#   clients  all tests of clients in other languages
-#   chaos    20 minutes of kills and database failovers under load, with a random seed
-#   amplify  20 minutes of requests that are expensive to serve, with a random seed
-#   patroni  12 failovers of PostgreSQL under Patroni, behind HAProxy
-#   openapi  a node accepts the requests that Schemathesis generates from the OpenAPI document
-#   package  the installed SDK with gRPC, and beside a newer fmt and Thrift
-#   tracing  the traces of the example shop, with an OpenTelemetry Collector
-#   asan     the tests labelled `asan`, with AddressSanitizer and UndefinedBehaviorSanitizer
-#   tsan     the tests labelled `tsan`, with ThreadSanitizer
-#   headers  every header compiles standalone with GCC and Clang
-#   plain    everything compiles without unity builds and precompiled headers
-#   tidy     clang-tidy
-#   newest   the product builds with conda-forge's newest compiler and libraries, and passes a smoke test
-#   arm64    the product builds with Debian's cross-compiler, and passes the same test under qemu-user
-#   bench    all benchmarks; the results are written to build/benchmarks.json
+#   release     the test suite with the optimized GCC build, which is shipped
+#   heavy       the tests labelled `full`: all ways to link the installed SDK, and the complete crash matrix
+#   clients     all tests of clients in other languages
+#   chaos       20 minutes of kills and database failovers under load, with a random seed
+#   frameworks  10,000 transactions through Django, FastAPI, GORM and Asio, under at least 100 kills
+#   amplify     20 minutes of requests that are expensive to serve, with a random seed
+#   patroni     12 failovers of PostgreSQL under Patroni, behind HAProxy
+#   openapi     a node accepts the requests that Schemathesis generates from the OpenAPI document
+#   package     the installed SDK with gRPC, and beside a newer fmt and Thrift
+#   tracing     the traces of the example shop, with an OpenTelemetry Collector
+#   asan        the tests labelled `asan`, with AddressSanitizer and UndefinedBehaviorSanitizer
+#   tsan        the tests labelled `tsan`, with ThreadSanitizer
+#   headers     every header compiles standalone with GCC and Clang
+#   plain       everything compiles without unity builds and precompiled headers
+#   tidy        clang-tidy
+#   newest      the product builds with conda-forge's newest compiler and libraries, and passes a smoke test
+#   arm64       the product builds with Debian's cross-compiler, and passes the same test under qemu-user
+#   bench       all benchmarks; the results are written to build/benchmarks.json
 #
 # A failed check does not stop the others. A table at the end shows each result and duration.
 
@@ -33,6 +34,7 @@ nightly_release() { ./dev test --release; }
 nightly_heavy() { ./dev test --heavy; }
 nightly_clients() { ./dev test --clients; }
 nightly_chaos() { ./dev chaos bank --seconds 1200; }
+nightly_frameworks() { ./dev chaos frameworks --commits 10000 --kills 100; }
 nightly_amplify() { ./dev chaos amplify --seconds 1200; }
 nightly_patroni() { ./dev chaos bank --databases patroni --faults crash,switchover,frozen,double_failover --failovers 12; }
 nightly_openapi() { ./dev openapi-test; }
@@ -47,13 +49,13 @@ nightly_newest() { (check_newest); } # a subshell contains its exports and its e
 nightly_arm64() { (check_arm64); }
 nightly_bench() { ./dev bench --json build/benchmarks.json; }
 
-select_checks "release heavy clients chaos amplify patroni openapi tracing package asan tsan headers plain tidy newest arm64 bench" "$@"
+select_checks "release heavy clients chaos frameworks amplify patroni openapi tracing package asan tsan headers plain tidy newest arm64 bench" "$@"
 
 # Install first, so that sudo does not prompt hours later.
 declare -A package_lists=([clients]="test java go python" [package]=package-test [tracing]="trace-test go" [headers]=lint_headers
   [asan]="test sanitizers" [tsan]="test sanitizers" [tidy]=lint_tidy [newest]=nightly_newest [arm64]=nightly_arm64
   [openapi]="openapi-test python" [amplify]=build [chaos]="chaos go python" [patroni]="chaos chaos_patroni go python"
-  [bench]="bench bench_compare bench_locks java go python")
+  [frameworks]="chaos chaos_frameworks go python" [bench]="bench bench_compare bench_locks java go python")
 for check in "${checks[@]}"; do
   read -ra lists <<<"${package_lists[$check]:-test}"
   need_packages_of "${lists[@]}"
