@@ -27,10 +27,9 @@ class Framework:
 
 
 FRAMEWORKS = (
-    Framework("django", PYTHON, (BUILD / "venv/bin/python", "-B", "-m", "gunicorn", f"--workers={WORKERS}"),
-              is_prefork=True),
+    Framework("django", PYTHON, (BUILD / "venv/bin/python", "-m", "gunicorn", f"--workers={WORKERS}"), is_prefork=True),
     # Uvicorn would take a worker that starts slowly on a loaded machine for a hung one.
-    Framework("fastapi", PYTHON, (BUILD / "venv/bin/python", "-B", "-m", "uvicorn", "main:app", "--port={port}",
+    Framework("fastapi", PYTHON, (BUILD / "venv/bin/python", "-m", "uvicorn", "main:app", "--port={port}",
                                   f"--workers={WORKERS}", "--timeout-worker-healthcheck=60", "--no-access-log"),
               is_prefork=True),
     Framework("gorm", GO, (BUILD / "bank-gorm",)),
@@ -137,6 +136,8 @@ class Service:
     def configure(self, cluster, credentials, peers):
         self._environment = inherited_environment() | credentials | {
             "VOW_ENDPOINTS": cluster.addresses(self.sdk.listener),
+            "PYTHONPYCACHEPREFIX": str(BUILD / "cache/bytecode"),
+            "HOME": str(self._sandbox.directory()),  # for Gunicorn's control socket
             "BANK_NAME": self.name,
             "SERVICE_TOKEN": SERVICE_TOKEN,
             "PEERS": ",".join(f"{peer.name}=http://127.0.0.1:{peer.proxy_port}" for peer in peers),

@@ -9,7 +9,7 @@ from processes import ROOT, suite_scope
 from servers import Cluster, Mysql, Postgres, Sandbox
 
 SDK = ROOT / "participant-sdk/go"
-EXAMPLE = ROOT / "examples/order-payment/orders-go"
+EXAMPLES = [ROOT / "examples/order-payment/orders-go", ROOT / "examples/frameworks/gorm"]
 MODULES = sorted(path.parent for path in SDK.rglob("go.mod"))
 
 
@@ -40,10 +40,10 @@ class GoSdk(unittest.TestCase):
         return result.stdout
 
     def test_gofmt(self):
-        self.assertEqual(self.check(SDK, "gofmt", "-l", ".", str(EXAMPLE)), "")
+        self.assertEqual(self.check(SDK, "gofmt", "-l", ".", *map(str, EXAMPLES)), "")
 
     def test_vet(self):
-        for module in [*MODULES, EXAMPLE]:
+        for module in [*MODULES, *EXAMPLES]:
             self.check(module, "go", "vet", "./...")
 
     def test_with_race_detector(self):

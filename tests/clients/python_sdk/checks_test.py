@@ -4,7 +4,7 @@ import unittest
 
 from processes import BUILD, ROOT
 
-EXAMPLE = "../../examples/order-payment/payments-python"
+EXAMPLES = ("../../examples/order-payment/payments-python", "../../examples/frameworks")
 
 
 class PythonSdk(unittest.TestCase):
@@ -19,8 +19,8 @@ class PythonSdk(unittest.TestCase):
         self.check("mypy")
 
     def test_ruff(self):
-        self.check("ruff", "check", ".", EXAMPLE)
-        self.check("ruff", "format", "--diff", ".", EXAMPLE)
+        self.check("ruff", "check", ".", *EXAMPLES)
+        self.check("ruff", "format", "--diff", ".", *EXAMPLES)
 
     def test_pytest(self):
         self.check("pytest", "--quiet")
