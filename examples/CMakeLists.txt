@@ -7,3 +7,5 @@ endif()
 add_compile_options(-Wall -Wextra $<$<BOOL:${VOW_WERROR}>:-Werror>)
 add_subdirectory(order-payment)
 add_subdirectory(sagas)
+# Boost.Beast is slow to compile, so `./dev chaos frameworks` builds this example on demand.
+add_subdirectory(frameworks/asio EXCLUDE_FROM_ALL)

@@ -3,8 +3,16 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 
+// Debian 12's Asio does not detect the coroutines of Clang.
+#define ASIO_HAS_CO_AWAIT 1
+#include <asio/co_spawn.hpp>
+#include <asio/io_context.hpp>
+#include <asio/use_awaitable.hpp>
+#include <asio/use_future.hpp>
 #include <pqxx/pqxx>
+#include <vow/asio.h>
 #include <vow/client.h>
 #include <vow/mysql.h>
 #include <vow/postgres.h>
@@ -29,3 +37,9 @@ void send_draft(const std::string& id);
 void drop_draft(const std::string& id);
 void remember(const std::string& xid);
 vow::headers post(const std::string& path, const vow::headers& with);
+
+extern asio::io_context loop;
+extern const int price_cents;
+asio::awaitable<vow::headers> async_post(std::string path, vow::headers with);
+void post_to_loop(std::function<void()> task);
+void respond(const std::exception_ptr& failure);

@@ -13,9 +13,13 @@ packages_of() { # COMMAND
   )
   # Tests start private database servers.
   local databases=(postgresql mariadb-server sqlite3)
-  local docker=(docker.io)
-  # Debian 13 moved the client to a package of its own.
-  [ "$(os_release ID)" != debian ] || [ "$(os_release VERSION_ID)" = 12 ] || docker+=(docker-cli)
+  local docker=(docker.io) drogon=()
+  # Debian 13 moved Docker's client to a package of its own, and added Drogon.
+  if [ "$(os_release ID)" = debian ] && [ "$(os_release VERSION_ID)" != 12 ]; then
+    docker+=(docker-cli)
+    # libdrogon-dev does not depend on the packages that its CMake configuration requires.
+    drogon=(libdrogon-dev libjsoncpp-dev uuid-dev libmariadb-dev-compat libbrotli-dev libhiredis-dev libyaml-cpp-dev)
+  fi
   case $1 in
     build | sim | cluster | openapi-test | trace-test) echo "${build[@]}" ;;
     image | release-test) echo "${docker[@]}" ;;
@@ -30,7 +34,7 @@ packages_of() { # COMMAND
     # The guide's CMake projects use make, and the release fixtures are compressed with xz.
     test) echo "${build[@]}" "${databases[@]}" pgbouncer make xz-utils ;;
     console-test) echo "${build[@]}" postgresql sqlite3 chromium chromium-driver python3-selenium fonts-inter libnss3-tools openssl ;;
-    package-test) echo "${build[@]}" sqlite3 libgrpc++-dev libprotobuf-dev protobuf-compiler-grpc ;;
+    package-test) echo "${build[@]}" sqlite3 libgrpc++-dev libprotobuf-dev protobuf-compiler-grpc "${drogon[@]}" ;;
     nightly_newest) echo ca-certificates ccache python3 postgresql-common ;; # the last one creates the user postgres
     nightly_arm64) echo "${build[@]}" g++-aarch64-linux-gnu qemu-user postgresql ;;
     sysroot) echo "${libraries[@]}" ;;
