@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/subtle"
 	"encoding/json"
 	"errors"
 	"io"
@@ -35,6 +36,14 @@ type ServeOptions struct {
 
 	Timeout     time.Duration // of a transaction that the route begins; 60 s
 	MaxAttempts int           // of a transaction that the route begins; 1
+}
+
+// TrustHeader returns a predicate for ServeOptions.Trusted that accepts the requests whose header has the secret.
+// An empty secret, as from an unset variable, trusts nobody.
+func TrustHeader(name, secret string) func(*http.Request) bool {
+	return func(r *http.Request) bool {
+		return secret != "" && subtle.ConstantTimeCompare([]byte(r.Header.Get(name)), []byte(secret)) == 1
+	}
 }
 
 var errStatus = errors.New("the handler responded with a failure")

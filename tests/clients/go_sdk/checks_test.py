@@ -6,7 +6,7 @@ import subprocess
 import unittest
 
 from processes import ROOT, suite_scope
-from servers import Cluster, Mysql, Postgres, Sandbox
+from servers import VOW, Cluster, Mysql, Postgres, Sandbox
 
 SDK = ROOT / "participant-sdk/go"
 EXAMPLES = [ROOT / "examples/order-payment/orders-go", ROOT / "examples/frameworks/gorm"]
@@ -18,6 +18,7 @@ class Servers:
         self.sandbox = suite_scope.enter_context(Sandbox("go-sdk"))
         self.postgres = Postgres(self.sandbox, durable=True)
         self.environment = {
+            "VOW_BINARY": str(VOW),
             "VOW_ENDPOINTS": Cluster(self.sandbox, 1).addresses("http.listen"),
             "VOW_TEST_POSTGRES": self.postgres.url("postgres"),
             "VOW_TEST_MYSQL": f"root@tcp(127.0.0.1:{Mysql(self.sandbox, durable=True).port})/"}
@@ -26,8 +27,12 @@ class Servers:
 servers = functools.cache(Servers)
 
 
+def code_blocks(page, language):
+    return re.findall(rf"^```{language}\n(.*?)^```$", page.read_text(), re.DOTALL | re.MULTILINE)
+
+
 def readme_blocks(language):
-    return re.findall(rf"^```{language}\n(.*?)^```$", (SDK / "README.md").read_text(), re.DOTALL | re.MULTILINE)
+    return code_blocks(SDK / "README.md", language)
 
 
 class GoSdk(unittest.TestCase):
@@ -54,6 +59,12 @@ class GoSdk(unittest.TestCase):
     def test_readme_snippets_are_tested(self):
         examples = (SDK / "integration/example_test.go").read_text()
         snippets = readme_blocks("go")[1:]
+        self.assertTrue(snippets)
+        self.assertEqual([snippet for snippet in snippets if snippet not in examples], [])
+
+    def test_guide_snippets_are_tested(self):
+        examples = (SDK / "integration/guide_test.go").read_text()
+        snippets = code_blocks(ROOT / "docs/guide/go.md", "go")
         self.assertTrue(snippets)
         self.assertEqual([snippet for snippet in snippets if snippet not in examples], [])
 
