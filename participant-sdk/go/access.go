@@ -158,6 +158,9 @@ func (a *Access) Do(ctx context.Context, fn func() error) error {
 	return fn()
 }
 
+// isBusy reports whether a statement is running.
+func (a *Access) isBusy() bool { return len(a.turn) > 0 }
+
 // observe records what the result of a statement says about the connection and about a retry.
 func (a *Access) observe(err error) {
 	if err == nil {

@@ -178,15 +178,16 @@ func (t *transaction) forward(headers []string) error {
 // [Error], which can name internal addresses, and never invites a retry after [ErrOutcomeUnknown].
 func WriteError(w http.ResponseWriter, r *http.Request, err error) {
 	ctx := r.Context()
-	p := ProblemOf(ctx, err)
 	log := slog.Default()
-	isChosen := chosenProblem(err) != nil
-	described := p.Code != "" || isChosen
-
 	if t := transactionOf(ctx); t != nil {
-		t.fail(t.classify(ctx, cmp.Or(err, errStatus))) // w ignores the status after a write
+		err = t.classify(ctx, cmp.Or(err, errStatus))
+		t.fail(err) // w ignores the status after a write
 		log = t.client.log.With("name", t.name, "xid", t.xid)
 	}
+
+	p := ProblemOf(ctx, err)
+	isChosen := chosenProblem(err) != nil
+	described := p.Code != "" || isChosen
 
 	mayBeEndUser := r.Header.Get(ContextHeader) == "" && r.Header.Get("tx_xid") == ""
 	if mayBeEndUser && !isChosen && !errors.Is(err, ErrMisuse) {

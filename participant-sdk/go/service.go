@@ -61,15 +61,17 @@ func chosenProblem(err error) *Problem {
 // Any other error than an [Error] or a transient database error has the status 500 and no details, which may
 // be confidential.
 func ProblemOf(ctx context.Context, err error) *Problem {
+	// Classify first, because a Problem may be the response of a called service, and not meant for this caller.
+	if t := transactionOf(ctx); t != nil {
+		err = t.classify(ctx, err)
+	}
+
 	if own := chosenProblem(err); own != nil {
 		p := *own
 		p.Title = cmp.Or(p.Title, http.StatusText(p.Status))
 		return &p
 	}
 
-	if t := transactionOf(ctx); t != nil {
-		err = t.classify(ctx, err)
-	}
 	p := &Problem{Status: http.StatusInternalServerError, Detail: "the handler failed"}
 	if e := as[*Error](err); e != nil {
 		p.Status = statusOf(e)

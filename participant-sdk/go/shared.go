@@ -299,6 +299,10 @@ func (t *transaction) watchForSelfDeadlock(access *Access, pid uint32) {
 	r := access.conn.resource
 
 	for pause := firstDeadlockCheck; sleep(t.work, pause); pause = min(2*pause, maxDeadlockCheck) {
+		if !access.isBusy() {
+			continue
+		}
+
 		// Best effort: without the result, the lock timeout is retried. A cancellation would close the connection.
 		var rows [][]string
 		ctx := context.WithoutCancel(t.work)

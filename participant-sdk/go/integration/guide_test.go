@@ -146,7 +146,7 @@ func TestGuideOrderAndPaymentCommitTogether(t *testing.T) {
 		return vow.Must(send(background, http.DefaultClient, "POST", address+"/orders", ""))
 	}
 
-	expectText(t, order("guess"), "VOW-5020")
+	expectText(t, order("guess"), `"detail":"the handler failed","code":"VOW-5020"`)
 	expect(t, "the first order", order("secret"), "201")
 	expectText(t, order("secret"), `402 {"status":402,"title":"Payment Required","detail":"insufficient funds"`)
 

@@ -276,7 +276,7 @@ func TestCloseRollsBackAnIdleSharedBranch(t *testing.T) {
 	abandon := errors.New("the service has stopped")
 	expectError(t, orders.Run(background, "pay", func(ctx context.Context) error {
 		expect(t, "the response", vow.Must(send(ctx, services, "POST", address, "")), "200")
-		payments.Close()
+		payments.Client.Close()
 		vow.Must(observer.Exec(background, "SELECT 1 FROM account WHERE id = 1 FOR UPDATE NOWAIT"))
 		return abandon
 	}), abandon)
