@@ -3,9 +3,8 @@
 /// awaits the whole transaction. See docs/guide/event-loops.md.
 ///
 /// @code
-/// const int id = co_await vow::asio::async_run(client, "place-order", [&](vow::tx& tx) {
-///   return insert_order(orders.enlist(tx), price_cents);
-/// }, asio::use_awaitable);
+/// const auto place_order = [&](vow::tx& tx) { return insert_order(orders.enlist(tx), price_cents); };
+/// const int id = co_await vow::asio::async_run(client, "place-order", place_order, asio::use_awaitable);
 /// @endcode
 ///
 /// The operations accept any completion token. They complete on the executor of its handler, never inside the
