@@ -128,6 +128,8 @@ var errNoMoreResults = errors.New("no more results in batch")
 
 // batchResults is the results of a batch in memory.
 type batchResults struct {
+	pgx.BatchResults // nil; lets the package compile with the methods that later versions of pgx add
+
 	queued  []*pgx.QueuedQuery
 	results []*rows // of the statements before the first failure
 	failure error
@@ -153,6 +155,9 @@ func (b *batchResults) Query() (pgx.Rows, error) {
 }
 
 func (b *batchResults) QueryRow() pgx.Row { return row{b.nextRows()} }
+
+// Tx returns nil, because a batch cannot begin a transaction inside a distributed one.
+func (b *batchResults) Tx() pgx.Tx { return nil }
 
 // Close calls the callbacks of the statements whose results are unread, up to the first failure.
 func (b *batchResults) Close() error {
