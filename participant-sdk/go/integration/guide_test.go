@@ -41,7 +41,8 @@ func paymentsRouter(client *vow.Client, db *gorm.DB, secret string) *gin.Engine 
 	router.Use(vowgin.Middleware(client, vow.ServeOptions{Trusted: vow.TrustHeader("X-Service-Token", secret)}))
 
 	router.POST("/charges", func(c *gin.Context) {
-		result := db.WithContext(c).Exec("UPDATE account SET balance = balance - 60 WHERE id = 1 AND balance >= 60")
+		ctx := c.Request.Context()
+		result := db.WithContext(ctx).Exec("UPDATE account SET balance = balance - 60 WHERE id = 1 AND balance >= 60")
 		if result.Error != nil {
 			c.AbortWithError(http.StatusInternalServerError, result.Error)
 		} else if result.RowsAffected == 0 {
@@ -78,7 +79,7 @@ func ordersRouter(client *vow.Client, db *gorm.DB, paymentsHost, secret string) 
 
 	transactional := vowgin.Middleware(client, vow.ServeOptions{Mode: vow.Required, Timeout: 10 * time.Second})
 	router.POST("/orders", transactional, func(c *gin.Context) {
-		if err := place(c); err != nil {
+		if err := place(c.Request.Context()); err != nil {
 			vow.WriteError(c.Writer, c.Request, err) // passes on the 402, and hides internal errors
 			return
 		}
