@@ -277,11 +277,7 @@ func (t *transaction) isCleanRejection(err error) bool {
 	hasFailed := t.recorded != nil || as[*Error](err) != nil || t.transientError() != nil
 	mayHaveWork := t.voted || t.calls > 0 || t.relayed
 
-	// Without the shared branch, this request could be the duplicate of one that has succeeded in another
-	// process. A later call would then list that work.
-	mayBeDuplicate := t.share && t.shared == nil
-
-	return isRejection && !hasFailed && !mayHaveWork && !mayBeDuplicate
+	return isRejection && !hasFailed && !mayHaveWork
 }
 
 // vote sends the votes of a called service. The leader's commands finish the accepted branches.

@@ -11,6 +11,10 @@ import (
 // sharedPath replaces the path of a request in the names of shared branches, so that all calls agree on them.
 const sharedPath = math.MaxUint64
 
+// Each request on a shared branch also enlists a receipt, which is a branch without work. The commit must list it,
+// so the coordinator detects a request whose response has not reached the initiator.
+const receiptEnlistment, receiptNonce = 1, 1
+
 // Each request on a shared branch has a savepoint, to which an expected error returns.
 const (
 	beginCall  = "savepoint vow_call"
@@ -128,6 +132,10 @@ func (t *transaction) enlistShared(ctx context.Context, r *Resource) (*Access, e
 
 // continueShared takes or creates the resource's shared branch, and begins this request in it.
 func (t *transaction) continueShared(ctx context.Context, r *Resource) (*sharedBranch, error) {
+	if err := t.sendEnlistment(ctx, r, t.receipt(r), receiptEnlistment); err != nil {
+		return nil, err
+	}
+
 	fresh := newSharedBranch(t.xid, r)
 	s, err := t.client.takeShared(fresh.key(), r.name, fresh)
 	if err != nil {
@@ -165,16 +173,24 @@ func (t *transaction) continueShared(ctx context.Context, r *Resource) (*sharedB
 func (t *transaction) beginShared(ctx context.Context, s *sharedBranch) error {
 	t.client.spawn(func() { s.watch(t.deadline) }) // if the client is closed, the enlistment fails
 
-	body := object{"branch": s.Branch, "resource": s.resource.name, "enlistment": fmt.Sprint(s.enlistment)}
+	if err := t.sendEnlistment(ctx, s.resource, s.Branch, s.enlistment); err != nil {
+		return err
+	}
+	return s.begin(ctx, t.deadline)
+}
+
+// receipt returns the name of this request's receipt for the resource.
+func (t *transaction) receipt(r *Resource) string { return branchName(t.path, r.name) }
+
+// sendEnlistment returns nil if the leader has accepted the shared branch or receipt.
+func (t *transaction) sendEnlistment(ctx context.Context, r *Resource, name string, enlistment uint64) error {
+	body := object{"branch": name, "resource": r.name, "enlistment": fmt.Sprint(enlistment)}
 	v, err := t.client.decide(ctx, request{
 		path:   "/v1/transactions/" + t.xid + "/enlistments",
 		body:   body,
 		before: func(current *session) { body["session"] = current.ID },
 	})
-	if err := t.checkAccepted(v, err); err != nil {
-		return err
-	}
-	return s.begin(ctx, t.deadline)
+	return t.checkAccepted(v, err)
 }
 
 // exec runs statements of the SDK in the branch.
@@ -186,7 +202,7 @@ func (s *sharedBranch) exec(ctx context.Context, statements ...string) error {
 }
 
 // handOverShared keeps or reverts the request's work in its shared branches, and leaves them to later calls. It
-// returns their entries for the response.
+// returns their entries and those of the receipts for the response. The nonce 0 means that none has voted.
 func (t *transaction) handOverShared(ctx context.Context, keep bool) (list []preparation, err error) {
 	// Releasing the savepoint fails if the handler has swallowed an error that broke the branch.
 	statements := []string{revertCall, endCall}
@@ -200,7 +216,7 @@ func (t *transaction) handOverShared(ctx context.Context, keep bool) (list []pre
 	}
 
 	for _, s := range t.shared {
-		list = append(list, preparation{Branch: s.Branch}) // the nonce 0 means that it has not voted
+		list = append(list, preparation{Branch: s.Branch}, preparation{Branch: t.receipt(s.resource)})
 		s.put()
 	}
 	t.shared = nil
@@ -223,8 +239,18 @@ func (c *Client) dropShared(cmd *command) error {
 	return err
 }
 
-// prepareShared executes the command prepare: it votes for a shared branch.
+// prepareShared executes the command prepare: it votes for a shared branch or a receipt.
 func (c *Client) prepareShared(cmd *command) {
+	if cmd.Branch != branchName(sharedPath, cmd.Resource) {
+		c.respondWithVote(cmd, vote{
+			preparation: preparation{cmd.Branch, receiptNonce},
+			Resource:    cmd.Resource,
+			Kind:        "read_only",
+			Enlistment:  receiptEnlistment,
+		})
+		return
+	}
+
 	s, err := c.takeShared(cmd.key(), cmd.Resource, nil)
 	if err != nil {
 		c.report(cmd.result(err), noDelay)
@@ -241,11 +267,7 @@ func (c *Client) prepareShared(cmd *command) {
 		}
 	}
 
-	ctx, cancel := context.WithTimeout(c.ctx, callTimeout)
-	defer cancel()
-	v, err := c.sendVote(ctx, cmd.XID, ballot)
-	c.report(cmd.result(err), noDelay)
-
+	v := c.respondWithVote(cmd, ballot)
 	switch {
 	case s == nil:
 	case !s.isPrepared:
@@ -258,6 +280,16 @@ func (c *Client) prepareShared(cmd *command) {
 			c.dispatch(&command{branchID: s.branchID, Action: "rollback", Resource: cmd.Resource})
 		}
 	}
+}
+
+// respondWithVote sends the vote and the report for the command prepare. Without a response, the verdict is zero.
+func (c *Client) respondWithVote(cmd *command, ballot vote) verdict {
+	ctx, cancel := context.WithTimeout(c.ctx, callTimeout)
+	defer cancel()
+
+	v, err := c.sendVote(ctx, cmd.XID, ballot)
+	c.report(cmd.result(err), noDelay)
+	return v
 }
 
 // prepareOnce prepares the branch unless an earlier command has, and reports whether it is prepared.
@@ -285,10 +317,10 @@ const (
 )
 
 // selfDeadlockQuery returns a row if the session waits for a prepared branch of the transaction, either directly
-// or behind the first waiter for the same row.
+// or behind the first waiter for the same row. A branch of the same name belongs to a duplicate of the request.
 const selfDeadlockQuery = `with locks as materialized (select * from pg_catalog.pg_locks)
 	select 1 from locks w join pg_catalog.pg_prepared_xacts on transaction = w.transactionid
-	where not w.granted and starts_with(gid, 'vow.%[1]s.')
+	where not w.granted and starts_with(gid, 'vow.%[1]s.') and split_part(gid, '.', 3) <> '%[3]s'
 	and (w.pid = %[2]d or w.pid in (
 		select head.pid from locks own join locks head using (locktype, database, relation, page, tuple)
 		where own.pid = %[2]d and not own.granted and head.granted))`
@@ -307,7 +339,7 @@ func (t *transaction) watchForSelfDeadlock(access *Access, pid uint32) {
 		var rows [][]string
 		ctx := context.WithoutCancel(t.work)
 		_ = r.withControl(ctx, func(conn *connection) (err error) {
-			rows, err = conn.query(ctx, fmt.Sprintf(selfDeadlockQuery, t.xid, pid))
+			rows, err = conn.query(ctx, fmt.Sprintf(selfDeadlockQuery, t.xid, pid, branchName(t.path, r.name)))
 			return err
 		})
 

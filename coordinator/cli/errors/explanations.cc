@@ -163,7 +163,7 @@ constexpr Explanation all_explanations[] = {
      "Open a session and begin a new transaction."},
     {"VOW-2123", "too_many_branches", "The transaction exceeds transactions.max_branches.",
      "A decision is a single record of bounded size.",
-     "Combine work in a shared branch, or raise the limit."},
+     "Combine work in fewer calls, or raise the limit."},
     {"VOW-2124", "not_enlisted", "The vote refers to an unknown enlistment.",
      "The branch was never enlisted, or another instance enlisted it.",
      "Retry the transaction."},

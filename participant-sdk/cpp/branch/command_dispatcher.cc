@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "participant-sdk/cpp/propagation/context.h"
 #include "participant-sdk/cpp/support/errors.h"
 #include "participant-sdk/cpp/support/trace_span.h"
 
@@ -254,8 +255,17 @@ void CommandDispatcher::prepare_shared(const wire::Command& command) {
 
   // Reuse the branch if an earlier command has prepared it, because the coordinator repeats the command until
   // it has the vote. Otherwise prepare it now; for a read-only branch, that also sets the kind of the vote.
-  auto held = phase_two_.claim_shared(command.xid, command.preparation.branch);
-  if (!held) held = prepare_idle_shared(command, vote);
+  std::shared_ptr<HeldBranch> held;
+  const bool is_receipt = command.preparation.branch != branch_name(shared_path, command.resource);
+  if (is_receipt) {
+    vote.vote_kind = wire::VoteKind::read_only;
+    vote.enlistment = static_cast<std::int64_t>(receipt_enlistment);
+    vote.nonce = static_cast<std::int64_t>(receipt_nonce);
+  } else {
+    held = phase_two_.claim_shared(command.xid, command.preparation.branch);
+    if (!held) held = prepare_idle_shared(command, vote);
+  }
+
   if (held) {
     vote.vote_kind = wire::VoteKind::prepared;
     vote.enlistment = static_cast<std::int64_t>(held->enlistment);

@@ -9,6 +9,9 @@
 //
 // Each call has a savepoint, to which an expected error returns. That counts as a served call.
 //
+// Each call also enlists a receipt, which is a branch without work under the call's own branch name. The
+// commit must list it, so the coordinator detects a call whose response has not reached the initiator.
+//
 // The thread that takes a branch has exclusive use of it. A branch that is dropped unprepared never returns:
 // a later branch with the same name has a different enlistment id, from which the coordinator detects the
 // lost work.
@@ -24,6 +27,9 @@
 #include "vow/branch.h"
 
 namespace vow::sdk {
+
+inline constexpr std::uint64_t receipt_enlistment = 1;
+inline constexpr std::uint64_t receipt_nonce = 1;
 
 struct SharedBranch {
   std::string resource;

@@ -271,6 +271,13 @@ reply client::serve_erased(std::string_view name, const headers& request,
       std::chrono::steady_clock::now() + std::chrono::seconds(txn::parse_xid(context->xid)->timeout_s);
   auto served = core_->served_calls().run_once(*context, until, run);
   if (!served) throw sdk::being_served(context->xid, name);
+
+  // Replay only for the initiator. A service that runs twice can send two different requests with one path.
+  // In a registered transaction, each run has a random path.
+  const bool may_differ = served->replayed && !sdk::is_call_of_initiator(context->path) &&
+                          !txn::parse_xid(context->xid)->is_registered();
+  if (may_differ)
+    throw sdk::transient(context->xid, name, "a nested call was repeated, and may have changed");
   if (!served->body) throw sdk::response_not_cached(context->xid, name);
 
   return {.headers = {{std::string(branches_header), std::move(served->branches)}},

@@ -26,6 +26,7 @@ bool makes_caller_retry(const std::exception_ptr& thrown) {
 
 branch& Transaction::enlist_shared(resource& target, const std::string& name, const MakeBranch& make) {
   try {
+    send_enlistment(target.name(), branch_name(path_, target.name()), receipt_enlistment);
     std::unique_ptr<SharedBranch> taken = take_shared(target, name, make);
 
     // Never run a path twice. Unlike a branch of its own, the shared branch would commit both results.
@@ -59,7 +60,7 @@ std::unique_ptr<SharedBranch> Transaction::take_shared(resource& target, const s
     const preparation id{xid_, name, core_.random_nonce()};
     auto created =
         std::make_unique<SharedBranch>(SharedBranch{target.name(), id, core_.random_nonce(), deadline_, {}});
-    send_enlistment(*created);
+    send_enlistment(target.name(), name, created->enlistment);
 
     created->work = make(id);
     created->work->keep_alive(target.branch_dependencies());
@@ -70,14 +71,15 @@ std::unique_ptr<SharedBranch> Transaction::take_shared(resource& target, const s
   }
 }
 
-void Transaction::send_enlistment(const SharedBranch& created) {
+void Transaction::send_enlistment(const std::string& resource, const std::string& name,
+                                  std::uint64_t number) {
   const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
     wire::Enlistment enlistment;
     enlistment.xid = xid_;
-    enlistment.branch = created.id.branch;
-    enlistment.resource = created.resource;
+    enlistment.branch = name;
+    enlistment.resource = resource;
     enlistment.session = connection.session();
-    enlistment.enlistment = static_cast<std::int64_t>(created.enlistment);
+    enlistment.enlistment = static_cast<std::int64_t>(number);
     connection.client().enlist(enlistment, timeout, done);
   };
 
@@ -97,6 +99,7 @@ std::vector<preparation> Transaction::hand_over_shared() {
   for (Enlisted& enlisted : branches_) {
     if (!enlisted.shared) continue;
     result.push_back({.xid = xid_, .branch = enlisted.id.branch, .nonce = 0});
+    result.push_back({.xid = xid_, .branch = branch_name(path_, enlisted.resource), .nonce = 0});
     core_.shared().put(std::move(enlisted.shared));
   }
   return result;
@@ -157,12 +160,7 @@ bool Transaction::may_continue_after(int status) const {
   if (status / 100 != 4 || status == too_many_requests) return false;
 
   // A called service may have voted, and only the initiator can roll that back.
-  if (!calls_.empty()) return false;
-
-  // Without a shared branch, nothing shows that the request is not the duplicate of one that has succeeded in
-  // another process. A later call would list that work.
-  const auto is_shared = [](const Enlisted& enlisted) { return enlisted.shared != nullptr; };
-  return !options_.share || std::ranges::any_of(branches_, is_shared);
+  return calls_.empty();
 }
 
 }  // namespace vow::sdk

@@ -196,11 +196,11 @@ class Transaction {
   // Takes the shared branch from earlier calls, or creates it.
   [[nodiscard]] std::unique_ptr<SharedBranch> take_shared(resource& target, const std::string& name,
                                                           const MakeBranch& make);
-  // Enlists a new shared branch with the coordinator, which requests its vote at commit time.
-  void send_enlistment(const SharedBranch& created);
+  // Enlists a new shared branch or a receipt with the coordinator, which requests its vote at commit time.
+  void send_enlistment(const std::string& resource, const std::string& name, std::uint64_t number);
   // Ends this request's savepoint in each shared branch.
   void end_shared_calls(bool keep);
-  // Releases the shared branches to later calls, and returns their entries for `vow-branches`.
+  // Releases the shared branches to later calls, and returns them and their receipts for `vow-branches`.
   [[nodiscard]] std::vector<preparation> hand_over_shared();
   // Returns the error that prevents this request's success whatever its handler does, or null.
   [[nodiscard]] std::exception_ptr recorded_error();

@@ -69,11 +69,11 @@ class Caller:
         self._paths = itertools.count(1)
         self._branches = set()
 
-    def call(self, program, route, work, path=None, headers=()):
-        """Sends a request with the next path, which starts at 1, or repeats the given one."""
+    def call(self, program, route, work, path=None, headers=(), is_lost=False):
+        """Sends a nested call with the next path, which starts at 1, or the given one. The commit omits a lost reply."""
         context = f"1.{self._xid}.{path or next(self._paths):016x}"
         reply = send(program, route, work, {"vow-context": context, **dict(headers)})
-        if reply.branches not in (None, "1"):
+        if reply.branches not in (None, "1") and not is_lost:
             self._branches.update(tuple(element.split(".")[1:]) for element in reply.branches.split(","))
         return reply
 

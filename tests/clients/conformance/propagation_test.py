@@ -4,6 +4,7 @@ import json
 from conformance.calls import Caller, Journal, fixed_response, in_sequence, send
 from conformance.fixture import ConformanceTest, for_each_ambient_sdk, for_each_sdk, on_postgres
 
+LOCK_ACCOUNT = "UPDATE account SET reserved = 0 WHERE id = 0"
 NO_CHANGE = "UPDATE account SET reserved = 0 WHERE id = -1"
 SERIALIZATION_FAILURE = "DO $$ BEGIN RAISE SQLSTATE '40001'; END $$"
 
@@ -68,6 +69,18 @@ class Propagation(ConformanceTest):
         caller.roll_back()
         self.assertEqual(journal.final(service), ["cancel", "try"])
         self.assertEqual(journal.visible(other), [])
+
+    @on_postgres
+    def test_duplicate_of_a_nested_call_fails_as_retryable(self, bank, _, service):
+        journal, caller = Journal(bank), Caller(bank)
+
+        # The calling service has run twice, and has generated another ID.
+        caller.call(service, "/serve", {"xa": [LOCK_ACCOUNT, journal.write("first id")]}, path=1, is_lost=True)
+        reply = caller.call(service, "/serve", {"xa": [LOCK_ACCOUNT, journal.write("second id")]}, path=1)
+        caller.roll_back()
+
+        self.assertEqual((reply.branches, reply.problem.get("retryable")), (None, True), reply)
+        self.assertEqual(journal.final(service), [])
 
     @on_postgres
     def test_unused_handler_fails(self, bank, initiator, service):

@@ -2,7 +2,7 @@
 import contextlib
 import json
 
-from conformance.calls import Caller, Journal, in_sequence
+from conformance.calls import Caller, Journal, fixed_response, in_sequence
 from conformance.fixture import QUICK, ConformanceTest, background, for_each_sdk, nightly, on_databases, on_postgres
 from conformance.proxy import Network
 from processes import wait_until
@@ -32,7 +32,7 @@ def create_then_get(journal, url, first=(), second=()):
 class Shared(ConformanceTest):
     def assert_listed(self, reply, status=200):
         self.assertEqual(reply.status, status, reply)
-        self.assertRegex(reply.branches or "", r"^1\.\w{10}\.0$")
+        self.assertRegex(reply.branches or "", r"^1\.\w{10}\.0,1\.\w{10}\.0$")
 
     @on_both_servers
     def test_call_sees_the_writes_and_locks_of_an_earlier_one(self, bank, initiator, service):
@@ -62,9 +62,33 @@ class Shared(ConformanceTest):
         self.assertEqual(journal.final(service), ["first", "second"])
 
     @on_postgres
-    def test_4xx_without_the_branch_is_not_expected(self, bank, _, service):
+    def test_work_of_a_lost_response_prevents_the_commit(self, bank, _, service):
+        journal, caller = Journal(bank), Caller(bank)
+        self.assert_listed(caller.call(service, SHARED, {"xa": [journal.write("first")]}))
+
+        # The caller has instead received a 404 for a duplicate of this request, or of the one that has made it.
+        self.assert_listed(caller.call(service, SHARED, {"xa": [journal.write("lost")]}, path=9, is_lost=True))
+        self.assertEqual(caller.commit(), "rolled_back")
+        self.assertEqual(journal.final(service), [])
+
+    @on_postgres
+    def test_4xx_without_the_branch_is_expected(self, bank, _, service):
         reply = Caller(bank).call(service, SHARED, {"status": 404})
-        self.assertEqual((reply.status, reply.branches), (404, None))
+        self.assertEqual((reply.status, reply.branches), (404, "1"))
+
+    @on_postgres
+    def test_cached_response_of_another_transaction_prevents_the_commit(self, bank, initiator, service):
+        journal, earlier = Journal(bank), Caller(bank)
+        cached = earlier.call(service, SHARED, {"xa": [journal.write("cached")]})
+        earlier.roll_back()
+
+        with fixed_response(200, cached.branches) as (url, _):
+            work = in_sequence({"url": url, "work": {}},
+                               {"url": f"{service.url}/shared", "work": {"xa": [journal.write("second")]}})
+            response = initiator.post("/run", work=work, timeout_ms=60_000, attempts=1)
+
+        self.assert_outcome(response, "rolled_back")
+        self.assertEqual(journal.final(service), [])
 
     @on_both_servers
     def test_other_failure_rolls_back_the_branch(self, bank, _, service):
@@ -93,12 +117,14 @@ class Shared(ConformanceTest):
         # The second duplicate would succeed, although its caller has seen a 404.
         for path, effect in ((1, "once"), (2, "rejected")):
             reply = caller.call(service, SHARED, {"xa": [journal.write(effect)]}, path=path)
-            is_replayed = reply.branches is not None
-            if not is_replayed:
-                self.assertEqual((reply.problem.get("code"), reply.problem.get("retryable")), ("VOW-5212", True), reply)
+            self.assertEqual((reply.branches, reply.problem.get("retryable")), (None, True), reply)
 
         self.assertEqual(caller.commit(), "committed")
         self.assertEqual(journal.final(service), ["once"])
+
+        # A request after the commit must not report success, and run its callbacks.
+        reply = caller.call(service, SHARED, {"xa": [journal.write("late")]})
+        self.assertEqual((reply.status, reply.branches), (409, None), reply)
 
     @nightly
     @on_postgres

@@ -8,10 +8,10 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from .._errors import Error, fail, misuse, verdict_error
-from .._names import Preparation, Xid, format_branches
+from .._names import Preparation, Xid, branch_name, format_branches
 from .._tracing import Span
 from .attempt import Attempt
-from .shared import SharedBranch
+from .shared import RECEIPT_ENLISTMENT, SharedBranch
 
 if TYPE_CHECKING:
     from .._resource import Resource
@@ -55,6 +55,8 @@ class Participant(Attempt):
         if not self._share:
             return super()._begin_branch(database, begin)
 
+        self._send_enlistment(database, self._receipt(database), RECEIPT_ENLISTMENT)
+
         # Leave the branch unchanged for a duplicate or late request, because the transaction may still commit.
         table = self.runtime.shared
         branch = table.take(self.xid, database, self.deadline)
@@ -62,9 +64,10 @@ class Participant(Attempt):
             table.put_back(branch)
             raise fail("duplicate_call", database.name)
 
+        # The enlistment fails if another process has the branch. A statement here would not see that work.
         try:
             if branch.work is None:
-                self._enlist_with_coordinator(branch)
+                self._send_enlistment(database, branch.preparation.branch, branch.enlistment)
                 branch.work = begin(branch.preparation)
             branch.work.begin_call(self)
         except BaseException as error:
@@ -75,12 +78,12 @@ class Participant(Attempt):
         self._shared.append(branch)
         return branch.work
 
-    def _enlist_with_coordinator(self, branch: SharedBranch) -> None:
-        """Fails if another process has the branch. A statement here would not see that work, and could mislead."""
+    def _receipt(self, database: Resource[Any]) -> str:
+        return branch_name(self._path, database.name)
 
+    def _send_enlistment(self, database: Resource[Any], name: str, enlistment: int) -> None:
         def body(session: Session) -> object:
-            names = {"branch": branch.preparation.branch, "resource": branch.database.name}
-            return {**names, "session": session.id, "enlistment": str(branch.enlistment)}
+            return {"branch": name, "resource": database.name, "session": session.id, "enlistment": str(enlistment)}
 
         response = self._request("enlistments", body, self.deadline)
         if response["verdict"] != "accepted":
@@ -98,9 +101,8 @@ class Participant(Attempt):
     def _abort(self, error: BaseException) -> BaseException:
         result = super()._abort(error)
 
-        # The caller can continue only if nothing remains of the request, and a nested call may have voted. A sharing
-        # request without a branch may be the duplicate of one that has succeeded in another process.
-        is_clean = not self._calls and not self.recorded_error() and (bool(self._shared) or not self._share)
+        # The caller can continue only if nothing remains of the request, and a nested call may have voted.
+        is_clean = not self._calls and not self.recorded_error()
         if isinstance(error, ExpectedError) and is_clean:
             with contextlib.suppress(Error):
                 self._end_shared_calls(keep=False)
@@ -123,7 +125,9 @@ class Participant(Attempt):
             super()._release()
 
     def _shared_names(self) -> list[tuple[str, int]]:
-        return [(branch.preparation.branch, 0) for branch in self._shared]
+        """Returns the entries for the shared branches and their receipts. The nonce 0 means that none has voted."""
+        pairs = [(branch.preparation.branch, self._receipt(branch.database)) for branch in self._shared]
+        return [(name, 0) for pair in pairs for name in pair]
 
     def _decide(self) -> None:
         until = self.deadline + self.runtime.coordinator.settings.call_timeout

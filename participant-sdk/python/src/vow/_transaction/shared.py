@@ -7,6 +7,9 @@
 
 A failed call, a rollback, the deadline or any final outcome removes the branch. A removed branch never returns: its
 successor has another enlistment, from which the coordinator detects the lost work.
+
+Each call also enlists a receipt, which is a branch without work. The commit must list it, so the coordinator detects
+a call whose response has not reached the initiator.
 """
 
 from __future__ import annotations
@@ -28,6 +31,7 @@ if TYPE_CHECKING:
     from .._runtime import Runtime
     from .._session import Session
 
+RECEIPT_ENLISTMENT = 1
 _SHARED_PATH = (1 << 64) - 1
 _CLEANUP_THREADS = 4
 
@@ -104,6 +108,11 @@ class SharedBranches:
     def prepare(self, xid: str, name: str, resource: Resource[Any], traceparent: str | None) -> None:
         """Executes the command `prepare`. Raises an error if the vote gets no response."""
         vote: dict[str, Any] = {"branch": name, "resource": resource.name, "vote_kind": "refused", "nonce": 1}
+        is_receipt = name != branch_name(_SHARED_PATH, resource.name)
+        if is_receipt:
+            self._send_vote(xid, {**vote, "vote_kind": "read_only", "enlistment": str(RECEIPT_ENLISTMENT)})
+            return
+
         branch = self._take_existing(xid, name, resource)
         if branch is None:
             self._send_vote(xid, vote)
