@@ -3,7 +3,9 @@ package integration
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
+	"net/http"
 	"sync/atomic"
 	"testing"
 
@@ -131,4 +133,19 @@ func TestGRPCOptions(t *testing.T) {
 	required := start(vowgrpc.ServerOptions{Mode: vow.Required}, vowgrpc.ClientOptions{})
 	expectError(t, required(background, ""), nil)
 	s.expectBalance(t, 70)
+}
+
+func TestOnlyTheSecretIsTrusted(t *testing.T) {
+	cases := []struct {
+		secret, sent string
+		isTrusted    bool
+	}{{"secret", "secret", true}, {"secret", "secre", false}, {"secret", "", false}, {"", "", false}}
+
+	for _, c := range cases {
+		request := &http.Request{Header: http.Header{"X-Token": {c.sent}}}
+		expect(t, fmt.Sprint("the header of ", c), vow.TrustHeader("x-token", c.secret)(request), c.isTrusted)
+
+		ctx := metadata.NewIncomingContext(background, metadata.Pairs("x-token", c.sent))
+		expect(t, fmt.Sprint("the metadata of ", c), vowgrpc.TrustMetadata("X-Token", c.secret)(ctx), c.isTrusted)
+	}
 }

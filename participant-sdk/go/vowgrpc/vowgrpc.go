@@ -5,6 +5,7 @@ package vowgrpc
 import (
 	"cmp"
 	"context"
+	"crypto/subtle"
 	"errors"
 	"net/http"
 	"slices"
@@ -124,6 +125,15 @@ type ServerOptions struct {
 	Trusted func(context.Context) bool // nil trusts nobody
 	Mode    vow.Mode
 	Share   bool
+}
+
+// TrustMetadata returns a predicate for ServerOptions.Trusted that accepts the calls whose metadata has the secret
+// under the key. An empty secret, as from an unset variable, trusts nobody.
+func TrustMetadata(key, secret string) func(context.Context) bool {
+	return func(ctx context.Context) bool {
+		incoming, _ := metadata.FromIncomingContext(ctx)
+		return secret != "" && subtle.ConstantTimeCompare([]byte(value(incoming, key)), []byte(secret)) == 1
+	}
 }
 
 // UnaryServerInterceptor runs each handler in the caller's transaction, and responds once the work is
