@@ -40,6 +40,7 @@ var ginEndings = map[string]struct {
 	"error":          {func(c *gin.Context) { c.Error(errors.New("declined")) }, false, "402 declined"},
 	"render-failure": {func(c *gin.Context) { c.JSON(200, func() {}) }, false, "402 json: unsupported"},
 	"panic":          {func(c *gin.Context) { panic("bug") }, false, "500"},
+	"late-panic":     {func(c *gin.Context) { c.String(200, "ok"); panic("bug") }, false, "500"},
 }
 
 // The handlers use the *gin.Context as their context, which hides the request's unless the adapter helps.
@@ -62,6 +63,28 @@ func TestGinCommitsOnlyASuccess(t *testing.T) {
 
 		response := vow.Must(send(background, services, "POST", address+"/"+name, ""))
 		expect(t, "the start of "+response, response[:min(len(response), len(ending.status))], ending.status)
+
+		_, err := s.post(address+"/"+name, once)
+		expect(t, "the caller's commit after "+name, err == nil, ending.commits)
+		s.expectBalance(t, balance)
+	}
+}
+
+func TestGinRollsBackAFailureThatLaterMiddlewareHandles(t *testing.T) {
+	s := startService(t, vow.Config{})
+	router := gin.New()
+	router.Use(vowgin.Middleware(s.Client, internal), renderErrors, gin.RecoveryWithWriter(io.Discard))
+	router.POST("/:ending", func(c *gin.Context) {
+		vow.Must(s.db.Exec(c.Request.Context(), withdraw))
+		ginEndings[c.Param("ending")].end(c)
+	})
+	address := serve(t, router)
+
+	balance := 100
+	for name, ending := range ginEndings {
+		if ending.commits {
+			balance -= 10
+		}
 
 		_, err := s.post(address+"/"+name, once)
 		expect(t, "the caller's commit after "+name, err == nil, ending.commits)
