@@ -13,6 +13,7 @@ import (
 const (
 	confirmTimeout        = 5 * time.Second
 	defaultOutcomeTimeout = 30 * time.Second
+	maxNameBytes          = 64
 )
 
 // branch is work of a transaction on one resource. It is in use from its claim until release or finish.
@@ -137,7 +138,7 @@ func (t *transaction) requestRollback(ctx context.Context, reason string) bool {
 // describe adds the transaction's name, labels and trace to the body of a request.
 func (t *transaction) describe(ctx context.Context, body object) object {
 	traceparent := t.client.traceparent(ctx)
-	body.set(t.name != "", "name", t.name)
+	body.set(t.name != "", "name", truncate(t.name, maxNameBytes)) // an end user can choose a route's name
 	body.set(len(t.labels) > 0, "labels", t.labels)
 	body.set(traceparent != "", "traceparent", traceparent)
 	return body

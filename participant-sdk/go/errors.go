@@ -207,6 +207,10 @@ func protect(fn func() error) (err error) {
 // brief returns a non-empty text of err that fits into a request.
 func brief(err error) string {
 	const maxBytes = 500
-	text := cmp.Or(err.Error(), "error")
+	return truncate(cmp.Or(err.Error(), "error"), maxBytes)
+}
+
+// truncate returns valid UTF-8 of at most maxBytes.
+func truncate(text string, maxBytes int) string {
 	return strings.ToValidUTF8(text[:min(len(text), maxBytes)], "")
 }

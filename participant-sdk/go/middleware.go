@@ -84,7 +84,7 @@ func (e *exchange) describe() Incoming {
 	o, r := e.options, e.r
 	in := Incoming{
 		Name:       r.Method + " " + r.URL.Path,
-		Header:     r.Header.Get,
+		Header:     e.header,
 		Trusted:    func() bool { return o.Trusted != nil && o.Trusted(r) },
 		Share:      o.Share,
 		RunOptions: RunOptions{Mode: o.Mode, Timeout: o.Timeout, MaxAttempts: o.MaxAttempts},
@@ -94,6 +94,10 @@ func (e *exchange) describe() Incoming {
 	}
 	return in
 }
+
+// header returns all values of a request's header. An empty first one must not hide a context, which a proxy
+// would pass on.
+func (e *exchange) header(name string) string { return strings.Join(e.r.Header.Values(name), ",") }
 
 // handle runs the application's handler once.
 func (e *exchange) handle(ctx context.Context) error {
@@ -190,8 +194,8 @@ func WriteError(w http.ResponseWriter, r *http.Request, err error) {
 	described := p.Code != "" || isChosen
 
 	mayBeEndUser := r.Header.Get(ContextHeader) == "" && r.Header.Get("tx_xid") == ""
-	if mayBeEndUser && !isChosen && !errors.Is(err, ErrMisuse) {
-		p.redact(outcomeOf(err))
+	if mayBeEndUser && !isChosen && p.Code != "VOW-5008" {
+		p.redact(err)
 		described = false
 	}
 	if !described {
@@ -206,12 +210,14 @@ func WriteError(w http.ResponseWriter, r *http.Request, err error) {
 	_ = json.NewEncoder(w).Encode(p) // a caller without the response rolls back
 }
 
-// redact makes the problem suitable for an end user.
-func (p *Problem) redact(outcome Outcome) {
+// redact makes the problem suitable for an end user. The remedy of a misuse remains, for the developer.
+func (p *Problem) redact(err error) {
 	p.Detail = "the handler failed"
-	p.Remedy = ""
+	if !errors.Is(err, ErrMisuse) {
+		p.Remedy = ""
+	}
 
-	if outcome == Unknown {
+	if outcomeOf(err) == Unknown {
 		p.Status = http.StatusInternalServerError
 		p.Title = http.StatusText(p.Status)
 		p.Detail = "the request may have taken effect"

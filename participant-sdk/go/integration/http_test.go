@@ -232,3 +232,34 @@ func TestEndpointThatDoesNotSpeakHTTPYieldsAHint(t *testing.T) {
 	_, err := service{Client: client}.post(address, vow.RunOptions{Timeout: 3 * time.Second})
 	expect(t, "the hint", strings.Contains(expectCode(t, err, "VOW-5001").Message, "Thrift port"), true)
 }
+
+func TestEmptyHeaderDoesNotHideAForgedContext(t *testing.T) {
+	s := startService(t, vow.Config{})
+	request := httptest.NewRequest("POST", "/", nil)
+	request.Header.Add(vow.ContextHeader, "")
+	request.Header.Add(vow.ContextHeader, "forged")
+
+	w := httptest.NewRecorder()
+	s.Middleware(vow.ServeOptions{})(http.NotFoundHandler()).ServeHTTP(w, request)
+	expect(t, "the status", w.Code, http.StatusForbidden)
+}
+
+func TestLongPathDoesNotPreventTheCommit(t *testing.T) {
+	s := startService(t, vow.Config{})
+	withdraw := func(_ http.ResponseWriter, r *http.Request) { expectError(t, s.withdraw(r.Context()), nil) }
+	request := httptest.NewRequest("POST", "/"+strings.Repeat("%01", 200_000), nil)
+
+	w := httptest.NewRecorder()
+	s.Middleware(vow.ServeOptions{Mode: vow.Required})(http.HandlerFunc(withdraw)).ServeHTTP(w, request)
+	expect(t, "the status", w.Code, http.StatusOK)
+}
+
+func TestEndUserDoesNotReceiveTheMessageOfAMisuse(t *testing.T) {
+	s := startService(t, vow.Config{})
+	_, err := s.post("http://secret.internal/", twice)
+
+	w := httptest.NewRecorder()
+	vow.WriteError(w, httptest.NewRequest("POST", "/", nil), err)
+	expectText(t, w.Body.String(), "Transport.Hosts")
+	expect(t, "the host in "+w.Body.String(), strings.Contains(w.Body.String(), "secret"), false)
+}
