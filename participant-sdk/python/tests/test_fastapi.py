@@ -5,11 +5,13 @@ import contextlib
 import contextvars
 import queue
 from typing import Annotated
+from unittest import mock
 
 import httpx
 import pytest
 from conftest import ACCOUNTS
 from fastapi import BackgroundTasks, Depends, FastAPI, HTTPException, Response
+from fastapi.responses import StreamingResponse
 from sqlalchemy import NullPool, text
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from web import TOKEN, TRUSTED, http_client
@@ -121,3 +123,49 @@ def test_request_does_not_inherit_a_transaction(bank, app):
         raise KeyError
     assert context.run(post, app).is_success
     assert bank.balances() == [90, 110]
+
+
+def test_connection_of_an_earlier_shared_call_cannot_write(bank, app):
+    connections = []
+
+    @app.post("/")
+    @vow.route(share=True)
+    def credit():
+        connections.append(bank.west.connection())
+        if len(connections) == 1:
+            raise HTTPException(404)
+
+        with pytest.raises(vow.Misuse, match="VOW-5005"):
+            connections[0].execute("update account set balance = 0")
+        bank.add(bank.west, 10)
+
+    with bank.client.transaction() as transaction, vow.expect(404):
+        for call in (transaction.call(), transaction.call()):
+            response = post(app, call.headers)
+            call.complete(response.headers, response.status_code)
+    assert bank.balances() == [100, 110]
+
+
+@pytest.mark.parametrize("has_inner_middleware", [False, True])
+def test_disconnect_during_a_streaming_response_rolls_back(bank, has_inner_middleware):
+    app = FastAPI()
+    if has_inner_middleware:  # which completes the truncated body
+        app.middleware("http")(lambda request, call_next: call_next(request))
+    app.add_middleware(VowMiddleware, client=bank.client, trusted=TRUSTED, mode="required")
+    has_debited = asyncio.Event()
+
+    async def transfer():
+        await asyncio.to_thread(bank.add, bank.east, -10)
+        yield b"debited"
+        has_debited.set()
+        await asyncio.sleep(60)
+        await asyncio.to_thread(bank.add, bank.west, 10)
+
+    async def disconnect():
+        await has_debited.wait()
+        return {"type": "http.disconnect"}
+
+    app.post("/")(lambda: StreamingResponse(transfer()))
+    scope = {"type": "http", "method": "POST", "path": "/", "query_string": b"", "headers": []}
+    asyncio.run(app(scope, disconnect, mock.AsyncMock()))
+    assert bank.balances() == [100, 100]

@@ -99,19 +99,26 @@ class _Handler:
 
     async def _read_body(self) -> None:
         body = self._exchange.new_body()
-        while not self._received or self._received[-1].get("more_body"):
+        message: Message = {"more_body": True}
+        while message.get("more_body"):
             message = await self._receive()
             body.append(message.get("body", b""))
-            self._received.append(message)
+
+        # Keep one message, because a client can make each of them as small as a byte.
+        self._received = [{**message, "body": b"".join(body.chunks)}]
 
     async def _attempt(self) -> Response:
         """Runs the application to its end, and returns its response."""
-        unread = list(reversed(self._received))
+        unread = list(self._received)
         sent: list[Message] = []
         body = self._exchange.new_body()
+        is_disconnected = False
 
         async def receive() -> Message:
-            return unread.pop() if unread else await self._receive()
+            nonlocal is_disconnected
+            message = unread.pop() if unread else await self._receive()
+            is_disconnected |= message["type"] == "http.disconnect"
+            return message
 
         async def send(message: Message) -> None:
             body.append(message.get("body", b""))
@@ -125,7 +132,8 @@ class _Handler:
         if tasks:
             self._run_after_commit(tasks)
 
-        if not sent:
+        # After a disconnect, Starlette stops a streaming body without an error, so part of the work may be missing.
+        if not sent or is_disconnected:
             return Response(HTTPStatus.INTERNAL_SERVER_ERROR)
         headers = [(name.decode("latin-1"), value.decode("latin-1")) for name, value in sent[0].get("headers", ())]
         return Response(sent[0]["status"], headers, body.chunks, sent)

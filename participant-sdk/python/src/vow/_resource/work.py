@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
-from .._drivers.link import REQUEST_TIMEOUT, C, Link
+from .._drivers.link import REQUEST_TIMEOUT, C, Handle, Link
 from .._errors import Error, fail
 from .._names import Preparation
 from .._threads import backoff, log
@@ -280,7 +280,16 @@ class BranchWork(Work[C]):
         self.savepoint = Savepoint(self.resource.name, self.resource.link_type.MOVE_SAVEPOINT)
         self._transient = None
         self._needs_call_savepoint = True
+        if self._has_link and not self.resource.is_borrowed:
+            self._replace_handle()
         self.revoked = self.closed
+
+    def _replace_handle(self) -> None:
+        """Keeps the handle of an earlier request revoked, because a stray thread may still have it."""
+        ended = Work(self.resource, self.pool, self.branch)
+        ended.close(reuse=False)
+        cast(Handle, self.handle)._work = ended
+        self.handle = cast(C, self.link.HANDLE(self))
 
     def _set_call_savepoint(self) -> None:
         if self._needs_call_savepoint:
