@@ -344,6 +344,9 @@ func Call(ctx context.Context, target string,
 	}
 
 	// Apply the deadline even to a context that hides it, as Gin's does. The response's body outlives this function.
+	if ctx.Done() == nil {
+		ctx = context.WithoutCancel(ctx) // cancel would otherwise read Gin's context while Gin changes it
+	}
 	ctx, cancel := context.WithDeadline(ctx, t.deadline)
 	context.AfterFunc(t.work, cancel)
 
