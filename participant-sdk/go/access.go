@@ -69,8 +69,11 @@ func (r *Resource) enlist(ctx context.Context) (*Access, error) {
 
 // checkOutside rejects a write that joins no transaction, unless its context is marked for that.
 func (r *Resource) checkOutside(ctx context.Context, statement string) error {
-	if isOutside(ctx) || isRead(statement) {
+	if isRead(statement) {
 		return nil
+	}
+	if isOutside(ctx) {
+		return checkBypass(ctx, r.name)
 	}
 
 	if l := localOf(ctx); l != nil {

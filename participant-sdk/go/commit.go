@@ -363,6 +363,9 @@ func AfterCommit(ctx context.Context, fn func(context.Context) error) error {
 
 	switch scope := scopeOf(ctx).(type) {
 	case outside:
+		if err := checkBypass(ctx, what); err != nil {
+			return err
+		}
 		return fn(ctx)
 	case *local:
 		return errBadOptions.with("cannot use "+what+" in a step, a TCC callback or a local transaction",

@@ -129,7 +129,7 @@ func (l *local) call(ctx context.Context, fn func(context.Context) error) error 
 		defer l.access.end()
 		defer cancel() // interrupts the statements of other goroutines
 		defer l.access.revoke()
-		return fn(work)
+		return callInside(ctx, work, fn)
 	}()
 
 	// A failed fence or a rejected statement counts even if the callback has ignored its error.

@@ -69,6 +69,7 @@ func (c *Client) StartSaga(ctx context.Context, saga, input any, options SagaOpt
 	if localOf(ctx) != nil {
 		err = errNested.with("a saga")
 	}
+	err = cmp.Or(err, checkBypass(ctx, "Client.StartSaga"))
 	if err != nil {
 		return status, err
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -163,7 +164,8 @@ func (c *Client) serveWithoutContext(ctx context.Context, in Incoming, fn func(c
 
 	// Mark the context, so that the database adapters can tell it from a forgotten one.
 	if localOf(ctx) == nil {
-		ctx = withScope(ctx, outside{request: in.Name})
+		outer, _ := scopeOf(ctx).(outside) // of the server's middleware, if this is a route's
+		ctx = withScope(ctx, outside{request: in.Name, inner: cmp.Or(outer.inner, &sync.Map{})})
 	}
 
 	options := in.RunOptions

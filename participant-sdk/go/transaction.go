@@ -176,7 +176,35 @@ const ContextKey = "vow.invalid/vow.scope"
 
 // outside is the scope of work that is known to belong to no transaction.
 type outside struct {
-	request string // the name of the request that arrived without a transaction, if that is the reason
+	request string    // the name of the request that arrived without a transaction, if that is the reason
+	inner   *sync.Map // the contexts of the transactions that this request is running
+}
+
+// callInside calls the function of a transaction that has begun from the context outer.
+func callInside(outer, inner context.Context, fn func(context.Context) error) error {
+	if scope, _ := scopeOf(outer).(outside); scope.inner != nil {
+		scope.inner.Store(inner, nil)
+		defer scope.inner.Delete(inner)
+	}
+	return fn(inner)
+}
+
+// checkBypass rejects an effect with the context of a request that is running a transaction, and prevents that
+// commit. Usually a closure has captured the wrong context, and the effect would survive a rollback.
+func checkBypass(ctx context.Context, target string) (err error) {
+	scope, _ := scopeOf(ctx).(outside)
+	if scope.inner == nil {
+		return nil
+	}
+
+	for inner := range scope.inner.Range {
+		bypass := errUnmarkedContext.with(target)
+		bypass.Message = "cannot use " + target + " with the context of a request that is running a transaction"
+		bypass.Remedy = "pass the context that the transaction's function or handler receives; " +
+			"for work that must take effect by itself, use vow.WithoutTransaction"
+		err = preventCommit(inner.(context.Context), bypass)
+	}
+	return err
 }
 
 // scopeOf returns the *transaction, the *local or the outside of a context. An unmarked context yields nil.
@@ -335,7 +363,7 @@ func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn,
 		span.set("vow.name", t.name).end(t.xid, err, success, outcomeOf(err))
 	}()
 
-	failure := t.classify(work, fn(work))
+	failure := t.classify(work, callInside(ctx, work, fn))
 	t.close(cancel)
 	if failure != nil {
 		return failure

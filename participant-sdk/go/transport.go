@@ -63,7 +63,7 @@ func (t *Transport) RoundTrip(request *http.Request) (response *http.Response, e
 	ctx := request.Context()
 	txn := transactionOf(ctx)
 	if txn == nil && !t.Mandatory {
-		return t.base().RoundTrip(request)
+		return t.passOn(request)
 	}
 
 	sent := false
@@ -91,6 +91,20 @@ func (t *Transport) RoundTrip(request *http.Request) (response *http.Response, e
 		request.Body.Close()
 	}
 	return nil, err
+}
+
+// passOn sends a request without a transaction, unless that would bypass one.
+func (t *Transport) passOn(request *http.Request) (*http.Response, error) {
+	takesPart := isListed(t.Hosts, request.URL) || isListed(t.StickyHosts, request.URL)
+	if takesPart && isUnsafe(request.Method) {
+		if err := checkBypass(request.Context(), request.URL.Host); err != nil {
+			if request.Body != nil {
+				request.Body.Close()
+			}
+			return nil, err
+		}
+	}
+	return t.base().RoundTrip(request)
 }
 
 func (t *Transport) base() http.RoundTripper { return cmp.Or(t.Base, http.DefaultTransport) }

@@ -1,0 +1,70 @@
+package integration
+
+// This file tests common mistakes and idioms of applications. Each must be atomic, or fail with a remedy.
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"vow.invalid/vow"
+)
+
+// inRequest calls fn with the context of a request without a transaction.
+func inRequest(client *vow.Client, fn func(context.Context)) {
+	handler := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { fn(r.Context()) })
+	client.Middleware(vow.ServeOptions{})(handler).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("POST", "/", nil))
+}
+
+func TestContextOfTheRequestCannotWriteDuringItsTransaction(t *testing.T) {
+	s := startService(t, vow.Config{})
+	paymentsURL := serve(t, paymentsHandler(s.Client, s.db))
+
+	for name, mistake := range map[string]func(context.Context){
+		"write":    func(ctx context.Context) { _ = s.withdraw(ctx) },
+		"call":     func(ctx context.Context) { _, _ = send(ctx, services, "POST", paymentsURL, "") },
+		"callback": func(ctx context.Context) { _ = vow.AfterCommit(ctx, s.withdraw) },
+		"saga":     func(ctx context.Context) { _, _ = s.StartSaga(ctx, "unknown", nil, vow.SagaOptions{}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inRequest(s.Client, func(outer context.Context) {
+				fn := func(context.Context) error {
+					mistake(outer)
+					return nil
+				}
+				expectCode(t, s.Run(outer, name, fn), "VOW-5070")
+				expectCode(t, s.db.Local(outer, fn), "VOW-5070")
+			})
+			s.expectBalance(t, 100)
+		})
+	}
+}
+
+func TestContextOfTheRequestCannotWriteInARouteThatBeginsATransaction(t *testing.T) {
+	s := startService(t, vow.Config{})
+
+	inRequest(s.Client, func(outer context.Context) {
+		handler := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { _ = s.withdraw(outer) })
+		response := httptest.NewRecorder()
+		route := s.Middleware(vow.ServeOptions{Mode: vow.Required})(handler)
+		route.ServeHTTP(response, httptest.NewRequestWithContext(outer, "POST", "/", nil))
+		expectText(t, response.Body.String(), "VOW-5070")
+	})
+	s.expectBalance(t, 100)
+}
+
+func TestContextOfTheRequestWorksAroundItsTransaction(t *testing.T) {
+	s := startService(t, vow.Config{})
+
+	inRequest(s.Client, func(outer context.Context) {
+		expectError(t, s.withdraw(outer), nil)
+		expectError(t, s.Run(outer, "deliberate", func(ctx context.Context) error {
+			vow.Must(s.db.Exec(outer, "SELECT 1"))
+			expectError(t, s.withdraw(vow.WithoutTransaction(outer)), nil)
+			return vow.AfterCommit(ctx, func(context.Context) error { return s.withdraw(outer) })
+		}), nil)
+		expectError(t, s.withdraw(outer), nil)
+	})
+	s.expectBalance(t, 60)
+}
