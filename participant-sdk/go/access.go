@@ -54,6 +54,28 @@ func Route(ctx context.Context, r *Resource, tx *Tx, statement string) (*Access,
 	return nil, r.checkOutside(ctx, statement)
 }
 
+// HeldConn is the state of a connection that the application has taken from its pool. Only driver adapters use
+// this type.
+type HeldConn struct {
+	IsUsed bool // a statement has run on the connection itself
+}
+
+// Route is like the function [Route], which it equals if c is nil. It also rejects a statement that joins a
+// transaction after an earlier one has not. The transaction has another connection, which lacks any settings,
+// such as a search path, that the earlier statement has made.
+func (c *HeldConn) Route(ctx context.Context, r *Resource, tx *Tx, statement string) (*Access, error) {
+	access, err := Route(ctx, r, tx, statement)
+	switch {
+	case c == nil || err != nil:
+	case access == nil:
+		c.IsUsed = true
+	case c.IsUsed:
+		return nil, preventCommit(ctx, access.fail(errEarlierSession.with(r.name).withRemedy(
+			"take the connection and make its settings inside the transaction, with the transaction's context")))
+	}
+	return access, err
+}
+
 // enlist returns the access to the local transaction in ctx, or else to the resource's xa branch, which
 // begins with the first call.
 func (r *Resource) enlist(ctx context.Context) (*Access, error) {

@@ -60,6 +60,12 @@ func (e *Error) Error() string {
 	return text
 }
 
+// withRemedy returns a copy with a remedy for a more specific cause.
+func (e Error) withRemedy(remedy string) *Error {
+	e.Remedy = remedy
+	return &e
+}
+
 // Is reports whether e belongs to a class, such as [ErrRolledBack].
 func (e *Error) Is(class error) bool { return errors.Is(e.class, class) }
 

@@ -68,3 +68,38 @@ func TestContextOfTheRequestWorksAroundItsTransaction(t *testing.T) {
 	})
 	s.expectBalance(t, 60)
 }
+
+// The transaction has another connection, which would lack settings such as a tenant's search path.
+func TestConnectionFromBeforeTheTransactionIsRejected(t *testing.T) {
+	const setting = "SELECT set_config('search_path', 'tenant', false)"
+	s := startService(t, vow.Config{})
+	db := openSQL(t, s.Client, "pgx", vow.DBOptions{})
+
+	expectError(t, db.Ping(), nil)
+	sqlConn := vow.Must(db.Conn(outside))
+	vow.Must(sqlConn.ExecContext(outside, setting))
+	pgxConn := vow.Must(s.db.Acquire(outside))
+	defer pgxConn.Release()
+	vow.Must(pgxConn.Exec(outside, setting))
+
+	for name, use := range map[string]func(context.Context){
+		"sql": func(ctx context.Context) { _, _ = sqlConn.ExecContext(ctx, withdraw) },
+		"pgx": func(ctx context.Context) { _, _ = pgxConn.Exec(ctx, withdraw) },
+		"pgx transaction": func(ctx context.Context) {
+			tx := vow.Must(pgxConn.Begin(ctx))
+			_, _ = tx.Exec(ctx, withdraw)
+			_ = tx.Commit(ctx)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			expectCode(t, s.Run(background, name, func(ctx context.Context) error {
+				use(ctx)
+				return nil
+			}), "VOW-5068")
+		})
+	}
+
+	// Back in the pool, the connection belongs to no caller.
+	sqlConn.Close()
+	expectError(t, s.Run(background, "pool", db.withdraw), nil)
+}

@@ -22,20 +22,20 @@ var strictLevels = map[pgx.TxIsoLevel]sql.IsolationLevel{
 	pgx.Serializable:   sql.LevelSerializable,
 }
 
-func begin(ctx context.Context, database *vow.Resource, source beginner, options pgx.TxOptions) (pgx.Tx, error) {
-	tx, err := vow.Begin(ctx, database, strictLevels[options.IsoLevel])
+func (r *router) begin(ctx context.Context, source beginner, options pgx.TxOptions) (pgx.Tx, error) {
+	tx, err := vow.Begin(ctx, r.database, strictLevels[options.IsoLevel])
 	if err != nil {
 		return nil, err
 	}
 	if tx.Joined() {
-		return &joinedTx{router: router{database: database, tx: tx}, ctx: ctx}, nil
+		return &joinedTx{router: router{database: r.database, held: r.held, tx: tx}, ctx: ctx}, nil
 	}
 
 	native, err := source.BeginTx(ctx, options)
 	if err != nil {
 		return nil, err
 	}
-	return &plainTx{router{database: database, tx: tx, plain: native}, nativeTx{native}}, nil
+	return &plainTx{router{database: r.database, held: r.held, tx: tx, plain: native}, nativeTx{native}}, nil
 }
 
 // plainTx is a transaction of pgx outside a distributed transaction. Its router checks the statements.
@@ -52,7 +52,7 @@ func (t *plainTx) Begin(ctx context.Context) (pgx.Tx, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &plainTx{router{database: t.database, tx: t.tx, plain: nested}, nativeTx{nested}}, nil
+	return &plainTx{router{database: t.database, held: t.held, tx: t.tx, plain: nested}, nativeTx{nested}}, nil
 }
 
 // joinedTx is a transaction of the application inside a distributed transaction.
@@ -146,7 +146,7 @@ func (t *joinedTx) Prepare(ctx context.Context, name, sql string) (prepared *pgc
 	if t.isClosed() {
 		return nil, pgx.ErrTxClosed
 	}
-	access, err := vow.Route(ctx, t.database, t.tx, sql)
+	access, err := t.held.Route(ctx, t.database, t.tx, sql)
 	if err != nil {
 		return nil, err
 	}

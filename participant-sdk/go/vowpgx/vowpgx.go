@@ -68,7 +68,7 @@ func (p *Pool) Begin(ctx context.Context) (pgx.Tx, error) { return p.BeginTx(ctx
 
 // BeginTx is like [Pool.Begin], with options.
 func (p *Pool) BeginTx(ctx context.Context, options pgx.TxOptions) (pgx.Tx, error) {
-	return begin(ctx, p.Resource, p.native, options)
+	return p.begin(ctx, p.native, options)
 }
 
 // Conn has the methods of a [pgxpool.Conn]. Its statements join the transaction of their context too.
@@ -89,7 +89,8 @@ func (p *Pool) Acquire(ctx context.Context) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Conn{router: router{database: p.Resource, plain: pooled}, ctx: ctx, source: pooled, pooled: pooled}, nil
+	statements := router{database: p.Resource, held: &vow.HeldConn{}, plain: pooled}
+	return &Conn{router: statements, ctx: ctx, source: pooled, pooled: pooled}, nil
 }
 
 // Release returns the connection to the pool.
@@ -104,13 +105,14 @@ func (c *Conn) Begin(ctx context.Context) (pgx.Tx, error) { return c.BeginTx(ctx
 
 // BeginTx is like [Pool.BeginTx].
 func (c *Conn) BeginTx(ctx context.Context, options pgx.TxOptions) (pgx.Tx, error) {
-	return begin(ctx, c.database, c.source, options)
+	return c.begin(ctx, c.source, options)
 }
 
 // Conn returns the connection of pgx. In a transaction, that is the transaction's connection, or nil if the
 // transaction has failed; the caller must neither keep it nor end its transaction.
 func (c *Conn) Conn() *pgx.Conn {
 	if c.pooled != nil {
+		c.held.IsUsed = true
 		return c.pooled.Conn()
 	}
 	return c.joinedConn(c.ctx)

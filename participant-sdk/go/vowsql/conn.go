@@ -15,8 +15,9 @@ import (
 // transaction, if it has one.
 type conn struct {
 	database *Database
-	plain    driver.Conn // runs the statements outside a distributed transaction; nil before the first
-	tx       *vow.Tx     // nil in autocommit mode
+	plain    driver.Conn  // runs the statements outside a distributed transaction; nil before the first
+	tx       *vow.Tx      // nil in autocommit mode
+	held     vow.HeldConn // since the connection left the pool
 }
 
 // connect opens the plain connection, unless it is open.
@@ -34,7 +35,11 @@ func (c *conn) connect(ctx context.Context) error {
 
 // route returns the access for a statement. If that is nil, the plain connection is open.
 func (c *conn) route(ctx context.Context, query string) (*vow.Access, error) {
-	access, err := vow.Route(ctx, c.database.Resource, c.tx, query)
+	if !c.database.seesReleases.Load() {
+		c.held = vow.HeldConn{} // the earlier statements may be those of another caller
+	}
+
+	access, err := c.held.Route(ctx, c.database.Resource, c.tx, query)
 	if access == nil && err == nil {
 		err = c.connect(ctx)
 	}
@@ -102,13 +107,22 @@ func (c *conn) Ping(ctx context.Context) error {
 // ResetSession skips the plain connection in a transaction, where its check could wait for a failed server.
 // database/sql repeats the call before each further use.
 func (c *conn) ResetSession(ctx context.Context) error {
+	c.noteRelease()
 	if resetter, ok := c.plain.(driver.SessionResetter); ok && !c.joins(ctx) {
 		return resetter.ResetSession(ctx)
 	}
 	return nil
 }
 
+// noteRelease records that the connection has returned to the pool. database/sql then calls IsValid and later
+// ResetSession, but a wrapper around the connector can hide either.
+func (c *conn) noteRelease() {
+	c.held = vow.HeldConn{}
+	c.database.seesReleases.Store(true)
+}
+
 func (c *conn) IsValid() bool {
+	c.noteRelease()
 	validator, ok := c.plain.(driver.Validator)
 	return !ok || validator.IsValid()
 }

@@ -14,6 +14,7 @@ import (
 	"database/sql/driver"
 	"reflect"
 	"strings"
+	"sync/atomic"
 
 	"vow.invalid/vow"
 )
@@ -23,7 +24,8 @@ const defaultMaxConns = 16
 // Database is a [driver.Connector] for [sql.OpenDB], and a [vow.Database].
 type Database struct {
 	*vow.Resource
-	connector driver.Connector
+	connector    driver.Connector
+	seesReleases atomic.Bool // see conn.noteRelease
 }
 
 // Connector serves the connector's database under a name, until the client is closed. All processes that
