@@ -356,6 +356,9 @@ func (c *Client) peekOutcome(ctx context.Context, xid string) (v verdict) {
 // In the process that began the transaction, fn runs before [Client.Run] returns. In a called service, it runs
 // on another goroutine, and only if the transaction has a branch or a saga in any service.
 //
+// If a transaction of the application, such as an sql.Tx, has uncommitted writes, its rollback drops fn. The
+// rollback of a nested transaction does not.
+//
 // In a request without a transaction, or after [WithoutTransaction], AfterCommit calls fn immediately, and
 // returns its error.
 func AfterCommit(ctx context.Context, fn func(context.Context) error) error {
@@ -374,7 +377,15 @@ func AfterCommit(ctx context.Context, fn func(context.Context) error) error {
 		if err := scope.enter(what, noUpdate); err != nil {
 			return err
 		}
-		return scope.leave(what, nil, func() { scope.callbacks = append(scope.callbacks, fn) })
+
+		owners := scope.owners(ctx)
+		callback := func(ctx context.Context) error {
+			if slices.ContainsFunc(owners, func(tx *Tx) bool { return tx.isUndone }) {
+				return nil
+			}
+			return fn(ctx)
+		}
+		return scope.leave(what, nil, func() { scope.callbacks = append(scope.callbacks, callback) })
 	}
 
 	// The caller may have lost the context of a transaction that has not committed yet.

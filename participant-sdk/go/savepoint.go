@@ -16,6 +16,7 @@ type Tx struct {
 	ctx       context.Context // of its begin
 	access    *Access         // nil outside a distributed transaction
 	hasFailed bool            // PostgreSQL has rejected its last statement; guarded by the access's turn
+	isUndone  bool            // its work is rolled back; guarded by the access's turn
 }
 
 // savepoint is the state of the savepoint vow_app. While a Tx is its holder, all work that the application
@@ -133,6 +134,7 @@ func (a *Access) undo(tx *Tx) error {
 	if a.savepoint.holder != tx {
 		return nil
 	}
+	tx.isUndone = true
 	a.letGo(tx)
 	return a.execSavepoint("rollback to savepoint vow_app")
 }
@@ -142,6 +144,23 @@ func (a *Access) letGo(tx *Tx) {
 	if a.savepoint.holder == tx {
 		a.savepoint = savepoint{exists: true}
 	}
+}
+
+// owners returns each Tx of the transaction that has uncommitted writes.
+func (t *transaction) owners(ctx context.Context) (owners []*Tx) {
+	t.mu.Lock()
+	accesses := t.accesses
+	t.mu.Unlock()
+
+	for _, a := range accesses {
+		_ = a.Do(context.WithoutCancel(ctx), func() error { // after an error, the transaction cannot commit
+			if a.savepoint.isOwned {
+				owners = append(owners, a.savepoint.holder)
+			}
+			return nil
+		})
+	}
+	return owners
 }
 
 // execSavepoint runs statements on the savepoint. A failure prevents the commit.

@@ -4,9 +4,12 @@ package integration
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"testing"
+
+	"github.com/jackc/pgx/v5"
 
 	"vow.invalid/vow"
 )
@@ -102,4 +105,24 @@ func TestConnectionFromBeforeTheTransactionIsRejected(t *testing.T) {
 	// Back in the pool, the connection belongs to no caller.
 	sqlConn.Close()
 	expectError(t, s.Run(background, "pool", db.withdraw), nil)
+}
+
+func TestCallbackIsDroppedWithTheWritesOfItsTx(t *testing.T) {
+	s := startService(t, vow.Config{})
+	var called []error
+
+	expectError(t, s.RunWith(background, "callbacks", once, func(ctx context.Context) error {
+		for _, result := range []error{errDeclined, nil} {
+			expectError(t, pgx.BeginFunc(ctx, s.db, func(tx pgx.Tx) error {
+				vow.Must(tx.Exec(ctx, withdraw))
+				expectError(t, vow.AfterCommit(ctx, func(context.Context) error {
+					called = append(called, result)
+					return nil
+				}), nil)
+				return result
+			}), result)
+		}
+		return nil
+	}), nil)
+	expect(t, "the results whose callbacks ran", fmt.Sprint(called), "[<nil>]")
 }
