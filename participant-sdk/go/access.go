@@ -148,8 +148,9 @@ func preventCommit(ctx context.Context, err error) error {
 // Run calls send, which must run the statement and read its whole result. Statements run one at a time. tx is
 // nil in autocommit mode.
 func (a *Access) Run(ctx context.Context, tx *Tx, statement string, send func(context.Context, Conn) error) error {
-	return a.Do(ctx, func() error {
-		if err := a.beforeStatement(tx, !isRead(statement)); err != nil {
+	isWrite := !isRead(statement)
+	run := func() error {
+		if err := a.beforeStatement(tx, isWrite); err != nil {
 			return err
 		}
 
@@ -159,7 +160,12 @@ func (a *Access) Run(ctx context.Context, tx *Tx, statement string, send func(co
 		a.observe(err)
 		a.afterStatement(tx, err)
 		return err
-	})
+	}
+
+	if isWrite {
+		return a.doUnblocked(ctx, tx, run)
+	}
+	return a.Do(ctx, run)
 }
 
 // Do calls fn while no statement runs, unless the access has ended. An adapter uses it to decode a result

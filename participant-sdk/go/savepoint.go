@@ -6,6 +6,7 @@ import (
 	"database/sql"
 	"fmt"
 	"strings"
+	"time"
 )
 
 // Tx is a transaction that the application has begun through its driver. Only driver adapters use this type.
@@ -25,7 +26,12 @@ type savepoint struct {
 	exists  bool
 	holder  *Tx
 	isOwned bool // the holder has written, locked or failed, so the savepoint must stay where it is
+
+	released chan struct{} // closed when the ownership ends; nil unless a write waits for that
 }
+
+// blocks reports whether another Tx is the owner, whose rollback would also undo a write of tx.
+func (s *savepoint) blocks(tx *Tx) bool { return s.isOwned && s.holder != tx }
 
 // Begin begins a Tx. Unless that is [Tx.Joined], the adapter must also begin a transaction of the driver.
 func Begin(ctx context.Context, r *Resource, level sql.IsolationLevel) (*Tx, error) {
@@ -89,8 +95,7 @@ func (tx *Tx) Rollback() error {
 func (a *Access) beforeStatement(tx *Tx, isWrite bool) error {
 	s := &a.savepoint
 	switch {
-	case s.isOwned && s.holder != tx && isWrite:
-		// The owner's rollback would also undo this write.
+	case isWrite && s.blocks(tx):
 		return a.fail(errSecondSession.with(a.conn.resource.name))
 	case s.isOwned:
 		return nil
@@ -141,8 +146,40 @@ func (a *Access) undo(tx *Tx) error {
 
 // letGo ends the claim of tx on the savepoint, if it has one.
 func (a *Access) letGo(tx *Tx) {
-	if a.savepoint.holder == tx {
-		a.savepoint = savepoint{exists: true}
+	if a.savepoint.holder != tx {
+		return
+	}
+	if a.savepoint.released != nil {
+		close(a.savepoint.released)
+	}
+	a.savepoint = savepoint{exists: true}
+}
+
+// doUnblocked is like [Access.Do], but first lets the owners in other goroutines finish, so that tx can write.
+// If one of them outlasts the lock timeout, it is probably the caller's own, and fn runs nevertheless.
+func (a *Access) doUnblocked(ctx context.Context, tx *Tx, fn func() error) error {
+	for {
+		var released chan struct{}
+		err := a.Do(ctx, func() error {
+			s := &a.savepoint
+			if !s.blocks(tx) || a.failure.Load() != nil {
+				return fn()
+			}
+			s.released = cmp.Or(s.released, make(chan struct{}))
+			released = s.released
+			return nil
+		})
+		if released == nil {
+			return err
+		}
+
+		select {
+		case <-released:
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(a.conn.resource.options.LockTimeout):
+			return a.Do(ctx, fn)
+		}
 	}
 }
 

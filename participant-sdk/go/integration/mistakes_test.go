@@ -4,12 +4,15 @@ package integration
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"sync"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+	"gorm.io/gorm"
 
 	"vow.invalid/vow"
 )
@@ -125,4 +128,26 @@ func TestCallbackIsDroppedWithTheWritesOfItsTx(t *testing.T) {
 		return nil
 	}), nil)
 	expect(t, "the results whose callbacks ran", fmt.Sprint(called), "[<nil>]")
+}
+
+// GORM wraps each Create in a Tx.
+func TestGORMWritesOfSeveralGoroutinesTakeTurns(t *testing.T) {
+	forEachShop(t, func(t *testing.T, s shop) {
+		numbers := []string{"a", "b", "c", "d", "e", "f"}
+		expectError(t, s.client.RunWith(background, "parallel", once, func(ctx context.Context) error {
+			errs := make([]error, len(numbers))
+			var group sync.WaitGroup
+			for i, number := range numbers {
+				group.Go(func() { errs[i] = s.WithContext(ctx).Create(newOrder(number)).Error })
+				group.Go(func() {
+					_ = s.WithContext(ctx).Transaction(func(tx *gorm.DB) error {
+						return errors.Join(tx.Create(newOrder("declined")).Error, errDeclined)
+					})
+				})
+			}
+			group.Wait()
+			return errors.Join(errs...)
+		}), nil)
+		s.expectOrders(t, numbers...)
+	})
 }

@@ -74,10 +74,14 @@ func openSQL(t *testing.T, client *vow.Client, driver string, options vow.DBOpti
 
 // forEachDriver runs a test on each driver that supports xa. "postgres" is lib/pq.
 func forEachDriver(t *testing.T, test func(t *testing.T, client *vow.Client, db database)) {
+	forEachDriverWith(t, vow.DBOptions{}, test)
+}
+
+func forEachDriverWith(t *testing.T, options vow.DBOptions, test func(t *testing.T, client *vow.Client, db database)) {
 	for _, driver := range []string{"mysql", "pgx", "postgres"} {
 		t.Run(driver, func(t *testing.T) {
 			client := newClient(t, vow.Config{})
-			test(t, client, openSQL(t, client, driver, vow.DBOptions{}))
+			test(t, client, openSQL(t, client, driver, options))
 		})
 	}
 }
@@ -166,7 +170,8 @@ func TestSQLTransactionsInStepsAndTCC(t *testing.T) {
 }
 
 func TestSQLMistakesPreventTheCommitEvenIfIgnored(t *testing.T) {
-	forEachDriver(t, func(t *testing.T, client *vow.Client, db database) {
+	options := vow.DBOptions{LockTimeout: 100 * time.Millisecond}
+	forEachDriverWith(t, options, func(t *testing.T, client *vow.Client, db database) {
 		earlier := vow.Must(db.BeginTx(outside, nil))
 		defer earlier.Rollback()
 
