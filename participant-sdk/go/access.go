@@ -5,16 +5,19 @@ import (
 	"errors"
 	"io"
 	"net"
+	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // Access is the application's right to use a connection, which ends when the function of its transaction
 // returns. A goroutine that outlives the function would otherwise write outside the transaction. Only driver
 // adapters use this type.
 type Access struct {
-	conn *connection
-	turn chan struct{} // held by the running statement
+	conn      *connection
+	turn      chan struct{} // held by the running statement
+	isCopying atomic.Bool   // that statement is a COPY
 
 	ended   atomic.Bool
 	endOnce sync.Once
@@ -94,7 +97,10 @@ func (r *Resource) checkOutside(ctx context.Context, statement string) error {
 	if isRead(statement) {
 		return nil
 	}
-	if isOutside(ctx) {
+	if scope, isOutside := scopeOf(ctx).(outside); isOutside {
+		if scope.hidden != nil {
+			scope.hidden.noteWriteBeside(r)
+		}
 		return checkBypass(ctx, r.name)
 	}
 
@@ -106,15 +112,6 @@ func (r *Resource) checkOutside(ctx context.Context, statement string) error {
 		return nil
 	}
 	return errUnmarkedContext.with(r.name)
-}
-
-// isOutside reports whether ctx is marked as belonging to no transaction and no step.
-func isOutside(ctx context.Context) bool {
-	switch scopeOf(ctx).(type) {
-	case nil, *transaction, *local:
-		return false
-	}
-	return true
 }
 
 // logUnmarked logs each statement once. It omits the text from the first string literal on, which may be
@@ -154,6 +151,9 @@ func (a *Access) Run(ctx context.Context, tx *Tx, statement string, send func(co
 			return err
 		}
 
+		a.isCopying.Store(strings.HasPrefix(statement, "COPY "))
+		defer a.isCopying.Store(false)
+
 		ctx, cancel := a.conn.bind(ctx)
 		defer cancel()
 		err := send(ctx, a.conn.native)
@@ -175,10 +175,8 @@ func (a *Access) Do(ctx context.Context, fn func() error) error {
 	select {
 	case a.turn <- struct{}{}:
 	default:
-		select {
-		case a.turn <- struct{}{}:
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := a.awaitTurn(ctx); err != nil {
+			return err
 		}
 	}
 	defer func() { <-a.turn }()
@@ -187,6 +185,27 @@ func (a *Access) Do(ctx context.Context, fn func() error) error {
 		return errTransactionFinished.with(a.conn.resource.name)
 	}
 	return fn()
+}
+
+// awaitTurn takes the turn. It does not wait long for a COPY, whose source of rows may be the caller itself.
+func (a *Access) awaitTurn(ctx context.Context) error {
+	r := a.conn.resource
+	for {
+		wasCopying := a.isCopying.Load()
+		select {
+		case a.turn <- struct{}{}:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(r.options.LockTimeout):
+		}
+
+		if wasCopying && a.isCopying.Load() {
+			return preventCommit(ctx, a.fail(errBadOptions.with(
+				"cannot use "+r.name+" while a COPY occupies the transaction's connection",
+				"collect the rows before CopyFrom, and run other statements after it")))
+		}
+	}
 }
 
 // isBusy reports whether a statement is running.

@@ -176,8 +176,9 @@ const ContextKey = "vow.invalid/vow.scope"
 
 // outside is the scope of work that is known to belong to no transaction.
 type outside struct {
-	request string    // the name of the request that arrived without a transaction, if that is the reason
-	inner   *sync.Map // the contexts of the transactions that this request is running
+	request string       // the name of the request that arrived without a transaction, if that is the reason
+	inner   *sync.Map    // the contexts of the transactions that this request is running
+	hidden  *transaction // the one that WithoutTransaction has left, or nil
 }
 
 // callInside calls the function of a transaction that has begun from the context outer.
@@ -239,7 +240,7 @@ func XID(ctx context.Context) string {
 // WithoutTransaction returns a context for work that belongs to no transaction, even if ctx has one. Use it for
 // requests to third parties, and for the writes of jobs, migrations and tests, which then commit by themselves.
 func WithoutTransaction(ctx context.Context) context.Context {
-	return withScope(ctx, outside{})
+	return withScope(ctx, outside{hidden: transactionOf(ctx)})
 }
 
 // transaction is this process's part of one attempt, as the initiator or as a called service.
@@ -253,9 +254,10 @@ type transaction struct {
 	origin    *session        // generated the xid; nil in a called service
 	work      context.Context // ends when the function returns, or at the deadline
 	enlisting sync.Mutex      // held while an xa branch begins
-	hung      atomic.Bool     // a service was silent until the deadline, so a retry would probably take as long
+	hung      atomic.Bool     // the work was blocked until the deadline, so a retry would probably take as long
 	voted     bool            // a vote may have been sent, so only the coordinator can decide
 
+	wroteBeside  atomic.Bool           // a write has left the transaction, on a database on which it has a branch
 	selfDeadlock atomic.Pointer[Error] // a statement has waited for an earlier call of this transaction
 
 	mu           sync.Mutex // guards the fields below until closed is set; then only the owner uses them
@@ -354,7 +356,7 @@ func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn,
 	defer func() {
 		t.close(cancel)
 		t.releaseBranches(ctx, err)
-		err = withXID(err, t.xid)
+		err = withXID(t.explain(err), t.xid)
 
 		success := Committed
 		if t.origin == nil {
@@ -396,6 +398,32 @@ func (t *transaction) releaseBranches(ctx context.Context, failure error) {
 	for _, b := range t.branches {
 		b.release(unfinished)
 	}
+}
+
+// noteWriteBeside records a write to the resource with a context from [WithoutTransaction].
+func (t *transaction) noteWriteBeside(r *Resource) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	if slices.ContainsFunc(t.accesses, func(a *Access) bool { return a.conn.resource == r }) {
+		t.wroteBeside.Store(true)
+	}
+}
+
+// explain names the application's likely mistake behind a failure that looks transient. It requires t.closed.
+func (t *transaction) explain(err error) error {
+	e, ok := err.(*Error)
+	if !ok || !e.Retryable {
+		return err
+	}
+
+	isLate := time.Now().After(t.deadline)
+	if isLate && t.wroteBeside.Load() {
+		t.hung.Store(true)
+		return e.withRemedy("check whether a write with vow.WithoutTransaction waits for a row that the " +
+			"transaction has locked, and move it to vow.AfterCommit; otherwise " + e.Remedy)
+	}
+	return err
 }
 
 // withXID adds the xid to an Error that has none. It changes a copy, because an Error can be shared.

@@ -10,11 +10,14 @@ import (
 	"net/http/httptest"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 	"gorm.io/gorm"
 
 	"vow.invalid/vow"
+	"vow.invalid/vow/vowpgx"
 )
 
 // inRequest calls fn with the context of a request without a transaction.
@@ -150,4 +153,60 @@ func TestGORMWritesOfSeveralGoroutinesTakeTurns(t *testing.T) {
 		}), nil)
 		s.expectOrders(t, numbers...)
 	})
+}
+
+func TestStatementInTheSourceOfACopyFails(t *testing.T) {
+	s := startService(t, vow.Config{})
+	pool := vow.Must(pgxpool.New(background, newPostgres()))
+	defer pool.Close()
+	db := vowpgx.WrapWith(s.Client, uniqueName(), pool, vow.DBOptions{LockTimeout: 50 * time.Millisecond})
+
+	options := vow.RunOptions{Timeout: 10 * time.Second, MaxAttempts: 1}
+	err := s.RunWith(background, "copy", options, func(ctx context.Context) error {
+		source := pgx.CopyFromSlice(1, func(int) ([]any, error) {
+			var id int
+			err := db.QueryRow(ctx, "SELECT 3").Scan(&id)
+			return []any{id, 0}, err
+		})
+		_, err := db.CopyFrom(ctx, pgx.Identifier{"account"}, []string{"id", "balance"}, source)
+		return err
+	})
+	expectText(t, expectCode(t, err, "VOW-5004").Remedy, "CopyFrom")
+}
+
+func TestTransactionsLeaveAConnectionForOtherStatements(t *testing.T) {
+	s := startService(t, vow.Config{})
+	db := wrap(s.Client, uniqueName(), newPostgres()+"?pool_max_conns=2")
+	defer db.Close()
+
+	errs := make([]error, 2)
+	var group sync.WaitGroup
+	for i := range errs {
+		group.Go(func() {
+			errs[i] = s.Run(background, "read outside", func(ctx context.Context) error {
+				if _, err := db.Exec(ctx, "SELECT pg_sleep(0.2)"); err != nil {
+					return err
+				}
+				forgotten, cancel := context.WithTimeout(background, 10*time.Second)
+				defer cancel()
+				_, err := db.Exec(forgotten, "SELECT 1")
+				return err
+			})
+		})
+	}
+	group.Wait()
+	expectError(t, errors.Join(errs...), nil)
+}
+
+func TestWriteOutsideThatWaitsForItsOwnTransactionIsNotRetried(t *testing.T) {
+	s := startService(t, vow.Config{})
+	attempts := 0
+
+	err := s.RunWith(background, "blocked", vow.RunOptions{Timeout: 2 * time.Second, MaxAttempts: 2},
+		func(ctx context.Context) error {
+			attempts++
+			return errors.Join(s.withdraw(ctx), s.withdraw(vow.WithoutTransaction(ctx)))
+		})
+	expectText(t, expectCode(t, err, "VOW-5006").Remedy, "WithoutTransaction")
+	expect(t, "the number of attempts", attempts, 1)
 }

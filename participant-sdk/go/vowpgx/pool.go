@@ -14,7 +14,14 @@ import (
 // sdkPool is the vow.Pool of a pgx pool.
 type sdkPool struct {
 	pool  *pgxpool.Pool
-	owned bool // false for the application's pool
+	owned bool          // false for the application's pool
+	slots chan struct{} // has an element for each connection that the SDK uses
+}
+
+// borrowPool leaves one connection of the application's pool to the statements outside transactions. If all
+// transactions waited for such a statement, none could otherwise continue.
+func borrowPool(application *pgxpool.Pool) sdkPool {
+	return sdkPool{pool: application, slots: make(chan struct{}, max(application.Config().MaxConns-1, 1))}
 }
 
 // newSDKPool returns a pool with the application's configuration, whose slots a silent or frozen server
@@ -30,11 +37,20 @@ func newSDKPool(application *pgxpool.Pool, size int) sdkPool {
 	config.ShouldPing = func(context.Context, pgxpool.ShouldPingParams) bool { return false }
 
 	pool := vow.Must(pgxpool.NewWithConfig(context.Background(), config)) // only an invalid size fails
-	return sdkPool{pool: pool, owned: true}
+	return sdkPool{pool: pool, owned: true, slots: make(chan struct{}, size)}
 }
 
 func (p sdkPool) Acquire(ctx context.Context) (vow.Conn, error) {
+	select {
+	case p.slots <- struct{}{}:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+
 	pooled, err := p.pool.Acquire(ctx)
+	if err != nil {
+		<-p.slots
+	}
 	// The plain error would claim that all connections stayed in use.
 	if err == context.DeadlineExceeded && p.pool.Stat().AcquiredConns() < p.pool.Stat().MaxConns() {
 		return nil, fmt.Errorf("no connection became ready: %w", err)
@@ -43,7 +59,7 @@ func (p sdkPool) Acquire(ctx context.Context) (vow.Conn, error) {
 		return nil, err
 	}
 
-	c := &sdkConn{Conn: pgxconn.Conn{Native: pooled.Conn()}, pool: p.pool, pooled: pooled}
+	c := &sdkConn{Conn: pgxconn.Conn{Native: pooled.Conn()}, pool: p.pool, slots: p.slots, pooled: pooled}
 	data := c.Native.PgConn().CustomData()
 	c.state, _ = data["vow"].(*vow.ConnState)
 	if c.state == nil {
@@ -68,6 +84,7 @@ func (p sdkPool) Close() {
 type sdkConn struct {
 	pgxconn.Conn
 	pool   *pgxpool.Pool
+	slots  chan struct{}
 	pooled *pgxpool.Conn
 	state  *vow.ConnState
 }
@@ -75,6 +92,8 @@ type sdkConn struct {
 func (c *sdkConn) State() *vow.ConnState { return c.state }
 
 func (c *sdkConn) Release(reusable bool) {
+	defer func() { <-c.slots }()
+
 	if reusable {
 		c.pooled.Release()
 		return

@@ -26,9 +26,10 @@ type Pool struct {
 // Wrap serves the pool's database under a name, until the client is closed. All processes that serve a
 // database must use the same name and the same login role, and no other database may have that name.
 //
-// A transaction holds one of the pool's connections. The SDK changes no settings of their sessions, but
-// resets the pool after a failover and every 30 minutes. Tries, phase two and the monitor use further
-// connections with the same configuration, so that an exhausted pool cannot block them.
+// A transaction holds one of the pool's connections, but all transactions together leave one for other
+// statements. The SDK changes no settings of their sessions, but resets the pool after a failover and every
+// 30 minutes. Tries, phase two and the monitor use further connections with the same configuration, so that
+// an exhausted pool cannot block them.
 //
 // Wrap does not wait for the database or the coordinator; see [vow.Resource.Ready].
 func Wrap(client *vow.Client, name string, pool *pgxpool.Pool) *Pool {
@@ -39,7 +40,7 @@ func Wrap(client *vow.Client, name string, pool *pgxpool.Pool) *Pool {
 func WrapWith(client *vow.Client, name string, pool *pgxpool.Pool, options vow.DBOptions) *Pool {
 	options.Dialect = vow.Postgres
 	options.MaxConns = int(pool.Config().MaxConns)
-	pools := vow.NewPools(sdkPool{pool: pool}, options.MaxConns, func(size int) vow.Pool {
+	pools := vow.NewPools(borrowPool(pool), options.MaxConns, func(size int) vow.Pool {
 		return newSDKPool(pool, size)
 	})
 

@@ -98,7 +98,7 @@ func main() {
 
 func createAccounts(ctx context.Context, url string) *pgxpool.Pool {
 	config := vow.Must(pgxpool.ParseConfig(url))
-	config.MaxConns = int32(*threads)
+	config.MaxConns = int32(*threads) + 1 // transactions leave one connection free
 	pool := vow.Must(pgxpool.NewWithConfig(ctx, config))
 	vow.Must(pool.Exec(ctx, fmt.Sprintf(`DROP TABLE IF EXISTS bench_go;
 		CREATE TABLE bench_go (id int PRIMARY KEY, balance bigint NOT NULL);
