@@ -19,9 +19,10 @@ type Access struct {
 	turn      chan struct{} // held by the running statement
 	isCopying atomic.Bool   // that statement is a COPY
 
-	ended   atomic.Bool
-	endOnce sync.Once
-	lost    atomic.Bool // a statement has lost the connection
+	ended    atomic.Bool
+	endOnce  sync.Once
+	lost     atomic.Bool // a statement has lost the connection
+	timedOut atomic.Bool // the context of a statement has expired
 
 	transient atomic.Pointer[error] // the first transient error of a statement
 	failure   atomic.Pointer[error] // the first error that prevents the commit
@@ -145,6 +146,10 @@ func preventCommit(ctx context.Context, err error) error {
 // Run calls send, which must run the statement and read its whole result. Statements run one at a time. tx is
 // nil in autocommit mode.
 func (a *Access) Run(ctx context.Context, tx *Tx, statement string, send func(context.Context, Conn) error) error {
+	if err := checkJoinable(statement, a.conn.resource.name); err != nil {
+		return preventCommit(ctx, a.fail(err))
+	}
+
 	isWrite := !isRead(statement)
 	run := func() error {
 		if err := a.beforeStatement(tx, isWrite); err != nil {
@@ -159,7 +164,10 @@ func (a *Access) Run(ctx context.Context, tx *Tx, statement string, send func(co
 		err := send(ctx, a.conn.native)
 		a.observe(err)
 		a.afterStatement(tx, err)
-		return err
+		if err != nil && ctx.Err() == context.DeadlineExceeded {
+			a.timedOut.Store(true)
+		}
+		return explainImplicitCommit(err)
 	}
 
 	if isWrite {

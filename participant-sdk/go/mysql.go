@@ -106,6 +106,15 @@ func mysqlState(err error) string {
 	return ""
 }
 
+// explainImplicitCommit adds a remedy to the error with which MySQL rejects a statement that would end a branch.
+func explainImplicitCommit(err error) error {
+	if mysqlNumber(err) != mysqlWrongBranchState || !containsAny(err.Error(), "ACTIVE state") {
+		return err
+	}
+	return errBadOptions.with(fmt.Errorf("the statement would end the transaction: %w", err),
+		"run DDL, TRUNCATE, LOCK TABLES and procedures that begin or commit outside the transaction")
+}
+
 // mysqlTemplate returns the catalog's entry for an error number. The last entry covers all other numbers.
 func mysqlTemplate(n int) template {
 	for _, entry := range mysqlErrors {

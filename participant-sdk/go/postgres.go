@@ -315,6 +315,11 @@ func (p postgres) prepare(ctx context.Context, b *branch) error {
 		return errPgCannotBePrepared.with(name, err, unpreparableRemedy(err.Error()))
 	case hasState(err, pgOutOfMemory):
 		return errPgTooManyPrepared.with(name, err)
+	case hasState(err, pgLockNotAvailable):
+		// The marker of a repeated request waits for that of the first.
+		return errPgPrepareFailed.retryableIf(true).with(name, err).withRemedy(
+			"if a proxy or an HTTP client has repeated the request, disable its retries; " +
+				"otherwise a deferred constraint has waited for a lock")
 	}
 	return errPgPrepareFailed.retryableIf(p.isRetryable(err)).with(name, err)
 }

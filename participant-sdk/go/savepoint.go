@@ -62,7 +62,8 @@ func (tx *Tx) Joined() bool { return tx.access != nil }
 func (tx *Tx) route(ctx context.Context, r *Resource, statement string) (*Access, error) {
 	switch {
 	case Joins(ctx, r) && scopeOf(ctx) != scopeOf(tx.ctx):
-		return nil, preventCommit(ctx, errEarlierSession.with(r.name))
+		return nil, preventCommit(ctx, errEarlierSession.with(r.name).withRemedy(
+			"begin it with the transaction's context, as in db.BeginTx(ctx, nil) or db.WithContext(ctx).Begin()"))
 	case tx.Joined():
 		return tx.access, nil
 	case scopeOf(ctx) == nil:
@@ -237,6 +238,32 @@ func isRead(text string) bool {
 		}
 		previous = token
 	}
+}
+
+// checkJoinable rejects SQL that would misbehave on the connection of a transaction.
+func checkJoinable(text, resource string) error {
+	first, text := nextToken(text)
+
+	for previous := first; previous != ""; {
+		var token string
+		token, text = nextToken(text)
+		switch {
+		case token == "(" && isOneOf(previous, sessionLocks...):
+			// Its release would precede the commit, and would fail after an error, which leaves it in the pool.
+			return errBadOptions.with("cannot take a session's lock with "+previous+" in a transaction on "+resource,
+				"use pg_advisory_xact_lock or SELECT FOR UPDATE, which last until the commit, or Client.Lock")
+		case isOneOf(first, "copy") && isOneOf(previous, "from") && isOneOf(token, "stdin"):
+			return errBadOptions.with("cannot run COPY FROM STDIN as a statement in a transaction on "+resource,
+				"use an INSERT of several rows, or the method CopyFrom of vowpgx")
+		}
+		previous = token
+	}
+	return nil
+}
+
+// sessionLocks has the functions whose locks belong to a connection instead of its transaction.
+var sessionLocks = []string{
+	"get_lock", "pg_advisory_lock", "pg_advisory_lock_shared", "pg_try_advisory_lock", "pg_try_advisory_lock_shared",
 }
 
 func isOneOf(token string, words ...string) bool {

@@ -423,6 +423,12 @@ func (t *transaction) explain(err error) error {
 		return e.withRemedy("check whether a write with vow.WithoutTransaction waits for a row that the " +
 			"transaction has locked, and move it to vow.AfterCommit; otherwise " + e.Remedy)
 	}
+
+	wasInterrupted := slices.ContainsFunc(t.accesses, func(a *Access) bool { return a.timedOut.Load() })
+	if !isLate && wasInterrupted {
+		return e.withRemedy("a statement's timeout has closed the transaction's connection; raise it, " +
+			"or run an optional query with vow.WithoutTransaction")
+	}
 	return err
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/lib/pq"
 	"gorm.io/gorm"
 
 	"vow.invalid/vow"
@@ -209,4 +210,66 @@ func TestWriteOutsideThatWaitsForItsOwnTransactionIsNotRetried(t *testing.T) {
 		})
 	expectText(t, expectCode(t, err, "VOW-5006").Remedy, "WithoutTransaction")
 	expect(t, "the number of attempts", attempts, 1)
+}
+
+func TestMistakesHaveTheirOwnRemedies(t *testing.T) {
+	client := newClient(t, vow.Config{})
+	postgres := openSQL(t, client, "pgx", vow.DBOptions{})
+	libpq := openSQL(t, client, "postgres", vow.DBOptions{})
+	mysql := openSQL(t, client, "mysql", vow.DBOptions{})
+	exec := func(db database, statement string) func(context.Context) error {
+		return func(ctx context.Context) error {
+			_, err := db.ExecContext(ctx, statement)
+			return err
+		}
+	}
+
+	for _, c := range []struct {
+		name, remedy string
+		mistake      func(context.Context) error
+	}{
+		{"advisory lock", "pg_advisory_xact_lock", exec(postgres, "SELECT pg_try_advisory_lock(7)")},
+		{"named lock", "FOR UPDATE", exec(mysql, "SELECT GET_LOCK('a', 1)")},
+		{"implicit commit", "TRUNCATE", exec(mysql, "TRUNCATE account")},
+		{"copy", "INSERT", func(ctx context.Context) error {
+			_, err := vow.Must(libpq.PrepareContext(ctx, pq.CopyIn("account", "id", "balance"))).ExecContext(ctx, 3, 0)
+			return err
+		}},
+		{"begin without a context", "BeginTx", func(ctx context.Context) error {
+			tx := vow.Must(postgres.Begin())
+			defer tx.Rollback()
+			_, err := tx.ExecContext(ctx, withdraw)
+			return err
+		}},
+		{"ignored timeout", "statement's timeout", func(ctx context.Context) error {
+			expectError(t, postgres.withdraw(ctx), nil)
+			short, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
+			defer cancel()
+			_ = exec(postgres, "SELECT pg_sleep(3)")(short)
+			return postgres.withdraw(ctx)
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			var e *vow.Error
+			err := client.RunWith(background, c.name, once, c.mistake)
+			expect(t, fmt.Sprintf("the presence of a code in %q", err), errors.As(err, &e), true)
+			expectText(t, e.Remedy, c.remedy)
+		})
+	}
+
+	expectError(t, client.Run(background, "allowed", exec(postgres, "SELECT pg_advisory_xact_lock(7), 'get_lock('")), nil)
+}
+
+func TestRequestThatIsRepeatedBelowTheTransportHasARemedy(t *testing.T) {
+	s := startService(t, vow.Config{})
+	db := openSQL(t, s.Client, "pgx", vow.DBOptions{LockTimeout: 50 * time.Millisecond})
+	handler := s.Middleware(internal)(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		db.scanInt(r.Context(), "SELECT 1")
+	}))
+
+	_, err := s.post(serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		handler.ServeHTTP(httptest.NewRecorder(), r) // this response is lost
+		handler.ServeHTTP(w, r)
+	})), once)
+	expectText(t, fmt.Sprint(err), "repeated")
 }
