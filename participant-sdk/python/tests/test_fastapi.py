@@ -116,6 +116,16 @@ def test_thread_that_outlives_its_request_cannot_write(bank, app):
         connections[0].execute("update account set balance = 0")
 
 
+def test_transaction_in_a_blocking_dependency_is_reported(bank, app):
+    def begin():
+        with bank.client.transaction():
+            yield
+
+    app.post("/", dependencies=[Depends(begin)])(lambda: None)
+    with pytest.raises(vow.Misuse, match="another context"):
+        post(app)
+
+
 def test_request_does_not_inherit_a_transaction(bank, app):
     app.post("/")(lambda: bank.client.run(lambda _: bank.transfer(10)))
     with contextlib.suppress(KeyError), bank.client.transaction():

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import threading
+import time
 
 import httpx
 import psycopg
@@ -113,6 +114,29 @@ def test_streaming_body_is_part_of_the_transaction_up_to_a_limit(bank, site, htt
         bank.client.run(lambda _: http.post(url, content="100"))
     response = bank.client.run(lambda _: http.post(url, content="99"))
     assert (len(response.content), bank.balances()) == (100, [100, 110])
+
+
+def test_endless_stream_ends_at_the_deadline(site, http, caplog):
+    def stream():
+        for _ in range(200):
+            yield b"event"
+            time.sleep(0.05)
+
+    url = site(lambda body: (200, stream(), {}), mode="required", timeout=0.2)
+    assert http.get(url).status_code == 500
+    assert "still streaming" in caplog.text
+
+
+@pytest.mark.parametrize("site", ["fastapi", "flask"], indirect=True)
+def test_endpoint_that_was_registered_without_its_decorator_is_reported(bank, site, http, caplog):
+    def decorate_too_late(endpoint):
+        bank.client.transactional(endpoint)
+        return endpoint
+
+    http.get(site(lambda body: 200, bank.client.transactional))
+    assert "begins no transaction" not in caplog.text
+    http.get(site(lambda body: 200, decorate_too_late))
+    assert "begins no transaction" in caplog.text
 
 
 def test_handler_cannot_set_the_branches(bank, site, http):

@@ -218,7 +218,10 @@ class Client:
                     except Error as error:
                         await asyncio.sleep(attempts.delay(error))
 
-        return functools.wraps(function)(call_async if inspect.iscoroutinefunction(function) else call)
+        wrapper = functools.wraps(function)(call_async if inspect.iscoroutinefunction(function) else call)
+        if inspect.isfunction(function):
+            function.__dict__["vow_is_wrapped"] = True  # for the middleware, which reports it as an endpoint
+        return wrapper
 
     def serve(self, name: str, headers: Mapping[str, str], *, share: bool = False) -> Scope:
         """Returns a context manager that joins a caller's transaction. Respond with `response_headers` after it."""

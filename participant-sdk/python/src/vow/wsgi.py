@@ -11,7 +11,15 @@ from typing import TYPE_CHECKING, Any
 from ._client import Client
 from ._errors import Error
 from ._propagation.incoming import MAX_BODY, Exchange, Response, Service
-from ._propagation.routes import Request, Route, RouteOptions, declared_route, find_in_wrapped, is_any_declared
+from ._propagation.routes import (
+    Request,
+    Route,
+    RouteOptions,
+    declared_route,
+    find_in_wrapped,
+    is_any_declared,
+    report_unwrapped,
+)
 from ._transaction.scope import Mode
 
 if TYPE_CHECKING:
@@ -43,8 +51,15 @@ class VowMiddleware:
     ) -> None:
         self.app = app
         self._service = Service(client, trusted, mode, max_body, options)
+        self._has_checked_views = False
 
     def __call__(self, environ: Environ, start_response: Callable[..., Any]) -> Iterable[bytes]:
+        # Flask may add its views after the middleware, but not after its first request.
+        if not self._has_checked_views:
+            self._has_checked_views = True
+            if flask := find_in_wrapped(self.app, "view_functions"):
+                report_unwrapped(flask.view_functions.values())
+
         route = self._find_route(environ)
         has_context = "HTTP_VOW_CONTEXT" in environ or "HTTP_TX_XID" in environ
         if not self._service.needs_exchange(has_context, route):

@@ -32,10 +32,18 @@ class Body:
         self._size = 0
 
     def append(self, chunk: bytes) -> None:
+        # A slow, endless stream would take days to reach the limit, and its client would get no response.
+        attempt = CURRENT.get()
+        if attempt and self._size and chunk and attempt.time_left <= 0:
+            message = f"the response of '{self._name}' is still streaming at the deadline of its transaction"
+            error = misuse(message, "serve endless streams outside transactions, or raise the timeout")
+            attempt.fail(error)
+            raise error
+
         self._size += len(chunk)
         if self._size > self._limit:
             error = fail("body_too_large", self._name, self._limit)
-            if attempt := CURRENT.get():
+            if attempt:
                 attempt.fail(error)
             raise error
         self.chunks.append(chunk)

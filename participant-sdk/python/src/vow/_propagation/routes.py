@@ -5,11 +5,12 @@ from __future__ import annotations
 import functools
 import hmac
 import inspect
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from .._errors import misuse
+from .._threads import log
 from .._transaction import CURRENT
 from .._transaction.scope import Mode, Options, check_mode
 
@@ -114,6 +115,17 @@ def declared_route(endpoint: object, method: str) -> Route | None:
     actions = getattr(endpoint, "actions", None) or {}
     handler = getattr(view_class, actions.get(method.lower(), method.lower()), None)
     return getattr(handler, "vow_route", None) or getattr(endpoint, "vow_route", None)
+
+
+def report_unwrapped(endpoints: Iterable[Any]) -> None:
+    """Logs the endpoints that the framework has registered without their @client.transactional."""
+    for endpoint in endpoints:
+        if hasattr(endpoint, "vow_is_wrapped") and not hasattr(endpoint, "vow_route"):
+            log.error(
+                "the endpoint '%s' begins no transaction, because it was registered before @client.transactional "
+                'wrapped it; use @vow.route("required") instead',
+                endpoint.__name__,
+            )
 
 
 def find_in_wrapped(app: object, attribute: str) -> Any:

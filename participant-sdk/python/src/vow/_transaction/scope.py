@@ -93,9 +93,22 @@ class Scope:
                 self._outer.fail(error)
             return False
 
+        # FastAPI runs each half of a `def` dependency in its own copy of the context, and the endpoint in a third.
+        if CURRENT.get() is not self._attempt:
+            self._report_other_context(error)
+
         self._attempt.span.__exit__()
         CURRENT.set(self._previous)
         return True
+
+    def _report_other_context(self, error: BaseException | None) -> None:
+        message = f"'{self._attempt.name}' began in another context, so the code in its block ran without it"
+        mistake = misuse(message, 'do not yield in a transaction; in place of a dependency, use @vow.route("required")')
+        self._attempt.fail(mistake)
+
+        # The caller gets the application's own error. The garbage collector closes a generator in any context.
+        if isinstance(error, Exception):
+            log.error("%s", mistake)
 
     def _end(self, error: BaseException | None) -> None:
         """Ends the transaction. Raises the resulting error, unless that is the application's own `error`."""
