@@ -137,6 +137,29 @@ class BackendTest(TransactionTestCase):
             add(1, 10)
         self.assertEqual(balances(), [100, 100])
 
+    def test_cursor_and_manual_commit_from_before_the_transaction_are_rejected(self):
+        with connection.cursor() as cursor, self.assertRaisesRegex(vow.Misuse, "VOW-5068"), client.transaction():
+            cursor.execute("update ledger_account set balance = 0")
+
+        transaction.set_autocommit(False)
+        try:
+            add(1, 10)
+            with self.assertRaisesRegex(vow.Misuse, "VOW-5068"), client.transaction():
+                transaction.commit()
+        finally:
+            transaction.rollback()
+            transaction.set_autocommit(True)
+        self.assertEqual(balances(), [100, 100])
+
+    def test_procedure_of_other_database_is_rejected(self):
+        with self.assertRaisesRegex(vow.Misuse, "VOW-5067"), client.transaction():
+            connections["other"].cursor().callproc("now")
+
+    def test_postgres_composes_statements_with_the_connection_of_a_cursor(self):
+        if connection.vendor == "postgresql":
+            with client.transaction():
+                self.assertEqual(connection.ops.compose_sql("select %s", ["it's"]), "select 'it''s'")
+
     def test_without_transaction_uses_another_connection(self):
         with rolled_back():
             add(1, 10)

@@ -18,7 +18,7 @@ from django.db.backends.base.creation import BaseDatabaseCreation
 
 from .. import without_transaction
 from .._errors import misuse
-from ..adapter import Loan, Session, in_transaction, reject
+from ..adapter import Cursor, Loan, Session, in_transaction, reject
 from ._databases import close_database, database
 
 _ATOMIC_REMEDY = "end the atomic block first; with ATOMIC_REQUESTS, mark the view with @transaction.non_atomic_requests"
@@ -49,6 +49,7 @@ class Wrapper(BaseDatabaseWrapper):  # type: ignore[misc]
         self._lent: Any = None  # the connection that the wrapper wants back
         self._notes: dict[str, Any] = {}
         super().__init__(*arguments, **options)
+        self.execute_wrappers.append(self._reject_earlier_cursor)
 
     @property
     def connection(self) -> Any:
@@ -91,6 +92,13 @@ class Wrapper(BaseDatabaseWrapper):  # type: ignore[misc]
         self._session = database(self.alias).session(autocommit=True)
         self.autocommit = True
         return self._session
+
+    def _reject_earlier_cursor(
+        self, execute: Callable[..., Any], sql: str, params: Any, many: bool, context: Any
+    ) -> Any:
+        if in_transaction() and not isinstance(context["cursor"].cursor, Cursor):
+            database(self.alias).reject_earlier_session()
+        return execute(sql, params, many, context)
 
     def _leave(self) -> None:
         # The wrapper has one stack of atomic blocks, which cannot serve two connections.
@@ -159,6 +167,8 @@ class Wrapper(BaseDatabaseWrapper):  # type: ignore[misc]
 
     def _commit(self) -> None:
         if self._session is None:
+            if in_transaction() and self._has_begun:
+                database(self.alias).reject_earlier_session()
             super()._commit()
         else:
             self._session.commit()

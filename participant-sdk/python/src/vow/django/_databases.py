@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import threading
 from collections.abc import Callable
 from typing import Any
@@ -82,20 +83,26 @@ class _Adapter(Adapter):
         return (error.__cause__ or error) if isinstance(error, Error) else error
 
 
-def _reject_in_transaction(execute: Callable[..., Any], sql: str, params: Any, many: bool, context: Any) -> Any:
+def _call_outside_transaction(alias: str, function: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
     if in_transaction():
         remedy = "use the ENGINE vow.django.postgresql or vow.django.mysql, or VOW_EXEMPT if it may commit alone"
-        reject_unenlisted(f"DATABASES['{context['connection'].alias}']", remedy)
-    return execute(sql, params, many, context)
+        reject_unenlisted(f"DATABASES['{alias}']", remedy)
+    return function(*arguments, **options)
 
 
 def _guard(connection: Any, **_: object) -> None:
     if hasattr(connection, "vow_driver") or connection.settings_dict.get("VOW_EXEMPT"):
         return
 
+    if hasattr(connection, "vow_guard"):
+        return
+    connection.vow_guard = functools.partial(_call_outside_transaction, connection.alias)
+
     # Insert it first, because the block of execute_wrapper() removes the last element.
-    if _reject_in_transaction not in connection.execute_wrappers:
-        connection.execute_wrappers.insert(0, _reject_in_transaction)
+    connection.execute_wrappers.insert(0, connection.vow_guard)
+
+    # Guard new cursors too, because callproc() and copy() bypass those wrappers.
+    connection.create_cursor = functools.partial(connection.vow_guard, connection.create_cursor)
 
 
 connection_created.connect(_guard)
