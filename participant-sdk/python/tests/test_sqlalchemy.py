@@ -12,8 +12,8 @@ import httpx
 import pytest
 from conftest import ACCOUNTS, CREDIT
 from processes import ROOT, free_port, wait_until
-from sqlalchemy import create_engine, event, select, text
-from sqlalchemy.exc import DBAPIError, IntegrityError
+from sqlalchemy import StaticPool, create_engine, event, select, text
+from sqlalchemy.exc import DBAPIError, IntegrityError, StatementError
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 from sqlalchemy.util import greenlet_spawn
@@ -285,6 +285,114 @@ def test_caught_mistake_prevents_commit(shop, mistake):
 
 
 @some_drivers
+@pytest.mark.parametrize("change", ["add", "update", "delete"])
+def test_unflushed_change_prevents_commit_and_is_discarded(shop, change):
+    session = shop.session()
+
+    def work():
+        shop.add(2, 10)
+        if change == "add":
+            session.add(Account(id=3, balance=0))
+            return
+
+        account = session.get(Account, 1)
+        session.commit()
+        if change == "update":
+            account.balance = 0
+        else:
+            session.delete(account)
+
+    with pytest.raises(vow.Misuse, match="VOW-5069"):
+        shop.run(work)
+    shop.call(session.commit)
+    assert shop.balances() == [100, 100]
+
+
+@drivers("postgresql+asyncpg")
+def test_retry_does_not_see_the_objects_of_the_failed_attempt(shop):
+    shop.enlist()
+    session = Session(shop.engine, expire_on_commit=False)
+    old = shop.call(lambda: session.get(Account, 1))
+    shop.call(session.commit)
+    new = Account(id=3, balance=0)
+
+    def retry(change):
+        failures = [vow.RolledBack("VOW-5023", "deadlock", retryable=True)]
+
+        def work():
+            change()
+            session.commit()
+            if failures:
+                raise failures.pop()
+
+        shop.run(work)
+
+    retry(lambda: setattr(old, "balance", old.balance + 10))
+    retry(lambda: session.add(Account(id=4, balance=4)))
+    with pytest.raises(vow.Misuse, match="each attempt"):
+        retry(lambda: session.add(new))
+    assert shop.balances() == [110, 100, 4]
+
+
+@drivers("postgresql+psycopg")
+def test_session_of_an_earlier_transaction_is_named_as_such(shop):
+    with shop.session() as session:
+        shop.run(lambda: session.get(Account, 1))
+        with pytest.raises(vow.Misuse, match=r"VOW-5005.*after_commit"):
+            session.connection().connection.cursor()
+        with pytest.raises(StatementError, match=r"VOW-5068.*earlier request or attempt"):
+            shop.run(lambda: session.get(Account, 2))
+
+
+@some_drivers
+def test_connection_from_before_the_transaction_cannot_commit_in_it(shop):
+    session = shop.session()
+    shop.call(lambda: session.execute(text(CREDIT)))
+    with pytest.raises(vow.Misuse, match="VOW-5068"):
+        shop.run(session.commit)
+    shop.call(session.close)
+    shop.call(lambda: shop.add(2, 10))  # commits on the same pooled connection
+
+    raw = shop.call(shop.engine.raw_connection)
+    with pytest.raises(vow.Misuse, match="VOW-5068"):
+        shop.run(lambda: (raw.cursor().execute(CREDIT), raw.commit()))
+    shop.call(raw.close)
+    assert shop.balances() == [100, 110]
+
+
+@drivers("postgresql+psycopg", "postgresql+psycopg2")
+def test_raw_cursor_cannot_end_the_branch(shop):
+    def execute(sql):
+        with shop.session() as session:
+            cursor = session.connection().connection.cursor()
+            cursor.execute(sql)
+            cursor.connection.commit()
+
+    with pytest.raises(KeyError), shop.client.transaction():
+        execute(CREDIT)
+        raise KeyError
+    for sql in (f"{CREDIT}; COMMIT", f"{CREDIT}; -- done\ncommit;", "set transaction isolation level serializable"):
+        with pytest.raises(vow.Misuse, match="VOW-5004"), shop.client.transaction():
+            execute(sql)
+    shop.run(lambda: execute(f"{CREDIT}; select 'it''s; commit', $a$; commit$a$ -- ; commit"))
+    assert shop.balances() == [110, 100]
+
+
+@drivers("postgresql+asyncpg", "postgresql+psycopg2")
+def test_statement_after_a_failed_one_in_autocommit_mode_has_a_remedy(shop):
+    shop.enlist(isolation_level="AUTOCOMMIT")
+
+    def work():
+        with shop.engine.connect() as connection:
+            with contextlib.suppress(IntegrityError):
+                connection.execute(text("insert into account values (1, 0)"))
+            connection.execute(text(CREDIT))
+
+    with pytest.raises(vow.Misuse, match="VOW-5078"):
+        shop.run(work)
+
+
+@some_drivers
 def test_reader_does_not_end_the_writers_work(shop):
     def work():
         with shop.session() as writer:
@@ -444,7 +552,7 @@ def test_cancelled_statement_prevents_commit(shop):
                     sleep = "pg_sleep" if shop.is_postgres else "sleep"
                     await asyncio.wait_for(connection.execute(text(f"select {sleep}(1)")), 0.1)
 
-    with pytest.raises(vow.RolledBack, match="cancelled"):
+    with pytest.raises(vow.RolledBack, match=r"cancelled.*timeout of the database"):
         shop.wait(work())
     assert shop.balances() == [100, 100]
 
@@ -480,6 +588,11 @@ def test_engine_needs_no_coordinator_outside_transactions(postgres):
     with engine.begin() as connection:
         assert connection.scalar(text("select 1")) == 1
     assert (len(connections), set(threading.enumerate()) - threads) == (1, set())
+
+
+def test_pool_that_shares_a_connection_is_rejected():
+    with pytest.raises(vow.Misuse, match="StaticPool"):
+        enlist(vow.Client(), "static", create_engine("postgresql+psycopg://", poolclass=StaticPool))
 
 
 def test_unsupported_driver_is_rejected():

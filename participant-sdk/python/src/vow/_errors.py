@@ -89,20 +89,31 @@ VERDICT_CODES = {
 }
 
 
-def fail(key: str, /, *details: object, retryable: bool | None = None, **names: object) -> Error:
-    """Returns the error from the catalog. The details fill the placeholders of the message, then of the remedy."""
+def fail(key: str, /, *details: object, retryable: bool | None = None, remedy: str = "", **names: object) -> Error:
+    """Returns the error from the catalog. The details fill the placeholders of the message, then of the remedy.
+
+    `remedy` replaces that of the catalog, which is worded for all SDKs.
+    """
     entry = ERRORS[key]
     if retryable is None:
         retryable = entry.retryable
 
     # One call formats both texts, so that the remedy's placeholders continue where the message's end.
     text = f"{entry.message}\0{entry.remedy}".format(*details, **names)
-    message, _, remedy = text.rpartition("\0")
-    return _CLASSES[entry.kind](entry.code, message, remedy, retryable=retryable, outcome=entry.outcome)
+    message, _, general = text.rpartition("\0")
+    return _CLASSES[entry.kind](entry.code, message, remedy or general, retryable=retryable, outcome=entry.outcome)
 
 
 def misuse(message: str, remedy: str) -> Error:
     return fail("bad_options", message, remedy)
+
+
+def transaction_finished(what: str) -> Error:
+    remedy = (
+        "end sessions, tasks and threads before the transaction ends; start work that outlives it with "
+        "vow.after_commit(), or in vow.without_transaction()"
+    )
+    return fail("transaction_finished", what, remedy=remedy)
 
 
 def verdict_error(name: str, response: Mapping[str, Any], outcome: Outcome) -> Error:

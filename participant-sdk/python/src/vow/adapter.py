@@ -14,19 +14,20 @@ import os
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Collection, Iterator
 from concurrent import futures
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn, TypeVar, cast
 
 from ._client import Client
 from ._database import Database
 from ._drivers import link_type
 from ._drivers.bridge import Runner, run_on
 from ._drivers.link import REQUEST_TIMEOUT, Link, LinkOptions
-from ._errors import Error, fail, misuse
+from ._errors import Error, fail, misuse, transaction_finished
 from ._resource import Resource, Work
 from ._resource.pools import PoolTimeout
 from ._resource.savepoint import is_write
 from ._threads import EventLoop, spawn
 from ._transaction import CURRENT, LOCAL, without_transaction
+from ._transaction.attempt import Watcher
 
 __all__ = [
     "Adapter",
@@ -35,12 +36,15 @@ __all__ = [
     "Loan",
     "PoolTimeout",
     "Session",
+    "Watcher",
     "in_transaction",
     "reject",
     "reject_unenlisted",
+    "watcher",
 ]
 
 T = TypeVar("T")
+W = TypeVar("W", bound=Watcher)
 _STATEMENT_METHODS = {"callproc", "copy", "copy_expert", "copy_from", "copy_to", "stream"}
 _own_loop = EventLoop()  # of the SDK's asynchronous connections, so that phase two does not depend on the application
 
@@ -93,6 +97,14 @@ class Adapter(ABC):
 def in_transaction() -> bool:
     """Returns true in a transaction, in local(), and in a step or TCC callback of a database."""
     return CURRENT.get() is not None or bool(LOCAL.get())
+
+
+def watcher(kind: type[W]) -> W | None:
+    """Returns the current transaction's instance of the class, or None outside one and in a step or TCC callback."""
+    attempt = CURRENT.get()
+    if attempt is None or attempt.outcome is not None or LOCAL.get():
+        return None
+    return cast(W, attempt.watchers.get(kind) or attempt.watchers.setdefault(kind, kind()))
 
 
 def reject(error: Error) -> NoReturn:
@@ -186,7 +198,7 @@ class Session:
     def commit(self) -> None:
         # A commit after the end must not appear to succeed, because the writes were rejected or rolled back.
         if not self._is_live and self._savepoint.is_owned_by(self):
-            raise fail("transaction_finished", "a database session")
+            raise transaction_finished("a database session")
         self._savepoint.commit(self)
 
     def rollback(self) -> None:
@@ -220,15 +232,21 @@ class Session:
 
         try:
             return execute()
-        except Exception:
+        except Exception as error:
             self._savepoint.record_failure(self)
+            if self.autocommit:  # the application has no reason to expect a failed transaction
+                work.explain_aborted(error)
             raise
 
     def _check_live(self) -> None:
         if not self._is_live:
             if in_transaction():
-                reject(fail("earlier_session", self._work.resource.name))
-            raise fail("transaction_finished", "a database session")
+                remedy = (
+                    "the session is still open from an earlier request or attempt; open it inside the transaction, "
+                    "and close it before that ends, as with scoped_session.remove()"
+                )
+                reject(fail("earlier_session", self._work.resource.name, remedy=remedy))
+            raise transaction_finished("a database session")
 
     def _check_caller(self) -> None:
         # A thread that has lost the context may use the session, whose statements join its transaction anyway.
@@ -265,6 +283,11 @@ class Cursor:
 
     def __exit__(self, *exception: object) -> None:
         self.close()
+
+    @property
+    def connection(self) -> Session:
+        """The session, because a commit of the driver's connection would end the branch."""
+        return self.session
 
     def execute(self, statement: object, *arguments: Any, **options: Any) -> Any:
         return self._call(statement, self._cursor.execute, statement, *arguments, **options)

@@ -10,13 +10,13 @@ import contextlib
 import functools
 import weakref
 from collections.abc import Awaitable, Callable, Collection
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
-from sqlalchemy import Dialect, Engine, NullPool, Pool, event, exc, util
+from sqlalchemy import Dialect, Engine, NullPool, Pool, SingletonThreadPool, StaticPool, event, exc, inspect, orm, util
 from sqlalchemy.pool import PoolProxiedConnection
 
 from ._client import Client
-from ._errors import misuse
+from ._errors import fail, misuse
 from .adapter import (
     Adapter,
     Cursor,
@@ -27,6 +27,7 @@ from .adapter import (
     in_transaction,
     reject,
     reject_unenlisted,
+    watcher,
 )
 
 if TYPE_CHECKING:
@@ -35,6 +36,7 @@ if TYPE_CHECKING:
 __all__ = ["enlist", "exempt"]
 
 T = TypeVar("T")
+_ROLLED_BACK = "vow_rolled_back"  # marks an object whose insert was rolled back after the commit of its session
 
 # The database of each enlisted engine, or None for an exempt one. The key is the dialect, because the copies that
 # Engine.execution_options() returns share it.
@@ -56,6 +58,10 @@ def enlist(
     connect. EnlistedDatabase describes the options.
     """
     engine = _undeclared(engine)
+    if isinstance(engine.pool, StaticPool | SingletonThreadPool) and engine.dialect.name != "sqlite":
+        message = f"cannot enlist {name}: with {type(engine.pool).__name__}, other work could commit a transaction"
+        raise misuse(message, "use the default pool, or NullPool")
+
     adapter = _AsyncAdapter(engine) if engine.dialect.is_async else _Adapter(engine)
     database = EnlistedDatabase(
         client,
@@ -103,6 +109,72 @@ for _name in ("do_execute", "do_execute_no_params", "do_executemany"):
     event.listen(Dialect, _name, _check_statement, insert=True)
 
 
+class _UnitOfWork:
+    """The ORM sessions of one transaction, which hold changes that no statement shows."""
+
+    def __init__(self) -> None:
+        self.sessions: set[orm.Session] = set()
+        self.inserted: weakref.WeakSet[orm.InstanceState[Any]] = weakref.WeakSet()
+
+    def check(self) -> None:
+        for session in list(self.sessions):
+            modified = filter(session.is_modified, session.dirty)
+            for instance in (*session.new, *session.deleted, *modified):
+                if database := _database_of(session, instance):
+                    raise fail("uncommitted_writes", database.name)
+
+    def discard(self) -> None:
+        """Does what the rollback of a session does to its objects, without using a connection."""
+        for state in list(self.inserted):
+            state.info[_ROLLED_BACK] = True
+
+        for session in list(self.sessions):
+            new = session.new
+            deleted = session.deleted
+            for instance in list(session):
+                if instance not in session or not _database_of(session, instance):
+                    continue
+
+                if instance in new or inspect(instance) in self.inserted:
+                    session.expunge(instance)
+                    continue
+                if instance in deleted:
+                    session.add(instance)
+                session.expire(instance)
+
+
+def _database_of(session: orm.Session, instance: Any) -> EnlistedDatabase | None:
+    try:
+        return _declared.get(session.get_bind(inspect(instance).mapper).dialect)
+    except Exception:  # the session has no engine, or its own get_bind() needs more than a mapper
+        return None
+
+
+@event.listens_for(orm.Session, "after_begin")
+def _watch_session(session: orm.Session, *_: object) -> None:
+    if unit := watcher(_UnitOfWork):
+        unit.sessions.add(session)
+
+
+@event.listens_for(orm.Session, "before_attach", raw=True)
+def _watch_object(session: orm.Session, state: orm.InstanceState[Any]) -> None:
+    if unit := watcher(_UnitOfWork):
+        unit.sessions.add(session)
+
+        # SQLAlchemy believes that the row exists, and would silently skip the insert.
+        if state.has_identity and _ROLLED_BACK in state.info:
+            message = f"cannot add this {state.class_.__name__} again: the transaction that inserted it has failed"
+            reject(misuse(message, "create the object inside the transaction, so that each attempt has a new one"))
+
+
+@event.listens_for(orm.Session, "pending_to_persistent")
+def _watch_insert(session: orm.Session, instance: Any) -> None:
+    if (unit := watcher(_UnitOfWork)) and _database_of(session, instance):
+        state = inspect(instance)
+        state.info.pop(_ROLLED_BACK, None)
+        unit.inserted.add(state)
+
+
 def _configured_isolation(dialect: Dialect) -> str | None:
     """Returns the isolation_level of create_engine()."""
     level: str | None = getattr(dialect, "_on_connect_isolation_level", None)
@@ -126,11 +198,24 @@ class _Interceptor:
         recreate = pool.recreate
 
         def connect_or_join() -> PoolProxiedConnection:
-            return self._join() if in_transaction() else connect()
+            if in_transaction():
+                return self._join()
+
+            # Refer to the connection weakly, so that an abandoned one still returns to the pool immediately.
+            connection: Any = connect()
+            connection.commit = functools.partial(self._commit_unless_in_transaction, weakref.proxy(connection))
+            return cast(PoolProxiedConnection, connection)
 
         pool.connect = connect_or_join  # type: ignore[method-assign]
         pool.recreate = lambda: self._intercept(recreate())  # type: ignore[method-assign]
         return pool
+
+    def _commit_unless_in_transaction(self, connection: Any) -> None:
+        if in_transaction():
+            # SQLAlchemy assumes that a failed commit has ended the work, and would return it to the pool.
+            connection.dbapi_connection.rollback()
+            self._database.reject_earlier_session()
+        connection.dbapi_connection.commit()
 
     def _new_session(self) -> Any:
         return self._database.session(autocommit=_configured_isolation(self._dialect) == "AUTOCOMMIT")

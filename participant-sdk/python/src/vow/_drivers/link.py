@@ -255,6 +255,10 @@ class Link(ABC, Generic[C]):
         """Executes a statement that has no parameters and no result."""
         self.query(sql)
 
+    def is_aborted(self, error: BaseException) -> bool:
+        """Returns true if the server has rejected a statement because an earlier one has failed the transaction."""
+        return False
+
     def waits_for_own_branch(self, control: Link[C], preparation: Preparation) -> bool:
         """Returns true if this connection waits for a lock of another prepared branch of the same transaction."""
         return False

@@ -41,6 +41,7 @@ _LOST = ("08", "57P", "40003", "25P03")
 _FEATURE_NOT_SUPPORTED = "0A000"
 _INVALID_TEXT = "22P02"
 _UNIQUE_VIOLATION = "23505"
+_IN_FAILED_TRANSACTION = "25P02"
 _READ_ONLY_TRANSACTION = "25006"
 _TRANSACTION_ROLLBACK = "40"  # a class
 _INSUFFICIENT_PRIVILEGE = "42501"
@@ -212,6 +213,9 @@ class PostgresLink(Link[C]):
         if state == _LOCK_NOT_AVAILABLE:
             return "lock_timeout"
         return "conflict" if state.startswith(_TRANSACTION_ROLLBACK) else None
+
+    def is_aborted(self, error: BaseException) -> bool:
+        return _state(error) == _IN_FAILED_TRANSACTION
 
     def _is_retryable(self, error: Exception) -> bool:
         # The classes: insufficient resources, operator intervention, and system error.

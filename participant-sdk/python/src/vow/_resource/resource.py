@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Generic, cast
 
 from .._drivers.bridge import Suspend, TaskMutex, wait_for
 from .._drivers.link import REQUEST_TIMEOUT, C, Fault, Link
-from .._errors import Error, fail, misuse
+from .._errors import Error, fail, misuse, transaction_finished
 from .._names import Preparation, checked_name
 from .._transaction import CURRENT, LOCAL, Attempt, current_attempt, reject_in_local, without_transaction
 from .barrier import Action, Rows, finish_action
@@ -65,7 +65,7 @@ class Resource(Generic[C]):
         self.rows = Rows(self)
 
         self._new_pools: Callable[[], Pools[C]] = lambda: Pools(self, max_connections, borrow)
-        self._unwrap = unwrap
+        self.unwrap = unwrap
         self._suspend = suspend
         self._first_seen: dict[str, float] = {}
         self._inherited: list[Pools[C]] = []
@@ -159,7 +159,7 @@ class Resource(Generic[C]):
         for work in reversed(LOCAL.get()):
             if work.resource is self:
                 if work.closed:
-                    raise fail("transaction_finished", self.name)
+                    raise transaction_finished(self.name)
                 return cast("Work[C]", work)
         return None
 
@@ -239,14 +239,14 @@ class Resource(Generic[C]):
             callback.run()
 
     def classify(self, error: BaseException) -> Fault | None:
-        return self.link_type.classify(self._unwrap(error))
+        return self.link_type.classify(self.unwrap(error))
 
     def as_transient(self, name: str, error: BaseException) -> Error | None:
         """Returns VOW-5023 for a transient error of the driver, which a library may have wrapped."""
         if not self.classify(error):
             return None
 
-        transient = fail("transient", name, self._unwrap(error))
+        transient = fail("transient", name, self.unwrap(error))
         transient.__cause__ = error
         return transient
 

@@ -19,6 +19,10 @@ _CONTROL = re.compile(
     _PREFIX + r"(?:begin(?!\s+not\b)|start\s+transaction|commit|end|abort|rollback(?!\s+(?:\w+\s+)?to\b)|xa)\b",
     re.I | re.S,
 )
+# After a semicolon, BEGIN and END may belong to the body of a routine.
+_LATER_CONTROL = re.compile(r";\s*(?:commit|abort|rollback(?!\s+(?:\w+\s+)?to\b))\b", re.I)
+_QUOTED = re.compile(r"""'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"|(\$\w*\$).*?\1|--[^\n]*|/\*.*?\*/""", re.S)
+_ISOLATION = re.compile(_PREFIX + r"set\s+transaction\s+isolation\b", re.I | re.S)
 
 
 def is_write(statement: object) -> bool:
@@ -26,9 +30,14 @@ def is_write(statement: object) -> bool:
     if not isinstance(statement, str):
         return True
 
-    if _CONTROL.match(statement):
+    if _CONTROL.match(statement) or (";" in statement and _LATER_CONTROL.search(_QUOTED.sub(" ", statement))):
         message = f"cannot run {statement[:40]!r} in a transaction of Vow"
         raise misuse(message, "begin, commit and roll back through the library's methods, not with SQL")
+    if _ISOLATION.match(statement):
+        raise misuse(
+            "cannot change the isolation level in a transaction", "set it in the database's connection options"
+        )
+
     return not _READ.match(statement) or bool(_NOT_ONLY_READ.search(statement))
 
 

@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
 from .._drivers.link import REQUEST_TIMEOUT, C, Handle, Link
-from .._errors import Error, fail
+from .._errors import Error, fail, transaction_finished
 from .._names import Preparation
 from .._threads import backoff, log
 from .._transaction.callbacks import Callback
@@ -97,7 +97,8 @@ class Work(Generic[C]):
             except BaseException:
                 # A cancellation leaves the state of the statement and of the connection unknown.
                 self._is_interrupted = True
-                self.fail(fail("transient", self.resource.name, "a statement was cancelled"))
+                remedy = "to continue after a slow statement, limit it with a timeout of the database instead"
+                self.fail(fail("transient", self.resource.name, "a statement was cancelled", remedy=remedy))
                 raise
             finally:
                 self.link.busy_since = math.inf
@@ -127,7 +128,7 @@ class Work(Generic[C]):
         if self.revoked or self._is_interrupted:
             if self.failure and not self.closed:
                 raise self.failure
-            raise fail("transaction_finished", "a connection")
+            raise transaction_finished("a connection")
 
     def _check_deadline(self) -> None:
         if time.monotonic() >= self.deadline:
@@ -144,6 +145,11 @@ class Work(Generic[C]):
             failure = failure or fail("savepoint_failed", self.resource.name, error)
             self.fail(failure)
             raise failure from error
+
+    def explain_aborted(self, error: Exception) -> None:
+        """Raises an error with a remedy if the statement was rejected only because an earlier one has failed."""
+        if self.link.is_aborted(self.resource.unwrap(error)):
+            raise self._transient or fail("savepoint_failed", self.resource.name, error) from error
 
     def settle(self) -> None:
         """Applies the last commit or rollback of a session. Raises an error if one has uncommitted writes."""
@@ -200,7 +206,7 @@ class LocalWork(Work[C]):
         if self.attempt:  # the work of a try is final only when its transaction commits
             self.attempt.after_commit(callback)
         elif self.closed:
-            raise fail("transaction_finished", "after_commit()")
+            raise transaction_finished("after_commit()")
         else:
             self.callbacks.append(Callback(callback))
 

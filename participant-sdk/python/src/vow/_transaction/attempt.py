@@ -14,9 +14,9 @@ import threading
 import time
 from abc import abstractmethod
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
-from .._errors import Error, fail
+from .._errors import Error, fail, transaction_finished
 from .._names import Preparation, Xid, barrier_name, branch_name, call_path, format_context
 from .._threads import log
 from .._tracing import Span
@@ -31,6 +31,16 @@ if TYPE_CHECKING:
     from .._resource.work import BranchWork
     from .._runtime import Runtime
     from .._session import Session
+
+
+class Watcher(Protocol):
+    """A library's record of the changes that it holds in memory for one transaction. Its methods must not block."""
+
+    def check(self) -> None:
+        """Runs before the prepare, and raises an error if a change has not reached the database."""
+
+    def discard(self) -> None:
+        """Runs if the transaction fails, and drops the changes, so that they reach no later one."""
 
 
 class Branch:
@@ -60,6 +70,7 @@ class Attempt(Transaction):
         self.callbacks: list[Callback] = []
         self.failure: BaseException | None = None  # prevents the commit even if the application catches it
         self.cleanups: list[Callable[[], None]] = []  # run when the attempt ends
+        self.watchers: dict[type[Watcher], Watcher] = {}
         self.written_hosts: set[str] = set()  # that have prepared a branch for an unsafe method
 
         self._session = session
@@ -107,7 +118,7 @@ class Attempt(Transaction):
         if self.runtime.inherited:
             raise fail("used_after_fork")
         if not self._active:
-            raise fail("transaction_finished", what)
+            raise transaction_finished(what)
 
     def fail(self, error: BaseException) -> None:
         """Prevents the commit. The first error is the one that the caller gets."""
@@ -214,6 +225,7 @@ class Attempt(Transaction):
         self.failure = error
 
         try:
+            self._end_watchers(error)
             self._ended(error)
         finally:
             outcome = "prepared" if self.response_headers and self._voted else self.outcome
@@ -226,6 +238,8 @@ class Attempt(Transaction):
             self._active = False
         if self.failure:
             raise self.failure
+        for watcher in list(self.watchers.values()):
+            watcher.check()
 
         # The work of an incomplete call may be missing, even if the application has ignored its error.
         if any(call.branches is None for call in self._calls):
@@ -273,6 +287,15 @@ class Attempt(Transaction):
     @abstractmethod
     def _decide(self) -> None:
         """Sends the votes, and sets `outcome` if a verdict arrives. Idempotent."""
+
+    def _end_watchers(self, error: BaseException | None) -> None:
+        while self.watchers:
+            _, watcher = self.watchers.popitem()
+            try:
+                if error is not None:
+                    watcher.discard()
+            except Exception:  # a stray thread still uses the library's objects
+                log.exception("cannot discard the changes of '%s'", self.name)
 
     def _ended(self, error: BaseException | None) -> None:
         """Runs after all branches are finished or released."""
