@@ -242,16 +242,17 @@ class ChainTest : public ChargeOnceTest {
   Payments ledger_{options("ledger"), ledger_db_.location()};
 };
 
-TEST_P(ChainTest, MiddleServiceRetriesLostLedgerResponse) {
+// The ledger cannot tell the repeated request from that of a second run of the payment service, which may
+// differ. So it does not replay its response.
+TEST_P(ChainTest, LostLedgerResponseRetriesTheTransaction) {
   const Relay to_ledger([&](int i) -> Relay::Route {
     return {.port = ledger_.port(), .response_bytes = i == 0 ? 0 : 1U << 20};
   });
   Payments payments(options("payments"), payments_db_->location(),
                     {.after = [&](tx& txn) { book(txn, to_ledger.port()); }});
-  shop_.run("order", {.retry = retry::never()}, [&](tx& txn) { (void)order(txn, payments.port()); });
-  EXPECT_EQ(payments.requests(), 1) << "the shop must not retry";
-  EXPECT_EQ(ledger_.requests(), 2);
-  EXPECT_EQ(ledger_.charges(), 1);
+  shop_.run("order", [&](tx& txn) { (void)order(txn, payments.port()); });
+  EXPECT_GE(payments.requests(), 2);
+  EXPECT_EQ(ledger_.charges(), payments.requests()) << "the repeated request must not run";
   expect_orders(1);
   expect_entries(1);
 }
