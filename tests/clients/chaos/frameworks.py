@@ -136,7 +136,9 @@ class Service:
     def configure(self, cluster, credentials, peers):
         self._environment = inherited_environment() | credentials | {
             "VOW_ENDPOINTS": cluster.addresses(self.sdk.listener),
+            # Without cached bytecode, each restart of a worker compiles its whole framework.
             "PYTHONPYCACHEPREFIX": str(BUILD / "cache/bytecode"),
+            "PYTHONDONTWRITEBYTECODE": "",
             "HOME": str(self._sandbox.directory()),  # for Gunicorn's control socket
             "BANK_NAME": self.name,
             "SERVICE_TOKEN": SERVICE_TOKEN,
