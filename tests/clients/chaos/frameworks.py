@@ -28,9 +28,10 @@ class Framework:
 
 FRAMEWORKS = (
     Framework("django", PYTHON, (BUILD / "venv/bin/python", "-m", "gunicorn", f"--workers={WORKERS}"), is_prefork=True),
-    # Uvicorn would take a worker that starts slowly on a loaded machine for a hung one.
+    # By default, Uvicorn takes a worker that starts slowly for a hung one. The timeout must not be too long either,
+    # because Uvicorn waits for all of it if a worker is killed during its health check.
     Framework("fastapi", PYTHON, (BUILD / "venv/bin/python", "-m", "uvicorn", "main:app", "--port={port}",
-                                  f"--workers={WORKERS}", "--timeout-worker-healthcheck=60", "--no-access-log"),
+                                  f"--workers={WORKERS}", "--timeout-worker-healthcheck=20", "--no-access-log"),
               is_prefork=True),
     Framework("gorm", GO, (BUILD / "bank-gorm",)),
     Framework("asio", CPP, (os.environ.get("VOW_ASIO_BANK", ROOT / "build/release/examples/frameworks/asio/bank_asio"),),
