@@ -1,9 +1,10 @@
 # shellcheck shell=bash
-# ./dev nightly [release|heavy|clients|chaos|frameworks|amplify|patroni|openapi|tracing|package|asan|tsan|headers|plain|tidy|newest|arm64|bench]...
+# ./dev nightly [release|heavy|console|clients|chaos|frameworks|amplify|patroni|openapi|tracing|package|asan|tsan|headers|plain|tidy|newest|arm64|bench]...
 # Runs the checks that are too slow for every change: the named ones, or all of them.
 #
 #   release     the test suite with the optimized GCC build, which is shipped
 #   heavy       the tests labelled `full`: all ways to link the installed SDK, and the complete crash matrix
+#   console     the web console in Chromium
 #   clients     all tests of clients in other languages
 #   chaos       20 minutes of kills and database failovers under load, with a random seed
 #   frameworks  10,000 transactions through Django, FastAPI, GORM and Asio, under at least 100 kills
@@ -32,6 +33,7 @@ export VOW_WERROR=ON
 
 nightly_release() { ./dev test --release; }
 nightly_heavy() { ./dev test --heavy; }
+nightly_console() { ./dev console-test; }
 nightly_clients() { ./dev test --clients; }
 nightly_chaos() { ./dev chaos bank --seconds 1200; }
 nightly_frameworks() { ./dev chaos frameworks --commits 10000 --kills 100; }
@@ -49,13 +51,13 @@ nightly_newest() { (check_newest); } # a subshell contains its exports and its e
 nightly_arm64() { (check_arm64); }
 nightly_bench() { ./dev bench --json build/benchmarks.json; }
 
-select_checks "release heavy clients chaos frameworks amplify patroni openapi tracing package asan tsan headers plain tidy newest arm64 bench" "$@"
+select_checks "release heavy console clients chaos frameworks amplify patroni openapi tracing package asan tsan headers plain tidy newest arm64 bench" "$@"
 
 # Install first, so that sudo does not prompt hours later.
 declare -A package_lists=([clients]="test java go python" [package]=package-test [tracing]="trace-test go" [headers]=lint_headers
   [asan]="test sanitizers" [tsan]="test sanitizers" [tidy]=lint_tidy [newest]=nightly_newest [arm64]=nightly_arm64
   [openapi]="openapi-test python" [amplify]=build [chaos]="chaos go python" [patroni]="chaos chaos_patroni go python"
-  [frameworks]="chaos chaos_frameworks go python" [bench]="bench bench_compare bench_locks java go python")
+  [console]=console-test [frameworks]="chaos chaos_frameworks go python" [bench]="bench bench_compare bench_locks java go python")
 for check in "${checks[@]}"; do
   read -ra lists <<<"${package_lists[$check]:-test}"
   need_packages_of "${lists[@]}"
