@@ -21,7 +21,7 @@ const defaultMaxBody = 16 << 20
 type ServeOptions struct {
 	// Trusted reports whether the sender of a request may attach a transaction to it. Authenticate the calling
 	// service here, because a forged transaction can hold row locks until its deadline. Other senders receive
-	// 403. If Trusted is nil, nobody is trusted.
+	// 403. If Trusted is nil, no caller is trusted.
 	Trusted func(*http.Request) bool
 
 	// Mode selects what happens to a request without a transaction; Supports by default.
