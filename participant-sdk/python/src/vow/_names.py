@@ -49,6 +49,7 @@ class Xid(NamedTuple):
     sequence: int
 
     @classmethod
+    @functools.lru_cache(256)  # each branch of a transaction needs its fields
     def parse(cls, text: str) -> Xid:
         if not re.fullmatch(_XID, text):
             raise ValueError(f"invalid xid {text!r}")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import math
+import queue
 import threading
 import time
 from collections.abc import Callable
@@ -39,16 +40,22 @@ class Pool(Generic[C]):
         self.pools = pools
         self._size = size
         self._is_control = is_control
-        self._slots = threading.Semaphore(size)
         self._idle: list[Link[C]] = []
+
+        # A queue of tokens is a semaphore, and takes a fraction of the CPU time of threading.Semaphore.
+        self._slots: queue.SimpleQueue[None] = queue.SimpleQueue()
+        for _ in range(size):
+            self._slots.put(None)
 
     def acquire(self, begin: Callable[[Link[C]], T], is_work: bool = True) -> tuple[Link[C], T]:
         """Returns a connection and the result of `begin`, which is repeated if an idle connection is dead."""
         resource = self.pools.resource
         if is_work:
             self.pools.throttle.record_request()
-        if not self._slots.acquire(timeout=resource.pool_timeout):
-            raise resource.link_type.exhausted_error(resource.name, self._size, resource.pool_timeout)
+        try:
+            self._slots.get(timeout=resource.pool_timeout)
+        except queue.Empty:
+            raise resource.link_type.exhausted_error(resource.name, self._size, resource.pool_timeout) from None
 
         try:
             while True:
@@ -64,7 +71,7 @@ class Pool(Generic[C]):
                     if not idle or link.timed_out or link.classify(error.__cause__ or error) != "lost":
                         raise
         except BaseException:
-            self._slots.release()
+            self._slots.put(None)
             raise
 
     def release(self, link: Link[C], reuse: bool) -> None:
@@ -76,7 +83,7 @@ class Pool(Generic[C]):
             self._idle.append(link)
         else:
             self.pools.discard(link)
-        self._slots.release()
+        self._slots.put(None)
 
     def run(self, operation: str, function: Callable[[Link[C]], T]) -> T:
         """Calls an idempotent function outside any transaction."""
@@ -100,13 +107,15 @@ class Pool(Generic[C]):
             return self.pools.open(self._is_control)
 
     def _take_idle(self) -> Link[C] | None:
-        with contextlib.suppress(IndexError):
-            while True:
+        while True:
+            try:
                 link = self._idle.pop()
-                if self.pools.can_reuse(link):
-                    return link
-                self.pools.discard(link)
-        return None
+            except IndexError:
+                return None
+
+            if self.pools.can_reuse(link):
+                return link
+            self.pools.discard(link)
 
 
 class BorrowedPool(Generic[C]):

@@ -26,7 +26,8 @@ class Throttle(Generic[C]):
 
     def __init__(self, resource: str) -> None:
         self._resource = resource
-        self._changed = threading.Condition()
+        self._mutex = threading.RLock()
+        self._changed = threading.Condition(self._mutex)
         self._admitted: Link[C] | None = None
         self._in_flight: set[Link[C]] = set()
         self._reset()
@@ -53,7 +54,7 @@ class Throttle(Generic[C]):
             counts = link.timed_out or (has_written and not link.is_application_error(error.__cause__ or error))
             raise
         finally:
-            with self._changed:
+            with self._mutex:
                 self._leave(link)
                 if counts and failure:
                     self._record_failure(failure, self._busy_since)
@@ -63,7 +64,7 @@ class Throttle(Generic[C]):
 
     def record_request(self) -> None:
         """Keeps the failures current. Work that waits for the locks of a hanging commit never attempts its own."""
-        with self._changed:
+        with self._mutex:
             self._active_at = time.monotonic()
 
     @contextlib.contextmanager
@@ -77,12 +78,12 @@ class Throttle(Generic[C]):
             raise
 
     def record_connect_failure(self, error: Error, began: float) -> None:
-        with self._changed:
+        with self._mutex:
             self._record_failure(describe(error), began)
 
     def write_error(self) -> str:
         """Returns a message while the attempts keep failing or hang, and otherwise an empty string."""
-        with self._changed:
+        with self._mutex:
             now = time.monotonic()
             keeps_failing = self._has_timed_out or self._failures >= _MIN_FAILURES
             is_recent = now - self._active_at < _MAX_IDLE_TIME
@@ -95,9 +96,8 @@ class Throttle(Generic[C]):
 
     def _enter(self, link: Link[C], has_written: bool) -> None:
         """Waits for the attempt's turn."""
-        with self._changed:
-            has_turn = self._changed.wait_for(lambda: not (self._has_timed_out and self._admitted), _TURN_TIMEOUT)
-            if not has_turn:
+        with self._mutex:
+            if not self._has_turn() and not self._changed.wait_for(self._has_turn, _TURN_TIMEOUT):
                 raise fail("transient", self._resource, "earlier commits have timed out; check the database's standbys")
             if self._has_timed_out:
                 self._admitted = link
@@ -107,11 +107,15 @@ class Throttle(Generic[C]):
             if has_written:
                 self._in_flight.add(link)
 
+    def _has_turn(self) -> bool:
+        return not (self._has_timed_out and self._admitted)
+
     def _leave(self, link: Link[C]) -> None:
         self._in_flight.discard(link)
         if self._admitted is link:
             self._admitted = None
-        self._changed.notify_all()
+        if self._has_timed_out:  # otherwise nobody waits
+            self._changed.notify_all()
 
     def _record_failure(self, message: str, began: float) -> None:
         self._failures += 1
