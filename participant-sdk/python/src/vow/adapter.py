@@ -184,12 +184,8 @@ class Session:
 
     def cursor(self, *arguments: Any, **options: Any) -> Cursor:
         """Returns a cursor, which must fetch its rows when it executes, because the connection is shared."""
-        return self.guard(self.dbapi_connection.cursor, *arguments, **options)
-
-    def guard(self, create_cursor: Callable[..., Any], *arguments: Any, **options: Any) -> Cursor:
-        """Returns the cursor that the function creates on `dbapi_connection`, as one of this session."""
         self._check_live()
-        return Cursor(self, create_cursor(*arguments, **options))
+        return Cursor(self, self.dbapi_connection.cursor(*arguments, **options))
 
     def execute(self, *arguments: Any, **options: Any) -> Any:
         """Executes a statement with a new cursor, as the connections of psycopg do."""

@@ -151,6 +151,20 @@ class BackendTest(TransactionTestCase):
             transaction.set_autocommit(True)
         self.assertEqual(balances(), [100, 100])
 
+    def test_driver_connection_cannot_end_the_branch(self):
+        def transfer():
+            add(1, -10)
+            connection.connection.commit()
+            connection.connection.cursor().execute("update ledger_account set balance = balance + 10 where id = 2")
+            connection.connection.rollback()  # has no effect in autocommit mode
+
+        with rolled_back():
+            transfer()
+        self.assertEqual(balances(), [100, 100])
+        with client.transaction():
+            transfer()
+        self.assertEqual(balances(), [90, 110])
+
     def test_procedure_of_other_database_is_rejected(self):
         with self.assertRaisesRegex(vow.Misuse, "VOW-5067"), client.transaction():
             connections["other"].cursor().callproc("now")

@@ -18,7 +18,7 @@ from django.db.backends.base.creation import BaseDatabaseCreation
 
 from .. import without_transaction
 from .._errors import misuse
-from ..adapter import Cursor, Loan, Session, in_transaction, reject
+from ..adapter import Loan, Session, in_transaction, reject
 from ._databases import close_database, database
 
 _ATOMIC_REMEDY = "end the atomic block first; with ATOMIC_REQUESTS, mark the view with @transaction.non_atomic_requests"
@@ -53,9 +53,9 @@ class Wrapper(BaseDatabaseWrapper):  # type: ignore[misc]
 
     @property
     def connection(self) -> Any:
-        """The driver's connection: the transaction's, or else the wrapper's own."""
+        """The wrapper's own connection, or in a transaction its session, whose commit() cannot end the branch."""
         session = self._session
-        return session.dbapi_connection if session and session.is_current else self._own
+        return session if session and session.is_current else self._own
 
     @connection.setter
     def connection(self, value: Any) -> None:
@@ -96,7 +96,7 @@ class Wrapper(BaseDatabaseWrapper):  # type: ignore[misc]
     def _reject_earlier_cursor(
         self, execute: Callable[..., Any], sql: str, params: Any, many: bool, context: Any
     ) -> Any:
-        if in_transaction() and not isinstance(context["cursor"].cursor, Cursor):
+        if in_transaction() and not hasattr(context["cursor"].cursor, "session"):
             database(self.alias).reject_earlier_session()
         return execute(sql, params, many, context)
 
@@ -153,11 +153,8 @@ class Wrapper(BaseDatabaseWrapper):  # type: ignore[misc]
             super().close_if_health_check_failed()
 
     def create_cursor(self, name: str | None = None) -> Any:
-        if self._session is None:
-            return super().create_cursor(name)
-
-        # Omit the name. A server-side cursor would be declared WITH HOLD, which prevents the prepare.
-        return self._session.guard(super().create_cursor)
+        # Omit the name in a transaction. A server-side cursor would be declared WITH HOLD, which prevents the prepare.
+        return super().create_cursor(None if self._session else name)
 
     def _set_autocommit(self, autocommit: bool) -> None:
         if self._session is None:
