@@ -2,7 +2,9 @@
 
 import asyncio
 import contextlib
+import socket
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import httpx
@@ -193,3 +195,20 @@ def test_service_without_a_branch_polls_for_the_commit(bank):
         call.complete(served.response_headers)
         assert not committed.wait(0.3)  # covers the first queries, which must not roll the transaction back
     assert committed.wait(30)
+
+
+def test_slow_response_ends_at_the_deadline(client, new_client):
+    def trickle(server):
+        with contextlib.suppress(OSError), server.accept()[0] as connection:
+            connection.sendall(b"HTTP/1.1 200 OK\r\nvow-branches: 1\r\nContent-Length: 400\r\n\r\n")
+            for _ in range(400):
+                connection.sendall(b"x")
+                time.sleep(0.05)
+
+    http = new_client(hosts=["127.0.0.1"])
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        threading.Thread(target=trickle, args=[server], daemon=True).start()
+        started = time.monotonic()
+        with pytest.raises(vow.RolledBack, match="VOW-5021"), client.transaction(timeout=1):
+            http.post(f"http://127.0.0.1:{server.getsockname()[1]}/")
+    assert time.monotonic() - started < 15

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import functools
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from typing import cast
 
 import httpx
 
@@ -25,6 +27,20 @@ def _in_transaction(request: httpx.Request, outgoing: Outgoing) -> httpx.Request
     timeouts = {name: outgoing.limit(given.get(name)) for name in _TIMEOUTS}
     extensions = {**request.extensions, "timeout": timeouts}
     return httpx.Request(request.method, request.url, headers=headers, stream=request.stream, extensions=extensions)
+
+
+class _LimitedStream(httpx.SyncByteStream):
+    """The body of a response, which fails at the transaction's deadline."""
+
+    def __init__(self, stream: httpx.SyncByteStream, outgoing: Outgoing) -> None:
+        self._stream = stream
+        self._outgoing = outgoing
+
+    def __iter__(self) -> Iterator[bytes]:
+        return self._outgoing.until_deadline(self._stream)
+
+    def close(self) -> None:
+        self._stream.close()
 
 
 class Transport(httpx.BaseTransport):
@@ -66,7 +82,9 @@ class Transport(httpx.BaseTransport):
     def _send(self, transport: httpx.BaseTransport, request: httpx.Request, outgoing: Outgoing) -> httpx.Response:
         with outgoing.sending(httpx.TransportError):
             response = transport.handle_request(_in_transaction(request, outgoing))
-            response.read()
+            response.stream = _LimitedStream(cast(httpx.SyncByteStream, response.stream), outgoing)
+            with contextlib.closing(response):
+                response.read()
         outgoing.complete(response.status_code, response.headers, response.content)
         return response
 
@@ -105,8 +123,13 @@ class AsyncTransport(httpx.AsyncBaseTransport):
     async def _send(
         self, transport: httpx.AsyncBaseTransport, request: httpx.Request, outgoing: Outgoing
     ) -> httpx.Response:
-        with outgoing.sending(httpx.TransportError):
+        async def exchange() -> httpx.Response:
             response = await transport.handle_async_request(_in_transaction(request, outgoing))
-            await response.aread()
+            async with contextlib.aclosing(response):
+                await response.aread()
+            return response
+
+        with outgoing.sending(httpx.TransportError):
+            response = await asyncio.wait_for(exchange(), outgoing.limit(None))
         outgoing.complete(response.status_code, response.headers, response.content)
         return response

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import copy
 import threading
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 import requests
@@ -82,6 +82,18 @@ def _send(
 ) -> requests.Response:
     with outgoing.sending(requests.RequestException):
         response = adapter.send(request, **options)
-        body = response.content
+        _limit_body(response.raw, outgoing)
+        with response:
+            body = response.content
     outgoing.complete(response.status_code, response.headers, body)
     return response
+
+
+def _limit_body(raw: Any, outgoing: Outgoing) -> None:
+    """Makes the body of urllib3's response fail at the deadline. Its own stream() blocks until a chunk is full."""
+
+    def stream(size: int, decode_content: bool) -> Iterator[bytes]:
+        return outgoing.until_deadline(iter(lambda: raw.read1(size, decode_content) or b"", b""))
+
+    if hasattr(raw, "stream") and hasattr(raw, "read1"):  # since urllib3 2.2
+        raw.stream = stream

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import re
 import threading
@@ -64,12 +65,19 @@ class Outgoing:
         left = max(self.attempt.time_left, 0.001)
         return min(timeout or left, left)
 
+    def until_deadline(self, chunks: Iterable[bytes]) -> Iterator[bytes]:
+        """Yields the chunks of a response until the deadline. A library's timeout limits only each single read."""
+        for chunk in chunks:
+            if self.attempt.time_left <= 0:
+                raise TimeoutError("the response is incomplete at the deadline of the transaction")
+            yield chunk
+
     @contextlib.contextmanager
     def sending(self, network_error: type[Exception]) -> Iterator[None]:
         """Turns the library's error for a missing response into VOW-5021."""
         try:
             yield
-        except network_error as cause:
+        except (network_error, TimeoutError, asyncio.TimeoutError) as cause:
             error = fail("service_unreachable", self._call.target, 1, repr(cause))
             self.attempt.fail(error)
             raise error from cause
