@@ -116,14 +116,31 @@ def test_thread_that_outlives_its_request_cannot_write(bank, app):
         connections[0].execute("update account set balance = 0")
 
 
-def test_transaction_in_a_blocking_dependency_is_reported(bank, app):
+def test_transaction_around_the_yield_of_a_blocking_dependency_fails_before_the_endpoint(bank):
     def begin():
         with bank.client.transaction():
+            bank.transfer(10)
             yield
 
-    app.post("/", dependencies=[Depends(begin)])(lambda: None)
-    with pytest.raises(vow.Misuse, match="another context"):
+    app = FastAPI()
+    requests = []
+    app.post("/", dependencies=[Depends(begin)])(lambda: requests.append("served"))
+    with pytest.raises(vow.Misuse, match=r"vow\.route"):
         post(app)
+    assert (requests, bank.balances()) == ([], [100, 100])
+
+
+@pytest.mark.parametrize("mode", ["supports", "required"])
+def test_blocking_dependency_may_finish_or_join_a_transaction(bank, app, mode):
+    def transfer():
+        with bank.client.transaction():
+            bank.transfer(10)
+        with bank.client.transaction() if mode == "required" else contextlib.nullcontext():
+            yield
+
+    app.post("/", dependencies=[Depends(transfer)])(vow.route(mode)(lambda: None))
+    assert post(app).is_success
+    assert bank.balances() == [90, 110]
 
 
 def test_request_does_not_inherit_a_transaction(bank, app):

@@ -128,15 +128,26 @@ def test_endless_stream_ends_at_the_deadline(site, http, caplog):
 
 
 @pytest.mark.parametrize("site", ["fastapi", "flask"], indirect=True)
-def test_endpoint_that_was_registered_without_its_decorator_is_reported(bank, site, http, caplog):
+def test_endpoint_that_was_registered_without_its_decorator_needs_a_transaction(bank, site, http):
+    requests = []
+
+    def view(body):
+        requests.append(body)
+        return 200
+
     def decorate_too_late(endpoint):
         bank.client.transactional(endpoint)
         return endpoint
 
-    http.get(site(lambda body: 200, bank.client.transactional))
-    assert "begins no transaction" not in caplog.text
-    http.get(site(lambda body: 200, decorate_too_late))
-    assert "begins no transaction" in caplog.text
+    url = site(view, decorate_too_late)
+    assert "vow.route" in http.get(url).json()["remedy"]
+    assert not requests
+
+    # The mistake is harmless if the request has a transaction anyway.
+    with bank.client.transaction():
+        http.get(url)
+    assert http.get(site(view, decorate_too_late, mode="required")).is_success
+    assert http.get(site(view, lambda endpoint: bank.client.transactional(decorate_too_late(endpoint)))).is_success
 
 
 def test_handler_cannot_set_the_branches(bank, site, http):

@@ -19,6 +19,8 @@ from ._errors import Error, Outcome, fail, misuse, verdict_error
 from ._http import parse_endpoints
 from ._locks import Lock
 from ._names import Xid
+from ._propagation.dependencies import guard_dependencies
+from ._propagation.routes import mark_wrapped
 from ._runtime import Registry, Runtime
 from ._sagas import AsyncSaga, Saga, SagaStatus
 from ._session import Settings
@@ -117,6 +119,7 @@ class Client:
         self._started: Runtime | None = None
         self._warns_of_steps = True
         _clients.add(self)
+        guard_dependencies()
 
     def __enter__(self) -> Client:
         self.start()
@@ -219,8 +222,8 @@ class Client:
                         await asyncio.sleep(attempts.delay(error))
 
         wrapper = functools.wraps(function)(call_async if inspect.iscoroutinefunction(function) else call)
-        if inspect.isfunction(function):
-            function.__dict__["vow_is_wrapped"] = True  # for the middleware, which reports it as an endpoint
+        if mode != "supports":
+            mark_wrapped(function)
         return wrapper
 
     def serve(self, name: str, headers: Mapping[str, str], *, share: bool = False) -> Scope:
@@ -337,6 +340,7 @@ class Client:
         if self._started is None:
             self._started = Runtime(self.settings, self.registry, self.loop, serves_steps)
             atexit.register(self.close)
+            guard_dependencies()  # FastAPI may have been imported after the constructor
         return self._started
 
     def _warn_of_unserved_steps(self) -> None:

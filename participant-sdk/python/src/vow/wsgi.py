@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import io
 import math
 from collections.abc import Callable, Iterable
@@ -18,7 +19,7 @@ from ._propagation.routes import (
     declared_route,
     find_in_wrapped,
     is_any_declared,
-    report_unwrapped,
+    lacks_wrapper,
 )
 from ._transaction.scope import Mode
 
@@ -51,15 +52,8 @@ class VowMiddleware:
     ) -> None:
         self.app = app
         self._service = Service(client, trusted, mode, max_body, options)
-        self._has_checked_views = False
 
     def __call__(self, environ: Environ, start_response: Callable[..., Any]) -> Iterable[bytes]:
-        # Flask may add its views after the middleware, but not after its first request.
-        if not self._has_checked_views:
-            self._has_checked_views = True
-            if flask := find_in_wrapped(self.app, "view_functions"):
-                report_unwrapped(flask.view_functions.values())
-
         route = self._find_route(environ)
         has_context = "HTTP_VOW_CONTEXT" in environ or "HTTP_TX_XID" in environ
         if not self._service.needs_exchange(has_context, route):
@@ -69,9 +63,16 @@ class VowMiddleware:
         start_response(response.native or f"{response.status} {HTTPStatus(response.status).phrase}", response.headers)
         return response.chunks
 
+    @functools.cached_property
+    def _has_view_without_wrapper(self) -> bool:
+        # Flask may add its views after the middleware, but not after its first request.
+        flask = find_in_wrapped(self.app, "view_functions")
+        return flask is not None and any(lacks_wrapper(view) for view in flask.view_functions.values())
+
     def _find_route(self, environ: Environ) -> Route | None:
         """Returns the route of a Flask view."""
-        flask = find_in_wrapped(self.app, "view_functions") if is_any_declared() else None
+        has_routes = is_any_declared() or self._has_view_without_wrapper
+        flask = find_in_wrapped(self.app, "view_functions") if has_routes else None
         if flask is None:
             return None
 

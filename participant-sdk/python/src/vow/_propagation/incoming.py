@@ -74,7 +74,8 @@ class Service:
 
     def needs_exchange(self, has_context: bool, route: Route | None) -> bool:
         """Returns false for a request that runs without a transaction, which the middleware passes on unchanged."""
-        return has_context or ((route and route.mode) or self.default.mode) != "supports"
+        route = route or self.default
+        return has_context or route.lacks_wrapper or (route.mode or self.default.mode) != "supports"
 
 
 class Exchange:
@@ -86,6 +87,7 @@ class Exchange:
         self._request = request
         self._name = route.name or f"{request.method} {request.path}"
         self._mode = route.mode or service.default.mode
+        self._lacks_wrapper = route.lacks_wrapper
         self._is_called = any(name in request.headers for name in _CONTEXT_HEADERS)
 
         self._options: dict[str, Any] = {"max_attempts": 1, **service.default.options, **route.options}
@@ -153,6 +155,9 @@ class Exchange:
         if not self._is_called:
             if self._mode == "mandatory":
                 raise fail("bad_context", self._name)
+            if self._mode == "supports" and self._lacks_wrapper:
+                message = f"'{self._name}' begins no transaction, because @client.transactional is above its route"
+                raise misuse(message, 'replace @client.transactional with @vow.route("required")')
             return
 
         # Accept only True, because the coroutine of an `async def` predicate would always count as true.

@@ -5,12 +5,11 @@ from __future__ import annotations
 import functools
 import hmac
 import inspect
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from .._errors import misuse
-from .._threads import log
 from .._transaction import CURRENT
 from .._transaction.scope import Mode, Options, check_mode
 
@@ -53,6 +52,7 @@ class Route:
     mode: Mode | None
     options: RouteOptions
     name: str = ""
+    lacks_wrapper: bool = False  # the endpoint expects a transaction, but will not begin one
 
     def __post_init__(self) -> None:
         if self.mode is not None:
@@ -108,24 +108,33 @@ def is_any_declared() -> bool:
     return _is_any_declared
 
 
-def declared_route(endpoint: object, method: str) -> Route | None:
+def declared_route(endpoint: Any, method: str) -> Route | None:
     """Returns the route of a function, or of the method of a class-based view that handles the request."""
     # Django and Flask keep the class in `view_class`. Django REST framework has `cls`, and maps methods to actions.
     view_class = getattr(endpoint, "view_class", None) or getattr(endpoint, "cls", endpoint)
     actions = getattr(endpoint, "actions", None) or {}
     handler = getattr(view_class, actions.get(method.lower(), method.lower()), None)
-    return getattr(handler, "vow_route", None) or getattr(endpoint, "vow_route", None)
+    declared: Route | None = getattr(handler, "vow_route", None) or getattr(endpoint, "vow_route", None)
+
+    if declared is None and lacks_wrapper(endpoint):
+        return Route(None, {}, endpoint.__name__, lacks_wrapper=True)
+    return declared
 
 
-def report_unwrapped(endpoints: Iterable[Any]) -> None:
-    """Logs the endpoints that the framework has registered without their @client.transactional."""
-    for endpoint in endpoints:
-        if hasattr(endpoint, "vow_is_wrapped") and not hasattr(endpoint, "vow_route"):
-            log.error(
-                "the endpoint '%s' begins no transaction, because it was registered before @client.transactional "
-                'wrapped it; use @vow.route("required") instead',
-                endpoint.__name__,
-            )
+def mark_wrapped(function: Callable[..., object]) -> None:
+    """Records that @client.transactional has wrapped the function, so that the middleware can recognize it."""
+    # A flag would also mark other wrappers, because functools.wraps() copies attributes.
+    if inspect.isfunction(function):
+        function.__dict__["vow_wrapped"] = id(function)
+
+
+def lacks_wrapper(endpoint: Any) -> bool:
+    """Returns true if the framework has registered the endpoint before @client.transactional wrapped it."""
+    if getattr(endpoint, "vow_wrapped", None) != id(endpoint):
+        return False
+
+    # A decorator replaces the function's name. After `job = client.transactional(endpoint)`, both are in use.
+    return endpoint.__globals__.get(endpoint.__name__) is not endpoint
 
 
 def find_in_wrapped(app: object, attribute: str) -> Any:

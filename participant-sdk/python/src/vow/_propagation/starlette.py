@@ -10,7 +10,7 @@ from contextvars import ContextVar
 from typing import Any
 
 from .._transaction import CURRENT
-from .routes import UNSAFE_METHODS, Route, declared_route, find_in_wrapped, report_unwrapped
+from .routes import UNSAFE_METHODS, Route, declared_route, find_in_wrapped
 
 Task = Callable[[], Awaitable[None]]
 _DEFERRED: ContextVar[list[Task] | None] = ContextVar("vow.background_tasks", default=None)
@@ -26,7 +26,6 @@ class RouteTable:
         self._declared: list[Any] = [
             route for route, mounted in self._entries if mounted._declared or _is_declared(route)
         ]
-        report_unwrapped(getattr(route, "endpoint", None) for route, _ in self._entries)
 
     @staticmethod
     def of(app: object, scope: Mapping[str, Any]) -> RouteTable:

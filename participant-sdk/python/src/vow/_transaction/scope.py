@@ -93,7 +93,7 @@ class Scope:
                 self._outer.fail(error)
             return False
 
-        # FastAPI runs each half of a `def` dependency in its own copy of the context, and the endpoint in a third.
+        # A framework may resume a generator in another copy of the context, and run the code in between in a third.
         if CURRENT.get() is not self._attempt:
             self._report_other_context(error)
 
