@@ -14,7 +14,7 @@ namespace * vow
 // Identifies the transaction and the call's position in it. Equivalent to the HTTP header vow-context.
 struct Context {
   1: string context
-  // The xid of a Seata transaction. Equivalent to the HTTP header TX_XID, and used only if `context` is empty.
+  // The xid alone, for Seata's clients. Equivalent to the HTTP header TX_XID.
   2: optional string tx_xid
   // The caller's W3C trace context. Equivalent to the HTTP header traceparent.
   3: optional string traceparent

@@ -18,6 +18,12 @@ var (
 	errNested = define(5004, ErrMisuse, permanent, RolledBack,
 		"cannot begin '%v' inside another transaction",
 		"use the context's transaction, or leave it with vow.WithoutTransaction")
+	errRegisteredSaga = define(5004, ErrMisuse, permanent, RolledBack,
+		"a registered transaction cannot start a saga or perform a saga step",
+		"start the saga after the commit, or use a transaction without the option `registered`")
+	errRegisteredShare = define(5004, ErrMisuse, permanent, RolledBack,
+		"cannot serve '%v' with shared branches: a registered transaction has no prepare phase",
+		"serve the requests of registered transactions on a route without ServeOptions.Share")
 	errTransactionFinished = define(5005, ErrMisuse, permanent, RolledBack,
 		"cannot use %v: the transaction is already committing or finished",
 		"do all work inside the function passed to Client.Run, and do not keep its context after it returns")
@@ -29,10 +35,16 @@ var (
 		"pass every successful response to Call, and return an error if a call fails")
 	errBadContext = define(5008, ErrMisuse, permanent, RolledBack,
 		"cannot serve '%v': the request has no valid vow-context or TX_XID header",
-		"send the headers from vow.Transport (with http.NewRequestWithContext) or vow.Call unchanged, and use compatible SDK versions on both sides; a Seata client must have begun its transaction on Vow")
+		"send the headers from vow.Transport (with http.NewRequestWithContext) or vow.Call unchanged, and use compatible SDK versions on both sides; if the caller uses Seata, check that no proxy or server drops TX_XID because of its underscore")
+	errUnregisteredXid = define(5008, ErrMisuse, permanent, RolledBack,
+		"cannot serve '%v': the request has only the header TX_XID, which does not name a registered transaction",
+		"begin a transaction that passes through a Seata service with the option `registered`; a Seata client must begin its transaction on Vow, and not on a Seata server")
+	errConflictingXids = define(5008, ErrMisuse, permanent, RolledBack,
+		"cannot serve '%v': the headers vow-context and TX_XID name different transactions",
+		"make a Seata service send only TX_XID, and not a copy of the vow-context that it has received")
 	errBadResponse = define(5009, ErrRolledBack, permanent, RolledBack,
 		"a service's response does not list its prepared branches: %v",
-		"make the service return the headers from Client.Middleware or Client.Serve unchanged; if it does not use Vow, its work may have been committed")
+		"check the service's data, because its work may have committed; make it return the headers from Client.Middleware or Client.Serve unchanged or, if it uses Seata, mark the call as `seata` and begin with RunOptions.Registered")
 	errActionUnknown = define(5010, nil, retryable, Unknown,
 		"cannot finish %v: this process has no action%v",
 		"register the action at startup under its original name; Vow retries automatically")
@@ -123,9 +135,6 @@ var (
 	errXAUnsupported = define(5061, ErrMisuse, permanent, RolledBack,
 		"cannot enlist %v: this SDK does not support xa on %v",
 		"use tcc or saga steps on this database, or the C++ SDK")
-	errRegisteredUnsupported = define(5061, ErrMisuse, permanent, RolledBack,
-		"cannot serve '%v': this SDK cannot join a transaction that a Seata client began",
-		"begin the transaction with a Vow SDK, or serve the request with the C++ SDK")
 	errUntrustedCaller = define(5063, ErrMisuse, permanent, RolledBack,
 		"cannot serve '%v': the request carries a transaction, but its caller is not trusted",
 		"send the credentials that ServeOptions.Trusted checks, or correct that predicate")
@@ -159,6 +168,18 @@ var (
 	errBodyTooLarge = define(5071, ErrMisuse, permanent, RolledBack,
 		"cannot serve '%v' in a transaction: a body exceeds the buffer of %v bytes",
 		"serve large or streaming bodies outside transactions, or raise ServeOptions.MaxBody")
+	errSeataNeedsRegistered = define(5072, ErrMisuse, permanent, RolledBack,
+		"cannot call %v: a Seata service can join only a registered transaction",
+		"begin the transaction with the option `registered`, which is RunOptions.Registered in this SDK")
+	errDuplicatePath = define(5073, ErrRolledBack, permanent, RolledBack,
+		"cannot serve '%v': an earlier request of this registered transaction had the same vow-context",
+		"make a Seata service forward only TX_XID, and not vow-context; disable retries in proxies and service meshes")
+	errRollbackUnfinished = define(5074, ErrRolledBack, permanent, RolledBack,
+		"'%v' was not retried, because its rollback has not finished; the attempt failed with: %v",
+		"find the unfinished branch with `vow tx show`; its writes may stay visible until Vow has rolled it back")
+	errCommittedByOther = define(5075, ErrOutcomeUnknown, permanent, Unknown,
+		"'%v' failed, but another client has committed a part of its work; the failure was: %v",
+		"do not retry; find the committed branches with `vow tx show`, and let only the initiator commit")
 	errSavepointFailed = define(5078, ErrMisuse, permanent, RolledBack,
 		"cannot continue on %v, because an earlier statement has failed or ended the transaction: %v",
 		"roll back a session after its error, and run statements that may fail in a session, not in autocommit mode")

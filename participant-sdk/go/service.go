@@ -88,7 +88,7 @@ func ProblemOf(ctx context.Context, err error) *Problem {
 // statusOf returns the HTTP status for an error of the SDK.
 func statusOf(e *Error) int {
 	switch {
-	case e.Code == "VOW-5008" || e.Remedy == errRegisteredUnsupported.remedy:
+	case e.Code == "VOW-5008":
 		return http.StatusBadRequest
 	case e.Code == "VOW-5063":
 		return http.StatusForbidden
@@ -196,7 +196,7 @@ func (c *Client) accept(ctx context.Context, name, header string) (*transaction,
 	xid, path, valid := parseContext(header)
 	x, _ := parseXID(xid)
 	if header == "" || x.registered() {
-		return nil, errRegisteredUnsupported.with(name)
+		return nil, errBadContext.with(name)
 	}
 	if !valid {
 		return nil, errBadContext.with(name)

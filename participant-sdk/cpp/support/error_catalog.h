@@ -29,6 +29,15 @@ inline constexpr sdk::ErrorTemplate<vow::misuse, 0> used_after_fork{
 inline constexpr sdk::ErrorTemplate<vow::misuse, 2> bad_options{
     "VOW-5004", "{}",
     "{}", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 0> registered_saga{
+    "VOW-5004", "a registered transaction cannot start a saga or perform a saga step",
+    "start the saga after the commit, or use a transaction without the option `registered`", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 1> registered_lock{
+    "VOW-5004", "a registered transaction cannot own the lock '{}'",
+    "acquire the lock with client::lock() before the transaction, and fence the writes", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 1> registered_share{
+    "VOW-5004", "cannot serve '{}' with shared branches: a registered transaction has no prepare phase",
+    "serve the requests of registered transactions on a route without run_options::share", {}};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 1> transaction_finished{
     "VOW-5005", "cannot use {}: the transaction is already committing or finished",
     "do all work inside the function passed to run(), and do not keep the tx after it returns", {}};
@@ -40,10 +49,16 @@ inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> incomplete_call{
     "pass every successful response to call::complete(), and throw if a call fails", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 1> bad_context{
     "VOW-5008", "cannot serve '{}': the request has no valid vow-context or TX_XID header",
-    "send the headers from tx::call() unchanged, and use compatible SDK versions on both sides; a Seata client must have begun its transaction on Vow", {}};
+    "send the headers from tx::call() unchanged, and use compatible SDK versions on both sides; if the caller uses Seata, check that no proxy or server drops TX_XID because of its underscore", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 1> unregistered_xid{
+    "VOW-5008", "cannot serve '{}': the request has only the header TX_XID, which does not name a registered transaction",
+    "begin a transaction that passes through a Seata service with the option `registered`; a Seata client must begin its transaction on Vow, and not on a Seata server", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 1> conflicting_xids{
+    "VOW-5008", "cannot serve '{}': the headers vow-context and TX_XID name different transactions",
+    "make a Seata service send only TX_XID, and not a copy of the vow-context that it has received", {}};
 inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> bad_response{
     "VOW-5009", "a service's response does not list its prepared branches: {}",
-    "make the service return the headers from client::serve() unchanged; if it does not use Vow, its work may have been committed", {}};
+    "check the service's data, because its work may have committed; make it return the headers from client::serve() unchanged or, if it uses Seata, mark the call as `seata` and begin with run_options::registered", {}};
 inline constexpr sdk::ErrorTemplate<vow::error, 1> action_unknown{
     "VOW-5010", "cannot finish {name}: this process has no action{}",
     "register the action at startup under its original name; Vow retries automatically", sdk::retryable_unknown_outcome};
@@ -167,6 +182,18 @@ inline constexpr sdk::ErrorTemplate<vow::misuse, 3> needs_home{
 inline constexpr sdk::ErrorTemplate<vow::misuse, 1> handler_unused{
     "VOW-5066", "'{}' reported success without using the transaction, so its work may be missing or committed separately",
     "write through an enlisted database, and keep idempotency keys in it; if the route needs no transactional work, set run_options::allow_unused", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 1> seata_needs_registered{
+    "VOW-5072", "cannot call {}: a Seata service can join only a registered transaction",
+    "begin the transaction with the option `registered`, which is run_options::registered in this SDK", {}};
+inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> duplicate_path{
+    "VOW-5073", "cannot serve '{}': an earlier request of this registered transaction had the same vow-context",
+    "make a Seata service forward only TX_XID, and not vow-context; disable retries in proxies and service meshes", {}};
+inline constexpr sdk::ErrorTemplate<vow::rolled_back, 2> rollback_unfinished{
+    "VOW-5074", "'{}' was not retried, because its rollback has not finished; the attempt failed with: {}",
+    "find the unfinished branch with `vow tx show`; its writes may stay visible until Vow has rolled it back", {}};
+inline constexpr sdk::ErrorTemplate<vow::outcome_unknown, 2> committed_by_other{
+    "VOW-5075", "'{}' failed, but another client has committed a part of its work; the failure was: {}",
+    "do not retry; find the committed branches with `vow tx show`, and let only the initiator commit", sdk::unknown_outcome};
 inline constexpr sdk::ErrorTemplate<vow::unavailable, 4> queue_full{
     "VOW-5090", "cannot begin '{}': all threads are busy (workers = {}) and the queue is full (max_queued = {})",
     "reduce the load, or raise these limits in client_options::{}", sdk::may_retry};

@@ -261,14 +261,14 @@ def serve(runtime: Runtime, name: str, headers: Mapping[str, str], share: bool) 
         reject_in_local("a served call")
 
         if "vow-context" not in headers and ("tx_xid" in headers or "tx-xid" in headers):
-            raise fail("registered_unsupported", name)
+            raise fail("bad_context", name)
         try:
             text, path = parse_context(headers.get("vow-context", ""))
         except ValueError:
             raise fail("bad_context", name) from None
         xid = Xid.parse(text)
         if xid.registered:
-            raise fail("registered_unsupported", name)
+            raise fail("bad_context", name)
 
         # The session identifies the cluster, and converts the xid's deadline to the local clock.
         session = runtime.coordinator.require(name, min(xid.timeout_s, _MAX_SESSION_WAIT))
