@@ -57,6 +57,11 @@ void Acceptor::accept() {
     return;
   }
 
+  if (options_.tls && should_shed(socket)) {
+    reject("TLS handshakes arrive faster than this node completes them; give the node more CPU time");
+    return;
+  }
+
   // Check admission and capacity now if the peer's identity cannot change. With TLS, both are checked after
   // the handshake.
   set_connection_options(socket);
@@ -75,6 +80,17 @@ void Acceptor::accept() {
   } else {
     admit(std::move(transport));
   }
+}
+
+// The kernel queues connections in order of arrival. If the queue outlasts the clients' connect timeout, every
+// handshake is computed for a client that has left, and their retries keep the queue that long forever.
+bool Acceptor::should_shed(const Socket& socket) {
+  constexpr std::uint64_t max_wait_ms = 1'000;  // half of the SDKs' connect timeout
+  constexpr std::size_t tolerated = 8;          // a pause of the process alone does not mean overload
+
+  const bool is_late = idle_ms(socket) > max_wait_ms;
+  consecutive_late_connections_ = is_late ? consecutive_late_connections_ + 1 : 0;
+  return consecutive_late_connections_ > tolerated;
 }
 
 void Acceptor::start_handshake(Transport transport) {

@@ -67,6 +67,8 @@ class Acceptor {
 
  private:
   void accept();
+  // Returns true if a new TLS connection must be closed, because handshakes arrive faster than they finish.
+  [[nodiscard]] bool should_shed(const Socket& socket);
   void start_handshake(Transport transport);
   // Returns false, and counts a rejection, if no further connection may be trusted.
   [[nodiscard]] bool has_capacity();
@@ -82,6 +84,7 @@ class Acceptor {
   std::atomic<std::uint64_t> rejected_ = 0;
   EventLoop loop_{"vow-accept"};
   std::list<std::optional<Handshake>> handshakes_;  // oldest first
+  std::size_t consecutive_late_connections_ = 0;
   Event acceptable_{loop_, socket_.get(), EV_READ, [this] { accept(); }};
   Event retry_{loop_, [this] { acceptable_.enable(); }};
 };

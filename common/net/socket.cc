@@ -114,6 +114,13 @@ std::uint16_t local_port(const Socket& socket) { return endpoint_of(socket, ::ge
 
 std::string remote_address(const Socket& socket) { return to_string(endpoint_of(socket, ::getpeername)); }
 
+std::uint64_t idle_ms(const Socket& socket) {
+  tcp_info info{};
+  socklen_t size = sizeof info;
+  ::getsockopt(socket.get(), IPPROTO_TCP, TCP_INFO, &info, &size);
+  return info.tcpi_last_data_recv;
+}
+
 void set_option(const Socket& socket, int level, int name, int value) {
   ::setsockopt(socket.get(), level, name, &value, sizeof value);
 }

@@ -47,6 +47,8 @@ using ResolveResult = Result<std::vector<SocketAddress>, std::string>;
 [[nodiscard]] std::uint16_t local_port(const Socket& socket);
 // Returns the remote address, such as "127.0.0.1:5000" or "[::1]:5000".
 [[nodiscard]] std::string remote_address(const Socket& socket);
+// Returns the time since a connection last received data, or since it was established.
+[[nodiscard]] std::uint64_t idle_ms(const Socket& socket);
 // Ignores errors, because the options that Vow sets affect only latency.
 void set_option(const Socket& socket, int level, int name, int value);
 // Enables TCP_NODELAY, and keepalives to detect half-open connections.

@@ -192,6 +192,32 @@ TEST_F(TlsTest, StalledHandshakesDoNotKeepOthersOut) {
   EXPECT_FALSE(stalled.back().is_closed_within(1ms));
 }
 
+TEST_F(TlsTest, ShedsConnectionsThatWaitedTooLong) {
+  std::promise<void> blocked, released;
+  options_.handshake_timeout_ms = 600'000;
+  options_.admits = [&, is_first = true](const net::Peer&) mutable {
+    if (std::exchange(is_first, false)) {
+      blocked.set_value();
+      released.get_future().wait();
+    }
+    return true;
+  };
+  start();
+
+  // Block the acceptor's thread while connections queue. Only the kernel's clock measures their wait.
+  auto first = std::async(std::launch::async, [&] { return ping(client_tls_); });
+  blocked.get_future().wait();
+  std::deque<RawSocket> queued;
+  for (int i = 0; i < 20; ++i) queued.push_back(RawSocket::connect(served_->port));
+  EXPECT_FALSE(queued.back().is_closed_within(1'200ms));
+  released.set_value();
+
+  EXPECT_TRUE(queued.back().is_closed_within(10s));
+  EXPECT_FALSE(queued.front().is_closed_within(1ms));
+  EXPECT_EQ(first.get(), "");
+  EXPECT_EQ(ping(client_tls_), "");
+}
+
 TEST_F(TlsTest, ReplacesTheAuthorityWithoutDroppingConnections) {
   start();
   Channel open(served_->io_loop, {.port = served_->port, .tls = client_tls_});
