@@ -4,10 +4,13 @@ The last line of output is "N passed, N failed".
 """
 import argparse
 import itertools
+import multiprocessing
 import os
 import re
 import sys
+import time
 import unittest
+from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
 from processes import suite_scope
@@ -18,23 +21,51 @@ def test_cases(suite):
         yield from test_cases(item) if isinstance(item, unittest.TestSuite) else [item]
 
 
+def selected_tests(pattern):
+    found = unittest.defaultTestLoader.discover(str(Path(__file__).parent), "*_test.py")
+    # A module that cannot be imported yields a test in unittest.loader, which no filter may hide.
+    return [test for test in test_cases(found) if re.search(pattern, test.id()) or "loader" in test.id()]
+
+
 def suite_of(test):
     return test.id().partition(".")[0]
 
 
-def run_suites(tests, result):
-    """Runs each directory as a top-level suite, which cleans up its last class before the shared servers stop."""
-    for _, group in itertools.groupby(tests, suite_of):
-        with suite_scope:
-            unittest.TestSuite(group).run(result)
-
-
-class Result(unittest.TextTestResult):
+class Result(unittest.TestResult):
+    """Prints one whole line for each test, so that the lines of parallel suites do not mix."""
     passed = 0
 
+    def startTest(self, test):
+        super().startTest(test)
+        self._start = time.monotonic()
+        self._status = "FAILED"
+
     def addSuccess(self, test):
-        super().addSuccess(test)
         self.passed += 1
+        self._status = "ok"
+
+    def addSkip(self, test, reason):
+        self._status = "skipped"
+
+    def stopTest(self, test):
+        super().stopTest(test)
+        if self._status != "skipped":
+            print(f"{self._status:6} {time.monotonic() - self._start:5.1f} s  {test.id()}\n", end="", flush=True)
+
+
+def run_suite(name, pattern):
+    """Runs the tests of one directory. Returns the number that passed, and a report of each failure."""
+    result = Result()
+    with suite_scope:
+        unittest.TestSuite(test for test in selected_tests(pattern) if suite_of(test) == name).run(result)
+    return result.passed, [f"FAILED {test}\n{trace}" for test, trace in result.errors + result.failures]
+
+
+def run_suites(names, pattern, jobs):
+    """Runs each suite in its own process. The suites share no servers, and spend most of their time waiting."""
+    with ProcessPoolExecutor(jobs, multiprocessing.get_context("spawn"), max_tasks_per_child=1) as pool:
+        results = list(pool.map(run_suite, names, itertools.repeat(pattern)))
+    return sum(passed for passed, _ in results), [report for _, reports in results for report in reports]
 
 
 def main():
@@ -42,19 +73,22 @@ def main():
     parser.add_argument("--quick", action="store_true", help="skip the nightly tests")
     parser.add_argument("--filter", default="", help="run only the tests whose name matches this regular expression")
     parser.add_argument("--list", action="store_true", help="print the names of the tests instead of running them")
+    parser.add_argument("--jobs", type=int, default=2, help="the number of suites that run in parallel")
     options = parser.parse_args()
     if options.quick:
         os.environ["VOW_QUICK"] = "1"
-    found = unittest.defaultTestLoader.discover(str(Path(__file__).parent), "*_test.py")
-    # A module that cannot be imported yields a test in unittest.loader, which no filter may hide.
-    selected = [test for test in test_cases(found) if re.search(options.filter, test.id()) or "loader" in test.id()]
+
+    tests = selected_tests(options.filter)
     if options.list:
-        print(*(test.id() for test in selected), sep="\n")
+        print(*(test.id() for test in tests), sep="\n")
         return 0
-    runner = unittest.TextTestRunner(sys.stdout, descriptions=False, verbosity=2, resultclass=Result)
-    result = runner.run(lambda result: run_suites(selected, result))
-    failed = len(result.failures) + len(result.errors) or int(result.passed == 0)
-    print(f"{result.passed} passed, {failed} failed")
+
+    passed, failures = run_suites(sorted(set(map(suite_of, tests))), options.filter, options.jobs)
+    for report in failures:
+        print(f"\n{report}")
+
+    failed = len(failures) or int(passed == 0)
+    print(f"{passed} passed, {failed} failed")
     return 1 if failed else 0
 
 
