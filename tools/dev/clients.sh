@@ -21,7 +21,7 @@ run_client_suites() { # ARGUMENT...
 
 # Returns whether a test in `selected_tests` matches, so that a filtered run builds only the programs that it needs.
 selects() { grep -qE "$1" <<<"$selected_tests"; } # REGEX
-selects_sdk() { selects "^conformance\.\w+\.(\w+$1|AllLanguages)\."; } # NAME_IN_SDKS_PY
+selects_sdk() { selects "^conformance\.[a-z_.]+\.(\w+$1|AllLanguages)\."; } # NAME_IN_SDKS_PY
 
 build_go_program() {
   go build -C participant-sdk/go/integration -race -o "$PWD/build/clients/conformance-go" ./conformance

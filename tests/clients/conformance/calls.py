@@ -27,6 +27,10 @@ class Journal:
         return (f"INSERT INTO entry SELECT transfer, '{effect}', '' FROM entry "
                 f"WHERE transfer = '{self._id}' AND effect = '{earlier}'")
 
+    def reservation(self):
+        """Returns a TCC action whose callbacks write their names."""
+        return {name: [self.write(name)] for name in ("try", "confirm", "cancel")}
+
     def visible(self, program):
         """Returns the sorted effects that are committed now."""
         return program.database.effects().get(self._id, [])
@@ -92,30 +96,44 @@ class Caller:
 
 
 @contextlib.contextmanager
-def fake_service(respond):
-    """Yields the URL of a server that calls `respond(headers, body)` for the status, headers and body of a response."""
+def fake_service(respond, host="127.0.0.1", keep_alive=False):
+    """Yields the URL of a server that calls `respond(headers, body)` for the status, headers and body of a response.
+
+    If that returns None, the server closes the connection instead.
+    """
     class Handler(http.server.BaseHTTPRequestHandler):
+        protocol_version = "HTTP/1.1" if keep_alive else "HTTP/1.0"
+
         def do_POST(self):
-            status, headers, body = respond(self.headers, self.rfile.read(int(self.headers["Content-Length"])))
+            response = respond(self.headers, self.rfile.read(int(self.headers.get("Content-Length", 0))))
+            if response is None:
+                self.close_connection = True
+                return
+
+            status, headers, body = response
             self.send_response(status)
             for name, value in {**headers, "Content-Length": str(len(body))}.items():
                 self.send_header(name, value)
             self.end_headers()
             self.wfile.write(body)
 
+        do_GET = do_POST
+
         def log_message(self, *_):
             pass
 
-    with http.server.HTTPServer(("127.0.0.1", 0), Handler) as server:
+    # An idle connection occupies its thread.
+    server_class = http.server.ThreadingHTTPServer if keep_alive else http.server.HTTPServer
+    with server_class((host, 0), Handler) as server:
         threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
         try:
-            yield f"http://127.0.0.1:{server.server_port}/serve"
+            yield f"http://{host}:{server.server_port}/serve"
         finally:
             server.shutdown()
 
 
 @contextlib.contextmanager
-def fixed_response(status, branches=None):
+def fixed_response(status, branches=None, host="127.0.0.1"):
     """Yields the URL of a service that always responds alike, and the list of the headers that it has received."""
     received = []
 
@@ -123,5 +141,5 @@ def fixed_response(status, branches=None):
         received.append(headers)
         return status, {"vow-branches": branches} if branches else {}, b""
 
-    with fake_service(respond) as url:
+    with fake_service(respond, host) as url:
         yield url, received

@@ -174,11 +174,17 @@ class ConformanceTest(unittest.TestCase):
         """Checks an error against the catalog. An SDK may replace the C++ identifiers in a remedy."""
         self.assertEqual(response.get("code"), code, response)
         if remedy is None:
-            expected = next(error for error in ERRORS if error.code == code)
-            self.assert_outcome(response, expected.outcome)
-            remedy = expected.remedy["cpp" if "cpp" in expected.sdks else self.sdk.name.lower()]
+            self.assert_catalog_error(response, next(error.id for error in ERRORS if error.code == code))
+            return
+
         literals = re.split(r"\w+::\w+(?:\(\))?|\w+\(\)|\{}", remedy)
         self.assertRegex(response["remedy"], f"^{'.+'.join(map(re.escape, literals))}$")
+
+    def assert_catalog_error(self, response, error_id):
+        """Checks for one particular error of a code that has several."""
+        expected = next(error for error in ERRORS if error.id == error_id)
+        self.assert_error(response, expected.code, expected.remedy["cpp" if "cpp" in expected.sdks else self.sdk.name.lower()])
+        self.assert_outcome(response, expected.outcome)
 
 
 def for_each_sdk(scenarios, sdks=SDKS):

@@ -57,7 +57,7 @@ class Propagation(ConformanceTest):
         journal = Journal(bank)
         own = {"xa": [journal.write("own")]}
         nested = {"call": {"url": other.url, "work": {"xa": [journal.write("nested")]}}}
-        reservation = {"tcc": {name: [journal.write(name)] for name in ("try", "confirm", "cancel")}}
+        reservation = {"tcc": journal.reservation()}
         cases = [(own, 404, "1"), ({}, 422, "1"), (reservation, 402, "1"),
                  (own, 429, None), (own, 500, None), (own | nested, 404, None)]
         caller = Caller(bank)

@@ -22,6 +22,8 @@ MESSAGES = {
     "rollback_prepared": Message("database", rb"rollback prepared|xa rollback"),
     "vote": coordinator_call(b"vote", b"/votes"),
     "commit": coordinator_call(b"commit", b"/commit"),
+    "begin_registered": coordinator_call(b"begin_registered", b"registered"),
+    "conclude": coordinator_call(b"(?:conclude|commit)", b"/(?:conclude|commit)"),
     "report": coordinator_call(b"report", b"/reports"),
     "reconcile": coordinator_call(b"reconcile", b"reconcile"),
     "start_saga": coordinator_call(b"start_saga", b"sagas"),
@@ -69,11 +71,11 @@ class Transfer:
             work["call"] = {"url": self.programs[position + 1].url, "work": self.work(position + 1)}
         return work
 
-    def run(self, work=None, timeout_ms=30_000, attempts=1):
+    def run(self, work=None, timeout_ms=30_000, attempts=1, registered=False):
         """Returns the initiator's response. The outcome is unknown if the initiator dies."""
         try:
             self.response = self.programs[0].post("/run", self.headers, work=work or self.work(),
-                                                  timeout_ms=timeout_ms, attempts=attempts)
+                                                  timeout_ms=timeout_ms, attempts=attempts, registered=registered)
         except OSError as error:
             assert not isinstance(error, TimeoutError), "the initiator never responded"
             self.response = {"outcome": "unknown", "message": str(error)}

@@ -1,0 +1,1 @@
+"""Registered transactions, with the runner in the place of Seata's clients."""
