@@ -298,6 +298,8 @@ enum BranchProtocol {
   at = 1,
   tcc = 2,
   xa = 3,
+  /** The branch commits locally, and a rollback runs its compensation. Vow treats it like `tcc`. */
+  saga_annotation = 4,
 }
 
 /** Request to begin a registered transaction. */
@@ -316,7 +318,7 @@ struct RegisterBranchRequest {
   /** Random number that identifies the branch. A retry must repeat it. */
   2: i64 branch_id (min = "1", max = "9223372036854775807", as_string = "true"),
   3: BranchProtocol protocol,
-  /** Database of the branch, or the name of its TCC action. */
+  /** Database of the branch, or the name of its action. */
   4: string resource (check = "name", max = "512"),
   5: string application = "" (max = "512"),
   /** Value from open_session. That session is preferred for phase two. */
@@ -585,7 +587,7 @@ struct Command {
   7: optional RunTask run,
   /** W3C trace context of the saga step, or of the commit or rollback request if this leader received it. */
   8: optional string traceparent,
-  /** Set for an AT, TCC or XA branch of a registered transaction. `preparation` is then opaque. */
+  /** Set for a branch that register_branch has added. `preparation` is then opaque. */
   30: optional BranchTask registered,
 }
 
@@ -781,7 +783,7 @@ struct BranchInfo {
   8: i64 voted_ms = 0,
   /** Time at which the branch confirmed the outcome; 0 under the same conditions. */
   9: i64 confirmed_ms = 0,
-  /** For a branch of a registered transaction: at, tcc, xa or vow. Empty for a native transaction. */
+  /** For a branch of a registered transaction: at, tcc, xa, saga_annotation or vow. Empty for a native transaction. */
   50: string protocol = "",
   /** Application that registered the branch. */
   51: string application = "",
@@ -1977,10 +1979,11 @@ service Coordinator {
     (http = "POST /v1/rows/query", role = "participant", idempotent = "true", leader_only = "true"),
   /**
    * Commits or rolls back a registered transaction, and returns its actual outcome. The first request wins. Only the
-   * principal that began the transaction, or an operator, may send it.
+   * principal that began the transaction, or an operator, may commit it. A participant that the initiator may use can
+   * also roll it back.
    */
   RegisteredStatus conclude(1: ConcludeRequest request) throws (1: Error error)
-    (http = "POST /v1/registered/{xid}/conclude", role = "initiator, operator", idempotent = "true", leader_only = "true", reserved = "true"),
+    (http = "POST /v1/registered/{xid}/conclude", role = "participant, initiator, operator", idempotent = "true", leader_only = "true", reserved = "true"),
   /** Returns the state of a registered transaction. */
   RegisteredStatus registered_status(1: RegisteredStatusRequest request) throws (1: Error error)
     (http = "GET /v1/registered/{xid}", role = "participant, initiator, viewer", leader_only = "true", reserved = "true"),

@@ -215,6 +215,7 @@ enum BranchProtocol {
   tcc = 1,
   xa = 2,
   vow = 3,
+  saga_annotation = 4,
 }
 
 /** Adds a branch to an open registered transaction, and locks all of its rows or none. */

@@ -67,12 +67,14 @@ function attemptsOf(tx) {
   return label ? new Matches("transaction", { label }, period) : undefined;
 }
 
+const modeNames = { vow: "Vow SDK", saga_annotation: "Saga annotation" };
+
 function details(tx, attempts) {
   const after = (ms) => ms > 0 && duration(ms - tx.start_time_ms);
   const errors = tx.branches.map((branch) => branch.last_error && quote(`${branch.resource}: ${branch.last_error}`));
   const rows = tx.branches.map((branch) => ({ label: branch.resource, bars: barsOf(tx, branch) }));
   const registered = tx.branches.some((branch) => branch.protocol) && {
-    Mode: (row) => (row.protocol === "vow" ? "Vow SDK" : row.protocol.toUpperCase()),
+    Mode: (row) => modeNames[row.protocol] ?? row.protocol.toUpperCase(),
     Application: (row) => untrusted(row.application),
     "Locked rows": lockedRows,
   };

@@ -22,7 +22,7 @@
 //    - No command stays queued at a slow session beyond `max_queued_ms` if another session can take it.
 //    - After take_output(), a command waits only if every instance of its resource is full, or has_more().
 //    - Retries rotate through the instances, so a command succeeds if any instance can execute it. The voter
-//      gets the first few attempts, or only the first for an AT, TCC or XA branch.
+//      gets the first few attempts, or only the first for a Seata client's branch.
 //    - An attempt at a saga step ends with its first report; SagaService decides on retries. Steps may run
 //      long, so an attempt is not reassigned while its session is open. An expired session fails the attempt,
 //      because the step may have crashed the process.

@@ -33,6 +33,7 @@ std::vector<registered::RowHash> to_rows(const std::string& bytes) {
 registered::Protocol to_protocol(wire::BranchProtocol::type protocol) {
   if (protocol == wire::BranchProtocol::at) return registered::Protocol::at;
   if (protocol == wire::BranchProtocol::tcc) return registered::Protocol::tcc;
+  if (protocol == wire::BranchProtocol::saga_annotation) return registered::Protocol::saga_annotation;
   return registered::Protocol::xa;
 }
 
@@ -315,7 +316,8 @@ RegisteredService::BranchResult RegisteredService::not_open(const txn::Xid& xid)
   };
   if (!xid.is_registered()) {
     return describe(wire::BranchResult::not_found,
-                    "was begun by Vow's SDK, and accepts no AT, TCC or XA branches");
+                    "is a native transaction, which accepts no branches of Seata clients; begin it with the "
+                    "option `registered` of Vow's SDK");
   }
 
   const txn::Response response = outcome(xid);

@@ -40,13 +40,22 @@ std::size_t routing_cost(const registered::Branch& branch) { return 1 + branch.r
 // Returns the name of the group within which a rollback is ordered, if the branch has one.
 std::optional<std::string_view> rollback_group(const registered::Branch& branch) {
   if (branch.protocol == registered::Protocol::at) return branch.resource;
-  if (branch.protocol == registered::Protocol::tcc) return std::string_view();  // no resource is empty
+
+  // All actions of a transaction form one group. No resource has its empty name.
+  if (branch.protocol == registered::Protocol::tcc) return std::string_view();
+  if (branch.protocol == registered::Protocol::saga_annotation &&
+      !VOW_INJECTED_BUG(compensations_are_unordered))
+    return std::string_view();
   return std::nullopt;
 }
 
 wire::BranchProtocol::type to_wire_protocol(registered::Protocol protocol) {
   if (protocol == registered::Protocol::at) return wire::BranchProtocol::at;
   if (protocol == registered::Protocol::tcc) return wire::BranchProtocol::tcc;
+  if (protocol == registered::Protocol::saga_annotation) {
+    return VOW_INJECTED_BUG(annotation_sent_as_tcc) ? wire::BranchProtocol::tcc
+                                                    : wire::BranchProtocol::saga_annotation;
+  }
   return wire::BranchProtocol::xa;
 }
 

@@ -2,7 +2,7 @@
 // confirmed.
 //
 // Commits are sent in parallel. A rollback runs in reverse registration order among the AT branches of each
-// resource, and among the TCC branches. The progress is not replicated, so a new leader repeats the whole
+// resource, and among the TCC and saga annotation branches. The progress is not replicated, so a new leader repeats the whole
 // sequence.
 //
 // The commands that are ready wait in a queue, from which each loop iteration passes a bounded number to

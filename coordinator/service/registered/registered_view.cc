@@ -10,7 +10,7 @@ namespace vow::services {
 namespace {
 
 std::string_view protocol_name(registered::Protocol protocol) {
-  constexpr std::string_view names[] = {"at", "tcc", "xa", "vow"};
+  constexpr std::string_view names[] = {"at", "tcc", "xa", "vow", "saga_annotation"};
   return names[static_cast<std::size_t>(protocol)];
 }
 

@@ -134,7 +134,7 @@ struct Command {
   std::uint32_t attempt = 1;
   std::optional<wire::StepTask> step{};
   Boxed<wire::RunTask> run{};
-  Boxed<wire::BranchTask> branch{};  // for an AT, TCC or XA branch
+  Boxed<wire::BranchTask> branch{};  // for a Seata client's branch
   std::string traceparent{};
 };
 

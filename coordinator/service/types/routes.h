@@ -1,4 +1,4 @@
-// The names under which Delivery handles the AT, TCC and XA branches of registered transactions.
+// The names under which Delivery handles the branches that Seata's clients register.
 #pragma once
 
 #include <algorithm>

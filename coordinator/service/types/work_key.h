@@ -10,7 +10,7 @@
 
 namespace vow::services {
 
-// An AT, TCC or XA branch of a registered transaction.
+// A branch that a Seata client has registered.
 struct RegisteredKey {
   std::uint64_t branch_id = 0;  // 63 bits
 };

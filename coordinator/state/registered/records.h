@@ -21,10 +21,11 @@ namespace vow::registered {
 using RowHash = std::array<std::uint64_t, 2>;
 
 enum class Protocol : std::uint8_t {
-  at = 0,   // committed locally, with an undo record and global row locks
-  tcc = 1,  // tried
-  xa = 2,   // prepared after the registration
-  vow = 3,  // prepared by Vow's SDK before the registration
+  at = 0,               // committed locally, with an undo record and global row locks
+  tcc = 1,              // tried
+  xa = 2,               // prepared after the registration
+  vow = 3,              // prepared by Vow's SDK before the registration
+  saga_annotation = 4,  // committed locally, and compensated by a rollback
 };
 
 // The reason for which an XA branch is never committed.

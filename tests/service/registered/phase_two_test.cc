@@ -53,6 +53,18 @@ TEST_F(RegisteredTest, RollbackRunsInReverseOrderAndANewLeaderRepeatsIt) {
   EXPECT_TRUE(is_finished(xid));
 }
 
+TEST_F(RegisteredTest, SagaAnnotationsRollBackInOneOrderWithTcc) {
+  constexpr auto annotation = wire::BranchProtocol::saga_annotation;
+  const txn::Xid xid =
+      open_with({{.protocol = annotation}, {.protocol = tcc}, {.protocol = annotation, .resource = "other"}});
+  conclude(xid, false);
+  restart();
+
+  const txn::SessionNumber session = connect();
+  for (const std::int64_t branch : {3, 2, 1}) EXPECT_EQ(serve(session), Ids{branch});
+  EXPECT_TRUE(is_finished(xid));
+}
+
 TEST_F(RegisteredTest, RowsAreReleasedWhileAnotherBranchIsStillPending) {
   const txn::Xid xid = open_with({{.rows = "a"}, {.protocol = tcc, .application = "stopped"}});
   conclude(xid, false);

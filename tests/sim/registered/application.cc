@@ -66,7 +66,9 @@ void Application::run_next_step() {
   if (random_.chance(0.02)) return provoke_deadlock(store);
   const std::uint64_t kind = random_.below(10);
   if (kind < 5) return run_at(store);
-  if (kind < 8) return run_tcc_or_xa(store, kind < 7 ? registered::Protocol::tcc : registered::Protocol::xa);
+  if (kind < 6) return run_without_rows(store, registered::Protocol::tcc);
+  if (kind < 7) return run_without_rows(store, registered::Protocol::saga_annotation);
+  if (kind < 8) return run_without_rows(store, registered::Protocol::xa);
   if (kind < 9) return read_for_update(store);
   call_participant();
 }
@@ -122,7 +124,7 @@ void Application::register_at(BranchStore& store, const registered::Register& br
   });
 }
 
-void Application::run_tcc_or_xa(BranchStore& store, registered::Protocol protocol) {
+void Application::run_without_rows(BranchStore& store, registered::Protocol protocol) {
   const registered::Register branch = make_branch(protocol, store);
   register_branch(branch, [this, &store, branch](wire::BranchResult::type result) {
     if (result != wire::BranchResult::ok) return end_branch(false);
@@ -131,7 +133,8 @@ void Application::run_tcc_or_xa(BranchStore& store, registered::Protocol protoco
   });
 }
 
-// A TCC branch reports more context after its try. An XA branch may fail or be read-only instead of preparing.
+// A TCC branch or a saga annotation reports more context after its action. An XA branch may fail or be
+// read-only instead of preparing.
 void Application::work_on_registered(BranchStore& store, const registered::Register& branch) {
   registered::UpdateBranch update{.xid = branch.xid, .branch_id = branch.branch_id};
   if (branch.protocol == registered::Protocol::xa && random_.chance(0.3)) {
@@ -216,6 +219,7 @@ void Application::on_command(const services::Command& command) {
   world_.trace.line("{} receives {} {}", name(), txn::name(command.action), brief(ref));
   registered_checker_.check_command(ref, command.action == txn::Action::commit, command.branch->data);
   registered_checker_.check_route(ref, application_, command.resource);
+  registered_checker_.check_protocol(ref, command.branch->protocol);
   after(random_.below(shared_.behavior.work_time + 1), [this, command] { execute(command); });
 }
 

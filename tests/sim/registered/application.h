@@ -65,7 +65,7 @@ class Application final : public Gateway {
   [[nodiscard]] registered::Register make_branch(registered::Protocol protocol, const BranchStore& store);
   void run_at(BranchStore& store);
   void register_at(BranchStore& store, const registered::Register& branch, std::uint32_t attempts);
-  void run_tcc_or_xa(BranchStore& store, registered::Protocol protocol);
+  void run_without_rows(BranchStore& store, registered::Protocol protocol);
   void work_on_registered(BranchStore& store, const registered::Register& branch);
   void read_for_update(BranchStore& store);
   void provoke_deadlock(const BranchStore& store);

@@ -11,7 +11,26 @@ namespace {
 
 constexpr const char* responds_after_apply = "a response follows the application of its record";
 
+bool is_action(const registered::Register& branch) {
+  return branch.protocol == registered::Protocol::tcc ||
+         branch.protocol == registered::Protocol::saga_annotation;
+}
+
+// Returns true if the rollback of the earlier branch must wait for that of the later one.
+bool are_ordered(const registered::Register& earlier, const registered::Register& later) {
+  if (is_action(earlier)) return is_action(later);
+  return earlier.protocol == registered::Protocol::at && later.protocol == registered::Protocol::at &&
+         earlier.resource == later.resource;
+}
+
 }  // namespace
+
+wire::BranchProtocol::type wire_protocol_of(const registered::Register& branch) {
+  if (branch.protocol == registered::Protocol::at) return wire::BranchProtocol::at;
+  if (branch.protocol == registered::Protocol::tcc) return wire::BranchProtocol::tcc;
+  if (branch.protocol == registered::Protocol::saga_annotation) return wire::BranchProtocol::saga_annotation;
+  return wire::BranchProtocol::xa;
+}
 
 void RegisteredChecker::check_begun(const txn::Xid& xid) const {
   if (!models_.contains(xid)) throw Violation(responds_after_apply, brief(xid) + " is not open");
@@ -77,17 +96,21 @@ void RegisteredChecker::check_command(const BranchRef& ref, bool commit, const s
   if (data != branch->record.data && !branch->has_late_data && !model.was_restored)
     throw Violation("a command carries the latest data of its branch", command + " with " + data);
 
-  if (commit || branch->record.protocol == registered::Protocol::xa) return;
+  if (commit) return;
   for (const BranchModel& later : model.branches) {
-    const bool is_same_group = later.record.protocol == branch->record.protocol &&
-                               (later.record.protocol == registered::Protocol::tcc ||
-                                later.record.resource == branch->record.resource);
-    if (!is_same_group || later.registered_at <= branch->registered_at) continue;
+    if (!are_ordered(branch->record, later.record) || later.registered_at <= branch->registered_at) continue;
     if (!later.is_done)
       throw Violation("rollbacks run in reverse order",
                       fmt::format("{} before branch {}", command, later.record.branch_id));
-    world_.record_event(Rare::rollbacks_ordered);
+    const bool is_compensation = branch->record.protocol == registered::Protocol::saga_annotation;
+    world_.record_event(is_compensation ? Rare::compensations_ordered : Rare::rollbacks_ordered);
   }
+}
+
+void RegisteredChecker::check_protocol(const BranchRef& ref, wire::BranchProtocol::type protocol) const {
+  if (protocol == wire_protocol_of(find_branch(ref)->record)) return;
+  throw Violation("a command carries the protocol of its branch",
+                  fmt::format("{} is sent as {}", brief(ref), wire::to_string(protocol)));
 }
 
 void RegisteredChecker::check_route(const BranchRef& ref, const std::string& application,

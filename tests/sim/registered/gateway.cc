@@ -91,9 +91,7 @@ void Gateway::register_branch(const registered::Register& branch, BranchHandler 
   wire::RegisterBranchRequest request;
   request.xid = to_string(branch.xid);
   request.branch_id = services::number(branch.branch_id);
-  request.protocol = branch.protocol == registered::Protocol::at    ? wire::BranchProtocol::at
-                     : branch.protocol == registered::Protocol::tcc ? wire::BranchProtocol::tcc
-                                                                    : wire::BranchProtocol::xa;
+  request.protocol = wire_protocol_of(branch);
   request.resource = branch.resource;
   request.application = branch.application;
   request.connection_id = services::number(branch.connection_id);

@@ -5,6 +5,7 @@
 // - A transaction has one outcome, also across restores. Only an operator concludes one that was open in a backup.
 // - A row has at most one holder. A commit releases it with the conclusion, and a rollback after its AT branches are undone.
 // - A response and a command state only facts that are applied. A lock query is linearizable.
+// - A command carries the protocol with which its branch was registered, under any leader.
 // - Rollbacks run in reverse order, and a transaction finishes only after all of its branches.
 //
 // OutcomeChecker receives each commit as a decision, and so checks outcome queries and the branches of protocol `vow`.
@@ -18,6 +19,7 @@
 #include <vector>
 
 #include "tests/sim/coordinator/outcome_checker.h"
+#include "thrift/gen/client/client_types.h"
 
 namespace vow::sim::coordinator {
 
@@ -29,6 +31,8 @@ struct BranchRef {
   auto operator<=>(const BranchRef&) const = default;
 };
 [[nodiscard]] std::string brief(const BranchRef& branch);
+// Returns the protocol with which a client registers the branch, and which its commands must carry.
+[[nodiscard]] wire::BranchProtocol::type wire_protocol_of(const registered::Register& branch);
 
 class RegisteredChecker {
  public:
@@ -59,6 +63,8 @@ class RegisteredChecker {
   void check_command(const BranchRef& ref, bool commit, const std::string& data) const;
   // Checks that the command reached an application that can execute it. Requires check_command().
   void check_route(const BranchRef& ref, const std::string& application, const std::string& resource) const;
+  // Checks the protocol by which the client selects its handler. Requires check_command().
+  void check_protocol(const BranchRef& ref, wire::BranchProtocol::type protocol) const;
 
   // Returns a logical time, which advances with each registration.
   [[nodiscard]] std::uint64_t now() const { return registrations_; }

@@ -119,7 +119,7 @@ class Generator {
   void fill(sagas::Digest& digest) { digest = {random_.below(100), 0, 0, machine_ ? 0 : random_.next()}; }
   void fill(registered::RowHash& row) { row = {random_.below(200), machine_ ? 0 : random_.next()}; }
   void fill(registered::Protocol& kind) {
-    kind = random_.chance(0.5) ? registered::Protocol::xa : static_cast<registered::Protocol>(between(0, 3));
+    kind = random_.chance(0.5) ? registered::Protocol::xa : static_cast<registered::Protocol>(between(0, 4));
   }
   void fill(registered::Withdrawal& kind) { kind = static_cast<registered::Withdrawal>(between(0, 2)); }
   void fill(txn::Reason& reason) { reason = static_cast<txn::Reason>(between(0, 3)); }
