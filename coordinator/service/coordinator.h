@@ -32,7 +32,7 @@ class Coordinator {
   [[nodiscard]] virtual LockApi& locks() = 0;
   [[nodiscard]] virtual AdminApi& admin() = 0;
   [[nodiscard]] virtual RestoreApi& restore() = 0;
-  [[nodiscard]] virtual const AccessApi& access() = 0;
+  [[nodiscard]] virtual AccessApi& access() = 0;
 
   // Returns true if the node is the leader and has applied an entry of its own term.
   [[nodiscard]] virtual bool is_leader() const = 0;

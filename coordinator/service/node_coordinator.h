@@ -86,7 +86,7 @@ class NodeCoordinator final : public Coordinator {
   LockApi& locks() override { return require_leader().locks(); }
   AdminApi& admin() override { return require_leader().admin(); }
   RestoreApi& restore() override { return require_leader().restore(); }
-  const AccessApi& access() override { return require_leader().access(); }
+  AccessApi& access() override { return require_leader().access(); }
   bool is_leader() const override { return leader_ != nullptr; }
   Error not_leader_error() const override { return local_.not_leader_error(); }
   std::string describe_overload() const override {

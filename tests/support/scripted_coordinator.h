@@ -65,7 +65,7 @@ class ScriptedCoordinator : public services::Coordinator,
   services::SagaStartApi& saga_starts() override { return *this; }
   services::LockApi& locks() override { return *this; }
   services::AdminApi& admin() override { return *this; }
-  const services::AccessApi& access() override { return *this; }
+  services::AccessApi& access() override { return *this; }
   services::RestoreApi& restore() override { return *this; }
   services::StatusApi& status() override { return *this; }
   std::string describe_overload() const override { return "the script rejects the request"; }
@@ -245,6 +245,7 @@ class ScriptedCoordinator : public services::Coordinator,
     return nullptr;
   }
   const std::string* step_resource(const sagas::SagaId&, std::size_t) const override { return nullptr; }
+  void record_denied_rollback(const txn::Xid&, const std::string&) override {}
 
  private:
   access::AccessTable access_table_;

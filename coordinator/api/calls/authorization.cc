@@ -146,7 +146,12 @@ Denial Authorizer::authorize(txn::Enlistment& request) const {
 }
 
 Denial Authorizer::authorize(txn::Vote& request) const {
-  return check_branch(request.xid, request.preparation.branch, request.resource, request.session);
+  Denial denial = check_branch(request.xid, request.preparation.branch, request.resource, request.session);
+
+  // A refusal is how an SDK's service rolls back a registered transaction, which can now commit instead.
+  if (denial && request.xid.is_registered() && request.vote_kind == txn::VoteKind::refused)
+    state.record_denied_rollback(request.xid, grant.principal);
+  return denial;
 }
 
 Denial Authorizer::authorize(services::CommitRequest& request) const {
@@ -168,6 +173,7 @@ Denial Authorizer::authorize(services::CommitRequest& request) const {
 }
 
 Denial Authorizer::authorize(services::RollbackRequest& request) const {
+  if (request.xid.is_registered()) return check_registered_rollback(request.xid);
   return check_owner(state.transaction_owner(request.xid), "transaction");
 }
 
@@ -205,7 +211,10 @@ Denial Authorizer::authorize(services::ReconcileRequest& request) const {
 
 // A request with the id of an existing branch changes nothing, so that branch's resource needs no check.
 Denial Authorizer::authorize(wire::RegisterBranchRequest& request) const {
-  return check_branch(to_xid(request.xid), txn::BranchName(), request.resource, txn::SessionNumber());
+  // The handler rejects a native xid, and its message has the remedy.
+  const txn::Xid xid = to_xid(request.xid);
+  if (!xid.is_registered()) return check_serves(request.resource);
+  return check_branch(xid, txn::BranchName(), request.resource, txn::SessionNumber());
 }
 
 // The handler proposes no change of a branch that is unknown now. The message omits the resource, which may
@@ -220,9 +229,25 @@ Denial Authorizer::authorize(wire::UpdateBranchRequest& request) const {
 
 Denial Authorizer::authorize(wire::QueryRowsRequest& request) const { return check_serves(request.resource); }
 
+// A called service may need to roll back before it has a branch, so the rule depends only on the grants.
+Denial Authorizer::check_registered_rollback(const txn::Xid& xid) const {
+  if (may_abort(xid)) return {};
+
+  state.record_denied_rollback(xid, grant.principal);
+  return fmt::format(
+      "{} may not roll back the transaction: it did not begin it, and serves no resource that the initiator "
+      "may use (VOW-4044)",
+      grant.principal);
+}
+
 Denial Authorizer::authorize(wire::ConcludeRequest& request) const {
   if (grant.has(access::Role::operator_role)) return {};
-  return check_owner(state.transaction_owner(to_xid(request.xid)), "transaction");
+
+  const txn::Xid xid = to_xid(request.xid);
+  if (!request.commit && xid.is_registered()) return check_registered_rollback(xid);
+  if (!grant.has(access::Role::initiator))
+    return fmt::format("{} may not end the transaction without the role initiator", grant.principal);
+  return check_owner(state.transaction_owner(xid), "transaction");
 }
 
 // Sagas

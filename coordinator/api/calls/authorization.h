@@ -21,7 +21,7 @@ namespace vow::api {
 using Denial = std::optional<std::string>;
 
 struct Authorizer {
-  const services::AccessApi& state;
+  services::AccessApi& state;
   const access::Grant& grant;  // of the caller
 
   [[nodiscard]] Denial authorize(wire::OpenSessionRequest& request) const;
@@ -69,7 +69,9 @@ struct Authorizer {
   [[nodiscard]] Denial check_start(sagas::Definition& saga) const;
   [[nodiscard]] Denial check_branch(const txn::Xid& xid, const txn::BranchName& branch,
                                     const std::string& resource, txn::SessionNumber session) const;
-  // Returns true if the caller's query may roll back the transaction.
+  // Records a denial, because the caller has a reason to prevent a commit that can now happen.
+  [[nodiscard]] Denial check_registered_rollback(const txn::Xid& xid) const;
+  // Returns true if the caller may roll back the transaction as its initiator or as a possible participant.
   [[nodiscard]] bool may_abort(const txn::Xid& xid) const;
   // Returns the grant of a transaction's owner, which is empty if the owner has none.
   [[nodiscard]] const access::Grant& grant_of(std::string_view owner) const;

@@ -125,7 +125,14 @@ void AccessService::check_sessions() {
     transactions_.retire_session(session);
 }
 
+void AccessService::record_denied_rollback(const txn::Xid& xid, const std::string& principal) {
+  constexpr std::uint64_t finding_lifetime_ms = 3'600'000;
+  denied_rollback_ = DeniedRollback{xid, principal, leader_.monotonic_ms() + finding_lifetime_ms};
+}
+
 void AccessService::tick() {
+  if (denied_rollback_ && leader_.monotonic_ms() >= denied_rollback_->expiry_ms) denied_rollback_.reset();
+
   if (leader_.monotonic_ms() < next_check_ms_) return;
   next_check_ms_ = leader_.monotonic_ms() + 1'000;
   check_sessions();

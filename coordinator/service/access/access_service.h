@@ -6,6 +6,13 @@
 
 namespace vow::services {
 
+// A request to roll back a registered transaction, which access control has denied.
+struct DeniedRollback {
+  txn::Xid xid{};
+  std::string principal{};
+  std::uint64_t expiry_ms = 0;  // of the finding, on the monotonic clock
+};
+
 class AccessService final : public AccessApi {
  public:
   AccessService(std::size_t max_closed_sessions, std::vector<std::string> admins, LeaderContext& leader,
@@ -29,6 +36,10 @@ class AccessService final : public AccessApi {
   const std::string* committed_resource(const txn::Xid& xid, const txn::BranchName& branch) const override;
   const std::string* command_resource(const txn::Xid& xid, const WorkKey& key) const override;
   const std::string* step_resource(const sagas::SagaId& saga, std::size_t step) const override;
+  void record_denied_rollback(const txn::Xid& xid, const std::string& principal) override;
+
+  // Returns the latest denial of the last hour.
+  [[nodiscard]] const std::optional<DeniedRollback>& denied_rollback() const { return denied_rollback_; }
 
   // Closes the sessions that their principals may no longer hold, and retires those that closed long ago.
   void check_sessions();
@@ -44,6 +55,7 @@ class AccessService final : public AccessApi {
   TxnService& transactions_;
   const TxnRouter& router_;
   std::uint64_t next_check_ms_ = 0;
+  std::optional<DeniedRollback> denied_rollback_;
 };
 
 }  // namespace vow::services

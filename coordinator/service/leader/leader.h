@@ -56,6 +56,7 @@ class Leader {
   [[nodiscard]] RestoreService& restore() { return restore_; }
   [[nodiscard]] MembershipService& membership() { return membership_; }
   [[nodiscard]] const MembershipService& membership() const { return membership_; }
+  [[nodiscard]] AccessService& access() { return access_; }
   [[nodiscard]] const AccessService& access() const { return access_; }
   [[nodiscard]] TxnRouter& router() { return router_; }
   [[nodiscard]] TxnService& transactions() { return transactions_; }

@@ -25,6 +25,15 @@ const registered::Branch* find_named_branch(const registered::Transaction& entry
   return branch_name ? entry.find(*branch_name) : nullptr;
 }
 
+// Returns the message of a rollback, which names the caller unless the initiator has stated its own reason.
+std::string rollback_message(const registered::Transaction& entry, const OutcomeCallback& call,
+                             const std::string& reason) {
+  const std::string client = call.context() != nullptr ? call.context()->client() : "";
+  const bool is_explained = !reason.empty() && call.owner() == entry.principal;
+  if (client.empty() || is_explained) return reason;
+  return fmt::format("requested by {}{}{}", client, reason.empty() ? "" : ": ", reason);
+}
+
 }  // namespace
 
 RegisteredService::RegisteredService(const RegisteredOptions& options, LeaderContext& leader,
@@ -187,6 +196,7 @@ void RegisteredService::request_conclusion(registered::Conclude record, std::uin
     if (wait_finished_ms == 0 || is_too_late || is_settled(*entry)) return done(outcome(xid));
   } else {
     const txn::Response aborted{txn::Verdict::rolled_back, record.reason};
+    if (!is_commit) record.message = rollback_message(*entry, done, record.message);
     propose_conclusion(std::move(record));
     if (!is_commit && VOW_INJECTED_BUG(registered_aborts_in_memory)) return done(aborted);
   }

@@ -1,4 +1,4 @@
-// Findings about the branches of registered transactions. docs/runbooks/seata.md has the full procedures.
+// Findings about registered transactions. docs/runbooks/seata.md has the full procedures.
 #include <map>
 
 #include <fmt/format.h>
@@ -87,6 +87,20 @@ void add_branch_problem_finding(const registered::Table& table, const BranchProb
   if (!first.error.empty()) finding.__set_error(first.error);
 }
 
+void add_denied_rollback_finding(const DeniedRollback& denied, Findings& findings) {
+  const std::string xid = to_string(denied.xid);
+  wire::Finding& finding = add_finding(
+      findings, "rollback_denied", Severity::warning,
+      fmt::format("{} was not allowed to roll back transaction {}, which may have committed since.",
+                  denied.principal, xid),
+      fmt::format(
+          "Check the outcome with `vow tx show {}`. If that service belongs to the transaction, add one "
+          "of its resources to the initiator's grant with `vow grant set --uses`. See "
+          "docs/runbooks/seata.md.",
+          xid));
+  finding.__set_xid(xid);
+}
+
 }  // namespace
 
 std::string finding_kind(BranchProblem::Kind kind) {
@@ -105,6 +119,9 @@ void diagnose_registered(const StatusService& status, Findings& findings) {
                     pluralize(number(count), "registered transaction was", "registered transactions were")),
         "Run `vow recover list` with all databases, then `vow recover force-outcome` for each transaction.");
   }
+
+  const std::optional<DeniedRollback>& denied = status.leader_state()->access().denied_rollback();
+  if (denied) add_denied_rollback_finding(*denied, findings);
 
   // One finding covers the branches with the same problem in one resource. The order puts critical kinds
   // first.

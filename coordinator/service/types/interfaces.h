@@ -173,6 +173,8 @@ class AccessApi {
   // Returns the resource with which a committed transaction lists the branch, or null if that is not known.
   [[nodiscard]] virtual const std::string* committed_resource(const txn::Xid& xid,
                                                               const txn::BranchName& branch) const = 0;
+  // Raises a finding about a registered transaction that the principal was not allowed to roll back.
+  virtual void record_denied_rollback(const txn::Xid& xid, const std::string& principal) = 0;
 };
 
 // Read-only views of the current state of this node. A follower omits the state that only a leader has.

@@ -117,9 +117,8 @@ TEST_F(Ownership, RegisteredTransactionsFollowOwnersAndNames) {
   expect_forbidden(
       post(intruder_, "/v1/sessions", R"({"process":"p","participant":{"resources":["payments-db"]}})"),
       intruder_, "open_session", "may not serve");
-  expect_forbidden(post(intruder_, base + "/conclude", R"({"commit":false})"), intruder_, "conclude",
-                   not_owner_);
-  expect_forbidden(post(intruder_, path(xid, "rollback")), intruder_, "rollback", not_owner_);
+  expect_forbidden(post(payments_, base + "/conclude", R"({"commit":true})"), payments_, "conclude",
+                   "does not belong to token:payments");
   EXPECT_EQ(post(orders_, base + "/conclude", R"({"commit":true})").member("verdict"), "committed");
   const std::string confirmation =
       fmt::format(R"({{"reports":[{{"xid":"{}","preparation":{{"branch":"-r_0","nonce":1}},)"
@@ -130,6 +129,45 @@ TEST_F(Ownership, RegisteredTransactionsFollowOwnersAndNames) {
   EXPECT_EQ(post(admin_, "/v1/registered/" + begin_registered() + "/conclude", R"({"commit":false})")
                 .member("verdict"),
             "rolled_back");
+}
+
+TEST_F(Ownership, PossibleParticipantRollsBackARegisteredTransaction) {
+  const auto message_of = [&](const std::string& xid) {
+    return request(admin_, "GET", "/v1/transactions/" + xid).member("message");
+  };
+
+  // A called service needs neither a branch nor the role initiator.
+  const Credentials callee = add_principal("callee", R"("roles":["participant"],"serves":["payments-db"])");
+  const std::string first = post(orders_, "/v1/registered", "{}").member("xid");
+  const std::string conclude = "/v1/registered/" + first + "/conclude";
+  expect_forbidden(post(callee, conclude, R"({"commit":true})"), callee, "conclude", "role initiator");
+  EXPECT_EQ(post(callee, conclude, R"({"commit":false})").member("verdict"), "rolled_back");
+  EXPECT_EQ(message_of(first), "requested by token:callee");
+
+  for (const auto& [caller, message] :
+       {std::pair(payments_, "requested by token:payments: declined"), std::pair(orders_, "declined")}) {
+    const std::string xid = post(orders_, "/v1/registered", "{}").member("xid");
+    EXPECT_EQ(post(caller, path(xid, "rollback"), R"({"reason":"declined"})").member("verdict"),
+              "rolled_back");
+    EXPECT_EQ(message_of(xid), message);
+  }
+}
+
+TEST_F(Ownership, DeniedRollbackOfARegisteredTransactionRaisesAWarning) {
+  const auto status = [&] { return request(admin_, "GET", "/v1/status").body; };
+  const std::string xid = post(orders_, "/v1/registered", "{}").member("xid");
+  const std::string conclude = "/v1/registered/" + xid + "/conclude";
+  EXPECT_THAT(status(), Not(HasSubstr("rollback_denied")));
+
+  expect_forbidden(post(intruder_, conclude, R"({"commit":false})"), intruder_, "conclude", "VOW-4044");
+  expect_forbidden(post(intruder_, path(xid, "rollback")), intruder_, "rollback", "VOW-4044");
+  EXPECT_TRUE(eventually([&] { return status().find("rollback_denied") != std::string::npos; }));
+  EXPECT_THAT(status(), HasSubstr("token:intruder was not allowed to roll back transaction " + xid));
+  EXPECT_EQ(post(orders_, conclude, R"({"commit":true})").member("verdict"), "committed");
+
+  const std::string refused = post(orders_, "/v1/registered", "{}").member("xid");
+  expect_forbidden(vote(intruder_, refused, "other-db", "refused"), intruder_, "vote", "may not use");
+  EXPECT_TRUE(eventually([&] { return status().find(refused + ", which may have") != std::string::npos; }));
 }
 
 TEST_F(Ownership, RowHashesReachOnlyTheResourceOfTheRequest) {
