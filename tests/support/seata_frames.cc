@@ -112,8 +112,9 @@ Message read_message(Cursor& input) {
   return message;
 }
 
-std::string registration(int type, std::string_view application, std::string_view extra) {
-  return big_endian(type, 2) + sized("2.6.0") + sized(application) + sized("default") + sized(extra);
+std::string registration(int type, std::string_view version, std::string_view application,
+                         std::string_view extra) {
+  return big_endian(type, 2) + sized(version) + sized(application) + sized("default") + sized(extra);
 }
 
 std::string global_request(int type, std::string_view xid) {
@@ -177,11 +178,13 @@ Message decode_message(const Frame& frame) {
 
 namespace body {
 
-std::string register_initiator(std::string_view application, std::string_view extra) {
-  return registration(101, application, extra);
+std::string register_initiator(std::string_view application, std::string_view extra,
+                               std::string_view version) {
+  return registration(101, version, application, extra);
 }
-std::string register_participant(std::string_view application, std::string_view resources) {
-  return registration(103, application, "") + sized(resources, 4);
+std::string register_participant(std::string_view application, std::string_view resources,
+                                 std::string_view version) {
+  return registration(103, version, application, "") + sized(resources, 4);
 }
 std::string begin(std::int32_t timeout_ms, std::string_view name) {
   return big_endian(1, 2) + big_endian(timeout_ms, 4) + sized(name);
@@ -189,6 +192,9 @@ std::string begin(std::int32_t timeout_ms, std::string_view name) {
 std::string commit(std::string_view xid) { return global_request(7, xid); }
 std::string rollback(std::string_view xid) { return global_request(9, xid); }
 std::string status(std::string_view xid) { return global_request(15, xid); }
+std::string report_saga(std::string_view xid) {
+  return global_request(17, xid) + big_endian(global_status::committed, 1);
+}
 std::string register_branch(std::string_view xid, const Branch& branch) {
   return branch_request(11, xid, branch);
 }

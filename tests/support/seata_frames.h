@@ -13,7 +13,7 @@ namespace vow::seata_client {
 inline constexpr std::size_t header_bytes = 16;
 
 enum class Kind { request, response, one_way, heartbeat, heartbeat_response };
-enum class Mode { at, tcc, saga, xa };
+enum class Mode { at, tcc, state_machine, xa, saga_annotation };
 
 // Message types that a coordinator sends.
 namespace message_type {
@@ -84,12 +84,16 @@ struct Message {
 
 // The bodies of the frames that a client sends.
 namespace body {
-[[nodiscard]] std::string register_initiator(std::string_view application, std::string_view extra = "");
-[[nodiscard]] std::string register_participant(std::string_view application, std::string_view resources);
+[[nodiscard]] std::string register_initiator(std::string_view application, std::string_view extra = "",
+                                             std::string_view version = "2.6.0");
+[[nodiscard]] std::string register_participant(std::string_view application, std::string_view resources,
+                                               std::string_view version = "2.6.0");
 [[nodiscard]] std::string begin(std::int32_t timeout_ms = 60'000, std::string_view name = "checkout");
 [[nodiscard]] std::string commit(std::string_view xid);
 [[nodiscard]] std::string rollback(std::string_view xid);
 [[nodiscard]] std::string status(std::string_view xid);
+// Reports that the state machine has committed.
+[[nodiscard]] std::string report_saga(std::string_view xid);
 [[nodiscard]] std::string register_branch(std::string_view xid, const Branch& branch);
 [[nodiscard]] std::string lock_query(std::string_view xid, const Branch& branch);
 // Names the mode AT and no resource, as the Java client does for any branch.

@@ -242,7 +242,7 @@ Result<Frame, std::string> decode(std::string_view bytes) {
   if (in.get<std::uint16_t>() != frame_magic) return Failure{describe_other_protocol(bytes)};
   const auto version = in.get<std::uint8_t>();
   if (!is_supported_version(version)) {
-    return Failure{fmt::format("frame version {} is not supported; use a client from 1.8 to 2.6", version)};
+    return Failure{fmt::format("frame version {} is not supported; use a client from 1.3 to 2.6", version)};
   }
 
   // Read the rest of the header. A heartbeat has no body.

@@ -39,7 +39,7 @@ enum class Type : std::uint16_t {
   batch_results = 121,
 };
 
-enum class Mode : std::uint8_t { at = 0, tcc = 1, saga = 2, xa = 3 };
+enum class Mode : std::uint8_t { at = 0, tcc = 1, state_machine = 2, xa = 3, saga_annotation = 4 };
 
 enum class GlobalStatus : std::uint8_t {
   unknown = 0,
@@ -75,6 +75,7 @@ enum class Exception : std::uint8_t {
   lock_query_failed = 8,
   no_transaction = 10,
   not_active = 11,
+  lock_conflict_fail_fast_v1 = 19,  // in the clients 1.5 to 1.8
   lock_conflict_fail_fast = 20,
 };
 

@@ -33,11 +33,6 @@ std::size_t count_row_separators(std::string_view lock_keys) {
       std::ranges::count_if(lock_keys, [](char c) { return c == ',' || c == ';'; }));
 }
 
-// Java clients before 1.7 take some or all statuses of a failed commit for success.
-bool predates_status_check(std::string_view version) {
-  return version.size() > 3 && version.starts_with("1.") && version[2] < '7' && version[3] == '.';
-}
-
 // The ids must be unpredictable. A client that registered the next branch id first would turn another
 // client's registration into a retry, which succeeds without locks and without phase two.
 std::int64_t random_id() {
@@ -170,20 +165,21 @@ std::string Connection::admit(const Message& message) {
   if (participant_ && known->principal != caller.principal) participant_->close_session();
   upstream_.set_identity(*std::move(identity));
 
+  // seata-go registers for both roles on one connection, and as a participant it poses as a Java client.
+  if (message.type == Type::register_initiator || !is_initiator_) dialect_ = dialect_of(message);
+
   if (message.type == Type::register_participant) return admit_participant(message);
-  admit_initiator(message, may_serve);
+  admit_initiator(may_serve);
   return {};
 }
 
-void Connection::admit_initiator(const Message& message, bool may_serve) {
+void Connection::admit_initiator(bool may_serve) {
   is_initiator_ = true;
-  const bool is_java = message.extra.find("vgroup=") != std::string_view::npos;
-  ignores_commit_status_ = is_java && predates_status_check(message.version);
 
-  // seata-go, which sends no `vgroup`, serves branches on this connection. It does not register as a
+  // seata-go serves branches on this connection. It does not register as a
   // participant again after it reconnects. A Java client must get no command for a resource that it lacks: it
   // responds with a corrupt frame, or for XA with a permanent failure.
-  if (may_serve && !is_java) participant().serve_as_last_resort();
+  if (may_serve && !dialect_.is_java) participant().serve_as_last_resort();
 }
 
 std::string Connection::admit_participant(const Message& message) {
@@ -251,12 +247,9 @@ void Connection::start(const Message& message, Slot slot) {
   if (!check_access_key(message, slot)) return;
 
   // to_request() rejects these requests; the log tells the operator why.
-  const bool is_saga_branch = message.type == Type::register_branch && message.mode == Mode::saga;
-  if (message.type == Type::report_saga || is_saga_branch) {
-    context_.log(
-        fmt::format("Seata client {} at {} uses saga mode, which is not supported; set "
-                    "seata.saga.enabled=false and use AT, TCC or XA mode (VOW-1040)",
-                    vow::quoted(application_), peer_.address));
+  if (uses_state_machine(message)) {
+    context_.log(fmt::format("a request of Seata client {} at {} is rejected: {}", vow::quoted(application_),
+                             peer_.address, state_machine_error));
   }
 
   if (slot.frame->rows > max_frame_rows && !message.lock_keys.empty()) {
@@ -339,13 +332,7 @@ void Connection::finish(const Slot& slot, std::optional<Response> response) {
   Inbound& frame = *slot.frame;
   if (response) {
     response->id = slot.id;
-    // Every Java client raises an exception for a response of the wrong type.
-    if (ignores_commit_status_ && slot.type == Type::commit && response->status != GlobalStatus::committed) {
-      response->request = Type::rollback;
-    }
-    // Only seata-go sends these requests on the connection of an initiator.
-    response->has_short_error =
-        is_initiator_ && (slot.type == Type::report_branch || slot.type == Type::lock_query);
+    adapt_response(dialect_, *response);
   }
 
   // A response is sent immediately, with its whole ordered batch, or at the end of the iteration.

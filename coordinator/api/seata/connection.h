@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "coordinator/api/seata/dialect.h"
 #include "coordinator/api/seata/participant.h"
 #include "coordinator/api/seata/requests.h"
 #include "coordinator/api/seata/upstream.h"
@@ -78,7 +79,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   // Returns the cause of the rejection, or an empty string.
   [[nodiscard]] std::string admit(const Message& message);
   // These two functions complete admit() for their type of registration.
-  void admit_initiator(const Message& message, bool may_serve);
+  void admit_initiator(bool may_serve);
   [[nodiscard]] std::string admit_participant(const Message& message);
   [[nodiscard]] Participant& participant();
   void on_requests(const Frame& frame);
@@ -101,8 +102,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   Account account_;
   std::uint64_t access_version_ = 0;  // of the authenticator, before the identity was determined
   std::string application_;
+  Dialect dialect_;
   bool is_initiator_ = false;
-  bool ignores_commit_status_ = false;
   bool is_awake_ = false;
   std::shared_ptr<Participant> participant_;
 

@@ -30,6 +30,7 @@ constexpr std::uint64_t undo_delay_ms = 180'000;
 Mode to_mode(wire::BranchProtocol::type protocol) {
   if (protocol == wire::BranchProtocol::at) return Mode::at;
   if (protocol == wire::BranchProtocol::tcc) return Mode::tcc;
+  if (protocol == wire::BranchProtocol::saga_annotation) return Mode::saga_annotation;
   return Mode::xa;
 }
 

@@ -54,6 +54,7 @@ std::optional<wire::BranchProtocol::type> to_branch_protocol(Mode mode) {
   if (mode == Mode::at) return wire::BranchProtocol::at;
   if (mode == Mode::tcc) return wire::BranchProtocol::tcc;
   if (mode == Mode::xa) return wire::BranchProtocol::xa;
+  if (mode == Mode::saga_annotation) return wire::BranchProtocol::saga_annotation;
   return std::nullopt;
 }
 
@@ -74,7 +75,11 @@ Result<Request, Response> to_row_request(const Message& message, const Origin& o
 
   // Any other message registers a branch.
   const auto protocol = to_branch_protocol(message.mode);
-  if (!protocol) return rejection(message, "saga branches are not supported; use AT, TCC or XA mode");
+  if (!protocol) {
+    return rejection(message,
+                     fmt::format("branch mode {} is not supported; use AT, TCC, XA or saga annotations",
+                                 static_cast<unsigned>(message.mode)));
+  }
 
   wire::RegisterBranchRequest request;
   request.xid = message.xid;
@@ -142,7 +147,6 @@ Response from_branch_response(Type type, const wire::BranchResponse& from, bool 
   return response;
 }
 
-// A client treats every status of a commit as success, except 6, 7, 13, 14 and 15.
 Attempt from_status(Type type, const wire::RegisteredStatus& from) {
   const auto respond = [type](GlobalStatus status) { return Response{.request = type, .status = status}; };
   if (from.verdict == wire::Verdict::committed) return respond(GlobalStatus::committed);
@@ -153,7 +157,11 @@ Attempt from_status(Type type, const wire::RegisteredStatus& from) {
     return failed_response(type, "the outcome of the transaction is not known; see `vow tx show XID`");
   }
 
-  // A rolled-back commit must therefore be reported with one of the statuses of a timeout.
+  // After a failed commit, the Java client polls the status for an hour, until it is `committed` or
+  // `finished`. End that once the transaction's entry, which holds the reason, has expired.
+  if (type == Type::status && from.reason == wire::Reason::none) return respond(GlobalStatus::finished);
+
+  // Seata's protocol reports a rolled-back commit only with the statuses of a timeout.
   if (from.needs_operator) {
     return respond(type == Type::commit ? GlobalStatus::timeout_rollback_failed
                                         : GlobalStatus::rollback_failed);
@@ -271,7 +279,14 @@ std::string display_text(std::string_view text, std::size_t max_bytes) {
   return valid;
 }
 
+bool uses_state_machine(const Message& message) {
+  if (message.type == Type::begin) return message.name.starts_with("$Saga_");
+  if (message.type == Type::register_branch) return message.mode == Mode::state_machine;
+  return message.type == Type::report_saga;
+}
+
 Result<Request, Response> to_request(const Message& message, const Origin& origin) {
+  if (uses_state_machine(message)) return rejection(message, std::string(state_machine_error));
   if (message.type == Type::begin) {
     wire::BeginRegisteredRequest request;
     request.timeout_ms = std::max(message.timeout_ms, 0);
@@ -280,7 +295,6 @@ Result<Request, Response> to_request(const Message& message, const Origin& origi
     return Request(std::move(request));
   }
   if (message.type == Type::lock_query) return to_row_request(message, origin);
-  if (message.type == Type::report_saga) return rejection(message, "Seata's sagas are not supported");
 
   // The remaining requests refer to an existing transaction.
   if (!txn::parse_xid(message.xid)) {

@@ -33,9 +33,16 @@ struct Origin {
 // Returns at most `max_bytes` of valid UTF-8.
 [[nodiscard]] std::string display_text(std::string_view text, std::size_t max_bytes);
 
+inline constexpr std::string_view state_machine_error =
+    "Vow does not support Seata's saga state machine, because it could not retry a compensation that fails; "
+    "use "
+    "@CompensationBusinessAction, or a saga of Vow (VOW-1040)";
+// Returns true if the request comes from Seata's saga state machine. to_request() rejects it.
+[[nodiscard]] bool uses_state_machine(const Message& message);
+
 // Returns the call for a client's request, or the response that rejects it.
 [[nodiscard]] Result<Request, Response> to_request(const Message& message, const Origin& origin);
-// Returns the response to a request that has definitely failed. For a commit, its status raises an exception.
+// Returns the response to a request that has definitely failed.
 [[nodiscard]] Response failed_response(Type type, std::string error);
 // Makes one attempt. `done` receives nullopt if the request must be repeated.
 void send_request(rpc::Client& leader, const Request& request, rpc::CallTimeout timeout,

@@ -84,6 +84,7 @@ TEST_F(SeataRequests, EachStateHasItsStatuses) {
   EXPECT_EQ(for_state(Verdict::rolled_back), (Statuses{13, 11, 11}));
   EXPECT_EQ(for_state(Verdict::rolled_back, 0, timeout), (Statuses{13, 11, 13}));
   EXPECT_EQ(for_state(Verdict::rolled_back, 1, timeout, true), (Statuses{14, 12, 12}));
+  EXPECT_EQ(for_state(Verdict::rolled_back, 0, wire::Reason::none), (Statuses{13, 11, 15}));
   for (const auto verdict : {Verdict::forgotten, Verdict::unknown, Verdict::wrong_cluster, Verdict::invalid})
     EXPECT_EQ(for_state(verdict), (Statuses{15, 0, 15})) << verdict;
 }

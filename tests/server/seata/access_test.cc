@@ -10,10 +10,9 @@ std::int64_t timestamp_ms(std::chrono::minutes offset = 0min) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(time).count();
 }
 
-// Expects that `intruder` can neither commit nor roll back the open transaction of `owner`.
+// Expects that `intruder` cannot commit the open transaction of `owner`.
 void expect_owned(const std::string& xid, Client& owner, Client& intruder) {
   EXPECT_EQ(intruder.commit(xid), global_status::finished);
-  EXPECT_EQ(intruder.rollback(xid), global_status::unknown);
   EXPECT_EQ(owner.status(xid), global_status::open);
 }
 
@@ -82,7 +81,7 @@ TEST_P(SeataAccessKeys, RegistrationNeedsARecentSignatureOfAKnownKey) {
   EXPECT_THAT(cluster_.log(cluster_.follower()), ::testing::Not(HasSubstr("orders-secret")));
 }
 
-TEST_P(SeataAccessKeys, OnlyTheKeyThatBeganATransactionMayEndIt) {
+TEST_P(SeataAccessKeys, OnlyTheKeyThatBeganATransactionMayCommitIt) {
   const auto owner = sign_in("orders");
   const std::string xid = owner->begin();
   expect_owned(xid, *owner, *sign_in("billing"));
@@ -90,11 +89,30 @@ TEST_P(SeataAccessKeys, OnlyTheKeyThatBeganATransactionMayEndIt) {
   // Participants send no credentials.
   const auto participant = cluster_.participant(cluster_.follower());
   participant->add_branch(xid, account_row);
+  EXPECT_EQ(participant->call(body::rollback(xid)).type, message_type::commit_result);
   expect_owned(xid, *owner, *participant);
   EXPECT_FALSE(participant->call(body::begin()).ok);
 
   EXPECT_EQ(sign_in("orders")->commit(xid), global_status::committed);
   EXPECT_EQ(participant->next_command().type, message_type::commit_branch);
+}
+
+TEST_P(SeataAccessKeys, CalledServiceRollsBackWithItsOwnKey) {
+  const auto owner = sign_in("orders");
+  const std::string xid = owner->begin();
+  EXPECT_EQ(sign_in("billing")->rollback(xid), global_status::rolled_back);
+  EXPECT_EQ(owner->commit(xid), global_status::timeout_rolled_back);
+  EXPECT_EQ(cluster_.show(xid)->getValue<std::string>("message"), "requested by key:billing");
+}
+
+TEST_P(SeataAccessKeys, NativeTransactionIsOutOfReach) {
+  const std::string xid = cluster_.call("POST", "/v1/transactions", R"({"timeout_s":60})").member("xid");
+  EXPECT_FALSE(sign_in("billing")->call(body::rollback(xid)).ok);
+  EXPECT_THAT(cluster_.participant(cluster_.follower())->call(body::register_branch(xid, account_row)).error,
+              HasSubstr("option `registered`"));
+  EXPECT_EQ(cluster_.call("POST", "/v1/transactions/" + xid + "/commit", R"({"preparations":[]})")
+                .member("verdict"),
+            "committed");
 }
 
 TEST_P(SeataAccessKeys, RequestBehindARejectedRegistrationIsNotExecuted) {

@@ -29,6 +29,7 @@ inline constexpr Client::Timeout quiet_period = 300ms;
 
 inline const Branch account_row{.rows = "account:1"};
 inline const Branch reservation{.mode = Mode::tcc, .resource = "reserve", .data = R"({"quantity":2})"};
+inline const Branch booking{.mode = Mode::saga_annotation, .resource = "book", .data = R"({"seat":12})"};
 inline const Branch ledger_entry{.mode = Mode::xa, .resource = "ledger-db"};
 
 class Cluster {
@@ -78,7 +79,7 @@ class Cluster {
   }
   [[nodiscard]] std::unique_ptr<Client> participant(
       std::size_t node, const std::string& application = "orders",
-      const std::string& resources = "orders-db,reserve,ledger-db") const {
+      const std::string& resources = "orders-db,reserve,book,ledger-db") const {
     auto client = std::make_unique<Client>(port(node));
     client->register_participant(application, resources);
     return client;

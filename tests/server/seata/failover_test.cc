@@ -60,6 +60,27 @@ class SeataLostResponse : public ::testing::Test, protected ClientPortRelays, pr
   }
 };
 
+TEST_F(SeataLostResponse, ToSagaAnnotationKeepsItsModeAndOrderInTheRollback) {
+  const std::string xid = initiator_->begin();
+  const std::int64_t first = participant_->add_branch(xid, booking);
+  const std::int64_t second = participant_->add_branch(xid, reservation);
+  const std::int32_t registration = send_and_kill_leader(*participant_, body::register_branch(xid, booking),
+                                                         [&] { return branches(xid) == 3; });
+  const std::int64_t third = participant_->await(registration).branch;
+
+  const std::int32_t request = initiator_->send(body::rollback(xid));
+  for (const auto& [id, branch] :
+       {std::pair(third, booking), std::pair(second, reservation), std::pair(first, booking)}) {
+    const Message command = participant_->next_command();
+    EXPECT_EQ(command.type, message_type::rollback_branch);
+    EXPECT_EQ(command.branch, id);
+    EXPECT_EQ(command.mode, branch.mode);
+    EXPECT_EQ(command.data, branch.data);
+    participant_->confirm(command);
+  }
+  EXPECT_EQ(initiator_->await(request).status, global_status::rolled_back);
+}
+
 TEST_F(SeataLostResponse, ToOpen) {
   EXPECT_EQ(commit(initiator_->begin()), global_status::committed);  // establishes the forwarding connection
   const std::int32_t request =

@@ -57,14 +57,18 @@ TEST_F(SeataFraming, BatchWithoutIdsGetsItsResponsesInOrder) {
   EXPECT_EQ(results.parts[1].type, message_type::commit_result);
 }
 
-TEST_F(SeataFraming, RejectsSagas) {
-  const std::string xid = initiator_->begin();
-  EXPECT_FALSE(participant_->call(body::register_branch(xid, {.mode = Mode::saga})).ok);
-  EXPECT_TRUE(cluster_.logs(node_, "saga mode"));
+TEST_F(SeataFraming, RejectsTheSagaStateMachine) {
+  const Message begun = initiator_->call(body::begin(60'000, "$Saga_checkout"));
+  EXPECT_FALSE(begun.ok);
+  EXPECT_THAT(begun.error, HasSubstr("saga state machine"));
+  EXPECT_TRUE(cluster_.logs(node_, "saga state machine"));
+  EXPECT_EQ(cluster_.count("open"), 0u);
 
-  const std::string report =
-      big_endian(17, 2) + sized(xid) + sized("") + big_endian(global_status::committed, 1);
-  EXPECT_EQ(initiator_->call(report).status, global_status::finished);
+  // A state machine can also run within another transaction.
+  const std::string xid = initiator_->begin();
+  const Message branch = participant_->call(body::register_branch(xid, {.mode = Mode::state_machine}));
+  EXPECT_THAT(branch.error, HasSubstr("saga state machine"));
+  EXPECT_FALSE(initiator_->call(body::report_saga(xid)).ok);
   EXPECT_EQ(initiator_->status(xid), global_status::open);
 }
 

@@ -19,9 +19,9 @@ TEST_P(SeataTransaction, CommitsBranchesOfAllModesInParallel) {
   const std::string xid = initiator_->begin();
   EXPECT_EQ(xid.size(), 40u);
   std::map<std::int64_t, Branch> branches;
-  for (const Branch& branch : {account_row, reservation, ledger_entry})
+  for (const Branch& branch : {account_row, reservation, booking, ledger_entry})
     branches[participant_->add_branch(xid, branch)] = branch;
-  ASSERT_EQ(branches.size(), 3u);
+  ASSERT_EQ(branches.size(), 4u);
   EXPECT_GT(branches.begin()->first, 0);
   EXPECT_EQ(initiator_->status(xid), global_status::open);
 
@@ -65,8 +65,7 @@ TEST_P(SeataTransaction, RollsBackInReverseOrderAndThenReleasesTheRows) {
   EXPECT_EQ(initiator_->status(xid), global_status::rolled_back);
 }
 
-// The Java client raises an exception only for the statuses 6, 7, 13, 14 and 15.
-TEST_P(SeataTransaction, CommitAfterARollbackGetsAStatusThatRaisesAnException) {
+TEST_P(SeataTransaction, CommitAfterARollbackGetsTheStatusOfATimeout) {
   const std::string xid = begin_with(account_row);
   const std::int32_t request = initiator_->send(body::rollback(xid));
   const Message command = participant_->next_command();
@@ -106,6 +105,8 @@ TEST_P(SeataTransaction, ForeignAndNativeXidsAreUnknown) {
     EXPECT_FALSE(rejected.ok);
     EXPECT_EQ(rejected.code, exception_code::no_transaction);
   }
+  EXPECT_THAT(participant_->call(body::register_branch(native, reservation)).error,
+              HasSubstr("option `registered`"));
 }
 
 class SeataPhaseTwo : public ::testing::Test, protected Application {
@@ -276,19 +277,6 @@ TEST_F(SeataPhaseTwo, ResponseToAnEarlierConnectionDisplacesNoCommand) {
   const Message earlier = participant_->next_command();
   participant_ = cluster_.participant(node_);
   EXPECT_NE(participant_->next_command().id, earlier.id);
-}
-
-TEST_F(SeataPhaseTwo, FailedCommitOfAClientThatIgnoresTheStatusGetsAnotherType) {
-  for (const auto& [version, type] :
-       {std::pair("1.6.1", message_type::rollback_result), std::pair("1.7.0", message_type::commit_result)}) {
-    Client client(cluster_.port(node_));
-    std::string registration = body::register_initiator("orders", "vgroup=default\n");
-    ASSERT_TRUE(client.call(registration.replace(registration.find("2.6.0"), 5, version)).ok);
-    EXPECT_EQ(client.call(body::commit(client.begin())).type, message_type::commit_result);
-    const std::string xid = client.begin();
-    EXPECT_EQ(client.rollback(xid), global_status::rolled_back);
-    EXPECT_EQ(client.call(body::commit(xid)).type, type) << version;
-  }
 }
 
 // seata-go uses one connection for both roles, sends no `vgroup`, and registers no resources after it reconnects.
