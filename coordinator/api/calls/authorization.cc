@@ -173,8 +173,15 @@ Denial Authorizer::authorize(services::CommitRequest& request) const {
 }
 
 Denial Authorizer::authorize(services::RollbackRequest& request) const {
-  if (request.xid.is_registered()) return check_registered_rollback(request.xid);
-  return check_owner(state.transaction_owner(request.xid), "transaction");
+  const services::Owner owner = state.transaction_owner(request.xid);
+  if (!request.xid.is_registered()) return check_owner(owner, "transaction");
+
+  // The reason would otherwise appear to come from the initiator.
+  if (owner && *owner != grant.principal) {
+    const char* const separator = request.reason.empty() ? "" : ": ";
+    request.reason = fmt::format("requested by {}{}{}", grant.principal, separator, request.reason);
+  }
+  return check_registered_rollback(request.xid);
 }
 
 bool Authorizer::may_abort(const txn::Xid& xid) const {

@@ -25,15 +25,6 @@ const registered::Branch* find_named_branch(const registered::Transaction& entry
   return branch_name ? entry.find(*branch_name) : nullptr;
 }
 
-// Returns the message of a rollback, which names the caller unless the initiator has stated its own reason.
-std::string rollback_message(const registered::Transaction& entry, const OutcomeCallback& call,
-                             const std::string& reason) {
-  const std::string client = call.context() != nullptr ? call.context()->client() : "";
-  const bool is_explained = !reason.empty() && call.owner() == entry.principal;
-  if (client.empty() || is_explained) return reason;
-  return fmt::format("requested by {}{}{}", client, reason.empty() ? "" : ": ", reason);
-}
-
 }  // namespace
 
 RegisteredService::RegisteredService(const RegisteredOptions& options, LeaderContext& leader,
@@ -158,9 +149,13 @@ void RegisteredService::conclude(const wire::ConcludeRequest& request,
     done(to_status(xid, response));
   };
 
-  const txn::Reason reason = request.commit ? txn::Reason::none : txn::Reason::requested;
-  request_conclusion({.xid = xid, .commit = request.commit, .reason = reason},
-                     static_cast<std::uint32_t>(request.wait_finished_ms),
+  // Name the caller of a rollback, because a called service can request one too.
+  registered::Conclude record{.xid = xid, .commit = request.commit};
+  if (!request.commit) record.reason = txn::Reason::requested;
+  if (!request.commit && context != nullptr && context->caller)
+    record.message = "requested by " + context->client();
+
+  request_conclusion(std::move(record), static_cast<std::uint32_t>(request.wait_finished_ms),
                      with_context(context, std::move(respond)));
 }
 
@@ -196,7 +191,6 @@ void RegisteredService::request_conclusion(registered::Conclude record, std::uin
     if (wait_finished_ms == 0 || is_too_late || is_settled(*entry)) return done(outcome(xid));
   } else {
     const txn::Response aborted{txn::Verdict::rolled_back, record.reason};
-    if (!is_commit) record.message = rollback_message(*entry, done, record.message);
     propose_conclusion(std::move(record));
     if (!is_commit && VOW_INJECTED_BUG(registered_aborts_in_memory)) return done(aborted);
   }
