@@ -8,11 +8,15 @@ run_maven() { # POM ARGUMENT...
 
 # Builds tests/clients/seata into build/clients/seata-VERSION.
 build_seata_clients() { # VERSION...
-  local version group
+  local version profile
   for version in "$@"; do
-    case $version in 1.* | 2.0.*) group=io.seata ;; *) group=org.apache.seata ;; esac
+    case $version in
+      1.[34].*) profile=(-P before-1.5) ;;
+      1.* | 2.0.*) profile=(-P before-2.1) ;;
+      *) profile=() ;;
+    esac
     info "building the test service with Seata client $version"
-    run_maven tests/clients/seata/pom.xml -Dseata.version="$version" -Dseata.group="$group" \
+    run_maven tests/clients/seata/pom.xml -Dseata.version="$version" "${profile[@]}" \
       compile dependency:build-classpath || return
   done
 }

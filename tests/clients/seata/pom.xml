@@ -1,5 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The service under test. -Dseata.version selects the client; the output is in build/clients/seata-VERSION. -->
+<!-- The service under test. -Dseata.version selects the client, and tools/dev/maven.sh the profiles of an older one.
+     The output is in build/clients/seata-VERSION. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>vow</groupId>
@@ -8,11 +9,33 @@
 
   <properties>
     <seata.version>2.6.0</seata.version>
-    <!-- The Maven group and the Java package: io.seata before client 2.1. -->
+    <!-- The Maven group and the Java package. -->
     <seata.group>org.apache.seata</seata.group>
+    <!-- The sources that need a newer client. -->
+    <excluded.sources/>
+    <mysql.version>8.0.33</mysql.version>
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
   </properties>
+
+  <profiles>
+    <profile>
+      <id>before-2.1</id>
+      <properties>
+        <seata.group>io.seata</seata.group>
+        <excluded.sources>vow/bank/ **/SagaAction.java</excluded.sources>
+      </properties>
+    </profile>
+    <profile>
+      <id>before-1.5</id>
+      <properties>
+        <seata.group>io.seata</seata.group>
+        <excluded.sources>vow/bank/ **/SagaAction.java **/PaymentAction.java</excluded.sources>
+        <!-- XA mode of these clients fails with Connector/J 8.0.12 and later. -->
+        <mysql.version>5.1.49</mysql.version>
+      </properties>
+    </profile>
+  </profiles>
 
   <dependencyManagement>
     <dependencies>
@@ -51,6 +74,11 @@
       <groupId>org.mariadb.jdbc</groupId>
       <artifactId>mariadb-java-client</artifactId>
       <version>2.7.12</version>
+    </dependency>
+    <dependency>
+      <groupId>mysql</groupId>
+      <artifactId>mysql-connector-java</artifactId>
+      <version>${mysql.version}</version>
     </dependency>
     <dependency>
       <groupId>com.fasterxml.jackson.datatype</groupId>
@@ -95,7 +123,7 @@
               <target>
                 <delete dir="${project.build.sourceDirectory}"/>
                 <copy todir="${project.build.sourceDirectory}" preservelastmodified="true">
-                  <fileset dir="${project.basedir}/src"/>
+                  <fileset dir="${project.basedir}/src" excludes="${excluded.sources}"/>
                   <filterchain><replacestring from="org.apache.seata" to="${seata.group}"/></filterchain>
                 </copy>
               </target>
