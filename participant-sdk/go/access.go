@@ -159,7 +159,7 @@ func (a *Access) Run(ctx context.Context, tx *Tx, statement string, send func(co
 		a.isCopying.Store(strings.HasPrefix(statement, "COPY "))
 		defer a.isCopying.Store(false)
 
-		ctx, cancel := a.conn.bind(ctx)
+		ctx, cancel := a.conn.statementContext(ctx)
 		defer cancel()
 		err := send(ctx, a.conn.native)
 		a.observe(err)

@@ -57,6 +57,8 @@ type ConnState struct {
 	// PostgreSQL warns that its wait for a synchronous standby was cancelled. A server with such standbys
 	// requires that.
 	ReportsCancelledWaits bool
+	// OwnsSocket promises that CloseSocket interrupts a running statement.
+	OwnsSocket bool
 
 	ready, direct bool   // the session is configured; it has no pooler
 	durable       string // PostgreSQL's statements that make a transaction wait for the standbys
@@ -109,9 +111,9 @@ type connection struct {
 	timeout   time.Duration // limits each request of the SDK; 0 for none
 	readOnly  atomic.Bool   // PostgreSQL has rejected a write
 
-	alive      context.Context         // ends with sever or release
-	sever      context.CancelCauseFunc // closes the socket from any goroutine, until the release
-	keepSocket func() bool             // disables sever, and reports whether that was in time
+	alive    context.Context // ends with sever or release
+	end      context.CancelCauseFunc
+	hasEnded atomic.Bool // decides a race between sever and release
 }
 
 // take returns a connection, which may be new and not yet configured.
@@ -140,8 +142,7 @@ func (r *Resource) take(ctx context.Context, pool Pool) (*connection, error) {
 		isControl: r.pools.isControl(pool),
 		timeout:   requestTimeout,
 	}
-	c.alive, c.sever = context.WithCancelCause(context.Background())
-	c.keepSocket = context.AfterFunc(c.alive, native.CloseSocket)
+	c.alive, c.end = context.WithCancelCause(context.Background())
 	r.inUse.Store(c, r.generation.Load())
 	return c, nil
 }
@@ -172,9 +173,17 @@ func (c *connection) configure(ctx context.Context) error {
 	return err
 }
 
+// sever closes the socket from any goroutine. After the release, it does nothing.
+func (c *connection) sever(cause error) {
+	if !c.hasEnded.Swap(true) {
+		c.end(cause)
+		go c.native.CloseSocket() // may wait for a running statement
+	}
+}
+
 func (c *connection) release(reusable bool) {
-	isOpen := c.keepSocket() && c.alive.Err() == nil
-	c.sever(nil)
+	isOpen := !c.hasEnded.Swap(true)
+	c.end(nil)
 	c.resource.inUse.Delete(c)
 	c.native.Release(reusable && isOpen && !c.readOnly.Load())
 }
@@ -222,8 +231,16 @@ func (r *Resource) withControl(ctx context.Context, fn func(*connection) error) 
 	return err
 }
 
-// bind returns a context that also ends with the connection. Nothing else interrupts a statement of
-// a driver that hides its socket.
+// statementContext returns the context for a statement. If the driver hides its socket, only that context can
+// interrupt the statement, so it must end with the connection.
+func (c *connection) statementContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	if c.state.OwnsSocket {
+		return ctx, func() {}
+	}
+	return c.bind(ctx)
+}
+
+// bind returns a context that also ends with the connection.
 func (c *connection) bind(ctx context.Context) (context.Context, context.CancelFunc) {
 	bound, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(c.alive, cancel)
@@ -254,7 +271,7 @@ func (c *connection) request(ctx context.Context, send func(context.Context) err
 		timer := time.AfterFunc(c.timeout, func() { c.sever(errTimedOut) })
 		defer timer.Stop()
 	}
-	ctx, cancel := c.bind(ctx)
+	ctx, cancel := c.statementContext(ctx)
 	defer cancel()
 
 	err := send(ctx)

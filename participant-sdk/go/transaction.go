@@ -648,9 +648,14 @@ func (t *transaction) eachBranch(fn func(*branch) error) error {
 	errs := make([]error, len(t.branches))
 	var group sync.WaitGroup
 	for i, b := range t.branches {
-		group.Go(func() {
-			errs[i] = protect(func() error { return fn(b) })
-		})
+		call := func() { errs[i] = protect(func() error { return fn(b) }) }
+
+		// The last branch uses this goroutine, because a new one must first grow its stack.
+		if i == len(t.branches)-1 {
+			call()
+		} else {
+			group.Go(call)
+		}
 	}
 	group.Wait()
 	return cmp.Or(errs...)

@@ -114,6 +114,19 @@ func TestSQLDeadlineReleasesTheLocksOfARunningFunction(t *testing.T) {
 	})
 }
 
+func TestDeadlineInterruptsAStatementWhoseContextNeverEnds(t *testing.T) {
+	t.Parallel()
+	s := startService(t, vow.Config{})
+
+	options := vow.RunOptions{Timeout: time.Second, MaxAttempts: 1}
+	err := s.RunWith(background, "slow", options, func(ctx context.Context) error {
+		_, err := s.db.Exec(context.WithoutCancel(ctx), "SELECT pg_sleep(30)")
+		expect(t, "the failure of the statement", err != nil, true)
+		return err
+	})
+	expectCode(t, err, "VOW-5006")
+}
+
 func TestSQLAutocommitDoesNotOutliveItsCallback(t *testing.T) {
 	client := vow.Must(vow.NewClient(vow.Config{}))
 	defer client.Close()

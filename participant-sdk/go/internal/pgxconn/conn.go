@@ -31,7 +31,7 @@ type Conn struct{ Native *pgx.Conn }
 
 // NewState returns the state of a connection that the SDK has not used yet.
 func (c Conn) NewState() *vow.ConnState {
-	return &vow.ConnState{PID: c.Native.PgConn().PID(), ReportsCancelledWaits: true}
+	return &vow.ConnState{PID: c.Native.PgConn().PID(), ReportsCancelledWaits: true, OwnsSocket: true}
 }
 
 func (c Conn) socket() net.Conn {
