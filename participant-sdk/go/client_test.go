@@ -14,3 +14,12 @@ func TestTokenInEnvironmentDoesNotReplaceCertificate(t *testing.T) {
 		}
 	}
 }
+
+func TestExhaustedPoolNamesTheLimitOfEachAdapter(t *testing.T) {
+	remedy := as[*Error](Postgres.wrap(opWaitForPool, "4", nil)).Remedy
+	for _, limit := range []string{"pgxpool.Config.MaxConns", "DBOptions.MaxConns"} {
+		if !containsAny(remedy, limit) {
+			t.Errorf("the remedy %q does not name %s", remedy, limit)
+		}
+	}
+}

@@ -125,7 +125,8 @@ func (p postgres) wrap(op operation, subject string, err error) error {
 	case op == opConnect:
 		return errPgConnectFailed.with(err)
 	case op == opWaitForPool:
-		return errPgPoolExhausted.with(subject)
+		return errPgPoolExhausted.with(subject).withRemedy("raise pgxpool.Config.MaxConns for vowpgx " +
+			"or DBOptions.MaxConns for vowsql, or run fewer concurrent transactions")
 	case op == opQuery && hasState(err, pgSyntaxOrAccessError, pgInvalidSchemaName):
 		return errPgQueryRejected.with(subject, err)
 	case op == opQuery:
