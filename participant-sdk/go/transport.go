@@ -369,7 +369,9 @@ func Call(ctx context.Context, target string,
 	if p := as[*Problem](err); p != nil {
 		err = serviceFailure(target, p, err)
 	} else if err != nil {
-		err = errServiceUnreachable.with(target, 1, err)
+		unreachable := errServiceUnreachable
+		unreachable.message = "no response from %v: %v" // this SDK never repeats a call, so it counts no attempts
+		err = unreachable.with(target, err)
 		if !time.Now().Before(t.deadline) {
 			t.hung.Store(true)
 		}

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"testing"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -47,7 +48,8 @@ func TestPanicInAHandlerRollsBackBothServices(t *testing.T) {
 		_, _ = services.Do(vow.Must(http.NewRequestWithContext(ctx, "POST", server.URL, nil)))
 		return orders.withdraw(ctx)
 	})
-	expectCode(t, err, "VOW-5021")
+	message := expectCode(t, err, "VOW-5021").Message
+	expect(t, "the mention of attempts in "+message, strings.Contains(message, "attempts"), false)
 	orders.expectBalance(t, 100)
 	payments.expectBalance(t, 100)
 }
