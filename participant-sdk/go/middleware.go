@@ -190,12 +190,10 @@ func WriteError(w http.ResponseWriter, r *http.Request, err error) {
 	}
 
 	p := ProblemOf(ctx, err)
-	isChosen := chosenProblem(err) != nil
-	described := p.Code != "" || isChosen
+	described := p.Code != "" || chosenProblem(err) != nil
 
 	mayBeEndUser := r.Header.Get(ContextHeader) == "" && r.Header.Get("tx_xid") == ""
-	if mayBeEndUser && !isChosen && p.Code != "VOW-5008" {
-		p.redact(err)
+	if mayBeEndUser && p.Redact(err) {
 		described = false
 	}
 	if !described {
@@ -210,8 +208,14 @@ func WriteError(w http.ResponseWriter, r *http.Request, err error) {
 	_ = json.NewEncoder(w).Encode(p) // a caller without the response rolls back
 }
 
-// redact makes the problem suitable for an end user. The remedy of a misuse remains, for the developer.
-func (p *Problem) redact(err error) {
+// Redact makes the [ProblemOf] err suitable for an end user, and reports whether it has omitted the message,
+// which the caller should then log. The remedy of a misuse remains, for the developer. Only the adapters of
+// protocols use this method.
+func (p *Problem) Redact(err error) bool {
+	if chosenProblem(err) != nil || p.Code == "VOW-5008" {
+		return false
+	}
+
 	p.Detail = "the handler failed"
 	if !errors.Is(err, ErrMisuse) {
 		p.Remedy = ""
@@ -223,6 +227,7 @@ func (p *Problem) redact(err error) {
 		p.Detail = "the request may have taken effect"
 		p.Retryable = false
 	}
+	return true
 }
 
 // heldResponse buffers a handler's response until its work has voted.

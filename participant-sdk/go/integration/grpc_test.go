@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -133,6 +134,30 @@ func TestGRPCOptions(t *testing.T) {
 	required := start(vowgrpc.ServerOptions{Mode: vow.Required}, vowgrpc.ClientOptions{})
 	expectError(t, required(background, ""), nil)
 	s.expectBalance(t, 70)
+}
+
+func TestGRPCHidesDetailsFromCallersWithoutATransaction(t *testing.T) {
+	s := startService(t, vow.Config{})
+	serverOption, dialOption := grpcOptions(s.Client, trustAll)
+	call, _ := serveGRPC(t, serverOption, dialOption, func(_ context.Context, scenario string) error {
+		if scenario == "decline" {
+			return status.Error(codes.NotFound, "no such account")
+		}
+		return &vow.Error{Code: "VOW-5211", Message: "db.internal is down", Remedy: "start db.internal"}
+	})
+
+	var trailer metadata.MD
+	err := call(background, "fail", grpc.Trailer(&trailer))
+	expect(t, "the message", status.Convert(err).Message(), "the handler failed")
+	expect(t, "vow-remedy-bin", trailer["vow-remedy-bin"][0], "")
+	expect(t, "vow-code", trailer["vow-code"][0], "VOW-5211")
+
+	err = call(background, "decline")
+	expect(t, "the handler's own message", status.Convert(err).Message(), "no such account")
+
+	err = s.RunWith(background, "call", once, func(ctx context.Context) error { return call(ctx, "fail") })
+	message := expectCode(t, err, "VOW-5020").Message
+	expect(t, "the presence of details in "+message, strings.Contains(message, "db.internal is down"), true)
 }
 
 func TestOnlyTheSecretIsTrusted(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"crypto/subtle"
 	"errors"
+	"log/slog"
 	"net/http"
 	"slices"
 	"strconv"
@@ -140,7 +141,8 @@ func TrustMetadata(key, secret string) func(context.Context) bool {
 // prepared and has voted. An error or a panic rolls the work back. The handler's own errors keep their
 // status, unless they hide a transient failure.
 //
-// A call without a transaction passes through with a marked context, unless the mode says otherwise.
+// A call without a transaction passes through with a marked context, unless the mode says otherwise. It may
+// come from an end user, so the message of a [vow.Error], which can name internal addresses, is only logged.
 func UnaryServerInterceptor(client *vow.Client, o ServerOptions) grpc.UnaryServerInterceptor {
 	return func(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 		incoming, _ := metadata.FromIncomingContext(ctx)
@@ -169,7 +171,8 @@ func UnaryServerInterceptor(client *vow.Client, o ServerOptions) grpc.UnaryServe
 			}
 		}
 		if err != nil {
-			return nil, respondWithError(ctx, err, own, in.Header(vow.ContextHeader) != "")
+			mayBeEndUser := in.Header(vow.ContextHeader) == "" && in.Header("tx_xid") == ""
+			return nil, respondWithError(ctx, err, own, mayBeEndUser)
 		}
 		return reply, nil
 	}
@@ -196,12 +199,17 @@ var statusCodes = map[int]codes.Code{
 
 // respondWithError sets the trailers for the failure of a request, and returns its status. own is the handler's
 // error, if any.
-func respondWithError(ctx context.Context, err, own error, hasContext bool) error {
+func respondWithError(ctx context.Context, err, own error, mayBeEndUser bool) error {
 	p := vow.ProblemOf(ctx, err)
 	code := cmp.Or(statusCodes[p.Status], codes.FailedPrecondition)
+	isFromApplication := !errors.As(err, new(*vow.Error))
 
-	// A caller without a transaction must not repeat a request that may have committed.
-	if !hasContext && errors.Is(err, vow.ErrOutcomeUnknown) {
+	// A caller without a transaction must neither see internal details nor repeat a request that may have
+	// committed.
+	if mayBeEndUser && !isFromApplication && p.Redact(err) {
+		slog.ErrorContext(ctx, "the handler failed", "error", err)
+	}
+	if mayBeEndUser && errors.Is(err, vow.ErrOutcomeUnknown) {
 		p.Retryable = false
 		code = codes.Unknown
 	}
@@ -212,7 +220,6 @@ func respondWithError(ctx context.Context, err, own error, hasContext bool) erro
 		remedyKey, clip(p.Remedy))
 	_ = grpc.SetTrailer(ctx, trailer) // without it, the caller judges by the status
 
-	isFromApplication := !errors.As(err, new(*vow.Error))
 	if isFromApplication || (isRejection(own) && !p.Retryable) {
 		return cmp.Or(own, err)
 	}
