@@ -66,6 +66,7 @@ type Client struct {
 	branches branchTable
 	running  sync.Map // the keys of the steps and sagas in progress
 	shared   sync.Map // the *sharedBranch of each branch key
+	served   sync.Map // each servedPath, until its deadline
 	warned   sync.Map // the keys of warnOnce
 	reports  reportQueue
 	leasing  chan struct{} // held while a lease is being opened

@@ -119,8 +119,8 @@ func (t *transaction) rollBack(ctx context.Context, cause error) {
 	_ = t.eachBranch(func(b *branch) error { return b.finish(ctx, "rollback", "") })
 
 	// Notify the leader, because the called services may have voted, and would otherwise hold their locks
-	// until the deadline.
-	if t.origin != nil && t.calls > 0 {
+	// until the deadline. For a registered transaction, abort does that.
+	if t.origin != nil && t.calls > 0 && !t.registered {
 		t.requestRollback(ctx, brief(cause))
 	}
 }
@@ -130,9 +130,12 @@ func (t *transaction) requestRollback(ctx context.Context, reason string) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 	defer cancel()
 
-	body := t.describe(ctx, object{"reason": reason})
-	v, _ := t.client.decide(ctx, request{path: "/v1/transactions/" + t.xid + "/rollback", body: body})
+	v, _ := t.client.decide(ctx, t.rollbackRequest(ctx, object{"reason": reason}))
 	return v.Verdict == "rolled_back"
+}
+
+func (t *transaction) rollbackRequest(ctx context.Context, body object) request {
+	return request{path: "/v1/transactions/" + t.xid + "/rollback", body: t.describe(ctx, body)}
 }
 
 // describe adds the transaction's name, labels and trace to the body of a request.
@@ -190,6 +193,10 @@ type vote struct {
 	Enlistment uint64 `json:"enlistment,string,omitempty"` // of a shared branch
 }
 
+func (b *branch) preparedVote() vote {
+	return vote{preparation: b.preparation, Resource: b.resource.name, Kind: "prepared"}
+}
+
 // preparations returns the own and the remote branches, sorted and without duplicates.
 func (t *transaction) preparations() []preparation {
 	list := append([]preparation{}, t.remote...)
@@ -203,14 +210,23 @@ func (t *transaction) preparations() []preparation {
 	return slices.Compact(list)
 }
 
-// commit sends the initiator's votes with the commit request, and executes the verdict.
+// commit ends the initiator's transaction, whose branches are prepared.
 func (t *transaction) commit(ctx context.Context) error {
+	if t.registered {
+		return t.commitRegistered(ctx)
+	}
 	if len(t.branches)+len(t.remote)+len(t.sagas) == 0 {
 		return nil
 	}
 
-	body := t.describe(ctx, object{"preparations": t.preparations()})
+	body := object{"preparations": t.preparations()}
 	body.set(t.sagas != nil, "sagas", t.sagas)
+	return t.requestCommit(ctx, body)
+}
+
+// requestCommit sends the commit request, and executes the verdict.
+func (t *transaction) requestCommit(ctx context.Context, body object) error {
+	body = t.describe(ctx, body)
 
 	// Wait for the verdict even after ctx ends. Once the request may have been sent, only the coordinator can
 	// decide the outcome.
@@ -228,9 +244,9 @@ func (t *transaction) commit(ctx context.Context) error {
 	}
 
 	// Roll back the branches that have voted only if the rollback is certain. After an unknown outcome they
-	// must stay prepared, because the transaction may have committed. Without a vote, run rolls them back.
+	// must stay prepared, because the transaction may have committed. Without a request, run cleans up.
 	if err != nil {
-		if t.voted && outcomeOf(err) == RolledBack {
+		if t.requestedCommit && outcomeOf(err) == RolledBack {
 			t.execute(ctx, "rollback")
 		}
 		return err
@@ -238,37 +254,38 @@ func (t *transaction) commit(ctx context.Context) error {
 
 	// Commit the own branches, and wait for any others, so that the caller can read its own writes.
 	allFinished := t.execute(ctx, "commit")
-	if !allFinished || len(t.remote) > 0 {
+	if !allFinished || len(t.remote) > 0 || t.registered {
 		t.awaitConfirmation(ctx, body)
 	}
 	return nil
 }
 
-// commitRequest returns a request that adds the votes to the body before each attempt, because a vote names
-// the current session.
+// commitRequest returns a request that carries the votes of a native transaction. It adds them to the body before
+// each attempt, because a vote names the current session.
 func (t *transaction) commitRequest(body object) request {
-	addVotes := func(s *session) {
+	before := func(s *session) {
+		t.requestedCommit = true
+		if t.registered {
+			return
+		}
+
 		votes := make([]vote, len(t.branches))
 		for i, b := range t.branches {
-			votes[i] = vote{
-				XID:         t.xid,
-				preparation: b.preparation,
-				Resource:    b.resource.name,
-				Kind:        "prepared",
-				Session:     s.ID,
-			}
+			votes[i] = b.preparedVote()
+			votes[i].XID = t.xid
+			votes[i].Session = s.ID
 		}
 		body["votes"] = votes
 		t.voted = true
 	}
-	return request{path: "/v1/transactions/" + t.xid + "/commit", body: body, before: addVotes}
+	return request{path: "/v1/transactions/" + t.xid + "/commit", body: body, before: before}
 }
 
 // resolveOutcome turns the result of the commit request into that of the transaction, which is nil after a
 // commit.
 func (t *transaction) resolveOutcome(ctx context.Context, v verdict, err error) error {
 	switch {
-	case !t.voted:
+	case !t.requestedCommit:
 		return errNoCoordinator.with(t.name, cmp.Or[any](err, v))
 	case err != nil:
 		return errInDoubt.with(t.name, err)
@@ -303,19 +320,22 @@ func (t *transaction) awaitConfirmation(ctx context.Context, body object) {
 
 // execute applies a final verdict to the own branches, and reports whether it finished all of them.
 func (t *transaction) execute(ctx context.Context, action string) bool {
+	err := t.eachBranch(func(b *branch) error { return t.finishAndReport(ctx, b, action) })
+	return err == nil
+}
+
+// finishAndReport applies a final verdict to one branch, and reports a success to the leader.
+func (t *transaction) finishAndReport(ctx context.Context, b *branch, action string) error {
+	if err := b.finish(context.WithoutCancel(ctx), action, ""); err != nil {
+		return err
+	}
+
 	delay := reportDelay
 	if t.sagas != nil {
 		delay = noDelay // the sagas wait for the branches
 	}
-
-	err := t.eachBranch(func(b *branch) error {
-		err := b.finish(context.WithoutCancel(ctx), action, "")
-		if err == nil {
-			t.client.report(report{branchID: b.branchID, Action: action, Completed: true}, delay)
-		}
-		return err
-	})
-	return err == nil
+	t.client.report(report{branchID: b.branchID, Action: action, Completed: true}, delay)
+	return nil
 }
 
 // WaitOutcome waits until a transaction has committed or rolled back, or ctx ends. Call it with [Error.XID]

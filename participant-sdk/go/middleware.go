@@ -36,6 +36,7 @@ type ServeOptions struct {
 
 	Timeout     time.Duration // of a transaction that the route begins; 60 s
 	MaxAttempts int           // of a transaction that the route begins; 1
+	Registered  bool          // lets Seata's clients join a transaction that the route begins; see RunOptions
 }
 
 // TrustHeader returns a predicate for ServeOptions.Trusted that accepts the requests whose header has the secret.
@@ -84,10 +85,10 @@ func (e *exchange) describe() Incoming {
 	o, r := e.options, e.r
 	in := Incoming{
 		Name:       r.Method + " " + r.URL.Path,
-		Header:     e.header,
+		Header:     headerOf(r),
 		Trusted:    func() bool { return o.Trusted != nil && o.Trusted(r) },
 		Share:      o.Share,
-		RunOptions: RunOptions{Mode: o.Mode, Timeout: o.Timeout, MaxAttempts: o.MaxAttempts},
+		RunOptions: RunOptions{Mode: o.Mode, Timeout: o.Timeout, MaxAttempts: o.MaxAttempts, Registered: o.Registered},
 	}
 	if o.AllowUnused || !isUnsafe(r.Method) {
 		in.Unused = AllowUnused
@@ -95,12 +96,14 @@ func (e *exchange) describe() Incoming {
 	return in
 }
 
-// header returns all values of a request's header. An empty first one must not hide a context, which a proxy
-// would pass on.
-func (e *exchange) header(name string) string { return strings.Join(e.r.Header.Values(name), ",") }
+// headerOf returns a function that joins all values of a request's header. An empty first one must not hide a
+// context, which a proxy would pass on.
+func headerOf(r *http.Request) func(name string) string {
+	return func(name string) string { return strings.Join(r.Header.Values(name), ",") }
+}
 
 // handle runs the application's handler once.
-func (e *exchange) handle(ctx context.Context) error {
+func (e *exchange) handle(ctx context.Context) (err error) {
 	r := e.r.WithContext(ctx)
 	t := transactionOf(ctx)
 	if t == nil {
@@ -123,12 +126,13 @@ func (e *exchange) handle(ctx context.Context) error {
 		held.firstFailure = http.StatusBadRequest
 	}
 
+	// Take the relayed branches even after a panic, with which a reverse proxy reports a broken response.
+	defer func() { err = cmp.Or(err, t.forward(held.header.Values(BranchesHeader))) }()
+
 	e.held = held
 	e.next.ServeHTTP(held, r)
 	held.WriteHeader(http.StatusOK) // unless the handler has set a status
-
-	relayErr := t.forward(held.header.Values(BranchesHeader))
-	return cmp.Or(held.failure(), relayErr)
+	return held.failure()
 }
 
 // keepBody reads the request's body during the first attempt.
@@ -165,7 +169,7 @@ func (t *transaction) forward(headers []string) error {
 	defer t.mu.Unlock()
 	if !t.closed { // a nested handler may outlive the transaction, which has then failed
 		t.relayed = true
-		t.remote = append(t.remote, branches...)
+		t.addRemote(branches)
 	}
 
 	if !valid {
@@ -192,7 +196,7 @@ func WriteError(w http.ResponseWriter, r *http.Request, err error) {
 	p := ProblemOf(ctx, err)
 	described := p.Code != "" || chosenProblem(err) != nil
 
-	mayBeEndUser := r.Header.Get(ContextHeader) == "" && r.Header.Get("tx_xid") == ""
+	mayBeEndUser := !Incoming{Header: headerOf(r)}.HasTransaction()
 	if mayBeEndUser && p.Redact(err) {
 		described = false
 	}

@@ -109,7 +109,9 @@ func randomKey() string {
 // startSaga adds a saga to the commit request, unless failure says that the body is invalid.
 func (t *transaction) startSaga(body object, key string, failure error) (status SagaStatus, err error) {
 	err = t.enter("a saga", func() {
-		if t.origin == nil || key != "" || len(t.sagas) == maxSagasPerTransaction {
+		if t.registered {
+			failure = errRegisteredSaga.with()
+		} else if t.origin == nil || key != "" || len(t.sagas) == maxSagasPerTransaction {
 			failure = errBadOptions.with("cannot start this saga in '"+t.name+"'",
 				"start at most 16 sagas, without keys, and only in the service that began the transaction")
 		}

@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
+	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -14,6 +17,7 @@ import (
 const (
 	ContextHeader  = "vow-context"
 	BranchesHeader = "vow-branches"
+	XIDHeader      = "TX_XID" // the xid alone, as Seata's clients send and expect it
 )
 
 // Problem is the error response of a called service, in the form of RFC 9457.
@@ -124,6 +128,52 @@ type Incoming struct {
 	RunOptions
 }
 
+// HasTransaction reports whether the request carries a transaction, even an invalid one. A request without one
+// may come from an end user.
+func (in Incoming) HasTransaction() bool { return in.Header(ContextHeader) != "" || in.xids() != nil }
+
+// xids returns the distinct values of [XIDHeader]. It accepts a hyphen in the name, because many proxies drop a
+// header with an underscore.
+func (in Incoming) xids() (xids []string) {
+	for value := range strings.SplitSeq(in.Header("tx_xid")+","+in.Header("tx-xid"), ",") {
+		if xid := strings.TrimSpace(value); xid != "" {
+			xids = append(xids, xid)
+		}
+	}
+	return slices.Compact(xids)
+}
+
+// position is the place of a request in a transaction.
+type position struct {
+	xid     xidFields
+	path    uint64
+	hasPath bool // false for a Seata caller, which sends only the xid
+}
+
+// position parses the headers of a request that has a transaction.
+func (in Incoming) position() (position, error) {
+	header, xids := in.Header(ContextHeader), in.xids()
+
+	// Accept an xid alone only if it is registered, because a native commit would not list the work.
+	if header == "" {
+		x, valid := parseXID(xids[0])
+		if !valid || !x.registered() || len(xids) > 1 {
+			return position{}, errUnregisteredXid.with(in.Name)
+		}
+		return position{xid: x}, nil
+	}
+
+	xid, path, valid := parseContext(header)
+	if !valid {
+		return position{}, errBadContext.with(in.Name)
+	}
+	if xids != nil && !slices.Equal(xids, []string{xid}) {
+		return position{}, errConflictingXids.with(in.Name)
+	}
+	x, _ := parseXID(xid)
+	return position{xid: x, path: path, hasPath: true}, nil
+}
+
 // Serve runs fn in the transaction of a request over any protocol. [Client.Middleware] uses it for HTTP.
 //
 // If fn succeeds, Serve prepares the work, votes, and returns the [BranchesHeader] for the response, which must
@@ -134,25 +184,28 @@ type Incoming struct {
 // the request, fn joins it, and there is no header either. If fn then fails or panics, the outer Serve fails too.
 func (c *Client) Serve(ctx context.Context, in Incoming, fn func(context.Context) error,
 ) (branches string, err error) {
-	text := in.Header(ContextHeader)
-	hasContext := text != "" || in.Header("tx_xid") != ""
-
-	if t := transactionOf(ctx); t != nil && (!hasContext || t.isNamedBy(text)) {
-		t.applyOptions(in)
-		return "", t.join(ctx, in.Name, fn)
+	if t := transactionOf(ctx); t != nil && t.isServing(in) {
+		return "", t.join(ctx, in.Name, func(ctx context.Context) error {
+			if err := t.applyOptions(in); err != nil {
+				return err
+			}
+			return fn(ctx)
+		})
 	}
-	if !hasContext {
+	if !in.HasTransaction() {
 		return "", c.serveWithoutContext(ctx, in, fn)
 	}
 
 	if in.Trusted == nil || !in.Trusted() {
 		return "", errUntrustedCaller.with(in.Name)
 	}
-	t, err := c.accept(ctx, in.Name, text)
+	t, err := c.accept(ctx, in)
 	if err != nil {
 		return "", err
 	}
-	t.applyOptions(in)
+	if err := t.applyOptions(in); err != nil {
+		return "", err
+	}
 	return t.serve(ctx, in, fn)
 }
 
@@ -174,48 +227,60 @@ func (c *Client) serveWithoutContext(ctx context.Context, in Incoming, fn func(c
 	return c.RunWith(ctx, in.Name, options, fn)
 }
 
-// isNamedBy reports whether the header is the context with which this part of the transaction was called.
-func (t *transaction) isNamedBy(header string) bool {
-	xid, path, _ := parseContext(header)
-	return t.xid == xid && t.path == path
+// isServing reports whether the request belongs to this part of the transaction, as it does in inner middleware.
+func (t *transaction) isServing(in Incoming) bool {
+	if !in.HasTransaction() {
+		return true
+	}
+
+	p, err := in.position()
+	return err == nil && p.xid.String() == t.xid && (!p.hasPath || p.path == t.path)
 }
 
-// applyOptions adds the options of a route to those of the routes around it.
-func (t *transaction) applyOptions(in Incoming) {
+// applyOptions adds the options of a route to those of the routes around it. They do not affect an initiator.
+func (t *transaction) applyOptions(in Incoming) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	if t.origin == nil && !t.closed {
-		t.share = t.share || in.Share
-		t.allowUnused = t.allowUnused || in.Unused == AllowUnused
+	if t.origin != nil || t.closed {
+		return nil
 	}
+	if in.Share && t.registered {
+		return errRegisteredShare.with(in.Name)
+	}
+
+	t.share = t.share || in.Share
+	t.allowUnused = t.allowUnused || in.Unused == AllowUnused
+	return nil
 }
 
-// accept returns this service's part of the transaction that a context header names.
-func (c *Client) accept(ctx context.Context, name, header string) (*transaction, error) {
-	xid, path, valid := parseContext(header)
-	x, _ := parseXID(xid)
-	if header == "" || x.registered() {
-		return nil, errBadContext.with(name)
-	}
-	if !valid {
-		return nil, errBadContext.with(name)
-	}
-
-	// The session identifies the cluster, and converts the xid's deadline to the local clock.
-	timeout := min(time.Duration(x.timeoutS)*time.Second, time.Minute)
-	s, err := c.awaitSession(ctx, name, timeout)
+// accept returns this service's part of the transaction that the headers of a request name.
+func (c *Client) accept(ctx context.Context, in Incoming) (*transaction, error) {
+	p, err := in.position()
 	if err != nil {
 		return nil, err
 	}
-	if x.cluster != s.ClusterID {
-		return nil, verdict{Verdict: "wrong_cluster"}.asError(name, RolledBack)
-	}
-	c.mu.Lock()
-	deadline := s.localTime(x.deadlineMs())
-	c.mu.Unlock()
 
-	return &transaction{client: c, name: name, xid: xid, path: path, deadline: deadline}, nil
+	timeout := min(time.Duration(p.xid.timeoutS)*time.Second, time.Minute)
+	s, err := c.awaitSession(ctx, in.Name, timeout)
+	if err != nil {
+		return nil, err
+	}
+	if p.xid.cluster != s.ClusterID {
+		return nil, verdict{Verdict: "wrong_cluster"}.asError(in.Name, RolledBack)
+	}
+
+	t := c.newTransaction(s, in.Name, p.xid)
+	if !p.hasPath {
+		t.path = 1 + rand.Uint64N(math.MaxUint64-1) // neither the initiator's path nor sharedPath
+		return t, nil
+	}
+
+	t.path = p.path
+	if t.registered {
+		return t, t.claimPath(ctx)
+	}
+	return t, nil
 }
 
 // serve runs the handler of a called service, and returns the results of Serve.
@@ -282,13 +347,17 @@ func (t *transaction) isCleanRejection(err error) bool {
 	return isRejection && !hasFailed && !mayHaveWork
 }
 
-// vote sends the votes of a called service. The leader's commands finish the accepted branches.
+// vote sends the votes of a called service, or of a registered transaction's initiator.
 func (t *transaction) vote(ctx context.Context) error {
 	voting, cancel := outlive(ctx, t.deadline.Add(callTimeout))
 	defer cancel()
 
 	// From now on, only the coordinator's verdict allows a rollback.
 	t.voted = true
+	if t.registered {
+		return t.eachBranch(func(b *branch) error { return t.register(voting, b) })
+	}
+
 	err := t.eachBranch(func(b *branch) error { return t.voteFor(voting, b) })
 	if errors.Is(err, ErrRolledBack) {
 		t.execute(ctx, "rollback")
@@ -298,8 +367,7 @@ func (t *transaction) vote(ctx context.Context) error {
 
 // voteFor returns nil if the leader has accepted the vote of the branch.
 func (t *transaction) voteFor(ctx context.Context, b *branch) error {
-	ballot := vote{preparation: b.preparation, Resource: b.resource.name, Kind: "prepared"}
-	return t.checkAccepted(t.client.sendVote(ctx, t.xid, ballot))
+	return t.checkAccepted(t.client.sendVote(ctx, t.xid, b.preparedVote()))
 }
 
 func (c *Client) sendVote(ctx context.Context, xid string, ballot vote) (verdict, error) {

@@ -36,7 +36,13 @@ type RunOptions struct {
 	MaxAttempts    int               // 12
 	OutcomeTimeout time.Duration     // for which a lost outcome is queried after the deadline; 30 s
 	Labels         map[string]string // up to 15 search terms, such as {"order": "4711"}
+
+	// Registered begins a transaction that services with Seata's client can join. Its begin and each of its
+	// branches cost a log record. It cannot start sagas or share branches, and has no labels.
+	Registered bool
 }
+
+func (o RunOptions) timeout() time.Duration { return cmp.Or(o.Timeout, time.Minute) }
 
 // Run calls fn in a new transaction, and commits it if fn returns nil. It returns nil after the commit, once
 // the changes are visible in every database, or after 5 s if a participant does not confirm them.
@@ -106,6 +112,7 @@ func (c *Client) runAttempts(ctx context.Context, name string, options RunOption
 		// Label all later attempts with the xid of the first.
 		xid = t.xid
 		t.labels = labels
+		t.mayRetry = attempt < cmp.Or(options.MaxAttempts, defaultMaxAttempts)
 		if attempt == 1 {
 			labels = append(labels, "retry_of="+xid)
 		}
@@ -115,9 +122,7 @@ func (c *Client) runAttempts(ctx context.Context, name string, options RunOption
 			t.runCallbacks(context.WithoutCancel(ctx))
 			return nil
 		}
-
-		isLast := attempt >= cmp.Or(options.MaxAttempts, defaultMaxAttempts)
-		if !canRetry(err) || t.hung.Load() || isLast {
+		if !t.willRetry(err) {
 			return err
 		}
 
@@ -146,6 +151,9 @@ func (t *transaction) join(ctx context.Context, name string, fn func(context.Con
 	defer func() { err = t.leave(name, t.classify(ctx, err), noUpdate) }()
 	return fn(ctx)
 }
+
+// willRetry reports whether another attempt follows this one, which has failed with err.
+func (t *transaction) willRetry(err error) bool { return t.mayRetry && canRetry(err) && !t.hung.Load() }
 
 // canRetry is false after an unknown outcome, because that attempt may have committed.
 func canRetry(err error) bool {
@@ -251,11 +259,17 @@ type transaction struct {
 	deadline  time.Time
 	options   RunOptions
 	labels    []string
-	origin    *session        // generated the xid; nil in a called service
+	origin    *session        // began the transaction; nil in a called service
 	work      context.Context // ends when the function returns, or at the deadline
 	enlisting sync.Mutex      // held while an xa branch begins
 	hung      atomic.Bool     // the work was blocked until the deadline, so a retry would probably take as long
-	voted     bool            // a vote may have been sent, so only the coordinator can decide
+
+	mayRetry        bool // this is not the last attempt
+	voted           bool // a vote may have been sent, so only the coordinator can decide
+	requestedCommit bool // the commit request may have been sent
+
+	registered        bool        // the kind of the xid; see registered.go
+	mayHaveRegistered atomic.Bool // a vote may have added a branch to the registered transaction
 
 	wroteBeside  atomic.Bool           // a write has left the transaction, on a database on which it has a branch
 	selfDeadlock atomic.Pointer[Error] // a statement has waited for an earlier call of this transaction
@@ -280,48 +294,61 @@ type transaction struct {
 	relayed     bool // the handler's response had branches of another service
 }
 
-// begin generates an xid from the current session. It sends no request.
+// newTransaction returns this process's part of a transaction. The session converts the deadline to the local clock.
+func (c *Client) newTransaction(s *session, name string, x xidFields) *transaction {
+	c.mu.Lock()
+	deadline := s.localTime(x.deadlineMs())
+	c.mu.Unlock()
+
+	return &transaction{client: c, name: name, xid: x.String(), deadline: deadline, registered: x.registered()}
+}
+
+// begin starts an attempt. For a native one, it generates an xid from the current session, and sends no request.
 func (c *Client) begin(ctx context.Context, name string, options RunOptions) (*transaction, error) {
-	timeout := cmp.Or(options.Timeout, time.Minute)
+	if options.Registered {
+		return c.beginRegistered(ctx, name, options)
+	}
+
 	for {
-		s, err := c.awaitSession(ctx, name, timeout)
+		s, err := c.awaitSession(ctx, name, options.timeout())
 		if err != nil {
 			return nil, err
 		}
 
 		c.mu.Lock()
-		x := s.nextXID(timeout)
-		deadline := s.localTime(x.deadlineMs())
+		x := s.nextXID(options.timeout())
 		c.mu.Unlock()
 
 		if x.sequence > maxSequence {
 			s.end() // a new session starts a new sequence
 			continue
 		}
-		return &transaction{
-			client:   c,
-			name:     name,
-			xid:      x.String(),
-			deadline: deadline,
-			options:  options,
-			origin:   s,
-		}, nil
+
+		t := c.newTransaction(s, name, x)
+		t.options = options
+		t.origin = s
+		return t, nil
 	}
 }
 
-// nextXID requires Client.mu. It rounds the timeout up to seconds, within the cluster's limit.
+// nextXID requires Client.mu.
 func (s *session) nextXID(timeout time.Duration) xidFields {
 	s.sequence++
-	seconds := max((timeout+time.Second-1)/time.Second, 1)
 	return xidFields{
 		cluster:  s.ClusterID,
 		term:     s.Term,
 		beginMs:  uint64(s.nowMs()),
-		timeoutS: min(uint64(seconds), s.MaxTimeoutS),
+		timeoutS: s.timeoutSeconds(timeout),
 		epoch:    s.Epoch,
 		session:  uint64(number(s.ID)),
 		sequence: s.sequence,
 	}
+}
+
+// timeoutSeconds rounds the timeout of a transaction up to seconds, within the cluster's limit.
+func (s *session) timeoutSeconds(timeout time.Duration) uint64 {
+	seconds := max((timeout+time.Second-1)/time.Second, 1)
+	return min(uint64(seconds), s.MaxTimeoutS)
 }
 
 // awaitSession is like session, with a timeout and with an Error for the transaction of this name.
@@ -330,17 +357,23 @@ func (c *Client) awaitSession(ctx context.Context, name string, timeout time.Dur
 	defer cancel()
 
 	s, err := c.session(limited)
+	if err != nil {
+		return nil, beginFailure(name, err)
+	}
+	return s, nil
+}
+
+// beginFailure returns the Error for a transaction that got no session, or no xid from the coordinator.
+func beginFailure(name string, err error) error {
 	switch {
-	case err == nil:
-		return s, nil
 	case isDenied(err):
-		return nil, errAccessDenied.with(name, err)
+		return errAccessDenied.with(name, err)
 	case errors.Is(err, context.Canceled):
 		stopped := errStopped.with(name)
 		stopped.cause = err
-		return nil, stopped
+		return stopped
 	}
-	return nil, errNoCoordinator.retryableIf(err != errClosed).with(name, err)
+	return errNoCoordinator.retryableIf(err != errClosed).with(name, err)
 }
 
 // run calls fn, prepares the branches, and calls decide. Even after a panic, it rolls back or releases every
@@ -356,7 +389,11 @@ func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn,
 	defer func() {
 		t.close(cancel)
 		t.releaseBranches(ctx, err)
-		err = withXID(t.explain(err), t.xid)
+		err = t.explain(err)
+		if err != nil && t.registered {
+			err = t.abort(ctx, err)
+		}
+		err = withXID(err, t.xid)
 
 		success := Committed
 		if t.origin == nil {
@@ -381,13 +418,22 @@ func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn,
 	}
 
 	// Check for a cancellation one last time. No vote has been sent yet, so the branches can still roll back.
-	if ctx.Err() != nil {
-		v := verdict{Verdict: "rolled_back", Reason: "requested", Message: ctx.Err().Error()}
-		cancelled := v.asError(t.name, RolledBack)
-		cancelled.cause = ctx.Err()
-		return cancelled
+	if err := t.checkCancelled(ctx); err != nil {
+		return err
 	}
 	return decide(ctx)
+}
+
+// checkCancelled returns an Error if ctx has ended. It is valid only before the commit request.
+func (t *transaction) checkCancelled(ctx context.Context) error {
+	if ctx.Err() == nil {
+		return nil
+	}
+
+	v := verdict{Verdict: "rolled_back", Reason: "requested", Message: ctx.Err().Error()}
+	cancelled := v.asError(t.name, RolledBack)
+	cancelled.cause = ctx.Err()
+	return cancelled
 }
 
 // releaseBranches ends the use of all branches. After a failure before the vote, it rolls them back first.

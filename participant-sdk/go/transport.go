@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -40,6 +41,9 @@ const maxIdleLanes = 100
 // within one origin. Any other redirect is an error, because it would change the request or disclose the
 // transaction.
 //
+// In a registered transaction, a request is sent at most once. Transport then follows no redirect, and disables the
+// retries of an [http.Transport]. Any other Base must not repeat requests.
+//
 // A Transport must not be copied or changed after its first use.
 type Transport struct {
 	// Hosts lists the services that take part, each as "HOST", "HOST:PORT" or "*.DOMAIN". In a transaction, a
@@ -48,6 +52,9 @@ type Transport struct {
 	// StickyHosts also take part. A transaction sends its requests to such a host over one connection, so that
 	// they reach the process that holds its shared branches. Base must then be an *http.Transport.
 	StickyHosts []string
+	// SeataHosts take part through Seata's client instead of a Vow SDK, and only in registered transactions.
+	// See [Seata] for their rules.
+	SeataHosts []string
 	// Mandatory makes a request without a transaction fail, which reveals a lost context.
 	Mandatory bool
 
@@ -64,6 +71,10 @@ func (t *Transport) RoundTrip(request *http.Request) (response *http.Response, e
 	txn := transactionOf(ctx)
 	if txn == nil && !t.Mandatory {
 		return t.passOn(request)
+	}
+
+	if isListed(t.SeataHosts, request.URL) {
+		ctx = Seata(ctx)
 	}
 
 	sent := false
@@ -95,8 +106,7 @@ func (t *Transport) RoundTrip(request *http.Request) (response *http.Response, e
 
 // passOn sends a request without a transaction, unless that would bypass one.
 func (t *Transport) passOn(request *http.Request) (*http.Response, error) {
-	takesPart := isListed(t.Hosts, request.URL) || isListed(t.StickyHosts, request.URL)
-	if takesPart && isUnsafe(request.Method) {
+	if t.takesPart(request.URL) && isUnsafe(request.Method) {
 		if err := checkBypass(request.Context(), request.URL.Host); err != nil {
 			if request.Body != nil {
 				request.Body.Close()
@@ -109,6 +119,10 @@ func (t *Transport) passOn(request *http.Request) (*http.Response, error) {
 
 func (t *Transport) base() http.RoundTripper { return cmp.Or(t.Base, http.DefaultTransport) }
 
+func (t *Transport) takesPart(address *url.URL) bool {
+	return isListed(t.Hosts, address) || isListed(t.StickyHosts, address) || isListed(t.SeataHosts, address)
+}
+
 // route returns the transport for a request that needs a transaction. An error prevents the commit.
 func (t *Transport) route(txn *transaction, target string, address *url.URL) (base http.RoundTripper, err error) {
 	switch {
@@ -116,7 +130,7 @@ func (t *Transport) route(txn *transaction, target string, address *url.URL) (ba
 		return nil, errTransactionRequired.with(target)
 	case isListed(t.StickyHosts, address):
 		base, err = t.laneOf(txn)
-	case isListed(t.Hosts, address):
+	case t.takesPart(address):
 		base = t.base()
 	default:
 		err = errHostNotListed.with(address.Host)
@@ -201,6 +215,9 @@ func (t *Transport) send(txn *transaction, base http.RoundTripper, request *http
 	ctx, host := request.Context(), request.URL.Host
 	txn.warnIfWritten(ctx, host)
 
+	if txn.registered {
+		preventReplay(request)
+	}
 	client := &http.Client{Transport: base, CheckRedirect: checkRedirect}
 	response, err = client.Do(request)
 	if err != nil {
@@ -215,7 +232,7 @@ func (t *Transport) send(txn *transaction, base http.RoundTripper, request *http
 	branches = strings.Join(response.Header.Values(BranchesHeader), ",")
 	expected, _ := ctx.Value(expectKey{}).([]int)
 	isExpected := response.StatusCode/100 == 4 && slices.Contains(expected, response.StatusCode)
-	if isExpected && IsRolledBack(branches) {
+	if isExpected && IsRolledBack(ctx, branches) {
 		return response, branches, nil
 	}
 	if err := CheckResponse(response); err != nil {
@@ -245,11 +262,16 @@ func (t *transaction) warnIfWritten(ctx context.Context, host string) {
 	isWritten := slices.Contains(t.writtenHosts, host)
 	t.mu.Unlock()
 
-	if isWritten {
-		t.client.warnOnce(ctx, "a transaction calls a service again after a write; the call cannot see that write, "+
-			"and waits for its locks; set ServeOptions.Share in the service, and list it in Transport.StickyHosts",
-			"host", host)
+	if !isWritten {
+		return
 	}
+
+	remedy := "set ServeOptions.Share in the service, and list it in Transport.StickyHosts"
+	if t.registered {
+		remedy = "if both calls use the same rows, do their work in one call"
+	}
+	t.client.warnOnce(ctx, "a transaction calls a service again after a write; the call cannot see that write, "+
+		"and waits for its locks; "+remedy, "host", host)
 }
 
 type expectKey struct{}
@@ -262,9 +284,11 @@ func Expect(ctx context.Context, statuses ...int) context.Context {
 
 // IsRolledBack reports whether the [BranchesHeader] of an error response confirms that the service has rolled
 // back the request. If the application expects that error, the function of [Call] returns the header instead.
-func IsRolledBack(branches string) bool {
+//
+// It is false for a call to a [Seata] service, which may have registered a branch before it failed.
+func IsRolledBack(ctx context.Context, branches string) bool {
 	_, valid := parseBranches(branches)
-	return valid && !hasPrepared(branches)
+	return valid && !hasPrepared(branches) && !isSeataCall(ctx)
 }
 
 // hasPrepared reports whether a header lists any branch other than a shared one.
@@ -274,10 +298,13 @@ func hasPrepared(branches string) bool {
 }
 
 // withHeaders returns a copy of the request with the SDK's headers. The application's own take precedence,
-// except for the transaction's context.
+// except for those that name the transaction.
 func withHeaders(ctx context.Context, original *http.Request, headers map[string]string) *http.Request {
 	request := original.Clone(ctx)
 	request.RequestURI = "" // a proxy keeps it, and http.Client rejects it
+
+	// Applications for Seata often bypass the canonical spelling of its header, and Set would then add a second one.
+	maps.DeleteFunc(request.Header, func(name string, _ []string) bool { return strings.EqualFold(name, XIDHeader) })
 
 	for name, value := range headers {
 		if name == ContextHeader || request.Header.Get(name) == "" {
@@ -291,7 +318,7 @@ func checkRedirect(next *http.Request, via []*http.Request) error {
 	const maxRequests = 10
 	sameOrigin := next.URL.Scheme == via[0].URL.Scheme && next.URL.Host == via[0].URL.Host
 	keepsRequest := next.Response.StatusCode >= http.StatusTemporaryRedirect
-	if !keepsRequest || !sameOrigin || len(via) >= maxRequests {
+	if !keepsRequest || !sameOrigin || len(via) >= maxRequests || IsRegistered(next.Context()) {
 		return http.ErrUseLastResponse
 	}
 	return nil
@@ -335,12 +362,19 @@ func peek(response *http.Response, limit int64) []byte {
 // send must transmit the headers, and return the response's [BranchesHeader]. If the service responds with an
 // error, send returns one that wraps a [*Problem]; any other error means that there was no response. After an
 // error, the transaction cannot commit.
+//
+// If the transaction [IsRegistered], send must not repeat the request. A [Seata] service returns no header.
 func Call(ctx context.Context, target string,
 	send func(ctx context.Context, headers map[string]string) (branches string, err error),
 ) error {
 	t := transactionOf(ctx)
 	if t == nil {
 		return errTransactionRequired.with(target)
+	}
+
+	isSeata := isSeataCall(ctx)
+	if isSeata && !t.registered {
+		return preventCommit(ctx, errSeataNeedsRegistered.with(target))
 	}
 
 	// Each call has its own path, from which the called service derives the names of its branches.
@@ -352,7 +386,7 @@ func Call(ctx context.Context, target string,
 	if err != nil {
 		return err
 	}
-	headers := map[string]string{ContextHeader: formatContext(t.xid, callPath(t.path, index))}
+	headers := map[string]string{ContextHeader: formatContext(t.xid, callPath(t.path, index)), XIDHeader: t.xid}
 	if traceparent := t.client.traceparent(ctx); traceparent != "" {
 		headers["traceparent"] = traceparent
 	}
@@ -375,11 +409,18 @@ func Call(ctx context.Context, target string,
 		if !time.Now().Before(t.deadline) {
 			t.hung.Store(true)
 		}
-	} else if !valid {
+	} else if !valid && !isSeata {
 		err = errBadResponse.with(target + " sent no valid " + BranchesHeader + " header")
 	}
 
-	return t.leave(target, err, func() { t.remote = append(t.remote, branches...) })
+	return t.leave(target, err, func() { t.addRemote(branches) })
+}
+
+// addRemote adds the branches of a response, unless they have registered themselves. It requires t.mu.
+func (t *transaction) addRemote(branches []preparation) {
+	if !t.registered {
+		t.remote = append(t.remote, branches...)
+	}
 }
 
 // serviceFailure returns the Error for the error response of a service. err wraps p.

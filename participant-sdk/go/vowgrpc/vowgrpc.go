@@ -31,18 +31,27 @@ const (
 // ClientOptions configures [UnaryClientInterceptor].
 type ClientOptions struct {
 	Mandatory bool // makes a call without a transaction fail, which reveals a lost context
+	Seata     bool // the service uses Seata's client; to mark a single call, use [vow.Seata]
 }
 
 // UnaryClientInterceptor adds each call to the transaction in its context. Install it only on connections to
 // services that take part. Calls without a transaction pass unchanged.
 //
 // After an error that the caller does not [Expect], the transaction cannot commit. The error is a [*vow.Error],
-// for which [status.Code] still works.
+// for which [status.Code] still works. In a registered transaction, the connection's retry policy does not apply.
 func UnaryClientInterceptor(o ClientOptions) grpc.UnaryClientInterceptor {
 	return func(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn,
 		invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
 		if vow.XID(ctx) == "" && !o.Mandatory {
 			return invoke(ctx, method, request, reply, conn, options...)
+		}
+
+		if o.Seata {
+			ctx = vow.Seata(ctx)
+		}
+		if vow.IsRegistered(ctx) {
+			// gRPC cannot repeat a request that it has not buffered.
+			options = append(slices.Clip(options), grpc.MaxRetryRPCBufferSize(0))
 		}
 
 		var expected error
@@ -52,7 +61,7 @@ func UnaryClientInterceptor(o ClientOptions) grpc.UnaryClientInterceptor {
 			err := invoke(withHeaders(ctx, headers), method, request, reply, conn, options...)
 
 			branches := value(trailer, vow.BranchesHeader)
-			if err != nil && !(isExpected(err, options) && vow.IsRolledBack(branches)) {
+			if err != nil && !(isExpected(err, options) && vow.IsRolledBack(ctx, branches)) {
 				return "", describe(err, trailer)
 			}
 			expected = err
@@ -79,13 +88,13 @@ func isExpected(err error, options []grpc.CallOption) bool {
 }
 
 // withHeaders adds the SDK's headers to the outgoing metadata. The application's own take precedence, except
-// for the transaction's context.
+// for those that name the transaction.
 func withHeaders(ctx context.Context, headers map[string]string) context.Context {
 	outgoing, _ := metadata.FromOutgoingContext(ctx)
 	outgoing = outgoing.Copy()
 
 	for name, value := range headers {
-		if name == vow.ContextHeader || outgoing.Get(name) == nil {
+		if name == vow.ContextHeader || name == vow.XIDHeader || outgoing.Get(name) == nil {
 			outgoing.Set(name, value)
 		}
 	}
@@ -123,9 +132,10 @@ func describe(err error, trailer metadata.MD) error {
 
 // ServerOptions configures [UnaryServerInterceptor]. Its fields are those of [vow.ServeOptions].
 type ServerOptions struct {
-	Trusted func(context.Context) bool // nil trusts nobody
-	Mode    vow.Mode
-	Share   bool
+	Trusted    func(context.Context) bool // nil trusts nobody
+	Mode       vow.Mode
+	Share      bool
+	Registered bool
 }
 
 // TrustMetadata returns a predicate for ServerOptions.Trusted that accepts the calls whose metadata has the secret
@@ -152,7 +162,7 @@ func UnaryServerInterceptor(client *vow.Client, o ServerOptions) grpc.UnaryServe
 			Trusted:    func() bool { return o.Trusted != nil && o.Trusted(ctx) },
 			Share:      o.Share,
 			Unused:     vow.WarnIfUnused,
-			RunOptions: vow.RunOptions{Mode: o.Mode},
+			RunOptions: vow.RunOptions{Mode: o.Mode, Registered: o.Registered},
 		}
 
 		var reply any
@@ -171,7 +181,7 @@ func UnaryServerInterceptor(client *vow.Client, o ServerOptions) grpc.UnaryServe
 			}
 		}
 		if err != nil {
-			mayBeEndUser := in.Header(vow.ContextHeader) == "" && in.Header("tx_xid") == ""
+			mayBeEndUser := !in.HasTransaction()
 			return nil, respondWithError(ctx, err, own, mayBeEndUser)
 		}
 		return reply, nil

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"database/sql"
 	"encoding/json"
@@ -37,10 +38,10 @@ type work struct {
 }
 
 type call struct {
-	URL             string
-	Work            json.RawMessage
-	Expect          []int
-	Ignore, Outside bool
+	URL, Method            string
+	Work                   json.RawMessage
+	Expect                 []int
+	Ignore, Outside, Seata bool
 }
 
 type transfer struct {
@@ -68,7 +69,11 @@ type bank struct {
 	locks    sync.Map // *vow.Lock by name
 }
 
-var services = &http.Client{Transport: &vow.Transport{Hosts: []string{"127.0.0.1"}, StickyHosts: []string{"127.0.0.2"}}}
+var services = &http.Client{Transport: &vow.Transport{
+	Hosts:       []string{"127.0.0.1"},
+	StickyHosts: []string{"127.0.0.2"},
+	SeataHosts:  []string{"127.0.0.3"},
+}}
 
 func openBank(ctx context.Context, client *vow.Client, name, address string) (b *bank, err error) {
 	b = &bank{client: client}
@@ -212,9 +217,13 @@ func (c *call) send(ctx context.Context) error {
 	if c.Outside {
 		ctx = vow.WithoutTransaction(ctx)
 	}
+	if c.Seata {
+		ctx = vow.Seata(ctx)
+	}
 	ctx = vow.Expect(ctx, c.Expect...)
 
-	response, err := services.Do(vow.Must(http.NewRequestWithContext(ctx, "POST", c.URL, bytes.NewReader(c.Work))))
+	request := vow.Must(http.NewRequestWithContext(ctx, cmp.Or(c.Method, "POST"), c.URL, bytes.NewReader(c.Work)))
+	response, err := services.Do(request)
 	if err != nil {
 		return err
 	}
@@ -242,7 +251,7 @@ func (b *bank) serve(w http.ResponseWriter, r *http.Request) {
 
 func (b *bank) run(ctx context.Context, r request) (object, error) {
 	timeout := r.TimeoutMs * time.Millisecond
-	options := vow.RunOptions{Timeout: timeout, OutcomeTimeout: timeout, MaxAttempts: r.Attempts}
+	options := vow.RunOptions{Timeout: timeout, OutcomeTimeout: timeout, MaxAttempts: r.Attempts, Registered: r.Registered}
 	err := b.client.RunWith(ctx, "transfer", options, func(ctx context.Context) error {
 		return b.perform(ctx, r.Work)
 	})

@@ -18,11 +18,12 @@ import (
 )
 
 var routes = map[string]vow.ServeOptions{
-	"/serve":           {},
-	"/serve/shared":    {Share: true},
-	"/serve/unused":    {AllowUnused: true},
-	"/serve/required":  {Mode: vow.Required},
-	"/serve/mandatory": {Mode: vow.Mandatory},
+	"/serve":            {},
+	"/serve/shared":     {Share: true},
+	"/serve/unused":     {AllowUnused: true},
+	"/serve/required":   {Mode: vow.Required},
+	"/serve/registered": {Mode: vow.Required, Registered: true},
+	"/serve/mandatory":  {Mode: vow.Mandatory},
 }
 
 func main() {
@@ -73,6 +74,7 @@ type object = map[string]any
 type request struct {
 	Work                  work
 	Attempts              int
+	Registered            bool
 	TimeoutMs             time.Duration `json:"timeout_ms"`
 	WaitMs                time.Duration `json:"wait_ms"`
 	Name, Key, ID, Signal string

@@ -1,0 +1,222 @@
+package vow
+
+// A registered transaction has its begin and its branches in the coordinator's log, so that Seata's clients can
+// join it. Its commit covers every branch that has voted, and the initiator does not know them all. Unlike a native
+// commit, it therefore cannot exclude the work of a failed or repeated request; the code in this file does that.
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	maxApplicationBytes = 512
+	rollbackPollPause   = 50 * time.Millisecond
+)
+
+// IsRegistered reports whether ctx has a transaction that Seata's clients can join; see [RunOptions]. A request in
+// such a transaction must never be repeated, because both executions could commit.
+func IsRegistered(ctx context.Context) bool {
+	t := transactionOf(ctx)
+	return t != nil && t.registered
+}
+
+type seataKey struct{}
+
+// Seata returns a context for one call to a service that uses Seata's client instead of a Vow SDK. To mark all calls
+// to a host, use Transport.SeataHosts.
+//
+// Any success completes such a call, although nothing proves that the service has joined. Any error prevents the
+// commit, even an expected one. Unless the transaction is registered, the call fails before it is sent.
+func Seata(ctx context.Context) context.Context { return context.WithValue(ctx, seataKey{}, true) }
+
+func isSeataCall(ctx context.Context) bool { return ctx.Value(seataKey{}) != nil }
+
+// preventReplay keeps net/http from sending the request again when a reused connection closes without a response.
+// It does that to a request that looks idempotent, unless it cannot rewind the body.
+func preventReplay(request *http.Request) {
+	_, hasKey := request.Header["Idempotency-Key"]
+	_, hasExtensionKey := request.Header["X-Idempotency-Key"]
+	if isUnsafe(request.Method) && !hasKey && !hasExtensionKey {
+		return
+	}
+
+	request.GetBody = nil
+	if request.Body == nil || request.Body == http.NoBody {
+		request.Body = io.NopCloser(strings.NewReader("")) // a GET is still sent without a body
+	}
+}
+
+// beginRegistered requests an xid from the coordinator. If a response is lost, the unused transaction expires.
+func (c *Client) beginRegistered(ctx context.Context, name string, options RunOptions) (*transaction, error) {
+	ctx, cancel := context.WithTimeout(ctx, options.timeout())
+	defer cancel()
+
+	var s *session
+	body := object{"name": truncate(name, maxNameBytes), "application": truncate(c.config.Process, maxApplicationBytes)}
+	addTimeout := func(current *session) {
+		s = current
+		body["timeout_ms"] = 1000 * s.timeoutSeconds(options.timeout())
+	}
+
+	var response struct{ XID string }
+	if _, err := c.call(ctx, request{path: "/v1/registered", body: body, before: addTimeout}, &response); err != nil {
+		return nil, beginFailure(name, err)
+	}
+
+	x, _ := parseXID(response.XID)
+	t := c.newTransaction(s, name, x)
+	t.options = options
+	t.origin = s
+	return t, nil
+}
+
+// servedPath identifies a request of a registered transaction.
+type servedPath struct {
+	xid  string
+	path uint64
+}
+
+// claimPath fails if this process has received the request's context before. A Seata service that copies its
+// incoming headers sends one context with different requests, whose branches would have the same names.
+func (t *transaction) claimPath(ctx context.Context) error {
+	served := &t.client.served
+	key := servedPath{t.xid, t.path}
+
+	if _, isDuplicate := served.LoadOrStore(key, nil); isDuplicate {
+		t.refuse(ctx) // the caller could otherwise commit without this request
+		return withXID(errDuplicatePath.with(t.name), t.xid)
+	}
+	time.AfterFunc(time.Until(t.deadline), func() { served.Delete(key) })
+	return nil
+}
+
+// register sends the vote of one branch, and returns nil if the leader has accepted it.
+//
+// It rolls the branch back only on the verdict for this vote. The transaction can commit between two votes, so the
+// verdict for another branch says nothing about this one.
+func (t *transaction) register(ctx context.Context, b *branch) error {
+	v, err := t.client.sendVote(ctx, t.xid, b.preparedVote())
+	if v.Verdict == "rolled_back" {
+		_ = t.finishAndReport(ctx, b, "rollback") // if that fails, recovery rolls the branch back
+	} else {
+		t.mayHaveRegistered.Store(true)
+	}
+
+	// An initiator knows the outcome whatever the result is, because it will not request the commit.
+	switch {
+	case t.origin == nil || v.Verdict == "accepted":
+		return t.checkAccepted(v, err)
+	case err != nil:
+		return errDeadlinePassed.with(b.resource.name, "vote")
+	}
+	return v.asError(t.name, RolledBack)
+}
+
+// commitRegistered votes like a called service, and requests the commit. It does so even without a known branch,
+// because a Seata service may have registered one.
+func (t *transaction) commitRegistered(ctx context.Context) error {
+	voteErr := t.vote(ctx)
+	if err := cmp.Or(t.checkCancelled(ctx), voteErr); err != nil {
+		return err
+	}
+	return t.requestCommit(ctx, object{"preparations": []preparation{}})
+}
+
+// abort keeps the work of a failed attempt or request from committing, and returns the error to report. The own
+// branches must have been released, because the leader's commands for them would wait for that.
+func (t *transaction) abort(ctx context.Context, failure error) error {
+	if t.origin != nil {
+		return t.abortAttempt(ctx, failure)
+	}
+
+	// A request without any effect leaves the transaction open, so that its caller can continue without it.
+	if t.mayHaveRegistered.Load() || t.calls > 0 || t.relayed {
+		t.refuse(ctx)
+	}
+	return failure
+}
+
+// refuse rolls back the whole transaction from a called service, because a Seata caller may ignore the failure of
+// the request, and commit. The transaction outlasts an election and a disconnect, so the attempts do too.
+func (t *transaction) refuse(ctx context.Context) {
+	timeout := max(time.Until(t.deadline), 0) + callTimeout
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
+	defer cancel()
+
+	ballot := vote{preparation: preparation{Branch: "refusal", Nonce: 1}, Resource: t.anyResource(), Kind: "refused"}
+	v, err := t.client.sendVote(ctx, t.xid, ballot)
+
+	// A mismatch means that the transaction has committed, without this fictitious branch.
+	if v.Verdict != "rolled_back" || v.Reason == "preparation_mismatch" {
+		t.client.log.WarnContext(ctx, "cannot roll back the transaction of a failed request; "+
+			"its commit may include a part of the request's work",
+			"name", t.name, "xid", t.xid, "cause", cmp.Or[any](err, v))
+	}
+}
+
+// anyResource returns a name under which this process probably has the right to vote.
+func (t *transaction) anyResource() string {
+	if len(t.branches) > 0 {
+		return t.branches[0].resource.name
+	}
+
+	c := t.client
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if len(c.resources) == 0 {
+		return "relay"
+	}
+	return slices.Min(slices.Collect(maps.Keys(c.resources)))
+}
+
+// abortAttempt rolls back the initiator's transaction, and waits until that has finished. Until then, the writes of
+// an AT branch stay visible and locked, so another attempt must not begin.
+func (t *transaction) abortAttempt(ctx context.Context, failure error) error {
+	if t.requestedCommit && outcomeOf(failure) == Unknown {
+		return failure
+	}
+
+	willRetry := t.willRetry(failure)
+	timeout := confirmTimeout
+	if willRetry {
+		timeout = t.options.timeout()
+	}
+	v := t.awaitRollback(ctx, brief(failure), timeout)
+
+	hasFinished := v.Verdict == "rolled_back" && v.Unfinished == 0
+	switch {
+	case v.Verdict == "committed":
+		return errCommittedByOther.with(t.name, failure)
+	case willRetry && !hasFinished && ctx.Err() == nil:
+		return errRollbackUnfinished.with(t.name, failure)
+	}
+	return failure
+}
+
+// awaitRollback requests the rollback until all branches have confirmed it, and returns the last verdict.
+func (t *transaction) awaitRollback(ctx context.Context, reason string, timeout time.Duration) verdict {
+	ctx, cancel := outlive(ctx, time.Now().Add(timeout))
+	defer cancel()
+
+	r := t.rollbackRequest(ctx, object{"reason": reason, "wait_finished_ms": confirmTimeout.Milliseconds()})
+	r.wait = confirmTimeout
+	notify(t.client.reports.ready) // the leader also waits for the delayed reports of the own branches
+
+	for {
+		v, _ := t.client.decide(ctx, r)
+
+		// Pause, because the leader responds immediately while a branch needs an operator.
+		isPending := v.Verdict == "overloaded" || (v.Verdict == "rolled_back" && v.Unfinished > 0)
+		if !isPending || !sleep(ctx, rollbackPollPause) {
+			return v
+		}
+	}
+}
