@@ -34,7 +34,7 @@ func (s rpcService) Check(ctx context.Context, r *health.HealthCheckRequest) (*h
 type rpcCall func(ctx context.Context, scenario string, options ...grpc.CallOption) error
 
 func serveGRPC(t *testing.T, serverOption grpc.ServerOption, dialOption grpc.DialOption,
-	handle func(ctx context.Context, scenario string) error,
+	handle func(ctx context.Context, scenario string) error, dialOptions ...grpc.DialOption,
 ) (call rpcCall, stop func()) {
 	server := grpc.NewServer(serverOption)
 	t.Cleanup(server.Stop)
@@ -42,8 +42,9 @@ func serveGRPC(t *testing.T, serverOption grpc.ServerOption, dialOption grpc.Dia
 	listener := vow.Must(net.Listen("tcp", "127.0.0.1:0"))
 	go server.Serve(listener)
 
-	conn := vow.Must(grpc.NewClient(listener.Addr().String(), dialOption, grpc.WithNoProxy(),
-		grpc.WithTransportCredentials(insecure.NewCredentials())))
+	dialOptions = append(dialOptions, dialOption, grpc.WithNoProxy(),
+		grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn := vow.Must(grpc.NewClient(listener.Addr().String(), dialOptions...))
 	t.Cleanup(func() { conn.Close() })
 
 	return func(ctx context.Context, scenario string, options ...grpc.CallOption) error {

@@ -63,10 +63,11 @@ class GoSdk(unittest.TestCase):
         self.assertEqual([snippet for snippet in snippets if snippet not in examples], [])
 
     def test_guide_snippets_are_tested(self):
-        examples = (SDK / "integration/guide_test.go").read_text()
-        snippets = code_blocks(ROOT / "docs/guide/go.md", "go")
-        self.assertTrue(snippets)
-        self.assertEqual([snippet for snippet in snippets if snippet not in examples], [])
+        for page, source in (("go.md", "guide_test.go"), ("go-seata.md", "registered_test.go")):
+            examples = (SDK / "integration" / source).read_text()
+            snippets = code_blocks(ROOT / "docs/guide" / page, "go")
+            self.assertTrue(snippets)
+            self.assertEqual([snippet for snippet in snippets if snippet not in examples], [])
 
     def test_readme_first_program(self):
         program, (install, prepare, run) = readme_blocks("go")[0], readme_blocks("sh")[:3]
