@@ -29,6 +29,7 @@ ROUTES: dict[str, Json] = {
     "/serve/shared": {"share": True},
     "/serve/unused": {"allow_unused": True},
     "/serve/required": {"mode": "required"},
+    "/serve/registered": {"mode": "required", "registered": True},
     "/serve/mandatory": {"mode": "mandatory"},
 }
 
@@ -84,7 +85,12 @@ class Bank:
     def __init__(self, client: vow.Client, name: str, url: str) -> None:
         self.client = client
         self.database = open_database(client, name, url)
-        transport = Transport(["127.0.0.1"], sticky_hosts=["127.0.0.2"], factory=lambda: HTTPTransport(verify=False))
+        transport = Transport(
+            ["127.0.0.1"],
+            sticky_hosts=["127.0.0.2"],
+            seata_hosts=["127.0.0.3"],
+            factory=lambda: HTTPTransport(verify=False),
+        )
         self.http = httpx.Client(transport=transport, timeout=None)
         self.locks: dict[str, vow.Lock] = {}
 
@@ -121,13 +127,16 @@ class Bank:
             stack.enter_context(vow.expect(*call.get("expect", [])))
             if call.get("ignore"):
                 stack.enter_context(contextlib.suppress(Exception))
+            if call.get("seata"):
+                stack.enter_context(vow.seata_calls())
             if call.get("outside"):
                 stack.enter_context(vow.without_transaction())
-            self.http.post(call["url"], json=call["work"])
+            self.http.request(call.get("method", "POST"), call["url"], json=call.get("work"))
 
     def run(self, request: Json) -> Json:
         timeout = request["timeout_ms"] / 1000
         options = vow.Options(timeout=timeout, outcome_timeout=timeout, max_attempts=request["attempts"])
+        options["registered"] = request.get("registered", False)
         self.client.run(lambda _: self.perform(request["work"]), "transfer", **options)
         return {"outcome": "committed"}
 

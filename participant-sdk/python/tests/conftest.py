@@ -11,6 +11,7 @@ from servers import Cluster, Mariadb, Mysql, Postgres, Sandbox
 
 import vow
 import vow.postgres
+import vow.requests
 from vow.mysql import MySQL
 from vow.sqlite import SQLite
 
@@ -75,6 +76,11 @@ def servers(sandbox):
 def web_servers():
     with contextlib.closing(web.Servers()) as servers:
         yield servers
+
+
+@pytest.fixture(params=[web.http_client, web.AsyncClient, vow.requests.Session], ids=["httpx", "async", "requests"])
+def new_client(request):
+    return request.param
 
 
 @pytest.fixture

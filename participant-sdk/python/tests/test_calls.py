@@ -13,28 +13,7 @@ from processes import free_port
 from web import TOKEN, Site, http_client
 
 import vow
-import vow.requests
 from vow._propagation.outgoing import Hosts
-from vow.httpx import AsyncTransport
-
-
-class AsyncClient:
-    """Sends each request from a new event loop."""
-
-    def __init__(self, **options):
-        self._options = {"factory": lambda: httpx.AsyncHTTPTransport(verify=False), **options}
-
-    def post(self, url, **arguments):
-        async def send():
-            async with httpx.AsyncClient(transport=AsyncTransport(**self._options), timeout=60) as http:
-                return await http.post(url, **arguments)
-
-        return asyncio.run(send())
-
-
-@pytest.fixture(params=[http_client, AsyncClient, vow.requests.Session], ids=["httpx", "async", "requests"])
-def new_client(request):
-    return request.param
 
 
 @pytest.fixture

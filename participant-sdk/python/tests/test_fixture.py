@@ -108,7 +108,8 @@ def test_only_a_transaction_that_may_be_retried_runs_twice(cluster, bank):
     assert bank.balances() == [96, 104]
 
 
-def test_check_covers_a_called_service(cluster, bank):
+@pytest.mark.parametrize("registered", [False, True])
+def test_check_covers_a_called_service(cluster, bank, registered):
     def service(environ, start_response):
         bank.add(bank.west, 10)
         if environ["PATH_INFO"] == "/escaping":
@@ -121,7 +122,7 @@ def test_check_covers_a_called_service(cluster, bank):
     http = httpx.Client(transport=vow.httpx.Transport(["service"], factory=lambda: httpx.WSGITransport(app)))
 
     with cluster.connect(bank.client, check_rollback=True):
-        bank.client.run(lambda _: http.post("http://service/"))
+        bank.client.run(lambda _: http.post("http://service/"), registered=registered)
     with pytest.raises(AssertionError, match="removed"), cluster.connect(bank.client, check_rollback=True):
-        bank.client.run(lambda _: http.post("http://service/escaping"))
+        bank.client.run(lambda _: http.post("http://service/escaping"), registered=registered)
     assert bank.balances() == [100, 110]

@@ -1,5 +1,6 @@
 """One view behind each framework's middleware, on real servers."""
 
+import asyncio
 import contextlib
 import threading
 import types
@@ -23,7 +24,7 @@ from processes import free_port, wait_until
 
 import vow
 from vow import asgi, wsgi
-from vow.httpx import Transport
+from vow.httpx import AsyncTransport, Transport
 
 FRAMEWORKS = ["fastapi", "flask", "django-wsgi", "django-asgi"]
 TOKEN = {"X-Token": "secret"}
@@ -33,6 +34,20 @@ TRUSTED = vow.trust_header("X-Token", "secret")
 def http_client(hosts=("127.0.0.1",), **options):
     transport = Transport(hosts, factory=lambda: httpx.HTTPTransport(verify=False), **options)
     return httpx.Client(transport=transport, headers=TOKEN, timeout=60)
+
+
+class AsyncClient:
+    """Sends each request from a new event loop."""
+
+    def __init__(self, **options):
+        self._options = {"factory": lambda: httpx.AsyncHTTPTransport(verify=False), **options}
+
+    def post(self, url, **arguments):
+        async def send():
+            async with httpx.AsyncClient(transport=AsyncTransport(**self._options), timeout=60) as http:
+                return await http.post(url, **arguments)
+
+        return asyncio.run(send())
 
 
 class _WsgiServer(ThreadingMixIn, WSGIServer):

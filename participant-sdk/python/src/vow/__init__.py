@@ -22,7 +22,7 @@ from ._locks import Lock
 from ._propagation.routes import Request, route, trust_header
 from ._sagas import AsyncSaga, Saga, SagaStatus, UnusableOutput
 from ._steps import idempotency_key
-from ._transaction.call import Call, expect
+from ._transaction.call import Call, expect, seata_calls
 from ._transaction.callbacks import after_commit
 from ._transaction.context import ContextExecutor, current, without_transaction
 from ._transaction.interface import Transaction
@@ -56,6 +56,7 @@ __all__ = [
     "expect",
     "idempotency_key",
     "route",
+    "seata_calls",
     "trust_header",
     "without_transaction",
 ]

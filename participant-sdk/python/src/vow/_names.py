@@ -9,11 +9,12 @@ import secrets
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from ._errors import misuse
+from ._errors import fail, misuse
 
 MAX_TERM = (1 << 28) - 1
 MAX_SEQUENCE = (1 << 28) - 1
 MAX_LOCK_NAME_BYTES = 200
+SEATA_HEADERS = ("tx_xid", "tx-xid")  # the second passes servers that drop underscores
 _MAX_LABELS = 15
 _MAX_LABEL_BYTES = 128
 _MAX_HEADER_BRANCHES = 1000
@@ -73,7 +74,7 @@ class Xid(NamedTuple):
 
     @property
     def registered(self) -> bool:
-        return bool(self.session >> 27)
+        return bool(self.session >> 27 & 1)  # a new xid has the whole session ID, of which 28 bits count
 
 
 class Preparation(NamedTuple):
@@ -131,6 +132,31 @@ def parse_context(header: str) -> tuple[str, int]:
     if not match:
         raise ValueError(f"invalid vow-context {header!r}")
     return match[1], int(match[2], 16)
+
+
+def find_context(name: str, headers: Mapping[str, str]) -> tuple[Xid, int]:
+    """Returns the xid and the path from headers with names in lowercase. Raises VOW-5008, which names the handler."""
+    # A server joins the values of a repeated header with commas.
+    values = (value.strip() for header in SEATA_HEADERS for value in headers.get(header, "").split(","))
+    seata_xids = set(filter(None, values))
+
+    if headers.get("vow-context") or not seata_xids:
+        try:
+            text, path = parse_context(headers.get("vow-context", ""))
+        except ValueError:
+            raise fail("bad_context", name) from None
+        if seata_xids - {text}:
+            raise fail("conflicting_xids", name)
+        return Xid.parse(text), path
+
+    text = seata_xids.pop()
+    if seata_xids:
+        raise fail("conflicting_xids", name)
+
+    # A native commit covers only the branches that its calls have returned, so it would lose the work.
+    if not re.fullmatch(_XID, text) or not Xid.parse(text).registered:
+        raise fail("unregistered_xid", name)
+    return Xid.parse(text), 1 + secrets.randbelow(_MASK - 1)
 
 
 def format_branches(branches: Iterable[tuple[str, int]]) -> str:

@@ -20,6 +20,7 @@ from ._steps import Step
 from ._threads import EventLoop, Workers, log, spawn
 from ._tracing import Span
 from ._transaction.outcomes import Outcomes
+from ._transaction.registered import ServedPaths
 from ._transaction.shared import SharedBranches
 
 if TYPE_CHECKING:
@@ -65,6 +66,7 @@ class Runtime:
         self.locks = Locks(self.coordinator)
         self.outcomes = Outcomes(self.coordinator)
         self.shared = SharedBranches(self)
+        self.served_paths = ServedPaths()
 
         self._mutex = threading.RLock()
         self._in_use: dict[Hashable, int] = {}

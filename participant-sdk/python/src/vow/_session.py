@@ -97,11 +97,15 @@ class Session:
             cluster_id=self.cluster_id,
             term=self._opened["term"],
             begin_ms=int(time.monotonic() * 1000 + self._clock_offset_ms),
-            timeout_s=max(1, math.ceil(min(timeout, self._opened["max_timeout_s"]))),
+            timeout_s=self.timeout_s(timeout),
             epoch=self.known_epoch["epoch"],
             session=int(self.id),
             sequence=sequence,
         )
+
+    def timeout_s(self, timeout: float) -> int:
+        """Returns the timeout in whole seconds, within the cluster's limits."""
+        return max(1, math.ceil(min(timeout, self._opened["max_timeout_s"])))
 
     def deadline(self, xid: Xid) -> float:
         """Returns the deadline of the transaction on the clock of time.monotonic()."""

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from ._client import Client
 from ._errors import Error
+from ._propagation.headers import asgi_has_context, asgi_headers
 from ._propagation.incoming import MAX_BODY, Exchange, Response, Service
 from ._propagation.lifespan import Application, Message, Receive, Send, serve_lifespan
 from ._propagation.routes import Request, RouteOptions
@@ -50,7 +51,7 @@ class VowMiddleware:
             return await serve_lifespan(self._service.client, self.app, scope, receive, send)
 
         forget_ended_attempt()
-        has_context = any(name.lower() in (b"vow-context", b"tx_xid") for name, _ in scope["headers"])
+        has_context = asgi_has_context(scope)
         if scope["type"] != "http":
             # A WebSocket cannot join, and must not run outside a transaction that it carries.
             return await (send({"type": "websocket.close"}) if has_context else self.app(scope, receive, send))
@@ -153,6 +154,5 @@ async def _run_all(tasks: list[Task]) -> None:
 
 
 def _request(scope: Message) -> Request:
-    headers = {name.decode("latin-1").lower(): value.decode("latin-1") for name, value in scope["headers"]}
     peer, _ = scope.get("client") or ("", 0)
-    return Request(scope["method"], scope["path"], headers, peer, scope)
+    return Request(scope["method"], scope["path"], asgi_headers(scope), peer, scope)

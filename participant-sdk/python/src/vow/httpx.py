@@ -44,11 +44,14 @@ class _LimitedStream(httpx.SyncByteStream):
 
 
 class Transport(httpx.BaseTransport):
-    """Passes the current transaction to `hosts` and `sticky_hosts`, and rejects requests to other hosts in it.
+    """Passes the current transaction to the listed hosts, and rejects requests to other hosts in it.
 
     In a transaction, a status other than 2xx raises vow.ServiceError, unless vow.expect() lists it. Outside one, the
     transport changes nothing, or fails in the mode "mandatory". All calls of a transaction to a sticky host use one
-    connection. `factory` creates the transports that send the requests, for example with TLS settings.
+    connection. `seata_hosts` run Seata's client, and need a registered transaction.
+
+    `factory` creates the transports that send the requests, for example with TLS settings. They must not repeat a
+    request that they have sent, because a registered transaction could commit both executions.
     """
 
     def __init__(
@@ -56,10 +59,11 @@ class Transport(httpx.BaseTransport):
         hosts: Iterable[str] = (),
         *,
         sticky_hosts: Iterable[str] = (),
+        seata_hosts: Iterable[str] = (),
         mode: TransportMode = "supports",
         factory: Callable[[], httpx.BaseTransport] | None = None,
     ) -> None:
-        self._caller = Caller(hosts, sticky_hosts, mode)
+        self._caller = Caller(hosts, sticky_hosts, seata_hosts, mode)
         self._factory = factory or functools.partial(httpx.HTTPTransport, verify=httpx.create_ssl_context())
         self._transport = self._factory()
         self._sticky = StickyPools[httpx.BaseTransport, threading.Lock](threading.Lock)
@@ -97,10 +101,11 @@ class AsyncTransport(httpx.AsyncBaseTransport):
         hosts: Iterable[str] = (),
         *,
         sticky_hosts: Iterable[str] = (),
+        seata_hosts: Iterable[str] = (),
         mode: TransportMode = "supports",
         factory: Callable[[], httpx.AsyncBaseTransport] | None = None,
     ) -> None:
-        self._caller = Caller(hosts, sticky_hosts, mode)
+        self._caller = Caller(hosts, sticky_hosts, seata_hosts, mode)
         self._factory = factory or functools.partial(httpx.AsyncHTTPTransport, verify=httpx.create_ssl_context())
         self._transport = self._factory()
         self._sticky = StickyPools[httpx.AsyncBaseTransport, asyncio.Lock](asyncio.Lock)

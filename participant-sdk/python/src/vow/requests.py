@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator
 from typing import Any
 
 import requests
-from requests.adapters import BaseAdapter
+from requests.adapters import BaseAdapter, HTTPAdapter, Retry
 
 from ._propagation.outgoing import Caller, Outgoing, StickyPools, TransportMode
 
@@ -16,18 +16,24 @@ __all__ = ["Session"]
 
 
 class Session(requests.Session):
-    """Passes the current transaction to `hosts` and `sticky_hosts`, and rejects requests to other hosts in it.
+    """Passes the current transaction to the listed hosts, and rejects requests to other hosts in it.
 
     In a transaction, a status other than 2xx raises vow.ServiceError, unless vow.expect() lists it. Outside one, the
     session changes nothing, or fails in the mode "mandatory". All calls of a transaction to a sticky host use one
-    connection, of a copy of the mounted adapter.
+    connection, of a copy of the mounted adapter. `seata_hosts` run Seata's client, and need a registered transaction,
+    in which an adapter's `max_retries` does not apply.
     """
 
     def __init__(
-        self, hosts: Iterable[str] = (), *, sticky_hosts: Iterable[str] = (), mode: TransportMode = "supports"
+        self,
+        hosts: Iterable[str] = (),
+        *,
+        sticky_hosts: Iterable[str] = (),
+        seata_hosts: Iterable[str] = (),
+        mode: TransportMode = "supports",
     ) -> None:
         super().__init__()
-        self._caller = Caller(hosts, sticky_hosts, mode)
+        self._caller = Caller(hosts, sticky_hosts, seata_hosts, mode)
         self._sticky = StickyPools[BaseAdapter, threading.Lock](threading.Lock)
 
     def get_adapter(self, url: str) -> BaseAdapter:
@@ -77,9 +83,21 @@ def _limit(timeout: Any, outgoing: Outgoing) -> object:
     return outgoing.limit(timeout)
 
 
+def _without_retries(adapter: HTTPAdapter) -> HTTPAdapter:
+    """Returns an adapter that uses the same connections, which copy.copy() would replace."""
+    single = object.__new__(type(adapter))
+    single.__dict__.update(adapter.__dict__)
+    single.max_retries = Retry(0, read=False)
+    return single
+
+
 def _send(
     adapter: BaseAdapter, request: requests.PreparedRequest, options: dict[str, Any], outgoing: Outgoing
 ) -> requests.Response:
+    # A registered transaction could commit both executions of a repeated request.
+    if outgoing.attempt.is_registered and isinstance(adapter, HTTPAdapter):
+        adapter = _without_retries(adapter)
+
     with outgoing.sending(requests.RequestException):
         response = adapter.send(request, **options)
         _limit_body(response.raw, outgoing)

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from ._client import Client
 from ._errors import Error
+from ._propagation.headers import wsgi_has_context
 from ._propagation.incoming import MAX_BODY, Exchange, Response, Service
 from ._propagation.routes import (
     Request,
@@ -55,8 +56,7 @@ class VowMiddleware:
 
     def __call__(self, environ: Environ, start_response: Callable[..., Any]) -> Iterable[bytes]:
         route = self._find_route(environ)
-        has_context = "HTTP_VOW_CONTEXT" in environ or "HTTP_TX_XID" in environ
-        if not self._service.needs_exchange(has_context, route):
+        if not self._service.needs_exchange(wsgi_has_context(environ), route):
             return self.app(environ, start_response)
 
         response = self._respond(Exchange(self._service, _request(environ), route), environ)

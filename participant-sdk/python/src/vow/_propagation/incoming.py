@@ -16,10 +16,10 @@ from .._transaction import CURRENT, Attempt, current_attempt
 from .._transaction.call import is_retryable
 from .._transaction.participant import ExpectedError
 from .._transaction.scope import Mode, Scope
+from .headers import carries_context
 from .routes import UNSAFE_METHODS, Request, Route, RouteOptions
 
 MAX_BODY = 16 << 20
-_CONTEXT_HEADERS = ("vow-context", "tx_xid", "tx-xid")  # WSGI does not distinguish the last two
 
 
 class Body:
@@ -88,7 +88,7 @@ class Exchange:
         self._name = route.name or f"{request.method} {request.path}"
         self._mode = route.mode or service.default.mode
         self._lacks_wrapper = route.lacks_wrapper
-        self._is_called = any(name in request.headers for name in _CONTEXT_HEADERS)
+        self._is_called = carries_context(request.headers)
 
         self._options: dict[str, Any] = {"max_attempts": 1, **service.default.options, **route.options}
         self._share = self._options.pop("share", False)
@@ -147,7 +147,8 @@ class Exchange:
 
         # A handler that swallows a transient error and reports success fails only in the prepare.
         recorded = self._attempts[-1].recorded_error() if self._attempts else None
-        if recorded and recorded.retryable and not error.retryable and error.outcome == "rolled_back":
+        is_undone = error.outcome == "rolled_back" and error.code != "VOW-5074"
+        if recorded and recorded.retryable and not error.retryable and is_undone:
             error = recorded
         return _problem(self._name, error, self._is_called)
 
@@ -181,6 +182,8 @@ class Exchange:
         """Returns the handler's response if the transaction may vote or commit, and raises an error otherwise."""
         attempt = self._attempts[-1]
         relayed = [value for name, value in response.headers if name.lower() == "vow-branches"]
+        if relayed:
+            attempt.has_other_votes = True
 
         is_success = 200 <= response.status < (300 if self._is_called else 400)
         if not is_success:
@@ -237,7 +240,7 @@ def _problem(name: str, error: Error, is_called: bool) -> Response:
     is_unknown = error.outcome == "unknown"
     retryable = is_called if is_unknown else error.retryable
 
-    if error.code == "VOW-5008" or (error.code == "VOW-5061" and not error.xid):
+    if error.code == "VOW-5008":
         status = HTTPStatus.BAD_REQUEST
     elif error.code == "VOW-5063":
         status = HTTPStatus.FORBIDDEN

@@ -48,12 +48,12 @@ class Hosts:
 class Outgoing:
     """One request in a transaction."""
 
-    def __init__(self, attempt: Attempt, method: str, origin: str, path: str, is_sticky: bool) -> None:
+    def __init__(self, attempt: Attempt, method: str, origin: str, path: str, is_sticky: bool, is_seata: bool) -> None:
         self.attempt = attempt
         self.origin = origin
         self.is_sticky = is_sticky
         self._method = method
-        self._call = attempt.call(f"{method} {origin}{path}")
+        self._call = attempt.call(f"{method} {origin}{path}", seata=is_seata)
 
     def headers(self, existing: Mapping[str, object]) -> dict[str, str]:
         """Returns the headers to add to the request. The application's own trace context takes precedence."""
@@ -93,12 +93,15 @@ class Outgoing:
 class Caller:
     """The settings of a transport."""
 
-    def __init__(self, hosts: Iterable[str], sticky_hosts: Iterable[str], mode: TransportMode) -> None:
+    def __init__(
+        self, hosts: Iterable[str], sticky_hosts: Iterable[str], seata_hosts: Iterable[str], mode: TransportMode
+    ) -> None:
         if mode not in ("supports", "mandatory"):
             raise misuse(f"invalid mode {mode!r} of a transport", "use 'supports' or 'mandatory'")
 
         self._hosts = Hosts(hosts)
         self._sticky_hosts = Hosts(sticky_hosts)
+        self._seata_hosts = Hosts(seata_hosts)
         self._mode = mode
         self._warned: set[str] = set()
 
@@ -117,20 +120,25 @@ class Caller:
 
         attempt.check_active("an HTTP client")
         is_sticky = self._sticky_hosts.match(host, port)
-        if not is_sticky and not self._hosts.match(host, port):
+        is_seata = self._seata_hosts.match(host, port)
+        if not (is_sticky or is_seata or self._hosts.match(host, port)):
             error = fail("host_not_listed", origin)
             attempt.fail(error)
             raise error
 
         if origin in attempt.written_hosts and origin not in self._warned:
             self._warned.add(origin)
-            log.warning(
-                "'%s' calls %s again, and that call cannot see the writes of the earlier one; if it must, serve both "
-                "with share=True, and list the host in sticky_hosts",
-                attempt.name,
-                origin,
-            )
-        return Outgoing(attempt, method, origin, parts.path, is_sticky)
+            _warn_of_second_call(attempt, origin)
+        return Outgoing(attempt, method, origin, parts.path, is_sticky, is_seata)
+
+
+def _warn_of_second_call(attempt: Attempt, origin: str) -> None:
+    remedy = "serve both with share=True, and list the host in sticky_hosts"
+    if attempt.is_registered:
+        remedy = "do the work in one call"
+
+    message = "'%s' calls %s again, and that call cannot see the writes of the earlier one; if it must, %s"
+    log.warning(message, attempt.name, origin, remedy)
 
 
 class StickyPools(Generic[C, L]):

@@ -2,12 +2,16 @@
 
 Before its vote may have been sent, any failure rolls a branch back. From then on, only a verdict finishes the branch.
 Without one, the branch stays prepared, and is released to the coordinator's commands and to recovery.
+
+In a registered transaction, the verdict of a vote concerns only its own branch: the transaction may have committed with
+the earlier ones.
 """
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
+import functools
 import itertools
 import math
 import threading
@@ -16,15 +20,15 @@ from abc import abstractmethod
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any, Protocol
 
-from .._errors import Error, fail, transaction_finished
+from .._errors import Error, fail, transaction_finished, verdict_error
 from .._names import Preparation, Xid, barrier_name, branch_name, call_path, format_context
 from .._threads import log
 from .._tracing import Span
-from .call import Call
+from .call import SEATA, Call
 from .callbacks import Callback
 from .context import CURRENT
 from .interface import Transaction
-from .verdicts import request_verdict
+from .verdicts import Body, request_verdict
 
 if TYPE_CHECKING:
     from .._resource import Resource
@@ -51,6 +55,7 @@ class Branch:
         self.preparation = preparation
         self.work = work
         self.prepared = False
+        self.is_registered = False  # true while its vote may count in a registered transaction of unknown outcome
 
 
 class Attempt(Transaction):
@@ -63,6 +68,8 @@ class Attempt(Transaction):
         self.response_headers = {}
 
         self.runtime = runtime
+        self.is_registered = xid.registered
+        self.path = path
         self.span = span
         self.deadline = session.deadline(xid)
         self.deadline_ms = xid.deadline_ms
@@ -72,9 +79,9 @@ class Attempt(Transaction):
         self.cleanups: list[Callable[[], None]] = []  # run when the attempt ends
         self.watchers: dict[type[Watcher], Watcher] = {}
         self.written_hosts: set[str] = set()  # that have prepared a branch for an unsafe method
+        self.has_other_votes = False  # true if inner middleware or a proxied service may have voted for this request
 
         self._session = session
-        self._path = path
         self._mutex = threading.RLock()  # held while a branch is added
         self._branches: list[Branch] = []
         self._calls: list[Call] = []
@@ -84,6 +91,7 @@ class Attempt(Transaction):
         self._errors: list[Error] = []  # explain the failure of a handler
         self._active = True
         self._cancelled_until = math.inf
+        self._vote_deadline = self.deadline + runtime.coordinator.settings.call_timeout
         self._voted = False
 
         span.set(xid=self.xid)
@@ -101,9 +109,18 @@ class Attempt(Transaction):
     def start_saga(self, request: dict[str, Any], key: str | None) -> str:
         """Adds a saga that starts if and only if the transaction commits, and returns its ID."""
 
-    def call(self, target: str = "the service") -> Call:
-        path = call_path(self._path, next(self._call_indexes))
-        call = Call(target, {"vow-context": format_context(self.xid, path), **self.span.traceparent()}, self.fail)
+    def call(self, target: str = "the service", *, seata: bool = False) -> Call:
+        is_seata = seata or SEATA.get()
+        if is_seata and not self.is_registered:
+            error = fail("seata_needs_registered", target)
+            self.fail(error)
+            raise error
+
+        # The names are in lowercase, as gRPC requires. With the xid of a native transaction, a Seata service rejects
+        # its writes, which it would otherwise commit alone.
+        path = call_path(self.path, next(self._call_indexes))
+        headers = {"vow-context": format_context(self.xid, path), "tx_xid": self.xid, **self.span.traceparent()}
+        call = Call(target, headers, is_seata, self.fail)
 
         # Record the call before the check. The prepare does the reverse, so one of the two fails.
         self._calls.append(call)
@@ -162,7 +179,7 @@ class Attempt(Transaction):
         """Adds a tcc branch, whose try the block runs. The block sets `prepared` once the try may take effect."""
         with self._mutex:
             self.check_active(database.name)
-            name = barrier_name(self._path, database.name, next(self._try_indexes))
+            name = barrier_name(self.path, database.name, next(self._try_indexes))
             branch = Branch(database, Preparation.random(self.xid, name), work=None)
 
             # A failed try prevents the commit even if the application catches its error.
@@ -180,7 +197,7 @@ class Attempt(Transaction):
     def _begin_branch(
         self, database: Resource[Any], begin: Callable[[Preparation], BranchWork[Any]]
     ) -> BranchWork[Any]:
-        preparation = Preparation.random(self.xid, branch_name(self._path, database.name))
+        preparation = Preparation.random(self.xid, branch_name(self.path, database.name))
         work = begin(preparation)
         self._add(Branch(database, preparation, work))
         return work
@@ -226,7 +243,7 @@ class Attempt(Transaction):
 
         try:
             self._end_watchers(error)
-            self._ended(error)
+            error = self._ended(error)
         finally:
             outcome = "prepared" if self.response_headers and self._voted else self.outcome
             self.span.end(outcome or "unknown", error)
@@ -249,8 +266,9 @@ class Attempt(Transaction):
             if branch.work:
                 self._prepare_branch(branch, branch.work)
 
-        # Check for a cancellation one last time. No vote has been sent yet, so the branches can still roll
-        # back.
+        self._check_cancelled()
+
+    def _check_cancelled(self) -> None:
         if self._cancelled_until != math.inf:
             raise fail("stopped", self.name)
 
@@ -288,6 +306,18 @@ class Attempt(Transaction):
     def _decide(self) -> None:
         """Sends the votes, and sets `outcome` if a verdict arrives. Idempotent."""
 
+    def _send_votes(self) -> None:
+        """Sends each vote in a request of its own. Raises an error unless all are accepted. Idempotent."""
+        for branch in self._branches:
+            branch.is_registered = self.is_registered
+            response = self._request("votes", functools.partial(self._vote_of, branch), self._vote_deadline)
+
+            if response["verdict"] == "rolled_back":
+                branch.is_registered = False
+                self.outcome = "rolled_back"
+            if response["verdict"] != "accepted":
+                raise verdict_error(self.name, response, self.outcome or "rolled_back")
+
     def _end_watchers(self, error: BaseException | None) -> None:
         while self.watchers:
             _, watcher = self.watchers.popitem()
@@ -297,8 +327,9 @@ class Attempt(Transaction):
             except Exception:  # a stray thread still uses the library's objects
                 log.exception("cannot discard the changes of '%s'", self.name)
 
-    def _ended(self, error: BaseException | None) -> None:
-        """Runs after all branches are finished or released."""
+    @abstractmethod
+    def _ended(self, error: BaseException | None) -> BaseException | None:
+        """Runs after all branches are finished or released. Returns the error for the caller."""
 
     def _abort(self, error: BaseException) -> BaseException:
         """Rolls back all branches before the vote, and returns the error for the caller."""
@@ -325,7 +356,7 @@ class Attempt(Transaction):
 
         # Finish the xa branches first, because a tcc callback may need their locks.
         for branch in sorted(self._branches, key=lambda branch: branch.preparation.is_barrier):
-            if not branch.prepared:
+            if not branch.prepared or branch.is_registered:
                 continue
 
             with self.span.child("phase_two", xid=self.xid, resource=branch.database.name) as span:
@@ -363,7 +394,7 @@ class Attempt(Transaction):
         resource = branch.database.name
         return {"branch": name, "nonce": nonce, "resource": resource, "vote_kind": "prepared", "session": session.id}
 
-    def _request(self, operation: str, body: Callable[[Session], object], until: float) -> dict[str, Any]:
+    def _request(self, operation: str, body: Body, until: float) -> dict[str, Any]:
         """Repeats a request until it has a verdict. Raises VOW-2008 if there is none in time."""
         path = f"{self.xid}/{operation}"
         coordinator = self.runtime.coordinator

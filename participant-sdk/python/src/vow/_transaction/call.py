@@ -12,6 +12,7 @@ from .._errors import Error, ServiceError, fail, misuse
 from .._names import parse_branches
 
 _EXPECTED: ContextVar[frozenset[int]] = ContextVar("vow.expected_statuses", default=frozenset())
+SEATA: ContextVar[bool] = ContextVar("vow.calls_seata", default=False)
 _RETRYABLE_STATUSES = (429, 502, 503, 504)  # unless a problem in the body says otherwise
 
 
@@ -31,6 +32,19 @@ def expect(*statuses: int) -> Iterator[None]:
         _EXPECTED.reset(token)
 
 
+@contextlib.contextmanager
+def seata_calls() -> Iterator[None]:
+    """Marks the calls in the block as calls to Seata services, like those to a transport's `seata_hosts`.
+
+    Such a call needs a registered transaction. Any 2xx completes it, and no other status does.
+    """
+    token = SEATA.set(True)
+    try:
+        yield
+    finally:
+        SEATA.reset(token)
+
+
 def is_retryable(status: int, body: bytes) -> bool:
     """Returns true if a new transaction may succeed after this error response."""
     return _parse_problem(body).get("retryable", status in _RETRYABLE_STATUSES) is True
@@ -47,10 +61,13 @@ def _parse_problem(body: bytes) -> dict[str, Any]:
 class Call:
     """A request to another service. The transaction cannot commit until complete() has accepted the response."""
 
-    def __init__(self, target: str, headers: dict[str, str], on_failure: Callable[[Error], None]) -> None:
+    def __init__(
+        self, target: str, headers: dict[str, str], is_seata: bool, on_failure: Callable[[Error], None]
+    ) -> None:
         self.target = target
         self.headers = headers  # for the request
         self.branches: list[tuple[str, int]] | None = None  # of the response, once the call is complete
+        self._is_seata = is_seata
         self._on_failure = on_failure
         self._expected = _EXPECTED.get()
 
@@ -66,6 +83,12 @@ class Call:
             raise
 
     def _read(self, headers: Mapping[str, str], status: int, body: bytes) -> list[tuple[str, int]]:
+        # A Seata service lists no branches, and does not undo a failed request.
+        if self._is_seata:
+            if not 200 <= status < 300:
+                raise self._service_error(status, body)
+            return []
+
         header = next((value for name, value in headers.items() if name.lower() == "vow-branches"), None)
 
         if not 200 <= status < 300:

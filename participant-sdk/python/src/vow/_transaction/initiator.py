@@ -7,39 +7,51 @@ import math
 import time
 from typing import TYPE_CHECKING, Any, cast
 
-from .._errors import Error, Outcome, describe, misuse, verdict_error
-from .._names import to_json
+from .._errors import Error, Outcome, describe, fail, misuse, verdict_error
+from .._names import Xid, to_json
 from .._sagas import check_size
 from .._tracing import Span
 from .attempt import Attempt
+from .registered import begin_registered
 
 if TYPE_CHECKING:
     from .._runtime import Runtime
-    from .._session import Session
+    from .._session import Coordinator, Session
     from .scope import Options
 
 _MAX_WAIT = 3600  # the coordinator rejects a longer wait
+_ROLLBACK_POLL = 1  # the seconds for which the leader holds each request for a registered rollback
+_ROLLBACK_PAUSE = 0.05  # between those requests, which return immediately if a branch needs an operator
+_UNDECIDED = ("unknown", "overloaded")
+
+
+def _begin_native(coordinator: Coordinator, name: str, timeout: float) -> tuple[Session, Xid]:
+    while True:
+        session = coordinator.require(name, timeout)
+        if xid := session.new_xid(timeout):
+            return session, xid
 
 
 class Initiator(Attempt):
     def __init__(self, runtime: Runtime, name: str, span: Span, labels: list[str], options: Options) -> None:
-        xid = None
-        timeout = options.get("timeout", 60)
+        display_name = name.encode(errors="replace")[:64].decode(errors="ignore")
+        begin = begin_registered if options.get("registered") else _begin_native
         try:
             runtime.check_open()
-            while xid is None:
-                session = runtime.coordinator.require(name, timeout)
-                xid = session.new_xid(timeout)
+            session, xid = begin(runtime.coordinator, display_name, options.get("timeout", 60))
         except BaseException as error:
             span.end("rolled_back", error)
             raise
 
         super().__init__(runtime, session, name, xid, path=0, span=span)
+        self.may_retry = False  # true if another attempt follows a retryable error
+        self._timeout = xid.timeout_s
+        self._is_finished = False  # true if the response to the commit showed no unfinished branch
         self._sagas: list[dict[str, Any]] = []
         self._outcome_timeout = options.get("outcome_timeout", 30)
         self._completion_timeout = min(options.get("completion_timeout", 5), _MAX_WAIT)
 
-        self._description: dict[str, Any] = {"name": name.encode(errors="replace")[:64].decode(errors="ignore")}
+        self._description: dict[str, Any] = {"name": display_name}
         self._description.update(span.traceparent())
         if labels:
             self._description["labels"] = labels
@@ -49,6 +61,8 @@ class Initiator(Attempt):
         return super().is_used or bool(self._sagas)
 
     def start_saga(self, request: dict[str, Any], key: str | None) -> str:
+        if self.is_registered:
+            raise fail("registered_saga")
         if key is not None:
             remedy = "remove the key; the saga starts once, if and only if the transaction commits"
             raise misuse("a saga that starts in a transaction cannot have a key", remedy)
@@ -64,7 +78,26 @@ class Initiator(Attempt):
             # The first saga has the xid as its ID, and the others add their index.
             return self.xid if len(self._sagas) == 1 else f"{self.xid}.{len(self._sagas) - 1}"
 
+    def _prepare(self) -> None:
+        super()._prepare()
+        if not self.is_registered:
+            return
+
+        # A vote without a verdict leaves no doubt about the outcome, because the commit request is never sent.
+        try:
+            self._send_votes()
+        except Error as error:
+            if error.outcome != "unknown":
+                raise
+            self._check_cancelled()
+            unanswered = [branch for branch in self._branches if branch.is_registered][-1]
+            raise fail("deadline_passed", unanswered.database.name, "vote") from error
+        self._check_cancelled()
+
     def _commit_request(self) -> dict[str, Any]:
+        if self.is_registered:
+            return {"preparations": [], **self._description}
+
         preparations = [{"branch": branch, "nonce": nonce} for branch, nonce in self._preparations()]
         request = {"preparations": preparations, **self._description}
         if self._sagas:
@@ -72,19 +105,27 @@ class Initiator(Attempt):
         return request
 
     def _decide(self) -> None:
-        if not (self._preparations() or self._sagas):
+        # A registered transaction may have branches that this process does not know.
+        if not (self.is_registered or self._preparations() or self._sagas):
             self.outcome = "committed"
             return
 
-        def body(session: Session) -> object:
+        def body(session: Session) -> dict[str, Any]:
+            if self.is_registered:
+                return self._commit_request()
             votes = [{"xid": self.xid, **self._vote_of(branch, session)} for branch in self._branches]
             return {**self._commit_request(), "votes": votes}
 
         span = self.span.child("decision", xid=self.xid)
         try:
             response = self._request("commit", body, self.deadline + self._outcome_timeout)
+            self._is_finished = response["verdict"] == "committed" and not response.get("unfinished")
             self._resolve_outcome(response)
         finally:
+            # This verdict, unlike that of a vote, applies to all branches.
+            if self.outcome != "unknown":
+                for branch in self._branches:
+                    branch.is_registered = False
             span.end(self.outcome or "unknown")
 
     def _resolve_outcome(self, response: dict[str, Any]) -> None:
@@ -97,7 +138,7 @@ class Initiator(Attempt):
         # Any other verdict rejects only this request, and an earlier one whose response was lost may have
         # committed. Request a rollback, whose verdict shows the outcome.
         if verdict != "rolled_back":
-            verdict = self._request_rollback(f"the commit was rejected as {verdict}")
+            verdict = self._request_rollback(f"the commit was rejected as {verdict}")["verdict"]
         if verdict in ("committed", "rolled_back"):
             self.outcome = cast(Outcome, verdict)
 
@@ -107,26 +148,69 @@ class Initiator(Attempt):
         if self.outcome != "committed":
             raise verdict_error(self.name, response, self.outcome or "unknown")
 
-    def _request_rollback(self, reason: str) -> str:
+    def _request_rollback(self, reason: str, wait: float = 0) -> dict[str, Any]:
+        request = {**self._description, "reason": reason, "wait_finished_ms": math.ceil(wait * 1000)}
         until = time.monotonic() + self.runtime.coordinator.settings.call_timeout
         try:
-            response = self._request("rollback", lambda _: {**self._description, "reason": reason}, until)
-            return str(response["verdict"])
+            return self._request("rollback", lambda _: request, until)
         except Error:
-            return "unknown"
+            return {"verdict": "unknown"}
 
-    def _ended(self, error: BaseException | None) -> None:
+    def _ended(self, error: BaseException | None) -> BaseException | None:
+        if error is not None and self.is_registered and self.outcome == "rolled_back":
+            return self._roll_back_registered(error)
+
         if error is not None:
             # Notify the leader, because the called services may have voted, and would otherwise hold their
             # locks until the deadline.
             if self._calls and not self._voted:
                 self._request_rollback(describe(error))
-            return
+            return error
 
         # Wait for the unfinished branches, so that the caller can read its own writes.
         has_unfinished = self._remote() or any(branch.prepared for branch in self._branches)
+        if self.is_registered:
+            has_unfinished = not self._is_finished
         if has_unfinished and self._completion_timeout > 0:
             self._await_completion()
+        return None
+
+    def _roll_back_registered(self, error: BaseException) -> BaseException:
+        """Requests the rollback, and waits until it has finished. Returns the error for the caller."""
+        if not isinstance(error, Exception):  # an interrupt or a cancellation must not wait
+            self._request_rollback(describe(error))
+            return error
+
+        # AT writes stay visible and locked until they are undone, so another attempt must not begin earlier.
+        will_retry = self.may_retry and isinstance(error, Error) and error.retryable
+        response = self._await_rollback(describe(error), self._timeout if will_retry else self._completion_timeout)
+        is_undone = response["verdict"] == "rolled_back" and not response.get("unfinished")
+
+        if response["verdict"] == "committed":
+            self.outcome = "unknown"
+            failure = fail("committed_by_other", self.name, describe(error))
+        elif will_retry and not is_undone:
+            failure = fail("rollback_unfinished", self.name, describe(error))
+        else:
+            return error
+
+        failure.xid = self.xid
+        failure.__cause__ = error
+        return failure
+
+    def _await_rollback(self, reason: str, timeout: float) -> dict[str, Any]:
+        """Repeats the rollback request until waiting can change nothing, and returns the last response."""
+        until = time.monotonic() + timeout
+        while True:
+            wait = min(max(until - time.monotonic(), 0), _ROLLBACK_POLL)
+            response = self._request_rollback(reason, wait)
+
+            verdict = response["verdict"]
+            is_pending = response.get("unfinished") if verdict == "rolled_back" else verdict in _UNDECIDED
+            is_over = time.monotonic() >= min(until, self._cancelled_until) or self.runtime.closing
+            if not is_pending or is_over:
+                return response
+            time.sleep(_ROLLBACK_PAUSE)
 
     def _await_completion(self) -> None:
         """Repeats the commit request, which the leader now holds until all branches are finished."""

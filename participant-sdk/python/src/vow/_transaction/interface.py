@@ -26,8 +26,11 @@ class Transaction(ABC):
         """The seconds until the deadline."""
 
     @abstractmethod
-    def call(self, target: str = "the service") -> Call:
-        """Begins a request to another service, for protocols that have no ready-made helper. Errors name `target`."""
+    def call(self, target: str = "the service", *, seata: bool = False) -> Call:
+        """Begins a request to another service, for protocols that have no ready-made helper. Errors name `target`.
+
+        `seata` marks a service that runs Seata's client, and needs a registered transaction.
+        """
 
     @abstractmethod
     def after_commit(self, callback: Callable[[], object]) -> None:

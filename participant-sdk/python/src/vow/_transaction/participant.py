@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import contextlib
-import functools
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from .._errors import Error, fail, misuse, verdict_error
 from .._names import Preparation, Xid, branch_name, format_branches
+from .._threads import log
 from .._tracing import Span
 from .attempt import Attempt
+from .context import CURRENT
 from .shared import RECEIPT_ENLISTMENT, SharedBranch
+from .verdicts import request_verdict
 
 if TYPE_CHECKING:
     from .._resource import Resource
@@ -41,6 +43,21 @@ class Participant(Attempt):
     def is_used(self) -> bool:
         return super().is_used or bool(self._shared)
 
+    def admit(self) -> None:
+        """Rejects a duplicate request of a registered transaction, and rolls the transaction back."""
+        # Inner middleware sees the request of the outer one, which is no duplicate.
+        outer = CURRENT.get()
+        if outer and outer.xid == self.xid:
+            outer.has_other_votes = True
+            if outer.path == self.path:
+                return
+
+        if not self.runtime.served_paths.add(self.xid, self.path, self.deadline):
+            self._refuse()
+            error = fail("duplicate_path", self.name)
+            self.span.end("rolled_back", error)
+            raise error
+
     def start_saga(self, request: dict[str, Any], key: str | None) -> str:
         remedy = "start it in the initiator, or with vow.after_commit()"
         raise misuse("a called service cannot start a saga in its caller's transaction", remedy)
@@ -60,7 +77,7 @@ class Participant(Attempt):
         # Leave the branch unchanged for a duplicate or late request, because the transaction may still commit.
         table = self.runtime.shared
         branch = table.take(self.xid, database, self.deadline)
-        if self._path in branch.paths or branch.prepared:
+        if self.path in branch.paths or branch.prepared:
             table.put_back(branch)
             raise fail("duplicate_call", database.name)
 
@@ -74,15 +91,15 @@ class Participant(Attempt):
             table.remove(branch, error)
             raise
 
-        branch.paths.add(self._path)
+        branch.paths.add(self.path)
         self._shared.append(branch)
         return branch.work
 
     def _receipt(self, database: Resource[Any]) -> str:
-        return branch_name(self._path, database.name)
+        return branch_name(self.path, database.name)
 
     def _send_enlistment(self, database: Resource[Any], name: str, enlistment: int) -> None:
-        def body(session: Session) -> object:
+        def body(session: Session) -> dict[str, Any]:
             return {"branch": name, "resource": database.name, "session": session.id, "enlistment": str(enlistment)}
 
         response = self._request("enlistments", body, self.deadline)
@@ -130,20 +147,41 @@ class Participant(Attempt):
         return [(name, 0) for pair in pairs for name in pair]
 
     def _decide(self) -> None:
-        until = self.deadline + self.runtime.coordinator.settings.call_timeout
-        for branch in self._branches:
-            response = self._request("votes", functools.partial(self._vote_of, branch), until)
-            if response["verdict"] == "rolled_back":
-                self.outcome = "rolled_back"
-            if response["verdict"] != "accepted":
-                raise verdict_error(self.name, response, self.outcome or "unknown")
-
+        self._send_votes()
         self.response_headers["vow-branches"] = format_branches(self._preparations() + self._shared_names())
 
         # Watch before the branches are released, because their commands may follow immediately.
         if self.callbacks:
             preparations = [branch.preparation for branch in (*self._branches, *self._shared)]
             self.runtime.outcomes.watch(self.xid, self.deadline + _OUTCOME_TIMEOUT, preparations, self._on_outcome)
+
+    def _ended(self, error: BaseException | None) -> BaseException | None:
+        # A Seata caller may ignore the failure, and its commit would cover the part of the request that has voted.
+        if error is not None and self.is_registered:
+            has_voted = any(branch.is_registered for branch in self._branches)
+            if has_voted or self._calls or self.has_other_votes:
+                self._refuse()
+        return error
+
+    def _refuse(self) -> None:
+        """Rolls back a registered transaction, with the refused vote of a branch that has no work."""
+        # The process's grant must allow the resource.
+        resources = [branch.database.name for branch in self._branches]
+        resource = next(iter(resources or self.runtime.registry.databases), "relay")
+        vote = {"branch": "refusal", "nonce": 1, "resource": resource, "vote_kind": "refused"}
+
+        # Ignore a cancellation, which does not keep the caller from committing.
+        coordinator = self.runtime.coordinator
+        path = f"{self.xid}/votes"
+        try:
+            response = request_verdict(coordinator, self.name, path, lambda _: vote, lambda: self._vote_deadline)
+        except Error:
+            response = {"verdict": "unknown"}
+
+        # A mismatch means that the transaction has committed without this branch.
+        if response["verdict"] != "rolled_back" or response.get("reason") == "preparation_mismatch":
+            message = "cannot roll back %s after '%s' failed; a commit may include part of the request's work"
+            log.warning(message, self.xid, self.name)
 
     def _on_outcome(self, committed: bool) -> None:
         def run_callbacks() -> None:

@@ -9,7 +9,7 @@ from concurrent.futures import Future
 from typing import TYPE_CHECKING, Literal, TypedDict, TypeVar, get_args
 
 from .._errors import Error, fail, misuse, verdict_error
-from .._names import Xid, format_labels, parse_context
+from .._names import find_context, format_labels
 from .._threads import backoff, log
 from .._tracing import Span
 from .attempt import Attempt
@@ -36,15 +36,19 @@ class Options(TypedDict, total=False):
     labels: Mapping[str, object]
     outcome_timeout: float  # the time after the deadline for which a lost outcome is queried; 30
     completion_timeout: float  # for which a commit waits until the branches of other services are visible; 5
+    registered: bool  # lets Seata services join, at the cost of a log record for the begin and each vote; False
     traceparent: str  # the parent of the transaction's span; the current span
 
 
 class Scope:
     """A `with` or `async with` block that commits when it ends, or rolls back if it raises."""
 
-    def __init__(self, runtime: Runtime, begin: Callable[[], Attempt], outer: Attempt | None = None) -> None:
+    def __init__(
+        self, runtime: Runtime, begin: Callable[[], Attempt], outer: Attempt | None = None, begin_blocks: bool = False
+    ) -> None:
         self._runtime = runtime
         self._begin = begin
+        self._begin_blocks = begin_blocks  # even with a session
         self._outer = outer
 
     def __enter__(self) -> Transaction:
@@ -55,7 +59,7 @@ class Scope:
             return self._outer
 
         # Without a session, the begin would block the event loop.
-        if self._runtime.coordinator.current:
+        if self._runtime.coordinator.current and not self._begin_blocks:
             transaction = self._begin()
         else:
             transaction = await asyncio.wrap_future(self._in_thread("begin", self._begin))
@@ -125,7 +129,9 @@ class Scope:
 
     async def _end_async(self, error: BaseException | None) -> None:
         """Ends the transaction on a thread. A cancellation is raised only after the outcome is set."""
-        done = asyncio.wrap_future(self._in_thread("commit", lambda: self._end(error)))
+        # A registered transaction may wait long for its rollback, and must not take the threads of the others.
+        pool = "commit-registered" if self._attempt.is_registered else "commit"
+        done = asyncio.wrap_future(self._in_thread(pool, lambda: self._end(error)))
 
         cancellation = None
         while not done.done():
@@ -196,7 +202,7 @@ def single_attempt(runtime: Runtime, name: str, options: Options) -> Scope:
         span = Span.start("transaction", options.get("traceparent"), name=name)
         return Initiator(runtime, name, span, labels, options)
 
-    return Scope(runtime, begin, _enclosing(runtime))
+    return Scope(runtime, begin, _enclosing(runtime), begin_blocks=options.get("registered", False))
 
 
 class Attempts:
@@ -210,7 +216,7 @@ class Attempts:
         self._outer = _enclosing(runtime)
         self._left = 1 if self._outer else options.get("max_attempts", 12)
         self._delays = backoff(0.01, 2)
-        self._last: Attempt | None = None
+        self._last: Initiator | None = None
         self._retry_of: list[str] = []
         self._span = Span() if self._outer else Span.start("transaction", options.get("traceparent"), name=name)
 
@@ -225,7 +231,7 @@ class Attempts:
         self._span.end(outcome, error)
 
     def next(self) -> Scope:
-        return Scope(self._runtime, self._begin, self._outer)
+        return Scope(self._runtime, self._begin, self._outer, begin_blocks=self._options.get("registered", False))
 
     def _begin(self) -> Attempt:
         # All later attempts refer to the first.
@@ -238,6 +244,7 @@ class Attempts:
         span = self._span.child("attempt", name=self._name)
         self._last = None  # remains if the attempt cannot begin
         self._last = begin(self._runtime, self._name, span, self._labels + self._retry_of, self._options)
+        self._last.may_retry = self._left > 1
         return self._last
 
     def delay(self, error: Error) -> float:
@@ -255,20 +262,13 @@ class Attempts:
 
 def serve(runtime: Runtime, name: str, headers: Mapping[str, str], share: bool) -> Scope:
     headers = {key.lower(): value for key, value in headers.items()}
+    xid, path = find_context(name, headers)
 
     def join() -> Attempt:
         runtime.check_open()
         reject_in_local("a served call")
-
-        if "vow-context" not in headers and ("tx_xid" in headers or "tx-xid" in headers):
-            raise fail("bad_context", name)
-        try:
-            text, path = parse_context(headers.get("vow-context", ""))
-        except ValueError:
-            raise fail("bad_context", name) from None
-        xid = Xid.parse(text)
-        if xid.registered:
-            raise fail("bad_context", name)
+        if xid.registered and share:
+            raise fail("registered_share", name)
 
         # The session identifies the cluster, and converts the xid's deadline to the local clock.
         session = runtime.coordinator.require(name, min(xid.timeout_s, _MAX_SESSION_WAIT))
@@ -276,6 +276,9 @@ def serve(runtime: Runtime, name: str, headers: Mapping[str, str], share: bool) 
             raise verdict_error(name, {"verdict": "wrong_cluster"}, "rolled_back")
 
         span = Span.start("serve", headers.get("traceparent"), name=name)
-        return Participant(runtime, session, name, xid, path, span, share)
+        participant = Participant(runtime, session, name, xid, path, span, share)
+        if xid.registered:
+            participant.admit()
+        return participant
 
-    return Scope(runtime, join)
+    return Scope(runtime, join, begin_blocks=xid.registered)

@@ -151,7 +151,7 @@ class SharedBranches:
             span.end("prepared" if branch.prepared else "failed")
 
     def _send_vote(self, xid: str, vote: dict[str, Any]) -> str:
-        def body(session: Session) -> object:
+        def body(session: Session) -> dict[str, Any]:
             return {**vote, "session": session.id}
 
         coordinator = self._runtime.coordinator

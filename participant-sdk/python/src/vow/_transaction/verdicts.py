@@ -9,17 +9,19 @@ from typing import Any
 from .._errors import VERDICT_CODES, fail
 from .._session import Coordinator, Session
 
-_VERDICTS = {"committed", "rolled_back", "nothing_to_commit", "accepted", "open", *VERDICT_CODES}
+Body = Callable[[Session], dict[str, Any]]
+_VERDICTS = {"committed", "rolled_back", "nothing_to_commit", "accepted", *VERDICT_CODES}
 
 
 def request_verdict(
-    coordinator: Coordinator, name: str, path: str, body: Callable[[Session], object], until: Callable[[], float]
+    coordinator: Coordinator, name: str, path: str, body: Body, until: Callable[[], float]
 ) -> dict[str, Any]:
     """Repeats a request until it has a verdict. Raises VOW-2008 if there is none by the time that `until` returns."""
     cause = None
     while True:
         if session := coordinator.wait(0.1):
-            reply = session.request("POST", f"/v1/transactions/{path}", body(session))
+            request = body(session)
+            reply = session.request("POST", f"/v1/transactions/{path}", request, request.get("wait_finished_ms", 0))
             if reply.code in ("invalid", "denied", "overloaded"):
                 return {"verdict": reply.code, "message": reply.message}
 

@@ -10,10 +10,13 @@ from typing import Any
 from asgiref.sync import iscoroutinefunction, markcoroutinefunction, sync_to_async
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
+from django.core.handlers.asgi import ASGIRequest
 from django.http import HttpRequest, HttpResponse
 from django.urls import Resolver404, get_resolver
 from django.utils.module_loading import import_string
 
+from .._names import SEATA_HEADERS
+from .._propagation.headers import asgi_has_context, asgi_headers, wsgi_has_context
 from .._propagation.incoming import MAX_BODY, Body, Exchange, Response, Service
 from .._propagation.routes import Request, Route, RouteOptions, declared_route, is_any_declared
 from .._transaction.context import forget_ended_attempt
@@ -80,11 +83,16 @@ class VowMiddleware:
 
     def _exchange(self, request: HttpRequest) -> Exchange | None:
         route = _find_route(request)
-        has_context = "HTTP_VOW_CONTEXT" in request.META or "HTTP_TX_XID" in request.META
+        scope = request.scope if isinstance(request, ASGIRequest) else None
+        has_context = wsgi_has_context(request.META) or (scope is not None and asgi_has_context(scope))
         if not self._service.needs_exchange(has_context, route):
             return None
 
+        # Django's ASGI handler omits the headers with an underscore, which the scope still has.
         headers = {name.lower(): value for name, value in request.headers.items()}
+        if scope is not None:
+            headers.update((name, value) for name, value in asgi_headers(scope).items() if name in SEATA_HEADERS)
+
         peer = request.META.get("REMOTE_ADDR", "")
         return Exchange(self._service, Request(request.method or "", request.path, headers, peer, request), route)
 

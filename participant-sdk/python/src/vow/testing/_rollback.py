@@ -86,6 +86,7 @@ class _Rehearsal(Initiator):
         message = f"check_rollback has rolled back the first attempt of '{self.name}'"
         raise RolledBack("VOW-2101", message, retryable=True)
 
-    def _ended(self, error: BaseException | None) -> None:
-        super()._ended(error)
+    def _ended(self, error: BaseException | None) -> BaseException | None:
+        error = super()._ended(error)
         self._check.verify(self.name, self.xid, self._before)
+        return error
