@@ -40,8 +40,11 @@ build_sdk_programs() {
 }
 
 build_seata_programs() { # dev|quick
-  local versions=(2.6.0 1.8.0)
-  [ "$1" = quick ] || versions+=(2.0.0)
+  local versions=(2.6.0 1.6.1)
+  if [ "$1" != quick ]; then
+    versions+=(2.3.0 2.0.0 1.8.0 1.7.1 1.5.2 1.4.2 1.3.0)
+    need_mysql
+  fi
   need_packages_of java
   required_step "build the Seata clients" build_seata_clients "${versions[@]}"
 }

@@ -10,7 +10,7 @@ KEEP_RUNNING = {"transport.enableTmClientChannelCheckFailFast": "false",
                 "transport.enableRmClientChannelCheckFailFast": "false", "transport.rpcTmRequestTimeout": 3000}
 
 
-class Access(unittest.TestCase):
+class AccessTest(unittest.TestCase):
     version = LATEST
 
     def start_service(self, secret_key, network):
@@ -25,6 +25,8 @@ class Access(unittest.TestCase):
         with self.assertRaisesRegex(JavaError, "(?i)can not (connect|register)|no available service"):
             service.begin()
 
+
+class Access(AccessTest):
     def test_correct_key_is_accepted(self):
         self.start_service("correct-secret", "127.0.0.0/8").begin().commit()
 
@@ -38,3 +40,11 @@ class Access(unittest.TestCase):
 @nightly
 class Access180(Access):
     version = "1.8.0"
+
+
+@nightly
+class Access142(AccessTest):
+    version = "1.4.2"
+
+    def test_client_that_cannot_sign_is_rejected(self):
+        self.assert_rejected(self.start_service("correct-secret", "127.0.0.0/8"))

@@ -2,16 +2,11 @@
 import signal
 
 from processes import wait_until
-from seata.fixture import SeataTest, nightly
+from seata.fixture import FAILED_COMMIT, SeataTest, nightly
 from seata.service import BALANCE, JavaError, raft_registry
 
 
 class FailoverThroughFollower(SeataTest):
-    def kill_leader(self):
-        leader = self.cluster.nodes[1].process
-        leader.kill()
-        self.addCleanup(leader.start)
-
     def test_open_transaction_keeps_its_locks_and_commits(self):
         session = self.service.begin()
         self.debit_everywhere(session, 10)
@@ -27,7 +22,7 @@ class FailoverThroughFollower(SeataTest):
         session.debit(self.at, 10)
         self.cluster.vow("tx", "rollback", session.xid, "--reason", "test")
         self.kill_leader()
-        with self.assertRaisesRegex(JavaError, "will be rollback"):
+        with self.assertRaisesRegex(JavaError, FAILED_COMMIT):
             session.commit()
         self.assert_debited(0, self.at)
 
@@ -49,7 +44,7 @@ class RaftRegistry(SeataTest):
     """Client 1.8 does not have this registry."""
 
     @classmethod
-    def client_settings(cls):
+    def client_settings(cls, application):
         return raft_registry(cls.cluster)
 
     def wait_until_client_uses(self, node):

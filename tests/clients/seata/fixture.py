@@ -10,49 +10,73 @@ from servers import Cluster, Mariadb, Postgres, Sandbox
 QUICK = "VOW_QUICK" in os.environ
 nightly = unittest.skipIf(QUICK, "nightly")
 
+LOCK_CONFLICT = "LockWaitTimeoutException|LockConflictException"
+FAILED_COMMIT = "Failed to report global commit"
+
 
 class SeataTest(unittest.TestCase):
     """Provides a cluster and databases for each class. After each test, all work must finish by itself."""
 
     version = LATEST
+    mysql_family = Mariadb  # None if PostgreSQL suffices
     accounts = 2
     settle_timeout = 60
 
     @classmethod
     def setUpClass(cls):
         cls.sandbox = cls.enterClassContext(Sandbox(cls.__name__))
-        cls.postgres, cls.mariadb = Postgres(cls.sandbox), Mariadb(cls.sandbox)
-        cls.at = Database(cls.postgres, "at_first", cls.accounts)
-        cls.at_mariadb = Database(cls.mariadb, "at_second", cls.accounts)
-        cls.xa = Database(cls.postgres, "xa_first")
-        cls.xa_mariadb = Database(cls.mariadb, "xa_second")
-        cls.tcc = Database(cls.postgres, "tcc")
-        cls.databases = [cls.at, cls.at_mariadb, cls.xa, cls.xa_mariadb, cls.tcc]
-        cls.cluster = Cluster(cls.sandbox)
+        cls.create_databases()
+        cls.cluster = cls.start_cluster()
         cls.service = cls.start_service()
 
     @classmethod
-    def client_settings(cls):
+    def create_databases(cls):
+        postgres = Postgres(cls.sandbox)
+        cls.at = Database(postgres, "at_first", cls.accounts)
+        cls.xa = Database(postgres, "xa_first")
+        cls.tcc = Database(postgres, "tcc")
+        cls.servers, cls.databases = [postgres], [cls.at, cls.xa, cls.tcc]
+
+        if cls.mysql_family:
+            mysql = cls.mysql_family(cls.sandbox)
+            cls.at_mysql = Database(mysql, "at_second", cls.accounts)
+            cls.xa_mysql = Database(mysql, "xa_second")
+            cls.servers.append(mysql)
+            cls.databases += [cls.at_mysql, cls.xa_mysql]
+
+    @classmethod
+    def start_cluster(cls):
+        return Cluster(cls.sandbox)
+
+    @classmethod
+    def client_predates(cls, major, minor):
+        return tuple(map(int, cls.version.split("."))) < (major, minor)
+
+    @classmethod
+    def client_settings(cls, application):
         return file_registry(cls.cluster.nodes[0].address("seata.listen"))
 
     @classmethod
     def start_service(cls, application="orders", databases=None):
-        return Service(cls.sandbox, cls.client_settings(), databases or cls.databases, cls.version, application)
+        settings = cls.client_settings(application)
+        return Service(cls.sandbox, settings, databases or cls.databases, cls.version, application)
 
     def setUp(self):
         self.cluster.transfer_leadership(self.cluster.nodes[1])  # The client's node is a follower.
         for database in self.databases:
-            database.query(f"UPDATE account SET balance = {BALANCE}, reserved = 0; DELETE FROM tcc_fence_log")
+            database.query(f"UPDATE account SET balance = {BALANCE}, reserved = 0")
+        self.tcc.query("DELETE FROM tcc_fence_log; DELETE FROM journal")
 
     def tearDown(self):
         self.service.sessions.close()
         self.settle()
 
     def leftovers(self):
+        at_databases = [database for database in self.databases if database.name.startswith("at_")]
         found = {"transactions": self.cluster.unfinished_transactions(),
                  "row locks": self.cluster.row_lock_holders(),
-                 "undo records": self.at.undo_records() + self.at_mariadb.undo_records(),
-                 "prepared branches": self.postgres.prepared_branches() + self.mariadb.prepared_branches(),
+                 "undo records": sum(database.undo_records() for database in at_databases),
+                 "prepared branches": [branch for server in self.servers for branch in server.prepared_branches()],
                  "reservations": self.tcc.query("SELECT reserved FROM account WHERE reserved <> 0")}
         return {kind: value for kind, value in found.items() if value}
 
@@ -70,6 +94,19 @@ class SeataTest(unittest.TestCase):
         self.assertEqual({database.name: BALANCE - database.balance() for database in databases},
                          {database.name: amount for database in databases})
 
+    def wait_for_finding(self, xid):
+        return wait_until("a finding names the transaction", lambda: [
+            found for found in self.cluster.get("/v1/status")["findings"] if found.get("xid") == xid])[0]
+
+    def wait_for_failed_branch(self, xid):
+        wait_until("phase two of a branch has failed", lambda: any(
+            branch.get("last_error") for branch in self.cluster.get(f"/v1/transactions/{xid}")["branches"]))
+
+    def kill_leader(self):
+        leader = self.cluster.nodes[1].process
+        leader.kill()
+        self.addCleanup(leader.start)
+
     def timed(self, function):
         start = time.monotonic()
         function()
@@ -77,6 +114,8 @@ class SeataTest(unittest.TestCase):
 
     def debit_everywhere(self, session, amount):
         """Adds a branch for each mode and database."""
-        for database in (self.at, self.xa, self.at_mariadb, self.xa_mariadb):
-            session.debit(database, amount)
-        session.reserve(amount)
+        for database in self.databases:
+            if database is self.tcc:
+                session.reserve(amount)
+            else:
+                session.debit(database, amount)

@@ -1,9 +1,7 @@
 """AT, TCC and XA with each client version, through a follower."""
-from processes import wait_until
-from seata.fixture import SeataTest, nightly
+from seata.fixture import FAILED_COMMIT, LOCK_CONFLICT, SeataTest, nightly
 from seata.service import BALANCE, JavaError
-
-LOCK_CONFLICT = "LockWaitTimeoutException|LockConflictException"
+from servers import Mysql
 
 
 class Modes(SeataTest):
@@ -21,16 +19,16 @@ class Modes(SeataTest):
     def test_at_on_postgres(self):
         self.check_commit_and_rollback(self.at, lambda session: session.debit(self.at, 10))
 
-    def test_at_on_mariadb(self):
-        self.check_commit_and_rollback(self.at_mariadb, lambda session: session.debit(self.at_mariadb, 10))
+    def test_at_on_mysql(self):
+        self.check_commit_and_rollback(self.at_mysql, lambda session: session.debit(self.at_mysql, 10))
 
     def test_xa_on_postgres(self):
         self.check_commit_and_rollback(self.xa, lambda session: session.debit(self.xa, 10))
 
-    def test_xa_on_mariadb(self):
-        self.check_commit_and_rollback(self.xa_mariadb, lambda session: session.debit(self.xa_mariadb, 10))
+    def test_xa_on_mysql(self):
+        self.check_commit_and_rollback(self.xa_mysql, lambda session: session.debit(self.xa_mysql, 10))
 
-    def test_tcc_with_late_context(self):
+    def test_tcc(self):
         self.check_commit_and_rollback(self.tcc, lambda session: session.reserve(10))
 
     def test_one_row_in_several_branches(self):
@@ -78,17 +76,14 @@ class Modes(SeataTest):
         self.assert_debited(0, *self.databases)
         with self.assertRaisesRegex(JavaError, "(?i)branch register failed.*(timeout|timed out|deadline|expired)"):
             session.debit(self.at, 10)
-        with self.assertRaisesRegex(JavaError, "(?i)timeout"):
-            session.commit()
-        self.assert_debited(0, *self.databases)
 
-    def test_commit_after_an_operator_rollback_throws(self):
-        session = self.service.begin()
-        session.debit(self.at, 10)
-        self.cluster.vow("tx", "rollback", session.xid, "--reason", "test")
-        with self.assertRaisesRegex(JavaError, "will be rollback"):
-            session.commit()
-        self.assert_debited(0, self.at)
+        # From 1.6 on, the client notices the timeout itself, and sends a rollback instead of the commit.
+        if self.version == "1.6.1":
+            session.commit()  # The migration guide warns that this returns normally.
+        else:
+            with self.assertRaisesRegex(JavaError, FAILED_COMMIT if self.client_predates(1, 6) else "(?i)timeout"):
+                session.commit()
+        self.assert_debited(0, *self.databases)
 
     def test_dirty_row_blocks_the_rollback_until_it_is_repaired(self):
         session = self.service.begin()
@@ -96,8 +91,7 @@ class Modes(SeataTest):
         self.at.query("UPDATE account SET balance = balance + 3 WHERE id = 1")
         with self.assertRaises(JavaError):
             session.call("throw")
-        finding = wait_until("a finding names the transaction", lambda: [
-            found for found in self.cluster.get("/v1/status")["findings"] if found.get("xid") == session.xid])[0]
+        finding = self.wait_for_finding(session.xid)
         self.assertTrue(finding["remedy"])
         self.assertEqual(self.cluster.row_lock_holders(), {session.xid})
         self.assertEqual((self.at.balance(), self.at.undo_records()), (BALANCE - 7, 1))
@@ -106,6 +100,8 @@ class Modes(SeataTest):
         self.assert_debited(0, self.at)
 
     def test_failed_try_gets_an_empty_rollback(self):
+        if self.client_predates(1, 5):
+            self.skipTest("the client has no TCC fence")
         session = self.service.begin()
         with self.assertRaisesRegex(JavaError, "insufficient balance"):
             session.reserve(BALANCE + 1)
@@ -117,25 +113,69 @@ class Modes(SeataTest):
     def begin_with_failed_xa_branches(self):
         session = self.service.begin()
         session.debit(self.at, 10)
-        for database in (self.xa, self.xa_mariadb):
+        for database in (self.xa, self.xa_mysql):
             with self.assertRaisesRegex(JavaError, "(?i)constraint"):
                 session.debit(database, 2_000_000_000)
         return session
 
+    def resolve_failed_xa_branches_of_client_1_3(self, xid):
+        """Applies the remedy of the migration guide: that client never reports an XA branch as unknown."""
+        if not self.client_predates(1, 4):
+            return
+        for branch in self.cluster.get(f"/v1/transactions/{xid}")["branches"]:
+            if branch["protocol"] == "xa":
+                self.assertTrue(branch["last_error"])
+                self.cluster.vow("tx", "resolve", xid, branch["branch"], "--rolled-back", "--reason", "not prepared")
+
     def test_failed_xa_branches_roll_back(self):
-        self.begin_with_failed_xa_branches().rollback()
-        self.assert_debited(0, self.at, self.xa, self.xa_mariadb)
+        session = self.begin_with_failed_xa_branches()
+        session.rollback()
+        self.resolve_failed_xa_branches_of_client_1_3(session.xid)
+        self.assert_debited(0, self.at, self.xa, self.xa_mysql)
 
     def test_failed_xa_branches_do_not_block_a_commit(self):
-        self.begin_with_failed_xa_branches().commit()
+        session = self.begin_with_failed_xa_branches()
+        session.commit()
+        self.resolve_failed_xa_branches_of_client_1_3(session.xid)
         self.assert_debited(10, self.at)
-        self.assert_debited(0, self.xa, self.xa_mariadb)
+        self.assert_debited(0, self.xa, self.xa_mysql)
 
 
-class Modes180(Modes):
-    version = "1.8.0"
+@nightly
+class Modes230(Modes):
+    version, mysql_family = "2.3.0", Mysql
 
 
 @nightly
 class Modes200(Modes):
     version = "2.0.0"
+
+
+@nightly
+class Modes180(Modes):
+    version = "1.8.0"
+
+
+@nightly
+class Modes171(Modes):
+    version, mysql_family = "1.7.1", Mysql
+
+
+@nightly
+class Modes161(Modes):
+    version, mysql_family = "1.6.1", Mysql
+
+
+@nightly
+class Modes152(Modes):
+    version, mysql_family = "1.5.2", Mysql
+
+
+@nightly
+class Modes142(Modes):
+    version, mysql_family = "1.4.2", Mysql
+
+
+@nightly
+class Modes130(Modes):
+    version, mysql_family = "1.3.0", Mysql

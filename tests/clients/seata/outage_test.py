@@ -13,27 +13,26 @@ class Outage(SeataTest):
 
     def test_xa_branch_commits_after_its_process_was_suspended(self):
         """MariaDB reports the branch as unknown to the other instance, because the suspended one still owns it."""
-        owner = self.start_service(databases=[self.xa_mariadb])
+        owner = self.start_service(databases=[self.xa_mysql])
         session = self.service.begin()
-        owner.enter("join", session.xid).debit(self.xa_mariadb, 10)
+        owner.enter("join", session.xid).debit(self.xa_mysql, 10)
         owner.process.signal(signal.SIGSTOP)
         session.commit()
         end = time.monotonic() + 300
         while time.monotonic() < end:
             self.assertEqual([found["xid"] for found in self.cluster.unfinished_transactions()], [session.xid])
-            self.assertTrue(self.mariadb.prepared_branches())
+            self.assertTrue(self.xa_mysql.server.prepared_branches())
             time.sleep(5)  # The duration of the suspension is the subject of this test.
         owner.process.signal(signal.SIGCONT)
-        wait_until("the branch has committed", lambda: self.xa_mariadb.balance() == BALANCE - 10, self.settle_timeout)
+        wait_until("the branch has committed", lambda: self.xa_mysql.balance() == BALANCE - 10, self.settle_timeout)
 
         # The owner can execute a command from its closed connection, and then cannot confirm it. Vow must report that.
         if self.cluster.unfinished_transactions():
-            finding = wait_until("a finding names the transaction", lambda: [
-                found for found in self.cluster.get("/v1/status")["findings"] if found.get("xid") == session.xid])[0]
+            finding = self.wait_for_finding(session.xid)
             self.assertEqual(finding["kind"], "xa_branch_unknown")
             branch = self.cluster.get(f"/v1/transactions/{session.xid}")["branches"][0]["branch"]
             self.cluster.vow("tx", "resolve", session.xid, branch, "--committed", "--reason", "it is no longer prepared")
-        self.assert_debited(10, self.xa_mariadb)
+        self.assert_debited(10, self.xa_mysql)
 
     def test_rows_are_released_while_a_tcc_service_is_down(self):
         payments = self.start_service("payments", [self.tcc])

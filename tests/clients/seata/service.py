@@ -4,10 +4,15 @@ import json
 import socket
 
 from processes import BUILD, free_port
-from servers import Postgres
 
 LATEST = "2.6.0"
 BALANCE = 1000
+JDBC_URLS = {
+    "postgres": "jdbc:postgresql://{address}/{database}?user=test",
+    "mariadb": "jdbc:mariadb://{address}/{database}?user=root",
+    # MariaDB's driver would otherwise accept this URL too.
+    "mysql": "jdbc:mysql://{address}/{database}?user=root&useSSL=false&disableMariaDbDriver",
+}
 
 
 def file_registry(addresses):
@@ -18,25 +23,45 @@ def raft_registry(cluster):
     return {"registry.type": "raft", "registry.raft.serverAddr": cluster.addresses("seata.metadata_listen")}
 
 
+def seata_tables(server):
+    """Returns the statements that create the tables of Seata's clients."""
+    blob = "BYTEA" if server.name == "postgres" else "LONGBLOB"
+    return f"""
+        CREATE TABLE undo_log (id SERIAL, branch_id BIGINT, xid VARCHAR(128), context VARCHAR(128),
+            rollback_info {blob}, log_status INT, log_created TIMESTAMP, log_modified TIMESTAMP,
+            UNIQUE (xid, branch_id));
+        CREATE TABLE tcc_fence_log (xid VARCHAR(128), branch_id BIGINT, action_name VARCHAR(64), status SMALLINT,
+            gmt_create TIMESTAMP, gmt_modified TIMESTAMP, PRIMARY KEY (xid, branch_id))"""
+
+
+def java_command(main_class, properties, version=LATEST, flags=("-Xmx1g", "-XX:+UseParallelGC")):
+    """Returns the command that runs a class of src/ with a client version and additional system properties."""
+    properties = {"config.type": "file", "config.file.name": "file.conf",
+                  "service.vgroupMapping.default_tx_group": "default",
+                  "org.slf4j.simpleLogger.defaultLogLevel": "warn", "org.slf4j.simpleLogger.showDateTime": "true",
+                  "org.slf4j.simpleLogger.dateTimeFormat": "HH:mm:ss.SSS", **properties}
+    build = BUILD / f"seata-{version}"
+    return ["java", *flags,
+            "--add-opens=java.base/java.lang=ALL-UNNAMED",  # for cglib in old clients
+            *(f"-D{key}={value}" for key, value in properties.items()),
+            "-cp", f"{build}/classes:{(build / 'classpath').read_text()}", main_class]
+
+
 class Database:
-    """A database with accounts, a ledger, and the tables that Seata's clients need."""
+    """A database with accounts, a ledger, a journal of saga steps, and the tables that Seata's clients need."""
 
     def __init__(self, server, name, accounts=2):
         self.server, self.name = server, name
         server.create(name)
-        is_postgres = isinstance(server, Postgres)
-        scheme, user, blob = ("postgresql", "test", "BYTEA") if is_postgres else ("mariadb", "root", "LONGBLOB")
-        self.url = f"jdbc:{scheme}://127.0.0.1:{server.port}/{name}?user={user}"
-        ids = f"generate_series(1, {accounts}) AS seq" if is_postgres else f"seq_1_to_{accounts}"
+        self.url = JDBC_URLS[server.name].format(address=f"127.0.0.1:{server.port}", database=name)
         self.query(f"""
             CREATE TABLE account (id INT PRIMARY KEY, balance INT NOT NULL CHECK (balance > -1000000000), reserved INT);
-            INSERT INTO account SELECT seq, {BALANCE}, 0 FROM {ids};
+            INSERT INTO account
+                WITH RECURSIVE ids (id) AS (SELECT 1 UNION ALL SELECT id + 1 FROM ids WHERE id < {accounts})
+                SELECT id, {BALANCE}, 0 FROM ids;
             CREATE TABLE ledger (id BIGINT PRIMARY KEY);
-            CREATE TABLE undo_log (id SERIAL, branch_id BIGINT, xid VARCHAR(128), context VARCHAR(128),
-                rollback_info {blob}, log_status INT, log_created TIMESTAMP, log_modified TIMESTAMP,
-                UNIQUE (xid, branch_id));
-            CREATE TABLE tcc_fence_log (xid VARCHAR(128), branch_id BIGINT, action_name VARCHAR(64), status SMALLINT,
-                gmt_create TIMESTAMP, gmt_modified TIMESTAMP, PRIMARY KEY (xid, branch_id))""")
+            CREATE TABLE journal (id SERIAL, step INT);
+            {seata_tables(server)}""")
 
     def query(self, sql):
         return [int(value) for value in self.server.query(self.name, sql)]
@@ -101,16 +126,10 @@ class Service:
     def __init__(self, sandbox, settings, databases, version=LATEST, application="orders"):
         self._port = free_port()
         self.sessions = sandbox.enter_context(contextlib.ExitStack())  # Closing a session rolls its transaction back.
-        properties = {"config.type": "file", "config.file.name": "file.conf",
-                      "service.vgroupMapping.default_tx_group": "default",
-                      "org.slf4j.simpleLogger.defaultLogLevel": "warn", "org.slf4j.simpleLogger.showDateTime": "true",
-                      "org.slf4j.simpleLogger.dateTimeFormat": "HH:mm:ss.SSS",
-                      "application": application, "port": self._port,
+        properties = {"application": application, "port": self._port,
                       **{f"database.{database.name}": database.url for database in databases}, **settings}
-        build = BUILD / f"seata-{version}"
-        self.process = sandbox.spawn(f"{application}-{self._port}", [
-            "java", "-Xmx1g", "-XX:+UseParallelGC", *(f"-D{key}={value}" for key, value in properties.items()),
-            "-cp", f"{build}/classes:{(build / 'classpath').read_text()}", "vow.clients.Service"])
+        self.process = sandbox.spawn(f"{application}-{self._port}",
+                                     java_command("vow.clients.Service", properties, version))
         self.process.wait_for_port(self._port)
 
     def restart(self):

@@ -17,7 +17,7 @@ class TransfersWithRaftRegistry(SeataTest):
     settle_timeout = 180  # An idle client first checks its connections 60 s after its start.
 
     @classmethod
-    def client_settings(cls):
+    def client_settings(cls, application):
         return raft_registry(cls.cluster) | TIMEOUTS
 
     def wait_for_commits(self, count):
@@ -50,11 +50,11 @@ class TransfersWithRaftRegistry(SeataTest):
         for number, outcome in self.service.call("outcomes").items():
             transfers[outcome].add(int(number))
         print(f"{kills} kills,", {outcome: len(numbers) for outcome, numbers in transfers.items()}, end=" ", flush=True)
-        debited, credited = (set(database.query("SELECT id FROM ledger")) for database in (self.at, self.at_mariadb))
+        debited, credited = (set(database.query("SELECT id FROM ledger")) for database in (self.at, self.at_mysql))
         self.assertEqual(debited ^ credited, set(), "transfers in only one database")
         self.assertEqual(transfers["committed"] - debited, set(), "acknowledged commits that are missing")
         self.assertEqual(transfers["rejected"] & debited, set(), "rejected transfers that are present")
-        for database, sign in ((self.at, -1), (self.at_mariadb, 1)):
+        for database, sign in ((self.at, -1), (self.at_mysql, 1)):
             self.assertEqual(database.query("SELECT sum(balance) FROM account"),
                              [self.accounts * BALANCE + sign * len(debited)])
 
@@ -62,5 +62,5 @@ class TransfersWithRaftRegistry(SeataTest):
 @nightly
 class TransfersWithFileRegistry(TransfersWithRaftRegistry):
     @classmethod
-    def client_settings(cls):
+    def client_settings(cls, application):
         return file_registry(cls.cluster.addresses("seata.listen")) | TIMEOUTS

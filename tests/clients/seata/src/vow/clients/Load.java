@@ -12,7 +12,6 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
 import org.apache.seata.core.exception.TransactionException;
-import org.apache.seata.core.exception.TransactionExceptionCode;
 
 /** Runs transactions of two branches in a closed loop. */
 public class Load {
@@ -125,10 +124,14 @@ public class Load {
     return "UPDATE account SET balance = balance + (" + amount + ") WHERE id = " + id;
   }
 
+  /** Recognizes the client's own timeout, and the response of the wrong type with which Vow rejects a commit. */
   private static boolean reportsRollback(Throwable error) {
-    for (; error != null; error = error.getCause())
-      if (error instanceof TransactionException cause && cause.getCode() == TransactionExceptionCode.TransactionTimeout)
+    for (; error != null; error = error.getCause()) {
+      if (error instanceof ClassCastException) return true;
+      // The constant does not exist in old clients.
+      if (error instanceof TransactionException cause && cause.getCode().name().equals("TransactionTimeout"))
         return true;
+    }
     return false;
   }
 }

@@ -19,6 +19,12 @@ public class Scopes {
     body.run();
   }
 
+  /** Sends the begin that Seata's state machine engine sends for a machine named "order". */
+  @GlobalTransactional(name = "$Saga_order", rollbackFor = Exception.class)
+  public void stateMachine(Body body) throws Exception {
+    body.run();
+  }
+
   @GlobalLock
   public void globalLock(Body body) throws Exception {
     body.run();

@@ -13,7 +13,9 @@ import java.util.Collections;
 import java.util.List;
 import org.apache.seata.core.context.RootContext;
 import org.apache.seata.discovery.registry.RegistryFactory;
+import org.apache.seata.tm.api.GlobalTransactionContext;
 import org.springframework.context.ApplicationContext;
+import org.springframework.util.MethodInvoker;
 
 /**
  * One application thread that a test controls. A request is a JSON array on one line: a command and its arguments. The
@@ -70,10 +72,14 @@ final class Session implements Runnable {
     switch (command) {
       case "transaction" -> scopes.transaction(this::serveScope);
       case "short_transaction" -> scopes.shortTransaction(this::serveScope);
+      case "state_machine" -> scopes.stateMachine(this::serveScope);
       case "global_lock" -> scopes.globalLock(this::serveScope);
       case "join" -> RootContext.bind(request.get(1).asText());
+      case "commit" -> GlobalTransactionContext.reload(request.get(1).asText()).commit();
+      case "rollback" -> GlobalTransactionContext.reload(request.get(1).asText()).rollback();
       case "sql" -> context.getBean(Databases.class).execute(request.get(1).asText(), request.get(2).asText());
-      case "reserve" -> context.getBean(PaymentAction.class).reserve(request.get(1).asInt(), request.get(2).asInt());
+      case "reserve" -> invoke(context.getBean("payments"), "reserve", request.get(1).asInt(), request.get(2).asInt());
+      case "saga_step" -> invoke(context.getBean("saga"), "execute", request.get(1).asInt());
       case "start_load" -> load.start(
           Load.Workload.valueOf(request.get(1).asText()), request.get(2).asInt(), request.get(3).asInt());
       case "stop_load" -> load.stop();
@@ -84,7 +90,7 @@ final class Session implements Runnable {
     return null;
   }
 
-  private static Object query(String command, JsonNode request, Load load) throws InterruptedException {
+  private static Object query(String command, JsonNode request, Load load) throws Exception {
     return switch (command) {
       case "counters" -> load.counters();
       case "latencies_us" -> load.measureLatenciesUs(request.get(1).asLong());
@@ -96,8 +102,18 @@ final class Session implements Runnable {
 
   /** Returns the addresses to which the client currently sends its requests. */
   @SuppressWarnings("unchecked")
-  private static List<InetSocketAddress> coordinators() {
-    return RegistryFactory.getInstance().aliveLookup(Service.GROUP);
+  private static List<InetSocketAddress> coordinators() throws ReflectiveOperationException {
+    return (List<InetSocketAddress>) invoke(RegistryFactory.getInstance(), "aliveLookup", Service.GROUP);
+  }
+
+  /** Calls a method that does not exist, or belongs to another class, with some clients. */
+  private static Object invoke(Object target, String method, Object... arguments) throws ReflectiveOperationException {
+    var invoker = new MethodInvoker();
+    invoker.setTargetObject(target);
+    invoker.setTargetMethod(method);
+    invoker.setArguments(arguments);
+    invoker.prepare();
+    return invoker.invoke();
   }
 
   private void respond(String key, Object value) throws IOException {
