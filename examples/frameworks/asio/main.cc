@@ -105,7 +105,7 @@ class Bank {
  private:
   asio::awaitable<Response> route(const Request& request) {
     // A forged context could hold row locks until its deadline, so only other banks may send one.
-    const bool has_transaction = request.count("vow-context") != 0;
+    const bool has_transaction = request.count("vow-context") != 0 || request.count("TX_XID") != 0;
     if (has_transaction && !equals_secret(request[http::field::authorization], authorization_)) {
       throw http_error(403, "only other banks may send a transaction");
     }
@@ -159,7 +159,7 @@ class Bank {
   }
 
   static vow::headers context_of(const Request& request) {
-    return {{"vow-context", std::string(request["vow-context"])}};
+    return {{"vow-context", std::string(request["vow-context"])}, {"tx_xid", std::string(request["TX_XID"])}};
   }
 
   const std::string authorization_ = "Bearer " + setting("SERVICE_TOKEN");

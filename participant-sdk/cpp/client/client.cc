@@ -61,6 +61,11 @@ vow::call tx::call(std::string_view host, access_mode mode) {
   return {transaction_, index, std::move(request)};
 }
 
+vow::call tx::seata_call(std::string_view target) {
+  auto [index, request] = transaction_->next_seata_call(target);
+  return {transaction_, index, std::move(request)};
+}
+
 void call::complete(const vow::headers& response_headers) {
   transaction_->complete_call(index_, response_headers);
 }
@@ -172,6 +177,51 @@ void submit(sdk::ThreadPool& pool, const pool_options& limits, std::string_view 
   }
 }
 
+// Returns the context of a request, or throws misuse.
+sdk::Context require_context(std::string_view name, const headers& request) {
+  auto context = sdk::find_context(request);
+  if (context) return *std::move(context);
+
+  if (context.error() == sdk::ContextError::unregistered_xid) throw sdk::unregistered_xid(name);
+  if (context.error() == sdk::ContextError::conflicting_xids) throw sdk::conflicting_xids(name);
+  throw sdk::bad_context(name);
+}
+
+// Runs the handler of a served request, and votes for its branches.
+sdk::DedupCache::Response run_handler(const std::shared_ptr<sdk::Transaction>& participant,
+                                      std::string_view name, const std::function<std::string(tx&)>& body) {
+  try {
+    tx txn(participant);
+    const auto scope = participant->trace().activate();
+    std::string output = body(txn);
+    return {sdk::encode(participant->vote()), std::move(output)};
+  } catch (const already_prepared& cause) {
+    participant->rollback();
+    throw sdk::served_elsewhere(participant->xid(), name, cause.info().message);
+  } catch (...) {
+    std::rethrow_exception(participant->fail_request(std::current_exception()));
+  }
+}
+
+// Runs a request of a native transaction, or replays its response.
+reply run_or_replay(sdk::ClientCore& core, std::string_view name, const sdk::Context& context,
+                    const std::function<sdk::DedupCache::Response()>& run) {
+  // Wait for a running duplicate no longer than the transaction's timeout, after which the response is useless.
+  const auto until =
+      std::chrono::steady_clock::now() + std::chrono::seconds(txn::parse_xid(context.xid)->timeout_s);
+  auto served = core.served_calls().run_once(context, until, run);
+  if (!served) throw sdk::being_served(context.xid, name);
+
+  // Replay only for the initiator. A service that runs twice can send two different requests with one path.
+  const bool may_differ = served->replayed && !sdk::is_call_of_initiator(context.path);
+  if (may_differ) throw sdk::transient(context.xid, name, "a nested call was repeated, and may have changed");
+  if (!served->body) throw sdk::response_not_cached(context.xid, name);
+
+  return {.headers = {{std::string(branches_header), std::move(served->branches)}},
+          .body = *std::move(served->body),
+          .replayed = served->replayed};
+}
+
 }  // namespace
 
 vow::lock client::lock(std::string_view name, const lock_options& options) {
@@ -187,12 +237,17 @@ void client::commit(tx& txn) {
     try {
       txn.impl().commit();
     } catch (...) {
-      std::rethrow_exception(txn.impl().rollback_after(std::current_exception()));
+      const std::exception_ptr thrown = txn.impl().rollback_after(std::current_exception());
+      txn.impl().await_rollback(/*will_retry=*/false);
+      std::rethrow_exception(thrown);
     }
   });
 }
 
-void client::rollback(tx& txn) { txn.impl().rollback(); }
+void client::rollback(tx& txn) {
+  txn.impl().rollback();
+  txn.impl().await_rollback(/*will_retry=*/false);
+}
 
 void client::run_async(std::string name, blocking_function<tx&> body,
                        blocking_function<std::exception_ptr> callback, run_options options) {
@@ -235,54 +290,29 @@ void client::serve_async_erased(std::string name, headers request, std::function
 
 reply client::serve_erased(std::string_view name, const headers& request,
                            const std::function<std::string(tx&)>& body, const run_options& options) {
-  std::optional<sdk::Context> context = sdk::find_context(request);
-  if (!context) throw sdk::bad_context(name);
+  sdk::Context context = require_context(name, request);
+  const bool is_registered = txn::parse_xid(context.xid)->is_registered();
 
-  const auto run = [&]() -> sdk::DedupCache::Response {
-    const auto participant = std::make_shared<sdk::Transaction>(*core_, std::string(name), options, *context);
+  // Serve a context from TX_XID under a random path. It has no path of its own, so a duplicate is
+  // indistinguishable from a new request.
+  const bool has_path = context.path != sdk::root_path;
+  if (!has_path) context.path = core_->random_below(sdk::shared_path - 1) + 1;
+
+  const auto run = [&] {
+    const auto participant = std::make_shared<sdk::Transaction>(*core_, std::string(name), options, context);
     if (tracer* const source = core_->tracer()) {
       participant->start_span("vow.serve", sdk::choose_parent(source, sdk::find_traceparent(request)));
     }
 
-    try {
-      tx txn(participant);
-      const auto scope = participant->trace().activate();
-      std::string output = body(txn);
-      return {sdk::encode(participant->vote()), std::move(output)};
-    } catch (const already_prepared& cause) {
-      participant->rollback();
-      throw sdk::served_elsewhere(context->xid, name, cause.info().message);
-    } catch (...) {
-      std::rethrow_exception(participant->fail_request(std::current_exception()));
-    }
+    return run_handler(participant, name, [&](tx& txn) {
+      if (has_path && is_registered) participant->claim_path();
+      return body(txn);
+    });
   };
+  if (has_path && !is_registered) return run_or_replay(*core_, name, context, run);
 
-  // Serve a context from TX_XID under a random path, and without deduplication. It has no path of its own, so
-  // a duplicate is indistinguishable from a new request.
-  if (context->path == sdk::root_path) {
-    context->path = core_->random_below(sdk::shared_path - 1) + 1;
-    auto [branches, output] = run();
-    return {.headers = {{std::string(branches_header), std::move(branches)}}, .body = std::move(output)};
-  }
-
-  // Run the request, or replay its response. Wait for a running duplicate no longer than the transaction's
-  // timeout, after which the response is useless.
-  const auto until =
-      std::chrono::steady_clock::now() + std::chrono::seconds(txn::parse_xid(context->xid)->timeout_s);
-  auto served = core_->served_calls().run_once(*context, until, run);
-  if (!served) throw sdk::being_served(context->xid, name);
-
-  // Replay only for the initiator. A service that runs twice can send two different requests with one path.
-  // In a registered transaction, each run has a random path.
-  const bool may_differ = served->replayed && !sdk::is_call_of_initiator(context->path) &&
-                          !txn::parse_xid(context->xid)->is_registered();
-  if (may_differ)
-    throw sdk::transient(context->xid, name, "a nested call was repeated, and may have changed");
-  if (!served->body) throw sdk::response_not_cached(context->xid, name);
-
-  return {.headers = {{std::string(branches_header), std::move(served->branches)}},
-          .body = *std::move(served->body),
-          .replayed = served->replayed};
+  auto [branches, output] = run();
+  return {.headers = {{std::string(branches_header), std::move(branches)}}, .body = std::move(output)};
 }
 
 void client::run_erased(std::string_view name, const run_options& options,

@@ -2,11 +2,13 @@
 
 #include <algorithm>
 #include <charconv>
+#include <set>
 
 #include <fmt/format.h>
 
 #include "common/base/bytes.h"
 #include "common/base/checksum.h"
+#include "common/base/strings.h"
 #include "common/types/branch.h"
 #include "common/types/xid.h"
 
@@ -100,6 +102,18 @@ bool is_header(std::string_view name, std::string_view expected) {
                     [](char a, char b) { return (a >= 'A' && a <= 'Z' ? a - 'A' + 'a' : a) == b; });
 }
 
+// Returns the distinct values of TX_XID. A Seata service can repeat the header, and a proxy can join its values.
+std::set<std::string_view> find_seata_xids(const headers& request) {
+  std::set<std::string_view> xids;
+  for (const auto& [name, value] : request) {
+    if (!is_header(name, seata_header) && !is_header(name, seata_header_alias)) continue;
+    for (const std::string_view part : split_at(value, ',')) xids.insert(trim_blanks(part));
+  }
+
+  xids.erase("");
+  return xids;
+}
+
 }  // namespace
 
 Path call_path(Path caller, std::uint32_t call_index) {
@@ -155,16 +169,25 @@ std::optional<Context> parse_context(std::string_view text) {
   return context;
 }
 
-std::optional<Context> find_context(const headers& request) {
-  std::optional<Context> seata;
+Result<Context, ContextError> find_context(const headers& request) {
+  const std::set<std::string_view> seata_xids = find_seata_xids(request);
+  if (seata_xids.size() > 1) return Failure{ContextError::conflicting_xids};
+
   for (const auto& [name, value] : request) {
-    if (is_header(name, context_header) && !value.empty()) return parse_context(value);
-    if (!is_header(name, seata_header)) continue;
-    // A native transaction commits only the branches that its calls have returned, so it would lose the work.
-    const auto xid = txn::parse_xid(value);
-    if (xid && xid->is_registered()) seata = Context{value};
+    if (!is_header(name, context_header) || value.empty()) continue;
+    std::optional<Context> context = parse_context(value);
+    if (!context) return Failure{ContextError::invalid};
+    if (!seata_xids.empty() && !seata_xids.contains(context->xid))
+      return Failure{ContextError::conflicting_xids};
+    return *std::move(context);
   }
-  return seata;
+  if (seata_xids.empty()) return Failure{ContextError::invalid};
+
+  // A native transaction commits only the branches that its calls have returned, so it would lose the work.
+  const std::string_view text = *seata_xids.begin();
+  const auto xid = txn::parse_xid(text);
+  if (!xid || !xid->is_registered()) return Failure{ContextError::unregistered_xid};
+  return Context{std::string(text)};
 }
 
 std::string_view find_traceparent(const headers& request) {

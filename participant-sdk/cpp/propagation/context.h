@@ -5,7 +5,7 @@
 //    vow-branches  1.<branch>.<decimal nonce>,... or "1" if there are no branches.
 //                  Nonce 0 denotes a shared branch that is not prepared yet.
 //
-//    TX_XID        <xid>, Seata's header. It names a registered transaction and has no path.
+//    TX_XID        <xid>, Seata's header. It has no path, and suffices only in a registered transaction.
 //
 // The leading number is the format version. Parsers reject unknown versions, because a partly understood
 // context could lose work.
@@ -17,6 +17,8 @@
 #include <string>
 #include <string_view>
 #include <vector>
+
+#include "common/base/result.h"
 
 #include "vow/branch.h"
 #include "vow/call.h"
@@ -56,9 +58,14 @@ struct Context {
 
 [[nodiscard]] std::string encode(const Context& context);
 [[nodiscard]] std::optional<Context> parse_context(std::string_view text);
-// Parses `vow-context`, or TX_XID if that header is missing or empty. A context from TX_XID has the root
-// path. Returns nullopt if both are missing, or if the header is malformed.
-[[nodiscard]] std::optional<Context> find_context(const headers& request);
+
+enum class ContextError : std::uint8_t {
+  invalid,           // Both headers are missing, or `vow-context` is malformed.
+  unregistered_xid,  // TX_XID is alone, and does not name a registered transaction.
+  conflicting_xids,  // The headers name several transactions.
+};
+// Parses `vow-context`, or TX_XID if that header is missing or empty. A context from TX_XID has the root path.
+[[nodiscard]] Result<Context, ContextError> find_context(const headers& request);
 // Returns the unvalidated `traceparent` header, or an empty string.
 [[nodiscard]] std::string_view find_traceparent(const headers& request);
 // Returns the value of a header, or null. `name` is in lower case.

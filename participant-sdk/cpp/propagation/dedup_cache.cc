@@ -42,6 +42,20 @@ std::optional<DedupCache::Served> DedupCache::run_once(const Context& call, Inst
   }
 }
 
+// A claim has no size limit, because an early eviction would let a duplicate run.
+bool DedupCache::claim(const Context& call, Instant deadline) {
+  const std::lock_guard lock(mutex_);
+  const Instant now = std::chrono::steady_clock::now();
+  while (!claim_deadlines_.empty() && claim_deadlines_.begin()->first < now) {
+    claimed_.erase(claim_deadlines_.begin()->second);
+    claim_deadlines_.erase(claim_deadlines_.begin());
+  }
+
+  const auto [entry, is_new] = claimed_.emplace(call.xid, call.path);
+  if (is_new) claim_deadlines_.emplace(deadline, entry);
+  return is_new;
+}
+
 void DedupCache::store(const Key& key, const Response& response) {
   const std::lock_guard lock(mutex_);
   Call& call = calls_[key];

@@ -6,6 +6,8 @@
 //
 // A duplicate waits while the first request is running. Calls that another process served, or that were
 // evicted early, are detected by the database instead.
+//
+// A registered transaction never replays a response. Its calls are only claimed, until its deadline.
 #pragma once
 
 #include <chrono>
@@ -15,6 +17,7 @@
 #include <map>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -38,6 +41,8 @@ class DedupCache {
   [[nodiscard]] std::optional<Served> run_once(const Context& call,
                                                std::chrono::steady_clock::time_point until,
                                                const std::function<Response()>& run);
+  // Remembers the call until `deadline`. Returns false if it was claimed before.
+  [[nodiscard]] bool claim(const Context& call, std::chrono::steady_clock::time_point deadline);
 
   static constexpr std::size_t max_body = 64 << 10;
 
@@ -57,6 +62,8 @@ class DedupCache {
   std::map<Key, Call> calls_;
   std::deque<std::pair<Instant, Key>> done_;  // oldest first
   std::size_t body_bytes_ = 0;                // total size of the cached bodies
+  std::set<Key> claimed_;
+  std::multimap<Instant, std::set<Key>::iterator> claim_deadlines_;
 };
 
 }  // namespace vow::sdk

@@ -71,16 +71,16 @@ class XidGenerator {
     xid.sequence = ++sequence_;
     return xid;
   }
+  // Rounds the timeout up to seconds and clamps it to the leader's limit.
+  [[nodiscard]] std::uint32_t timeout_seconds(std::chrono::milliseconds timeout) const {
+    const auto seconds = std::chrono::ceil<std::chrono::seconds>(timeout).count();
+    return static_cast<std::uint32_t>(std::clamp<std::int64_t>(seconds, 1, session_.max_timeout_s));
+  }
 
  private:
   [[nodiscard]] std::uint64_t clock_at(Instant now) const {
     const auto elapsed = std::chrono::duration_cast<std::chrono::milliseconds>(now - read_at_);
     return clock_ms_ + static_cast<std::uint64_t>(std::max<std::int64_t>(elapsed.count(), 0));
-  }
-  // Rounds the timeout up to seconds and clamps it to the leader's limit.
-  [[nodiscard]] std::uint32_t timeout_seconds(std::chrono::milliseconds timeout) const {
-    const auto seconds = std::chrono::ceil<std::chrono::seconds>(timeout).count();
-    return static_cast<std::uint32_t>(std::clamp<std::int64_t>(seconds, 1, session_.max_timeout_s));
   }
 
   const Session session_;

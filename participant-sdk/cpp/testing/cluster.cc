@@ -101,8 +101,9 @@ std::optional<std::string> idle_step(const services::NodeCoordinator& coordinato
 }  // namespace
 
 std::string_view name(request value) {
-  return std::array{"vote",         "commit",       "rollback",  "outcome",    "poll",     "report",
-                    "acquire_lock", "release_lock", "reconcile", "start_saga", "add_step", "end_saga"}
+  return std::array{"vote",     "commit",       "rollback",        "outcome",   "poll",
+                    "report",   "acquire_lock", "release_lock",    "reconcile", "start_saga",
+                    "add_step", "end_saga",     "begin_registered"}
       .at(static_cast<std::size_t>(value));
 }
 

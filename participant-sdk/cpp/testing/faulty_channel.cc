@@ -21,6 +21,7 @@ std::optional<request> request_type(std::string_view method) {
   if (method == "start_saga") return request::start_saga;
   if (method == "add_step") return request::add_step;
   if (method == "end_saga") return request::end_saga;
+  if (method == "begin_registered") return request::begin_registered;
   return std::nullopt;
 }
 

@@ -84,23 +84,38 @@ void Transaction::vote_for(const Enlisted* enlisted, const std::vector<Enlisted*
   core_.after(step::vote, enlisted->resource);
 
   const bool is_rolled_back = response && response->verdict == wire::Verdict::rolled_back;
-  if (is_registered_ && !is_rolled_back) may_have_registered_ = true;
+  if (is_registered_ && !is_rolled_back) aborts_on_failure_ = true;
   if (response && response->verdict == wire::Verdict::accepted) return;
 
-  // Roll back only if the coordinator has decided so. After any other verdict, or none, the vote may count,
-  // so the branches must stay prepared.
   state_ = State::finished;
-  if (is_rolled_back) {
-    // Leave the branches that have already voted to the coordinator, because a registered transaction may
-    // have committed with them between two votes.
-    if (is_registered_) leave_in_doubt({prepared.begin(), std::ranges::find(prepared, enlisted)});
-    finish(/*committed=*/false);
-  } else {
-    leave_in_doubt(prepared);
-  }
+  end_branches_after_vote(enlisted, is_rolled_back, prepared);
 
+  // Whatever became of its vote, the initiator will not request the commit.
+  if (is_initiator() && response) throw rollback_error(*response, xid_, name_);
+  if (is_initiator()) throw deadline_passed(xid_, enlisted->resource, "vote");
   if (response) throw_verdict(*response, xid_, name_);
   throw in_doubt(xid_, name_, session_->last_error());
+}
+
+// Rolls back only what the coordinator has decided against. After any other verdict, or none, the vote may count,
+// so the branches must stay prepared.
+void Transaction::end_branches_after_vote(const Enlisted* failed, bool is_rolled_back,
+                                          const std::vector<Enlisted*>& prepared) {
+  // The initiator can obtain that decision for all its branches, which frees their locks for the next attempt.
+  if (is_initiator() && request_rollback()) {
+    finish(/*committed=*/false);
+    return;
+  }
+
+  if (!is_rolled_back) {
+    leave_in_doubt(prepared);
+    return;
+  }
+
+  // Leave the branches that have already voted to the coordinator, because a registered transaction may
+  // have committed with them between two votes.
+  if (is_registered_) leave_in_doubt({prepared.begin(), std::ranges::find(prepared, failed)});
+  finish(/*committed=*/false);
 }
 
 // Commits in one phase, because no other party knows the transaction. The xid's cluster id is cleared, since
@@ -146,13 +161,19 @@ void Transaction::run_commit() {
   const std::vector<Enlisted*> prepared = prepare();
   const std::vector<preparation> remote = remote_branches();
 
-  const bool is_read_only = prepared.empty() && remote.empty();
+  // A registered commit covers the votes that were replicated before it, so it can carry none.
+  if (is_registered_) {
+    for (const Enlisted* enlisted : prepared) vote_for(enlisted, prepared);
+  }
+
+  const bool is_read_only = prepared.empty() && remote.empty() && !is_registered_;
   if (is_read_only && !involves_saga() && !lock_requested_) {
     state_ = State::finished;
     return;
   }
 
   // The decision. Once the request may have been sent, this process cannot roll back on its own.
+  aborts_on_failure_ = false;
   TraceSpan deciding = span_.child("vow.decision", xid_);
   const auto response = decide(prepared);
   deciding.finish(decision_attribute(response));
@@ -166,16 +187,18 @@ void Transaction::run_commit() {
   const bool committed = resolve_outcome(response, prepared);
   finish(committed);
   if (!committed) {
+    aborts_on_failure_ = is_registered_;  // so that the rollback is awaited
     throw_if_lease_ended(*response);
     throw rollback_error(*response, xid_, name_);
   }
 
-  if (!remote.empty()) wait_for_remote_branches(commit_request(prepared));
+  const bool may_have_remote_branches = is_registered_ ? response->unfinished > 0 : !remote.empty();
+  if (may_have_remote_branches) wait_for_remote_branches(commit_request(prepared));
 }
 
 bool Transaction::can_commit_one_phase() const {
   const bool is_single_branch = branches_.size() == 1 && calls_.empty() && !branches_.front().shared;
-  const bool needs_decision = (xid_exposed_ && has_coordinator_) || involves_saga();
+  const bool needs_decision = (xid_exposed_ && has_coordinator_) || involves_saga() || is_registered_;
   return is_single_branch && !needs_decision && branches_.front().work->can_commit_one_phase();
 }
 
@@ -238,6 +261,7 @@ std::vector<Transaction::Enlisted*> Transaction::prepare() {
 wire::CommitRequest Transaction::commit_request(const std::vector<Enlisted*>& prepared) const {
   wire::CommitRequest commit;
   commit.xid = xid_;
+  if (is_registered_) return commit;  // The coordinator knows the branches and the name.
 
   for (const Enlisted* enlisted : prepared) commit.preparations.push_back(to_wire(enlisted->id));
   for (const preparation& enlisted : remote_branches()) {
@@ -278,13 +302,15 @@ wire::Vote Transaction::vote_request(const Enlisted& enlisted, const Connection&
   return vote;
 }
 
-// The request carries the votes of this process. It is idempotent, and is resent if the response is lost.
+// In a native transaction, the request carries the votes of this process. It is idempotent, and is resent if the
+// response is lost.
 std::optional<wire::TransactionResponse> Transaction::decide(const std::vector<Enlisted*>& prepared) {
   wire::CommitRequest commit = commit_request(prepared);
+  const std::vector<Enlisted*> voters = is_registered_ ? std::vector<Enlisted*>() : prepared;
   const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
     // Each attempt builds the votes again, because they name the session of its connection.
     commit.__set_votes({});
-    for (const Enlisted* enlisted : prepared) {
+    for (const Enlisted* enlisted : voters) {
       core_.before(step::vote, enlisted->resource);
       commit.votes.push_back(vote_request(*enlisted, connection));
       core_.after(step::vote, enlisted->resource);
@@ -304,16 +330,19 @@ std::optional<wire::TransactionResponse> Transaction::decide(const std::vector<E
 void Transaction::wait_for_remote_branches(const wire::CommitRequest& decided) {
   const Instant until = core_.clock().now() + options_.completion_timeout;
   const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
-    constexpr std::int64_t max_wait_ms = 3'600'000;  // the coordinator's maximum wait
-    const auto remaining = std::chrono::duration_cast<std::chrono::milliseconds>(until - core_.clock().now());
+    const std::chrono::milliseconds wait = wait_time(until);
     wire::CommitRequest waiting = decided;
-    waiting.wait_finished_ms =
-        static_cast<std::int32_t>(std::clamp<std::int64_t>(remaining.count(), 1, max_wait_ms));
-
-    connection.client().commit(waiting, timeout + std::max(remaining, std::chrono::milliseconds(0)), done);
+    waiting.wait_finished_ms = static_cast<std::int32_t>(wait.count());
+    connection.client().commit(waiting, timeout + wait, done);
   };
 
   (void)session_->request_unless_stopped(call, until, options_.stop);
+}
+
+std::chrono::milliseconds Transaction::wait_time(Instant until) const {
+  constexpr std::chrono::milliseconds max_wait = std::chrono::hours(1);  // the coordinator's limit
+  const auto remaining = std::chrono::duration_cast<std::chrono::milliseconds>(until - core_.clock().now());
+  return std::clamp(remaining, std::chrono::milliseconds(1), max_wait);
 }
 
 bool Transaction::request_rollback() {
@@ -322,42 +351,9 @@ bool Transaction::request_rollback() {
     connection.client().rollback(rollback, timeout, done);
   };
 
-  const auto response =
+  rollback_response_ =
       session_->request(call, core_.clock().now() + core_.options().call_timeout, options_.stop);
-  return response && response->verdict == wire::Verdict::rolled_back;
-}
-
-// Rolls back a registered transaction with a refusing vote, because its initiator may otherwise ignore the
-// failure of the request, and commit. A process without resources votes for a fictitious one, which its grant
-// must allow.
-void Transaction::refuse() {
-  const std::vector<std::string> served = core_.resources().names();
-  wire::Vote vote;
-  vote.xid = xid_;
-  if (!branches_.empty()) {
-    vote.resource = branches_.front().resource;
-  } else {
-    vote.resource = served.empty() ? "relay" : served.front();
-  }
-  vote.branch = branch_name(path_, {});
-  vote.nonce = 1;
-  vote.vote_kind = wire::VoteKind::refused;
-
-  const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
-    connection.client().vote(vote, timeout, done);
-  };
-  const auto response =
-      session_->request(call, core_.clock().now() + core_.options().call_timeout, options_.stop);
-
-  // Warn unless the rollback is certain. A mismatch does not count: it means that the transaction has
-  // committed, and excludes only this fictitious preparation.
-  const bool is_rolled_back = response && response->verdict == wire::Verdict::rolled_back;
-  if (is_rolled_back && response->reason != wire::Reason::preparation_mismatch) return;
-
-  core_.log(
-      log_level::warning,
-      fmt::format("cannot roll back {} after '{}' failed; a commit may include part of the request's work",
-                  xid_, name_));
+  return rollback_response_ && rollback_response_->verdict == wire::Verdict::rolled_back;
 }
 
 void Transaction::finish_branch(Enlisted& enlisted, bool committed) {
@@ -412,8 +408,10 @@ void Transaction::rollback() {
 
   // Other services may hold branches. Notify the coordinator before blocking on local databases, unless that
   // would release named locks that protect work not yet rolled back.
-  const bool needs_remote_rollback =
-      !was_finished && path_ == root_path && (!calls_.empty() || lock_requested_);
+  const bool aborts = aborts_on_failure_.exchange(false);
+  const bool is_known_elsewhere = !was_finished && (!calls_.empty() || lock_requested_);
+  const bool needs_remote_rollback = is_initiator() && (aborts || is_known_elsewhere);
+  if (aborts && is_initiator()) is_rolling_back_ = true;
   std::shared_ptr<CoordinatorSession::Send> notification;
   if (needs_remote_rollback && !lock_requested_) {
     notification = session_->on_each_connection(
@@ -429,7 +427,7 @@ void Transaction::rollback() {
   // The local work is rolled back. Replace the notification with a request that waits for its response.
   notification.reset();
   try {
-    if (may_have_registered_.exchange(false)) refuse();
+    if (aborts && !is_initiator()) refuse();
     if (needs_remote_rollback) (void)request_rollback();
   } catch (const std::exception& failure) {
     core_.log(log_level::warning,

@@ -8,7 +8,7 @@ namespace vow::sdk {
 namespace {
 
 // Begins an attempt. During a coordinator outage it begins without one, because single-database transactions
-// need none.
+// need none, unless they are registered.
 std::shared_ptr<Transaction> begin_attempt(ClientCore& core, std::string_view name,
                                            const run_options& options, const RetryState& attempts,
                                            bool needs_coordinator) {
@@ -16,7 +16,7 @@ std::shared_ptr<Transaction> begin_attempt(ClientCore& core, std::string_view na
   if (options.stop.stop_requested()) throw stopped(name);
 
   const Target target{attempts.saga_cluster, options.home || attempts.needs_home, options.routing_key};
-  if (needs_coordinator || core.clusters().await_connection(target, options.stop)) {
+  if (needs_coordinator || options.registered || core.clusters().await_connection(target, options.stop)) {
     return std::make_shared<Transaction>(core, std::string(name), options, target);
   }
   return std::make_shared<Transaction>(core, std::string(name), options, Transaction::WithoutCoordinator());
@@ -67,7 +67,9 @@ bool run_attempt(ClientCore& core, std::string_view name, const run_options& opt
     const bool is_deadlock_victim = !attempts->deadlock_winner.empty();
     const bool can_retry =
         !attempts->is_last_attempt || (is_deadlock_victim && options.retry.max_attempts > 1);
-    if (!can_retry || !should_retry(core, thrown)) std::rethrow_exception(thrown);
+    const bool will_retry = can_retry && should_retry(core, thrown);
+    current->await_rollback(will_retry);
+    if (!will_retry) std::rethrow_exception(thrown);
   }
   return false;
 }

@@ -39,15 +39,23 @@ Transaction::Transaction(ClientCore& core, std::string name, const run_options& 
       deadline_(core.clock().now() + options.timeout) {
   core_.throw_if_forked();
 
+  if (options_.registered) {
+    begin_registered();
+  } else {
+    begin_native(target);
+  }
+  xid_ = txn::to_string(issued_xid_);
+  start_time_ms_ = issued_xid_.begin_ms;
+}
+
+void Transaction::begin_native(const Target& target) {
   while (true) {
     const auto [session, connection] = core_.clusters().connect(target, deadline_, options_.stop);
     if (!connection) throw_unavailable(target);
     session_ = session;
 
     if (const auto xid = connection->xids->next(options_.timeout, core_.clock().now())) {
-      xid_ = txn::to_string(*xid);
       issued_xid_ = *xid;
-      start_time_ms_ = xid->begin_ms;
       return;
     }
 
@@ -81,6 +89,13 @@ void Transaction::require_coordinator() {
   throw NeedsCoordinator();
 }
 
+void Transaction::require_initiator(std::string_view feature) const {
+  if (!is_initiator()) {
+    throw bad_options(fmt::format("{} is not allowed in a called service", feature),
+                      "call it in the process that begins the transaction");
+  }
+}
+
 void Transaction::require_home(std::string_view feature) {
   if (!core_.clusters().has_several() || (has_coordinator_ && session_ == core_.clusters().home())) return;
   if (!retry_state_) throw needs_home(xid_, name_, feature, "run_options::home in begin()");
@@ -111,11 +126,7 @@ Transaction::Transaction(ClientCore& core, std::string name, const run_options& 
 
   const txn::Xid xid = *txn::parse_xid(xid_);
   is_registered_ = xid.is_registered();
-  if (is_registered_ && options.share) {
-    throw bad_options(
-        "run_options::share is not supported in a Seata transaction, which has no prepare phase",
-        "serve the requests of Seata services without it");
-  }
+  if (is_registered_ && options.share) throw registered_share(xid_, name_);
 
   // Convert the xid's deadline from the leader's clock to the local one.
   const auto connection = connect_to_cluster(xid.cluster_id);
@@ -184,10 +195,8 @@ std::vector<std::string> Transaction::labels() const {
 
 std::string Transaction::start_saga(wire::NewSaga saga, bool on_home) {
   if (state_ != State::active) throw transaction_finished(xid_, name_);
-  if (path_ != root_path) {
-    throw bad_options("start_saga() is not allowed in a called service",
-                      "call it in the process that begins the transaction");
-  }
+  if (is_registered_) throw registered_saga(xid_);
+  require_initiator("start_saga()");
   if (on_home) require_home("a saga with saga_options::home");
 
   sagas_.push_back(std::move(saga));
@@ -276,7 +285,7 @@ bool Transaction::sleep_for(std::chrono::milliseconds time) const {
 // A transaction in more than one place can block others in one and wait in another.
 void Transaction::track_if_distributed() {
   if (!tracker_) return;
-  const bool spans_calls = path_ != root_path || !calls_.empty();
+  const bool spans_calls = !is_initiator() || !calls_.empty();
   if (spans_calls) tracker_->set_spans_calls();
 
   const bool is_distributed = spans_calls || !tracker_->held_resources().empty();
@@ -334,16 +343,35 @@ std::pair<std::uint32_t, headers> Transaction::next_call(std::string_view host, 
   calls_.push_back({.path = call_path(path_, index)});
   if (mode == access_mode::read_write) calls_.back().host = host;
   track_if_distributed();
+  if (is_registered_) aborts_on_failure_ = true;
 
+  // Send TX_XID in a native transaction too. A Seata service then fails instead of committing on its own.
   headers request;
+  request.emplace(seata_header, xid_);
   request.emplace(context_header, encode(Context{xid_, calls_.back().path, start_time_ms_,
                                                  tracker_ ? tracker_->held_resources() : remote_resources_}));
   if (!span_.traceparent().empty()) request.emplace(traceparent_header, span_.traceparent());
-  if (is_registered_) {
-    request.emplace(seata_header, xid_);
-    may_have_registered_ = true;
-  }
   return {index, std::move(request)};
+}
+
+std::pair<std::uint32_t, headers> Transaction::next_seata_call(std::string_view target) {
+  auto [index, request] = next_call(/*host=*/{}, access_mode::read_write);
+
+  // Record the call as failed, so that the transaction cannot commit without the service's work.
+  if (!is_registered_) {
+    const misuse failure = seata_needs_registered(xid_, target);
+    fail_call(index, std::make_exception_ptr(failure));
+    throw failure;
+  }
+
+  const std::lock_guard lock(calls_mutex_);
+  calls_[index].is_seata = true;
+  return {index, std::move(request)};
+}
+
+bool Transaction::is_seata_call(std::uint32_t call_index) const {
+  const std::lock_guard lock(calls_mutex_);
+  return calls_[call_index].is_seata;
 }
 
 bool Transaction::has_prepared_branch_at(std::string_view host) const {
@@ -355,7 +383,7 @@ bool Transaction::has_prepared_branch_at(std::string_view host) const {
 }
 
 void Transaction::complete_call(std::uint32_t call_index, const headers& response_headers) {
-  if (is_registered_) {  // The service has registered its branches with the coordinator.
+  if (is_seata_call(call_index)) {
     mark_completed(call_index, {});
     return;
   }
@@ -375,6 +403,9 @@ void Transaction::complete_call(std::uint32_t call_index, const headers& respons
 }
 
 bool Transaction::complete_expected_call(std::uint32_t call_index, const headers& response_headers) {
+  // A Seata service may have registered branches before it failed.
+  if (is_seata_call(call_index)) return false;
+
   const std::string* const listed = find_header(response_headers, branches_header);
   auto branches = listed != nullptr ? parse_branches(*listed, xid_) : std::nullopt;
 
@@ -388,8 +419,10 @@ bool Transaction::complete_expected_call(std::uint32_t call_index, const headers
 
 void Transaction::mark_completed(std::uint32_t call_index, std::vector<preparation> branches) {
   const std::lock_guard lock(calls_mutex_);
-  calls_[call_index].branches = std::move(branches);
   calls_[call_index].completed = true;
+
+  // In a registered transaction, the list only proves that the service has joined.
+  if (!is_registered_) calls_[call_index].branches = std::move(branches);
 }
 
 void Transaction::fail_call(std::uint32_t call_index, std::exception_ptr cause) {
@@ -486,10 +519,8 @@ void Transaction::begin_commit() {
 
 std::uint64_t Transaction::take_lock(std::string_view name, lock_options options) {
   if (state_ != State::active) throw transaction_finished(xid_, name_);
-  if (path_ != root_path) {
-    throw bad_options("lock() is not allowed in a called service",
-                      "call it in the process that begins the transaction");
-  }
+  if (is_registered_) throw registered_lock(xid_, name);
+  require_initiator("lock()");
 
   if (const auto existing = locks_.find(name); existing != locks_.end()) {
     if (options.shared || !existing->second.is_shared) return existing->second.token;

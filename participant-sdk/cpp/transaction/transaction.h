@@ -9,8 +9,8 @@
 // - A branch that has voted is rolled back only on the coordinator's decision.
 // - PhaseTwo holds every prepared branch until it is finished.
 //
-// The commit of a registered transaction, which a Seata client began, lists no branches. It covers every
-// branch whose vote was accepted, even if the request then failed.
+// The commit of a registered transaction lists no branches. It covers every branch whose vote was accepted,
+// even if its request then failed, and also the branches of Seata's clients, which this process never sees.
 #pragma once
 
 #include <atomic>
@@ -73,7 +73,8 @@ struct NeedsCoordinator : std::exception {
 
 class Transaction {
  public:
-  // Begins a new transaction on `target`. Waits for a session. Throws unavailable, or misuse.
+  // Begins a new transaction on `target`, or a registered one on the home. Waits for a session. Throws
+  // unavailable, or misuse.
   Transaction(ClientCore& core, std::string name, const run_options& options, const Target& target);
   // Begins a transaction without a coordinator. It can commit on a single database, and throws
   // NeedsCoordinator for anything more.
@@ -104,9 +105,10 @@ class Transaction {
   // transaction.
   using MakeBranch = std::function<std::unique_ptr<branch>(const preparation& id)>;
   void enlist_barrier(resource& target, const MakeBranch& make);
-  // Returns the index and request headers of a new outgoing call. This function and the next three implement
+  // Returns the index and request headers of a new outgoing call. This function and the next four implement
   // vow::call, and are thread-safe.
   [[nodiscard]] std::pair<std::uint32_t, headers> next_call(std::string_view host, access_mode mode);
+  [[nodiscard]] std::pair<std::uint32_t, headers> next_seata_call(std::string_view target);
   void complete_call(std::uint32_t call_index, const headers& response_headers);
   [[nodiscard]] bool complete_expected_call(std::uint32_t call_index, const headers& response_headers);
   void fail_call(std::uint32_t call_index, std::exception_ptr cause);
@@ -155,6 +157,12 @@ class Transaction {
   // Rolls back without throwing for failed branches, which are rolled back when their connection closes or
   // their deadline passes.
   void rollback();
+  // Waits a limited time for all branches to confirm the rollback that an initiator has requested for a
+  // registered transaction, if any. Throws if another client has committed it, or if `will_retry` and the
+  // rollback has not finished.
+  void await_rollback(bool will_retry);
+  // Records the path of a served request in a registered transaction. Throws if it is a duplicate.
+  void claim_path();
 
  private:
   enum class State : std::uint8_t { active, committing, finished };
@@ -179,12 +187,22 @@ class Transaction {
   // A request to another service.
   struct Call {
     Path path = root_path;
-    std::string host{};  // set if the call may write
+    std::string host{};     // set if the call may write
+    bool is_seata = false;  // The response has no `vow-branches`.
     bool completed = false;
     std::vector<preparation> branches{};  // from the response
     std::exception_ptr failure{};         // why the call is incomplete, if that is known
   };
 
+  [[nodiscard]] bool is_initiator() const { return path_ == root_path; }
+  // Both set the session and the xid of a new transaction.
+  void begin_native(const Target& target);
+  void begin_registered();
+  [[nodiscard]] txn::Xid request_registered_xid(const wire::BeginRegisteredRequest& request);
+  // Throws misuse unless this process has begun the transaction.
+  void require_initiator(std::string_view feature) const;
+
+  [[nodiscard]] bool is_seata_call(std::uint32_t call_index) const;
   void mark_completed(std::uint32_t call_index, std::vector<preparation> branches);
   // Returns whether an earlier call has left a prepared branch, with its writes, at the host.
   [[nodiscard]] bool has_prepared_branch_at(std::string_view host) const;
@@ -218,6 +236,9 @@ class Transaction {
   void check_may_enlist(const resource& target) const;
   // Votes for one of the `prepared` branches. Unless the vote is accepted, ends the transaction and throws.
   void vote_for(const Enlisted* enlisted, const std::vector<Enlisted*>& prepared);
+  // Ends the branches after the vote for `failed` was not accepted.
+  void end_branches_after_vote(const Enlisted* failed, bool is_rolled_back,
+                               const std::vector<Enlisted*>& prepared);
   branch& enlist_as(resource& target, std::string name, const MakeBranch& make);
   [[noreturn]] void throw_unavailable(const Target& target) const;
   // Sets a participant's session, and returns its connection. Throws if the cluster is unconfigured or
@@ -253,8 +274,12 @@ class Transaction {
   [[nodiscard]] wire::CommitRequest commit_request(const std::vector<Enlisted*>& prepared) const;
   [[nodiscard]] wire::RollbackRequest rollback_request() const;
   [[nodiscard]] wire::Vote vote_request(const Enlisted& enlisted, const Connection& connection) const;
-  // Requests a rollback. Returns whether the coordinator confirmed it.
+  // Returns `wait_finished_ms` for a request that waits until `until`.
+  [[nodiscard]] std::chrono::milliseconds wait_time(Instant until) const;
+  // Requests a rollback, and sets `rollback_response_`. Returns whether the coordinator confirmed it.
   [[nodiscard]] bool request_rollback();
+  // Repeats the rollback request until its result is final, and updates `rollback_response_`.
+  void poll_rollback(Instant until);
   // Rolls back a registered transaction with a refused vote, because a failed request may have left branches
   // in it.
   void refuse();
@@ -273,8 +298,10 @@ class Transaction {
   State state_ = State::active;
   bool has_coordinator_ = true;
   bool is_registered_ = false;
-  // Set once this request has voted or called a service in a registered transaction.
-  std::atomic<bool> may_have_registered_{false};
+  // Set while a failure must roll back the whole registered transaction: in the initiator unless its commit
+  // request may have won, and in a called service once it has voted or made a call.
+  std::atomic<bool> aborts_on_failure_{false};
+  bool is_rolling_back_ = false;  // The initiator has requested that rollback, and has not awaited it.
   std::atomic<bool> xid_exposed_{false};
   std::atomic<bool> needed_coordinator_{false};
   Path path_ = root_path;
@@ -297,6 +324,7 @@ class Transaction {
   std::vector<std::string> remote_resources_;  // a participant's view of the callers' resources
   std::string rollback_reason_;                // for the coordinator's history
   std::exception_ptr failure_;                 // set if the transaction is rollback-only
+  std::optional<wire::TransactionResponse> rollback_response_;
   TraceSpan span_;
   std::shared_ptr<CompletionCallbacks> callbacks_;  // null if there are none or they were deferred
 };

@@ -100,13 +100,16 @@ void call_service(vow::tx& tx, const Object& call, Sessions& sticky) {
   session.setKeepAlive(is_sticky);
 
   vow::poco::send_options options;
+  options.seata = call.optValue("seata", false) || url.getHost() == "127.0.0.3";
   if (const auto expected = call.getArray("expect")) {
     for (const Var& status : *expected) options.expect.push_back(status.convert<int>());
   }
 
-  const Poco::Net::HTTPRequest request("POST", url.getPath(), Poco::Net::HTTPMessage::HTTP_1_1);
+  const auto method = call.optValue<std::string>("method", "POST");
+  const Poco::Net::HTTPRequest request(method, url.getPath(), Poco::Net::HTTPMessage::HTTP_1_1);
+  const std::string body = call.has("work") ? to_json(call.get("work")) : "";
   try {
-    vow::poco::send(tx, session, request, to_json(call.get("work")), options);
+    vow::poco::send(tx, session, request, body, options);
   } catch (const vow::error&) {
     if (!call.optValue("ignore", false)) throw;
   }
@@ -184,11 +187,14 @@ class Bank {
   std::string run(const Object& request) {
     const milliseconds timeout(request.getValue<int>("timeout_ms"));
     const vow::retry retry{.max_attempts = request.getValue<std::uint32_t>("attempts")};
-    client_.run("transfer", {.timeout = timeout, .retry = retry, .outcome_timeout = timeout},
-                [&](vow::tx& tx) {
-                  Sessions sticky;
-                  perform(tx, *request.getObject("work"), sticky);
-                });
+    const vow::run_options options{.timeout = timeout,
+                                   .retry = retry,
+                                   .outcome_timeout = timeout,
+                                   .registered = request.optValue("registered", false)};
+    client_.run("transfer", options, [&](vow::tx& tx) {
+      Sessions sticky;
+      perform(tx, *request.getObject("work"), sticky);
+    });
     return to_json({{"outcome", "committed"}});
   }
 

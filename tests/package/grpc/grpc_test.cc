@@ -168,6 +168,31 @@ TEST_F(GrpcTest, RollsBackPreparedWorkIfNoResponseArrivesBeforeTheTransactionsDe
   expect_committed(0);
 }
 
+TEST_F(GrpcTest, CallsASeataServiceOnlyIfMarkedAndRegistered) {
+  // Like a Seata service, it reads only tx_xid, and responds without vow-branches.
+  method_ = [&](ServerContext& context, PayResponse&) {
+    const grpc::string_ref xid = context.client_metadata().find("tx_xid")->second;
+    (void)payments_.serve("pay", {{"tx_xid", std::string(xid.begin(), xid.end())}},
+                          [&](vow::tx& tx) { Counter::increment(accounts_.enlist(tx)); });
+    return Status::OK;
+  };
+
+  EXPECT_EQ(order({.seata = true}).error().code(), "VOW-5072");
+  EXPECT_EQ(requests_, 0);
+  EXPECT_EQ(order({}, {.registered = true}).error().code(), "VOW-5009");
+  EXPECT_TRUE(order({.seata = true}, {.registered = true}));
+  expect_committed(1);
+}
+
+TEST_F(GrpcTest, JoinsARegisteredTransactionUnlessTheXidsDiffer) {
+  const auto add_xid = [](grpc::ClientContext& context) { context.AddMetadata("tx_xid", "another"); };
+  EXPECT_FALSE(order({.configure = add_xid}, {.registered = true}));
+  EXPECT_EQ(status_.error_code(), grpc::INVALID_ARGUMENT);
+
+  EXPECT_TRUE(order({}, {.registered = true}));
+  expect_committed(1);
+}
+
 TEST_F(GrpcTest, ReportsAnUnreachableService) {
   server_->Shutdown();
   const auto result = order();

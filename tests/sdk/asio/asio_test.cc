@@ -197,6 +197,20 @@ TEST_F(AsioTest, ServesDuplicateFromTheFirstReply) {
   EXPECT_THROW(asio::async_serve(*client_, "pay", {}, charge, net::use_future).get(), misuse);
 }
 
+TEST_F(AsioTest, BeginsAndJoinsARegisteredTransaction) {
+  start();
+  const auto charge = [&](tx& txn) { increment(*payments_, txn); };
+  const auto order = [&](tx& txn) {
+    call payment = txn.seata_call();
+    const headers forwarded{{"TX_XID", payment.headers().at("tx_xid")}};
+    (void)asio::async_serve(*client_, "pay", forwarded, charge, net::use_future).get();
+    payment.complete({});
+  };
+
+  asio::async_run(*client_, "order", {.registered = true}, order, net::use_future).get();
+  EXPECT_TRUE(eventually([&] { return query(payments_dsn_) == 1; }));
+}
+
 TEST_F(AsioTest, CancellationWaitsForTheBodyAndReportsItsCommit) {
   start();
   Completion order;

@@ -292,5 +292,13 @@ TEST_F(HomeTest, SignalFollowsTheIdOfItsSaga) {
   EXPECT_EQ(app.wait_for_saga(id, 20s).state, saga_state::completed);
 }
 
+TEST_F(HomeTest, RegisteredTransactionsRunOnTheHome) {
+  client app(options({0, 1, 2}));
+  ASSERT_TRUE(places_on(app, {0, 1, 2}));
+  const run_options elsewhere{.routing_key = key_for(app, 1), .registered = true};
+  EXPECT_EQ(place(app, elsewhere), home);
+  EXPECT_EQ(cluster_of(app.begin("order", elsewhere).xid()), home);
+}
+
 }  // namespace
 }  // namespace vow::sdk

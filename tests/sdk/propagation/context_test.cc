@@ -13,6 +13,11 @@ namespace {
 const std::string xid =
     txn::to_string(txn::Xid{.cluster_id = 7, .epoch = 1, .term = 2, .timeout_s = 60, .sequence = 9});
 
+std::optional<Context> found(const headers& request) {
+  const auto context = find_context(request);
+  return context ? std::optional(*context) : std::nullopt;
+}
+
 TEST(Context, RoundTrips) {
   for (const Path path : {root_path, call_path(root_path, 1), ~Path{0}}) {
     const Context context{xid, path};
@@ -36,12 +41,12 @@ TEST(Context, RoundTripsArbitraryResourceNames) {
 
 TEST(Context, HeaderNameIsCaseInsensitive) {
   EXPECT_NE(find_header({{"@AZ[az", "value"}}, "@az[az"), nullptr);
-  EXPECT_EQ(find_context({{"Vow-Context", encode(Context{xid, 1})}}), (Context{xid, 1}));
-  EXPECT_EQ(find_context({{"vow-contexts", encode(Context{xid, 1})}}), std::nullopt);
+  EXPECT_EQ(found({{"Vow-Context", encode(Context{xid, 1})}}), (Context{xid, 1}));
+  EXPECT_EQ(found({{"vow-contexts", encode(Context{xid, 1})}}), std::nullopt);
 }
 
 TEST(Context, IsFoundAmongOtherHeaders) {
-  EXPECT_EQ(find_context({{"accept", "*/*"}, {"vow-context", encode(Context{xid, 1})}, {"x-id", "7"}}),
+  EXPECT_EQ(found({{"accept", "*/*"}, {"vow-context", encode(Context{xid, 1})}, {"x-id", "7"}}),
             (Context{xid, 1}));
 }
 
@@ -49,13 +54,17 @@ TEST(Context, SeataHeaderNamesARegisteredTransaction) {
   txn::Xid parts = *txn::parse_xid(xid);
   parts.session = txn::Xid::registered_bit;
   const std::string joined = txn::to_string(parts);
-  EXPECT_EQ(find_context({{"TX_XID", joined}}), (Context{joined, root_path}));
-  EXPECT_EQ(find_context({{"tx_xid", joined}, {"vow-context", ""}}), (Context{joined, root_path}));
-  EXPECT_EQ(find_context({{"TX_XID", joined}, {"vow-context", encode(Context{joined, 1})}}),
-            (Context{joined, 1}));
-  EXPECT_EQ(find_context({{"TX_XID", joined}, {"vow-context", "2"}}), std::nullopt);
-  EXPECT_EQ(find_context({{"TX_XID", xid}}), std::nullopt) << "a native commit would omit the branch";
-  EXPECT_EQ(find_context({{"TX_XID", "10.0.0.1:8091:4711"}}), std::nullopt);
+  EXPECT_EQ(found({{"TX_XID", joined}}), (Context{joined, root_path}));
+  EXPECT_EQ(found({{"tx_xid", joined}, {"vow-context", ""}}), (Context{joined, root_path}));
+  EXPECT_EQ(found({{"TX-XID", joined + ", " + joined}, {"tx_xid", ""}}), (Context{joined, root_path}));
+  EXPECT_EQ(found({{"TX_XID", joined}, {"vow-context", encode(Context{joined, 1})}}), (Context{joined, 1}));
+
+  EXPECT_EQ(find_context({{"TX_XID", joined}, {"vow-context", "2"}}).error(), ContextError::invalid);
+  EXPECT_EQ(find_context({{"TX_XID", xid}}).error(), ContextError::unregistered_xid);
+  EXPECT_EQ(find_context({{"TX_XID", "10.0.0.1:8091:4711"}}).error(), ContextError::unregistered_xid);
+  EXPECT_EQ(find_context({{"TX_XID", joined}, {"vow-context", encode(Context{xid, 1})}}).error(),
+            ContextError::conflicting_xids);
+  EXPECT_EQ(find_context({{"TX_XID", joined}, {"TX-XID", xid}}).error(), ContextError::conflicting_xids);
 }
 
 TEST(Context, EnforcesLimits) {

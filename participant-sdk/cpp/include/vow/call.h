@@ -6,7 +6,7 @@
 /// vow-branches  in the response: the branches that the service prepared
 /// @endverbatim
 ///
-/// A transaction that a Seata client began is propagated in Seata's request header `TX_XID`
+/// A request also carries the xid in `TX_XID`, which is the only header that Seata's clients read and send
 /// (docs/services.md).
 #pragma once
 
@@ -29,6 +29,8 @@ class Transaction;
 inline constexpr std::string_view context_header = "vow-context";
 inline constexpr std::string_view branches_header = "vow-branches";
 inline constexpr std::string_view seata_header = "tx_xid";
+/// Another spelling of seata_header that a service accepts, because many proxies drop names with an underscore.
+inline constexpr std::string_view seata_header_alias = "tx-xid";
 /// The request header of W3C Trace Context. call::headers() contains it if the client has a tracer.
 inline constexpr std::string_view traceparent_header = "traceparent";
 
@@ -46,8 +48,7 @@ class VOW_EXPORT call {
   /// Returns the headers to send with the request.
   [[nodiscard]] vow::headers headers() const { return headers_; }
   /// Completes the call with the headers of a successful response. Header names are case-insensitive. Throws
-  /// if the `vow-branches` header is missing or malformed, except in a Seata transaction, which needs no
-  /// header.
+  /// if the `vow-branches` header is missing or malformed, unless the call is from tx::seata_call().
   void complete(const vow::headers& response_headers);
   /// Completes the call with the headers of an error response that the application expects, such as a 404.
   /// Returns false, and leaves the call incomplete, unless the service confirms that the request had no effect.

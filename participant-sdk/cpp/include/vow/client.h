@@ -117,7 +117,8 @@ struct run_options {
   /// How long after `timeout` the client keeps querying the outcome if the commit response is lost. It then
   /// throws outcome_unknown.
   std::chrono::milliseconds outcome_timeout{30'000};
-  /// How long a successful commit waits for the branches in other processes to finish.
+  /// How long a successful commit waits for the branches in other processes to finish. A registered
+  /// transaction also waits this long for its final rollback.
   std::chrono::milliseconds completion_timeout{5'000};
   std::stop_token stop{};
   /// Applies to serve() only. If true, all calls of a transaction that this process serves use the same
@@ -141,6 +142,10 @@ struct run_options {
   /// Applies to serve() only. Lets a request succeed although it has neither used a resource nor called a
   /// service. Otherwise it fails with VOW-5066, because its work has probably bypassed the transaction.
   bool allow_unused = false;
+  /// Begins a registered transaction, which services with a Seata client can join (docs/services.md). Its begin
+  /// and each of its votes cost a replicated record. It runs on the home cluster, has no labels, and supports
+  /// neither tx::start_saga(), tx::lock() nor `share`.
+  bool registered = false;
 };
 
 /// The result of try_run(): a value or an error.
@@ -224,7 +229,8 @@ class VOW_EXPORT client {
   /// Commits a transaction from begin(). Throws the same errors as run(). The transaction cannot be used
   /// afterwards, regardless of the outcome.
   void commit(tx& txn);
-  /// Rolls back a transaction from begin(); see commit().
+  /// Rolls back a transaction from begin(); see commit(). Throws outcome_unknown if the transaction is
+  /// registered, and another client has committed it.
   void rollback(tx& txn);
 
   /// Executes run() on a thread of client_options::run_pool, then calls `callback` there once, with null on
@@ -278,8 +284,8 @@ class VOW_EXPORT client {
   /// deadlock, is thrown as a retryable rolled_back. After a service::http_error with a 4xx status, the caller
   /// may continue its transaction; send the exception's headers with the response.
   ///
-  /// A request with Seata's header `TX_XID` instead of `vow-context` joins a transaction that a Seata client
-  /// began. Such requests are not deduplicated, and `share` is rejected.
+  /// In a registered transaction (see run_options::registered), `share` is rejected, and so is a duplicate
+  /// request. A request with only Seata's header `TX_XID` joins too, but its duplicates cannot be detected.
   ///
   /// Only `stop`, `share`, `allow_unused` and `timeout` of `options` apply. `timeout` limits the wait for a
   /// coordinator; the work itself is bound by the transaction's deadline.

@@ -5,7 +5,7 @@
 /// deduplicates it. If a service reports a failure, its work is rolled back with the caller's transaction.
 /// That rollback is definite, because the caller has not requested the commit yet.
 ///
-/// In a Seata transaction, a request is never retried, because a Seata service would execute it twice.
+/// In a registered transaction, a request is never retried, because both executions could commit.
 #pragma once
 
 #include <chrono>

@@ -38,7 +38,7 @@ struct crashed {
 
 /// A type of request from a client to the coordinator.
 enum class request : std::uint8_t {
-  vote,  ///< of a called service; the initiator's votes are part of its commit
+  vote,  ///< of a called service, or in a registered transaction; others are part of the commit
   commit,
   rollback,
   outcome,
@@ -49,7 +49,8 @@ enum class request : std::uint8_t {
   reconcile,
   start_saga,
   add_step,
-  end_saga
+  end_saga,
+  begin_registered
 };
 /// Returns the name of the request.
 [[nodiscard]] std::string_view name(request value);

@@ -51,13 +51,13 @@ class VOW_EXPORT tx {
   /// client::wait_for_saga(). `saga` is a JSON definition (docs/guide/sagas.md), or the name of a saga as
   /// code. `input` is JSON; if it is empty, the definition's input applies. Of `options`, only the labels,
   /// the timeout and `home` apply.
-  /// Only the initiator of the transaction may call this.
+  /// Only the initiator of a native transaction may call this.
   std::string start_saga(const std::string& saga, const std::string& input = {},
                          const saga_options& options = saga_options{});
 
   /// Acquires a named lock like client::lock() and returns its fencing token. The transaction owns the lock,
   /// commits only if it never lost it, and releases it after all branches have finished. Returns immediately
-  /// if the transaction already holds the lock. Only the initiator of the transaction may call this.
+  /// if the transaction already holds the lock. Only the initiator of a native transaction may call this.
   ///
   /// With several clusters, the transaction must run on the home. Elsewhere, client::run() rolls it back and
   /// runs it again there, and a transaction from client::begin() or of a saga step throws misuse.
@@ -68,6 +68,10 @@ class VOW_EXPORT tx {
   /// If `host` names the service, the client logs a warning when the call cannot see the writes of an earlier
   /// one. `mode` says whether this request may write.
   [[nodiscard]] vow::call call(std::string_view host = {}, access_mode mode = access_mode::read_write);
+  /// Creates a call to a service that takes part through a Seata client, and therefore responds without
+  /// `vow-branches`. Any successful response completes it. Unless the transaction is registered (see
+  /// run_options::registered), throws misuse and prevents the commit. `target` names the service in that error.
+  [[nodiscard]] vow::call seata_call(std::string_view target = "the service");
 
   /// @private
   [[nodiscard]] sdk::Transaction& impl() const { return *transaction_; }

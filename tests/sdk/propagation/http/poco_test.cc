@@ -9,7 +9,6 @@
 
 #include "tests/sdk/propagation/http/relay.h"
 #include "tests/sdk/propagation/http/two_services.h"
-#include "tests/sdk/propagation/registered_initiator.h"
 #include "tests/support/free_ports.h"
 
 namespace vow::poco {
@@ -54,8 +53,7 @@ class PocoSendTest : public TwoServices {
   std::atomic<int> requests_{0};
 };
 
-TEST_F(PocoSendTest, JoinsSeataTransactionAndPassesItOn) {
-  sdk::RegisteredInitiator initiator(cluster_.addresses().front());
+TEST_F(PocoSendTest, RegisteredTransactionPassesThroughASeataService) {
   // Like a Seata service, it forwards only TX_XID, and responds without vow-branches.
   const HttpService seata([&](HTTPServerRequest& request, HTTPServerResponse& response) {
     HTTPClientSession session("127.0.0.1", service_.port());
@@ -63,18 +61,20 @@ TEST_F(PocoSendTest, JoinsSeataTransactionAndPassesItOn) {
     forwarded.set("TX_XID", request.get("TX_XID"));
     fixed_response(detail::send_once(session, forwarded, "").head.getStatus())(request, response);
   });
-  (void)shop_.serve("order", initiator.request(), [&](tx& txn) { (void)order(txn, seata.port()); });
-  EXPECT_EQ(initiator.commit().verdict, wire::Verdict::committed);
+  shop_.run("order", {.registered = true}, [&](tx& txn) {
+    HTTPClientSession session("127.0.0.1", seata.port());
+    orders_.enlist(txn).add("order", 1);
+    (void)send(txn, session, post(), "", {.seata = true});
+  });
+  EXPECT_EQ(account_store_.stock("money"), -10) << "run() must wait for branches that it does not know";
   expect_orders(1);
 }
 
-TEST_F(PocoSendTest, DoesNotRetryInSeataTransaction) {
-  sdk::RegisteredInitiator initiator(cluster_.addresses().front());
+TEST_F(PocoSendTest, DoesNotRetryInRegisteredTransaction) {
   const Relay relay([&](int) -> Relay::Route { return {.port = service_.port(), .response_bytes = 0}; });
   const auto place = [&](tx& txn) { (void)order(txn, relay.port()); };
-  EXPECT_THROW((void)shop_.serve("order", initiator.request(), place), rolled_back);
+  EXPECT_THROW(shop_.run("order", {.retry = retry::never(), .registered = true}, place), rolled_back);
   EXPECT_EQ(requests_, 1);
-  EXPECT_EQ(initiator.commit().verdict, wire::Verdict::rolled_back);
   expect_orders(0);
 }
 

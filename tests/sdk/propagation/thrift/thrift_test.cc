@@ -21,7 +21,6 @@
 #include "tests/sdk/client/fake_resource.h"
 #include "tests/sdk/client/fixture.h"
 #include "tests/sdk/propagation/http/relay.h"
-#include "tests/sdk/propagation/registered_initiator.h"
 #include "tests/sdk/tracing/recording_tracer.h"
 #include "tests/support/free_ports.h"
 
@@ -78,8 +77,11 @@ class ThriftTest : public sdk::ClusterFixture {
    public:
     explicit Handler(ThriftTest& test) : test_(test) {}
     void pay(PayResponse& response, const PayRequest& request) override {
-      serve<payments::NoSuchAccount>(test_.payments_, "pay", request, response,
+      PayRequest received = request;
+      if (test_.acts_like_seata_) received.vow.context.clear();
+      serve<payments::NoSuchAccount>(test_.payments_, "pay", received, response,
                                      [&](tx& txn) { test_.work_(txn, response); });
+      if (test_.acts_like_seata_) response.vow.branches.clear();
     }
     void pay_from(PayResponse& response, const PayRequest& request, const std::string&) override {
       pay(response, request);
@@ -128,6 +130,8 @@ class ThriftTest : public sdk::ClusterFixture {
   sdk::FakeResource orders_{shop_, "orders-db", order_store_};
   sdk::FakeResource accounts_{payments_, "accounts-db", account_store_};
   std::atomic<int> payments_made_{0};
+  // If set, the service reads only `tx_xid`, and lists no branches.
+  std::atomic<bool> acts_like_seata_{false};
   Work work_ = [this](tx& txn, PayResponse& response) { pay(txn, response); };
   Server server_{std::make_shared<Handler>(*this)};
 };
@@ -299,24 +303,23 @@ TEST_F(ThriftTest, SupportsManualPropagation) {
   expect_orders(1);
 }
 
-TEST_F(ThriftTest, JoinsSeataTransactionAndPassesItOn) {
-  sdk::RegisteredInitiator initiator(cluster_.addresses().front());
-  std::promise<std::string> passed_on;
-  work_ = [&](tx& txn, PayResponse& response) {
-    pay(txn, response);
-    vow::call nested = txn.call();
-    passed_on.set_value(make_context(nested).tx_xid);
-    complete(nested, Branches());
+TEST_F(ThriftTest, CallsASeataServiceOnlyIfMarkedAndRegistered) {
+  acts_like_seata_ = true;
+  const auto place = [&](bool registered, bool seata) {
+    return shop_.try_run("order", {.registered = registered}, [&](tx& txn) {
+      PaymentsClient payments = make_client(server_.port());
+      (void)order(txn, payments, {.seata = seata});
+    });
   };
-  PaymentsClient payments = make_client(server_.port());
-  payments.getInputProtocol()->getTransport()->open();
-  PayRequest request;
-  request.vow.__set_tx_xid(initiator.xid());
-  PayResponse paid;
-  payments.pay(paid, request);
-  EXPECT_EQ(passed_on.get_future().get(), initiator.xid());
-  EXPECT_EQ(initiator.commit().verdict, wire::Verdict::committed);
-  EXPECT_TRUE(eventually([&] { return account_store_.stock("money") == -10; }));
+
+  EXPECT_EQ(place(/*registered=*/false, /*seata=*/true).error().code(), "VOW-5072");
+  EXPECT_THAT(place(/*registered=*/false, /*seata=*/false).error().what(),
+              HasSubstr("has only the header TX_XID"));
+  EXPECT_EQ(place(/*registered=*/true, /*seata=*/false).error().code(), "VOW-5009");
+  expect_orders(0);
+
+  EXPECT_TRUE(place(/*registered=*/true, /*seata=*/true).ok());
+  expect_orders(1);
 }
 
 TEST_F(ThriftTest, RejectsMissingContext) {

@@ -34,6 +34,9 @@ struct call_options {
   /// The codes after which the transaction can continue, such as `{grpc::NOT_FOUND}`. call() throws
   /// status_error for them if the service confirms that the request had no effect.
   std::vector<::grpc::StatusCode> expect{};
+  /// Marks a service that takes part through a Seata client; see tx::seata_call(). The status OK completes
+  /// the call, and `expect` does not apply.
+  bool seata = false;
 };
 
 /// The call ended with a status that is neither OK nor expected.
@@ -98,7 +101,8 @@ inline call_result call_with_retries(service::request_retrier& retrier, const he
 /// Calls the unary `method` on a generated stub as part of the transaction and returns the response.
 ///
 /// If the connection fails or an attempt times out, retries the call according to `options` until the
-/// transaction's deadline. In a Seata transaction, the call is not retried.
+/// transaction's deadline. In a registered transaction, the call is not retried, and the channel must
+/// have no retry or hedging policy.
 ///
 /// Throws status_error for an expected status; catch it to continue. Throws bad_status for any other failure of the
 /// service, and rolled_back if it does not respond. The transaction then cannot commit, even if the application
@@ -107,8 +111,8 @@ template <class Stub, class Owner, class Request, class Response>
 Response call(tx& txn, Stub& stub,
               ::grpc::Status (Owner::*method)(::grpc::ClientContext*, const Request&, Response*),
               const std::type_identity_t<Request>& request, const call_options& options = {}) {
-  vow::call outgoing = txn.call();
   const std::string target = "the gRPC service for " + std::string(request.GetTypeName());
+  vow::call outgoing = options.seata ? txn.seata_call(target) : txn.call();
   service::request_retrier retrier(txn, target, options.retry);
 
   Response response;

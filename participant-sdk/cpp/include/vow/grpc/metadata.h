@@ -24,7 +24,11 @@ inline constexpr const char* remedy_key = "vow-remedy-bin";
 inline headers to_headers(const std::multimap<::grpc::string_ref, ::grpc::string_ref>& metadata) {
   headers result;
   for (const auto& [name, value] : metadata) {
-    result.emplace(std::string(name.begin(), name.end()), std::string(value.begin(), value.end()));
+    const std::string text(value.begin(), value.end());
+    const auto [entry, is_new] = result.emplace(std::string(name.begin(), name.end()), text);
+
+    // Pass on every tx_xid, so that the client can reject different ones.
+    if (!is_new && entry->first == seata_header) entry->second += ',' + text;
   }
   return result;
 }

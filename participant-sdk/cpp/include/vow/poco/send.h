@@ -36,6 +36,9 @@ struct send_options {
   /// if the service confirms that the request had no effect.
   std::vector<int> expect{};
   vow::retry retry = service::default_retry;
+  /// Marks a service that takes part through a Seata client; see tx::seata_call(). Any 2xx status completes
+  /// the call, and `expect` does not apply.
+  bool seata = false;
 };
 
 /// A service's HTTP response.
@@ -147,8 +150,8 @@ inline bool complete(vow::call& outgoing, const HTTPResponse& head, const std::v
 ///
 /// If the connection fails or the session times out before the response is complete, retries the call
 /// according to `options` until the transaction's deadline. The body is a string so that it can be resent. Set
-/// a session timeout of a few seconds to leave time for retries. In a Seata transaction, the call is not
-/// retried.
+/// a session timeout of a few seconds to leave time for retries. In a registered transaction, the call is
+/// not retried.
 ///
 /// Throws bad_status for any other status, and rolled_back if there is no response. The transaction then cannot
 /// commit, even if the application catches the error; client::run() retries if the error is retryable. Redirects are not
@@ -156,14 +159,16 @@ inline bool complete(vow::call& outgoing, const HTTPResponse& head, const std::v
 inline http_response send(tx& txn, HTTPClientSession& session, HTTPRequest request,
                           const std::string& body = {}, const send_options& options = {}) {
   const std::string host = session.getHost() + ":" + std::to_string(session.getPort());
-  vow::call call =
-      txn.call(host, is_write(request.getMethod()) ? access_mode::read_write : access_mode::read_only);
+  const std::string target =
+      request.getMethod() + (session.secure() ? " https://" : " http://") + host + request.getURI();
+
+  const access_mode mode = is_write(request.getMethod()) ? access_mode::read_write : access_mode::read_only;
+  vow::call call = options.seata ? txn.seata_call(target) : txn.call(host, mode);
+  request.erase(std::string(seata_header));  // The application may have copied it from another request.
   for (const auto& [name, value] : call.headers()) {
     if (name != traceparent_header || !request.has(name)) request.set(name, value);
   }
 
-  const std::string target =
-      request.getMethod() + (session.secure() ? " https://" : " http://") + host + request.getURI();
   service::request_retrier retrier(txn, target, options.retry);
   try {
     http_response received = detail::send_with_retries(retrier, session, request, body);

@@ -10,6 +10,7 @@
 
 #include <Poco/Net/HTTPServerRequest.h>
 #include <Poco/Net/HTTPServerResponse.h>
+#include <Poco/String.h>
 
 #include "vow/call.h"
 #include "vow/client.h"
@@ -32,9 +33,15 @@ struct unsuccessful_response : http_error {
 
 inline headers propagated_headers(const Poco::Net::HTTPServerRequest& request) {
   headers propagated;
-  for (const std::string_view header : {context_header, seata_header, traceparent_header}) {
+  for (const std::string_view header : {context_header, traceparent_header}) {
     const std::string name(header);
     if (request.has(name)) propagated[name] = request.get(name);
+  }
+
+  // Pass on every TX_XID, so that the client can reject different ones.
+  for (const auto& [name, value] : request) {
+    const std::string lower = Poco::toLower(name);
+    if (lower == seata_header || lower == seata_header_alias) propagated[lower] += value + ',';
   }
   return propagated;
 }

@@ -29,6 +29,9 @@ struct call_options {
   /// TSocket, optionally buffered or framed.
   std::chrono::milliseconds timeout{5'000};
   vow::retry retry = service::default_retry;
+  /// Marks a service that takes part through a Seata client; see tx::seata_call(). Any result completes the
+  /// call, and no exception does.
+  bool seata = false;
 };
 
 /// Returns the context to put in a request. Use it with complete() for methods whose signature call() does
@@ -37,9 +40,8 @@ struct call_options {
   Context context;
   const headers request = outgoing.headers();
   context.context = request.at(std::string(context_header));
+  context.__set_tx_xid(request.at(std::string(seata_header)));
 
-  const auto xid = request.find(std::string(seata_header));
-  if (xid != request.end()) context.__set_tx_xid(xid->second);
   const auto trace = request.find(std::string(traceparent_header));
   if (trace != request.end()) context.__set_traceparent(trace->second);
   return context;
@@ -150,7 +152,8 @@ bool complete_expected(vow::call& outgoing, const TException& thrown) {
 /// transport if necessary.
 ///
 /// If the connection fails or times out before the response arrives, reconnects and retries the call
-/// according to `options` until the transaction's deadline.
+/// according to `options` until the transaction's deadline. In a registered transaction, the call is not
+/// retried.
 ///
 /// Throws rolled_back if the service fails or does not respond; client::run() retries if the error is
 /// retryable. Declared exceptions other than vow.CallFailed propagate. The transaction can commit after one of
@@ -158,9 +161,9 @@ bool complete_expected(vow::call& outgoing, const TException& thrown) {
 template <class... Expected, class Stub, class Owner, class Response, class Request>
 Response call(tx& txn, Stub& stub, void (Owner::*method)(Response&, const Request&), Request request,
               const call_options& options = {}) {
-  vow::call outgoing = txn.call();
-  request.vow = make_context(outgoing);
   const std::string target = "the service at " + detail::peer_name(*stub.getInputProtocol()->getTransport());
+  vow::call outgoing = options.seata ? txn.seata_call(target) : txn.call();
+  request.vow = make_context(outgoing);
 
   try {
     Response response;

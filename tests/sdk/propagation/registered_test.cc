@@ -1,13 +1,14 @@
-// Tests C++ services in a registered transaction, whose initiator sends only the header TX_XID.
+// Tests registered transactions on the test kit's virtual clock. The conformance runner covers the other rules.
 #include <atomic>
 #include <functional>
 #include <future>
 #include <memory>
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "tests/sdk/client/fake_resource.h"
-#include "tests/sdk/propagation/registered_initiator.h"
+#include "tests/support/eventually.h"
 
 #include "vow/testing.h"
 
@@ -15,11 +16,13 @@ namespace vow::testing {
 namespace {
 
 using namespace std::chrono_literals;
+using ::testing::Property;
+using ::testing::Throws;
 
-class JoinTest : public ::testing::Test {
+class RegisteredTest : public ::testing::Test {
  protected:
   struct Service {
-    Service(JoinTest& test, const std::string& process)
+    Service(RegisteredTest& test, const std::string& process)
         : app(test.client_options_of(process)),
           accounts(app, "accounts-db", test.accounts_),
           ledger(app, "ledger-db", test.ledger_) {}
@@ -35,12 +38,13 @@ class JoinTest : public ::testing::Test {
     };
     return settings;
   }
-  void serve(const std::function<void(tx&)>& body, const run_options& options = {}) {
-    (void)payments_->app.serve("pay", initiator_.request(), body, options);
+  // Serves a request that has only TX_XID.
+  void serve_in(const tx& txn, const std::function<void(tx&)>& body, const run_options& options = {}) {
+    (void)payments_->app.serve("pay", {{"TX_XID", txn.xid()}}, body, options);
   }
   void debit(tx& txn) { payments_->accounts.enlist(txn).add("money", -10); }
-  void pay() {
-    serve([&](tx& txn) { debit(txn); });
+  void pay_in(const tx& caller) {
+    serve_in(caller, [&](tx& txn) { debit(txn); });
   }
   // Calls another C++ service, which adds a ledger entry.
   reply book(const headers& sent) {
@@ -64,32 +68,53 @@ class JoinTest : public ::testing::Test {
   cluster cluster_;
   std::unique_ptr<Service> payments_ = std::make_unique<Service>(*this, "payments");
   Service books_{*this, "books"};
-  sdk::RegisteredInitiator initiator_{cluster_.options().endpoints.front()};
+};
+
+// The initiator makes no calls through the SDK, so it commits after a failed request, as a Seata client can.
+class JoinTest : public RegisteredTest {
+ protected:
+  void serve(const std::function<void(tx&)>& body, const run_options& options = {}) {
+    serve_in(order_, body, options);
+  }
+  void pay() { pay_in(order_); }
+  // Returns the code of the commit's error, or an empty string.
+  std::string commit() {
+    try {
+      shop_.commit(order_);
+      return {};
+    } catch (const error& cause) {
+      return cause.code();
+    }
+  }
+
+  client shop_{cluster_.options("shop")};
+  tx order_ = shop_.begin("order", {.completion_timeout = 0ms, .registered = true});
 };
 
 TEST_F(JoinTest, CommitsWithTheInitiator) {
   pay();
   EXPECT_EQ(accounts_.prepared(), 1u);
-  EXPECT_EQ(initiator_.commit().verdict, wire::Verdict::committed);
+  EXPECT_EQ(commit(), "");
   expect_effects(1);
 }
 
 TEST_F(JoinTest, RollsBackWithTheInitiator) {
   pay();
-  EXPECT_EQ(initiator_.rollback().verdict, wire::Verdict::rolled_back);
+  shop_.rollback(order_);
+  EXPECT_EQ(cluster_.outcome(order_.xid()), outcome::rolled_back);
   expect_effects(0);
 }
 
 TEST_F(JoinTest, RollsBackAtTheDeadline) {
   pay();
   expect_effects(0);
-  EXPECT_EQ(initiator_.commit().verdict, wire::Verdict::rolled_back);
+  EXPECT_EQ(commit(), "VOW-2102");
 }
 
 TEST_F(JoinTest, RepeatedRequestIsANewBranch) {
   pay();
   pay();
-  initiator_.commit();
+  EXPECT_EQ(commit(), "");
   expect_effects(2);
 }
 
@@ -98,7 +123,7 @@ TEST_F(JoinTest, RepeatedVoteIsTheSameBranch) {
   pay();
   EXPECT_EQ(cluster_.pending_faults(), 0u);
   EXPECT_EQ(cluster_.transactions().at(0).branches.size(), 1u);
-  initiator_.commit();
+  EXPECT_EQ(commit(), "");
   expect_effects(1);
 }
 
@@ -106,7 +131,7 @@ TEST_F(JoinTest, RepeatedVoteIsTheSameBranch) {
 TEST_F(JoinTest, ReleasesABranchThatAnotherProcessHasCommitted) {
   pay();
   ASSERT_TRUE(accounts_.finish(accounts_.ages().begin()->first, true));
-  initiator_.commit();
+  EXPECT_EQ(commit(), "");
   expect_effects(1);
 }
 
@@ -117,7 +142,7 @@ TEST_F(JoinTest, VotesSurviveALeaderChangeAndRecoveryScans) {
   const int scans = accounts_.scans;
   restart_payments();
   ASSERT_TRUE(eventually([&] { return accounts_.scans > scans; }));
-  EXPECT_EQ(initiator_.commit().verdict, wire::Verdict::committed);
+  EXPECT_EQ(commit(), "");
   expect_effects(2);
 }
 
@@ -135,13 +160,13 @@ TEST_F(JoinTest, UnregisteredPreparationAbortsNothingAndIsRolledBackAfterTheComm
       10ms));
   EXPECT_EQ(accounts_.prepared(), 1u);
   pay();
-  EXPECT_EQ(initiator_.commit().verdict, wire::Verdict::committed);
+  EXPECT_EQ(commit(), "");
   expect_effects(1);
 }
 
 TEST_F(JoinTest, LateRequestIsRolledBack) {
   pay();
-  initiator_.commit();
+  EXPECT_EQ(commit(), "");
   EXPECT_THROW(pay(), rolled_back);
   EXPECT_EQ(partial_warnings_.load(), 0);
   expect_effects(1);
@@ -161,7 +186,7 @@ TEST_F(JoinTest, CommitBetweenTwoVotesKeepsTheRegisteredBranch) {
     });
   });
   EXPECT_TRUE(eventually([&] { return cluster_.pending_faults() == 0; }));
-  EXPECT_EQ(initiator_.commit().verdict, wire::Verdict::committed);
+  EXPECT_EQ(commit(), "");
   cluster_.advance(1900ms);
   EXPECT_THROW(served.get(), rolled_back);
   EXPECT_EQ(partial_warnings_.load(), 1);
@@ -174,16 +199,13 @@ TEST_F(JoinTest, PassesTheTransactionOnToBothKindsOfService) {
   serve([&](tx& txn) {
     debit(txn);
     call to_vow = txn.call();
-    EXPECT_FALSE(book(to_vow.headers()).replayed);
-    const reply duplicate = book(to_vow.headers());
-    EXPECT_TRUE(duplicate.replayed);
-    to_vow.complete(duplicate.headers);
+    to_vow.complete(book(to_vow.headers()).headers);
 
-    call to_seata = txn.call();
-    EXPECT_EQ(to_seata.headers().at("tx_xid"), initiator_.xid());
+    call to_seata = txn.seata_call();
+    EXPECT_EQ(to_seata.headers().at("tx_xid"), order_.xid());
     to_seata.complete({});
   });
-  initiator_.commit();
+  EXPECT_EQ(commit(), "");
   expect_effects(1, 1);
 }
 
@@ -194,9 +216,31 @@ TEST_F(JoinTest, FailureAfterANestedCallRollsBackTheTransaction) {
     throw std::runtime_error("insufficient funds");
   };
   EXPECT_THROW(serve(fail_after_call), std::runtime_error);
-  const wire::RegisteredStatus status = initiator_.commit();
-  EXPECT_EQ(status.verdict, wire::Verdict::rolled_back);
-  EXPECT_EQ(status.reason, wire::Reason::vote_refused);
+  EXPECT_EQ(commit(), "VOW-2103");
+  expect_effects(0, 0);
+}
+
+TEST_F(JoinTest, RefusalOutlastsAnOutageAndAStop) {
+  std::stop_source stop;
+  const auto fail_after_call = [&](tx& txn) {
+    call nested = txn.call();
+    nested.complete(book(nested.headers()).headers);
+    cluster_.stop();
+    stop.request_stop();
+    throw std::runtime_error("insufficient funds");
+  };
+  auto served = std::async(std::launch::async, [&] { serve(fail_after_call, {.stop = stop.get_token()}); });
+  ASSERT_TRUE(eventually([&] { return stop.stop_requested(); }));
+
+  // Let several call timeouts pass.
+  for (int i = 0; i < 5; ++i) {
+    cluster_.advance(2s);
+    EXPECT_EQ(served.wait_for(20ms), std::future_status::timeout);
+  }
+
+  cluster_.start();
+  EXPECT_THROW(served.get(), std::runtime_error);
+  EXPECT_EQ(commit(), "VOW-2103");
   expect_effects(0, 0);
 }
 
@@ -207,7 +251,7 @@ TEST_F(JoinTest, FailureWithoutABranchLeavesTheTransactionOpen) {
   };
   EXPECT_THROW(serve(fail), std::runtime_error);
   pay();
-  EXPECT_EQ(initiator_.commit().verdict, wire::Verdict::committed);
+  EXPECT_EQ(commit(), "");
   expect_effects(1);
 }
 
@@ -216,6 +260,59 @@ TEST_F(JoinTest, RejectsSharedBranchesSagasAndOwnedLocks) {
   EXPECT_THROW(serve(do_nothing, {.share = true}), misuse);
   EXPECT_THROW(serve([](tx& txn) { (void)txn.start_saga("refund"); }), misuse);
   EXPECT_THROW(serve([](tx& txn) { (void)txn.lock("account"); }), misuse);
+  EXPECT_THROW((void)order_.start_saga("refund"), misuse);
+  EXPECT_THROW((void)order_.lock("account"), misuse);
+}
+
+TEST_F(RegisteredTest, CommitsAfterLostResponsesAndALeaderChange) {
+  for (const request type : {request::begin_registered, request::vote, request::commit}) {
+    cluster_.drop_response(type, {.process = "books"});
+  }
+  books_.app.run("book", {.retry = retry::never(), .registered = true}, [&](tx& txn) {
+    books_.ledger.enlist(txn).add("entry", 1);
+    cluster_.restart();
+  });
+  EXPECT_EQ(cluster_.pending_faults(), 0u);
+  expect_effects(0, 1);
+}
+
+TEST_F(RegisteredTest, InitiatorThatCrashesAfterItsVoteIsRolledBack) {
+  cluster_.crash_after(step::vote, {.process = "payments"});
+  EXPECT_THROW(payments_->app.run("pay", {.registered = true}, [&](tx& txn) { debit(txn); }), crashed);
+  restart_payments();
+  expect_effects(0);
+}
+
+TEST_F(RegisteredTest, RejectedVoteOfTheInitiatorRollsBackAndRunsTheCallbacks) {
+  int rollbacks = 0;
+  const auto is_refused = Throws<rolled_back>(Property(&error::code, "VOW-2103"));
+  const auto body = [&](tx& txn) {
+    txn.after_rollback([&] { ++rollbacks; });
+    books_.ledger.enlist(txn).add("entry", 1);
+
+    // The service leaves a call incomplete, and therefore sends a refused vote.
+    EXPECT_THROW(serve_in(txn, [](tx& served) { (void)served.call(); }), rolled_back);
+  };
+
+  EXPECT_THAT([&] { books_.app.run("book", {.retry = retry::never(), .registered = true}, body); },
+              is_refused);
+  EXPECT_EQ(rollbacks, 1);
+  EXPECT_EQ(ledger_.prepared(), 0u);
+  expect_effects(0, 0);
+}
+
+TEST_F(RegisteredTest, ExplicitRollbackWaitsForTheBranchesOfOtherProcesses) {
+  tx order = books_.app.begin("order", {.completion_timeout = 30s, .registered = true});
+  pay_in(order);
+  std::promise<void> unblock;
+  accounts_.set_fault_hook(
+      [unblocked = unblock.get_future().share()](auto, const auto&) { unblocked.wait(); });
+
+  auto rollback = std::async(std::launch::async, [&] { books_.app.rollback(order); });
+  EXPECT_EQ(rollback.wait_for(100ms), std::future_status::timeout);
+  unblock.set_value();
+  rollback.get();
+  EXPECT_EQ(accounts_.prepared(), 0u);
 }
 
 }  // namespace
