@@ -13,7 +13,7 @@ namespace {
 const std::string xid =
     txn::to_string(txn::Xid{.cluster_id = 7, .epoch = 1, .term = 2, .timeout_s = 60, .sequence = 9});
 
-std::optional<Context> found(const headers& request) {
+std::optional<Context> context_in(const headers& request) {
   const auto context = find_context(request);
   return context ? std::optional(*context) : std::nullopt;
 }
@@ -41,12 +41,12 @@ TEST(Context, RoundTripsArbitraryResourceNames) {
 
 TEST(Context, HeaderNameIsCaseInsensitive) {
   EXPECT_NE(find_header({{"@AZ[az", "value"}}, "@az[az"), nullptr);
-  EXPECT_EQ(found({{"Vow-Context", encode(Context{xid, 1})}}), (Context{xid, 1}));
-  EXPECT_EQ(found({{"vow-contexts", encode(Context{xid, 1})}}), std::nullopt);
+  EXPECT_EQ(context_in({{"Vow-Context", encode(Context{xid, 1})}}), (Context{xid, 1}));
+  EXPECT_EQ(context_in({{"vow-contexts", encode(Context{xid, 1})}}), std::nullopt);
 }
 
 TEST(Context, IsFoundAmongOtherHeaders) {
-  EXPECT_EQ(found({{"accept", "*/*"}, {"vow-context", encode(Context{xid, 1})}, {"x-id", "7"}}),
+  EXPECT_EQ(context_in({{"accept", "*/*"}, {"vow-context", encode(Context{xid, 1})}, {"x-id", "7"}}),
             (Context{xid, 1}));
 }
 
@@ -54,10 +54,11 @@ TEST(Context, SeataHeaderNamesARegisteredTransaction) {
   txn::Xid parts = *txn::parse_xid(xid);
   parts.session = txn::Xid::registered_bit;
   const std::string joined = txn::to_string(parts);
-  EXPECT_EQ(found({{"TX_XID", joined}}), (Context{joined, root_path}));
-  EXPECT_EQ(found({{"tx_xid", joined}, {"vow-context", ""}}), (Context{joined, root_path}));
-  EXPECT_EQ(found({{"TX-XID", joined + ", " + joined}, {"tx_xid", ""}}), (Context{joined, root_path}));
-  EXPECT_EQ(found({{"TX_XID", joined}, {"vow-context", encode(Context{joined, 1})}}), (Context{joined, 1}));
+  EXPECT_EQ(context_in({{"TX_XID", joined}}), (Context{joined, root_path}));
+  EXPECT_EQ(context_in({{"tx_xid", joined}, {"vow-context", ""}}), (Context{joined, root_path}));
+  EXPECT_EQ(context_in({{"TX-XID", joined + ", " + joined}, {"tx_xid", ""}}), (Context{joined, root_path}));
+  EXPECT_EQ(context_in({{"TX_XID", joined}, {"vow-context", encode(Context{joined, 1})}}),
+            (Context{joined, 1}));
 
   EXPECT_EQ(find_context({{"TX_XID", joined}, {"vow-context", "2"}}).error(), ContextError::invalid);
   EXPECT_EQ(find_context({{"TX_XID", xid}}).error(), ContextError::unregistered_xid);

@@ -88,7 +88,8 @@ class JoinTest : public RegisteredTest {
   }
 
   client shop_{cluster_.options("shop")};
-  tx order_ = shop_.begin("order", {.completion_timeout = 0ms, .registered = true});
+  // The commit is sent however far settle() has advanced the clock, and does not wait for phase two.
+  tx order_ = shop_.begin("order", {.outcome_timeout = 24h, .completion_timeout = 0ms, .registered = true});
 };
 
 TEST_F(JoinTest, CommitsWithTheInitiator) {
@@ -108,7 +109,7 @@ TEST_F(JoinTest, RollsBackWithTheInitiator) {
 TEST_F(JoinTest, RollsBackAtTheDeadline) {
   pay();
   expect_effects(0);
-  EXPECT_EQ(commit(), "VOW-2102");
+  EXPECT_THROW(shop_.commit(order_), rolled_back);
 }
 
 TEST_F(JoinTest, RepeatedRequestIsANewBranch) {

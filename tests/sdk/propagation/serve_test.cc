@@ -433,6 +433,7 @@ TEST_F(ServeTest, SupportsParallelCalls) {
 TEST_F(ServeTest, RejectsTransactionOfAnotherClusterBeforeAnyWork) {
   tx txn = shop_.begin("order");
   headers request = txn.call().headers();
+  request.erase("tx_xid");
   char& cluster_digit = request.at("vow-context").at(2);
   cluster_digit = cluster_digit == '1' ? '2' : '1';
   try {
