@@ -17,8 +17,9 @@ class AccessTest(unittest.TestCase):
         sandbox = self.enterContext(Sandbox(f"{type(self).__name__}.{self._testMethodName}"))
         keys = sandbox.directory() / "keys"
         keys.write_text("orders=correct-secret\n")
-        cluster = Cluster(sandbox, 1, [f"--seata.access_keys_file={keys}", f"--seata.allow={network}"])
-        settings = file_registry(cluster.addresses("seata.listen")) | {"accessKey": "orders", "secretKey": secret_key}
+        self.cluster = Cluster(sandbox, 1, [f"--seata.access_keys_file={keys}", f"--seata.allow={network}"])
+        settings = file_registry(self.cluster.addresses("seata.listen"))
+        settings |= {"accessKey": "orders", "secretKey": secret_key}
         return Service(sandbox, settings | KEEP_RUNNING, [], self.version)
 
     def assert_rejected(self, service):
@@ -47,4 +48,7 @@ class Access142(AccessTest):
     version = "1.4.2"
 
     def test_client_that_cannot_sign_is_rejected(self):
-        self.assert_rejected(self.start_service("correct-secret", "127.0.0.0/8"))
+        service = self.start_service("correct-secret", "127.0.0.0/8")
+        with self.assertRaises(JavaError):
+            service.begin()
+        self.assertIn("no V4 signature", self.cluster.nodes[0].process.log.read_text())

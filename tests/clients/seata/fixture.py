@@ -1,4 +1,5 @@
 """The base class of the Seata tests."""
+import contextlib
 import os
 import time
 import unittest
@@ -101,6 +102,11 @@ class SeataTest(unittest.TestCase):
     def wait_for_failed_branch(self, xid):
         wait_until("phase two of a branch has failed", lambda: any(
             branch.get("last_error") for branch in self.cluster.get(f"/v1/transactions/{xid}")["branches"]))
+
+    def retry_phase_two(self, xid):
+        """Skips the backoff. The command fails if a scheduled retry has just finished the transaction."""
+        with contextlib.suppress(OSError):
+            self.cluster.vow("tx", "retry", xid, "--reason", "the row is repaired")
 
     def kill_leader(self):
         leader = self.cluster.nodes[1].process

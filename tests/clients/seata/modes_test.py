@@ -74,7 +74,8 @@ class Modes(SeataTest):
         session = self.service.enter("short_transaction")
         self.debit_everywhere(session, 10)
         self.assert_debited(0, *self.databases)
-        with self.assertRaisesRegex(JavaError, "(?i)branch register failed.*(timeout|timed out|deadline|expired)"):
+        # Client 1.6 and earlier ones introduce the coordinator's message with "Response[".
+        with self.assertRaisesRegex(JavaError, r"(?i)(register failed|Response\[).*(timeout|timed out|deadline|expired)"):
             session.debit(self.at, 10)
 
         # From 1.6 on, the client notices the timeout itself, and sends a rollback instead of the commit.
@@ -96,7 +97,7 @@ class Modes(SeataTest):
         self.assertEqual(self.cluster.row_lock_holders(), {session.xid})
         self.assertEqual((self.at.balance(), self.at.undo_records()), (BALANCE - 7, 1))
         self.at.query("UPDATE account SET balance = balance - 3 WHERE id = 1")
-        self.cluster.vow("tx", "retry", session.xid, "--reason", "the row is repaired")
+        self.retry_phase_two(session.xid)
         self.assert_debited(0, self.at)
 
     def test_failed_try_gets_an_empty_rollback(self):

@@ -71,7 +71,8 @@ class Rejections(SeataTest):
         self.assert_debited(0, *self.databases)
 
     def test_conflict_with_a_holder_that_is_rolling_back_fails_fast(self):
-        holder = self.service.begin()
+        holder, other = self.service.begin(), self.stock.begin()
+        other.debit(self.at, 5, account=2)  # Loads the client's classes, which would distort the duration.
         holder.debit(self.at, 10)
         self.at.query("UPDATE account SET balance = balance + 3 WHERE id = 1")  # blocks the rollback
         self.cluster.vow("tx", "rollback", holder.xid, "--reason", "test")
@@ -79,14 +80,14 @@ class Rejections(SeataTest):
 
         def debit_in_vain():
             with self.assertRaisesRegex(JavaError, LOCK_CONFLICT):
-                self.stock.begin().debit(self.at, 5)
+                other.debit(self.at, 5)
 
         try:
             self.assertLess(self.timed(debit_in_vain), 10)
         finally:
             self.at.query("UPDATE account SET balance = balance - 3 WHERE id = 1")
-            self.cluster.vow("tx", "retry", holder.xid, "--reason", "the row is repaired")
-            self.stock.sessions.close()
+            self.retry_phase_two(holder.xid)
+        other.rollback()
         self.assert_debited(0, self.at)
 
     def test_commit_after_an_operator_rollback_throws(self):
