@@ -106,7 +106,14 @@ void Transaction::refuse() {
 
   // Ignore a stop, and keep trying through an election, because the transaction can commit until its deadline.
   const Instant until = std::max(deadline_, core_.clock().now()) + core_.options().call_timeout;
-  const auto response = session_->request(call, until, /*stop=*/{});
+  auto response = session_->request(call, until, /*stop=*/{});
+
+  // An overloaded node rejects votes, but still accepts the caller's commit.
+  constexpr std::chrono::milliseconds overload_pause{50};
+  while (response && response->verdict == wire::Verdict::overloaded && core_.clock().now() < until) {
+    if (!core_.sleep_for(overload_pause, /*stop=*/{})) break;
+    response = session_->request(call, until, /*stop=*/{});
+  }
 
   // Warn unless the rollback is certain. A mismatch does not count: it means that the transaction has
   // committed, and excludes only this fictitious preparation.
