@@ -147,10 +147,13 @@ Denial Authorizer::authorize(txn::Enlistment& request) const {
 
 Denial Authorizer::authorize(txn::Vote& request) const {
   Denial denial = check_branch(request.xid, request.preparation.branch, request.resource, request.session);
+  if (!denial || !request.xid.is_registered() || request.vote_kind != txn::VoteKind::refused) return denial;
 
-  // A refusal is how an SDK's service rolls back a registered transaction, which can now commit instead.
-  if (denial && request.xid.is_registered() && request.vote_kind == txn::VoteKind::refused)
-    state.record_denied_rollback(request.xid, grant.principal);
+  // A refusal is how an SDK's service rolls back a registered transaction. It adds no branch, and the service
+  // cannot know which of its resources the initiator may use, so the right to roll back suffices.
+  if (may_abort(request.xid)) return check_session(request.session);
+
+  state.record_denied_rollback(request.xid, grant.principal);
   return denial;
 }
 

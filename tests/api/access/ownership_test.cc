@@ -153,6 +153,20 @@ TEST_F(Ownership, PossibleParticipantRollsBackARegisteredTransaction) {
   }
 }
 
+TEST_F(Ownership, RefusalOfARegisteredTransactionNeedsOnlyTheRightToRollBack) {
+  const Credentials callee =
+      add_principal("callee", R"("roles":["participant"],"serves":["audit-db","payments-db"])");
+
+  for (const char* resource : {"audit-db", "relay"}) {
+    const std::string xid = post(orders_, "/v1/registered", "{}").member("xid");
+    EXPECT_EQ(vote(callee, xid, resource).status, 403) << resource;
+
+    // The refusal has the name of this branch, whose resource the callee does not serve.
+    EXPECT_EQ(vote(orders_, xid, "orders-db").member("verdict"), "accepted");
+    EXPECT_EQ(vote(callee, xid, resource, "refused").member("reason"), "vote_refused") << resource;
+  }
+}
+
 TEST_F(Ownership, DeniedRollbackOfARegisteredTransactionRaisesAWarning) {
   const auto status = [&] { return request(admin_, "GET", "/v1/status").body; };
   const std::string xid = post(orders_, "/v1/registered", "{}").member("xid");
