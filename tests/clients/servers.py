@@ -287,9 +287,14 @@ class Cluster:
 
     def admit_services(self):
         """Returns the environment of a service that may use every resource of a secure cluster."""
-        token = json.loads(self.vow("token", "create", "bank", "--reason=test", "--output=json"))["secret"]
-        self.vow("grant", "set", "token:bank", "--role=initiator,participant", "--serves=*", "--uses=*", "--reason=test")
         self.vow("grant", "set", "cert:admin", "--role=participant", "--reason=vow audit opens a session")
+        return self.admit_token("bank", serves="*", uses="*")
+
+    def admit_token(self, name, serves, uses):
+        """Creates the token of an initiator and participant, and returns the environment of its service."""
+        token = json.loads(self.vow("token", "create", name, "--reason=test", "--output=json"))["secret"]
+        self.vow("grant", "set", f"token:{name}", "--role=initiator,participant", f"--serves={serves}", f"--uses={uses}",
+                 "--reason=test")
         return {"VOW_CA_FILE": str(self.ca_file), "VOW_TOKEN": token}
 
     def admit_certificate(self, name, roles, pattern):

@@ -91,6 +91,10 @@ class Program:
                                            environment={"BANK_DATABASE": url} | self._environment)
         self.process.wait_for_port(self.port)
 
+    def call(self, work):
+        """Returns the call with which another program sends the work to this one."""
+        return {"url": self.url, "work": work}
+
     def post(self, path, headers=(), **fields):
         """Returns the program's JSON response. Raises OSError if the program dies first."""
         # Some languages sort the members of an object. A replayed step must have the same text in all of them.

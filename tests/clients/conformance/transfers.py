@@ -6,6 +6,7 @@ from conformance.proxy import Message, coordinator_call
 
 # For each mode, the effects of a committed transfer, and those that a rolled-back one may leave.
 EFFECTS = {"xa": (["update"], [[]]),
+           "at": (["update"], [[]]),
            "tcc": (["confirm", "try"], [[], ["cancel", "try"]]),
            "saga": (["execute"], [[], ["compensate", "execute"]])}
 
@@ -61,14 +62,14 @@ class Transfer:
 
     def work(self, position=0):
         """Returns the work of a program, which calls the next one."""
-        amount = self._amounts[position]
-        if self.modes[position] == "xa":
-            work = {"xa": self.sql("update", amount)}
-        else:
+        amount, mode = self._amounts[position], self.modes[position]
+        if mode == "tcc":
             work = {"tcc": {"try": self.sql("try", 0, 1), "confirm": self.sql("confirm", amount, -1),
                             "cancel": self.sql("cancel", 0, -1)}}
+        else:
+            work = {mode: self.sql("update", amount)}
         if position + 1 < len(self.programs):
-            work["call"] = {"url": self.programs[position + 1].url, "work": self.work(position + 1)}
+            work["call"] = self.programs[position + 1].call(self.work(position + 1))
         return work
 
     def run(self, work=None, timeout_ms=30_000, attempts=1, registered=False):
@@ -104,11 +105,18 @@ class Transfer:
         self.outcome = {"completed": "committed", "compensated": "rolled_back"}.get(self.response.get("state"), "unknown")
         return self.response
 
+    def _own_effects(self, effects):
+        return [effects[program.name].get(self.id, []) for program in self.programs]
+
+    def is_committed(self, effects):
+        """Returns whether each database has exactly the effects of a commit."""
+        return self._own_effects(effects) == [EFFECTS[mode][0] for mode in self.modes]
+
     def verify(self, effects):
         """Returns the outcome that the effects of each database show. It must be atomic, and the reported one."""
-        found = [effects[program.name].get(self.id, []) for program in self.programs]
+        found = self._own_effects(effects)
         description = f"{self.id} in modes {self.modes} has the effects {found}, and the response {self.response}"
-        if all(actual == EFFECTS[mode][0] for actual, mode in zip(found, self.modes)):
+        if self.is_committed(effects):
             outcome = "committed"
         else:
             assert all(actual in EFFECTS[mode][1] for actual, mode in zip(found, self.modes)), f"not atomic: {description}"

@@ -1,0 +1,1 @@
+"""Transactions across Java, C++, Go and Python."""
