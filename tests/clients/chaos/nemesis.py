@@ -52,6 +52,8 @@ def observe_recovery(system, history, injection):
 def is_complete(history, options):
     if history.outcomes()["committed"] < options.commits:
         return False
+    if options.injections:
+        return len(history.injections) >= options.injections
     if options.kills:
         return len(history.kills()) >= options.kills
     if options.failovers:

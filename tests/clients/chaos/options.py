@@ -6,6 +6,7 @@ import random
 from chaos.faults import FAULTS
 from chaos.frameworks import FRAMEWORKS
 from chaos.workloads import WORKLOADS
+from chaos.workloads.languages import LANGUAGE_FAULTS
 from conformance.sdks import DATABASES, SDKS
 
 
@@ -34,11 +35,19 @@ def check_frameworks(parser, options):
         parser.error("the workload frameworks needs at least two services, one of them in Python or Go")
 
 
+def check_languages(parser, options):
+    if not set(options.databases) <= {"postgres", "mysql"}:
+        parser.error("the workload languages runs only on postgres and mysql")
+    if unsupported := {fault.name for fault in options.faults} - set(LANGUAGE_FAULTS):
+        parser.error(f"the Java bank of the workload languages does not recover from the fault {min(unsupported)}")
+
+
 def parse_options():
     parser = argparse.ArgumentParser(prog="./dev chaos", usage="see ./dev help chaos", add_help=False)
     parser.add_argument("workload", choices=WORKLOADS)
     length = parser.add_mutually_exclusive_group()
     length.add_argument("--seconds", type=float, default=120)
+    length.add_argument("--injections", type=int)
     length.add_argument("--failovers", type=int)
     length.add_argument("--kills", type=int)
     length.add_argument("--batches", type=parse_numbers)
@@ -68,4 +77,6 @@ def parse_options():
         parser.error("--kills needs worker_kill, service_kill or leader_kill")
     if options.workload == "frameworks":
         check_frameworks(parser, options)
+    if options.workload == "languages":
+        check_languages(parser, options)
     return options

@@ -4,9 +4,11 @@
 #
 #   WORKLOAD          bank: transfers between databases
 #                     frameworks: transfers through Django, FastAPI, GORM and Asio, behind a retrying proxy
+#                     languages: transfers through Java with Seata's client, C++, Go and Python, from each initiator
 #                     amplify: requests that are expensive to serve, with checks of memory and CPU time
 #   --seconds S       inject faults, or send batches, for this long (default: 120)
 #   --batches LIST    instead, send only these batches of amplify, such as 3,7-9
+#   --injections N    instead, inject this many faults
 #   --failovers N     instead, inject faults until the databases have failed over this many times in total
 #   --kills N         instead, inject faults until this many workers, services and leaders have been killed
 #   --commits N       in any case, inject faults until this many operations have committed
@@ -23,8 +25,9 @@
 #   --unsafe          also inject the failovers in which MariaDB may lose acknowledged writes
 #
 # A list is separated by commas, and its default is everything but patroni. frameworks runs on postgres and mysql, by
-# default under the first four faults. amplify uses no SDKs or databases, has 2 callers at a rate of 40, and injects no
-# faults unless it is given --faults leader_kill.
+# default under the first four faults. languages runs on the same two, always includes Java, and has the faults from
+# service_kill to switchover. amplify uses no SDKs or databases, has 2 callers at a rate of 40, and injects no faults
+# unless it is given --faults leader_kill.
 # VOW_BINARY, VOW_CPP_BANK and VOW_ASIO_BANK name binaries to use instead of building them. The last line is JSON with the
 # numbers of `operations`, `faults` and `violations`, and the statistics of the workload.
 # tests/clients/chaos/README.md describes the faults and the checks.
@@ -42,6 +45,7 @@ needs() { [[ " $needed " == *" $1 "* ]]; } # WORKLOAD_OR_SDK_OR_DATABASE
 # These may install packages. They come first, so that sudo does not prompt after a long build.
 if [ "$needed" != amplify ]; then need_packages_of chaos; fi
 if needs frameworks; then need_packages_of chaos_frameworks; fi
+if needs languages; then need_packages_of java; fi
 if needs python; then need_python_sdk test; fi
 if needs go; then need_go; fi
 if needs patroni; then need_packages_of chaos_patroni; fi
@@ -51,6 +55,7 @@ if needs mysql; then
 fi
 
 if [ -z "${VOW_BINARY:-}" ]; then build release vow; fi
+if needs languages; then build_seata_clients 2.6.0; fi
 if needs frameworks; then
   if needs cpp && [ -z "${VOW_ASIO_BANK:-}" ]; then build release bank_asio; fi
   if needs go; then go build -C examples/frameworks/gorm -o "$PWD/build/clients/bank-gorm" .; fi

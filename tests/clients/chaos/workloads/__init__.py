@@ -2,5 +2,6 @@
 from chaos.workloads.amplify import Amplify
 from chaos.workloads.bank import Bank
 from chaos.workloads.frameworks import Frameworks
+from chaos.workloads.languages import Languages
 
-WORKLOADS = {"bank": Bank, "frameworks": Frameworks, "amplify": Amplify}
+WORKLOADS = {"bank": Bank, "frameworks": Frameworks, "languages": Languages, "amplify": Amplify}

@@ -30,10 +30,9 @@ class Bank:
         placements = [(sdk, server) for server in system.servers.values() for sdk in options.sdks]
         if len(placements) == 1:
             placements *= 2
-        empty_accounts = ", ".join(f"({account}, 0, 0)" for account in range(ACCOUNTS, ALL_ACCOUNTS))
         for sdk, server in placements:
             database = Database(server)
-            database.query(f"INSERT INTO account VALUES {empty_accounts}")
+            add_accounts(database)
             program = Program(sandbox, sdk, system.cluster, database, environment, is_proxied=False)
             system.services.append(program)
 
@@ -41,7 +40,7 @@ class Bank:
         count = min(chooser.choice((1, 2, 2, 2, 3, 3)), len(self._services))
         # One order of databases avoids deadlocks, which some SDKs resolve only by a timeout.
         services = sorted(chooser.sample(self._services, count), key=self._services.index)
-        account = chooser.randrange(HOT_ACCOUNTS if chooser.random() < 0.1 else ALL_ACCOUNTS)
+        account = choose_account(chooser)
         fails = chooser.random() < 0.1
 
         if chooser.random() < 0.2:
@@ -81,6 +80,15 @@ class Bank:
         return {"failovers": len(pauses),
                 "failovers_by_kind": collections.Counter(sorted(map(str, history.failovers()))),
                 "longest_pause_seconds": round(max(pauses, default=0), 1)}
+
+
+def add_accounts(database):
+    empty_accounts = ", ".join(f"({account}, 0, 0)" for account in range(ACCOUNTS, ALL_ACCOUNTS))
+    database.query(f"INSERT INTO account VALUES {empty_accounts}")
+
+
+def choose_account(chooser):
+    return chooser.randrange(HOT_ACCOUNTS if chooser.random() < 0.1 else ALL_ACCOUNTS)
 
 
 def choose_timeout_ms(transfer, chooser):

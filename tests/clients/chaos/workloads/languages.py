@@ -1,0 +1,105 @@
+"""Transfers through Seata's Java client and the three SDKs, from each of them as the initiator."""
+import collections
+import functools
+import random
+from concurrent.futures import ThreadPoolExecutor
+
+from chaos.faults import FAULTS
+from chaos.history import Operation
+from chaos.system import describe
+from chaos.workloads.bank import Bank, add_accounts, choose_account
+from conformance.transfers import Transfer
+from mixed.java import JAVA, TIMEOUT_MS, JavaDatabase, JavaProgram
+
+# The number of each fault in a round. There are eight services to kill, but only one leader.
+LANGUAGE_FAULTS = {"service_kill": 3, "service_pause": 1, "leader_kill": 1, "restart": 1, "crash": 1, "switchover": 1}
+# A request on a lost connection blocks its thread until it times out. Short timeouts leave time for more faults.
+CLIENT_SETTINGS = {"transport.rpcTmRequestTimeout": 3000, "transport.rpcRmRequestTimeout": 3000}
+
+
+class Languages(Bank):
+    defaults = {"databases": ["postgres", "mysql"],
+                "faults": [fault for fault in FAULTS for _ in range(LANGUAGE_FAULTS.get(fault.name, 0))]}
+
+    def __init__(self, sandbox, options):
+        super().__init__(sandbox, options)
+        self.checkers = (*self.checkers, self.undo_records, row_locks)
+
+        def start_java(server):
+            database = JavaDatabase(server)
+            add_accounts(database)
+            return JavaProgram(sandbox, self.system.cluster, database, CLIENT_SETTINGS)
+
+        with ThreadPoolExecutor() as pool:
+            self._java_services = list(pool.map(start_java, self.system.servers.values()))
+        self._services.extend(self._java_services)
+
+    def next_operation(self, chooser):
+        account = choose_account(chooser)
+        services = self._choose_services(chooser, account)
+        transfer = Transfer(services, [choose_mode(service, account, chooser) for service in services], account)
+
+        # Native transactions compete for the same rows.
+        is_registered = any(service.sdk is JAVA for service in services) or chooser.random() < 0.5
+        kind = f"{services[0].sdk.name.lower()}_initiates" if is_registered else "native"
+
+        send = functools.partial(run_transaction, is_registered=is_registered, culprit=chooser.randrange(len(services)))
+        fails = chooser.random() < 0.1
+        return Operation(kind, services, transfer.modes, functools.partial(self._run, send, transfer, fails))
+
+    def _choose_services(self, chooser, account):
+        """Returns one service of each language, or any two, in the order of the calls."""
+        if chooser.random() < 0.7:
+            shuffled = chooser.sample(self._services, len(self._services))
+            services = {service.sdk: service for service in shuffled}.values()
+        else:
+            services = chooser.sample(self._services, 2)
+
+        # Only transfers of the same account conflict, so one order for each account avoids deadlocks.
+        order = random.Random(account).sample(self._services, len(self._services))
+        return sorted(services, key=order.index)
+
+    def undo_records(self, system, history, options):
+        """Tolerates those of committed transfers, because Seata's client confirms a commit before it deletes them."""
+        effects = {service.name: service.database.effects() for service in system.services}
+        transfers = {transfer.id: transfer for transfer in self._transfers}
+        for service in self._java_services:
+            for transfer_id in service.database.undo_records():
+                if not transfers[transfer_id].is_committed(effects):
+                    yield f"{describe(service)} has an undo record of {transfer_id}, which has not committed"
+
+    def statistics(self, history):
+        committed = [operation for operation in history.operations if operation.outcome == "committed"]
+        return super().statistics(history) | {
+            "committed_by_kind": collections.Counter(sorted(operation.kind for operation in committed)),
+            "committed_in_four_languages": sum(len(operation.services) == 4 for operation in committed),
+            "kills_by_target": collections.Counter(sorted(injection.target for injection in history.kills()))}
+
+
+def row_locks(system, history, options):
+    for xid in sorted(system.cluster.row_lock_holders()):
+        yield f"{xid} still holds global row locks"
+
+
+def choose_mode(service, account, chooser):
+    if service.sdk is not JAVA:
+        return chooser.choice(service.modes)
+
+    # A TCC action ignores global row locks, so its write to an account would block the rollback of an AT branch.
+    return "tcc" if account % 4 == 0 else "at"
+
+
+def run_transaction(transfer, fails, is_registered, culprit):
+    work = transfer.work()
+    if fails:
+        add_failure(work, transfer.programs, culprit)
+    transfer.run(work, TIMEOUT_MS, registered=is_registered)
+
+
+def add_failure(work, programs, position):
+    """Makes one program fail after its work and its call. A called Java service rolls back and responds normally."""
+    for _ in range(position):
+        work = work["call"]["work"]
+
+    is_java_callee = position > 0 and programs[position].sdk is JAVA
+    work["rollback" if is_java_callee else "fail"] = True
