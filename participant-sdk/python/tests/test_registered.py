@@ -200,3 +200,30 @@ def test_inner_middleware_is_part_of_the_request(bank, web_servers):
 
     bank.client.run(lambda _: http_client().post(url), registered=True)
     assert bank.balances() == [100, 110]
+
+
+def test_after_commit_of_a_service_runs_only_after_a_commit(bank):
+    seen, done = [], threading.Event()
+    for fails in (True, False):
+        with contextlib.suppress(KeyError), bank.client.transaction(registered=True) as transaction:
+            with bank.client.serve("notify", {"TX_XID": transaction.xid}) as served:
+                served.after_commit(lambda fails=fails: seen.append(fails) or done.set())
+            if fails:
+                raise KeyError
+
+    assert done.wait(30)
+    assert seen == [False]
+
+
+def test_request_that_is_cancelled_after_a_call_rolls_the_transaction_back(bank):
+    async def handle(xid):
+        async with bank.client.serve("order", {"TX_XID": xid}) as served:
+            served.call(seata=True).complete({})
+            asyncio.current_task().cancel()
+            await asyncio.Event().wait()
+
+    with pytest.raises(vow.RolledBack, match="vote_refused"), bank.client.transaction(registered=True) as transaction:
+        bank.transfer(10)
+        with pytest.raises(asyncio.CancelledError):
+            asyncio.run(handle(transaction.xid))
+    assert bank.balances() == [100, 100]
