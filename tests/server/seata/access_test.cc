@@ -112,7 +112,7 @@ TEST_P(SeataAccessKeys, NativeTransactionIsOutOfReach) {
               HasSubstr("option `registered`"));
   EXPECT_EQ(cluster_.call("POST", "/v1/transactions/" + xid + "/commit", R"({"preparations":[]})")
                 .member("verdict"),
-            "committed");
+            "nothing_to_commit");
 }
 
 TEST_P(SeataAccessKeys, RequestBehindARejectedRegistrationIsNotExecuted) {

@@ -54,7 +54,7 @@ TEST_F(SeataFraming, BatchWithoutIdsGetsItsResponsesInOrder) {
   EXPECT_EQ(results.type, message_type::ordered_results);
   ASSERT_EQ(results.parts.size(), 2u);
   EXPECT_EQ(results.parts[0].type, message_type::begun);
-  EXPECT_EQ(results.parts[1].type, message_type::commit_result);
+  EXPECT_EQ(results.parts[1].type, message_type::rollback_result) << "the commit has failed";
 }
 
 TEST_F(SeataFraming, RejectsTheSagaStateMachine) {
