@@ -122,8 +122,7 @@ func (t *transaction) register(ctx context.Context, b *branch) error {
 // commitRegistered votes like a called service, and requests the commit. It does so even without a known branch,
 // because a Seata service may have registered one.
 func (t *transaction) commitRegistered(ctx context.Context) error {
-	voteErr := t.vote(ctx)
-	if err := cmp.Or(t.checkCancelled(ctx), voteErr); err != nil {
+	if err := t.vote(ctx); err != nil {
 		return err
 	}
 	return t.requestCommit(ctx, object{"preparations": []preparation{}})
@@ -152,6 +151,11 @@ func (t *transaction) refuse(ctx context.Context) {
 
 	ballot := vote{preparation: preparation{Branch: "refusal", Nonce: 1}, Resource: t.anyResource(), Kind: "refused"}
 	v, err := t.client.sendVote(ctx, t.xid, ballot)
+
+	// An overloaded node rejects votes, but still accepts the caller's commit.
+	for v.Verdict == "overloaded" && sleep(ctx, rollbackPollPause) {
+		v, err = t.client.sendVote(ctx, t.xid, ballot)
+	}
 
 	// A mismatch means that the transaction has committed, without this fictitious branch.
 	if v.Verdict != "rolled_back" || v.Reason == "preparation_mismatch" {

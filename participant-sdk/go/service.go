@@ -355,7 +355,9 @@ func (t *transaction) vote(ctx context.Context) error {
 	// From now on, only the coordinator's verdict allows a rollback.
 	t.voted = true
 	if t.registered {
-		return t.eachBranch(func(b *branch) error { return t.register(voting, b) })
+		// A cancellation still fails the request, because a caller that has given up on it could commit.
+		err := t.eachBranch(func(b *branch) error { return t.register(voting, b) })
+		return cmp.Or(t.checkCancelled(ctx), err)
 	}
 
 	err := t.eachBranch(func(b *branch) error { return t.voteFor(voting, b) })

@@ -177,6 +177,31 @@ func TestRegisteredTransactionRollsBackAfterAPanicOrALateCancellation(t *testing
 	orders.expectBalance(t, 100)
 }
 
+func TestCancellationDuringTheVoteOfAServiceRollsBackTheTransaction(t *testing.T) {
+	request, cancel := context.WithCancel(background)
+	defer cancel()
+	cancelAtVote := func(r *http.Request) bool {
+		if strings.HasSuffix(r.URL.Path, "/votes") {
+			cancel()
+		}
+		return false
+	}
+	s := startService(t, vow.Config{Endpoints: lossyEndpoints(t, cancelAtVote)})
+
+	// The caller has given up on the request, and commits nevertheless.
+	err := s.RunWith(background, "java", registered, func(ctx context.Context) error {
+		headers := map[string]string{"tx_xid": vow.XID(ctx)}
+		in := vow.Incoming{
+			Header:  func(name string) string { return headers[name] },
+			Trusted: func() bool { return true },
+		}
+		_, _ = s.Serve(request, in, s.withdraw)
+		return nil
+	})
+	expectCode(t, err, "VOW-2103")
+	s.expectBalance(t, 100)
+}
+
 func TestRequestThatLooksIdempotentIsNotRepeated(t *testing.T) {
 	s := startService(t, vow.Config{})
 	var lost atomic.Int32

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import contextvars
 import os
 import re
 import subprocess
@@ -17,6 +18,7 @@ from web import FRAMEWORKS, TOKEN, TRUSTED, Site, http_client
 import vow
 import vow.requests
 from vow import wsgi
+from vow._transaction.participant import Participant
 
 SERVICE = """
 import os
@@ -177,6 +179,29 @@ def test_begin_does_not_block_the_event_loop(bank, monkeypatch):
     monkeypatch.setattr("vow._transaction.initiator.begin_registered", record_thread)
     asyncio.run(transfer_twice())
     assert (len(threads), threading.current_thread() in threads, bank.balances()) == (2, False, [80, 120])
+
+
+def test_cancellation_during_the_vote_rolls_the_transaction_back(bank, monkeypatch):
+    send_votes = Participant._send_votes
+
+    async def handle(xid):
+        def vote_and_time_out(participant):
+            send_votes(participant)
+            task.get_loop().call_soon_threadsafe(task.cancel)
+
+        task = asyncio.current_task()
+        monkeypatch.setattr(Participant, "_send_votes", vote_and_time_out)
+        async with bank.client.serve("credit", {"TX_XID": xid}):
+            await asyncio.to_thread(bank.add, bank.west, 10)
+
+    # An outer timeout would respond with 504, which the caller ignores.
+    with (
+        pytest.raises(vow.RolledBack, match="vote_refused"),
+        bank.client.transaction(registered=True) as transaction,
+        pytest.raises(asyncio.CancelledError),
+    ):
+        contextvars.Context().run(asyncio.run, handle(transaction.xid))
+    assert bank.balances() == [100, 100]
 
 
 def test_inner_middleware_is_part_of_the_request(bank, web_servers):

@@ -9,6 +9,12 @@ from conformance.proxy import contains
 from conformance.transfers import MESSAGES
 from processes import wait_until
 
+HTTP_OVERLOADED = (b"HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\nContent-Length: 41\r\n\r\n"
+                   b'{"code":"overloaded","message":"no room"}')
+# The field `verdict` of a TransactionResponse.
+THRIFT_INVALID = b"\x08\x00\x01\x00\x00\x00\x0c"
+THRIFT_OVERLOADED = b"\x08\x00\x01\x00\x00\x00\x0b"
+
 _numbers = itertools.count(1)
 
 
@@ -33,6 +39,29 @@ def invalidate_second_vote(program):
     """Makes the coordinator reject the program's second vote, whose resource becomes an invalid name."""
     name = program.name.encode()
     at_second_vote(program, lambda data: data.replace(name, b"\x01" * len(name)))
+
+
+def overload_first_refusal(program):
+    """Makes the coordinator reject the program's first refused vote, and replaces the cause with an overload.
+
+    Returns an event that is set once the program has got that response.
+    """
+    def intercept(channel, connection, data, is_request):
+        if channel != "coordinator" or is_replaced.is_set():
+            return data
+
+        if is_request and b"refusal" in data:
+            rejected.add(connection)
+            return data.replace(b"refusal", b"INVALID")
+
+        if not is_request and connection in rejected and contains(MESSAGES["vote"].response, data):
+            is_replaced.set()
+            return HTTP_OVERLOADED if data.startswith(b"HTTP/") else data.replace(THRIFT_INVALID, THRIFT_OVERLOADED)
+        return data
+
+    rejected, is_replaced = set(), threading.Event()
+    program.network.filter = intercept
+    return is_replaced
 
 
 class SeataCaller:

@@ -5,7 +5,7 @@ from conformance.branches import new_xid
 from conformance.calls import Journal, fake_service, fixed_response, send
 from conformance.fixture import (ConformanceTest, for_each_ambient_sdk, for_each_sdk, nightly, on_each_database,
                                  on_postgres)
-from conformance.registered.peers import SeataCaller, at_second_vote, invalidate_second_vote
+from conformance.registered.peers import SeataCaller, at_second_vote, invalidate_second_vote, overload_first_refusal
 from conformance.transfers import MESSAGES
 from processes import wait_until
 
@@ -137,6 +137,19 @@ class RegisteredService(ConformanceTest):
 
         self.assertEqual(caller.commit(), COMMITTED)
         self.assertEqual(journal.final(service), ["cancel", "kept", "try"])
+
+    @on_postgres
+    def test_refusal_outlasts_an_overload(self, bank, other, service):
+        journal, caller = Journal(bank), SeataCaller(bank)
+        nested = {"url": other.url, "work": {"xa": [journal.write("nested")]}}
+
+        was_overloaded = overload_first_refusal(service)
+        caller.call(service, {"xa": [journal.write("own")], "call": nested, "fail": True})
+        service.network.heal()
+        verdict = caller.commit()
+
+        self.assertTrue(was_overloaded.is_set())
+        self.assertEqual((verdict, journal.final(service), journal.visible(other)), (REFUSED, [], []))
 
     @nightly
     @on_postgres

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
 
 _CALLBACK_THREADS = 16
 _OUTCOME_TIMEOUT = 30  # the seconds after the deadline for which callbacks await the outcome
+_OVERLOAD_PAUSE = 0.05  # before a refused vote is repeated
 
 
 class ExpectedError(Exception):
@@ -163,6 +165,11 @@ class Participant(Attempt):
                 self._refuse()
         return error
 
+    def withdraw(self, error: BaseException) -> None:
+        """Fails a request of a registered transaction that has already ended with success."""
+        self.callbacks.clear()
+        self._ended(error)
+
     def _refuse(self) -> None:
         """Rolls back a registered transaction, with the refused vote of a branch that has no work."""
         # The process's grant must allow the resource.
@@ -170,18 +177,27 @@ class Participant(Attempt):
         resource = next(iter(resources or self.runtime.registry.databases), "relay")
         vote = {"branch": "refusal", "nonce": 1, "resource": resource, "vote_kind": "refused"}
 
-        # Ignore a cancellation, which does not keep the caller from committing.
-        coordinator = self.runtime.coordinator
-        path = f"{self.xid}/votes"
-        try:
-            response = request_verdict(coordinator, self.name, path, lambda _: vote, lambda: self._vote_deadline)
-        except Error:
-            response = {"verdict": "unknown"}
+        response = self._send_refusal(vote)
 
         # A mismatch means that the transaction has committed without this branch.
         if response["verdict"] != "rolled_back" or response.get("reason") == "preparation_mismatch":
             message = "cannot roll back %s after '%s' failed; a commit may include part of the request's work"
             log.warning(message, self.xid, self.name)
+
+    def _send_refusal(self, vote: dict[str, Any]) -> dict[str, Any]:
+        """Outlasts a cancellation and an overload, because neither keeps the caller from committing."""
+        coordinator = self.runtime.coordinator
+        path = f"{self.xid}/votes"
+
+        while True:
+            try:
+                response = request_verdict(coordinator, self.name, path, lambda _: vote, lambda: self._vote_deadline)
+            except Error:
+                return {"verdict": "unknown"}
+
+            if response["verdict"] != "overloaded" or time.monotonic() >= self._vote_deadline:
+                return response
+            time.sleep(_OVERLOAD_PAUSE)
 
     def _on_outcome(self, committed: bool) -> None:
         def run_callbacks() -> None:

@@ -129,9 +129,21 @@ class Scope:
 
     async def _end_async(self, error: BaseException | None) -> None:
         """Ends the transaction on a thread. A cancellation is raised only after the outcome is set."""
+        attempt = self._attempt
+        done, cancellation = await self._await_thread(lambda: self._end(error))
+        if cancellation is None:
+            return done.result()
+
+        # The cancellation replaces the response, and a Seata caller could commit the votes nevertheless.
+        if isinstance(attempt, Participant) and attempt.is_registered and attempt.failure is None:
+            await self._await_thread(lambda: attempt.withdraw(cancellation))
+        raise cancellation from done.exception()
+
+    async def _await_thread(self, end: Callable[[], None]) -> tuple[asyncio.Future[None], BaseException | None]:
+        """Runs `end` to completion. Returns its result, and the cancellation that has arrived meanwhile, if any."""
         # A registered transaction may wait long for its rollback, and must not take the threads of the others.
         pool = "commit-registered" if self._attempt.is_registered else "commit"
-        done = asyncio.wrap_future(self._in_thread(pool, lambda: self._end(error)))
+        done = asyncio.wrap_future(self._in_thread(pool, end))
 
         cancellation = None
         while not done.done():
@@ -140,10 +152,7 @@ class Scope:
             except asyncio.CancelledError as raised:
                 cancellation = raised
                 self._attempt.cancel()
-
-        if cancellation:
-            raise cancellation from done.exception()
-        done.result()
+        return done, cancellation
 
     def _in_thread(self, pool: str, function: Callable[[], T]) -> Future[T]:
         # Do not use the event loop's executor, which may be full of work that waits for the locks of this
