@@ -8,8 +8,6 @@ from seata.service import BALANCE, JavaError
 
 
 class Waiting(SeataTest):
-    mysql_family = None
-
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
