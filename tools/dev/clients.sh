@@ -65,8 +65,5 @@ test_clients() { # dev|quick FILTER
   if selects '^(seata|mixed)\.'; then build_seata_programs "$1" || return 0; fi
   step "test clients" run_client_suites "${options[@]}" || true
   [ -z "$2" ] || return 0
-  local demo
-  for demo in --seata --polyglot; do
-    if required_step "./dev demo $demo" ./dev demo $demo; then tests_passed=$((tests_passed + 1)); fi
-  done
+  if required_step "./dev demo --polyglot" ./dev demo --polyglot; then tests_passed=$((tests_passed + 1)); fi
 }

@@ -8,12 +8,12 @@
     <relativePath/>
   </parent>
   <groupId>shop</groupId>
-  <artifactId>orders</artifactId>
+  <artifactId>billing</artifactId>
   <version>1</version>
 
   <properties>
     <java.version>17</java.version>
-    <output>${project.basedir}/../../build/examples/seata</output>
+    <output>${project.basedir}/../../../build/billing-java</output>
   </properties>
 
   <dependencies>
@@ -30,6 +30,13 @@
       <artifactId>seata-spring-boot-starter</artifactId>
       <version>2.5.0</version>
     </dependency>
+    <!-- Seata's raft registry needs this HTTP client. -->
+    <dependency>
+      <groupId>org.apache.httpcomponents</groupId>
+      <artifactId>httpclient</artifactId>
+      <version>4.5.14</version>
+      <scope>runtime</scope>
+    </dependency>
     <dependency>
       <groupId>org.postgresql</groupId>
       <artifactId>postgresql</artifactId>
@@ -39,7 +46,7 @@
 
   <build>
     <directory>${output}</directory>
-    <finalName>orders</finalName>
+    <finalName>billing</finalName>
     <plugins>
       <plugin>
         <groupId>org.springframework.boot</groupId>

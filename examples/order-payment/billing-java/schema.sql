@@ -1,7 +1,4 @@
-CREATE TABLE stock (item VARCHAR(64) PRIMARY KEY, quantity INT NOT NULL, price_cents BIGINT NOT NULL);
-CREATE TABLE purchase (
-  id VARCHAR(64) PRIMARY KEY, customer VARCHAR(64) NOT NULL, item VARCHAR(64) NOT NULL, quantity INT NOT NULL);
-INSERT INTO stock VALUES ('tea', 100, 3);
+CREATE TABLE invoice (order_id VARCHAR(64) PRIMARY KEY, customer VARCHAR(64) NOT NULL, amount BIGINT NOT NULL);
 
 -- Seata's client stores the row images of AT branches here, and takes their ids from the sequence undo_log_id_seq.
 CREATE TABLE undo_log (

@@ -11,8 +11,8 @@
 
 namespace vow::demo {
 
-Cluster::Cluster(const std::string& dir, const std::vector<std::string>& flags)
-    : ports_(testing::free_ports(4 * size)) {
+Cluster::Cluster(const std::string& dir, const std::vector<std::string>& flags, bool with_seata)
+    : ports_(testing::free_ports(5 * size)) {
   for (std::size_t i = 0; i < size; ++i) {
     const auto address = [&](std::size_t offset) { return fmt::format("127.0.0.1:{}", ports_[offset + i]); };
     Process::Command command{
@@ -22,8 +22,10 @@ Cluster::Cluster(const std::string& dir, const std::vector<std::string>& flags)
                  "--sagas.allowed_hosts", "127.0.0.1"},
         .environment = {},
         .log = fmt::format("{}/node-{}.log", dir, i + 1)};
-    for (const std::string& flag : flags) {
-      command.args.push_back(flag == "{seata}" ? address(3 * size) : flag);
+    command.args.insert(command.args.end(), flags.begin(), flags.end());
+    if (with_seata) {
+      command.args.insert(command.args.end(), {"--seata.listen", address(3 * size), "--seata.metadata_listen",
+                                               address(4 * size)});
     }
 
     nodes_[i] = std::make_unique<Process>(std::move(command));

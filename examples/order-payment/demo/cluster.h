@@ -16,9 +16,9 @@ class Cluster {
  public:
   static constexpr std::size_t size = 3;
 
-  // Starts the nodes, each with the further `flags`, and waits for a leader. "{seata}" stands for a node's
-  // Seata address.
-  explicit Cluster(const std::string& dir, const std::vector<std::string>& flags = {});
+  // Starts the nodes, each with the further `flags`, and waits for a leader.
+  explicit Cluster(const std::string& dir, const std::vector<std::string>& flags = {},
+                   bool with_seata = false);
 
   void start(std::size_t index) { nodes_[index]->start(); }
   void kill(std::size_t index) { nodes_[index]->kill(); }
@@ -34,8 +34,8 @@ class Cluster {
   [[nodiscard]] std::string http_addresses() const { return join_addresses(2 * size); }
   // Returns both kinds of addresses as a value of VOW_ENDPOINTS, from which each SDK selects its own.
   [[nodiscard]] std::string endpoints() const;
-  // Returns the Seata addresses in the format of Seata's setting `grouplist`.
-  [[nodiscard]] std::string seata_addresses() const { return join_addresses(3 * size, ";"); }
+  // Returns the addresses for the raft registry of Seata's client.
+  [[nodiscard]] std::string seata_metadata_addresses() const { return join_addresses(4 * size); }
   [[nodiscard]] std::uint16_t http_port(std::size_t index) const { return ports_[2 * size + index]; }
   [[nodiscard]] std::string console(std::size_t index) const {
     return "http://127.0.0.1:" + std::to_string(http_port(index)) + "/";
@@ -44,7 +44,7 @@ class Cluster {
  private:
   [[nodiscard]] std::string join_addresses(std::size_t offset, const char* separator = ",") const;
 
-  const std::vector<std::uint16_t> ports_;  // all client ports, then peer, HTTP and Seata ports
+  const std::vector<std::uint16_t> ports_;  // all client ports, then peer, HTTP, Seata and metadata ports
   std::array<std::unique_ptr<Process>, size> nodes_;
 };
 

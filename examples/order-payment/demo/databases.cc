@@ -1,6 +1,8 @@
 #include "examples/order-payment/demo/databases.h"
 
+#include <fstream>
 #include <optional>
+#include <sstream>
 #include <stdexcept>
 
 #include <Poco/URI.h>
@@ -80,7 +82,7 @@ std::int64_t query_integer(const std::string& url, const std::string& sql) {
 
 class LocalDatabases final : public Databases {
  public:
-  LocalDatabases(const std::string& kind, const std::string& dir) {
+  LocalDatabases(const std::string& kind, const std::string& dir, bool with_billing) {
     const bool is_mixed = kind == "mixed";
     if (kind != "mysql") mysqld_.clear();
     if (kind == "mysql" && mysqld_.empty())
@@ -96,9 +98,19 @@ class LocalDatabases final : public Databases {
     urls_.push_back(create(is_mixed ? "mariadb" : kind, "inventory"));
     urls_.push_back(create(is_mixed ? "postgres" : kind, "payments"));
     urls_.push_back(create(is_mixed ? "sqlite" : kind, "orders"));
+    if (with_billing) billing_ = create_billing();
   }
 
  private:
+  // Creates the tables too, because Seata's client does not start without its undo_log.
+  std::string create_billing() {
+    std::ostringstream schema;
+    schema << std::ifstream(VOW_SOURCE "/examples/order-payment/billing-java/schema.sql").rdbuf();
+
+    std::string url = create_postgres();
+    (void)query(url, schema.str());
+    return url;
+  }
   std::string create_postgres() {
     if (!postgres_) {
       postgres_.emplace(
@@ -134,6 +146,10 @@ Totals Databases::totals() const {
   result.sold = query_integer(orders(), "SELECT COALESCE(SUM(quantity), 0) FROM purchase");
   result.revenue = query_integer(orders(), "SELECT COALESCE(SUM(amount), 0) FROM purchase");
   for (const auto& row : query(orders(), "SELECT id FROM purchase")) result.orders.insert(row.at(0));
+  if (billing_.empty()) return result;
+
+  result.invoiced = query_integer(billing_, "SELECT COALESCE(SUM(amount), 0) FROM invoice");
+  for (const auto& row : query(billing_, "SELECT order_id FROM invoice")) result.invoices.insert(row.at(0));
   return result;
 }
 
@@ -141,8 +157,21 @@ std::int64_t Databases::settled_amount() const {
   return query_integer(orders(), "SELECT COALESCE(SUM(amount), 0) FROM settlement");
 }
 
-std::unique_ptr<Databases> make_databases(const std::string& kind, const std::string& dir) {
-  return std::make_unique<LocalDatabases>(kind, dir);
+std::int64_t Databases::prepared_on_postgres() const {
+  return query_integer(billing_, "SELECT COUNT(*) FROM pg_prepared_xacts");
+}
+
+std::vector<std::string> Databases::xids_in_undo_log() const {
+  // A record with the status 1 is a tombstone, which the client writes if a rollback overtakes its branch.
+  std::vector<std::string> xids;
+  for (const auto& row : query(billing_, "SELECT xid FROM undo_log WHERE log_status = 0"))
+    xids.push_back(row.at(0));
+  return xids;
+}
+
+std::unique_ptr<Databases> make_databases(const std::string& kind, const std::string& dir,
+                                          bool with_billing) {
+  return std::make_unique<LocalDatabases>(kind, dir, with_billing);
 }
 
 std::string shell_command(const std::string& url, const std::string& sql) {

@@ -1,4 +1,4 @@
-// Creates the shop's three databases and reads them with plain SQL, bypassing the services.
+// Creates the shop's databases and reads them with plain SQL, bypassing the services.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +14,9 @@ struct Totals {
   std::int64_t balance = 0;  // sum of all accounts, in cents
   std::int64_t sold = 0;     // units in all orders
   std::int64_t revenue = 0;
-  std::set<std::string> orders;  // order ids
+  std::int64_t invoiced = 0;       // sum of all invoices, in cents
+  std::set<std::string> orders;    // order ids
+  std::set<std::string> invoices;  // their order ids
 };
 
 class Databases {
@@ -26,17 +28,25 @@ class Databases {
   [[nodiscard]] const std::string& payments() const { return urls_.at(1); }
   [[nodiscard]] const std::string& orders() const { return urls_.at(2); }
   [[nodiscard]] const std::vector<std::string>& urls() const { return urls_; }
+  // Returns the URL of the billing database, or an empty string. It has none of Vow's tables, so urls() omits it.
+  [[nodiscard]] const std::string& billing() const { return billing_; }
 
   [[nodiscard]] Totals totals() const;
   [[nodiscard]] std::int64_t settled_amount() const;
+  // Returns the number of prepared transactions on the PostgreSQL server.
+  [[nodiscard]] std::int64_t prepared_on_postgres() const;
+  // Returns the xids for which Seata's client has undo records in the billing database.
+  [[nodiscard]] std::vector<std::string> xids_in_undo_log() const;
 
  protected:
   std::vector<std::string> urls_;
+  std::string billing_;
 };
 
 // Creates databases of `kind`: "sqlite", "postgres", "mariadb", "mysql", or "mixed" for one each of the first
-// three. The returned object owns any servers that it starts.
-[[nodiscard]] std::unique_ptr<Databases> make_databases(const std::string& kind, const std::string& dir);
+// three. The billing database is always PostgreSQL. The returned object owns any servers that it starts.
+[[nodiscard]] std::unique_ptr<Databases> make_databases(const std::string& kind, const std::string& dir,
+                                                        bool with_billing);
 
 // Returns the shell command that runs `sql` with the database's own client.
 [[nodiscard]] std::string shell_command(const std::string& url, const std::string& sql);

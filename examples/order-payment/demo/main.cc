@@ -52,6 +52,8 @@ Options parse(int argc, char** argv) {
       options.config.charges = value();
     } else if (arg == "--inventory" || arg == "--payments" || arg == "--orders") {
       options.config.programs[arg.substr(2)] = value();
+    } else if (arg == "--billing") {
+      options.config.billing_jar = value();
     } else if (arg == "--seed") {
       options.config.seed = std::strtoull(value().c_str(), nullptr, 10);
     } else if (arg == "--json") {
@@ -128,6 +130,10 @@ std::string summary_json(const Options& options, const Databases& databases, con
     json += fmt::format(R"(,"databases":{{"inventory":"{}","payments":"{}","orders":"{}"}})",
                         databases.inventory(), databases.payments(), databases.orders());
   }
+  if (options.config.has_billing()) {
+    json += fmt::format(R"(,"invoiced":{})", outcome.totals.invoiced);
+    if (options.keep) json += fmt::format(R"(,"billing_database":"{}")", databases.billing());
+  }
   if (baseline) {
     json += fmt::format(
         R"(,"without_vow":{{"committed":{},"missing_stock":{},"missing_cents":{},"lost_orders":{}}})",
@@ -150,6 +156,7 @@ int run_demo(int argc, char** argv) {
   for (const auto& [service, program] : config.programs) {
     fmt::print("The {} service is {}\n", service, program);
   }
+  if (config.has_billing()) fmt::print("The billing service is {}\n", config.billing_jar);
 
   std::optional<Outcome> baseline;
   if (options.compare) baseline = run_baseline(config);

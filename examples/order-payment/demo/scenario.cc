@@ -5,6 +5,7 @@
 #include <csignal>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 namespace vow::demo {
 namespace {
@@ -34,17 +35,19 @@ Scenario::Scenario(const Config& config, Reporter& reporter)
     : config_(config),
       reporter_(reporter),
       random_(config.seed),
-      databases_(make_databases(config.database, config.dir)) {
+      databases_(make_databases(config.database, config.dir, config.has_billing())) {
   if (config_.with_vow) {
     prepare_databases(*databases_);
-    cluster_.emplace(config_.dir);
+    cluster_.emplace(config_.dir, std::vector<std::string>(), /*with_seata=*/config_.has_billing());
   }
 
   shop_.emplace(config_.dir, *databases_,
                 Shop::Options{.with_vow = config_.with_vow,
                               .coordinators = cluster_ ? cluster_->endpoints() : "",
                               .charges = config_.charges,
-                              .programs = config_.programs},
+                              .programs = config_.programs,
+                              .billing_jar = config_.billing_jar,
+                              .seata_coordinators = cluster_ ? cluster_->seata_metadata_addresses() : ""},
                 initial_stock);
 }
 
@@ -58,6 +61,8 @@ Outcome Scenario::run_all() {
   if (cluster_) kill_leader();
   delay_response();
   kill_initiator();
+  if (config_.has_billing()) kill_billing();
+  if (config_.has_billing()) kill_billing_under_load();
   if (cluster_) deliver_orders();
   if (cluster_) approve_order();
   if (cluster_) pause_lock_holder();
@@ -74,6 +79,7 @@ void Scenario::print_endpoints() {
   reporter_.print(
       fmt::format("coordinators: {} cluster status --endpoints {}", VOW_BINARY, cluster_->http_addresses()));
   for (const std::string& url : databases_->urls()) reporter_.print("database: " + url);
+  if (config_.has_billing()) reporter_.print("database: " + databases_->billing());
   reporter_.print("logs: " + config_.dir);
 }
 
@@ -81,7 +87,14 @@ void Scenario::place_orders() {
   reporter_.section("Place orders");
   reporter_.print(
       "Each order deducts one unit of tea from the inventory, charges the customer 3 cents and is");
-  reporter_.print(fmt::format("recorded, across three services and three databases ({}).", config_.database));
+  reporter_.print(fmt::format("recorded, across {0} services and {0} databases ({1}).",
+                              config_.has_billing() ? "four" : "three", config_.database));
+  if (config_.has_billing()) {
+    reporter_.print(
+        "Orders (Go) calls inventory (C++) and billing (Java, with Seata's client) in one transaction.");
+    reporter_.print("Billing writes an invoice and calls payments (Python).");
+  }
+
   run_traffic("early", 4s, [](const Traffic&) {});
   if (cluster_) reporter_.suggest(vow_command("tx list"));
 }
@@ -184,6 +197,52 @@ void Scenario::kill_initiator() {
   reporter_.expect(balance == (is_placed(status) ? 7 : 10),
                    "the abandoned order is rolled back; cleo retries and is charged exactly once",
                    fmt::format("balance {}, HTTP status {}", balance, status));
+}
+
+void Scenario::kill_billing() {
+  reporter_.section("Kill the billing service after it writes an invoice, before it responds");
+  open_account("hugo", 10);
+  const auto has_invoice = [&] { return databases_->totals().invoices.contains("hugo-1"); };
+
+  shop_->payments_gate().hold();
+  int status = 0;
+  {
+    const std::jthread order([&] { status = shop_->order("hugo-1", "hugo", 1).status; });
+    const bool was_processed = shop_->payments_gate().wait_for_response();
+    shop_->kill(Service::billing);
+    shop_->payments_gate().release();
+    reporter_.print("billing killed (SIGKILL) while it waits for payments");
+    reporter_.expect(was_processed, "payments had already processed the charge");
+  }
+
+  const auto is_refunded = [&] {
+    return databases_->prepared_on_postgres() == 0 && shop_->get_balance("hugo") == 10;
+  };
+  reporter_.expect(!is_placed(status) && eventually(is_refunded),
+                   "the order fails, and the stock and the charge roll back without waiting for billing",
+                   fmt::format("HTTP status {}", status));
+  reporter_.expect(has_invoice(),
+                   "the invoice is still visible, because only Seata's client can undo an AT write");
+
+  shop_->start(Service::billing);
+  reporter_.expect(eventually([&] { return !has_invoice(); }), "a new billing process undoes the invoice");
+
+  status = order_until_known("hugo-1", "hugo", 1);
+  wait_until_finished();
+  const std::int64_t balance = shop_->get_balance("hugo");
+  reporter_.expect(is_placed(status) && balance == 7, "hugo retries and is charged exactly once",
+                   fmt::format("balance {}, HTTP status {}", balance, status));
+}
+
+// This is separate from the random kills, because the startup of a JVM would take most of their time.
+void Scenario::kill_billing_under_load() {
+  reporter_.section("Kill the billing service under load");
+  const auto restart = [&](const Traffic&) {
+    std::this_thread::sleep_for(random_delay(1000, 2000));
+    shop_->restart(Service::billing);
+    reporter_.print("billing killed (SIGKILL) and restarted");
+  };
+  run_traffic("busy", 3s, restart, {.timeout = 90s});
 }
 
 void Scenario::deliver_orders() {
@@ -351,7 +410,27 @@ void Scenario::verify_databases() {
   reporter_.expect(outcome_.phantom_orders == 0, "no rejected order is recorded");
   reporter_.suggest(shell_command(databases_->payments(), "SELECT SUM(balance) FROM account"));
 
+  if (config_.has_billing()) verify_invoices();
   if (cluster_) audit_databases();
+}
+
+void Scenario::verify_invoices() {
+  const Totals& now = outcome_.totals;
+  reporter_.expect(now.invoices == now.orders && now.invoiced == now.revenue,
+                   "every order has its invoice, and every invoice its order",
+                   fmt::format("{} invoices for {} cents, {} orders for {} cents", now.invoices.size(),
+                               now.invoiced, now.orders.size(), now.revenue));
+
+  // Seata's client confirms a commit before it deletes the undo record, so a killed client leaves such records.
+  const std::uint16_t port = cluster_->http_port(cluster_->leader());
+  std::vector<std::string> xids = databases_->xids_in_undo_log();
+  std::erase_if(xids, [&](const std::string& xid) {
+    const auto response = http::get(port, fmt::format("/v1/transactions/{}/outcome", xid));
+    return response.json().optValue<std::string>("verdict", "") == "committed";
+  });
+  reporter_.expect(xids.empty(), "Seata's undo_log has no write that remains to be undone",
+                   fmt::format("xids {}", fmt::join(xids, ", ")));
+  reporter_.suggest(shell_command(databases_->billing(), "SELECT SUM(amount) FROM invoice"));
 }
 
 void Scenario::audit_databases() {

@@ -25,6 +25,9 @@ struct Config {
   std::uint64_t seed = 0;  // determines when processes are killed
   std::string dir;
   std::map<std::string, std::string> programs;  // see Shop::Options
+  std::string billing_jar;                      // the Java service, which only the orders service in Go calls
+
+  [[nodiscard]] bool has_billing() const { return !billing_jar.empty(); }
 };
 
 // The results of one run.
@@ -72,8 +75,11 @@ class Scenario {
   void approve_order();
   void pause_lock_holder();
   void kill_initiator();
+  void kill_billing();
+  void kill_billing_under_load();
   void kill_at_random();
   void verify_databases();
+  void verify_invoices();
   // Runs `vow audit` on the databases, and records its result.
   void audit_databases();
 

@@ -5,6 +5,7 @@
 #include <stdexcept>
 #include <thread>
 
+#include <Poco/URI.h>
 #include <fmt/format.h>
 
 #include "tests/support/free_ports.h"
@@ -12,7 +13,6 @@
 namespace vow::demo {
 namespace {
 
-constexpr const char* names[] = {"inventory", "payments", "orders", "couriers"};
 constexpr int price_cents = 3;
 
 std::string local(std::uint16_t port) { return fmt::format("127.0.0.1:{}", port); }
@@ -23,37 +23,56 @@ std::string program_of(const std::string& service, const Shop::Options& options)
   return replacement != options.programs.end() ? replacement->second : SHOP_DIR "/shop-" + service;
 }
 
+std::string jdbc_url(const std::string& url) {
+  const Poco::URI uri(url);
+  return fmt::format("jdbc:postgresql://{}:{}{}?user={}", uri.getHost(), uri.getPort(), uri.getPath(),
+                     uri.getUserInfo());
+}
+
 }  // namespace
 
 Shop::Shop(const std::string& dir, const Databases& databases, const Options& options, std::int64_t quantity)
-    : ports_(testing::free_ports(4)), gate_(ports_[1]) {
+    : ports_(testing::free_ports(std::size(names))), gate_(ports_[1]) {
   for (std::size_t i = 0; i < 3; ++i) {
-    processes_[i] = std::make_unique<Process>(
-        Process::Command{.args = {program_of(names[i], options), names[i]},
-                         .environment = {{"LISTEN", local(ports_[i])},
-                                         {"COURIERS", "http://" + local(ports_[3])},
-                                         {"DATABASE", databases.urls().at(i)},
-                                         {"INVENTORY", "http://" + local(ports_[0])},
-                                         {"PAYMENTS", "http://" + local(gate_.port())},
-                                         {"CHARGES", options.charges},
-                                         {"ORDER_TIMEOUT_S", std::to_string(options.order_timeout_s)},
-                                         {"VOW_ENDPOINTS", options.coordinators},
-                                         {"VOW_PROCESS", names[i]}},
-                         .log = fmt::format("{}/{}.log", dir, names[i])});
-    start(static_cast<Service>(i));
+    add({.args = {program_of(names[i], options), names[i]},
+         .environment = {{"LISTEN", local(ports_[i])},
+                         {"BILLING", "http://" + local(ports_[4])},
+                         {"COURIERS", "http://" + local(ports_[3])},
+                         {"DATABASE", databases.urls().at(i)},
+                         {"INVENTORY", "http://" + local(ports_[0])},
+                         {"PAYMENTS", "http://" + local(gate_.port())},
+                         {"CHARGES", options.charges},
+                         {"ORDER_TIMEOUT_S", std::to_string(options.order_timeout_s)},
+                         {"VOW_ENDPOINTS", options.coordinators},
+                         {"VOW_PROCESS", names[i]}},
+         .log = fmt::format("{}/{}.log", dir, names[i])});
   }
 
   if (options.with_vow) {
-    processes_[3] = std::make_unique<Process>(
-        Process::Command{.args = {VOW_SOURCE "/examples/order-payment/couriers/couriers.py"},
-                         .environment = {{"LISTEN", local(ports_[3])}, {"DATABASE", dir + "/couriers.db"}},
-                         .log = dir + "/couriers.log"});
-    start(Service::couriers);
+    add({.args = {VOW_SOURCE "/examples/order-payment/couriers/couriers.py"},
+         .environment = {{"LISTEN", local(ports_[3])}, {"DATABASE", dir + "/couriers.db"}},
+         .log = dir + "/couriers.log"});
+  }
+
+  if (!options.billing_jar.empty()) {
+    // The first two options shorten the startup of the JVM.
+    add({.args = {"/usr/bin/env", "java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-jar",
+                  options.billing_jar},
+         .environment = {{"SERVER_PORT", std::to_string(ports_[4])},
+                         {"DATABASE", jdbc_url(databases.billing())},
+                         {"PAYMENTS", "http://" + local(gate_.port())},
+                         {"COORDINATORS", options.seata_coordinators}},
+         .log = dir + "/billing.log"});
   }
 
   const auto put = http::send("PUT", ports_[0], "/items/tea",
                               fmt::format(R"({{"quantity":{},"price_cents":{}}})", quantity, price_cents));
   if (put.status != 200) throw std::runtime_error("cannot stock the inventory: " + put.body);
+}
+
+void Shop::add(Process::Command command) {
+  processes_.push_back(std::make_unique<Process>(std::move(command)));
+  start(static_cast<Service>(size() - 1));
 }
 
 void Shop::start(Service service) {
@@ -71,9 +90,7 @@ void Shop::start(Service service) {
 }
 
 void Shop::stop() {
-  for (auto& child : processes_) {
-    if (child) child->stop();
-  }
+  for (auto& child : processes_) child->stop();
 }
 
 http::Response Shop::order_with_delivery(const std::string& id, const std::string& customer,

@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "examples/order-payment/demo/databases.h"
 #include "examples/order-payment/demo/http.h"
@@ -21,11 +22,16 @@ class Shop {
     std::string charges = "xa";
     int order_timeout_s = 3;
     std::map<std::string, std::string> programs;  // executables that replace C++ services, by service name
+    std::string billing_jar;                      // empty for a shop without the billing service
+    std::string seata_coordinators;
   };
   // Starts the services, waits until they are healthy, and stocks `quantity` units of tea at 3 cents each.
   Shop(const std::string& dir, const Databases& databases, const Options& options, std::int64_t quantity);
 
-  enum class Service : std::uint8_t { inventory, payments, orders, couriers };
+  enum class Service : std::uint8_t { inventory, payments, orders, couriers, billing };
+  static constexpr const char* names[] = {"inventory", "payments", "orders", "couriers", "billing"};
+  // Returns the number of services that this shop has. They are the first ones of `Service`.
+  [[nodiscard]] std::size_t size() const { return processes_.size(); }
   void kill(Service service) { process(service).kill(); }
   [[nodiscard]] bool is_running(Service service) { return process(service).is_running(); }
   // Starts the service and waits until it is healthy.
@@ -51,16 +57,20 @@ class Shop {
   [[nodiscard]] std::string sent_mail(const std::string& id) const;
   // Returns the courier that the couriers service has reserved, or an empty string.
   [[nodiscard]] std::string reserved_courier(const std::string& id) const;
-  // Returns the proxy between the orders and payments services.
+  // Returns the proxy in front of the payments service.
   [[nodiscard]] ResponseGate& payments_gate() { return gate_; }
   [[nodiscard]] std::uint16_t orders_port() const { return ports_[2]; }
 
  private:
-  [[nodiscard]] Process& process(Service service) { return *processes_[static_cast<std::size_t>(service)]; }
+  [[nodiscard]] Process& process(Service service) {
+    return *processes_.at(static_cast<std::size_t>(service));
+  }
+  // Adds the next service, and starts it.
+  void add(Process::Command command);
 
   const std::vector<std::uint16_t> ports_;
   ResponseGate gate_;
-  std::unique_ptr<Process> processes_[4];
+  std::vector<std::unique_ptr<Process>> processes_;
 };
 
 }  // namespace vow::demo

@@ -14,8 +14,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr const char* services[] = {"inventory", "payments", "orders", "couriers"};
-constexpr std::size_t processes = Cluster::size + std::size(services);  // the nodes come first
+// Returns the number of processes. The nodes have the first indexes.
+std::size_t count_processes(const Shop& shop) { return Cluster::size + shop.size(); }
 
 // The web page. Its handler only queues actions; the main thread executes them, because a child process dies
 // with the thread that started it.
@@ -67,8 +67,8 @@ std::string state_json(Cluster& cluster, Shop& shop, const Traffic::Stats& stats
     entries.push_back(fmt::format(R"({{"name":"node-{}","running":{},"is_leader":{},"console":"{}"}})", i + 1,
                                   cluster.is_running(i), leader == i, cluster.console(i)));
   }
-  for (std::size_t i = Cluster::size; i < processes; ++i) {
-    entries.push_back(fmt::format(R"({{"name":"{}","running":{}}})", services[i - Cluster::size],
+  for (std::size_t i = Cluster::size; i < count_processes(shop); ++i) {
+    entries.push_back(fmt::format(R"({{"name":"{}","running":{}}})", Shop::names[i - Cluster::size],
                                   shop.is_running(to_service(i))));
   }
 
@@ -96,7 +96,7 @@ void kill_process(Cluster& cluster, Shop& shop, std::size_t index) {
 
 // Executes an action of the control panel. Ignores an unknown one.
 void execute_action(Cluster& cluster, Shop& shop, const std::string& action) {
-  for (std::size_t index = 0; index < processes; ++index) {
+  for (std::size_t index = 0; index < count_processes(shop); ++index) {
     if (action == fmt::format("/start/{}", index)) start_unless_running(cluster, shop, index);
     if (action == fmt::format("/kill/{}", index)) kill_process(cluster, shop, index);
   }
@@ -123,7 +123,9 @@ Outcome Scenario::watch(const sigset_t& signals) {
 
     // The last orders and the verification need all processes.
     pthread_sigmask(SIG_UNBLOCK, &signals, nullptr);  // a second Ctrl-C exits immediately
-    for (std::size_t index = 0; index < processes; ++index) start_unless_running(*cluster_, *shop_, index);
+    for (std::size_t index = 0; index < count_processes(*shop_); ++index) {
+      start_unless_running(*cluster_, *shop_, index);
+    }
   };
 
   const TrafficOptions options{.customers = 3, .interval = 150ms, .timeout = 2h, .delivery_every = 10};

@@ -26,23 +26,35 @@ type delivery struct {
 	Courier  string `json:"courier,omitempty"`
 }
 
-func (s *service) registerDelivery(ctx context.Context) error {
+func (s *service) registerDelivery(ctx context.Context) (err error) {
+	// A registered transaction cannot start a saga, so the confirm of a TCC action does that. The confirm runs if
+	// and only if the order commits, even after a crash.
+	s.deliveries, err = vow.RegisterTCC(ctx, s.db, "start-delivery", vow.TCC[orderRequest]{
+		Try:     func(context.Context, *orderRequest) error { return nil },
+		Confirm: s.startDelivery,
+	})
+
 	step := vow.StepWithoutOutput(s.assignCourier, s.unassignCourier)
 	return errors.Join(
+		err,
 		vow.RegisterStep(ctx, s.db, "assign-courier", step),
 		vow.RegisterSaga(s.client, "approved-delivery", s.approvedDelivery),
 	)
 }
 
-// startDelivery starts a saga if and only if the transaction in ctx commits.
-func (s *service) startDelivery(ctx context.Context, request orderRequest) error {
+// startDelivery starts the saga of a committed order. The start is no part of the confirm's local transaction, so
+// it needs a context of its own, and a key that makes a repeated confirm idempotent.
+func (s *service) startDelivery(_ context.Context, request orderRequest) error {
+	ctx, cancel := context.WithTimeout(context.Background(), s.timeout)
+	defer cancel()
+
 	var saga any = json.RawMessage(fmt.Sprintf(deliverySaga, s.couriers))
 	if request.NeedsApproval {
 		saga = "approved-delivery"
 	}
 
 	input := delivery{Order: request.ID, To: request.DeliverTo, Customer: request.Customer}
-	options := vow.SagaOptions{Labels: map[string]string{"order": request.ID}}
+	options := vow.SagaOptions{Key: "delivery-" + request.ID, Labels: map[string]string{"order": request.ID}}
 	_, err := s.client.StartSaga(ctx, saga, input, options)
 	return err
 }

@@ -1,6 +1,7 @@
-// The orders service in Go, on PostgreSQL. It has the same HTTP API and table as ../orders/main.cc.
+// The orders service in Go, on PostgreSQL. It has the same HTTP API and table as ../orders/main.cc, but
+// charges the customer through the billing service, which uses Seata's client.
 //
-// Environment: LISTEN, DATABASE, INVENTORY, PAYMENTS, COURIERS, ORDER_TIMEOUT_S, VOW_ENDPOINTS, VOW_PROCESS.
+// Environment: LISTEN, DATABASE, INVENTORY, BILLING, COURIERS, ORDER_TIMEOUT_S, VOW_ENDPOINTS, VOW_PROCESS.
 package main
 
 import (
@@ -57,22 +58,14 @@ func run(ctx context.Context) error {
 		client:    client,
 		db:        db,
 		inventory: setting("INVENTORY", "http://127.0.0.1:7501"),
-		payments:  setting("PAYMENTS", "http://127.0.0.1:7502"),
+		billing:   setting("BILLING", "http://127.0.0.1:7504"),
 		couriers:  setting("COURIERS", "http://127.0.0.1:7503"),
 		timeout:   timeout,
 	}
 
-	// Only these services take part in transactions. A request without one is a bug, so it fails.
-	transport := &vow.Transport{Mandatory: true}
-	for _, address := range []string{s.inventory, s.payments} {
-		parsed, err := url.Parse(address)
-		if err != nil {
-			return err
-		}
-		transport.Hosts = append(transport.Hosts, parsed.Host)
+	if s.http, err = newHTTPClient(s.inventory, s.billing); err != nil {
+		return err
 	}
-	s.http = &http.Client{Transport: transport}
-
 	if err := s.registerDelivery(ctx); err != nil {
 		return err
 	}
@@ -81,6 +74,25 @@ func run(ctx context.Context) error {
 	http.HandleFunc("GET /orders/{id}", s.getOrder)
 	http.HandleFunc("GET /health", func(http.ResponseWriter, *http.Request) {})
 	return serve(ctx)
+}
+
+// newHTTPClient returns a client for the services that take part in transactions.
+func newHTTPClient(inventoryURL, billingURL string) (*http.Client, error) {
+	inventory, err := url.Parse(inventoryURL)
+	if err != nil {
+		return nil, err
+	}
+	billing, err := url.Parse(billingURL)
+	if err != nil {
+		return nil, err
+	}
+
+	transport := &vow.Transport{
+		Hosts:      []string{inventory.Host},
+		SeataHosts: []string{billing.Host},
+		Mandatory:  true, // a request without a transaction is a bug, so it fails
+	}
+	return &http.Client{Transport: transport}, nil
 }
 
 // serve handles requests until the server fails or ctx ends.

@@ -15,11 +15,12 @@ import (
 )
 
 type service struct {
-	client                        *vow.Client
-	db                            *vowpgx.Pool
-	http                          *http.Client // adds each request to the transaction in its context
-	inventory, payments, couriers string       // base URLs
-	timeout                       time.Duration
+	client                       *vow.Client
+	db                           *vowpgx.Pool
+	http                         *http.Client // adds each request to the transaction in its context
+	inventory, billing, couriers string       // base URLs
+	timeout                      time.Duration
+	deliveries                   *vow.Action[orderRequest]
 }
 
 type orderRequest struct {
@@ -42,7 +43,7 @@ type order struct {
 
 type object = map[string]any
 
-// place deducts the stock, charges the customer and records the order, all in the transaction of ctx.
+// place deducts the stock, bills the customer and records the order, all in the transaction of ctx.
 func (s *service) place(ctx context.Context, request orderRequest) (order, error) {
 	o := order{ID: request.ID, Customer: request.Customer, Item: request.Item, Quantity: request.Quantity}
 
@@ -52,20 +53,20 @@ func (s *service) place(ctx context.Context, request orderRequest) (order, error
 		return order{}, err
 	}
 
-	var charge struct{ Amount int64 }
-	payment := object{"owner": o.Customer, "amount": allocation.Amount}
-	if err := s.post(ctx, s.payments+"/charges", payment, &charge); err != nil {
+	var invoice struct{ Amount int64 }
+	bill := object{"order": o.ID, "customer": o.Customer, "amount": allocation.Amount}
+	if err := s.post(ctx, s.billing+"/invoices", bill, &invoice); err != nil {
 		return order{}, err
 	}
 
-	o.Amount = charge.Amount
+	o.Amount = invoice.Amount
 	_, err := s.db.Exec(ctx,
 		"INSERT INTO purchase(id, customer, item, quantity, amount) VALUES ($1, $2, $3, $4, $5)",
 		o.ID, o.Customer, o.Item, o.Quantity, o.Amount)
 	if err != nil || request.DeliverTo == "" {
 		return o, err
 	}
-	return o, s.startDelivery(ctx, request)
+	return o, s.deliveries.Try(ctx, &request)
 }
 
 // find returns the order with this ID, or pgx.ErrNoRows.
@@ -111,7 +112,11 @@ func (s *service) postOrder(w http.ResponseWriter, r *http.Request) {
 
 	var placed order
 	var status int
-	options := vow.RunOptions{Timeout: s.timeout, MaxAttempts: 3} // the customer is waiting
+	options := vow.RunOptions{
+		Registered:  true, // so that Seata's client can join
+		Timeout:     s.timeout,
+		MaxAttempts: 3, // the customer is waiting
+	}
 	err = s.client.RunWith(r.Context(), "place-order", options, func(ctx context.Context) (err error) {
 		status = http.StatusOK // a repeated request returns the existing order
 		placed, err = s.find(ctx, request.ID)

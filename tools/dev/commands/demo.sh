@@ -1,11 +1,12 @@
 # shellcheck shell=bash
-# ./dev demo [--db sqlite|postgres|mariadb|mysql|mixed] [--polyglot|--without-vow] [--charges xa|reservations] [--seed S] [--watch|--keep|--runs N] [--json FILE] [--seata]
+# ./dev demo [--db sqlite|postgres|mariadb|mysql|mixed] [--polyglot|--without-vow] [--charges xa|reservations] [--seed S] [--watch|--keep|--runs N] [--json FILE]
 # Runs a shop of three services while killing services and coordinators, then audits all databases.
 #
 #   --db KIND        sqlite (default); postgres, mariadb or mysql, on private servers; or mixed: SQLite, PostgreSQL and
 #                    MariaDB together
-#   --polyglot       run orders in Go, payments in Python and inventory in C++, on PostgreSQL; installs the Python
-#                    packages under build, and Go too (with micromamba) if yours is missing or too old
+#   --polyglot       run orders in Go, payments in Python and inventory in C++, and add billing in Java (Spring Boot with
+#                    Seata's client), all on PostgreSQL; installs a JDK and Maven, the Python packages under build, and
+#                    Go too (with micromamba) if yours is missing or too old
 #   --without-vow    first run the shop without Vow, with the same crashes, and compare the results
 #   --charges MODE   xa locks an account until the transaction finishes; reservations reserves the amount (TCC)
 #   --seed S         seed of the crash schedule; random by default
@@ -15,8 +16,6 @@
 #   --runs N         run N times, rotating through the databases unless --db is given, and verify each result with psql,
 #                    mariadb and sqlite3
 #   --json FILE      also write the last line of output, a JSON object, to FILE
-#   --seata          instead, run a Spring Boot order service with Seata's client and the C++ payment service in one
-#                    transaction, and kill each; needs a JDK and Maven, and takes no other option
 #
 # The databases and logs of the last run are in .demo. The exit status is 0 only if all checks passed.
 
@@ -24,32 +23,26 @@
 source tools/dev/mysql.sh
 # shellcheck source=tools/dev/languages.sh
 source tools/dev/languages.sh
+# shellcheck source=tools/dev/maven.sh
+source tools/dev/maven.sh
 
-# Builds the Go and Python services, and adds them to `arguments`.
+# Builds the Go, Java and Python services, and adds them to `arguments`.
 use_polyglot_services() {
   local example=$PWD/examples/order-payment orders=$PWD/build/clients/shop-orders-go
+  need_packages_of java go python
   need_go
   need_python_sdk postgres
   need_python_packages "$example/payments-python/requirements.txt" -r "$example/payments-python/requirements.txt"
+
   info "building the orders service in Go"
   go build -C "$example/orders-go" -o "$orders" . || die "cannot build the orders service; see the errors above"
+  info "building the billing service in Java"
+  run_maven "$example/billing-java/pom.xml" package || die "cannot build the billing service; see the errors above"
+
   PATH=$python_venv/bin:$PATH
   arguments+=(--db postgres --orders "$orders" --payments "$example/payments-python/payments.py")
+  arguments+=(--billing "$PWD/build/billing-java/billing.jar")
 }
-
-if [[ " $* " == *' --seata '* ]]; then
-  [ $# -eq 1 ] || usage_error "--seata cannot be combined with other options"
-  need_packages_of demo_with_servers
-  need_packages_of java
-  build dev seata_example || die "cannot build the demo; see the errors above"
-  # shellcheck source=tools/dev/maven.sh
-  source tools/dev/maven.sh
-  run_maven examples/seata/pom.xml package || die "cannot build examples/seata; see the errors above"
-  rm -rf .demo
-  build/dev/tests/examples/seata_example || die "the demo failed; its logs are in .demo"
-  report_success "the demo passed" "read docs/guide/migrating-from-seata.md"
-  exit 0
-fi
 
 arguments=()
 database='' runs='' polyglot=false

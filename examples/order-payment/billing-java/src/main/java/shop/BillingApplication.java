@@ -3,29 +3,33 @@ package shop;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.http.HttpStatus;
+import org.springframework.web.bind.annotation.GetMapping;
 import org.springframework.web.bind.annotation.PostMapping;
 import org.springframework.web.bind.annotation.RequestBody;
 import org.springframework.web.bind.annotation.ResponseStatus;
 import org.springframework.web.bind.annotation.RestController;
 
-/** The order service: {@code POST /orders {"id": "o-1", "customer": "ada", "item": "tea", "quantity": 2}}. */
+/** The billing service: {@code POST /invoices {"order": "o-1", "customer": "ada", "amount": 6}}. */
 @SpringBootApplication
 @RestController
-public class OrderApplication {
-  private final Orders orders;
+public class BillingApplication {
+  private final Invoices invoices;
 
-  OrderApplication(Orders orders) {
-    this.orders = orders;
+  BillingApplication(Invoices invoices) {
+    this.invoices = invoices;
   }
 
-  @PostMapping("/orders")
+  @PostMapping("/invoices")
   @ResponseStatus(HttpStatus.CREATED)
-  Orders.Order place(@RequestBody Orders.Order order) {
-    orders.place(order);
-    return order;
+  Invoices.Invoice issue(@RequestBody Invoices.Invoice invoice) {
+    invoices.issue(invoice);
+    return invoice;
   }
+
+  @GetMapping("/health")
+  void health() {}
 
   public static void main(String[] arguments) {
-    SpringApplication.run(OrderApplication.class, arguments);
+    SpringApplication.run(BillingApplication.class, arguments);
   }
 }

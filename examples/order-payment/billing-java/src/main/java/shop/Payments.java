@@ -10,10 +10,9 @@ import org.springframework.http.client.BufferingClientHttpRequestFactory;
 import org.springframework.http.client.JdkClientHttpRequestFactory;
 import org.springframework.stereotype.Component;
 import org.springframework.web.client.RestClient;
-import org.springframework.web.client.RestClientResponseException;
 import org.springframework.web.server.ResponseStatusException;
 
-/** The client of the C++ payment service. It never retries, because a repeated request would be a second charge. */
+/** The client of the payments service. It never retries, because a repeated request would be a second charge. */
 @Component
 public class Payments {
   private final RestClient client;
@@ -24,18 +23,17 @@ public class Payments {
     client = RestClient.builder().baseUrl(url).requestFactory(new BufferingClientHttpRequestFactory(requests)).build();
   }
 
-  /** Charges the customer in the current global transaction. */
+  /** Charges the customer in the current global transaction. Any status but 2xx throws, and so fails the order. */
   void charge(String customer, long cents) {
-    try {
-      client.post()
-          .uri("/charges")
-          .header(RootContext.KEY_XID, RootContext.getXID())
-          .contentType(MediaType.APPLICATION_JSON)
-          .body(Map.of("owner", customer, "amount", cents))
-          .retrieve()
-          .toBodilessEntity();
-    } catch (RestClientResponseException error) {
-      throw new ResponseStatusException(error.getStatusCode(), "the payment failed", error);
-    }
+    client.post()
+        .uri("/charges")
+        .header(RootContext.KEY_XID, RootContext.getXID())
+        .contentType(MediaType.APPLICATION_JSON)
+        .body(Map.of("owner", customer, "amount", cents))
+        .retrieve()
+        .onStatus(status -> !status.is2xxSuccessful(), (request, response) -> {
+          throw new ResponseStatusException(response.getStatusCode(), "the payment failed");
+        })
+        .toBodilessEntity();
   }
 }
