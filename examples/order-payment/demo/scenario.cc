@@ -242,7 +242,7 @@ void Scenario::kill_billing_under_load() {
     shop_->restart(Service::billing);
     reporter_.print("billing killed (SIGKILL) and restarted");
   };
-  run_traffic("busy", 3s, restart, {.timeout = 90s});
+  run_traffic("busy", 3s, restart, {.timeout = 200s});
 }
 
 void Scenario::deliver_orders() {

@@ -77,7 +77,8 @@ void Shop::add(Process::Command command) {
 
 void Shop::start(Service service) {
   Process& child = process(service);
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(60);
+  // On a loaded machine, the JVM can take over a minute to start.
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(180);
   child.start();
   while (http::get(ports_[static_cast<std::size_t>(service)], "/health").status != 200) {
     const bool is_alive = child.is_running();
