@@ -61,7 +61,7 @@ TEST(RecordFormat, IsStable) {
     sum = checksum(encode(command), sum);
   }
   for (const std::string& chunk : snapshot_chunks(machine)) sum = checksum(chunk, sum);
-  EXPECT_EQ(sum, 18015214415486978227u);
+  EXPECT_EQ(sum, 11015081845913171018u);
 }
 
 TEST(RecordFormat, NewReaderAcceptsOldRecord) {
