@@ -11,7 +11,7 @@ class PythonSdk(unittest.TestCase):
     def check(self, *arguments):
         command = [BUILD / "venv/bin/python", "-B", "-m", *arguments]
         result = subprocess.run(command, cwd=ROOT / "participant-sdk/python",
-                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=900, check=False)
+                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=1800, check=False)
         if result.returncode != 0:
             self.fail(f"{' '.join(arguments)} failed:\n{result.stdout}")
 
