@@ -132,7 +132,7 @@ func describe(err error, trailer metadata.MD) error {
 
 // ServerOptions configures [UnaryServerInterceptor]. Its fields are those of [vow.ServeOptions].
 type ServerOptions struct {
-	Trusted    func(context.Context) bool // nil trusts nobody
+	Trusted    func(context.Context) bool // nil trusts no caller
 	Mode       vow.Mode
 	Share      bool
 	Registered bool

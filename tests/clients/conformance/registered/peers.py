@@ -9,8 +9,8 @@ from conformance.proxy import contains
 from conformance.transfers import MESSAGES
 from processes import wait_until
 
-HTTP_OVERLOADED = (b"HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\nContent-Length: 41\r\n\r\n"
-                   b'{"code":"overloaded","message":"no room"}')
+HTTP_OVERLOADED = (b"HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\nContent-Length: 44\r\n\r\n"
+                   b'{"code":"overloaded","message":"quota full"}')
 # The field `verdict` of a TransactionResponse.
 THRIFT_INVALID = b"\x08\x00\x01\x00\x00\x00\x0c"
 THRIFT_OVERLOADED = b"\x08\x00\x01\x00\x00\x00\x0b"

@@ -114,7 +114,7 @@ class Throttle(Generic[C]):
         self._in_flight.discard(link)
         if self._admitted is link:
             self._admitted = None
-        if self._has_timed_out:  # otherwise nobody waits
+        if self._has_timed_out:  # attempts wait for their turn only after a timeout
             self._changed.notify_all()
 
     def _record_failure(self, message: str, began: float) -> None:
