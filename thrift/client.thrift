@@ -290,6 +290,26 @@ struct OutcomeRequest {
   4: bool involved = false (post_only = "true"),
 }
 
+/** Transactions of which the caller has seen a committed branch. */
+struct CompletionRequest {
+  1: list<string> xids (count = "1000", check = "xid"),
+}
+
+/** Whether the other branches of a transaction have committed too. Clients treat unknown values as `incomplete`. */
+enum Completion {
+  /** A branch has not confirmed its commit yet, or the leader cannot tell yet. */
+  incomplete = 1,
+  /** No branch is still to commit. */
+  complete = 2,
+  /** The xid belongs to another cluster. */
+  other_cluster = 3,
+}
+
+/** Results in the order of the request. */
+struct CompletionResponse {
+  1: list<Completion> results = [],
+}
+
 // Registered transactions
 
 /** Way in which a branch of a registered transaction works. */
@@ -683,6 +703,19 @@ struct FoundBranch {
   4: string error = "",
 }
 
+/** State of the 10,000 oldest messages in a resource's outbox. */
+struct OutboxReport {
+  1: i64 messages = 0,
+  /** Age of the oldest message, by the database's clock. */
+  2: i64 oldest_ms = 0,
+  /** Number of keys and topics that the relay holds. */
+  3: i64 blocked = 0,
+  /** ID, topic and error of the oldest message that holds its key or topic. Each is truncated to 500 bytes. */
+  4: string blocked_id = "",
+  5: string blocked_topic = "",
+  6: string error = "",
+}
+
 /** One page of a participant's scan for unfinished branches. */
 struct ReconcileRequest {
   1: string resource (check = "name", max = "64"),
@@ -706,6 +739,8 @@ struct ReconcileRequest {
   9: string write_error = "",
   /** Random ID in the resource's vow_branch table; -1 if it has been deleted, and 0 if it was not read. */
   10: i64 table_id = 0 (min = "-1"),
+  /** Set in the first page of a scan, if the database has an outbox. */
+  11: optional OutboxReport outbox,
 }
 
 /** Operation that a participant must perform on a branch that it has found. Clients treat unknown values as `keep`. */
@@ -1621,6 +1656,19 @@ struct DeadlockInfo {
   5: string wanted,
 }
 
+/** The outbox of a resource, as of its latest scan. Only the 10,000 oldest messages are counted. */
+struct OutboxInfo {
+  1: string resource,
+  /** Number of undelivered messages. */
+  2: i64 messages,
+  /** Age of the oldest message. */
+  3: i64 oldest_ms,
+  /** Number of keys and topics that the relay holds. */
+  4: i64 blocked,
+  /** Process that holds the lock `relay/RESOURCE`. Absent if no relay runs. */
+  5: optional string relay,
+}
+
 /** Long poll for the status. */
 struct StatusRequest {
   /** Last version seen by the caller. The call waits up to wait_ms for a different version. */
@@ -1652,6 +1700,8 @@ struct Status {
   12: i64 state_quota_bytes,
   /** Estimated usage of the state quota. */
   13: i64 state_bytes,
+  /** Up to 100 outboxes, first those with problems. Only the leader of the home cluster has any. */
+  14: list<OutboxInfo> outboxes = [],
 }
 
 /** Selects the samples since a given time. */
@@ -1953,6 +2003,12 @@ service Coordinator {
   /** Returns the outcome of a transaction or of one of its preparations. */
   TransactionResponse outcome(1: OutcomeRequest request)
     (http = "GET /v1/transactions/{xid}/outcome", role = "participant, initiator, viewer", reserved = "true", prefer_leader = "true"),
+  /**
+   * Returns whether all branches of each transaction have committed, given that one has. The relay asks before it sends
+   * a message. The read is linearizable, and changes nothing.
+   */
+  CompletionResponse completions(1: CompletionRequest request) throws (1: Error error)
+    (http = "POST /v1/completions", role = "participant, initiator, viewer", idempotent = "true", leader_only = "true"),
 
   // Batch variants of the calls above. Responses are in request order and are sent when the last one is
   // known. A rejected request does not affect the others.

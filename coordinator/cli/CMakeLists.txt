@@ -1,6 +1,7 @@
 find_package(Poco REQUIRED COMPONENTS Foundation Net JSON)
 find_package(CLI11 REQUIRED)
 find_package(CURL REQUIRED)
+pkg_check_modules(rdkafka REQUIRED IMPORTED_TARGET rdkafka>=2.0.2)
 
 vow_library(cli
   SOURCES
@@ -18,9 +19,11 @@ vow_library(cli
     errors/catalog.cc errors/error.cc errors/explanations.cc
     format/cluster.cc format/json.cc format/saga.cc format/table.cc format/tx.cc client/addresses.cc
     client/listing.cc client/routing.cc commands/cluster_placement.cc inspect/outcome_router.cc
+    relay/http_sink.cc relay/monitor.cc relay/relay_config.cc
+    relay/kafka_producer.cc relay/kafka_sink.cc relay/outbox.cc relay/relay.cc relay/request_sink.cc relay/saga_sink.cc
   PRECOMPILED services
   DEPENDS calls certificates config server service_types history rpc_client txn
-  LINKS CLI11::CLI11 CURL::libcurl Poco::JSON Poco::Net Poco::Foundation Threads::Threads
+  LINKS CLI11::CLI11 CURL::libcurl PkgConfig::rdkafka Poco::JSON Poco::Net Poco::Foundation Threads::Threads
     vow_sdk_postgres vow_sdk_mysql vow_sdk_sqlite)
 if(VOW_BUILD_TESTS AND VOW_OPTIMIZED AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   target_compile_options(vow_cli PRIVATE -O1 -Wno-maybe-uninitialized) # saves 40% of the compile time; nothing here is hot

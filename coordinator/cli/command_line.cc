@@ -124,9 +124,11 @@ void add_help(CLI::App& app, Context& context, const ServeFunction& serve) {
 
 void add_subcommands(CLI::App& app, Context& context, const ServeFunction& serve) {
   add_serve(app, context, serve);
+  add_relay(app, context);
   add_transactions(app, context);
   add_sagas(app, context);
   add_locks(app, context);
+  add_outbox(app, context);
   add_search(app, context);
   add_history(app, context);
   add_cluster(app, context);

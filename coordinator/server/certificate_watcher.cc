@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "coordinator/server/named_service.h"
+
 namespace vow::server {
 
 CertificateWatcher::CertificateWatcher(std::vector<Watched> watched, Log log, std::uint64_t interval_ms)
@@ -28,6 +30,19 @@ void CertificateWatcher::check() {
                                         files.subject, error, files.code));
     }
   }
+}
+
+CertificateWatcher::Watched load_service(const std::shared_ptr<NamedService>& service, const Log& target) {
+  CertificateWatcher::Watched files{"the credentials of service " + service->name(), "VOW-1032",
+                                    std::bind_front(&NamedService::reload, service)};
+  const auto loaded = service->reload();
+  if (loaded) return files;
+
+  target(LogLevel::error, fmt::format("cannot call service {}: {} (`vow explain {}`)", service->name(),
+                                      loaded.error(), files.code));
+  files.last_error = loaded.error();
+  files.failures = 2;  // already logged
+  return files;
 }
 
 }  // namespace vow::server

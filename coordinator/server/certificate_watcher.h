@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -10,6 +11,8 @@
 #include "coordinator/server/logging/log.h"
 
 namespace vow::server {
+
+class NamedService;
 
 class CertificateWatcher {
  public:
@@ -33,5 +36,10 @@ class CertificateWatcher {
   net::EventLoop loop_{"vow-tls"};
   net::Event timer_{loop_, [this] { check(); }};
 };
+
+// Loads the service's credentials, and returns the entry that reloads them. A failure is only logged, because
+// one service's expired certificate must not stop the work of all others.
+[[nodiscard]] CertificateWatcher::Watched load_service(const std::shared_ptr<NamedService>& service,
+                                                       const Log& target);
 
 }  // namespace vow::server

@@ -1,7 +1,5 @@
 #include "coordinator/server/http_step_sender.h"
 
-#include <algorithm>
-#include <cctype>
 #include <utility>
 
 #include <fmt/format.h>
@@ -12,23 +10,9 @@
 namespace vow::server {
 namespace {
 
-// These describe the content, state a precondition, or identify a request for tracing. None selects a
-// resource, a method or a user. docs/guide/saga-definitions.md lists them.
-constexpr std::string_view standard_step_headers[] = {
-    "accept", "accept-language", "content-type", "if-match",         "if-none-match", "if-unmodified-since",
-    "prefer", "traceparent",     "tracestate",   "x-correlation-id", "x-request-id"};
-
 // The parser of saga definitions reserves these names, so a step cannot set them.
 bool is_coordinator_header(std::string_view header) {
   return header == "idempotency-key" || header.starts_with("vow-");
-}
-
-// Returns true if the comma-separated list has the header, whose name is in lower case.
-bool lists_header(std::string_view list, std::string_view header) {
-  const auto to_lower = [](unsigned char c) { return static_cast<char>(std::tolower(c)); };
-  return std::ranges::any_of(split_at(list, ','), [&](std::string_view entry) {
-    return std::ranges::equal(trim_blanks(entry), header, {}, to_lower);
-  });
 }
 
 std::string_view url_of_call(std::string_view call) { return call.substr(call.find(' ') + 1); }
@@ -109,13 +93,12 @@ std::optional<std::string> HttpStepSender::check_destination(std::string_view st
 
 std::optional<std::string> HttpStepSender::check_header(std::string_view step_call,
                                                         std::string_view header) const {
-  if (is_coordinator_header(header) || std::ranges::count(standard_step_headers, header) > 0)
-    return std::nullopt;
+  if (is_coordinator_header(header)) return std::nullopt;
 
   const NamedService* const service = find_service(step_call);
   const std::string& allowed =
       service != nullptr ? service->config().allowed_headers : options_.allowed_headers;
-  if (lists_header(allowed, header)) return std::nullopt;
+  if (is_allowed_header(header, allowed)) return std::nullopt;
 
   const std::string section =
       service != nullptr ? fmt::format("services.{}", sagas::service_name(step_call)) : "sagas";

@@ -1,6 +1,7 @@
 #include "coordinator/server/named_service.h"
 
 #include <algorithm>
+#include <cctype>
 #include <charconv>
 #include <cstdlib>
 #include <fstream>
@@ -14,6 +15,12 @@ namespace vow::server {
 namespace {
 
 constexpr std::size_t max_secret_bytes = 16u << 10;
+
+// These describe the content, state a precondition, or identify a request for tracing. None selects a
+// resource, a method or a user. docs/guide/saga-definitions.md lists them.
+constexpr std::string_view standard_request_headers[] = {
+    "accept", "accept-language", "content-type", "if-match",         "if-none-match", "if-unmodified-since",
+    "prefer", "traceparent",     "tracestate",   "x-correlation-id", "x-request-id"};
 
 // Returns the byte that `text` begins with in the form of `prefix` and two hexadecimal digits.
 std::optional<char> hex_escape(std::string_view text, std::string_view prefix) {
@@ -81,6 +88,15 @@ std::optional<std::string> read_secret_file(const std::string& path) {
 }
 
 }  // namespace
+
+bool is_allowed_header(std::string_view header, std::string_view allowed_headers) {
+  if (std::ranges::count(standard_request_headers, header) > 0) return true;
+
+  const auto to_lower = [](unsigned char c) { return static_cast<char>(std::tolower(c)); };
+  return std::ranges::any_of(split_at(allowed_headers, ','), [&](std::string_view entry) {
+    return std::ranges::equal(trim_blanks(entry), header, {}, to_lower);
+  });
+}
 
 void NamedService::Credentials::add_headers(Headers& step_headers) const {
   std::erase_if(step_headers, [&](const auto& header) {

@@ -1,4 +1,4 @@
-// A service that HTTP steps call by name, with its secrets. Thread-safe.
+// A service that HTTP steps and the relay call by name, with its secrets. Thread-safe.
 //
 // The secrets stay in this node's memory. They are added to a request after the leader has built it, and are
 // removed from the response before the leader sees it, so no record, error or history entry can contain them.
@@ -16,6 +16,10 @@
 #include "coordinator/server/serve_config.h"
 
 namespace vow::server {
+
+// Returns true if a step or a message may set the header, whose name is in lower case. It must be a standard
+// header that selects no resource, method or user, or be in the comma-separated `allowed_headers`.
+[[nodiscard]] bool is_allowed_header(std::string_view header, std::string_view allowed_headers);
 
 class NamedService {
  public:
@@ -45,6 +49,7 @@ class NamedService {
   Result<bool, std::string> reload();
   // Returns null if the credentials have never been loaded.
   [[nodiscard]] std::shared_ptr<const Credentials> credentials() const;
+  [[nodiscard]] const std::string& name() const { return name_; }
   [[nodiscard]] const ServiceConfig& config() const { return config_; }
   // Appends a path and a query to the base URL. Returns nothing if a server might resolve the result to a
   // path outside it.

@@ -150,19 +150,8 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::load_certificates() {
   }
 
   step_options = step_sender_options(config);
-  for (const auto& [name, service] : step_options.named_services) {
-    watched.push_back(
-        {"the credentials of service " + name, "VOW-1032", std::bind_front(&NamedService::reload, service)});
-
-    // Only log a failure, and start regardless. One service's expired certificate must not stop all
-    // transactions.
-    const auto loaded = service->reload();
-    if (loaded) continue;
-    log(LogLevel::error,
-        with_code(fmt::format("cannot call service {}: {}", name, loaded.error()), "VOW-1032"));
-    watched.back().last_error = loaded.error();
-    watched.back().failures = 2;  // already logged
-  }
+  for (const auto& [name, service] : step_options.named_services)
+    watched.push_back(load_service(service, log));
 
   if (!watched.empty()) certificate_watcher = std::make_unique<CertificateWatcher>(std::move(watched), log);
   return std::nullopt;

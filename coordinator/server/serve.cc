@@ -25,20 +25,6 @@ std::atomic<bool> stop_requested{false};
 
 void on_signal(int) { stop_requested = true; }
 
-void install_signal_handlers() {
-  struct sigaction action{};
-  action.sa_handler = on_signal;
-  sigemptyset(&action.sa_mask);
-  for (const int signal : {SIGTERM, SIGINT}) sigaction(signal, &action, nullptr);
-  std::signal(SIGPIPE, SIG_IGN);
-}
-
-LogLevel parse_log_level(const std::string& name) {
-  if (name == "debug") return LogLevel::debug;
-  if (name == "error") return LogLevel::error;
-  return name == "warning" ? LogLevel::warning : LogLevel::info;
-}
-
 void log_fd_limit(const ServeConfig& config) {
   const int max = max_open_files();
   const int client_limit = fd_thresholds(max, max_seata_connections(config)).clients;
@@ -104,9 +90,18 @@ void print_welcome(const NodeProcess& node, bool has_tls, LogFormat format) {
 
 }  // namespace
 
+const std::atomic<bool>& handle_stop_signals() {
+  struct sigaction action{};
+  action.sa_handler = on_signal;
+  sigemptyset(&action.sa_mask);
+  for (const int signal : {SIGTERM, SIGINT}) sigaction(signal, &action, nullptr);
+  std::signal(SIGPIPE, SIG_IGN);
+  return stop_requested;
+}
+
 int serve(const ServeConfig& config) {
   HeapMonitor heap(config.memory.budget_bytes);
-  install_signal_handlers();
+  handle_stop_signals();
   const LogFormat format = config.log.format == "json" ? LogFormat::json : LogFormat::text;
   init_log(parse_log_level(config.log.level), config.log.dir, format);
   raise_fd_limit();

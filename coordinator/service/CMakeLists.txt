@@ -31,5 +31,6 @@ vow_library(service
     session/session_service.cc
     status/contention.cc status/diagnostics.cc status/metrics.cc status/monitor.cc status/recovery_findings.cc status/registered_findings.cc status/registered_status.cc status/saga_findings.cc status/status_service.cc status/time_series.cc
     txn/commit_admission.cc txn/deadlock_detector.cc txn/outcome_waiters.cc txn/txn_background.cc txn/txn_service.cc txn/txn_view.cc
+    status/outbox_findings.cc
   PRECOMPILED services
   DEPENDS delivery service_types machine node)

@@ -17,6 +17,9 @@ vow_library(sdk
     databases/sqlite/authorizer.cc databases/sqlite/branch_table.cc databases/sqlite/database.cc databases/sqlite/encoding.cc
     databases/sqlite/tables.cc databases/sqlite/write_set.cc databases/sqlite/write_transaction.cc databases/sqlite/xa/foreign_keys.cc
     databases/sqlite/xa/guard_triggers.cc databases/sqlite/xa/phase_two.cc databases/sqlite/xa/row_images.cc databases/sqlite/xa/xa_branch.cc
+    messages/validation.cc client/messages.cc databases/sql/messages.cc
+    databases/mysql/outbox.cc databases/postgres/outbox.cc databases/sql/outbox.cc databases/sqlite/adapter/outbox.cc
+    relay/completions.cc relay/holds.cc relay/relay.cc relay/sink_worker.cc
   PRECOMPILED sdk
   DEPENDS json_text rpc_client types)
 find_path(VOW_SQLITE_HEADER sqlite3.h REQUIRED)

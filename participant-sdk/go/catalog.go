@@ -183,6 +183,18 @@ var (
 	errSavepointFailed = define(5078, ErrMisuse, permanent, RolledBack,
 		"cannot continue on %v, because an earlier statement has failed or ended the transaction: %v",
 		"roll back a session after its error, and run statements that may fail in a session, not in autocommit mode")
+	errInvalidMessage = define(5080, ErrMisuse, permanent, RolledBack,
+		"invalid message: %v",
+		"correct the argument; the transaction cannot commit without its message")
+	errMessageNotAllowed = define(5081, ErrMisuse, permanent, RolledBack,
+		"cannot call %v on %v: %v",
+		"call it in a transaction, a saga step, a compensation, a confirm or a cancel")
+	errMessageTableFailed = define(5082, nil, permanent, RolledBack,
+		"cannot write to %v in %v: %v",
+		"check that the table exists or can be created, and that this user may write to it")
+	errOutboxInSQLite = define(5083, ErrMisuse, permanent, RolledBack,
+		"cannot publish from %v: no relay can run beside its SQLite database",
+		"publish from a resource on PostgreSQL, MySQL or MariaDB")
 	errPgMisconfigured = define(5110, ErrMisuse, permanent, RolledBack,
 		"the PostgreSQL database is misconfigured: %v",
 		"%v")

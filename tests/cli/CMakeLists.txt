@@ -19,6 +19,7 @@ vow_test(cli IN cli
     inspect/database_url_test.cc
     inspect/perf_report_test.cc
     client/routing_test.cc
+    relay/relay_config_test.cc
   DEPENDS cli service test_support
   LABELS asan)
 
@@ -26,11 +27,13 @@ vow_test(cli IN cli
 vow_test(cli_cluster IN cli
   SOURCES backup/snapshot_test.cc client/endpoints_test.cc commands/audit_test.cc commands/check_test.cc commands/history_test.cc
     commands/saga_cluster_test.cc inspect/orphans_test.cc inspect/outcome_query_test.cc commands/several_clusters_test.cc
+    relay/http_sink_test.cc
   DEPENDS cli in_process_cluster rest_service)
 
 # Tests against real database servers.
 vow_test(cli_servers IN cli
   SOURCES backup/recover_test.cc commands/audit_servers_test.cc commands/doctor_servers_test.cc inspect/seata_branches_test.cc
+    relay/outbox_test.cc
   DEPENDS cli in_process_cluster postgres_server mysql_server
   RUNS VOW_BUYER=buyer
   LABELS slow

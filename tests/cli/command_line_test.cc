@@ -30,6 +30,9 @@ TEST(CommandLine, EverySubcommandHasHelpWithExample) {
                                                           {"saga", "abort"},
                                                           {"saga", "signal"},
                                                           {"search"},
+                                                          {"relay"},
+                                                          {"outbox", "list"},
+                                                          {"outbox", "drop"},
                                                           {"lock", "revoke"},
                                                           {"cluster", "members"},
                                                           {"help"},
@@ -276,6 +279,7 @@ TEST(Completion, ListsSubcommandsAndFlags) {
   const std::string script = run_vow({"completion", "bash"}).out;
   EXPECT_THAT(script,
               AllOf(HasSubstr("'tx') words='list show watch retry rollback resolve"),
+                    HasSubstr("'outbox') words='list drop"), HasSubstr("'relay') words='"),
                     HasSubstr("'cluster add') words='"), HasSubstr("complete -o default -F _vow vow")));
   EXPECT_THAT(run_vow({"completion", "zsh"}).out, StartsWith("#compdef vow\n"));
   EXPECT_THAT(run_vow({"completion", "fish"}).err, HasSubstr("bash or zsh"));

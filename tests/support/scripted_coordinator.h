@@ -144,6 +144,10 @@ class ScriptedCoordinator : public services::Coordinator,
                         txn::CallerRole asker) override {
     return on_outcome(xid, preparation, asker);
   }
+  void completions(const wire::CompletionRequest&,
+                   services::Callback<wire::CompletionResponse> done) override {
+    done(wire::CompletionResponse());
+  }
   void begin_registered(const wire::BeginRegisteredRequest&,
                         services::Callback<wire::BeginResponse> done) override {
     done(wire::BeginResponse());

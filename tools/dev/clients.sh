@@ -5,6 +5,8 @@
 source tools/dev/maven.sh
 # shellcheck source=tools/dev/languages.sh
 source tools/dev/languages.sh
+# shellcheck source=tools/dev/kafka.sh
+source tools/dev/kafka.sh
 
 # Runs a step that counts as one test if it fails.
 required_step() { step "$@" || { tests_failed=$((tests_failed + 1)) && false; }; } # NAME COMMAND...
@@ -21,7 +23,7 @@ run_client_suites() { # ARGUMENT...
 
 # Returns whether a test in `selected_tests` matches, so that a filtered run builds only the programs that it needs.
 selects() { grep -qE "$1" <<<"$selected_tests"; } # REGEX
-selects_sdk() { selects "^mixed\.|^conformance\.[a-z_.]+\.(\w+$1|AllLanguages)\."; } # NAME_IN_SDKS_PY
+selects_sdk() { selects "^(mixed|messages)\.|^conformance\.[a-z_.]+\.(\w+$1|AllLanguages)\."; } # NAME_IN_SDKS_PY
 
 build_go_program() {
   go build -C participant-sdk/go/integration -race -o "$PWD/build/clients/conformance-go" ./conformance
@@ -61,8 +63,12 @@ test_clients() { # dev|quick FILTER
   if selects '^(seata|mixed)\.'; then need_packages_of java; fi
 
   required_step "build vow" build release vow || return 0
-  if selects '^(conformance|mixed|\w+_sdk)\.'; then build_sdk_programs || return 0; fi
+  if selects '^(conformance|mixed|messages|\w+_sdk)\.'; then build_sdk_programs || return 0; fi
   if selects '^(seata|mixed)\.'; then build_seata_programs "$1" || return 0; fi
+  if [ "$1" != quick ] && selects '^messages\.kafka_test\.'; then
+    required_step "download Kafka" need_kafka || return 0
+    need_newer_librdkafka
+  fi
   step "test clients" run_client_suites "${options[@]}" || true
   [ -z "$2" ] || return 0
   if required_step "./dev demo --polyglot" ./dev demo --polyglot; then tests_passed=$((tests_passed + 1)); fi

@@ -5,7 +5,7 @@ packages_of() { # COMMAND
   local libraries=(
     libfmt-dev libsqlite3-dev libxxhash-dev libthrift-dev libboost-dev libevent-dev libssl-dev zlib1g-dev
     libpoco-dev libcurl4-openssl-dev prometheus-cpp-dev libgoogle-glog-dev libcli11-dev
-    libtomlplusplus-dev libpqxx-dev libmariadb-dev
+    libtomlplusplus-dev libpqxx-dev libmariadb-dev librdkafka-dev
   )
   local build=(
     g++ clang-19 cmake ninja-build ccache mold pkg-config python3 thrift-compiler "${libraries[@]}"

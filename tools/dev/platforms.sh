@@ -9,7 +9,7 @@ check_newest() {
   local prefix=$PWD/build/newest/environment
   need_conda_environment "$prefix" gxx cmake ninja pkg-config 'fmt>=12' 'libthrift>=0.22' thrift-compiler 'libpqxx>=8' \
     'glog>=0.7' poco libboost-headers libevent openssl zlib xxhash libsqlite libcurl prometheus-cpp cli11 tomlplusplus \
-    mariadb-connector-c postgresql
+    mariadb-connector-c librdkafka postgresql
 
   # A library that the environment lacks must not be taken from the host.
   export PATH=$prefix/bin:$PATH PKG_CONFIG_LIBDIR=$prefix/lib/pkgconfig CC=gcc CXX=g++

@@ -171,6 +171,7 @@ auto outcome(TxnApi& service, const OutcomeQuery& request) {
 }
 
 constexpr auto outcomes = outcome;
+constexpr auto completions = &TxnApi::completions;
 
 // Registered transactions
 

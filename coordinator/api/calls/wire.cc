@@ -1,5 +1,6 @@
 #include "coordinator/api/calls/wire.h"
 
+#include <algorithm>
 #include <bit>
 #include <charconv>
 
@@ -286,6 +287,12 @@ Result<services::ReconcileRequest, std::string> from_wire(wire::ReconcileRequest
   from.error = from.error.substr(0, max_reason_bytes);
   from.write_error = from.write_error.substr(0, max_reason_bytes);
   for (wire::FoundBranch& branch : from.branches) branch.error = branch.error.substr(0, max_reason_bytes);
+
+  wire::OutboxReport& outbox = from.outbox;
+  for (std::string* text : {&outbox.blocked_id, &outbox.blocked_topic, &outbox.error})
+    *text = text->substr(0, max_reason_bytes);
+  for (std::int64_t* amount : {&outbox.messages, &outbox.oldest_ms, &outbox.blocked})
+    *amount = std::max<std::int64_t>(*amount, 0);
   return services::ReconcileRequest{.scan = std::move(from)};
 }
 

@@ -1,4 +1,4 @@
-// Participants page: resources, with problems first, and the processes that serve them.
+// Participants page: resources, with problems first, their outboxes, and the processes that serve them.
 import { callLeader, store, now } from "./cluster.js";
 import { h } from "./dom.js";
 import { duration, number } from "./format.js";
@@ -12,6 +12,9 @@ const findingLabels = {
   resource_failing: "failing",
   resource_slow: "slow",
   hot_row: "contended",
+  relay_missing: "no relay",
+  messages_blocked: "messages blocked",
+  messages_delayed: "messages delayed",
 };
 
 const findingFor = ({ resource }) => store.status.findings.find((finding) => finding.resource === resource);
@@ -37,6 +40,19 @@ function served({ resources, resources_omitted }) {
 function limited(rows, columns, emptyText) {
   const more = rows?.length > maxRows && `${number(rows.length - maxRows)} more not shown. Filter by name to see them.`;
   return [table(rows?.slice(0, maxRows), columns, emptyText), h("p.remark", more)];
+}
+
+// Most installations publish no messages, so the section appears only with the first outbox.
+function outboxes(matches) {
+  const rows = store.status.outboxes.filter((outbox) => matches(outbox.resource));
+  const columns = {
+    Resource: (row) => untrusted(row.resource),
+    Relay: (row) => (row.relay === undefined ? "none" : untrusted(row.relay)),
+    "#Undelivered": (row) => number(row.messages),
+    "#Lag": (row) => row.messages > 0 && duration(row.oldest_ms),
+    "#Blocked": (row) => number(row.blocked),
+  };
+  return rows.length > 0 && section("Outboxes", table(rows, columns));
 }
 
 export function participantsPage(query) {
@@ -85,6 +101,7 @@ export function participantsPage(query) {
       h("p.lead", "The backlog is the number of commands that a database or service has not yet confirmed."),
       filters(query, { name: ["Resource or process"] }, (entered) => view("participants", entered)),
       section("Resources", limited(resources, resourceColumns, "No resources found.")),
+      outboxes(matches),
       section("Processes", limited(sessions, sessionColumns, "No processes found.")),
     ],
   };

@@ -254,7 +254,7 @@ std::pair<std::string, std::string> parse_host_and_port(const std::string& url) 
 
 class Client::Worker {
  public:
-  Worker(Options options, services::Loop& loop) : options_(std::move(options)), loop_(loop) {
+  Worker(Options options, services::Loop* loop) : options_(std::move(options)), loop_(loop) {
     static const CURLcode ready = curl_global_init(CURL_GLOBAL_DEFAULT);
     VOW_CHECK(ready == CURLE_OK, "cannot initialize libcurl: {}", curl_easy_strerror(ready));
 
@@ -414,6 +414,10 @@ class Client::Worker {
 
     const auto batch = std::make_shared<std::vector<Completed>>(std::move(completed_));
     completed_.clear();
+    if (loop_ == nullptr) {
+      for (auto& [done, result] : *batch) done(std::move(result));
+      return;
+    }
 
     // A response may be large, so the loop can yield after each.
     const auto step = [batch, next = std::size_t{0}](services::Coordinator&) mutable {
@@ -422,11 +426,11 @@ class Client::Worker {
       ++next;
       return node::TaskProgress{.is_finished = next == batch->size()};
     };
-    if (!loop_.post_steps("HTTP responses", step)) completed_ = std::move(*batch);
+    if (!loop_->post_steps("HTTP responses", step)) completed_ = std::move(*batch);
   }
 
   const Options options_;
-  services::Loop& loop_;
+  services::Loop* const loop_;  // may be null
   Handles multi_;
   std::mutex mutex_;  // guards the next two
   std::vector<std::unique_ptr<Transfer>> queued_;
@@ -443,7 +447,8 @@ class Client::Worker {
 };
 
 Client::Client(Options options, services::Loop& loop)
-    : worker_(std::make_unique<Worker>(std::move(options), loop)) {}
+    : worker_(std::make_unique<Worker>(std::move(options), &loop)) {}
+Client::Client(Options options) : worker_(std::make_unique<Worker>(std::move(options), nullptr)) {}
 Client::~Client() = default;
 
 void Client::send(OutgoingRequest request, Done done) {

@@ -68,10 +68,13 @@ class Client {
   };
   using Done = std::function<void(Result<ClientResponse, TransportError>)>;
 
+  // Runs the callbacks on `loop`.
   Client(Options options, services::Loop& loop);
+  // Runs the callbacks on the client's thread, which they must not block.
+  explicit Client(Options options);
   // Abandons requests in flight without calling their callbacks.
   ~Client();
-  // Thread-safe. `done` is called later, on the event loop.
+  // Thread-safe. `done` is called later.
   void send(OutgoingRequest request, Done done);
   // Thread-safe. Calls `done` with an error, like send().
   void fail(std::string message, Done done);

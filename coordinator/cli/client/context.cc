@@ -8,6 +8,8 @@
 #include <pwd.h>
 #include <unistd.h>
 
+#include "vow/client.h"
+
 namespace vow::cli {
 namespace {
 
@@ -81,6 +83,14 @@ Client Context::client() const {
   const auto addresses = parse_node_addresses(endpoint_list);
   if (!addresses) throw invalid_endpoints(*this, addresses.error());
   return Client({.endpoints = *addresses, .credentials = credentials});
+}
+
+client_options Context::sdk_options() const {
+  const rpc::Credentials credentials = client().credentials();
+  return {.ca_file = credentials.files.ca_file,
+          .cert_file = credentials.files.cert_file,
+          .key_file = credentials.files.key_file,
+          .token = credentials.token};
 }
 
 std::vector<Context> Context::clusters() const {

@@ -11,6 +11,10 @@
 #include "coordinator/cli/errors/error.h"
 #include "coordinator/server/config/config.h"
 
+namespace vow {
+struct client_options;
+}
+
 namespace vow::cli {
 
 using config::Environment;
@@ -44,6 +48,8 @@ struct Context {
   // Returns a client for --endpoints, else VOW_ENDPOINTS, else this machine. Throws CommandFailed if they
   // list several clusters and `cluster` names none of them.
   [[nodiscard]] Client client() const;
+  // Returns options for a client of the SDK that have the credentials of client(), and no endpoints.
+  [[nodiscard]] client_options sdk_options() const;
   // Returns one context for each cluster in the endpoints, or only for `cluster` if that is set.
   [[nodiscard]] std::vector<Context> clusters() const;
 

@@ -23,6 +23,8 @@ void add_sagas(CLI::App& app, Context& context);
 // Adds start, validate and signal to the group `vow saga`.
 void add_saga_starts(CLI::App& group, Context& context);
 void add_locks(CLI::App& app, Context& context);
+void add_relay(CLI::App& app, Context& context);
+void add_outbox(CLI::App& app, Context& context);
 void add_history(CLI::App& app, Context& context);
 void add_search(CLI::App& app, Context& context);
 void add_cluster(CLI::App& app, Context& context);

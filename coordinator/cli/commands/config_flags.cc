@@ -82,15 +82,17 @@ config::ParsedSettings read_config_file(const std::string& path) {
   return config::parse_config_file(std::string(std::istreambuf_iterator<char>(file), {}), path);
 }
 
+void fail_with_all(const Context& context, const std::vector<Diagnostic>& errors) {
+  for (std::size_t i = 0; i + 1 < errors.size(); ++i) context.report(errors[i]);
+  throw CommandFailed(errors.back());
+}
+
 config::EffectiveConfig resolve_or_fail(const Context& context, config::ParsedSettings parsed) {
   std::vector<Diagnostic>& errors = parsed.errors;
   const auto effective = config::resolve(parsed.settings);
   if (!effective) errors.insert(errors.end(), effective.error().begin(), effective.error().end());
-  if (errors.empty()) return *effective;
-
-  // Report every error. The caller reports the last one.
-  for (std::size_t i = 0; i + 1 < errors.size(); ++i) context.report(errors[i]);
-  throw CommandFailed(errors.back());
+  if (!errors.empty()) fail_with_all(context, errors);
+  return *effective;
 }
 
 config::EffectiveConfig effective_config(const Context& context, const ConfigFlags& flags) {

@@ -22,7 +22,9 @@ struct ConfigFlags {
 void add_config_flags(CLI::App& app, ConfigFlags& flags);
 
 [[nodiscard]] config::ParsedSettings read_config_file(const std::string& path);
-// Validates the settings. Reports every error, and throws the last one as CommandFailed.
+// Reports every error but the last, which it throws as CommandFailed. `errors` must not be empty.
+[[noreturn]] void fail_with_all(const Context& context, const std::vector<Diagnostic>& errors);
+// Validates the settings, and passes any errors to fail_with_all().
 config::EffectiveConfig resolve_or_fail(const Context& context, config::ParsedSettings parsed);
 // Combines the file, the environment and the flags, in ascending order of precedence.
 [[nodiscard]] config::EffectiveConfig effective_config(const Context& context, const ConfigFlags& flags);

@@ -103,16 +103,12 @@ std::vector<std::string> client_addresses(const Context& context, const std::str
 // Returns the options of an SDK client for the home cluster, with the credentials of the command line.
 client_options lock_client_options(const Context& context, const LockFlags& flags,
                                    const std::string& error_prefix) {
-  client_options options;
-  options.lease_ttl = parse_duration_flag("--lease", flags.lease);
+  const std::chrono::milliseconds lease_ttl = parse_duration_flag("--lease", flags.lease);
   const Context home = route_to_home(context);
-  options.endpoints = client_addresses(home, error_prefix);
 
-  const rpc::Credentials credentials = home.client().credentials();
-  options.ca_file = credentials.files.ca_file;
-  options.cert_file = credentials.files.cert_file;
-  options.key_file = credentials.files.key_file;
-  options.token = credentials.token;
+  client_options options = home.sdk_options();
+  options.endpoints = client_addresses(home, error_prefix);
+  options.lease_ttl = lease_ttl;
   return options;
 }
 

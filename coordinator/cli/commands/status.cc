@@ -3,6 +3,7 @@
 
 #include <fmt/ostream.h>
 
+#include "common/base/units.h"
 #include "coordinator/cli/commands/commands.h"
 #include "coordinator/cli/commands/flags.h"
 #include "coordinator/cli/format/table.h"
@@ -22,6 +23,14 @@ void print_finding(std::ostream& out, const wire::Finding& finding) {
   out << "\n";
 }
 
+void print_outbox_summary(std::ostream& out, const wire::OutboxInfo& outbox) {
+  fmt::print(out, "Outbox of {}: {} undelivered", sanitize(outbox.resource), outbox.messages);
+  if (outbox.messages > 0)
+    fmt::print(out, ", lag {}", humanize_duration(static_cast<std::uint64_t>(outbox.oldest_ms)));
+  if (outbox.blocked > 0) fmt::print(out, ", {} blocked", outbox.blocked);
+  fmt::print(out, ". Relay: {}.\n", outbox.relay.empty() ? std::string("none") : sanitize(outbox.relay));
+}
+
 Listing show_findings(const Context& context) {
   const auto status = context.client().call_leader("cannot show the status", calls::show_status);
   const bool is_healthy = status->findings.empty() && status->is_leader;
@@ -36,6 +45,7 @@ Listing show_findings(const Context& context) {
   } else {
     out << "No leader responded; the state of transactions and participants is unknown.\n";
   }
+  for (const wire::OutboxInfo& outbox : status->outboxes) print_outbox_summary(out, outbox);
   if (status->state_quota_bytes > 0) {
     fmt::print(out, "Memory budget: {} MiB. The state uses {} of its {} MiB ({} %).\n",
                status->memory_budget_bytes >> 20, status->state_bytes >> 20, status->state_quota_bytes >> 20,

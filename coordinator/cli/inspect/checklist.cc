@@ -53,6 +53,7 @@ std::vector<Check> checklist(DatabaseUrl::Kind kind, const std::vector<finding>&
   checks.push_back({"VOW-5167", "table vow_fence"});
   if (kind != DatabaseUrl::Kind::sqlite) checks.push_back({"VOW-5168", "table vow_xa"});
   checks.push_back({"VOW-5169", "table vow_expiry"});
+  checks.push_back({"VOW-5082", "tables vow_outbox and vow_inbox"});
 
   for (const finding& item : findings) {
     auto it = std::ranges::find(checks, item.code, &Check::code);

@@ -1,4 +1,4 @@
-// The --db flag of `vow doctor` and `vow audit`.
+// The --db flag of `vow doctor`, `vow audit` and `vow outbox`.
 #pragma once
 
 #include <memory>

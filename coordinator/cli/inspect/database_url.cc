@@ -1,6 +1,8 @@
 #include "coordinator/cli/inspect/database_url.h"
 
 #include <algorithm>
+#include <fstream>
+#include <stdexcept>
 
 #include <Poco/Exception.h>
 #include <Poco/URI.h>
@@ -38,6 +40,26 @@ std::string without_password_parameter(std::string text) {
   return text;
 }
 
+// Returns false if the parameter is not supported.
+bool assign_mysql_parameter(DatabaseUrl& url, const std::string& parameter, const std::string& value) {
+  if (parameter == "socket") {
+    url.socket = value;
+    return true;
+  }
+
+  url.tls = true;
+  if (parameter == "ca_file") {
+    url.ca_file = value;
+  } else if (parameter == "cert_file") {
+    url.cert_file = value;
+  } else if (parameter == "key_file") {
+    url.key_file = value;
+  } else {
+    return parameter == "tls" && value == "true";
+  }
+  return true;
+}
+
 Result<DatabaseUrl, std::string> parse_mysql(const std::string& text, DatabaseUrl url) {
   try {
     const Poco::URI uri(text);
@@ -50,8 +72,10 @@ Result<DatabaseUrl, std::string> parse_mysql(const std::string& text, DatabaseUr
     if (uri.getPort() != 0) url.port = uri.getPort();
     if (uri.getPath().size() > 1) url.database = uri.getPath().substr(1);
     for (const auto& [name, value] : uri.getQueryParameters()) {
-      if (name != "socket") return Failure{"unknown parameter " + name + "; only socket is supported"};
-      url.socket = value;
+      if (!assign_mysql_parameter(url, name, value)) {
+        return Failure{"unknown parameter " + name +
+                       "; only socket, tls=true, ca_file, cert_file and key_file are supported"};
+      }
     }
   } catch (const Poco::Exception&) {
     return Failure{std::string("malformed URL; expected mysql://user@host:port/database")};
@@ -89,6 +113,20 @@ Result<DatabaseUrl, std::string> parse_database_url(const std::string& text) {
     return url;
   }
   return Failure{std::string(unknown_scheme_message)};
+}
+
+std::string with_uri_parameter(const std::string& uri, const std::string& parameter) {
+  if (uri.ends_with('?') || uri.ends_with('&')) return uri + parameter;
+  return uri + (uri.find('?') == std::string::npos ? '?' : '&') + parameter;
+}
+
+std::string read_password_file(const std::string& path) {
+  std::ifstream file(path);
+  std::string password;
+  std::getline(file, password);
+  if (password.ends_with('\r')) password.pop_back();
+  if (password.empty()) throw std::runtime_error("the password_file is unreadable or empty");
+  return password;
 }
 
 }  // namespace vow::cli

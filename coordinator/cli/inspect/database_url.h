@@ -1,7 +1,8 @@
 // Database URLs on the command line.
 //
 //    postgresql://user@host:port/database        any libpq connection URI
-//    mysql://user:password@host:port/database    or mariadb://; ?socket=PATH replaces host and port
+//    mysql://user:password@host:port/database    or mariadb://; ?socket=PATH replaces host and port, and
+//                                                ?tls=true, ca_file, cert_file or key_file enable TLS
 //    sqlite:PATH                                 or sqlite:///PATH
 #pragma once
 
@@ -16,6 +17,7 @@ struct DatabaseUrl {
   enum class Kind : std::uint8_t { postgres, mysql, sqlite };
   Kind kind = Kind::postgres;
   std::string redacted;        // the URL without its password
+  std::string password_file;   // not from the URL; read for each connection, and overrides the password
   std::string connection_uri;  // PostgreSQL: passed to libpq
   std::string path;            // SQLite
   std::string host;            // MySQL: this field and the following ones
@@ -24,9 +26,19 @@ struct DatabaseUrl {
   std::string user;
   std::string password;
   std::string database;
+  bool tls = false;  // always verifies the server's certificate and name
+  std::string ca_file;
+  std::string cert_file;
+  std::string key_file;
 };
 
 // Returns the parsed URL, or an error message that never contains the password.
 [[nodiscard]] Result<DatabaseUrl, std::string> parse_database_url(const std::string& text);
+// Appends "name=value" to the query of a URI.
+[[nodiscard]] std::string with_uri_parameter(const std::string& uri, const std::string& parameter);
+
+// Returns the first line of a file. Throws std::runtime_error if it is unreadable or empty. The error omits the
+// path, which may be a misplaced password.
+[[nodiscard]] std::string read_password_file(const std::string& path);
 
 }  // namespace vow::cli

@@ -79,6 +79,13 @@ class ServerDatabase final : public ParticipantDatabase {
     }
   }
 
+  std::uint64_t execute(const std::string& statement) override {
+    sql::connection& conn = connection();
+    const std::uint64_t changed = conn.run(statement).affected_rows;
+    if (kind() == DatabaseUrl::Kind::mysql) conn.run("COMMIT");  // the server may have autocommit off
+    return changed;
+  }
+
   // Locks cannot leak here: they are released with their session or prepared transaction.
   std::vector<std::string> leaked_locks() override { return {}; }
 

@@ -1,5 +1,5 @@
-// Interface to a participant's database for `vow doctor` and `vow audit`. It needs no client or coordinator
-// session, and holds no locks between calls.
+// Interface to a participant's database for `vow doctor`, `vow audit` and `vow outbox`. It needs no client or
+// coordinator session, and holds no locks between calls.
 #pragma once
 
 #include <chrono>
@@ -70,6 +70,8 @@ class ParticipantDatabase {
   virtual std::vector<FinishedBranch> finished(const FinishedQuery& query) = 0;
   // Runs a query on one of Vow's tables. A missing table has no rows.
   virtual sql::query_result query(const std::string& statement) = 0;
+  // Runs and commits a statement that changes one of Vow's tables. Returns the number of changed rows.
+  virtual std::uint64_t execute(const std::string& statement) = 0;
   // Describes locks of Vow that belong to no prepared branch.
   virtual std::vector<std::string> leaked_locks() = 0;
   // Rolls back a prepared branch that is not a row.

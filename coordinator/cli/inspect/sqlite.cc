@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "coordinator/cli/inspect/participant_database.h"
+#include "participant-sdk/cpp/databases/sql/values.h"
 #include "participant-sdk/cpp/databases/sqlite/adapter/check.h"
 #include "participant-sdk/cpp/databases/sqlite/branch_table.h"
 #include "participant-sdk/cpp/databases/sqlite/xa/guard_triggers.h"
@@ -82,6 +83,22 @@ class SqliteDatabase final : public ParticipantDatabase {
       if (std::string_view(cause.what()).find("no such table") == std::string_view::npos) throw;
       return {};
     }
+  }
+
+  // Two writing processes can corrupt the database. The exclusive lock fails while another one has it open.
+  std::uint64_t execute(const std::string& statement) override {
+    Connection connection(path_, SQLITE_OPEN_READWRITE);
+    try {
+      sqlite::run_script(connection.get(), "PRAGMA locking_mode = EXCLUSIVE; " + statement);
+    } catch (const sqlite::EngineError& cause) {
+      if (!cause.is_busy()) throw;
+      throw error({.code = "VOW-5083",
+                   .message = "another process has the SQLite database open",
+                   .remedy = "stop the service, repeat this command, and start the service again",
+                   .xid = {}});
+    }
+    return static_cast<std::uint64_t>(
+        sql::number(sqlite::query_all(connection.get(), "SELECT changes()").rows.at(0).at(0)));
   }
 
   // Reports guard triggers that block all writes because their table was dropped.

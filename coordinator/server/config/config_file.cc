@@ -21,10 +21,16 @@ using TomlLeaves = std::multimap<toml::source_index, std::pair<std::string, cons
 void collect_leaves(const toml::table& table, const std::string& prefix, TomlLeaves& leaves) {
   for (const auto& [name, node] : table) {
     const std::string key = prefix + std::string(name.str());
-    if (node.is_table())
+    if (node.is_table()) {
       collect_leaves(*node.as_table(), key + ".", leaves);
-    else
+    } else if (node.is_array_of_tables()) {
+      std::size_t number = 0;
+      for (const toml::node& element : *node.as_array()) {
+        collect_leaves(*element.as_table(), fmt::format("{}[{}].", key, ++number), leaves);
+      }
+    } else {
       leaves.emplace(node.source().begin.line, std::pair(key, &node));
+    }
   }
 }
 

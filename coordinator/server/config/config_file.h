@@ -23,8 +23,8 @@ struct ParsedSettings {
   std::vector<Diagnostic> errors;  // syntax errors, unsupported types and duplicate keys
 };
 
-// Joins nested keys with dots and the elements of an array with commas. Settings are in the order of their
-// lines.
+// Joins nested keys with dots and the elements of an array with commas. The tables of an array are numbered
+// from 1, as in `routes[1].topics`. Settings are in the order of their lines.
 [[nodiscard]] ParsedSettings parse_config_file(std::string_view text, std::string_view path);
 // Formats a valid setting as `key = value`.
 [[nodiscard]] std::string to_toml(const std::string& key, const std::string& value);

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <string_view>
 
 #include "common/base/log_line.h"
 
@@ -23,6 +24,8 @@ using Log = std::function<void(LogLevel, const LogLine&)>;
   return [target, level](const LogLine& message) { target(level, message); };
 }
 
+// Returns the level for a valid value of log.level.
+[[nodiscard]] LogLevel parse_log_level(std::string_view name);
 // Initializes logging; call it before the first message. An empty `directory` selects standard error.
 void init_log(LogLevel min_level, const std::string& directory, LogFormat format = LogFormat::text);
 // Converts all later output to `stderr` and std::cerr into JSON log lines. This covers failed checks,

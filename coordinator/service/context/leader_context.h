@@ -16,6 +16,7 @@
 #include "coordinator/service/delivery/delivery.h"
 #include "coordinator/service/quota/ledger.h"
 #include "coordinator/service/types/http_step_client.h"
+#include "coordinator/service/types/requests.h"
 #include "coordinator/state/txn/term_clock.h"
 
 namespace vow::services {
@@ -70,6 +71,16 @@ class LeaderContext {
                  fmt::format("cluster {} does not serve {}; send the request to its home cluster {}", own,
                              feature, home),
                  {}};
+  }
+
+  // Runs `read` once the applied state is known to be current. Otherwise passes an error to `done`.
+  template <class Response, class Read>
+  void read_confirmed(Callback<Response> done, Read read) const {
+    node.read([alive = lifetime(), done = std::move(done),
+               read = std::move(read)](std::optional<raft::RejectReason> rejection) {
+      if (!rejection && !alive.expired()) return done(read());
+      done(reject(Code::not_ready, "this node cannot confirm that it is the leader; retry the request"));
+    });
   }
 
   void propose(const machine::Command& command) { propose(Payload(machine::encode(command))); }

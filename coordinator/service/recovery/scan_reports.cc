@@ -30,6 +30,20 @@ void record_health(ScanReport& report, const wire::ReconcileRequest& scan, std::
   report.table_id = scan.table_id;
 }
 
+// A failed scan keeps the last known state. A successful one without an outbox shows that the table is gone.
+void record_outbox(ScanReport& report, const wire::ReconcileRequest& scan, std::uint64_t now_ms) {
+  if (scan.__isset.outbox) {
+    report.outbox = OutboxScan{scan.outbox, now_ms};
+  } else if (scan.page == 1 && scan.error.empty()) {
+    report.outbox.reset();
+  }
+}
+
+bool reports_waiting_messages(const wire::ReconcileRequest& scan) {
+  return scan.__isset.outbox &&
+         (scan.outbox.blocked > 0 || scan.outbox.oldest_ms >= OutboxScan::waiting_after_ms);
+}
+
 // Adds the groups of an incomplete scan. Its branches may or may not be those that are already counted, so
 // the larger group of each cause is kept.
 void merge_partial_scan(ScanReport& report, ScanReport::Groups&& seen) {
@@ -42,7 +56,8 @@ void merge_partial_scan(ScanReport& report, ScanReport::Groups&& seen) {
 // Returns a lower number for a report that is more urgent.
 int scan_report_rank(const ScanReport& report) {
   if (!report.stuck.empty()) return 0;
-  return report.is_unhealthy() ? 1 : 2;
+  if (report.is_unhealthy()) return 1;
+  return report.outbox && report.outbox->is_waiting() ? 2 : 3;
 }
 
 }  // namespace
@@ -78,8 +93,8 @@ bool ScanReports::record(const ReconcileRequest& request, const std::vector<Ruli
   ScanReport::Groups seen;
   add_stuck_branches(seen, scan.branches, rulings, now_ms);
 
-  const bool has_problem =
-      !seen.empty() || !scan.error.empty() || !scan.write_error.empty() || scan.table_id < 0;
+  const bool has_problem = !seen.empty() || !scan.error.empty() || !scan.write_error.empty() ||
+                           scan.table_id < 0 || reports_waiting_messages(scan);
   ScanReport* const report = find_or_add(request, has_problem, now_ms);
   if (report == nullptr) {
     if (!has_problem) return true;
@@ -98,6 +113,7 @@ bool ScanReports::record(const ReconcileRequest& request, const std::vector<Ruli
   report->heard_at_ms = now_ms;
   report->interval_ms = std::min(static_cast<std::uint64_t>(scan.interval_ms), stuck_retention_ms);
   record_health(*report, scan, now_ms);
+  record_outbox(*report, scan, now_ms);
 
   // A scan consists of the consecutive pages of one process. A first page replaces the scan in progress.
   auto& pending = report->pending;
@@ -153,13 +169,15 @@ const ScanReport* ScanReports::find(const std::string& resource) const {
   return it == reports_.end() ? nullptr : &it->second;
 }
 
-std::vector<std::pair<const std::string*, const ScanReport*>> ScanReports::worst(std::size_t limit) const {
+std::vector<std::pair<const std::string*, const ScanReport*>> ScanReports::worst(std::size_t limit,
+                                                                                 bool outboxes_only) const {
   using RankedReport = std::pair<const std::string*, const ScanReport*>;
 
   // Within a rank, the first report of every principal precedes the second report of any.
   std::map<std::pair<int, std::string_view>, std::size_t> turns;     // by rank and principal
   std::multimap<std::pair<int, std::size_t>, RankedReport> ordered;  // by rank and turn
   for (const auto& [resource, report] : reports_) {
+    if (outboxes_only && !report.outbox) continue;
     const int rank = scan_report_rank(report);
     std::size_t& turn = turns[{rank, report.principal}];
     ordered.insert({{rank, turn}, {&resource, &report}});

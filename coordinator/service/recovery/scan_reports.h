@@ -33,6 +33,21 @@ struct StuckBranches {
   }
 };
 
+// The state of an outbox at its latest scan. Its age is not extrapolated, because the relay may have delivered
+// the messages since.
+struct OutboxScan {
+  // A message of this age is reported if no relay runs. That allows for the start or the failover of a relay.
+  static constexpr std::int64_t waiting_after_ms = 15'000;
+  // A message of this age is reported in any case.
+  static constexpr std::int64_t delayed_after_ms = 45'000;
+
+  wire::OutboxReport state;
+  std::uint64_t seen_at_ms = 0;
+
+  [[nodiscard]] bool is_waiting() const { return state.oldest_ms >= waiting_after_ms; }
+  [[nodiscard]] bool is_failing() const { return state.blocked > 0 || state.oldest_ms >= delayed_after_ms; }
+};
+
 struct ScanReport {
   using Groups = std::map<StuckCause, StuckBranches>;
 
@@ -65,9 +80,12 @@ struct ScanReport {
     std::uint64_t at_ms = 0;
   };
   std::optional<TableChange> table_change;
+  std::optional<OutboxScan> outbox;
 
   [[nodiscard]] bool is_failing() const { return is_stalled || !error.empty(); }
-  [[nodiscard]] bool is_unhealthy() const { return is_failing() || !writes.error.empty() || table_change; }
+  [[nodiscard]] bool is_unhealthy() const {
+    return is_failing() || !writes.error.empty() || table_change || (outbox && outbox->is_failing());
+  }
 };
 
 // All times are monotonic.
@@ -84,8 +102,8 @@ class ScanReports {
 
   explicit ScanReports(Ledger& ledger) : ledger_(ledger) {}
 
-  // Records a request, with one ruling for each of its branches. Returns false if it has stuck branches or an
-  // error, but there is no capacity for its report.
+  // Records a request, with one ruling for each of its branches. Returns false if it has stuck branches, an
+  // error or waiting messages, but there is no capacity for its report.
   [[nodiscard]] bool record(const ReconcileRequest& request, const std::vector<Ruling>& rulings,
                             std::uint64_t now_ms);
   // Starts waiting for the first scan of a served resource.
@@ -96,8 +114,9 @@ class ScanReports {
   // Returns null if the resource has no report.
   [[nodiscard]] const ScanReport* find(const std::string& resource) const;
   // Returns up to `limit` resources and their reports: first those with stuck branches, then the unhealthy
-  // ones. The principals take turns.
-  [[nodiscard]] std::vector<std::pair<const std::string*, const ScanReport*>> worst(std::size_t limit) const;
+  // ones, then those with waiting messages. The principals take turns.
+  [[nodiscard]] std::vector<std::pair<const std::string*, const ScanReport*>> worst(
+      std::size_t limit, bool outboxes_only = false) const;
   // Returns a resource whose problem was recently dropped for lack of capacity, or an empty string.
   [[nodiscard]] const std::string& dropped_resource() const { return dropped_resource_; }
 

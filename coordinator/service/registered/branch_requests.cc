@@ -415,7 +415,7 @@ void RegisteredService::update_branch(const wire::UpdateBranchRequest& request,
   // Confirm the leadership before reporting the branch as unknown, because a newer leader may have registered
   // it.
   if (branch == nullptr)
-    return read_confirmed(std::move(done), [this, record] { return unknown_branch(record); });
+    return leader_.read_confirmed(std::move(done), [this, record] { return unknown_branch(record); });
 
   // Only an XA branch can be withdrawn, and an update without any effect needs no record.
   if (branch->protocol != registered::Protocol::xa) record.withdrawal = registered::Withdrawal::none;
@@ -501,12 +501,12 @@ void RegisteredService::query_rows(const wire::QueryRowsRequest& request,
 
   const std::size_t count = request.rows.size() / sizeof(registered::RowHash);
   if (count <= RowPacer::max_unpaced_rows) {
-    read_confirmed(std::move(done), std::move(read));
+    leader_.read_confirmed(std::move(done), std::move(read));
     return;
   }
 
   auto run = [this, read = std::move(read)](Callback<wire::BranchResponse> respond) mutable {
-    read_confirmed(std::move(respond), std::move(read));
+    leader_.read_confirmed(std::move(respond), std::move(read));
   };
   pacer_.add({std::move(done), std::move(run)}, count * RowPacer::query_row_us, leader_.monotonic_ms());
 }

@@ -22,6 +22,13 @@ bool is_committed(const registered::Transaction& entry, const registered::Branch
   return entry.state == registered::State::committing && branch.withdrawal == registered::Withdrawal::none;
 }
 
+// Returns whether the changes of a branch become visible only in phase two. AT and saga annotation branches
+// have committed theirs in phase one.
+bool commits_in_phase_two(const registered::Transaction& entry, const registered::Branch& branch) {
+  return is_committed(entry, branch) && branch.protocol != registered::Protocol::at &&
+         branch.protocol != registered::Protocol::saga_annotation;
+}
+
 std::string first_route(const registered::Branch& branch) {
   return branch.preparation ? branch.resource : route_name(branch.application, branch.resource);
 }
@@ -131,6 +138,8 @@ void PhaseTwo::start(const registered::Transaction& entry) {
 
     ++progress.remaining;
     if (branch.protocol == registered::Protocol::at) ++progress.remaining_at;
+    progress.branches[index].is_invisible = commits_in_phase_two(entry, branch);
+    if (progress.branches[index].is_invisible) ++progress.invisible;
 
     const std::optional<std::string_view> group = is_commit ? std::nullopt : rollback_group(branch);
     if (group && last_of_group.contains(*group))
@@ -240,6 +249,10 @@ void PhaseTwo::on_unknown_branch(const Target& target, const std::string& error)
     return;
   }
 
+  // Usually the branch has committed, and only its confirmation was lost. Messages must not wait for the hours
+  // of retries.
+  mark_visible(target);
+
   if (!progress.unknown_since_ms) progress.unknown_since_ms = leader_.monotonic_ms();
   const std::uint64_t expiry_ms = leader_.machine.decisions().expiry_time_ms(branch.xid);
   const bool is_within_minimum =
@@ -287,12 +300,17 @@ void PhaseTwo::on_forced(const registered::Force& force) {
   complete(*target);
 }
 
+void PhaseTwo::mark_visible(const Target& target) {
+  if (std::exchange(target.progress.branches[target.index].is_invisible, false)) --target.progress.invisible;
+}
+
 void PhaseTwo::complete(const Target& target) {
   BranchProgress& progress = target.progress.branches[target.index];
   const registered::Branch& branch = target.entry.branches[target.index];
   const BranchProgress::State previous = std::exchange(progress.state, BranchProgress::State::done);
   if (previous == BranchProgress::State::done) return;
 
+  mark_visible(target);
   progress.failure = wire::BranchFailure::retryable;
   leader_.delivery.cancel(branch.xid, command_key(branch));
   if (previous == BranchProgress::State::sent && progress.next != no_branch)

@@ -82,6 +82,12 @@ class PhaseTwo {
   // Returns the number of branches that have not confirmed. A rollback has at least one until Finish is
   // applied.
   [[nodiscard]] std::uint32_t unfinished(const registered::Transaction& entry) const;
+  // Returns true if a committed transaction has a branch whose changes its database does not show yet, or if
+  // its phase two has not started.
+  [[nodiscard]] bool has_invisible_work(const txn::Xid& xid) const {
+    const auto it = running_.find(xid);
+    return it == running_.end() || it->second.invisible > 0;
+  }
   // Requires start().
   [[nodiscard]] bool is_done(const registered::Transaction& entry, const registered::Branch& branch) const {
     const auto index = static_cast<std::size_t>(&branch - entry.branches.data());
@@ -100,6 +106,7 @@ class PhaseTwo {
     State state = State::held;
     bool has_ended = false;     // see on_late_withdrawal()
     bool is_abandoned = false;  // the record that finishes it as unconfirmed is proposed
+    bool is_invisible = false;  // see has_invisible_work()
     wire::BranchFailure::type failure = wire::BranchFailure::retryable;  // of the last failed report
     std::uint32_t next = no_branch;                                      // is sent after this one
     std::optional<std::uint64_t> unknown_since_ms{};
@@ -108,6 +115,7 @@ class PhaseTwo {
     std::vector<BranchProgress> branches{};  // parallel to those of the entry
     std::uint32_t remaining = 0;
     std::uint32_t remaining_at = 0;
+    std::uint32_t invisible = 0;
     Charge charge{};
   };
   // A transaction in phase two, with one of its branches.
@@ -136,6 +144,7 @@ class PhaseTwo {
   [[nodiscard]] txn::SessionNumber preferred_session(const registered::Branch& branch) const;
   // Sends the first branch from `index` on, in rollback order, that is not done. Returns the cost.
   std::size_t send(const registered::Transaction& entry, Progress& progress, std::uint32_t index);
+  static void mark_visible(const Target& target);
   void complete(const Target& target);
   void on_complete(const registered::Transaction& entry);
   void on_unknown_branch(const Target& target, const std::string& error);

@@ -119,6 +119,13 @@ txn::Response RegisteredService::outcome(const txn::Xid& xid) {
   return response;
 }
 
+// A follower may have reported the conclusion of a transaction that is still open here.
+bool RegisteredService::awaits_commit(const txn::Xid& xid) const {
+  const registered::Transaction* const entry = table().find(xid);
+  if (entry == nullptr || entry->state == registered::State::rolling_back) return false;
+  return !entry->is_concluded() || phase_two_.has_invisible_work(xid);
+}
+
 Result<wire::RegisteredStatus, Error> RegisteredService::to_status(const txn::Xid& xid,
                                                                    const txn::Response& response) {
   if (response.verdict == txn::Verdict::unknown) return leadership_lost();
@@ -341,7 +348,7 @@ void RegisteredService::shutdown() {
 // branch stops the deletion everywhere. A scan that is a minute old suffices, because that age is days beyond
 // `undo_overdue_ms`.
 void RegisteredService::undo_retention(const wire::Empty&, Callback<wire::UndoRetention> done) {
-  read_confirmed(std::move(done), [this] {
+  leader_.read_confirmed(std::move(done), [this] {
     if (leader_.monotonic_ms() >= next_undo_scan_ms_) {
       next_undo_scan_ms_ = leader_.monotonic_ms() + std::min<std::uint64_t>(options_.undo_overdue_ms, 60'000);
       has_overdue_undo_ = false;

@@ -41,6 +41,8 @@ class RegisteredService final : public RegisteredApi {
   [[nodiscard]] txn::Response replicated_outcome(const txn::Xid& xid,
                                                  const std::optional<txn::Preparation>& preparation);
   void force_branch(const wire::ForceBranchRequest& request, Callback<void> done);
+  // Returns true if a branch may still have to commit, given that another branch has committed.
+  [[nodiscard]] bool awaits_commit(const txn::Xid& xid) const;
 
   // Requests about branches and rows (branch_requests.cc).
   void register_branch(const wire::RegisterBranchRequest& request,
@@ -103,15 +105,6 @@ class RegisteredService final : public RegisteredApi {
   void resume(const registered::Transaction& entry);
   void on_record(const registered::Record& record);
   void on_concluded(const txn::Xid& xid);
-  // Runs `read` once the applied state is known to be current. Otherwise passes an error to `done`.
-  template <class Response, class Read>
-  void read_confirmed(Callback<Response> done, Read read) {
-    leader_.node.read([alive = leader_.lifetime(), done = std::move(done),
-                       read = std::move(read)](std::optional<raft::RejectReason> rejection) {
-      if (!rejection && !alive.expired()) return done(read());
-      done(reject(Code::not_ready, "this node cannot confirm that it is the leader; retry the request"));
-    });
-  }
 
   // Checks the limits of a new branch and charges it, then calls try_register().
   void admit(registered::Register record, bool may_wait, Callback<wire::BranchResponse> done);

@@ -40,6 +40,26 @@ txn::Response TxnRouter::outcome(const txn::Xid& xid, const std::optional<txn::P
   return native_.outcome(xid, preparation, role);
 }
 
+// A deposed leader does not know the transactions of its successor, and would call them complete. The results
+// are valid if a majority confirms the leadership afterwards, because no successor existed when they were read.
+// Reading first also keeps the work in the caller's turn on the loop.
+void TxnRouter::completions(const wire::CompletionRequest& request, Callback<wire::CompletionResponse> done) {
+  wire::CompletionResponse response;
+  response.results.reserve(request.xids.size());
+  for (const std::string& xid : request.xids) response.results.push_back(completion(*txn::parse_xid(xid)));
+
+  leader_.read_confirmed(std::move(done), [response = std::move(response)] { return response; });
+}
+
+wire::Completion::type TxnRouter::completion(const txn::Xid& xid) const {
+  if (!leader_.machine.decisions().is_local(xid)) return wire::Completion::other_cluster;
+  // After a restore, an unknown transaction may have prepared branches that await an operator.
+  if (leader_.machine.restore_info().is_recovering) return wire::Completion::incomplete;
+
+  const bool is_waiting = xid.is_registered() ? registered_.awaits_commit(xid) : native_.awaits_commit(xid);
+  return is_waiting ? wire::Completion::incomplete : wire::Completion::complete;
+}
+
 void TxnRouter::force_branch(const wire::ForceBranchRequest& request, Callback<void> done) {
   if (txn::parse_xid(request.xid)->is_registered())
     registered_.force_branch(request, std::move(done));

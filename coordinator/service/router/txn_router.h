@@ -26,6 +26,7 @@ class TxnRouter final : public TxnApi {
   void rollback(RollbackRequest rollback, OutcomeCallback done) override;
   txn::Response outcome(const txn::Xid& xid, const std::optional<txn::Preparation>& preparation,
                         txn::CallerRole role) override;
+  void completions(const wire::CompletionRequest& request, Callback<wire::CompletionResponse> done) override;
   void force_branch(const wire::ForceBranchRequest& request, Callback<void> done) override;
 
   // Returns the outcome for an observer. Unlike a participant's query, this never causes a rollback.
@@ -41,6 +42,8 @@ class TxnRouter final : public TxnApi {
   void on_confirmed(const Delivery::Confirmed& confirmed);
 
  private:
+  [[nodiscard]] wire::Completion::type completion(const txn::Xid& xid) const;
+
   const LeaderContext& leader_;
   TxnService& native_;
   RegisteredService& registered_;

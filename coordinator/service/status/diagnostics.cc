@@ -378,6 +378,7 @@ std::vector<wire::Finding> diagnose(const StatusService& status, const Trends& t
     diagnose_sagas(*leader, findings);
     diagnose_restore(status.machine(), findings);
     diagnose_recovery(*leader, findings);
+    diagnose_outboxes(*leader, findings);
     diagnose_contention(trends, findings);
     diagnose_oldest_transaction(status, findings);
     diagnose_rollbacks(trends, findings);

@@ -23,6 +23,9 @@ inline constexpr std::size_t max_findings = 20;
 // Allows time for participants to find a new leader, and for a retry after a transient failure.
 inline constexpr std::int64_t stuck_after_ms = 2'000;
 
+// The active relay of a resource holds the lock of this name, followed by that of the resource.
+inline constexpr std::string_view relay_lock_prefix = "relay/";
+
 using Findings = std::vector<wire::Finding>;
 enum class Severity : std::uint8_t { warning, critical };
 
@@ -30,6 +33,8 @@ wire::Finding& add_finding(Findings& findings, std::string kind, Severity severi
                            std::string remedy);
 // Returns the remedy for a branch that fails to commit or roll back with this error.
 [[nodiscard]] std::string phase_two_remedy(std::string_view error);
+// Returns the sentence that follows the remedy of a finding whose scan is overdue.
+[[nodiscard]] std::string describe_stale_report(std::uint64_t silence_ms);
 // Returns "1 saga" or "2 sagas".
 [[nodiscard]] std::string pluralize(std::int64_t count, std::string_view singular, std::string_view plural);
 
@@ -38,6 +43,10 @@ wire::Finding& add_finding(Findings& findings, std::string kind, Severity severi
 void diagnose_sagas(const Leader& leader, Findings& findings);
 // Appends the findings about the branches and errors that participants have reported (recovery_findings.cc).
 void diagnose_recovery(const Leader& leader, std::vector<wire::Finding>& findings);
+// Appends the findings about undelivered messages (outbox_findings.cc).
+void diagnose_outboxes(const Leader& leader, Findings& findings);
+// Returns up to `limit` outboxes, first those with problems.
+[[nodiscard]] std::vector<wire::OutboxInfo> list_outboxes(const Leader& leader, std::size_t limit);
 
 // Appends the findings about registered transactions (registered_findings.cc). Requires the leader.
 void diagnose_registered(const StatusService& status, Findings& findings);

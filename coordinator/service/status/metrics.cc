@@ -62,6 +62,20 @@ void add_recovery_metrics(const Leader& leader, std::vector<Metric>& result) {
   }
 }
 
+void add_outbox_metrics(const Leader& leader, std::vector<Metric>& result) {
+  for (const wire::OutboxInfo& outbox : list_outboxes(leader, max_exported_resources)) {
+    const MetricLabels label{{"resource", outbox.resource}};
+    result.push_back(
+        gauge("vow_outbox_messages", "Number of undelivered messages, up to 10,000", outbox.messages, label));
+    result.push_back(gauge("vow_outbox_oldest_seconds", "Age of the oldest undelivered message",
+                           static_cast<double>(outbox.oldest_ms) / 1000.0, label));
+    result.push_back(
+        gauge("vow_outbox_blocked", "Number of keys and topics that the relay holds", outbox.blocked, label));
+    result.push_back(gauge("vow_outbox_has_relay", "1 if a relay holds the lock of the outbox, otherwise 0",
+                           outbox.__isset.relay ? 1 : 0, label));
+  }
+}
+
 // `service` is null on a follower.
 void add_registered_metrics(const registered::Table& table, const RegisteredService* service,
                             std::vector<Metric>& result) {
@@ -135,6 +149,8 @@ void add_saga_metrics(const SagaService& service, std::uint64_t now_ms, std::vec
 double oldest_lock_wait_seconds(const locks::LockTable& table, std::uint64_t now_ms) {
   std::uint64_t oldest_ms = now_ms;
   for (const auto& [name, queue] : table.queues()) {
+    if (name.starts_with(relay_lock_prefix)) continue;  // a standby relay waits indefinitely
+
     // A queue is in the order of arrival, so its first waiter is its oldest.
     for (const auto& [position, slot] : queue) {
       const locks::Entry& entry = *table.entries().at(slot);
@@ -281,6 +297,7 @@ std::vector<Metric> StatusService::metrics() const {
   if (leader_) {
     add_leader_metrics(result);
     add_recovery_metrics(*leader_, result);
+    add_outbox_metrics(*leader_, result);
   }
   return result;
 }

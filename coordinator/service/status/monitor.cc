@@ -100,6 +100,7 @@ void Monitor::refresh(txn::ClockTime now) {
     status_.transactions = number(table.size() - table.count(txn::State::rolled_back) +
                                   service_.machine().registered().unfinished());
     status_.hot_rows = term_state_.hot_rows.top();
+    status_.outboxes = list_outboxes(*leader, max_outboxes);
     add_deadlocks(*leader, now);
     trends = {
         .past_commit_index = term_state_.committed.back(),
@@ -143,6 +144,8 @@ std::string Monitor::version() const {
                                leader->context().sessions_opened(), leader->delivery().session_count(),
                                leader->deadlocks().victim_count());
   }
+  for (const wire::OutboxInfo& outbox : status_.outboxes)
+    fingerprint += fmt::format(" {} {} {}", outbox.resource, outbox.messages, outbox.oldest_ms);
 
   return fmt::format("{:x}", std::hash<std::string>{}(fingerprint));
 }

@@ -16,6 +16,7 @@ class StatusService;
 class Monitor {
  public:
   static constexpr std::size_t max_waiters = 1'000;
+  static constexpr std::size_t max_outboxes = 100;
 
   explicit Monitor(const StatusService& service) : service_(service) {}
 

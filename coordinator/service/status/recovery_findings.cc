@@ -48,11 +48,7 @@ wire::Finding stuck_finding(const std::string& resource, const ScanReport& repor
   // Mention it if the report is stale. A report outlives the processes that sent it, so the branch may have
   // been finished since.
   const bool is_stale = now_ms > group.seen_at_ms + 3 * report.interval_ms;
-  if (is_stale) {
-    finding.remedy +=
-        fmt::format(" No scan has confirmed this for {}; a running instance of the service updates it.",
-                    humanize_duration(now_ms - group.seen_at_ms));
-  }
+  if (is_stale) finding.remedy += describe_stale_report(now_ms - group.seen_at_ms);
 
   finding.__set_resource(resource);
   if (ruling.outcome.verdict != txn::Verdict::wrong_cluster) finding.__set_xid(to_string(ruling.xid));
@@ -107,13 +103,19 @@ void add_table_change(const std::string& resource, const ScanReport::TableChange
 void add_untracked_resource(const std::string& resource, Findings& findings) {
   add_finding(
       findings, "recovery_failing", Severity::critical,
-      fmt::format("{} has stuck branches or failing scans, but too many resources report to track it.",
+      fmt::format("{} has stuck branches, waiting messages or failing scans, but too many resources report "
+                  "to track it.",
                   resource),
       "See the log of its service. Do not derive resource names from ephemeral values, such as pod names.")
       .__set_resource(resource);
 }
 
 }  // namespace
+
+std::string describe_stale_report(std::uint64_t silence_ms) {
+  return fmt::format(" No scan has confirmed this for {}; a running instance of the service updates it.",
+                     humanize_duration(silence_ms));
+}
 
 void diagnose_recovery(const Leader& leader, std::vector<wire::Finding>& findings) {
   const std::string& dropped = leader.scan_reports().dropped_resource();

@@ -35,6 +35,9 @@ class FollowerTxnService final : public TxnApi {
                         txn::CallerRole) override {
     return local_.replicated_outcome(xid, preparation);
   }
+  void completions(const wire::CompletionRequest&, Callback<wire::CompletionResponse> done) override {
+    done(Failure{local_.not_leader_error()});
+  }
   void force_branch(const wire::ForceBranchRequest&, Callback<void> done) override {
     done(Failure{local_.not_leader_error()});
   }

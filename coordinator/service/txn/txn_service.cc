@@ -331,4 +331,16 @@ bool TxnService::is_open(const txn::Xid& xid) {
   return !table_.reject_if_not_issued(xid, leader_.clock_ms());
 }
 
+// A branch that has committed without a decision was the only one that wrote, and committed in one phase.
+// Its transaction is open, rolled back or unknown here.
+bool TxnService::awaits_commit(const txn::Xid& xid) const {
+  if (const txn::Transaction* const transaction = table_.find(xid))
+    return transaction->state == txn::State::deciding || transaction->state == txn::State::committing;
+
+  // The table lacks the unfinished decisions of earlier terms until the scan has resumed them.
+  if (!is_resuming() || xid.deciding_term() == leader_.term) return false;
+  const auto decision = leader_.machine.decisions().find(xid);
+  return decision && !decision->is_finished();
+}
+
 }  // namespace vow::services

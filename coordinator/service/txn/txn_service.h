@@ -54,6 +54,8 @@ class TxnService {
   [[nodiscard]] txn::Response peek_outcome(const txn::Xid& xid);
   // Returns true if the transaction is native, began in this term and can still commit.
   [[nodiscard]] bool is_open(const txn::Xid& xid);
+  // Returns true if a branch may still have to commit, given that another branch has committed.
+  [[nodiscard]] bool awaits_commit(const txn::Xid& xid) const;
 
   // Returns the labels of an unfinished or recently finished transaction, as far as this leader has received
   // them.

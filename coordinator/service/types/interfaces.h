@@ -54,6 +54,9 @@ class TxnApi {
   [[nodiscard]] virtual txn::Response outcome(const txn::Xid& xid,
                                               const std::optional<txn::Preparation>& preparation,
                                               txn::CallerRole role) = 0;
+  // Responds whether all branches of each transaction have committed, given that one has. Leader only.
+  virtual void completions(const wire::CompletionRequest& request,
+                           Callback<wire::CompletionResponse> done) = 0;
   // Ends one branch that cannot finish. Reports success once the change is replicated and applied.
   virtual void force_branch(const wire::ForceBranchRequest& request, Callback<void> done) = 0;
 };

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The couriers service, which takes part in sagas over plain HTTP, without the SDK.
+"""The couriers service, which takes part in sagas and receives messages over plain HTTP, without the SDK.
 
   POST /reservations    {"order": "o-17", "to": "Oslo"}: reserves a courier and returns the name,
                         or 422 if no courier serves the destination
@@ -7,6 +7,8 @@
   GET /reservations     returns the active reservations: {"o-17": "Kari", ...}
   POST /mails           {"order": "o-17", "to": "ada", "courier": "Kari"}: emails the customer
   GET /mails            returns the sent emails: {"o-17": "ada: Kari is on the way", ...}
+  POST /events          {"owner": "ada", "amount": 3}, a message of the payments service: issues a receipt
+  GET /receipts         returns the sum of each customer's receipts: {"ada": 3, ...}
 
 The Steps class implements what a saga requires of a service: each step is idempotent, and a step that was refused
 or compensated is never executed later.
@@ -16,6 +18,7 @@ Environment: LISTEN, DATABASE (a file).
 import json
 import os
 import sqlite3
+import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 COURIERS = {"Oslo": "Kari", "Bergen": "Olav", "nowhere": "Ola"}
@@ -58,6 +61,26 @@ class Steps:
             return 200, {}
 
 
+class Receipts:
+    """Issues one receipt for each message. A message can arrive twice, so its ID is the primary key."""
+
+    def __init__(self, path):
+        self.lock = threading.Lock()
+        self.db = sqlite3.connect(path, timeout=10, check_same_thread=False)
+        self.db.execute("PRAGMA journal_mode = WAL")
+        self.db.execute("CREATE TABLE IF NOT EXISTS receipt(message TEXT PRIMARY KEY, owner TEXT, amount INTEGER)")
+
+    def issue(self, message_id, payment):
+        with self.lock, self.db:
+            self.db.execute("INSERT OR IGNORE INTO receipt VALUES (?, ?, ?)",
+                            (message_id, payment["owner"], payment["amount"]))
+        return 200, {}
+
+    def totals(self):
+        with self.lock:
+            return dict(self.db.execute("SELECT owner, SUM(amount) FROM receipt GROUP BY owner"))
+
+
 def reserve(order):
     def work(db):
         courier = COURIERS.get(order["to"])
@@ -86,7 +109,9 @@ def send(mail):
 
 class Couriers(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"  # keeps connections open
+    disable_nagle_algorithm = True
     steps = None
+    receipts = None
 
     def do_POST(self):
         body = json.loads(self.rfile.read(int(self.headers["content-length"])))
@@ -95,12 +120,18 @@ class Couriers(BaseHTTPRequestHandler):
             status, response = self.steps.execute(self.headers["idempotency-key"], reserve(body))
         elif self.path == "/mails":
             status, response = self.steps.execute(self.headers["idempotency-key"], send(body))
+        elif self.path == "/events":
+            status, response = self.receipts.issue(self.headers["ce-id"], body)
         else:  # rebuild the idempotency key of the step to compensate
             step = self.headers["vow-saga"] + "/" + self.headers["vow-step"]
             status, response = self.steps.compensate(step, "vow-manual" in self.headers, cancel(body))
         self.respond(status, response)
 
     def do_GET(self):
+        if self.path == "/receipts":
+            self.respond(200, self.receipts.totals())
+            return
+
         with self.steps.database() as db:
             query = "SELECT * FROM mail" if self.path == "/mails" else "SELECT * FROM reservation"
             self.respond(200, dict(db.execute(query)))
@@ -118,5 +149,7 @@ class Couriers(BaseHTTPRequestHandler):
 
 if __name__ == "__main__":
     host, port = os.environ.get("LISTEN", "127.0.0.1:7503").split(":")
-    Couriers.steps = Steps(os.environ.get("DATABASE", "couriers.db"))
+    database = os.environ.get("DATABASE", "couriers.db")
+    Couriers.steps = Steps(database)
+    Couriers.receipts = Receipts(database)
     ThreadingHTTPServer((host, int(port)), Couriers).serve_forever()

@@ -15,6 +15,7 @@
 
 #include <vow/action.h>
 #include <vow/client.h>
+#include <vow/resource.h>
 #include <vow/sql.h>
 
 namespace shop {
@@ -39,8 +40,8 @@ class Database {
 
   // Enlists this database in `tx`. The statements commit or roll back with the transaction.
   [[nodiscard]] virtual std::unique_ptr<Connection> enlist(vow::tx& tx) = 0;
-  // Throws vow::lock_lost if the caller no longer holds the lock. Call it before any statement.
-  virtual void fence(vow::tx& tx, const vow::lock& lock) = 0;
+  // Returns the resource, for the calls that are the same on every database, such as fence() and publish().
+  [[nodiscard]] virtual vow::resource& resource() = 0;
 
   // Registers a try-confirm-cancel action, which holds no row locks for the duration of the transaction:
   // `try_step` commits immediately, and `confirm` or `cancel` runs once the outcome is known. Both receive

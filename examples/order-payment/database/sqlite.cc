@@ -41,7 +41,7 @@ class SqliteDatabase final : public Database {
   std::unique_ptr<Connection> enlist(vow::tx& tx) override {
     return std::make_unique<SqliteConnection>(resource_.enlist(tx));
   }
-  void fence(vow::tx& tx, const vow::lock& lock) override { resource_.fence(tx, lock); }
+  vow::resource& resource() override { return resource_; }
   vow::action tcc(const std::string& name, Step try_step, Step confirm, Step cancel) override {
     return resource_.tcc(name, adapt(std::move(try_step)), adapt(std::move(confirm)),
                          adapt(std::move(cancel)));

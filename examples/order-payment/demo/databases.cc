@@ -157,6 +157,10 @@ std::int64_t Databases::settled_amount() const {
   return query_integer(orders(), "SELECT COALESCE(SUM(amount), 0) FROM settlement");
 }
 
+std::int64_t Databases::undelivered_messages() const {
+  return query_integer(payments(), "SELECT COUNT(*) FROM vow_outbox");
+}
+
 std::int64_t Databases::prepared_on_postgres() const {
   return query_integer(billing_, "SELECT COUNT(*) FROM pg_prepared_xacts");
 }

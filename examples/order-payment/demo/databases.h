@@ -33,6 +33,8 @@ class Databases {
 
   [[nodiscard]] Totals totals() const;
   [[nodiscard]] std::int64_t settled_amount() const;
+  // Returns the number of messages in the outbox of the payments service.
+  [[nodiscard]] std::int64_t undelivered_messages() const;
   // Returns the number of prepared transactions on the PostgreSQL server.
   [[nodiscard]] std::int64_t prepared_on_postgres() const;
   // Returns the xids for which Seata's client has undo records in the billing database.

@@ -63,6 +63,7 @@ Outcome Scenario::run_all() {
   kill_initiator();
   if (config_.has_billing()) kill_billing();
   if (config_.has_billing()) kill_billing_under_load();
+  if (cluster_) publish_payments();
   if (cluster_) deliver_orders();
   if (cluster_) approve_order();
   if (cluster_) pause_lock_holder();
@@ -245,6 +246,38 @@ void Scenario::kill_billing_under_load() {
   run_traffic("busy", 3s, restart, {.timeout = 200s});
 }
 
+void Scenario::publish_payments() {
+  reporter_.section("Publish a message with each charge, and kill the payments service before it is sent");
+  reporter_.print("The couriers service issues a receipt for each message that it receives.");
+  open_account("ida", 10);
+  wait_until_delivered();
+
+  shop_->kill(Service::couriers);
+  const int status = order_until_known("ida-1", "ida", 1);
+  wait_until_finished();
+  reporter_.expect(is_placed(status) && databases_->undelivered_messages() == 1,
+                   "ida orders while couriers is down, and her message waits in the payments database",
+                   fmt::format("HTTP status {}", status));
+
+  shop_->payments_gate().hold();
+  {
+    const std::jthread order([&] { (void)shop_->order("ida-2", "ida", 2); });
+    const bool was_processed = shop_->payments_gate().wait_for_response();
+    shop_->kill(Service::orders);
+    shop_->kill(Service::payments);
+    shop_->payments_gate().release();
+    reporter_.print("payments and orders killed (SIGKILL) during her second order");
+    reporter_.expect(was_processed, "payments had already processed the charge");
+  }
+
+  for (const Service service : {Service::couriers, Service::payments, Service::orders}) shop_->start(service);
+  wait_until_finished();
+  wait_until_delivered();
+  const std::int64_t receipts = shop_->receipts()["ida"];
+  reporter_.expect(receipts == 3, "ida receives a receipt for the first order, and none for the failed one",
+                   fmt::format("receipts for {} cents", receipts));
+}
+
 void Scenario::deliver_orders() {
   reporter_.section("Deliver orders with a saga that starts when the order commits");
   open_account("dora", 10);
@@ -411,6 +444,7 @@ void Scenario::verify_databases() {
   reporter_.suggest(shell_command(databases_->payments(), "SELECT SUM(balance) FROM account"));
 
   if (config_.has_billing()) verify_invoices();
+  if (cluster_) verify_receipts();
   if (cluster_) audit_databases();
 }
 
@@ -431,6 +465,16 @@ void Scenario::verify_invoices() {
   reporter_.expect(xids.empty(), "Seata's undo_log has no write that remains to be undone",
                    fmt::format("xids {}", fmt::join(xids, ", ")));
   reporter_.suggest(shell_command(databases_->billing(), "SELECT SUM(amount) FROM invoice"));
+}
+
+void Scenario::verify_receipts() {
+  wait_until_delivered();
+
+  std::int64_t total = 0;
+  for (const auto& [owner, amount] : shop_->receipts()) total += amount;
+  reporter_.expect(total == outcome_.totals.revenue,
+                   "every payment has one receipt, and every receipt its payment",
+                   fmt::format("receipts for {} cents, orders for {} cents", total, outcome_.totals.revenue));
 }
 
 void Scenario::audit_databases() {
@@ -546,6 +590,18 @@ void Scenario::wait_until_finished() {
   }
   if (remaining > 0) {
     reporter_.expect(false, "all transactions finish", fmt::format("{} unfinished", remaining));
+  }
+}
+
+void Scenario::wait_until_delivered() {
+  std::int64_t remaining = databases_->undelivered_messages();
+  const auto has_shrunk = [&] { return databases_->undelivered_messages() < remaining; };
+  while (remaining > 0 && eventually(has_shrunk)) {
+    remaining = databases_->undelivered_messages();
+    reporter_.progress(fmt::format("waiting for {} messages to be delivered", remaining));
+  }
+  if (remaining > 0) {
+    reporter_.expect(false, "all messages are delivered", fmt::format("{} undelivered", remaining));
   }
 }
 

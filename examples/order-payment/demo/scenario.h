@@ -71,6 +71,7 @@ class Scenario {
   void kill_participant();
   void kill_leader();
   void delay_response();
+  void publish_payments();
   void deliver_orders();
   void approve_order();
   void pause_lock_holder();
@@ -80,6 +81,7 @@ class Scenario {
   void kill_at_random();
   void verify_databases();
   void verify_invoices();
+  void verify_receipts();
   // Runs `vow audit` on the databases, and records its result.
   void audit_databases();
 
@@ -93,6 +95,8 @@ class Scenario {
   void run_traffic(const std::string& name, std::chrono::milliseconds duration,
                    const std::function<void(const Traffic&)>& action, const TrafficOptions& options = {});
   void wait_until_finished();
+  // Waits until the outbox of the payments service is empty, or has not shrunk for 20 seconds.
+  void wait_until_delivered();
   [[nodiscard]] std::chrono::milliseconds random_delay(int min_ms, int max_ms);
   [[nodiscard]] std::string vow_command(const std::string& args) const;
 

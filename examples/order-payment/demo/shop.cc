@@ -1,6 +1,7 @@
 #include "examples/order-payment/demo/shop.h"
 
 #include <chrono>
+#include <fstream>
 #include <map>
 #include <stdexcept>
 #include <thread>
@@ -39,6 +40,7 @@ Shop::Shop(const std::string& dir, const Databases& databases, const Options& op
                          {"BILLING", "http://" + local(ports_[4])},
                          {"COURIERS", "http://" + local(ports_[3])},
                          {"DATABASE", databases.urls().at(i)},
+                         {"EVENTS", "http://" + local(ports_[3]) + "/events"},
                          {"INVENTORY", "http://" + local(ports_[0])},
                          {"PAYMENTS", "http://" + local(gate_.port())},
                          {"CHARGES", options.charges},
@@ -53,6 +55,9 @@ Shop::Shop(const std::string& dir, const Databases& databases, const Options& op
          .environment = {{"LISTEN", local(ports_[3])}, {"DATABASE", dir + "/couriers.db"}},
          .log = dir + "/couriers.log"});
   }
+
+  if (!databases.payments().starts_with("sqlite:"))
+    start_relay(dir, databases.payments(), options.coordinators);
 
   if (!options.billing_jar.empty()) {
     // The first two options shorten the startup of the JVM.
@@ -75,6 +80,27 @@ void Shop::add(Process::Command command) {
   start(static_cast<Service>(size() - 1));
 }
 
+void Shop::start_relay(const std::string& dir, const std::string& database, const std::string& coordinators) {
+  constexpr const char* config = R"([databases.payments-db]
+url = "{}"
+
+[services.couriers]
+url = "http://{}"
+
+[[routes]]
+topics = "payment-received"
+service = "couriers"
+path = "/events"
+)";
+  const std::string path = dir + "/relay.toml";
+  std::ofstream(path) << fmt::format(config, database, local(ports_[3]));
+
+  relay_.emplace(Process::Command{.args = {VOW_BINARY, "relay", "--config", path},
+                                  .environment = {{"VOW_ENDPOINTS", coordinators}},
+                                  .log = dir + "/relay.log"});
+  relay_->start();
+}
+
 void Shop::start(Service service) {
   Process& child = process(service);
   // On a loaded machine, the JVM can take over a minute to start.
@@ -91,6 +117,7 @@ void Shop::start(Service service) {
 }
 
 void Shop::stop() {
+  if (relay_) relay_->stop();
   for (auto& child : processes_) child->stop();
 }
 
@@ -113,6 +140,13 @@ std::string Shop::sent_mail(const std::string& id) const {
 
 std::string Shop::reserved_courier(const std::string& id) const {
   return http::get(ports_[3], "/reservations").json().optValue<std::string>(id, "");
+}
+
+std::map<std::string, std::int64_t> Shop::receipts() const {
+  const auto totals = http::get(ports_[3], "/receipts").json();
+  std::map<std::string, std::int64_t> receipts;
+  for (const auto& [owner, amount] : totals) receipts[owner] = amount.convert<std::int64_t>();
+  return receipts;
 }
 
 void Shop::open_account(const std::string& owner, std::int64_t balance) const {

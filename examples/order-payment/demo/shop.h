@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -57,6 +58,8 @@ class Shop {
   [[nodiscard]] std::string sent_mail(const std::string& id) const;
   // Returns the courier that the couriers service has reserved, or an empty string.
   [[nodiscard]] std::string reserved_courier(const std::string& id) const;
+  // Returns the sum of the receipts that the couriers service has issued, for each customer.
+  [[nodiscard]] std::map<std::string, std::int64_t> receipts() const;
   // Returns the proxy in front of the payments service.
   [[nodiscard]] ResponseGate& payments_gate() { return gate_; }
   [[nodiscard]] std::uint16_t orders_port() const { return ports_[2]; }
@@ -67,10 +70,13 @@ class Shop {
   }
   // Adds the next service, and starts it.
   void add(Process::Command command);
+  // Starts `vow relay` for the messages of the payments service.
+  void start_relay(const std::string& dir, const std::string& database, const std::string& coordinators);
 
   const std::vector<std::uint16_t> ports_;
   ResponseGate gate_;
   std::vector<std::unique_ptr<Process>> processes_;
+  std::optional<Process> relay_;  // unset if the payments service is its own relay
 };
 
 }  // namespace vow::demo

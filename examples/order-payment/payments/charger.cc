@@ -1,8 +1,11 @@
 #include "payments/charger.h"
 
+#include <functional>
 #include <stdexcept>
 
 #include <vow/poco.h>
+
+#include "http/server.h"
 
 namespace shop {
 namespace {
@@ -13,6 +16,13 @@ void throw_insufficient_funds(const std::string& owner, std::int64_t amount) {
       owner + " has insufficient funds for a charge of " + std::to_string(amount) + " cents");
 }
 
+std::string payment_json(const std::string& owner, std::int64_t amount) {
+  Poco::JSON::Object payment;
+  payment.set("owner", owner);
+  payment.set("amount", amount);
+  return to_json(payment);
+}
+
 class XaCharger final : public Charger {
  public:
   explicit XaCharger(Database& accounts) : accounts_(accounts) {}
@@ -20,6 +30,9 @@ class XaCharger final : public Charger {
     const std::size_t charged = accounts_.enlist(tx)->execute(
         "UPDATE account SET balance = balance - ? WHERE owner = ? AND balance >= ?", {amount, owner, amount});
     if (charged == 0) throw_insufficient_funds(owner, amount);
+
+    // The message is delivered only if the order commits.
+    accounts_.resource().publish(tx, payment_topic, owner, payment_json(owner, amount));
   }
 
  private:
@@ -46,9 +59,10 @@ void reserve(Connection& db, const vow::branch_info&, std::string& payload) {
   if (reserved == 0) throw_insufficient_funds(owner, amount);
 }
 
-void capture(Connection& db, const vow::branch_info&, std::string& payload) {
+void capture(Database& accounts, Connection& db, const vow::branch_info& branch, std::string& payload) {
   const auto [amount, owner] = Reservation::parse(payload);
   db.execute("UPDATE account SET reserved = reserved - ? WHERE owner = ?", {amount, owner});
+  accounts.resource().publish(branch, payment_topic, owner, payment_json(owner, amount));
 }
 
 void release(Connection& db, const vow::branch_info&, std::string& payload) {
@@ -59,7 +73,8 @@ void release(Connection& db, const vow::branch_info&, std::string& payload) {
 
 class TccCharger final : public Charger {
  public:
-  explicit TccCharger(Database& accounts) : reserve_(accounts.tcc("charge", reserve, capture, release)) {}
+  explicit TccCharger(Database& accounts)
+      : reserve_(accounts.tcc("charge", reserve, std::bind_front(capture, std::ref(accounts)), release)) {}
   void charge(vow::tx& tx, const std::string& owner, std::int64_t amount) override {
     reserve_(tx, Reservation{amount, owner}.serialize());
   }

@@ -15,6 +15,9 @@
 
 namespace shop {
 
+// The topic of the message that each charge publishes: {"owner": "ada", "amount": 6}, with the owner as its key.
+inline constexpr const char* payment_topic = "payment-received";
+
 class Charger {
  public:
   virtual ~Charger() = default;

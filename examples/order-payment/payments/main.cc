@@ -4,9 +4,17 @@
 //   GET /accounts/ada                                  returns the account
 //   POST /charges      {"owner": "ada", "amount": 6}   charges the account in the caller's transaction
 //
-// Environment: LISTEN, DATABASE, VOW_ENDPOINTS, VOW_PROCESS, CHARGES (see charger.h).
+// Each charge also publishes a message, which `vow relay` delivers. With SQLite, this process delivers it.
+//
+// Environment: LISTEN, DATABASE, EVENTS, VOW_ENDPOINTS, VOW_PROCESS, CHARGES (see charger.h).
+#include <chrono>
+#include <optional>
+
+#include <Poco/Net/HTTPClientSession.h>
+#include <Poco/URI.h>
 #include <vow/client.h>
 #include <vow/poco.h>
+#include <vow/relay.h>
 
 #include "client.h"
 #include "database/database.h"
@@ -70,15 +78,47 @@ class Payments {
   shop::Charger& charger_;
 };
 
+// Posts a message as a CloudEvent, with only the attributes that are required. Throws unless it is accepted.
+void post_event(const Poco::URI& url, const vow::message& message) {
+  Poco::Net::HTTPRequest request("POST", url.getPath(), Poco::Net::HTTPRequest::HTTP_1_1);
+  request.set("ce-specversion", "1.0");
+  request.set("ce-id", message.id);
+  request.set("ce-type", message.topic);
+  request.set("ce-source", "/vow/payments-db");
+  request.setContentType("application/json");
+  request.setContentLength64(std::ssize(message.payload));
+
+  Poco::Net::HTTPClientSession session(url.getHost(), url.getPort());
+  session.setTimeout(Poco::Timespan(5, 0));
+  session.sendRequest(request) << message.payload;
+
+  HTTPResponse response;
+  session.receiveResponse(response);
+  if (response.getStatus() / 100 != 2) throw std::runtime_error("the response was " + response.getReason());
+}
+
+std::vector<vow::route> event_routes() {
+  const Poco::URI url(shop::setting("EVENTS", "http://127.0.0.1:7503/events"));
+  return {
+      {.topics = shop::payment_topic, .sink = vow::make_sink("couriers", std::bind_front(post_event, url))}};
+}
+
 }  // namespace
 
 int main() {
   return shop::run_service([] {
-    vow::client client(shop::client_options());
-    const auto accounts =
-        shop::open_database(client, "payments-db", shop::setting("DATABASE", "sqlite:payments.db"), schema);
+    vow::client_options options = shop::client_options();
+    options.lease_ttl = std::chrono::seconds(3);  // after a crash, the relay waits this long for its old lock
+    vow::client client(options);
+
+    const std::string url = shop::setting("DATABASE", "sqlite:payments.db");
+    const auto accounts = shop::open_database(client, "payments-db", url, schema);
     const auto charger = shop::make_charger(shop::setting("CHARGES", "xa"), *accounts);
     Payments payments(client, *accounts, *charger);
+
+    // No other process may write to an SQLite database, so `vow relay` cannot serve it.
+    std::optional<vow::relay> relay;
+    if (url.starts_with("sqlite:")) relay.emplace(accounts->resource(), event_routes());
 
     shop::Routes routes;
     routes.add("PUT", "/accounts/", std::bind_front(&Payments::put, &payments));

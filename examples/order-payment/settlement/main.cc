@@ -32,13 +32,13 @@ std::int64_t query_integer(shop::Connection& db, const std::string& sql) {
 void settle_nightly(vow::client& client, shop::Database& orders, const vow::lock& lock,
                     milliseconds interval) {
   std::int64_t settled = client.run("read-settled", [&](vow::tx& tx) {
-    orders.fence(tx, lock);
+    orders.resource().fence(tx, lock);
     return query_integer(*orders.enlist(tx), "SELECT COALESCE(SUM(amount), 0) FROM settlement");
   });
 
   while (true) {
     const std::int64_t due = client.run("settle", [&](vow::tx& tx) {
-      orders.fence(tx, lock);
+      orders.resource().fence(tx, lock);
       const auto db = orders.enlist(tx);
       const std::int64_t amount =
           query_integer(*db, "SELECT COALESCE(SUM(amount), 0) FROM purchase") - settled;

@@ -4,8 +4,8 @@
 #include "common/types/prepared_name.h"
 
 #include "vow/branch.h"
-#include "vow/log.h"
-#include "vow/outcome.h"
+#include "vow/client.h"
+#include "vow/error.h"
 #include "vow/testing/step.h"
 
 namespace vow {

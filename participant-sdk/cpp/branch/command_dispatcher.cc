@@ -220,6 +220,7 @@ void CommandDispatcher::execute(const wire::Command& command) {
 
       TraceSpan finishing(runtime_.tracer(), "vow.phase_two", command.traceparent, command.xid,
                           command.resource);
+      const auto scope = finishing.activate();  // for the messages of a confirm or cancel
       const bool is_finished = phase_two_.finish(command.resource, id, command.action);
       if (!is_finished) {
         finishing.finish("duplicate");

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "participant-sdk/cpp/databases/sql/schema.h"
 #include "participant-sdk/cpp/support/errors.h"
 #include "participant-sdk/cpp/tcc/actions.h"
 #include "participant-sdk/cpp/transaction/transaction.h"
@@ -32,7 +33,7 @@ bool resource::access_row(row_scope scope, const row_request& request) {
 
   const std::string& xid = scope.step_->xid;
   const sdk::CallbackContext* const step = scope.step_->step;
-  if (step == nullptr) throw sdk::no_rows(request.table);
+  if (step == nullptr || step->rows == nullptr) throw sdk::no_rows(request.table);
 
   try {
     if (request.key.empty()) throw sdk::row_without_key(xid, request.table);
@@ -43,10 +44,9 @@ bool resource::access_row(row_scope scope, const row_request& request) {
     if (step->txn != nullptr) step->txn->note_action_row(name_, request);
 
     try {
-      return step->rows.access_row(request);
+      return step->rows->access_row(request);
     } catch (const sql::failure& failure) {
-      throw sdk::row_access_failed(xid, sdk::describe_row(request), name_,
-                                   sdk::without_retry_advice(failure));
+      sdk::throw_row_error(xid, name_, request, failure);
     }
   } catch (...) {
     if (step->txn != nullptr) step->txn->set_rollback_only(std::current_exception());
@@ -93,7 +93,16 @@ void resource::advance_version(row_scope scope, const std::string& table, const 
   require_version(scope, {Kind::advance, table, key, version});
 }
 
-std::string database::create_fence_table() { return "vow_fence"; }
+std::string database::create_table_for(Kind operation) {
+  return std::string(sql::schema_for(operation).name);
+}
+
+std::string resource::table_for(Kind operation) {
+  const std::lock_guard guard(tables_mutex_);
+  std::string& table = tables_[operation];
+  if (table.empty()) table = database_->create_table_for(operation);
+  return table;
+}
 
 void resource::fence(tx& txn, const vow::lock& held) {
   if (held.is_held()) {
@@ -109,14 +118,10 @@ void resource::fence(tx& txn, const vow::lock& held) {
 
 void resource::fence(tx& txn, const std::string& lock_name, std::uint64_t token) {
   try {
-    row_request request{
-        .operation = row_request::kind::fence, .table = {}, .key = {{"name", lock_name}}, .version = token};
-    {
-      const std::lock_guard guard(fence_mutex_);
-      if (fence_table_.empty()) fence_table_ = database_->create_fence_table();
-      request.table = fence_table_;
-    }
-
+    const row_request request{.operation = Kind::fence,
+                              .table = table_for(Kind::fence),
+                              .key = {{"name", lock_name}},
+                              .version = token};
     if (!access_row(txn, request)) {
       throw sdk::lock_is_lost(txn.impl().xid(), lock_name,
                               fmt::format("{} has seen a later token than {}", name_, token));

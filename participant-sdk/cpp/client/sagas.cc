@@ -132,7 +132,10 @@ SagaAttempts<Response> route_saga_request(sdk::ClientCore& core, const SagaReque
 template <class Response>
 std::string describe_saga_failure(sdk::ClientCore& core, const SagaRequest& request,
                                   const SagaAttempts<Response>& attempts) {
-  if (request.stop.stop_requested()) return "a stop was requested";
+  if (request.stop.stop_requested()) {
+    const std::string last_error = attempts.result ? " after: " + attempts.result->error().message() : "";
+    return "a stop was requested" + last_error;
+  }
   if (attempts.result) return attempts.result->error().message();
   if (attempts.session != nullptr) return attempts.session->last_error();
   return core.clusters().last_error(request.target);

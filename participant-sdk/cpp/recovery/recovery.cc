@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "common/base/strings.h"
 #include "participant-sdk/cpp/support/errors.h"
 
 namespace vow::sdk {
@@ -22,6 +23,26 @@ wire::FoundBranch found_branch(std::string name, wire::FoundState::type state = 
   branch.name = std::move(name);
   branch.state = state;
   return branch;
+}
+
+// Returns valid UTF-8 within the limit of the wire format.
+std::string reported_text(std::string_view text) {
+  std::string valid = sanitize_utf8(text.substr(0, max_reported_error_bytes));
+  std::size_t size = std::min(valid.size(), max_reported_error_bytes);
+  while (size < valid.size() && (valid[size] & 0xc0) == 0x80) --size;  // inside a character
+  valid.resize(size);
+  return valid;
+}
+
+wire::OutboxReport outbox_report(const record::store::outbox_summary& summary) {
+  wire::OutboxReport report;
+  report.messages = summary.messages;
+  report.oldest_ms = summary.oldest.count();
+  report.blocked = summary.blocked;
+  report.blocked_id = reported_text(summary.blocked_id);
+  report.blocked_topic = reported_text(summary.blocked_topic);
+  report.error = reported_text(summary.blocked_error);
+  return report;
 }
 
 // Returns the text that begins with the xid. The name of a saga's rows is the xid alone.
@@ -175,6 +196,7 @@ void Recovery::scan(const Resource& resource, State& state) {
     }
   }
 
+  const std::exception_ptr outbox_error = store != nullptr ? read_outbox(*store, state) : nullptr;
   const Consents consents = reconcile(resource, state, found, /*is_scan=*/true);
   if (store == nullptr) return;
 
@@ -186,6 +208,19 @@ void Recovery::scan(const Resource& resource, State& state) {
   }
   // One-phase commits belong to no cluster.
   if (has_table) state.has_expiry_backlog |= store->remove_expired({.cluster_id = 0}, nullptr);
+  state.has_expiry_backlog |= store->remove_expired_inbox_rows();
+
+  if (outbox_error) std::rethrow_exception(outbox_error);
+}
+
+std::exception_ptr Recovery::read_outbox(record::store& store, State& state) {
+  try {
+    state.outbox = store.summarize_outbox();
+    return nullptr;
+  } catch (const std::exception&) {
+    state.outbox.reset();
+    return std::current_exception();
+  }
 }
 
 bool Recovery::remove_expired(CoordinatorSession& session, const record::store::expiry_scope& scope,
@@ -249,6 +284,7 @@ void Recovery::reconcile_share(CoordinatorSession& session, const Resource& reso
   request.table_id = is_scan ? state.table_id : 0;
   request.min_age_ms = is_scan ? options.recovery_age.count() : 0;
   request.interval_ms = options.recovery_interval.count();
+  if (state.outbox) request.outbox = outbox_report(*state.outbox);
   const auto call = [&](rpc::Client client, auto done) {
     client.reconcile(request, options.call_timeout, std::move(done));
   };
@@ -256,6 +292,7 @@ void Recovery::reconcile_share(CoordinatorSession& session, const Resource& reso
   // Send the branches in pages, at least one, and execute the leader's resolutions.
   for (std::size_t first = 0; first == 0 || first < found.size(); first += max_outcome_queries) {
     request.page = is_scan ? static_cast<std::int32_t>(first / max_outcome_queries + 1) : 0;
+    request.__isset.outbox = state.outbox.has_value() && request.page == 1;
     request.has_more = first + max_outcome_queries < found.size();
     const auto begin = found.begin() + static_cast<std::ptrdiff_t>(first);
     request.branches.assign(begin, request.has_more ? begin + max_outcome_queries : found.end());

@@ -25,6 +25,7 @@ class Recovery {
   struct State {
     std::string scan_error;
     std::int64_t table_id = 0;
+    std::optional<record::store::outbox_summary> outbox;
     std::map<std::string, std::string> branch_errors;  // by name
     std::size_t found = 0;                             // see scan_all()
     std::chrono::milliseconds delay{0};                // until the next scan
@@ -50,6 +51,9 @@ class Recovery {
   void run_round(const Resource& resource, State& state);
   void try_scan(const Resource& resource, State& state);
   void scan(const Resource& resource, State& state);
+  // Sets `state.outbox`. Returns its error instead of throwing it, because the branches must be finished
+  // anyway.
+  [[nodiscard]] static std::exception_ptr read_outbox(record::store& store, State& state);
   // Sends each branch to its own cluster, to all clusters in parallel. `is_scan` means that they are all
   // prepared branches of the resource.
   Consents reconcile(const Resource& resource, State& state, const Found& found, bool is_scan);

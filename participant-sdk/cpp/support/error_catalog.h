@@ -194,6 +194,27 @@ inline constexpr sdk::ErrorTemplate<vow::rolled_back, 2> rollback_unfinished{
 inline constexpr sdk::ErrorTemplate<vow::outcome_unknown, 2> committed_by_other{
     "VOW-5075", "'{}' failed, but another client has committed a part of its work; the failure was: {}",
     "do not retry; find the committed branches with `vow tx show`, and let only the initiator commit", sdk::unknown_outcome};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 1> invalid_message{
+    "VOW-5080", "invalid message: {}",
+    "correct the argument; the transaction cannot commit without its message", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 3> message_not_allowed{
+    "VOW-5081", "cannot call {} on {}: {}",
+    "call it in a transaction, a saga step, a compensation, a confirm or a cancel", {}};
+inline constexpr sdk::ErrorTemplate<vow::error, 3> message_table_failed{
+    "VOW-5082", "cannot write to {} in {}: {}",
+    "check that the table exists or can be created, and that this user may write to it", {}};
+inline constexpr sdk::ErrorTemplate<vow::error, 1> relay_failed{
+    "VOW-5086", "cannot use the outbox: {}",
+    "if this persists, check the database, and that the relay's user may select, update and delete in vow_outbox, and select, insert and update in vow_fence", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 3> relay_shares_outbox{
+    "VOW-5086", "cannot run {}, because {} uses the same outbox, and two relays would reorder its messages",
+    "run the relay of this database under one resource name; to change that name, stop the other relay and delete the row '{}' from vow_fence", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 4> relay_token_too_low{
+    "VOW-5086", "cannot run {} with the token {}, because vow_fence has the higher token {}",
+    "if this persists, the token comes from another cluster or from before a restore; stop the relays that use that cluster, and delete the row '{}' from vow_fence", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 2> relay_sequence_cached{
+    "VOW-5086", "the sequence {} caches numbers in each session, which would reorder messages",
+    "run ALTER SEQUENCE {} CACHE 1", {}};
 inline constexpr sdk::ErrorTemplate<vow::unavailable, 4> queue_full{
     "VOW-5090", "cannot begin '{}': all threads are busy (workers = {}) and the queue is full (max_queued = {})",
     "reduce the load, or raise these limits in client_options::{}", sdk::may_retry};

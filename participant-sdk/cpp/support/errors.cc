@@ -131,6 +131,14 @@ std::string describe_row(const row_request& request) {
   return fmt::format("the row of {} with {}", request.table, key);
 }
 
+void throw_row_error(const std::string& xid, const std::string& resource, const row_request& request,
+                     const std::exception& cause) {
+  if (request.is_message()) {
+    throw message_table_failed(xid, request.table, resource, without_retry_advice(cause));
+  }
+  throw row_access_failed(xid, describe_row(request), resource, without_retry_advice(cause));
+}
+
 bool is_denial(const wire::Error* error) {
   return error != nullptr &&
          (error->code == wire::ErrorCode::unauthenticated || error->code == wire::ErrorCode::forbidden);

@@ -36,6 +36,9 @@ namespace vow::sdk {
 
 // Describes the row for error messages.
 [[nodiscard]] std::string describe_row(const row_request& request);
+// Throws the error for a row request that the database has rejected permanently.
+[[noreturn]] void throw_row_error(const std::string& xid, const std::string& resource,
+                                  const row_request& request, const std::exception& cause);
 
 // Above the coordinator's limits for sagas, and below its limit for a frame.
 inline constexpr std::size_t max_saga_request_bytes = std::size_t{512} * 1024;

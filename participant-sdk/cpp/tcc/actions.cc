@@ -11,9 +11,8 @@ namespace {
 using record::row;
 using record::state;
 
-branch_info make_branch_info(const preparation& id, const std::string& action,
-                             const CallbackContext* step = nullptr) {
-  return {.xid = id.xid, .action = action, .branch = id.branch, .step = step};
+branch_info make_branch_info(const preparation& id, const std::string& action) {
+  return {.xid = id.xid, .action = action, .branch = id.branch};
 }
 
 // Throws the reason why a try is rejected. `found` is the conflicting row, or nullopt if the deadline has
@@ -56,6 +55,13 @@ class ActionBranch final : public branch {
 
 }  // namespace
 
+void CallbackContext::run(const ActionDefinition::Function& callback, void* handle, branch_info info,
+                          std::string& payload) const {
+  info.step = this;
+  callback(handle, info, payload);
+  if (failure) std::rethrow_exception(failure);
+}
+
 std::shared_ptr<const ActionDefinition> Actions::add(ActionDefinition definition) {
   if (definition.name.empty() || definition.name.size() > 64) {
     throw bad_options("an action name must have 1 to 64 characters",
@@ -88,10 +94,12 @@ void Actions::run(Completion completion, void* handle, const row& found, record:
   if (action == nullptr) throw action_unknown(found.id, " '" + found.action + "'");
 
   std::string payload = found.payload;
-  std::optional<CallbackContext> step;
-  if (table != nullptr) step.emplace(CallbackContext{.rows = *table, .txn = nullptr, .resource = resource_});
-  const auto& callback = completion == Completion::confirm ? action->on_confirm : action->on_cancel;
-  callback(handle, make_branch_info(found.id, found.action, step ? &*step : nullptr), payload);
+  const bool is_confirm = completion == Completion::confirm;
+  const CallbackContext context{.resource = resource_,
+                                .rows = table,
+                                .phase = is_confirm ? CallbackPhase::confirm : CallbackPhase::other};
+  context.run(is_confirm ? action->on_confirm : action->on_cancel, handle,
+              make_branch_info(found.id, found.action), payload);
 }
 
 std::unique_ptr<branch> Actions::begin(const std::shared_ptr<const ActionDefinition>& definition,
@@ -108,8 +116,9 @@ void Actions::run_try(const ActionDefinition& definition, const preparation& id,
       const row inserted{id, definition.kind, definition.name, state::prepared, payload};
       if (!table.add(inserted)) throw_rejected(id, table.find(id));
 
-      const CallbackContext step{table, txn, resource_};
-      definition.on_try(handle, make_branch_info(id, definition.name, &step), payload);
+      const CallbackContext context{
+          .resource = resource_, .rows = &table, .phase = CallbackPhase::try_action, .txn = txn};
+      context.run(definition.on_try, handle, make_branch_info(id, definition.name), payload);
       if (payload != inserted.payload) table.update(id, state::prepared, payload);
       callback_ran = true;
     });
@@ -137,7 +146,8 @@ void Actions::prepare(const ActionDefinition& definition, const preparation& id,
     if (!is_added) throw_rejected(id, table.find(id));
   });
 
-  definition.on_try(nullptr, make_branch_info(id, definition.name), payload);
+  const CallbackContext context{.resource = resource_};
+  context.run(definition.on_try, nullptr, make_branch_info(id, definition.name), payload);
 
   // Record that the hook has finished, and find out whether a rollback has overtaken it.
   bool was_cancelled = false;
@@ -148,7 +158,7 @@ void Actions::prepare(const ActionDefinition& definition, const preparation& id,
     // Without a row, the branch was rolled back and its tombstone has expired. No later rollback can find the
     // branch, so undo the hook here.
     if (!found) {
-      definition.on_cancel(nullptr, make_branch_info(id, definition.name), payload);
+      context.run(definition.on_cancel, nullptr, make_branch_info(id, definition.name), payload);
       return;
     }
 

@@ -28,6 +28,7 @@
 #pragma once
 
 #include <cstdint>
+#include <exception>
 #include <functional>
 #include <map>
 #include <memory>
@@ -82,11 +83,24 @@ struct StepAlreadyRunning {};
 
 class Transaction;
 
-// The context of a running callback, for row operations (row_locks.cc).
+// The role of a callback, as far as it matters to messages.
+enum class CallbackPhase : std::uint8_t {
+  try_action,  // a cancel may follow
+  confirm,     // other branches may not have committed yet
+  other,
+};
+
+// The context of a running callback, for row operations and messages (client/).
 struct CallbackContext {
-  record::rows& rows;
-  Transaction* txn;  // null in confirm and cancel, which may run in another process
   const std::string& resource;
+  record::rows* rows = nullptr;  // null if the callback has no local transaction
+  CallbackPhase phase = CallbackPhase::other;
+  Transaction* txn = nullptr;            // set only in a try; the others may run in another process
+  mutable std::exception_ptr failure{};  // the first error of publish() or once()
+
+  // Runs the callback in this context. Throws `failure` if the callback has caught it and returned.
+  void run(const ActionDefinition::Function& callback, void* handle, branch_info info,
+           std::string& payload) const;
 };
 
 // The actions of one resource. Thread-safe.

@@ -17,12 +17,8 @@ using record::state;
 // The coordinator's limit on a step's output.
 constexpr std::size_t max_output_bytes = std::size_t{64} * 1024;
 
-branch_info make_branch_info(const StepRequest& request, const CallbackContext* step = nullptr) {
-  return {.xid = request.id.xid,
-          .action = request.name,
-          .branch = request.id.branch,
-          .input = request.input,
-          .step = step};
+branch_info make_branch_info(const StepRequest& request) {
+  return {.xid = request.id.xid, .action = request.name, .branch = request.id.branch, .input = request.input};
 }
 
 void check_compensable(const ActionDefinition& action, const StepRequest& request) {
@@ -32,9 +28,9 @@ void check_compensable(const ActionDefinition& action, const StepRequest& reques
 }
 
 std::string run_step(const ActionDefinition& action, const StepRequest& request, void* handle,
-                     const CallbackContext* step = nullptr) {
+                     const CallbackContext& context) {
   std::string output;
-  action.on_try(handle, make_branch_info(request, step), output);
+  context.run(action.on_try, handle, make_branch_info(request), output);
   if (output.size() > max_output_bytes) throw output_too_long(request.id, request.name, output.size());
   return output;
 }
@@ -59,11 +55,11 @@ std::string Actions::execute_step(const StepRequest& request) {
   if (action->mode == StepMode::in_database) return execute_in_database(*action, request);
 
   check_compensable(*action, request);
-  if (action->mode == StepMode::external) return run_step(*action, request, nullptr);
+  if (action->mode == StepMode::external) return run_step(*action, request, nullptr, {.resource = resource_});
 
   std::string output;
   request.transact([&](tx& txn) {
-    output = run_step(*action, request, &txn);
+    output = run_step(*action, request, &txn, {.resource = resource_});
     return output;
   });
   return output;
@@ -87,8 +83,7 @@ std::string Actions::execute_in_database(const ActionDefinition& action, const S
       }
 
       callback_started = true;
-      const CallbackContext step{table, nullptr, resource_};
-      output = run_step(action, request, handle, &step);
+      output = run_step(action, request, handle, {.resource = resource_, .rows = &table});
       table.update(request.id, state::committed, output);
     });
     return output;
@@ -123,13 +118,15 @@ void Actions::compensate_step(const StepRequest& request) {
     if (!action->on_cancel) throw missing_compensation(request.id, request.name);
     request.transact([&](tx& txn) {
       std::string output = step_output;
-      action->on_cancel(&txn, make_branch_info(request), output);
+      const CallbackContext context{.resource = resource_};
+      context.run(action->on_cancel, &txn, make_branch_info(request), output);
       return std::string();
     });
   } else if (action->mode == StepMode::external) {
     if (!action->on_cancel && !request.output) return;  // execute_step() refused the step
     if (!action->on_cancel) throw missing_compensation(request.id, request.name);
-    action->on_cancel(nullptr, make_branch_info(request), step_output);
+    const CallbackContext context{.resource = resource_};
+    context.run(action->on_cancel, nullptr, make_branch_info(request), step_output);
   } else {
     compensate_in_database(*action, request, step_output);
   }
@@ -157,10 +154,10 @@ void Actions::compensate_in_database(const ActionDefinition& action, const StepR
     if (!is_attempting && !is_committed) return;
     if (!action.on_cancel) throw missing_compensation(request.id, request.name);
 
-    const CallbackContext step{table, nullptr, resource_};
+    const CallbackContext context{.resource = resource_, .rows = &table};
     std::string output = is_attempting ? step_output : found->payload;
     table.update(request.id, state::cancelled, {});  // first, as in Actions::commit()
-    action.on_cancel(handle, make_branch_info(request, &step), output);
+    context.run(action.on_cancel, handle, make_branch_info(request), output);
   });
 }
 

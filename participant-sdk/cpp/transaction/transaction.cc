@@ -243,6 +243,7 @@ branch& Transaction::enlist(resource& target, access_mode mode) {
   tracker_->begin_enlist(target.name());
   try {
     branch& created = options_.share ? enlist_shared(target, name, make) : enlist_as(target, name, make);
+    branches_.back().mode = mode;
     tracker_->end_enlist(created.session_id(), name);
     if (mode == access_mode::read_write) lock_conflict_rows(created, target.name());
     return created;
@@ -250,6 +251,12 @@ branch& Transaction::enlist(resource& target, access_mode mode) {
     tracker_->cancel_enlist();
     throw;
   }
+}
+
+bool Transaction::has_read_only_branch(const std::string& resource) const {
+  return std::ranges::any_of(branches_, [&](const Enlisted& b) {
+    return b.resource == resource && b.mode == access_mode::read_only;
+  });
 }
 
 void Transaction::enlist_barrier(resource& target, const MakeBranch& make) {
@@ -460,9 +467,8 @@ bool Transaction::access_row(branch& local, const std::string& resource, const r
     const WaitTracker::RowAccess access(*tracker_, request);
     return local.access_row(request);
   } catch (const sql::failure& cause) {
-    if (!local.is_transient(cause)) {
-      throw row_access_failed(xid_, describe_row(request), resource, without_retry_advice(cause));
-    }
+    if (!local.is_transient(cause)) throw_row_error(xid_, resource, request, cause);
+    if (request.is_message()) throw transient(xid_, name_, without_retry_advice(cause));
     throw row_held(xid_, describe_row(request), resource, without_retry_advice(cause));
   }
 }

@@ -90,6 +90,7 @@ class Transaction {
   // Returns whether NeedsCoordinator was thrown, even if the application caught it.
   [[nodiscard]] bool needed_coordinator() const { return needed_coordinator_; }
   [[nodiscard]] const std::string& xid() const { return xid_; }
+  [[nodiscard]] bool has_coordinator() const { return has_coordinator_; }
   [[nodiscard]] bool is_registered() const { return is_registered_; }
   // Returns the xid to the application. It may query the outcome later, so the coordinator must decide the
   // transaction.
@@ -101,6 +102,7 @@ class Transaction {
   [[nodiscard]] Instant deadline() const;
 
   [[nodiscard]] branch& enlist(resource& target, access_mode mode = access_mode::read_write);
+  [[nodiscard]] bool has_read_only_branch(const std::string& resource) const;
   // A factory for a branch. enlist_barrier() adds a branch that uses a barrier row instead of a prepared
   // transaction.
   using MakeBranch = std::function<std::unique_ptr<branch>(const preparation& id)>;
@@ -172,6 +174,7 @@ class Transaction {
     std::unique_ptr<vow::branch> work{};
     std::shared_ptr<HeldBranch> held{};      // set once prepared
     std::unique_ptr<SharedBranch> shared{};  // replaces `work` for a shared branch
+    access_mode mode = access_mode::read_write;
     [[nodiscard]] vow::branch* active_branch() const { return shared ? shared->work.get() : work.get(); }
   };
 

@@ -44,6 +44,7 @@ const std::map<std::string, Example>& examples() {
        {transaction("/rollback"),
         R"({"wait_finished_ms":1,"name":"order","reason":"w","labels":["order=7"],"traceparent":"t"})"}},
       {"GET " + x + "/outcome", {transaction("/outcome?branch=a&nonce=1"), ""}},
+      {"POST /v1/completions", {"/v1/completions", R"({"xids":[")" + xid + R"("]})"}},
       {"POST " + x + "/retry", {transaction("/retry"), "{" + audit_fields + "}"}},
       {"POST " + x + "/branches/{branch}/force",
        {transaction("/branches/a/force"), R"({"committed":true,)" + audit_fields + "}"}},
@@ -89,7 +90,8 @@ const std::map<std::string, Example>& examples() {
       {"POST /v1/reconcile",
        {"/v1/reconcile",
         R"({"resource":"r","process":"p","branches":[{"name":"n","state":"in_use","age_ms":1}],)"
-        R"("page":1,"has_more":true,"error":"e","min_age_ms":1,"interval_ms":1,"write_error":"w","table_id":-1})"}},
+        R"("page":1,"has_more":true,"error":"e","min_age_ms":1,"interval_ms":1,"write_error":"w","table_id":-1,)"
+        R"("outbox":{"messages":2,"oldest_ms":1,"blocked":1,"blocked_id":"i","blocked_topic":"t","error":"e"}})"}},
       {"GET /v1/history",
        {"/v1/history?id=" + xid +
             "&kind=saga&name=n&state=completed&resource=db&text=t&label=order%3D7&key=k&since_ms=1&until_ms="

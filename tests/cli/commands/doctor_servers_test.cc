@@ -188,6 +188,9 @@ class RestrictedUser : public ServerDoctor {
     auto target = open();
     app_.run("fence", [&](tx& txn) { target->fence(txn, "job", 7); });
     EXPECT_THROW(app_.run("stale", [&](tx& txn) { target->fence(txn, "job", 6); }), lock_lost);
+    app_.run("forward", [&](tx& txn) {
+      if (target->once(txn, "shop", "1")) target->publish(txn, "orders", "1", "");
+    });
 
     run_as_owner("revoke update on vow_fence from migrated");
     EXPECT_THAT(check(url, "VOW-5167").remedy, HasSubstr("grant select, insert, update on vow_fence"));

@@ -69,14 +69,15 @@ TEST_F(SqliteDoctor, FixCreatesTable) {
       "1, 'xa', '', 'committed', 0, 0)");
 }
 
-TEST_F(SqliteDoctor, PrintedSqlCreatesBothTables) {
+TEST_F(SqliteDoctor, PrintedSqlCreatesAllTables) {
   EXPECT_THAT(run_cli({}).out, HasSubstr("  info  there is no table vow_fence yet"));
   const CliResult printed = run_vow({"doctor", "--print-sql", "sqlite"});
   EXPECT_EQ(printed.exit, Exit::ok) << printed.err;
   run(printed.out);
   run(printed.out);  // idempotent
   EXPECT_THAT(run_cli({}).out,
-              AllOf(HasSubstr("  ok    table vow_branch"), HasSubstr("  ok    table vow_fence")));
+              AllOf(HasSubstr("  ok    table vow_branch"), HasSubstr("  ok    table vow_fence"),
+                    HasSubstr("  ok    tables vow_outbox and vow_inbox")));
   EXPECT_NE(run_vow({"doctor", "--print-sql", "oracle"}).exit, Exit::ok);
   EXPECT_NE(run_cli({"--print-sql", "sqlite", "--fix"}).exit, Exit::ok);
 }

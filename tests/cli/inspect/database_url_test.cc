@@ -43,6 +43,16 @@ TEST(DatabaseUrls, ParsesMysqlSocket) {
   EXPECT_EQ(url.port, 3306);
 }
 
+TEST(DatabaseUrls, AnyCertificateEnablesMysqlTls) {
+  EXPECT_FALSE(parsed("mysql://clerk@db/shop?socket=/a").tls);
+  EXPECT_TRUE(parsed("mysql://clerk@db/shop?tls=true").tls);
+  EXPECT_FALSE(parse_database_url("mysql://clerk@db/shop?tls=yes").ok());
+
+  const DatabaseUrl url = parsed("mysql://clerk@db/shop?ca_file=/etc/ca.pem");
+  EXPECT_TRUE(url.tls);
+  EXPECT_EQ(url.ca_file, "/etc/ca.pem");
+}
+
 TEST(DatabaseUrls, ParsesSqlitePath) {
   EXPECT_EQ(parsed("sqlite:stock.db").path, "stock.db");
   EXPECT_EQ(parsed("sqlite:/var/lib/stock.db").path, "/var/lib/stock.db");

@@ -63,12 +63,45 @@ void execute(pqxx::dbtransaction& db, const std::string& sql) { db.exec(sql); }
 void execute(MYSQL* db, const std::string& sql) { vow::mysql::run(db, sql); }
 void execute(sqlite3* db, const std::string& sql) { vow::sqlite::run(db, sql); }
 
-void execute_all(auto&& db, const Var& statements) {
-  for (const std::string sql : *statements.extract<Array::Ptr>()) {
+std::string from_hex(const std::string& digits) {
+  std::string bytes;
+  for (std::size_t i = 0; i < digits.size(); i += 2) {
+    bytes += static_cast<char>(std::stoi(digits.substr(i, 2), nullptr, 16));
+  }
+  return bytes;
+}
+
+std::string publish(vow::resource& target, vow::row_scope scope, const Object& message) {
+  vow::message_headers headers;
+  if (const auto given = message.getObject("headers")) {
+    for (const auto& [name, value] : *given) headers.emplace_back(name, value.toString());
+  }
+  const std::string payload =
+      message.has("payload_hex") ? from_hex(text(message, "payload_hex")) : text(message, "payload");
+  return target.publish(scope, text(message, "topic"), text(message, "key"), payload, headers);
+}
+
+// `db` is the handle of `target` in `scope`.
+void execute_all(vow::resource& target, vow::row_scope scope, auto&& db, const Var& statements) {
+  std::string message_id;
+  for (const Var& statement : *statements.extract<Array::Ptr>()) {
+    std::string sql = statement.toString();
+    Poco::replaceInPlace(sql, std::string("{trace}"), trace_id(current_context));
+    Poco::replaceInPlace(sql, std::string("{message}"), message_id);
+    const bool is_publish = sql.starts_with("-- publish");
+    const bool is_once = sql.starts_with("-- once");
+    const Object::Ptr arguments = parse_object(is_publish || is_once ? sql.substr(sql.find('{')) : "{}");
+
     try {
-      execute(db, Poco::replace(sql, std::string("{trace}"), trace_id(current_context)));
+      if (is_publish) {
+        message_id = publish(target, scope, *arguments);
+      } else if (is_once) {
+        if (!target.once(scope, text(*arguments, "consumer"), text(*arguments, "id"))) return;
+      } else {
+        execute(db, sql);
+      }
     } catch (const std::exception&) {
-      if (!sql.starts_with("-- ignore")) throw;
+      if (!sql.starts_with("-- ignore") && !arguments->optValue("ignore", false)) throw;
     }
   }
 }
@@ -120,17 +153,22 @@ class Bank {
   template <class Resource>
   Bank(vow::client& client, std::unique_ptr<Resource> opened)
       : client_(client),
-        run_in_branch_([&db = *opened](vow::tx& tx, const Var& sql) { execute_all(db.enlist(tx), sql); }),
-        transfer_(opened->tcc("transfer", Callback("try"), Callback("confirm"), Callback("cancel"))) {
+        run_in_branch_(
+            [&db = *opened](vow::tx& tx, const Var& sql) { execute_all(db, tx, db.enlist(tx), sql); }),
+        transfer_(opened->tcc("transfer", Callback{*opened, "try"}, Callback{*opened, "confirm"},
+                              Callback{*opened, "cancel"})) {
+    vow::resource& target = *opened;
     opened->saga_step(
         "apply",
-        [](auto&& db, const vow::branch_info& info, std::string& output) {
+        [&target](auto&& db, const vow::branch_info& info, std::string& output) {
           const auto input = parse_object(info.input);
-          execute_all(db, input->get("execute"));
+          execute_all(target, info, db, input->get("execute"));
           if (input->optValue("refuse", false)) throw vow::refused("the account is closed");
           output = to_json(input->get("compensate"));
         },
-        [](auto&& db, const vow::branch_info&, std::string& output) { execute_all(db, parse(output)); });
+        [&target](auto&& db, const vow::branch_info& info, std::string& output) {
+          execute_all(target, info, db, parse(output));
+        });
     resource_ = std::move(opened);
     saga_ = client.define_saga(resource_->name(), run_saga);
   }
@@ -159,6 +197,7 @@ class Bank {
     if (path == "/lock") return lock(request);
     if (path == "/unlock") return unlock(request);
     if (path == "/fenced") return write_fenced(request);
+    if (path == "/local") return write_local(request);
     if (path == "/start") return start(request);
     if (path == "/signal") return signal(request);
     if (path == "/wait") return wait(request);
@@ -167,11 +206,11 @@ class Bank {
 
  private:
   struct Callback {
-    explicit Callback(const char* list) : list_(list) {}
-    void operator()(auto&& db, const vow::branch_info&, std::string& payload) const {
-      execute_all(db, parse_object(payload)->get(list_));
+    void operator()(auto&& db, const vow::branch_info& info, std::string& payload) const {
+      execute_all(target, info, db, parse_object(payload)->get(list));
     }
-    const char* list_;
+    vow::resource& target;
+    const char* list;
   };
 
   void perform(vow::tx& tx, const Object& work, Sessions& sticky) {
@@ -225,6 +264,12 @@ class Bank {
       }
       run_in_branch_(tx, request.get("sql"));
     });
+    return to_json({{"outcome", "committed"}});
+  }
+
+  std::string write_local(const Object& request) {
+    client_.run("local", {.retry = vow::retry::never()},
+                [&](vow::tx& tx) { run_in_branch_(tx, request.get("sql")); });
     return to_json({{"outcome", "committed"}});
   }
 

@@ -1,5 +1,5 @@
 // Checks the SDK against participant-sdk/vectors.json, which the SDKs of other languages also use, and the tables in
-// docs/participant-sql.md against the SDK's own.
+// the specification against the SDK's own.
 #include <fstream>
 #include <functional>
 #include <map>
@@ -18,6 +18,7 @@
 #include "participant-sdk/cpp/databases/postgres/check.h"
 #include "participant-sdk/cpp/databases/sql/branch_table.h"
 #include "participant-sdk/cpp/databases/sql/schema.h"
+#include "participant-sdk/cpp/messages/validation.h"
 #include "participant-sdk/cpp/propagation/context.h"
 #include "participant-sdk/cpp/saga/step_json.h"
 #include "participant-sdk/cpp/support/errors.h"
@@ -289,12 +290,28 @@ TEST(Vectors, MysqlErrors) {
   });
 }
 
-TEST(Specification, ShowsTheSdksTables) {
-  const std::string page =
-      std::regex_replace(read_file("docs/participant-sql.md"), std::regex(R"(\s+)"), " ");
+message_headers headers_of(const Text& entry) {
+  message_headers given;
+  for (const auto& [name, value] : child(entry, "headers").members())
+    given.emplace_back(name, value.to_string());
+  return given;
+}
+
+TEST(Vectors, Messages) {
+  for_each_vector("messages", [](const Text& v) {
+    EXPECT_EQ(sdk::check_message(text(v, "topic"), text(v, "key"), "", headers_of(v)), "");
+  });
+  for_each_vector("invalid_messages", [](const Text& v) {
+    const std::string reason = sdk::check_message(text(v, "topic"), text(v, "key"), "", headers_of(v));
+    EXPECT_NE(reason.find(text(v, "fault")), std::string::npos) << reason;
+  });
+}
+
+void expect_tables_on_page(const std::string& path, const std::vector<const sql::TableSchema*>& schemas) {
+  const std::string page = std::regex_replace(read_file(path), std::regex(R"(\s+)"), " ");
   const auto expect_block = [&](const char* title, std::string_view sql::TableSchema::* statements) {
     std::string block = std::string("```sql -- ") + title + ' ';
-    for (const sql::TableSchema* schema : sql::table_schemas) {
+    for (const sql::TableSchema* schema : schemas) {
       if (!(schema->*statements).empty()) block.append(schema->*statements).append("; ");
     }
     EXPECT_NE(page.find(block + "```"), std::string::npos) << block;
@@ -302,6 +319,12 @@ TEST(Specification, ShowsTheSdksTables) {
   expect_block("PostgreSQL", &sql::TableSchema::postgres);
   expect_block("MySQL and MariaDB", &sql::TableSchema::mysql);
   expect_block("SQLite", &sql::TableSchema::sqlite);
+}
+
+TEST(Specification, ShowsTheSdksTables) {
+  expect_tables_on_page("docs/participant-sql.md",
+                        {&sql::branch_schema, &sql::fence_schema, &sql::marker_schema, &sql::expiry_schema});
+  expect_tables_on_page("docs/participant-messages.md", {&sql::outbox_schema, &sql::inbox_schema});
 }
 
 }  // namespace

@@ -90,6 +90,12 @@ TEST_F(LockServiceTest, ExportsTheLongestWait) {
       if (metric.name == "vow_locks_oldest_wait_seconds") return metric.value;
     return -1.0;
   };
+  // The wait of a standby relay does not count.
+  for (wire::AcquireLockRequest request : {job(ann, 2), job(bob, 2)}) {
+    request.name = "relay/orders-db";
+    ASSERT_TRUE(acquire(request).ok());
+  }
+
   ASSERT_EQ(acquire(job(ann))->state, LockState::held);
   node.advance(200);
   bob_waits();

@@ -5,6 +5,7 @@
 #   --seconds S   duration of each measurement
 #   --json FILE   also write the results to FILE: an object if exactly one benchmark is named, otherwise an array
 #
+# VOW_BINARY names the binary that compare, messages, sdks and seata use, instead of building it.
 # The last line of each benchmark's output is its result as a JSON object.
 
 names=() options=() json=''
@@ -25,6 +26,8 @@ done
 source tools/dev/maven.sh
 # shellcheck source=tools/dev/languages.sh
 source tools/dev/languages.sh
+# shellcheck source=tools/dev/kafka.sh
+source tools/dev/kafka.sh
 # shellcheck source=tools/dev/mysql.sh
 source tools/dev/mysql.sh
 
@@ -32,7 +35,7 @@ need_packages_of bench
 configure release
 mapfile -t known < <(cmake --build --preset release --target help | sed -n 's/^bench_\([a-z0-9_]*\): phony$/\1/p')
 ((${#known[@]} > 0)) || die "found no benchmark targets"
-known+=(compare seata sdks) # scripts, not targets
+known+=(compare messages seata sdks) # scripts, not targets
 for name in "${names[@]}"; do
   [[ " ${known[*]} " == *" $name "* ]] || usage_error "unknown benchmark '$name'; choose from: ${known[*]}"
 done
@@ -53,19 +56,26 @@ fi
 if [[ " ${names[*]} " == *" sdks "* ]]; then
   { need_python_sdk test && need_go && go build -C participant-sdk/go/integration -o "$PWD/build/clients/bench-go" ./bench; } || exit
 fi
+if [[ " ${names[*]} " == *" messages "* ]]; then
+  { need_python_sdk test && need_kafka; } || exit
+fi
 if [[ " ${names[*]} " == *" xa_mysql "* && -z ${VOW_MYSQLD:-} ]]; then
   need_mysql
   [ -x build/mysql/mysqld ] || die "there is no MySQL server; set VOW_MYSQLD to the path of one"
 fi
 targets=()
 for name in "${names[@]}"; do
-  if [ -f "bench/$name/compare.py" ]; then targets+=(vow); else targets+=("bench_$name"); fi
+  if [ ! -f "bench/$name/compare.py" ]; then
+    targets+=("bench_$name")
+  elif [ -z "${VOW_BINARY:-}" ]; then
+    targets+=(vow)
+  fi
 done
 if [[ " ${names[*]} " == *" compare "* ]]; then
   need_packages_of bench_compare
   targets+=(vow_bench_tcc_load)
 fi
-build release "${targets[@]}" || die "cannot build the benchmarks; see the errors above"
+((${#targets[@]} == 0)) || build release "${targets[@]}" || die "cannot build the benchmarks; see the errors above"
 
 results=()
 for name in "${names[@]}"; do
@@ -73,6 +83,7 @@ for name in "${names[@]}"; do
   output=build/release/bench/$name.out
   program=("build/release/bench/bench_$name")
   [ ! -f "bench/$name/compare.py" ] || program=(python3 -B "bench/$name/compare.py")
+  [ "$name" != messages ] || program[0]=$python_venv/bin/python
   [ "$name" != xa_mysql ] || program=(env "VOW_MYSQLD=${VOW_MYSQLD:-$PWD/build/mysql/mysqld}" "${program[@]}")
   "${program[@]}" "${options[@]}" | tee "$output" || die "bench $name failed"
   results+=("$(tail -n 1 "$output")")

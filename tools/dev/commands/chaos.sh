@@ -5,17 +5,18 @@
 #   WORKLOAD          bank: transfers between databases
 #                     frameworks: transfers through Django, FastAPI, GORM and Asio, behind a retrying proxy
 #                     languages: transfers through Java with Seata's client, C++, Go and Python, from each initiator
+#                     messages: transfers that publish messages, which two relays deliver to Kafka and over HTTP
 #                     amplify: requests that are expensive to serve, with checks of memory and CPU time
 #   --seconds S       inject faults, or send batches, for this long (default: 120)
 #   --batches LIST    instead, send only these batches of amplify, such as 3,7-9
 #   --injections N    instead, inject this many faults
 #   --failovers N     instead, inject faults until the databases have failed over this many times in total
-#   --kills N         instead, inject faults until this many workers, services and leaders have been killed
+#   --kills N         instead, inject faults until this many processes other than databases have been killed
 #   --commits N       in any case, inject faults until this many operations have committed
 #   --seed N          repeat the order of faults and operations, but not their timing (default: random)
-#   --faults LIST     worker_kill, service_kill, service_pause, leader_kill, restart, and the database failovers: crash,
-#                     switchover, silent, frozen, read_only, renamed, double_failover, cancelled_waits, killed_waits,
-#                     crashed_waits
+#   --faults LIST     worker_kill, service_kill, service_pause, leader_kill, relay_kill, relay_pause, broker_kill, restart,
+#                     and the database failovers: crash, switchover, silent, frozen, read_only, renamed, double_failover,
+#                     cancelled_waits, killed_waits, crashed_waits
 #   --sdks LIST       cpp, python, go
 #   --databases LIST  postgres, mysql, mariadb, sqlite, patroni (PostgreSQL under Patroni, behind HAProxy)
 #   --callers N       the number of concurrent callers (default: 6)
@@ -25,9 +26,11 @@
 #   --unsafe          also inject the failovers in which MariaDB may lose acknowledged writes
 #
 # A list is separated by commas, and its default is everything but patroni. frameworks runs on postgres and mysql, by
-# default under the first four faults. languages runs on the same two, always includes Java, and has the faults from
-# service_kill to switchover. amplify uses no SDKs or databases, has 2 callers at a rate of 40, and injects no faults
-# unless it is given --faults leader_kill.
+# default under the first four faults. languages runs on the same two, always includes Java, and has the faults service_kill,
+# service_pause, leader_kill, restart, crash and switchover. messages runs on postgres, mysql and mariadb at a rate of 15,
+# and each of its commits publishes at least 40 messages. Only it has relays and a broker, and it lacks the fault renamed.
+# amplify uses no SDKs or databases, has 2 callers at a rate of 40, and injects no faults unless it is given
+# --faults leader_kill.
 # VOW_BINARY, VOW_CPP_BANK and VOW_ASIO_BANK name binaries to use instead of building them. The last line is JSON with the
 # numbers of `operations`, `faults` and `violations`, and the statistics of the workload.
 # tests/clients/chaos/README.md describes the faults and the checks.
@@ -46,7 +49,8 @@ needs() { [[ " $needed " == *" $1 "* ]]; } # WORKLOAD_OR_SDK_OR_DATABASE
 if [ "$needed" != amplify ]; then need_packages_of chaos; fi
 if needs frameworks; then need_packages_of chaos_frameworks; fi
 if needs languages; then need_packages_of java; fi
-if needs python; then need_python_sdk test; fi
+if needs messages; then need_kafka; fi
+if needs python || needs messages; then need_python_sdk test; fi
 if needs go; then need_go; fi
 if needs patroni; then need_packages_of chaos_patroni; fi
 if needs mysql; then

@@ -49,9 +49,8 @@ std::string missing_columns(const TableInfo& table) {
 
 std::vector<finding> check_table(const TableInfo& table, const std::string& branch_code) {
   const sql::TableSchema& schema = *table.schema;
-  const bool is_fence = schema.name == sql::fence_schema.name;
   const std::string code = schema.code.empty() ? branch_code : std::string(schema.code);
-  const severity unusable = is_fence ? severity::warning : severity::error;
+  const severity unusable = schema.is_written_by_work ? severity::warning : severity::error;
   const std::string fix = table.statement.empty() ? "run `vow doctor --fix`" : "run: " + table.statement;
 
   if (!table.exists && table.can_create) {

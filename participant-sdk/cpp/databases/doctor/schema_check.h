@@ -22,7 +22,7 @@ struct TableInfo {
 };
 
 // Returns at most one finding. `branch_code` is the database's code for findings about vow_branch. Findings
-// about vow_fence are never errors, because only fence() needs it.
+// about the tables of fences and messages are never errors, because other work does not need them.
 [[nodiscard]] std::vector<finding> check_table(const TableInfo& table, const std::string& branch_code);
 // Returns true if the finding says that the table does not exist.
 [[nodiscard]] inline bool reports_missing(const finding& item, const sql::TableSchema& schema) {

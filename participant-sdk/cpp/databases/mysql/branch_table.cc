@@ -78,13 +78,15 @@ void create_if_missing(Session& conn, const std::string& name, std::string_view 
 
 }  // namespace
 
-std::string Server::create_fence_table() {
-  std::string name;
-  with_session("creating the table vow_fence", [&](Session& conn) {
-    create_if_missing(conn, "vow_fence", sql::fence_schema.mysql);
-    name = conn.initial_database() + ".vow_fence";
+std::string Server::create_table_for(row_request::kind operation) {
+  const sql::TableSchema& schema = sql::schema_for(operation);
+  const std::string name(schema.name);
+  std::string qualified;
+  with_session("creating the table " + name, [&](Session& conn) {
+    create_if_missing(conn, name, schema.mysql);
+    qualified = conn.initial_database() + '.' + name;
   });
-  return name;
+  return qualified;
 }
 
 std::string RecordStore::create(const sql::TableSchema& schema) {
@@ -150,6 +152,14 @@ void RecordStore::with_table(const std::string& operation, const TableUse& use) 
     } catch (const sql::failure& cause) {
       if (cause.info().code != code::no_such_table) throw;
     }
+  });
+}
+
+void RecordStore::if_table_exists(const sql::TableSchema& schema, const NamedTableUse& use) {
+  const std::string name(schema.name);
+  server_.with_session("scanning " + name, [&](Session& conn) {
+    if (engine(conn, name).empty()) return;
+    use([&](const std::string& sql) { return conn.run(sql); }, conn.qualify(name));
   });
 }
 

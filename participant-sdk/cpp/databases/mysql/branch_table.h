@@ -35,6 +35,7 @@ class RecordStore final : public sql::Store {
 
  private:
   void with_table(const std::string& operation, const TableUse& use) override;
+  void if_table_exists(const sql::TableSchema& schema, const NamedTableUse& use) override;
 
   Server& server_;
   std::atomic<bool> table_exists_{false};

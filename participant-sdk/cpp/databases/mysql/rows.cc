@@ -29,12 +29,13 @@ const sql::Dialect dialect{
     .shared_lock = " limit 18446744073709551615 for update",
     // Always modify the row: after a crash, a prepared branch keeps locks only on the rows that it changed.
     .fence_upsert = "on duplicate key update token = greatest(token, values(token)), uses = uses + 1",
+    .inbox_upsert = "on duplicate key update duplicates = duplicates + 1",
     .raise_bound =
         "INSERT INTO {0} VALUES ({1}, {2}) ON DUPLICATE KEY UPDATE deadline = GREATEST(deadline, {2})",
     .probe =
         "INSERT INTO {0} VALUES ({1}, 0, 0) "
         "ON DUPLICATE KEY UPDATE probes = probes + 1, nonce = LAST_INSERT_ID(nonce)",
-    .delete_markers = "DELETE FROM {0} WHERE {1} ORDER BY deadline LIMIT {2}"};
+    .delete_oldest = "DELETE FROM {0} WHERE {1} ORDER BY {2} LIMIT {3}"};
 
 namespace {
 
@@ -55,6 +56,7 @@ std::uint64_t count_locked_rows(Session& conn, const std::string& statement) {
 
 bool execute_row_request(Session& conn, const std::string& version_column, const row_request& request) {
   const std::uint64_t count = count_locked_rows(conn, sql::statement_for(request, dialect, version_column));
+  if (request.operation == row_request::kind::once) return count == 1;  // an update counts as two rows
   if (request.operation != row_request::kind::fence) return count > 0;
 
   // The affected row count does not distinguish a higher token from an equal one.

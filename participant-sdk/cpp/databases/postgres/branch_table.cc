@@ -40,28 +40,36 @@ void commit(Session& conn, const preparation& id, bool has_written) {
   }
 }
 
+// Returns the table's schema, or an empty string if the table is missing.
+std::string find_schema(Session& conn, std::string_view name) {
+  const auto found = conn.run(fmt::format(
+      "select nspname from pg_catalog.pg_class t join pg_catalog.pg_namespace n on n.oid = relnamespace "
+      "where t.oid = to_regclass('{}')",
+      name));
+  return found.rows.empty() ? std::string() : sql::text(found.rows[0].at(0));
+}
+
 }  // namespace
 
 // Checks for the table first, because a role with access to it may lack the CREATE privilege. The lock is
 // needed because concurrent CREATE TABLE statements can fail despite IF NOT EXISTS.
 std::string create_if_missing(Session& conn, std::string_view name, std::string_view statement) {
-  const auto find_schema = [&] {
-    const auto found = conn.run(fmt::format(
-        "select nspname from pg_catalog.pg_class t join pg_catalog.pg_namespace n on n.oid = relnamespace "
-        "where t.oid = to_regclass('{}')",
-        name));
-    return found.rows.empty() ? std::string() : sql::text(found.rows[0].at(0));
-  };
-  std::string schema = find_schema();
+  std::string schema = find_schema(conn, name);
   if (!schema.empty()) return schema;
 
+  // Let the loser of a race fail at its first statement. CREATE INDEX would wait for the winner's branches,
+  // even with IF NOT EXISTS.
+  constexpr std::string_view condition = "if not exists ";
+  std::string strict(statement);
+  strict.erase(strict.find(condition), condition.size());
+
   try {
-    conn.run(fmt::format("select pg_advisory_xact_lock({}); {}", create_table_lock, statement));
+    conn.run(fmt::format("select pg_advisory_xact_lock({}); {}", create_table_lock, strict));
   } catch (const sql::failure& cause) {
-    // Losing the race against another role or a migration can raise an error that looks permanent.
-    if (Session::is_lost(cause.info()) || find_schema().empty()) throw;
+    // Another process or a migration may have won.
+    if (Session::is_lost(cause.info()) || find_schema(conn, name).empty()) throw;
   }
-  return find_schema();
+  return find_schema(conn, name);
 }
 
 std::string RecordStore::create(const sql::TableSchema& schema) {
@@ -157,6 +165,19 @@ void RecordStore::with_table(const std::string& operation, const TableUse& use) 
     } catch (const sql::failure& cause) {
       if (cause.info().sqlstate != "42P01") throw;  // undefined_table
     }
+  });
+}
+
+void RecordStore::if_table_exists(const sql::TableSchema& schema, const NamedTableUse& use) {
+  server_.with_session(fmt::format("scanning {}", schema.name), [&](Session& conn) {
+    const std::string location = find_schema(conn, schema.name);
+    if (location.empty()) return;
+
+    // Behind a pooler, the session has no lock timeout of its own.
+    const auto run = [&](const std::string& sql) {
+      return conn.run("set local lock_timeout = 2000; " + sql);
+    };
+    use(run, fmt::format("{}.{}", sql::sql_quote(location), schema.name));
   });
 }
 

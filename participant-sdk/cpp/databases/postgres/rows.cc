@@ -58,17 +58,21 @@ const sql::Dialect dialect{
     .literal = literal,
     .exclusive_lock = " for update",
     .shared_lock = " for share",
+    .inbox_upsert =
+        "on conflict (consumer, id) do update set duplicates = vow_inbox.duplicates + 1 returning duplicates",
     .probe =
         "set local lock_timeout = 2000; insert into {0} as m values ({1}, 0, 0) "
         "on conflict (scope, deadline, xid, branch) do update set probes = m.probes + 1 returning nonce",
-    .delete_markers =
-        "delete from {0} where ctid = any (array(select ctid from {0} where {1} order by deadline limit "
-        "{2}))",
+    .delete_oldest =
+        "delete from {0} where ctid = any (array(select ctid from {0} where {1} order by {2} limit {3}))",
 };
 
 bool Server::execute_row_request(Session& conn, const row_request& request) {
   try {
     const sql::query_result found = conn.run(sql::statement_for(request, dialect, options_.version_column));
+    if (request.operation == row_request::kind::once) {
+      return !found.rows.empty() && found.rows[0].at(0) == "0";
+    }
     return found.affected_rows > 0 || !found.rows.empty();
   } catch (const sql::failure& cause) {
     sql::error_info info = cause.info();
@@ -99,18 +103,19 @@ bool Server::is_blocked_by(std::int64_t session, const preparation& waiter,
   return !connections_.run(query).rows.empty();
 }
 
-std::string Server::create_fence_table() {
-  std::string name;
-  with_session("creating the table vow_fence", [&](Session& conn) {
-    // Fence checks run under the application's role.
+std::string Server::create_table_for(row_request::kind operation) {
+  const sql::TableSchema& schema = sql::schema_for(operation);
+  std::string location;
+  with_session(fmt::format("creating the table {}", schema.name), [&](Session& conn) {
+    // Row requests run under the application's role.
     const std::string role =
         sql::text(conn.run(conn.work_role_sql() + "; select quote_ident(current_user)").rows.at(0)[0]);
 
-    const std::string statement = fmt::format("{}; grant {} on vow_fence to {}", sql::fence_schema.postgres,
-                                              sql::fence_schema.privileges, role);
-    name = create_if_missing(conn, "vow_fence", statement) + ".vow_fence";
+    const std::string statement =
+        fmt::format("{}; grant {} on {} to {}", schema.postgres, schema.privileges, schema.name, role);
+    location = create_if_missing(conn, schema.name, statement);
   });
-  return name;
+  return fmt::format("{}.{}", location, schema.name);
 }
 
 }  // namespace vow::postgres

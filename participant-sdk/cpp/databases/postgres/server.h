@@ -42,13 +42,14 @@ class Server final : public database {
   // Holds the lock in a transaction on a control connection, so that it is released if the process dies.
   bool try_run_exclusive(const std::function<void()>& task) override;
   [[nodiscard]] RecordStore* records() override { return &records_; }
-  [[nodiscard]] std::string create_fence_table() override;
+  [[nodiscard]] std::string create_table_for(row_request::kind operation) override;
   [[nodiscard]] std::vector<std::int64_t> blocked_sessions(const std::vector<std::int64_t>& sessions,
                                                            std::chrono::milliseconds min_wait) override;
   [[nodiscard]] bool is_blocked_by(std::int64_t session, const preparation& waiter,
                                    const std::vector<std::int64_t>& prepared_sessions) override;
   void interrupt(std::int64_t session) override;
   [[nodiscard]] std::vector<finding> diagnose() override;
+  [[nodiscard]] std::shared_ptr<sql::Outbox> open_outbox(const std::stop_token& stop) override;
 
   // The remaining methods are internal to the adapter.
 

@@ -13,20 +13,6 @@
 namespace vow::sql {
 namespace {
 
-std::string from_hex(const std::string& text) {
-  const auto digit = [](char c) {
-    if (c <= '9') return c - '0';
-    const int lowercase = c | ' ';
-    return lowercase - 'a' + 10;
-  };
-
-  std::string bytes;
-  for (std::size_t i = 0; i + 1 < text.size(); i += 2) {
-    bytes += static_cast<char>(digit(text[i]) << 4 | digit(text[i + 1]));
-  }
-  return bytes;
-}
-
 std::string key_condition(const preparation& id) {
   return fmt::format("xid = '{}' and branch = '{}'", id.xid, id.branch);
 }

@@ -1,5 +1,5 @@
-// Database-independent access to Vow's tables: the barrier rows of vow/record.h, and the markers of prepared
-// branches.
+// Database-independent access to Vow's tables: the barrier rows of vow/record.h, the markers of prepared
+// branches, and the scans of the outbox and the inbox.
 #pragma once
 
 #include <chrono>
@@ -80,6 +80,8 @@ class Store : public record::store {
   bool remove_expired(const expiry_scope& scope, const saga_filter& finished_sagas) final;
   bool remove_expired_markers(const expiry_scope& scope) final;
   [[nodiscard]] bool is_below_expiry_bound(const preparation& id) final;
+  [[nodiscard]] std::optional<outbox_summary> summarize_outbox() final;
+  bool remove_expired_inbox_rows() final;
 
   // Sets the name under which markers and bounds are stored. Must precede all concurrent use.
   void set_resource(std::string name) { resource_ = std::move(name); }
@@ -100,9 +102,14 @@ class Store : public record::store {
   // with_table() calls `use` outside a transaction, possibly more than once. A missing table is a no-op.
   using TableUse = std::function<void(const RunFunction& run)>;
   virtual void with_table(const std::string& operation, const TableUse& use) = 0;
+  // Same as with_table(), for a table that any process may create at any time. `use` also receives its
+  // qualified name.
+  using NamedTableUse = std::function<void(const RunFunction& run, const std::string& name)>;
+  virtual void if_table_exists(const TableSchema& schema, const NamedTableUse& use) = 0;
 
  private:
   static constexpr int max_expiry_batches = 20;
+  static constexpr std::int64_t delete_batch_rows = 1'000;
   struct ExpiryBatch {
     std::int64_t cutoff = 0;
     std::vector<std::string> xids;   // the xids of the expired rows
@@ -114,6 +121,11 @@ class Store : public record::store {
   // Examines the cluster's rows after the xid `after`, or else its first rows, without locking them.
   [[nodiscard]] ExpiryBatch find_expired(const RunFunction& run, const expiry_scope& scope,
                                          const std::string& after) const;
+  // Counts the rows of the next Dialect::delete_oldest, which must delete exactly that many. With a higher
+  // limit, InnoDB would wait for the next row, which may be prepared.
+  [[nodiscard]] static std::int64_t count_batch(const RunFunction& run, const std::string& name,
+                                                const std::string& condition);
+  [[nodiscard]] std::int64_t now_ms(const RunFunction& run) const;
   // Returns the time before which rows have expired.
   [[nodiscard]] std::int64_t cutoff(const RunFunction& run, const expiry_scope& scope) const;
   // Stores the expiry bound, and then runs the statement. A repeated commit thus finds either its row or the

@@ -23,6 +23,26 @@ std::string key_predicate(const row_key& key, const Dialect& syntax) {
   return predicate;
 }
 
+// Inserts into vow_outbox or vow_inbox. Hexadecimal literals do not depend on the session's character set or
+// on its rules for escaping.
+std::string message_statement(const row_request& request, const Dialect& syntax) {
+  std::string columns = "created_at";
+  std::string values(syntax.now);
+  const auto add = [&](const std::string& column, std::string_view value) {
+    columns += ", " + column;
+    values += ", " + substitute(column == "payload" ? syntax.bytes : syntax.text, to_hex(value));
+  };
+  for (const auto& [column, value] : request.key) add(column, value.text());
+  for (const auto& [column, value] : request.values) add(column, value);
+
+  const std::string table = quote_table(request.table, syntax.quote);
+  if (request.operation == row_request::kind::publish) {
+    return fmt::format("insert into {} ({}) values ({})", table, columns, values);
+  }
+  return fmt::format("insert into {} ({}, duplicates) values ({}, 0) {}", table, columns, values,
+                     syntax.inbox_upsert);
+}
+
 }  // namespace
 
 std::string substitute(std::string_view pattern, std::string_view argument) {
@@ -41,6 +61,7 @@ std::string update_statement(const row_request& request, const Dialect& syntax,
 
 std::string statement_for(const row_request& request, const Dialect& syntax,
                           const std::string& version_column) {
+  if (request.is_message()) return message_statement(request, syntax);
   if (request.operation == row_request::kind::fence) {
     return fmt::format("insert into {} (name, token) values ({}, {}) {}",
                        quote_table(request.table, syntax.quote), syntax.literal(request.key.at("name")),

@@ -29,22 +29,24 @@ struct Dialect {
   // Suffix of an INSERT into vow_fence that locks an existing row and keeps the higher token.
   std::string_view fence_upsert =
       "on conflict (name) do update set token = excluded.token where vow_fence.token <= excluded.token";
+  // Suffix of an INSERT into vow_inbox. On a server, it updates an existing row (proof by update).
+  std::string_view inbox_upsert = "on conflict do nothing";
 
   // Raises the expiry bound in the table {0} for the scope {1} to {2}.
   std::string_view raise_bound =
       "insert into {0} as e values ({1}, {2}) on conflict (scope) do update set deadline = {2} where "
       "e.deadline < {2}";
-  // The next two are empty if the database has no markers.
-  std::string_view probe{};  // yields the nonce in the table {0} under the key {1}
-  // Deletes the first {2} rows of the table {0} that meet the condition {1}.
-  std::string_view delete_markers{};
+  // Yields the nonce in the table {0} under the key {1}. Empty if the database has no markers.
+  std::string_view probe{};
+  // Deletes the first {3} rows of the table {0} that meet the condition {1}, in the order of the column {2}.
+  std::string_view delete_oldest{};
 };
 
 // Returns `pattern` with `{}` replaced by `argument`.
 [[nodiscard]] std::string substitute(std::string_view pattern, std::string_view argument);
 
-// Returns the statement for a row request. It returns or updates the row if one matches. Identifiers are
-// quoted and values are escaped, so a request cannot inject SQL.
+// Returns the statement for a row request. It inserts the row, or returns or updates it if one matches.
+// Identifiers are quoted and values are escaped, so a request cannot inject SQL.
 [[nodiscard]] std::string statement_for(const row_request& request, const Dialect& syntax,
                                         const std::string& version_column);
 // Returns an UPDATE of the request's row, which ends with its WHERE clause.

@@ -11,8 +11,6 @@
 namespace vow::sql {
 namespace {
 
-constexpr std::int64_t marker_batch_rows = 1'000;
-
 txn::Xid xid_of(const preparation& id) {
   validate_name(id);
   return txn::parse_xid(id.xid).value();
@@ -80,9 +78,20 @@ bool Store::is_below_expiry_bound(const preparation& id) {
   return is_below;
 }
 
+std::int64_t Store::count_batch(const RunFunction& run, const std::string& name,
+                                const std::string& condition) {
+  const query_result counted =
+      run(fmt::format("select count(*) from (select 1 from {} where {} limit {}) as expired", name, condition,
+                      delete_batch_rows));
+  return number(counted.rows.at(0).at(0));
+}
+
+std::int64_t Store::now_ms(const RunFunction& run) const {
+  return number(run(fmt::format("select {}", dialect_.now)).rows.at(0).at(0));
+}
+
 std::int64_t Store::cutoff(const RunFunction& run, const expiry_scope& scope) const {
-  const std::int64_t now = number(run(fmt::format("select {}", dialect_.now)).rows.at(0).at(0));
-  return std::min(now - retention_.count(), scope.finished_before);
+  return std::min(now_ms(run) - retention_.count(), scope.finished_before);
 }
 
 void Store::delete_below(std::uint32_t cluster_id, std::int64_t cutoff, const std::string& statement) {
@@ -101,34 +110,29 @@ void Store::delete_below(std::uint32_t cluster_id, std::int64_t cutoff, const st
 }
 
 bool Store::remove_expired_markers(const expiry_scope& scope) {
-  if (dialect_.delete_markers.empty()) return false;
+  if (!has_standbys()) return false;
   const std::string markers = table(marker_schema);
 
   for (int i = 0; i < max_expiry_batches; ++i) {
-    // Count the expired markers, and delete exactly that many. With a higher limit, InnoDB would wait for the
-    // next marker, which may be prepared.
     std::int64_t before = 0;
     std::int64_t count = 0;
     std::string is_expired;
     with_table("counting expired markers", [&](const RunFunction& run) {
       before = cutoff(run, scope);
       is_expired = fmt::format("scope = {} and deadline < {}", scope_of(scope.cluster_id, resource_), before);
-      const query_result counted =
-          run(fmt::format("select count(*) from (select 1 from {} where {} limit {}) as expired", markers,
-                          is_expired, marker_batch_rows));
-      count = number(counted.rows.at(0).at(0));
+      count = count_batch(run, markers, is_expired);
     });
     if (count == 0) return false;
 
     try {
       delete_below(scope.cluster_id, before,
-                   fmt::format(fmt::runtime(dialect_.delete_markers), markers, is_expired, count));
+                   fmt::format(fmt::runtime(dialect_.delete_oldest), markers, is_expired, "deadline", count));
     } catch (const error& cause) {
       // Ignore a lock timeout. It means that an old branch is still prepared, which the scan has reported.
       if (cause.code() != "VOW-5231") throw;
       return false;
     }
-    if (count < marker_batch_rows) return false;
+    if (count < delete_batch_rows) return false;
   }
   return true;
 }

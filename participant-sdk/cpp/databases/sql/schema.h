@@ -5,6 +5,8 @@
 #include <array>
 #include <string_view>
 
+#include "vow/row.h"
+
 namespace vow::sql {
 
 struct TableSchema {
@@ -13,6 +15,9 @@ struct TableSchema {
   std::string_view privileges;  // that the application's user needs
   std::string_view needed_by;
   std::string_view code{};  // the code of the table's findings; empty if each database has its own
+  // True if the table is written in the application's branches, under its role. Only the calls that use such
+  // a table need it.
+  bool is_written_by_work = false;
   // Idempotent statements that create the table and its indexes. Empty if the database does not use it.
   std::string_view postgres;
   std::string_view mysql;
@@ -52,6 +57,7 @@ inline constexpr TableSchema fence_schema{
     .privileges = "select, insert, update",
     .needed_by = "calls to fence()",
     .code = "VOW-5167",
+    .is_written_by_work = true,
     .postgres = "create table if not exists vow_fence (name text primary key, token bigint not null)",
     // Names are VARBINARY so that no collation treats distinct names as equal.
     .mysql =
@@ -89,6 +95,58 @@ inline constexpr TableSchema expiry_schema{
     .sqlite =
         "CREATE TABLE IF NOT EXISTS main.vow_expiry(scope INTEGER PRIMARY KEY, deadline INTEGER NOT NULL)"};
 
-inline constexpr std::array table_schemas{&branch_schema, &fence_schema, &marker_schema, &expiry_schema};
+inline constexpr TableSchema outbox_schema{
+    .name = "vow_outbox",
+    .columns = "seq id topic message_key payload headers xid created_at error",
+    .privileges = "select, insert, update, delete",
+    .needed_by = "calls to publish()",
+    .code = "VOW-5082",
+    .is_written_by_work = true,
+    .postgres =
+        "create table if not exists vow_outbox (seq bigint generated always as identity (cache 1) primary "
+        "key, "
+        "id text not null, topic text collate \"C\" not null, message_key text collate \"C\" not null, "
+        "payload bytea not null, headers text, xid text, created_at bigint not null, error text, "
+        "txid bigint not null default pg_catalog.txid_current()); "
+        "create index if not exists vow_outbox_txid on vow_outbox (txid)",
+    .mysql =
+        "CREATE TABLE IF NOT EXISTS vow_outbox (seq BIGINT AUTO_INCREMENT PRIMARY KEY, "
+        "id VARBINARY(36) NOT NULL, topic VARBINARY(249) NOT NULL, message_key VARBINARY(255) NOT NULL, "
+        "payload MEDIUMBLOB NOT NULL, headers BLOB, xid VARBINARY(40), created_at BIGINT NOT NULL, error "
+        "BLOB) "
+        "ENGINE=InnoDB",
+    .sqlite =
+        "CREATE TABLE IF NOT EXISTS main.vow_outbox(seq INTEGER PRIMARY KEY AUTOINCREMENT, id TEXT NOT NULL, "
+        "topic TEXT NOT NULL, message_key TEXT NOT NULL, payload BLOB NOT NULL, headers TEXT, xid TEXT, "
+        "created_at INTEGER NOT NULL, error TEXT)"};
+
+inline constexpr TableSchema inbox_schema{
+    .name = "vow_inbox",
+    .columns = "consumer id created_at duplicates",
+    .privileges = "select, insert, update, delete",
+    .needed_by = "calls to once()",
+    .code = "VOW-5082",
+    .is_written_by_work = true,
+    .postgres =
+        "create table if not exists vow_inbox (consumer text collate \"C\", id text collate \"C\", "
+        "created_at bigint not null, duplicates bigint not null, primary key (consumer, id)); "
+        "create index if not exists vow_inbox_created_at on vow_inbox (created_at)",
+    .mysql =
+        "CREATE TABLE IF NOT EXISTS vow_inbox (consumer VARBINARY(128), id VARBINARY(128), "
+        "created_at BIGINT NOT NULL, duplicates BIGINT NOT NULL, PRIMARY KEY (consumer, id), "
+        "KEY vow_inbox_created_at (created_at)) ENGINE=InnoDB",
+    .sqlite =
+        "CREATE TABLE IF NOT EXISTS main.vow_inbox(consumer TEXT NOT NULL, id TEXT NOT NULL, "
+        "created_at INTEGER NOT NULL, duplicates INTEGER NOT NULL, PRIMARY KEY(consumer, id)); "
+        "CREATE INDEX IF NOT EXISTS main.vow_inbox_created_at ON vow_inbox(created_at)"};
+
+inline constexpr std::array table_schemas{&branch_schema, &fence_schema,  &marker_schema,
+                                          &expiry_schema, &outbox_schema, &inbox_schema};
+
+// Returns the table of a fence, publish or once request.
+[[nodiscard]] constexpr const TableSchema& schema_for(row_request::kind operation) {
+  if (operation == row_request::kind::publish) return outbox_schema;
+  return operation == row_request::kind::once ? inbox_schema : fence_schema;
+}
 
 }  // namespace vow::sql

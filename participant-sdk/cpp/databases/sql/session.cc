@@ -84,8 +84,7 @@ error_info Session::describe_error(const std::exception& cause) const {
 }
 
 bool Session::is_reusable() const {
-  return socket_.is_current() && !has_timed_out() &&
-         std::chrono::steady_clock::now() < opened_at_ + max_session_age;
+  return is_current() && std::chrono::steady_clock::now() < opened_at_ + max_session_age;
 }
 
 void Session::release_to_pool() noexcept {

@@ -51,7 +51,9 @@ class Session {
   // Ends the session on the server. Later requests fail.
   void shut_down() { socket_.shut_down(); }
   [[nodiscard]] bool has_timed_out() const { return socket_.is_shut_down(); }
-  // Returns false if the session is too old, or may lead to a former primary.
+  // Returns false if the session is shut down, or may lead to a former primary.
+  [[nodiscard]] bool is_current() const { return socket_.is_current() && !has_timed_out(); }
+  // Returns false if the session is too old, or is not current.
   [[nodiscard]] bool is_reusable() const;
   // Returns a clean connection to the application's pool. Must be the last call.
   void release_to_pool() noexcept;

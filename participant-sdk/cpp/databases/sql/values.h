@@ -38,6 +38,22 @@ namespace vow::sql {
   return text;
 }
 
+// Reverses to_hex(). The digits may be in upper case.
+[[nodiscard]] inline std::string from_hex(std::string_view digits) {
+  const auto digit = [](char c) {
+    if (c <= '9') return c - '0';
+    const int lowercase = c | ' ';
+    return lowercase - 'a' + 10;
+  };
+
+  std::string bytes;
+  bytes.reserve(digits.size() / 2);
+  for (std::size_t i = 0; i + 1 < digits.size(); i += 2) {
+    bytes += static_cast<char>(digit(digits[i]) << 4 | digit(digits[i + 1]));
+  }
+  return bytes;
+}
+
 // Returns the FNV-1a hash. Must never change: all SDK versions must agree. `seed` chains calls.
 [[nodiscard]] inline std::uint64_t fnv1a(std::string_view bytes, std::uint64_t seed = 0xcbf29ce484222325) {
   for (const char c : bytes) seed = (seed ^ static_cast<unsigned char>(c)) * 0x100000001b3;

@@ -54,8 +54,10 @@ std::string rejection_reason(const Tables& schema, int action, const char* first
     case SQLITE_RECURSIVE:
       return {};
     case SQLITE_INSERT:
+      return write_rejection_reason(schema, name, db_name);
     case SQLITE_UPDATE:
     case SQLITE_DELETE:
+      if (is_message_table(name)) return "it changes rows of " + name + ", which belongs to Vow";
       return write_rejection_reason(schema, name, db_name);
     case SQLITE_SAVEPOINT:
       if (second != nullptr && is_vow_object(second)) {

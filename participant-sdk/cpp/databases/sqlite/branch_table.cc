@@ -7,10 +7,14 @@
 const vow::sql::Dialect vow::sqlite::dialect{
     .now = "CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)",
     .text = "CAST(x'{}' AS TEXT)",
+    .bytes = "x'{}'",
     .quote = '`',  // SQLite treats an unknown double-quoted name as a string
-    .literal = [](const vow::column_value& literal_value) {
-      return literal_value.is_number() ? literal_value.text() : sql_quote(literal_value.text(), '\'');
-    }};
+    .literal =
+        [](const vow::column_value& literal_value) {
+          return literal_value.is_number() ? literal_value.text() : sql_quote(literal_value.text(), '\'');
+        },
+    .delete_oldest =
+        "DELETE FROM {0} WHERE rowid IN (SELECT rowid FROM {0} WHERE {1} ORDER BY {2} LIMIT {3})"};
 
 namespace vow::sqlite::records {
 namespace {
@@ -31,10 +35,10 @@ std::string select_where(std::string_view condition) {
 
 }  // namespace
 
-bool table_exists(Engine& database) {
+bool table_exists(Engine& database, const sql::TableSchema& schema) {
   constexpr const char* query =
-      "SELECT count(*) FROM main.sqlite_schema WHERE type = 'table' AND name = 'vow_branch'";
-  return query_integer(database, query) > 0;
+      "SELECT count(*) FROM main.sqlite_schema WHERE type = 'table' AND name = '{}'";
+  return query_integer(database, sql::substitute(query, schema.name)) > 0;
 }
 
 void create_table(Engine& database) {

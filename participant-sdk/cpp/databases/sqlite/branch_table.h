@@ -28,7 +28,7 @@ extern const sql::Dialect dialect;
 
 namespace records {
 
-[[nodiscard]] bool table_exists(Engine& database);
+[[nodiscard]] bool table_exists(Engine& database, const sql::TableSchema& schema = sql::branch_schema);
 // Creates the table if it is missing, within the open transaction.
 void create_table(Engine& database);
 // Returns the prepared branch that holds the database, if any.

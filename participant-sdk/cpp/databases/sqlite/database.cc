@@ -256,11 +256,12 @@ bool Database::execute_row_request(const row_request& request) const {
   try {
     Statement stmt(connection_, sql::statement_for(request, dialect, options_.version_column));
     const bool has_row = stmt.step();
-    const bool is_write =
-        request.operation == row_request::kind::advance || request.operation == row_request::kind::fence;
+    const bool is_write = request.operation == row_request::kind::advance ||
+                          request.operation == row_request::kind::fence || request.is_message();
     return is_write ? api->changes(connection_) > 0 : has_row;
   } catch (const EngineError& cause) {
-    if (cause.code != SQLITE_ERROR && cause.code != SQLITE_AUTH) throw;  // not caused by the request
+    const bool is_caused_by_request = cause.code == SQLITE_ERROR || cause.code == SQLITE_AUTH;
+    if (!is_caused_by_request && !request.is_message()) throw;
     const bool is_refused = cause.code == SQLITE_AUTH && !rejection_reason_.empty();
     throw sql::failure({.sqlstate = {}, .message = is_refused ? rejection_reason_ : cause.what()});
   }

@@ -86,7 +86,7 @@ class Database {
   }
 
   // Executes a row request. The row is implicitly locked, since there are no other writers. Throws
-  // sql::failure if the request is invalid, and EngineError for other failures.
+  // sql::failure if the request is invalid or a message, and EngineError for other failures.
   [[nodiscard]] bool execute_row_request(const row_request& request) const;
   // Throws if the application has replaced a hook, since changes may then have gone unrecorded.
   void check_hooks(const std::string& xid);
@@ -110,9 +110,6 @@ class Database {
   }
   // Returns the queue of threads waiting to begin work.
   [[nodiscard]] ConnectionQueue& queue() { return queue_; }
-  // Requests that the next writer create vow_fence first. This is deferred because there is only one
-  // connection and a branch must not change the schema.
-  std::atomic<bool> wants_fence_table{false};
 
  private:
   void throw_if_unusable(const std::vector<finding>& found) const;

@@ -6,9 +6,6 @@
 
 namespace vow::sqlite::failures {
 
-inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> no_fence_table{
-    "VOW-5045", "the table vow_fence is missing in {} and cannot be created while a branch is active",
-    "the next attempt creates the table", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 2> cannot_use{
     "VOW-5151", "SQLite cannot use {}: {}",
     "check that the path is a SQLite database and that this process can write to it and to its directory", {}};

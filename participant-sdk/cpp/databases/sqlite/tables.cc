@@ -5,10 +5,14 @@
 
 namespace vow::sqlite {
 
-// vow_fence counts as an application table, because branches update it with their work.
+// vow_fence and the message tables count as application tables, because branches write to them with their
+// work.
 bool is_vow_object(std::string_view name) {
-  return name.size() >= 4 && api->strnicmp(name.data(), "vow_", 4) == 0 && name != "vow_fence";
+  const bool has_prefix = name.size() >= 4 && api->strnicmp(name.data(), "vow_", 4) == 0;
+  return has_prefix && name != "vow_fence" && !is_message_table(name);
 }
+
+bool is_message_table(std::string_view name) { return name == "vow_outbox" || name == "vow_inbox"; }
 
 bool is_sqlite_object(std::string_view name) {
   return name.size() >= 7 && api->strnicmp(name.data(), "sqlite_", 7) == 0;

@@ -16,6 +16,8 @@ namespace vow::sqlite {
 // These return true if a table, index or trigger belongs to Vow or to SQLite, respectively.
 [[nodiscard]] bool is_vow_object(std::string_view name);
 [[nodiscard]] bool is_sqlite_object(std::string_view name);
+// Returns true for vow_outbox and vow_inbox, into which branches may only insert.
+[[nodiscard]] bool is_message_table(std::string_view name);
 
 struct Table {
   std::string name;

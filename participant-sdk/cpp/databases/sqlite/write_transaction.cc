@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "participant-sdk/cpp/databases/sql/schema.h"
 #include "participant-sdk/cpp/databases/sqlite/errors.h"
 
 namespace vow::sqlite {
@@ -60,14 +59,6 @@ std::string WriteTransaction::try_begin(Clock::time_point until, const HolderChe
   const int result = begin.try_run();
   api->busy_timeout(connection(), static_cast<int>(db_.config().lock_timeout.count()));
   if (result != SQLITE_DONE) throw EngineError(connection(), result);
-
-  // Create the fence table in a transaction of its own and begin again, because a rollback of the work would
-  // otherwise drop the table.
-  if (db_.wants_fence_table) {
-    run_script(connection(), std::string(sql::fence_schema.sqlite) + "; COMMIT");
-    db_.wants_fence_table = false;
-    return try_begin(until, check_holder);
-  }
 
   db_.schema().refresh(cached());  // before the callback can create vow_branch
   return check_holder(cached());

@@ -53,7 +53,7 @@ struct branch_info {
   /// Returns an idempotency key: unique to this branch and the same in every invocation.
   [[nodiscard]] std::string id() const { return xid + '.' + branch; }
 
-  /// Internal. Null if the callback does not run in a database.
+  /// Internal. Valid until the callback returns.
   /// @private
   const sdk::CallbackContext* step = nullptr;
 };

@@ -94,9 +94,9 @@ class VOW_EXPORT branch {
   /// Returns the ID of the session that runs the application's statements, for database::blocked_sessions().
   /// Returns 0 to exclude the branch from deadlock detection.
   [[nodiscard]] virtual std::int64_t session_id() const { return 0; }
-  /// Locks a row, or checks or advances its version. Returns false if the row is missing or has a different
-  /// version. Throws sql::failure on a database error, or misuse if the database does not support rows. Locks
-  /// must be held until the transaction finishes, even if the branch changes nothing.
+  /// Locks or inserts a row, or checks or advances its version. Returns false if the row is missing or has a
+  /// different version. Throws sql::failure on a database error, or misuse if the database does not support
+  /// rows. Locks must be held until the transaction finishes, even if the branch changes nothing.
   [[nodiscard]] virtual bool access_row(const row_request& request);
   /// Sets a savepoint before a call uses this shared branch.
   virtual void begin_call() {}

@@ -33,7 +33,6 @@
 #include "vow/error.h"
 #include "vow/export.h"
 #include "vow/lock.h"
-#include "vow/log.h"
 #include "vow/retry.h"
 #include "vow/saga.h"
 #include "vow/tracer.h"
@@ -45,6 +44,16 @@ namespace sdk {
 class ClientCore;
 class Probe;
 }  // namespace sdk
+
+/// The severity of a log message. The SDK retries automatically after a `warning`; an `error` needs an
+/// operator.
+enum class log_level : std::uint8_t { debug, info, warning, error };
+/// Returns the name of the level.
+[[nodiscard]] VOW_EXPORT std::string_view name(log_level level);
+
+/// A callback for log messages. It may be called concurrently from any thread, and must not throw or call the
+/// SDK.
+using log_handler = std::function<void(log_level level, std::string_view message)>;
 
 /// The size of the thread pool behind client::run_async() or client::serve_async().
 struct pool_options {

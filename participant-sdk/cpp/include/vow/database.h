@@ -18,6 +18,10 @@
 
 namespace vow {
 
+namespace sql {
+class Outbox;
+}
+
 /// Parameters of database::begin().
 struct begin_request {
   preparation id;                                  ///< ID of the new branch.
@@ -79,8 +83,9 @@ class VOW_EXPORT database {
   virtual bool try_run_exclusive(const std::function<void()>& task) = 0;
   /// Returns the store for the vow_branch table, or null if the adapter does not support actions.
   [[nodiscard]] virtual record::store* records() { return nullptr; }
-  /// Creates the vow_fence table (see resource::fence()) if it is missing. Returns its name.
-  [[nodiscard]] virtual std::string create_fence_table();
+  /// Creates the table of a fence, publish or once request if it is missing. Returns its name for the
+  /// request. The caller may have an active branch.
+  [[nodiscard]] virtual std::string create_table_for(row_request::kind operation);
 
   /// Returns those of `sessions` (see branch::session_id()) that have waited at least `min_wait` for another
   /// transaction's lock. Used to detect deadlocks that span databases, which no single database can see.
@@ -103,6 +108,12 @@ class VOW_EXPORT database {
 
   /// Returns the findings that doctor() reports for this database.
   [[nodiscard]] virtual std::vector<finding> diagnose() { return {}; }
+
+  /// @private
+  /// Opens a connection for a relay, whose waits `stop` ends. Returns null if the adapter has no outbox.
+  [[nodiscard]] virtual std::shared_ptr<sql::Outbox> open_outbox(const std::stop_token& /*stop*/) {
+    return nullptr;
+  }
 };
 
 }  // namespace vow

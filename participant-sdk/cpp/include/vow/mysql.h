@@ -169,6 +169,8 @@ struct parameters {
   std::chrono::seconds connect_timeout{5};
   /// Timeout for any statement, including XA COMMIT. The connection is closed when it expires.
   std::chrono::seconds statement_timeout{60};
+  /// Called before each connection is opened, to set further options with mysql_options(), such as TLS.
+  std::function<void(MYSQL*)> configure{};
 };
 
 /// Function that returns an open connection or throws. Must be thread-safe. The time zone, SQL mode,
@@ -186,6 +188,7 @@ using connect_function = std::function<handle()>;
     set(MYSQL_OPT_CONNECT_TIMEOUT, params.connect_timeout);
     set(MYSQL_OPT_READ_TIMEOUT, params.statement_timeout);
     set(MYSQL_OPT_WRITE_TIMEOUT, params.statement_timeout);
+    if (params.configure) params.configure(handle.get());
 
     const bool by_socket = !params.socket.empty();
     const char* const host = by_socket ? nullptr : params.host.c_str();

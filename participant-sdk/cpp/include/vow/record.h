@@ -41,8 +41,8 @@
 #include <vector>
 
 #include "vow/branch.h"
+#include "vow/error.h"
 #include "vow/export.h"
-#include "vow/outcome.h"
 
 namespace vow::record {
 
@@ -162,6 +162,20 @@ class VOW_EXPORT store {
   /// Returns true if the branch's row may have expired, which implies that a commit of it was confirmed
   /// earlier.
   [[nodiscard]] virtual bool is_below_expiry_bound(const preparation& /*id*/) { return false; }
+
+  /// State of the oldest messages in vow_outbox.
+  struct outbox_summary {
+    std::int64_t messages = 0;            ///< At most 10,000.
+    std::chrono::milliseconds oldest{0};  ///< Age of the oldest message.
+    std::int64_t blocked = 0;             ///< Number of messages with an error.
+    std::string blocked_id{};             ///< Of the oldest message with an error.
+    std::string blocked_topic{};          ///< Of that message.
+    std::string blocked_error{};          ///< Of that message.
+  };
+  /// Returns the state of vow_outbox, or nullopt if there is no such table.
+  [[nodiscard]] virtual std::optional<outbox_summary> summarize_outbox() { return std::nullopt; }
+  /// Same as remove_expired(), for the rows of vow_inbox that are older than 14 days.
+  virtual bool remove_expired_inbox_rows() { return false; }
 };
 
 /// Returns the outcome of a one-phase commit. If the branch has no row, ensures that it can never commit.

@@ -4,10 +4,13 @@
 
 #include <atomic>
 #include <cstdint>
+#include <exception>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <string>
+#include <string_view>
 #include <type_traits>
 #include <utility>
 #include <vector>
@@ -17,6 +20,7 @@
 #include "vow/database.h"
 #include "vow/doctor.h"
 #include "vow/export.h"
+#include "vow/message.h"
 #include "vow/row.h"
 
 namespace vow {
@@ -31,7 +35,8 @@ enum class StepMode : std::uint8_t;
 class Transaction;
 }  // namespace sdk
 
-/// The scope of a row operation: a transaction, or an action's callback identified by its branch_info.
+/// The scope of a row operation, publish() or once(): a transaction, or an action's callback identified by
+/// its branch_info.
 class VOW_EXPORT row_scope {
  public:
   /// Constructs the scope of a transaction.
@@ -41,6 +46,15 @@ class VOW_EXPORT row_scope {
 
  private:
   friend class resource;
+  [[nodiscard]] std::string xid() const;
+  // Returns the transaction for whose branches a message must wait, or an empty string.
+  [[nodiscard]] std::string awaited_xid() const;
+  [[nodiscard]] std::string traceparent() const;
+  // Throws misuse unless a row in the resource would commit if and only if the scope's work does.
+  void require_writable(const std::string& resource_name, std::string_view call) const;
+  // Makes the transaction or callback fail with `cause`, even if the application catches it.
+  void prevent_commit(const std::exception_ptr& cause) const;
+
   sdk::Transaction* transaction_ = nullptr;
   const branch_info* step_ = nullptr;
 };
@@ -94,6 +108,22 @@ class VOW_EXPORT resource {
   /// Same as above, for a service that received the lock's name and token from the holder.
   void fence(tx& txn, const std::string& lock_name, std::uint64_t token);
 
+  // The next two functions insert a row that commits with the work of `scope`: a transaction, or a saga step,
+  // compensation, confirm or cancel in this database. They throw misuse for an invalid argument, and in a
+  // try, a hook or a read-only branch. After any exception, that work cannot commit. The first call creates
+  // the tables if necessary. Like any insert, they may change the connection's last insert ID. See
+  // docs/guide/messages.md.
+
+  /// Publishes a message, which a relay (relay.h) delivers at least once if the work commits, and otherwise
+  /// never. Returns its ID. To receive the messages of a topic and key in commit order, publish after writing
+  /// or locking the row that they describe. `key` has 1 to 255 bytes of UTF-8, and `payload` at most 512 KiB.
+  std::string publish(row_scope scope, std::string_view topic, std::string_view key, std::string_view payload,
+                      const message_headers& attached = {});
+  /// Records that `consumer` has processed the message `id`. Returns false if it has done so before, within
+  /// 14 days; the caller must then skip the message's effect. Acknowledge the message only after the commit,
+  /// even if it is a duplicate.
+  [[nodiscard]] bool once(row_scope scope, const std::string& consumer, const std::string& id);
+
   /// Registers an action with effects outside the database, which stores only the action's state. Call it at
   /// startup. Throws misuse if the database does not support actions.
   [[nodiscard]] action hooks(std::string name, hook prepare, hook commit, hook rollback);
@@ -125,7 +155,11 @@ class VOW_EXPORT resource {
  private:
   [[nodiscard]] bool access_row(row_scope scope, const row_request& request);
   void require_version(row_scope scope, const row_request& request);
+  // Returns the table of a fence, publish or once request. Only the first call accesses the database.
+  [[nodiscard]] std::string table_for(row_request::kind operation);
+  [[nodiscard]] std::string message_table(row_scope scope, row_request::kind operation);
   friend class action;
+  friend class relay;
   friend class sdk::Transaction;
   friend std::vector<finding> doctor(resource& target);
   [[nodiscard]] sdk::Actions& actions();
@@ -135,8 +169,8 @@ class VOW_EXPORT resource {
   std::shared_ptr<sdk::ClientCore> core_;
   const std::string name_;
   std::shared_ptr<database> database_;
-  std::mutex fence_mutex_;
-  std::string fence_table_;  // guarded by fence_mutex_; empty until the first fence()
+  std::mutex tables_mutex_;
+  std::map<row_request::kind, std::string> tables_;  // guarded by tables_mutex_
   std::once_flag first_action_;
   std::shared_ptr<sdk::Actions> actions_;
   std::atomic<bool> has_actions_{false};

@@ -1,5 +1,5 @@
 /// @file
-/// Row keys and row operations for the locks and version checks in resource.h.
+/// Row keys and row operations for the locks, version checks and messages in resource.h.
 #pragma once
 
 #include <compare>
@@ -38,7 +38,7 @@ class column_value {
 /// A map from key columns to their values, such as {{"shop", 3}, {"item", "tea"}}.
 using row_key = std::map<std::string, column_value>;
 
-/// A lock or version check on one row, which a database adapter executes.
+/// A lock, version check or insert of one row, which a database adapter executes.
 struct row_request {
   /// The operation on the row.
   enum class kind : std::uint8_t {
@@ -47,13 +47,19 @@ struct row_request {
     expect,       ///< takes a shared lock if the row has `version`
     advance,      ///< increments the version if the row has `version`
     fence,        ///< locks or inserts the row and sets its token to `version`, unless the token is greater
+    publish,      ///< inserts the row into vow_outbox, with `values`
+    once,         ///< inserts the row into vow_inbox; the result is false if it exists
   };
   kind operation = kind::lock;
   std::string table;  ///< may be schema-qualified, as in "shop.account"
   row_key key;
   column_value version = 0;  ///< used by expect, advance and fence
+  /// The other columns for publish. `payload` is binary, and the rest are text.
+  std::map<std::string, std::string> values{};
   /// Returns whether the operation checks the row's version.
   [[nodiscard]] bool has_version() const { return operation == kind::expect || operation == kind::advance; }
+  /// Returns whether the operation writes to the outbox or the inbox.
+  [[nodiscard]] bool is_message() const { return operation == kind::publish || operation == kind::once; }
 };
 
 }  // namespace vow

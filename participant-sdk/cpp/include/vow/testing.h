@@ -22,7 +22,7 @@
 #include <vector>
 
 #include "vow/client.h"
-#include "vow/outcome.h"
+#include "vow/error.h"
 #include "vow/testing/step.h"
 
 namespace vow::testing {

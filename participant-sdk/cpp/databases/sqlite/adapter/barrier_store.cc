@@ -65,18 +65,17 @@ void run(const Database& db, const record::store::transaction& work, sqlite3* co
 
 std::string RecordStore::create(const sql::TableSchema& schema) {
   const std::string name(schema.name);
-  between_branches(db_, "cannot create the table " + name, {},
-                   [&](Engine& conn) { run_script(conn, std::string(schema.sqlite)); });
+  between_branches(db_, "cannot create the table " + name, {}, [&](Engine& conn) {
+    if (records::table_exists(conn, schema)) return;
+    sqlite::Transaction txn(conn);
+    run_script(conn, std::string(schema.sqlite));
+    txn.commit();
+  });
   return "main." + name;
 }
 
 void RecordStore::create_table() {
-  between_branches(db_, access_failed, {}, [](Engine& conn) {
-    if (records::table_exists(conn)) return;
-    sqlite::Transaction txn(conn);
-    records::create_table(conn);
-    txn.commit();
-  });
+  create(sql::branch_schema);
   table(sql::expiry_schema);
 }
 
@@ -110,6 +109,14 @@ void RecordStore::transact(const preparation& id, const transaction& work) {
 void RecordStore::with_table(const std::string&, const TableUse& use) {
   between_branches(db_, access_failed, {}, [&](Engine& conn) {
     if (records::table_exists(conn)) use([&](const std::string& sql) { return query_all(conn, sql); });
+  });
+}
+
+void RecordStore::if_table_exists(const sql::TableSchema& schema, const NamedTableUse& use) {
+  const std::string name(schema.name);
+  between_branches(db_, "cannot scan the table " + name, {}, [&](Engine& conn) {
+    if (!records::table_exists(conn, schema)) return;
+    use([&](const std::string& sql) { return query_all(conn, sql); }, "main." + name);
   });
 }
 

@@ -32,11 +32,12 @@ void check_tables(Engine& conn, std::vector<finding>& findings) {
                           "no action is needed"});
     }
 
-    if (held && target.can_have_triggers() && target.guards != guards::per_table) {
+    if (held && target.can_have_triggers() && target.guards != guards::needed_by(target)) {
       findings.push_back(
           {severity::warning, "VOW-5162",
-           name + " has " + std::to_string(target.guards) +
-               " of its 3 guard triggers: writes are not blocked while a branch is prepared",
+           name + " has " + std::to_string(target.guards) + " of its " +
+               std::to_string(guards::needed_by(target)) +
+               " guard triggers: writes are not blocked while a branch is prepared",
            "do not write to it until the branch finishes; the next branch creates the triggers"});
     }
   }
@@ -79,6 +80,8 @@ std::vector<finding> check(sqlite3* connection, const std::string& version_colum
   if (!has_wrong_schema) check_tables(conn, findings);
   check_own_table(conn, sql::fence_schema, findings);
   check_own_table(conn, sql::expiry_schema, findings);
+  check_own_table(conn, sql::outbox_schema, findings);
+  check_own_table(conn, sql::inbox_schema, findings);
 
   const std::string tables =
       "SELECT t.name, EXISTS (SELECT 1 FROM pragma_table_xinfo(t.name, 'main') "

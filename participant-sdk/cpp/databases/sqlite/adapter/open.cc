@@ -3,6 +3,7 @@
 
 #include "participant-sdk/cpp/databases/sqlite/adapter/barrier_store.h"
 #include "participant-sdk/cpp/databases/sqlite/adapter/check.h"
+#include "participant-sdk/cpp/databases/sqlite/adapter/outbox.h"
 #include "participant-sdk/cpp/databases/sqlite/errors.h"
 #include "participant-sdk/cpp/databases/sqlite/xa/phase_two.h"
 #include "participant-sdk/cpp/databases/sqlite/xa/xa_branch.h"
@@ -15,7 +16,13 @@ namespace {
 class Participant final : public vow::database {
  public:
   Participant(std::string path, options opts)
-      : database_(std::move(path), std::move(opts)), records_(database_, database_.config().retention) {}
+      : database_(std::move(path), std::move(opts)), records_(database_, database_.config().retention) {
+    // Create these tables before their first use, because that occurs in a branch, which holds the only
+    // connection and cannot change the schema.
+    for (const sql::TableSchema* schema : sql::table_schemas) {
+      if (schema->is_written_by_work) records_.create(*schema);
+    }
+  }
 
   void attach(const std::string& resource, const std::function<void()>&) override {
     records_.set_resource(resource);
@@ -36,11 +43,10 @@ class Participant final : public vow::database {
     return sqlite::run_with_file_lock(database_, task);
   }
   record::store* records() override { return &records_; }
-  std::string create_fence_table() override {
-    database_.wants_fence_table = true;
-    return "vow_fence";
-  }
   std::vector<finding> diagnose() override { return check(database_); }
+  std::shared_ptr<sql::Outbox> open_outbox(const std::stop_token& stop) override {
+    return make_outbox(database_, stop);
+  }
 
  private:
   sqlite::Database database_;

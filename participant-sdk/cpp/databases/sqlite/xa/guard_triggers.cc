@@ -1,6 +1,7 @@
 #include "participant-sdk/cpp/databases/sqlite/xa/guard_triggers.h"
 
 #include <array>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -10,7 +11,7 @@ namespace vow::sqlite {
 namespace guards {
 namespace {
 
-constexpr std::array<std::string_view, per_table> events{"INSERT", "UPDATE", "DELETE"};
+constexpr std::array<std::string_view, 3> events{"INSERT", "UPDATE", "DELETE"};
 constexpr std::string_view is_held =
     "EXISTS (SELECT 1 FROM vow_branch WHERE state = 'prepared' AND kind = 'xa')";
 constexpr std::string_view message =
@@ -34,7 +35,7 @@ void create_triggers(Engine& database, const Table& target) {
                     "SELECT coalesce(max(CAST(substr(name, 11) AS INTEGER)), 0) + 1 FROM main.sqlite_schema "
                     "WHERE type = 'trigger' AND name LIKE 'vow\\_guard\\_%' ESCAPE '\\'");
 
-  for (const std::string_view event : events) {
+  for (const std::string_view event : std::span(events).first(needed_by(target))) {
     run_script(database, "CREATE TRIGGER main.vow_guard_" + std::to_string(number) + "_" +
                              std::string(event) + " BEFORE " + std::string(event) + " ON " +
                              sql_quote(target.name) + " WHEN " + std::string(is_held) +
@@ -44,6 +45,8 @@ void create_triggers(Engine& database, const Table& target) {
 
 }  // namespace
 
+std::size_t needed_by(const Table& target) { return is_message_table(target.name) ? 1 : events.size(); }
+
 std::int64_t count(Engine& database) {
   return query_integer(database,
                        "SELECT count(*) FROM main.sqlite_schema WHERE type = 'trigger' AND name LIKE "
@@ -52,7 +55,7 @@ std::int64_t count(Engine& database) {
 
 void create_missing(Engine& database, const Tables& schema) {
   for (const auto& [name, target] : schema.all()) {
-    if (target.can_have_triggers() && target.guards != per_table) create_triggers(database, target);
+    if (target.can_have_triggers() && target.guards != needed_by(target)) create_triggers(database, target);
   }
 }
 

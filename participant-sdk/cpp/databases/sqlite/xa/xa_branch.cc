@@ -16,11 +16,8 @@ XaBranch::XaBranch(Database& db, preparation id, Database::Clock::time_point unt
 }
 
 bool XaBranch::access_row(const row_request& request) {
-  if (request.operation == row_request::kind::fence && db_.schema().find(request.table) == nullptr) {
-    db_.wants_fence_table = true;
-    throw failures::no_fence_table(id_, db_.path());
-  }
-  holds_locks_ = holds_locks_ || request.operation != row_request::kind::advance;
+  const bool only_writes = request.operation == row_request::kind::advance || request.is_message();
+  holds_locks_ = holds_locks_ || !only_writes;
   return db_.execute_row_request(request);
 }
 

@@ -1,0 +1,30 @@
+// The HTTP server of `vow relay`, with /metrics, /livez and /readyz. It has no authentication.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "common/base/endpoint.h"
+
+#include "vow/relay.h"
+
+namespace vow::cli {
+
+using RelayStatuses = std::map<std::string, relay_status>;  // by resource
+
+class RelayMonitor {
+ public:
+  // Calls `statuses` on the server's threads. Throws CommandFailed if it cannot listen.
+  RelayMonitor(const Endpoint& address, std::function<RelayStatuses()> statuses);
+  ~RelayMonitor();
+
+  [[nodiscard]] std::string address() const;
+
+ private:
+  struct Server;
+  std::unique_ptr<Server> server_;
+};
+
+}  // namespace vow::cli
