@@ -4,6 +4,7 @@ import functools
 import threading
 
 from conformance.fixture import SHORT_TIMEOUT_MS, ConformanceTest, background, for_each_adapter, for_each_sdk, nightly
+from conformance.messages.outbox import once
 from conformance.pooler import Pooler
 from conformance.program import Database
 from conformance.transfers import MESSAGES, statements
@@ -136,6 +137,18 @@ class Standby(ConformanceTest):
 
             self.assertEqual(transfer.wait(self.initiator, saga).get("state"), "compensated" if refuse else "completed")
             self.bank.check()
+
+    @nightly
+    def test_once_does_not_acknowledge_a_duplicate(self):
+        def consume(message_id):
+            return self.service.post("/local", sql=[once("invoicer", message_id)])["outcome"]
+
+        self.assertEqual(consume("creates the table"), "committed")
+        with primary().cancelling_waits():
+            self.assertNotEqual(consume("a"), "committed")
+            self.assertEqual(self.service.database.query("SELECT id FROM vow_inbox WHERE id = 'a'"), ["a"])
+            self.assertNotEqual(consume("a"), "committed", "a failover would lose the acknowledged effect")
+        self.assertEqual(consume("a"), "committed")
 
     def test_other_warnings_do_not_fail_a_branch(self):
         self.service.database.query(

@@ -184,7 +184,9 @@ class RegisteredInitiator(ConformanceTest):
         for modes in [(first, second) for first in initiator.modes for second in service.modes]:
             for extra, outcome in (({}, "committed"), ({"fail": True}, "rolled_back")):
                 transfer = bank.transfer(modes)
+                begin = initiator.trap("before", MESSAGES["begin_registered"], lambda: True)
                 self.assert_outcome(transfer.run(transfer.work() | extra, registered=True), outcome)
+                self.assertTrue(begin.done.is_set(), "the transaction was not registered")
 
     @nightly
     @on_postgres
