@@ -4,6 +4,7 @@
 Environment: LISTEN, DATABASE, CHARGES, VOW_ENDPOINTS, VOW_PROCESS.
 """
 
+import json
 import os
 from typing import Any
 
@@ -43,6 +44,11 @@ def withdraw(db: Connection, charge: dict[str, Any]) -> None:
         raise HTTPException(402, f"{charge['owner']} has insufficient funds for a charge of {charge['amount']} cents")
 
 
+def announce(charge: dict[str, Any]) -> None:
+    """Publishes the payment. The relay delivers it if and only if the order commits."""
+    accounts.publish("payment-received", charge["owner"], json.dumps(charge))
+
+
 def reserve(db: Connection, charge: dict[str, Any]) -> None:
     withdraw(db, charge)
     db.execute("UPDATE account SET reserved = reserved + %(amount)s WHERE owner = %(owner)s", charge)
@@ -50,6 +56,7 @@ def reserve(db: Connection, charge: dict[str, Any]) -> None:
 
 def capture(db: Connection, charge: dict[str, Any]) -> None:
     db.execute("UPDATE account SET reserved = reserved - %(amount)s WHERE owner = %(owner)s", charge)
+    announce(charge)
 
 
 def release(db: Connection, charge: dict[str, Any]) -> None:
@@ -59,6 +66,7 @@ def release(db: Connection, charge: dict[str, Any]) -> None:
 
 def charge_with_xa(charge: dict[str, Any]) -> None:
     withdraw(accounts.connection(), charge)
+    announce(charge)
 
 
 # XA locks the account until the transaction finishes. A reservation lets other transactions charge it in the

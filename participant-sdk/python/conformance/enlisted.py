@@ -24,7 +24,7 @@ class Enlisted:
         is_async = parsed.get_dialect().is_async
         engine = create_async_engine(parsed) if is_async else create_engine(parsed)
 
-        self._run: Callable[[Any], object] = lambda function: (
+        self._run: Callable[[Any], Any] = lambda function: (
             client.loop.run(greenlet_spawn(function)) if is_async else function()
         )
         self._engine: Any = getattr(engine, "sync_engine", engine).execution_options(isolation_level="AUTOCOMMIT")
@@ -37,12 +37,23 @@ class Enlisted:
 
     cursor = connection
 
-    def execute(self, statement: str) -> None:
-        def execute() -> None:
-            with self._engine.connect() as connection:
-                connection.exec_driver_sql(statement, execution_options={"no_parameters": True})
+    def _call(self, function: Callable[[Any], Any]) -> Any:
+        """Calls the function with a new connection of the engine."""
 
-        self._run(execute)
+        def call() -> Any:
+            with self._engine.connect() as connection:
+                return function(connection)
+
+        return self._run(call)
+
+    def execute(self, statement: str) -> None:
+        self._call(lambda connection: connection.exec_driver_sql(statement, execution_options={"no_parameters": True}))
+
+    def publish(self, topic: str, key: str, payload: str | bytes, headers: dict[str, str] | None) -> str:
+        return str(self._call(lambda session: self._database.publish(topic, key, payload, headers, session=session)))
+
+    def once(self, consumer: str, id: str) -> bool:
+        return bool(self._call(lambda session: self._database.once(consumer, id, session=session)))
 
     @contextlib.contextmanager
     def local(self) -> Iterator["Enlisted"]:

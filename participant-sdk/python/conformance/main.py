@@ -34,26 +34,8 @@ ROUTES: dict[str, Json] = {
 }
 
 
-def execute(connection: Any, statements: list[str]) -> None:
-    span = trace.get_current_span().get_span_context()
-    trace_id = trace.format_trace_id(span.trace_id) if span.is_valid else ""
-    for statement in statements:
-        try:
-            connection.cursor().execute(statement.replace("{trace}", trace_id))
-        except Exception:
-            if not statement.startswith("-- ignore"):
-                raise
-
-
-def execute_step(connection: Any, input: Json) -> object:
-    execute(connection, input["execute"])
-    if input.get("refuse"):
-        raise vow.Refused("the account is closed")
-    return input["compensate"]
-
-
-def compensate_step(connection: Any, input: Json, output: list[str]) -> None:
-    execute(connection, output)
+def ignoring_errors(condition: object) -> contextlib.suppress:
+    return contextlib.suppress(Exception) if condition else contextlib.suppress()
 
 
 def run_saga(saga: vow.Saga, elements: list[Json]) -> list[object]:
@@ -96,18 +78,54 @@ class Bank:
 
         self.transfer = self.database.tcc(
             "transfer",
-            lambda connection, payload: execute(connection, payload["try"]),
-            lambda connection, payload: execute(connection, payload["confirm"]),
-            lambda connection, payload: execute(connection, payload["cancel"]),
+            lambda connection, payload: self.execute(connection, payload["try"]),
+            lambda connection, payload: self.execute(connection, payload["confirm"]),
+            lambda connection, payload: self.execute(connection, payload["cancel"]),
         )
-        register_step = self.database.step("apply", compensate=compensate_step)
-        register_step(execute_step)
+        register_step = self.database.step("apply", compensate=self.compensate_step)
+        register_step(self.execute_step)
         client.saga(name)(run_saga)
         self.database.check()
 
+    def execute(self, connection: Any, statements: list[str]) -> None:
+        span = trace.get_current_span().get_span_context()
+        trace_id = trace.format_trace_id(span.trace_id) if span.is_valid else ""
+        message_id = ""
+
+        for template in statements:
+            statement = template.replace("{trace}", trace_id).replace("{message}", message_id)
+            if statement.startswith("-- publish "):
+                message_id = self.publish(json.loads(statement.removeprefix("-- publish ")))
+            elif statement.startswith("-- once "):
+                if not self.once(json.loads(statement.removeprefix("-- once "))):
+                    return
+            else:
+                with ignoring_errors(statement.startswith("-- ignore")):
+                    connection.cursor().execute(statement)
+
+    def publish(self, call: Json) -> str:
+        payload = bytes.fromhex(call["payload_hex"]) if "payload_hex" in call else call["payload"]
+        with ignoring_errors(call.get("ignore")):
+            return self.database.publish(call["topic"], call["key"], payload, call.get("headers"))
+        return ""
+
+    def once(self, call: Json) -> bool:
+        with ignoring_errors(call.get("ignore")):
+            return self.database.once(call["consumer"], call["id"])
+        return True
+
+    def execute_step(self, connection: Any, input: Json) -> object:
+        self.execute(connection, input["execute"])
+        if input.get("refuse"):
+            raise vow.Refused("the account is closed")
+        return input["compensate"]
+
+    def compensate_step(self, connection: Any, input: Json, output: list[str]) -> None:
+        self.execute(connection, output)
+
     def perform(self, work: Json) -> None:
         if "xa" in work:
-            execute(self.database.connection(), work["xa"])
+            self.execute(self.database.connection(), work["xa"])
         if "tcc" in work:
             self.transfer(work["tcc"])
         if "saga" in work:
@@ -153,7 +171,16 @@ class Bank:
         name = request["name"]
         with self.database.local() as connection:
             self.database.fence((name, int(request["token"])) if "token" in request else self.locks[name])
-            execute(connection, request["sql"])
+            self.execute(connection, request["sql"])
+        return {"outcome": "committed"}
+
+    def local(self, request: Json) -> Json:
+        with self.database.local() as connection:
+            self.execute(connection, request["sql"])
+        return {"outcome": "committed"}
+
+    def outside(self, request: Json) -> Json:
+        self.execute(None, request["sql"])
         return {"outcome": "committed"}
 
     def start(self, request: Json) -> Json:
@@ -177,7 +204,7 @@ def handle(bank: Bank | vow.Error, path: str, request: Json, traceparent: str) -
     if isinstance(bank, vow.Error):
         return error_response(bank)
     if path in ROUTES:
-        with contextlib.suppress(Exception) if request.get("catch") else contextlib.nullcontext():
+        with ignoring_errors(request.get("catch")):
             bank.perform(request)
         return {}
 

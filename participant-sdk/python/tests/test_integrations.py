@@ -83,4 +83,4 @@ threading.Thread(target=server.run, daemon=True).start()
 while not server.started: time.sleep(0.01)
 """
     program = "\n".join([first, service, serve, *others]).replace(":8000", f":{port}")
-    assert run(program) == ("transferred\ncompleted alice\n", [2, 179])
+    assert run(program) == ("transferred\ncompleted alice\n", [1, 180])

@@ -7,6 +7,7 @@ import itertools
 import os
 import re
 import threading
+import uuid
 
 import httpx
 import pytest
@@ -15,13 +16,14 @@ from processes import ROOT, free_port, wait_until
 from sqlalchemy import StaticPool, create_engine, event, select, text
 from sqlalchemy.exc import DBAPIError, IntegrityError, StatementError
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
-from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
-from sqlalchemy.util import greenlet_spawn
+from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, scoped_session
+from sqlalchemy.util import await_only, greenlet_spawn
 
 import vow
 from vow import wsgi
 from vow.httpx import Transport
 from vow.sqlalchemy import enlist, exempt
+from vow.testing import take_messages
 
 BLOCKING = ["postgresql+psycopg", "postgresql+psycopg2", "mysql+pymysql", "mysql+mysqldb"]
 ASYNCHRONOUS = ["postgresql+psycopg_async", "postgresql+asyncpg", "mysql+aiomysql"]
@@ -94,6 +96,13 @@ class Shop:
         with self.session() as session:
             session.get(Account, account, with_for_update=True).balance += amount
             session.commit()
+
+    def publish(self, key, session):
+        return self.database.publish("account-changed", key, "{}", session=session)
+
+    def published(self):
+        """Removes the messages, and returns their keys."""
+        return [message.key for message in take_messages(self.database)]
 
     def balances(self):
         """Returns the balances. Fails if a transaction keeps one locked."""
@@ -576,6 +585,137 @@ def test_full_pool_is_transient_and_dispose_keeps_the_enlistment(shop):
         shop.run(lambda: shop.add(1, 10), max_attempts=1)
     shop.run(lambda: shop.add(1, 10))
     assert shop.balances() == [110, 100]
+
+
+@some_drivers
+def test_message_gets_its_position_after_the_row_lock(shop):
+    def overwrite(balance, prepare=lambda session: None):
+        with shop.session() as session:
+            session.get(Account, 1).balance = balance
+            prepare(session)
+            shop.database.publish("account-changed", 1, str(balance), session=session)
+            session.commit()
+
+    # Another transaction commits just before the first one sends its update.
+    def overtake(session):
+        def commit_other(*_):
+            with vow.without_transaction():
+                wait_for_thread(lambda: shop.run(lambda: overwrite(2)))
+
+        event.listen(session, "before_flush", commit_other, once=True)
+
+    def wait_for_thread(function):
+        if shop.driver in ASYNCHRONOUS:
+            await_only(asyncio.to_thread(function))
+        else:
+            function()
+
+    shop.run(lambda: overwrite(1, overtake))
+    assert [message.payload for message in take_messages(shop.database)] == [b"2", b"1"]
+    assert shop.balances() == [1, 100]
+
+
+@all_drivers
+def test_messages_follow_their_session(shop):
+    def work():
+        with shop.session() as session:
+            shop.publish("rolled back", session)
+            session.rollback()
+
+            with contextlib.suppress(KeyError), session.begin_nested():
+                shop.publish("nested", session)
+                raise KeyError
+            shop.publish("kept", session)
+            session.commit()
+
+            session.add(Account(id=1, balance=0))
+            with pytest.raises(IntegrityError):
+                shop.publish("failed flush", session)
+            session.rollback()
+
+        with shop.engine.connect() as connection:
+            shop.publish("Müller/€", connection)
+            connection.commit()
+
+        scoped = scoped_session(lambda: Session(shop.engine.execution_options(logging_token="copy")))
+        scoped.execute(text(CREDIT))
+        shop.publish(uuid.UUID(int=1), scoped)
+        scoped.commit()
+
+    shop.run(work)
+    assert shop.published() == ["kept", "Müller/€", str(uuid.UUID(int=1))]
+
+
+@some_drivers
+def test_mistakes_with_messages_prevent_the_commit(shop):
+    def after_the_commit(session):
+        shop.publish("k", session)
+
+    def in_after_commit_event(session):
+        event.listen(session, "after_commit", lambda _: shop.publish("k", session))
+        session.commit()
+
+    def through_second_session(session):
+        session.execute(text(CREDIT))
+        with shop.session() as other:
+            shop.publish("k", other)
+
+    mistakes = [
+        (after_the_commit, "VOW-5069.*before the commit of their session"),
+        (in_after_commit_event, "'committed' state"),
+        (through_second_session, "VOW-5068"),
+        (lambda session: shop.publish("k", None), "VOW-5080.*session=session"),
+        (lambda session: shop.publish(Account().id, session), "VOW-5080.*flush"),
+        (lambda session: shop.database.publish("t", "k", {}, session=session), "VOW-5080.*json.dumps"),
+    ]
+
+    def work(mistake):
+        shop.add(1, 10)
+        with shop.session() as session, contextlib.suppress(Exception):
+            mistake(session)
+
+    for mistake, message in mistakes:
+        with pytest.raises(Exception, match=message):
+            shop.run(functools.partial(work, mistake))
+    assert (shop.balances(), shop.published()) == ([100, 100], [])
+
+
+@drivers("postgresql+asyncpg", "postgresql+psycopg_async", "mysql+aiomysql")
+def test_asynchronous_consumer(shop):
+    database = shop.database
+
+    async def consume(fails=False):
+        async with database.local(), AsyncSession(shop.async_engine) as session:
+            if await database.once("bank", "m", session=session):
+                await session.execute(text(CREDIT))
+                await shop.publish("credited", session)
+                await (session.rollback() if fails else session.commit())
+
+    async def forget_await(block):
+        async with block, AsyncSession(shop.async_engine) as session, session.begin():
+            if call := database.once("bank", "m", session=session):
+                await session.execute(text(CREDIT))
+            call.close()
+
+    async def cancel_begin():
+        task = asyncio.create_task(consume())
+        await asyncio.sleep(0)
+        task.cancel()
+        await asyncio.wait([task])
+        assert task.cancelled()
+
+    shop.wait(cancel_begin())
+    shop.wait(consume(fails=True))
+    assert (shop.balances(), shop.published()) == ([100, 100], [])
+
+    shop.wait(consume())
+    shop.wait(consume())
+    for block in (database.local(), shop.client.transaction()):
+        with pytest.raises(vow.Misuse, match="await the call"):
+            shop.wait(forget_await(block))
+
+    assert (shop.balances(), shop.published()) == ([110, 100], ["credited"])
+    assert shop.server.query(shop.name, "select duplicates from vow_inbox") == ["1"]
 
 
 def test_engine_needs_no_coordinator_outside_transactions(postgres):

@@ -11,6 +11,7 @@ from vow._catalog import ERRORS
 from vow._drivers import mysql, postgres
 from vow._errors import fail, verdict_error
 from vow._http import Reply, parse_endpoints
+from vow._messages import new_message
 from vow._resource.markers import marker_key
 
 VECTORS = json.loads((ROOT / "participant-sdk/vectors.json").read_text())
@@ -31,6 +32,19 @@ def test_xid(case):
     xid = names.Xid(*(int(case[field]) for field in names.Xid._fields))
     assert (str(xid), names.Xid.parse(case["xid"])) == (case["xid"], xid)
     assert (xid.deadline_ms, xid.registered) == (int(case["deadline_ms"]), case["registered"])
+
+
+@each("messages")
+def test_message(case):
+    message = new_message(case["topic"], case["key"], "", case["headers"])
+    headers = {name.lower(): value for name, value in case["headers"].items()}
+    assert (message.topic, message.key, message.headers) == (case["topic"], case["key"], headers)
+
+
+@each("invalid_messages")
+def test_invalid_message(case):
+    with pytest.raises(vow.Misuse, match=f"VOW-5080: invalid message: the {case['fault']}"):
+        new_message(case["topic"], case["key"], "", case["headers"])
 
 
 @each("call_paths")

@@ -1,21 +1,21 @@
-"""The public operations of all databases: local transactions, fences, tcc actions and saga steps."""
+"""The public operations of all databases: local transactions, fences, tcc actions, saga steps and messages."""
 
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import inspect
-import math
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any, Generic, TypeVar, cast
 
 from ._drivers.link import C
 from ._errors import fail, misuse
+from ._local import LocalScope
 from ._locks import Lock
+from ._messages import Headers, Key, Payload
 from ._names import MAX_LOCK_NAME_BYTES, checked_name
 from ._resource import Resource, Work
 from ._resource.barrier import Action, DatabaseStep
-from ._transaction import CURRENT
+from ._transaction import essential
 
 T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any])
@@ -41,18 +41,9 @@ class Database(Generic[C]):
         """Closes the SDK's connections until the next use, as Client.close() does."""
         self._resource.close()
 
-    @contextlib.contextmanager
-    def local(self) -> Iterator[C]:
-        """Runs the block in an ordinary transaction of this database, which does not involve the coordinator."""
-        if attempt := CURRENT.get():
-            remedy = "remove local() to join the transaction, or commit separately in vow.without_transaction()"
-            error = misuse(f"cannot begin a local transaction of {self.name} in a transaction", remedy)
-            attempt.fail(error)
-            raise error
-
-        with self._resource.local("(local)") as work:
-            work.link.set_timeout(math.inf)
-            yield cast(C, None) if self._resource.is_borrowed else work.handle
+    def local(self) -> LocalScope[C]:
+        """Runs a `with` or `async with` block in an ordinary transaction, which does not involve the coordinator."""
+        return LocalScope(self._resource)
 
     def fence(self, lock: Lock | tuple[str, int]) -> None:
         """Raises LockLost if a later holder of the lock has written, and otherwise blocks it until the commit.
@@ -136,3 +127,25 @@ class DriverDatabase(Database[C]):
         and its cursors raise Misuse after their transaction has ended.
         """
         return self._resource.work().handle
+
+    def publish(self, topic: str, key: Key, payload: Payload, headers: Headers = None) -> str:
+        """Adds a message to the current transaction, local transaction or callback, and returns its ID.
+
+        The relay delivers the message if and only if that work commits. Publish after the write that the message
+        describes, so that the messages of a key are in commit order. Any failure prevents the commit.
+        """
+        with essential():
+            self._resource.messages.require_transaction("publish()")
+            work = self._resource.work()
+            return self._resource.messages.publish(work, work.guarded, topic, key, payload, headers)
+
+    def once(self, consumer: str, id: Key) -> bool:
+        """Records that the consumer has handled the message, and returns false if it has done so before.
+
+        Call this method in the transaction of the message's effect, and acknowledge the message only after the commit,
+        even if it is a duplicate. The record stays for 14 days. Any failure prevents the commit.
+        """
+        with essential():
+            self._resource.messages.require_transaction("once()")
+            work = self._resource.work()
+            return self._resource.messages.once(work, work.guarded, consumer, id)

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import functools
 import math
 import random
 import threading
 import time
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-from ._errors import describe
+from ._errors import Error, describe
 from ._http import REJECTIONS
 from ._names import Preparation
 from ._threads import log, spawn
@@ -20,6 +22,11 @@ if TYPE_CHECKING:
 _PAGE_SIZE = 1000
 _REPEAT_DELAY = 0.5  # before a scan that must follow soon
 _MAX_EXPIRY_BATCHES = 20
+
+
+def _in_batches(expire: Callable[[], bool]) -> bool:
+    """Calls the function for as long as its batch is full. Returns true if it reached its limit."""
+    return all(expire() for _ in range(_MAX_EXPIRY_BATCHES))
 
 
 class Recovery:
@@ -95,6 +102,7 @@ class Recovery:
         self._database.open()
         table_id = self._database.rows.table_id()
         found = self._list_branches()
+        outbox, outbox_error = self._report_outbox()
 
         # Send the listing in pages, at least one, and execute the leader's resolutions.
         errors: dict[str, str] = {}
@@ -104,7 +112,8 @@ class Recovery:
         for number, start in enumerate(range(0, len(found) or 1, _PAGE_SIZE), start=1):
             end = start + _PAGE_SIZE
             page = found[start:end]
-            response = self._reconcile(branches=page, page=number, has_more=end < len(found), table_id=table_id)
+            fields = {"table_id": table_id, **(outbox if number == 1 else {})}
+            response = self._reconcile(branches=page, page=number, has_more=end < len(found), **fields)
             if response is None:
                 return False
 
@@ -116,7 +125,17 @@ class Recovery:
         self._errors = errors
 
         has_backlog = self._expire(keep_rows, min(bounds))
+        if outbox_error:
+            raise outbox_error
         return repaired or has_new_error or has_backlog
+
+    def _report_outbox(self) -> tuple[dict[str, Any], Error | None]:
+        """Returns the fields for the first page. An error is returned too, because it must not delay the branches."""
+        try:
+            report = self._database.messages.report_outbox()
+        except Error as error:
+            return {}, error
+        return {"outbox": report} if report else {}, None
 
     def _list_branches(self) -> list[dict[str, Any]]:
         """Returns the open branches with valid names, in the form of a reconcile request."""
@@ -168,29 +187,22 @@ class Recovery:
         """Returns true while expired rows remain."""
         database = self._database
         sql = database.link_type
-        rows = database.query("reading the clock", f"select {sql.NOW} limit 1")
-        cutoff = int(rows[0][0]) - sql.RETENTION_MS
+        now_ms = int(database.query("reading the clock", f"select {sql.NOW} limit 1")[0][0])
+        cutoff = now_ms - sql.RETENTION_MS
 
         has_backlog = self._expire_rows(0, cutoff)  # One-phase commits belong to no cluster.
-        if keep_rows:
-            return has_backlog
 
         # Expire only this cluster's rows, and only below the leader's bound. The rows of an unfinished
         # commit, or of any other cluster, may be the only evidence of a commit after a restore.
-        cluster_id = self._runtime.coordinator.cluster_id
-        cutoff = min(cutoff, finished_before)
-        has_backlog |= self._expire_rows(cluster_id, cutoff)
-        if not database.without_xa:
-            has_backlog |= self._expire_markers(cluster_id, cutoff)
-        return has_backlog
+        if not keep_rows:
+            cluster_id = self._runtime.coordinator.cluster_id
+            cutoff = min(cutoff, finished_before)
+            has_backlog |= self._expire_rows(cluster_id, cutoff)
+            if not database.without_xa:
+                has_backlog |= _in_batches(functools.partial(database.markers.expire, cluster_id, cutoff))
 
-    def _expire_markers(self, cluster_id: int, cutoff: int) -> bool:
-        """Returns true if it reached its limit."""
-        for _ in range(_MAX_EXPIRY_BATCHES):
-            was_full = self._database.markers.expire(cluster_id, cutoff)
-            if not was_full:
-                return False
-        return True
+        has_backlog |= _in_batches(functools.partial(database.messages.expire_inbox, now_ms))
+        return has_backlog
 
     def _expire_rows(self, cluster_id: int, cutoff: int) -> bool:
         """Returns true if it reached its limit while it was changing barrier rows."""

@@ -32,6 +32,21 @@ def backoff(initial: float, limit: float) -> Iterator[float]:
         initial = min(2 * initial, limit)
 
 
+async def outlast_cancellation(
+    future: concurrent.futures.Future[T], on_cancel: Callable[[], None] = lambda: None
+) -> tuple[asyncio.Future[T], BaseException | None]:
+    """Waits until the future is done. Returns it, and the cancellation that has arrived meanwhile, if any."""
+    done = asyncio.wrap_future(future)
+    cancellation = None
+    while not done.done():
+        try:
+            await asyncio.wait([done])
+        except asyncio.CancelledError as raised:
+            cancellation = raised
+            on_cancel()
+    return done, cancellation
+
+
 class Workers:
     """A thread pool that grows on demand. Unlike ThreadPoolExecutor, it works while the interpreter shuts down."""
 
@@ -50,6 +65,20 @@ class Workers:
                 self._threads += 1
             self.pending += 1
             self._tasks.put(task)
+
+    def call(self, function: Callable[[], T]) -> concurrent.futures.Future[T]:
+        """Submits the function, and returns the future of its result."""
+        future: concurrent.futures.Future[T] = concurrent.futures.Future()
+
+        def execute() -> None:
+            try:
+                if future.set_running_or_notify_cancel():
+                    future.set_result(function())
+            except BaseException as error:
+                future.set_exception(error)
+
+        self.submit(execute)
+        return future
 
     def close(self) -> None:
         """Ends the threads once they have executed the queued tasks."""

@@ -12,7 +12,7 @@ import dataclasses
 import functools
 import os
 from abc import ABC, abstractmethod
-from collections.abc import Awaitable, Callable, Collection, Iterator
+from collections.abc import Awaitable, Callable, Collection, Coroutine, Iterator
 from concurrent import futures
 from typing import Any, NoReturn, TypeVar, cast
 
@@ -22,11 +22,12 @@ from ._drivers import link_type
 from ._drivers.bridge import Runner, run_on
 from ._drivers.link import REQUEST_TIMEOUT, Link, LinkOptions
 from ._errors import Error, fail, misuse, transaction_finished
+from ._messages import Headers, Key, Payload
 from ._resource import Resource, Work
 from ._resource.pools import PoolTimeout
 from ._resource.savepoint import is_write
 from ._threads import EventLoop, spawn
-from ._transaction import CURRENT, LOCAL, without_transaction
+from ._transaction import CURRENT, LOCAL, current_attempt, essential, prevent_commit, without_transaction
 from ._transaction.attempt import Watcher
 
 __all__ = [
@@ -37,6 +38,7 @@ __all__ = [
     "PoolTimeout",
     "Session",
     "Watcher",
+    "essential",
     "in_transaction",
     "reject",
     "reject_unenlisted",
@@ -109,10 +111,7 @@ def watcher(kind: type[W]) -> W | None:
 
 def reject(error: Error) -> NoReturn:
     """Raises the error, and prevents the commit even if the application catches it."""
-    for work in LOCAL.get():
-        work.fail(error)
-    if attempt := CURRENT.get():
-        attempt.fail(error)
+    prevent_commit(error)
     raise error
 
 
@@ -154,6 +153,29 @@ class EnlistedDatabase(Database[None]):
     def reject_earlier_session(self) -> NoReturn:
         """Rejects a statement of a library's session that has a connection from before the transaction."""
         reject(fail("earlier_session", self.name))
+
+    def require_transaction(self, call: str) -> None:
+        """Raises Misuse where `call`, which is "publish()" or "once()", has no transaction of this database."""
+        with essential():
+            self._resource.messages.require_transaction(call)
+
+    def must_await(self, call: str, function: Callable[[], Awaitable[T]]) -> Coroutine[Any, Any, T]:
+        """Returns a coroutine for an asynchronous publish() or once(). No commit is possible until it has finished."""
+        self.require_transaction(call)
+        transaction = self._resource.find_local() or current_attempt()
+        mistake = misuse(f"{call} on {self.name} has not finished before the commit", "await the call")
+        transaction.unawaited.append(mistake)
+
+        async def run() -> T:
+            try:
+                return await function()
+            except asyncio.CancelledError:
+                transaction.fail(mistake)
+                raise
+            finally:
+                transaction.unawaited.remove(mistake)
+
+        return run()
 
 
 class Session:
@@ -200,7 +222,46 @@ class Session:
     def rollback(self) -> None:
         self._savepoint.roll_back(self)
 
-    close = terminate = rollback
+    def close(self) -> None:
+        self._savepoint.close(self)
+
+    terminate = close
+
+    def publish(self, topic: str, key: Key, payload: Payload, headers: Headers = None) -> str:
+        """Publishes a message as a write of this session. The library must have sent its own changes before."""
+        with self._essential():
+            return self._work.resource.messages.publish(self._work, self._write_message, topic, key, payload, headers)
+
+    def once(self, consumer: str, id: Key) -> bool:
+        """Records a message as a write of this session, and returns false if it is a duplicate."""
+        with self._essential():
+            was_owner = self._savepoint.is_owned_by(self)
+            is_new = self._work.resource.messages.once(self._work, self._write_message, consumer, id)
+
+            # Keep the update of a duplicate's row, because the application sees no reason to commit the session.
+            if not is_new and not was_owner:
+                self.commit()
+            return is_new
+
+    @contextlib.contextmanager
+    def _essential(self) -> Iterator[None]:
+        """Extends essential() to a thread that has lost the context."""
+        try:
+            with essential():
+                yield
+        except BaseException as error:
+            if self._is_live:
+                self._work.fail(error)
+            raise
+
+    def _write_message(self, statement: Callable[[], T]) -> T:
+        is_alone = not self.autocommit and not self._savepoint.has_own_writes(self)
+        result = self.run(None, statement)
+
+        # After `commit(); publish(); close()`, the transaction would commit the writes without their message.
+        if is_alone:
+            self._savepoint.expect_end(self)
+        return result
 
     def after_commit(self, callback: Callable[[], object]) -> None:
         """Calls the function once the transaction has really committed. It is lost in a crash."""

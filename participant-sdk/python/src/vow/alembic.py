@@ -2,7 +2,7 @@
 
 __all__ = ["include_name"]
 
-_TABLES = frozenset({"vow_branch", "vow_expiry", "vow_fence", "vow_xa"})
+_TABLES = frozenset({"vow_branch", "vow_expiry", "vow_fence", "vow_inbox", "vow_outbox", "vow_xa"})
 
 
 def include_name(name: str | None, type_: str, parent_names: object) -> bool:

@@ -9,14 +9,28 @@ from __future__ import annotations
 import contextlib
 import functools
 import weakref
-from collections.abc import Awaitable, Callable, Collection
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from collections.abc import Awaitable, Callable, Collection, Coroutine
+from typing import TYPE_CHECKING, Any, TypeVar, cast, overload
 
-from sqlalchemy import Dialect, Engine, NullPool, Pool, SingletonThreadPool, StaticPool, event, exc, inspect, orm, util
+from sqlalchemy import (
+    Connection,
+    Dialect,
+    Engine,
+    NullPool,
+    Pool,
+    SingletonThreadPool,
+    StaticPool,
+    event,
+    exc,
+    inspect,
+    orm,
+    util,
+)
 from sqlalchemy.pool import PoolProxiedConnection
 
 from ._client import Client
 from ._errors import fail, misuse
+from ._messages import Headers, Key, Payload
 from .adapter import (
     Adapter,
     Cursor,
@@ -24,6 +38,7 @@ from .adapter import (
     Loan,
     PoolTimeout,
     Session,
+    essential,
     in_transaction,
     reject,
     reject_unenlisted,
@@ -31,9 +46,12 @@ from .adapter import (
 )
 
 if TYPE_CHECKING:
-    from sqlalchemy.ext.asyncio import AsyncEngine
+    from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine, AsyncSession, async_scoped_session
 
-__all__ = ["enlist", "exempt"]
+    _Writer = orm.Session | orm.scoped_session[Any] | Connection
+    _AsyncWriter = AsyncSession | async_scoped_session[Any] | AsyncConnection
+
+__all__ = ["EnlistedEngine", "enlist", "exempt"]
 
 T = TypeVar("T")
 _ROLLED_BACK = "vow_rolled_back"  # marks an object whose insert was rolled back after the commit of its session
@@ -41,6 +59,9 @@ _ROLLED_BACK = "vow_rolled_back"  # marks an object whose insert was rolled back
 # The database of each enlisted engine, or None for an exempt one. The key is the dialect, because the copies that
 # Engine.execution_options() returns share it.
 _declared: weakref.WeakKeyDictionary[Dialect, EnlistedDatabase | None] = weakref.WeakKeyDictionary()
+
+# The sessions of Vow on which each outermost transaction of the ORM has called publish() or once().
+_publishers: weakref.WeakKeyDictionary[orm.SessionTransaction, set[Session]] = weakref.WeakKeyDictionary()
 
 
 def enlist(
@@ -51,7 +72,7 @@ def enlist(
     lock_timeout: float = 2,
     allow_non_durable: bool = False,
     ignored_findings: Collection[str] = (),
-) -> EnlistedDatabase:
+) -> EnlistedEngine:
     """Makes the engine's sessions and connections join the current transaction, step or TCC callback.
 
     Other work is unchanged. All processes that use the database must give it the same name. This function does not
@@ -62,11 +83,10 @@ def enlist(
         message = f"cannot enlist {name}: with {type(engine.pool).__name__}, other work could commit a transaction"
         raise misuse(message, "use the default pool, or NullPool")
 
-    adapter = _AsyncAdapter(engine) if engine.dialect.is_async else _Adapter(engine)
-    database = EnlistedDatabase(
+    database = EnlistedEngine(
         client,
         name,
-        adapter,
+        engine,
         lock_timeout=lock_timeout,
         allow_non_durable=allow_non_durable,
         ignored_findings=ignored_findings,
@@ -80,6 +100,97 @@ def enlist(
 def exempt(engine: Engine | AsyncEngine) -> None:
     """Lets the engine run statements during transactions. They commit by themselves, and again in each retry."""
     _declared[_undeclared(engine).dialect] = None
+
+
+class EnlistedEngine(EnlistedDatabase):
+    """The database of an enlisted engine, as enlist() returns it."""
+
+    def __init__(self, client: Client, name: str, engine: Engine, **options: Any) -> None:
+        adapter = _AsyncAdapter(engine) if engine.dialect.is_async else _Adapter(engine)
+        super().__init__(client, name, adapter, **options)
+        self._engine = engine
+
+    @overload
+    def publish(self, topic: str, key: Key, payload: Payload, headers: Headers = None, *, session: _Writer) -> str: ...
+    @overload
+    def publish(
+        self, topic: str, key: Key, payload: Payload, headers: Headers = None, *, session: _AsyncWriter
+    ) -> Coroutine[Any, Any, str]: ...
+    def publish(self, topic: str, key: Key, payload: Payload, headers: Headers = None, *, session: Any = None) -> Any:
+        """Flushes the session, adds a message to its writes, and returns the message's ID.
+
+        The relay delivers the message if and only if both the session and the transaction commit. `session` may also be
+        a connection. If it is asynchronous, await the result.
+        """
+
+        def publish(writer: orm.Session | Connection) -> str:
+            # Take the row locks before the message gets its position, so that its key is in commit order. A failed
+            # flush rolls the session back, so the application may handle that error as it does without a message.
+            if isinstance(writer, orm.Session):
+                writer.flush()
+            return self._session_of("publish()", writer).publish(topic, key, payload, headers)
+
+        return self._call("publish()", session, publish)
+
+    @overload
+    def once(self, consumer: str, id: Key, *, session: _Writer) -> bool: ...
+    @overload
+    def once(self, consumer: str, id: Key, *, session: _AsyncWriter) -> Coroutine[Any, Any, bool]: ...
+    def once(self, consumer: str, id: Key, *, session: Any = None) -> Any:
+        """Records in the session that the consumer has handled the message. Returns false if it has done so before.
+
+        Write the message's effect with the same session, and acknowledge the message only after the transaction or
+        local() has committed. `session` may also be a connection. If it is asynchronous, await the result.
+        """
+        return self._call("once()", session, lambda writer: self._session_of("once()", writer).once(consumer, id))
+
+    def _call(self, call: str, session: Any, function: Callable[[orm.Session | Connection], object]) -> object:
+        """Calls the function with the blocking session or connection, or returns a coroutine that does."""
+        if isinstance(getattr(session, "registry", None), util.ScopedRegistry):
+            session = session()
+
+        if isinstance(session, orm.Session | Connection):
+            return function(session)
+        if hasattr(session, "run_sync"):
+            return self.must_await(call, lambda: session.run_sync(function))
+
+        problem = f"{call} on {self.name} needs a session or a connection, but has got {type(session).__name__}"
+        reject(fail("invalid_message", problem, remedy="pass the session of the related writes, as in session=session"))
+
+    def _session_of(self, call: str, writer: orm.Session | Connection) -> Session:
+        """Begins the writer's transaction and its nested ones if necessary, and returns Vow's session behind it."""
+        with essential():
+            connection = self._connection_of(writer) if isinstance(writer, orm.Session) else writer
+            if connection.dialect is not self._engine.dialect:
+                problem = f"the connection of {call} belongs to another engine than {self.name}"
+                raise fail("invalid_message", problem, remedy="call it on the database of that connection")
+
+            session = connection.connection.dbapi_connection
+            if not isinstance(session, Session):
+                self.require_transaction(call)
+                self.reject_earlier_session()
+
+            if not connection.in_transaction():
+                connection.begin()
+            if isinstance(writer, orm.Session) and (transaction := writer.get_transaction()):
+                _publishers.setdefault(transaction, set()).add(session)
+            return session
+
+    def _connection_of(self, session: orm.Session) -> Connection:
+        # Prefer the session's own bind. It may be a copy of the engine, which would have another connection.
+        bind: Engine | Connection = self._engine
+        with contextlib.suppress(exc.UnboundExecutionError):
+            default = session.get_bind()
+            if default.dialect is self._engine.dialect:
+                bind = default
+        return session.connection(bind_arguments={"bind": bind})
+
+
+@event.listens_for(orm.Session, "after_soft_rollback")
+def _withdraw_messages(session: orm.Session, transaction: orm.SessionTransaction) -> None:
+    """Tells a rollback from a close, which a connection cannot. Only the first may drop a message silently."""
+    for publisher in _publishers.pop(transaction, ()):
+        Session.rollback(publisher)
 
 
 def _undeclared(engine: Engine | AsyncEngine) -> Engine:
@@ -223,6 +334,7 @@ class _Interceptor:
     def _join(self) -> PoolProxiedConnection:
         connection = self._sessions.connect()
         session: Any = connection.dbapi_connection
+        session.rollback = session.close  # SQLAlchemy also rolls back when it closes; see _withdraw_messages()
         session.cursor = functools.partial(self._client_side_cursor, session)
         return connection
 

@@ -1,4 +1,4 @@
-"""SQLite through the standard library, for tcc actions, saga steps and fences."""
+"""SQLite through the standard library, for tcc actions, saga steps, fences and once()."""
 
 from __future__ import annotations
 
@@ -14,8 +14,10 @@ from ._client import Client
 from ._database import DriverDatabase
 from ._drivers.link import Fault, Handle, Link, LinkOptions
 from ._errors import Error, fail
+from ._messages import Headers, Key, Payload
 from ._names import Preparation
 from ._resource import Resource, Work
+from ._transaction import essential
 
 __all__ = ["SQLite"]
 
@@ -28,6 +30,9 @@ _TABLES = {
       CREATE INDEX IF NOT EXISTS main.vow_branch_state ON vow_branch(state, created_at)""",
     "vow_fence": "CREATE TABLE IF NOT EXISTS main.vow_fence(name TEXT PRIMARY KEY NOT NULL, token INTEGER NOT NULL)",
     "vow_expiry": "CREATE TABLE IF NOT EXISTS main.vow_expiry(scope INTEGER PRIMARY KEY, deadline INTEGER NOT NULL)",
+    "vow_inbox": """CREATE TABLE IF NOT EXISTS main.vow_inbox(consumer TEXT NOT NULL, id TEXT NOT NULL,
+      created_at INTEGER NOT NULL, duplicates INTEGER NOT NULL, PRIMARY KEY(consumer, id));
+      CREATE INDEX IF NOT EXISTS main.vow_inbox_created_at ON vow_inbox(created_at)""",
 }
 
 
@@ -75,6 +80,7 @@ class _Link(Link[sqlite3.Connection]):
     LIST_TABLES = (
         """SELECT name, printf('"%w"', name) FROM sqlite_master WHERE type = 'table' AND name NOT GLOB 'sqlite_*'"""
     )
+    DELETE_BATCH = "DELETE FROM {table} WHERE rowid IN (SELECT rowid FROM {rows})"
     IS_SERVER = False
     RETENTION_MS = 24 * 3_600_000
 
@@ -139,6 +145,10 @@ class _Link(Link[sqlite3.Connection]):
     def create_table(self, name: str) -> None:
         self.connection.executescript(f"BEGIN IMMEDIATE; {_TABLES[name]}; COMMIT")
 
+    def add_to_inbox(self, table: str, consumer: str, message_id: str) -> bool:
+        insert = f"INSERT INTO {table} VALUES (%s, %s, {self.NOW}, 0) ON CONFLICT DO NOTHING"
+        return self.write(insert, consumer, message_id)
+
     def begin_local(self, branch: str) -> None:
         try:
             self.query("BEGIN IMMEDIATE")
@@ -187,6 +197,11 @@ class SQLite(DriverDatabase[sqlite3.Connection]):
             os.register_at_fork(
                 before=self._before_fork, after_in_parent=self._after_fork, after_in_child=self._forking.clear
             )
+
+    def publish(self, topic: str, key: Key, payload: Payload, headers: Headers = None) -> str:
+        """Raises Misuse, because only the C++ SDK can run the relay beside an SQLite database."""
+        with essential():
+            raise fail("outbox_in_sqlite", self.name)
 
     def _before_fork(self) -> None:
         # SQLite tracks its file locks in process memory, so a child would assume locks that only its parent

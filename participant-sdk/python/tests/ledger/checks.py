@@ -2,6 +2,7 @@ import asyncio
 import contextlib
 
 from asgiref.sync import async_to_sync
+from django.core.exceptions import SynchronousOnlyOperation
 from django.core.signals import request_finished
 from django.db import IntegrityError, connection, connections, transaction
 from django.db.models import F
@@ -9,6 +10,7 @@ from django.test import TestCase, TransactionTestCase, override_settings
 
 import vow
 import vow.django
+from vow.testing import take_messages
 
 from .models import Account
 
@@ -22,6 +24,10 @@ def add(account, amount):
 
 def balances():
     return list(Account.objects.order_by("id").values_list("balance", flat=True))
+
+
+def published():
+    return [message.key for message in take_messages(database)]
 
 
 def session_id():
@@ -197,6 +203,48 @@ class BackendTest(TransactionTestCase):
             asyncio.run(credit())
             self.assertEqual(balances(), [130, 100])
         self.assertEqual(balances(), [100, 100])
+
+    def test_messages_follow_atomic_blocks(self):
+        with self.assertLogs("vow", "ERROR") as logs, client.transaction():
+            database.publish("t", "autocommit", "")
+            with contextlib.suppress(KeyError), transaction.atomic():
+                database.publish("t", "outer", "")
+                raise KeyError
+            with transaction.atomic():
+                with contextlib.suppress(KeyError), transaction.atomic():
+                    database.publish("t", "inner", "")
+                    raise KeyError
+                database.publish("t", "kept", "")
+                transaction.on_commit(lambda: database.publish("t", "late", ""))
+
+        self.assertEqual(published(), ["autocommit", "kept"])
+        self.assertIn("VOW-5081", logs.output[0])
+
+    def test_once_follows_the_atomic_block_of_its_effect(self):
+        for fails in (True, False, False):
+            with database.local(), contextlib.suppress(KeyError), transaction.atomic():
+                if database.once("ledger", "m"):
+                    add(1, 10)
+                if fails:
+                    raise KeyError
+        self.assertEqual(balances(), [110, 100])
+
+    def test_messages_of_asynchronous_code(self):
+        async def forward():
+            if await database.aonce("forwarder", "m"):
+                await database.apublish("t", "forwarded", "")
+
+        async def block():
+            database.publish("t", "blocking", "")
+
+        for _ in range(2):
+            with client.transaction():
+                async_to_sync(forward)()
+        with self.assertRaises(SynchronousOnlyOperation), client.transaction():
+            async_to_sync(block)()
+        with self.assertRaisesRegex(vow.Misuse, "await the call"), client.transaction():
+            database.apublish("t", "forgotten", "").close()
+        self.assertEqual(published(), ["forwarded"])
 
     def test_step_and_action_use_the_orm(self):
         committed = []

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, TypeVar
 
 from .._errors import Error, fail, misuse
+from .._messages import Message
 from .._names import Preparation
 
 if TYPE_CHECKING:
@@ -26,6 +27,7 @@ C = TypeVar("C")
 Fault = Literal["lost", "read_only", "lock_timeout", "conflict"]
 
 REQUEST_TIMEOUT = 5
+OUTBOX_COLUMNS = "id, topic, message_key, payload, headers, xid, created_at"
 _TCP_OPTIONS = {"TCP_USER_TIMEOUT": 5000, "TCP_KEEPIDLE": 2, "TCP_KEEPINTVL": 1}
 
 
@@ -267,6 +269,14 @@ class Link(ABC, Generic[C]):
         """Returns false if the token is stale."""
         update = "do update set token = excluded.token where vow_fence.token <= excluded.token"
         return self.write(f"insert into {table} (name, token) values (%s, {token}) on conflict (name) {update}", name)
+
+    def add_to_outbox(self, table: str, message: Message, headers: str | None, xid: str | None) -> None:
+        """Inserts the message with its encoded headers, whatever the character set of the connection."""
+        raise NotImplementedError
+
+    @abstractmethod
+    def add_to_inbox(self, table: str, consumer: str, message_id: str) -> bool:
+        """Returns false for a duplicate. A server updates its row, so that the commit waits for the standbys."""
 
     def fileno(self) -> int:
         raise NotImplementedError

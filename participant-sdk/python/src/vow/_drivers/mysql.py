@@ -11,8 +11,9 @@ from typing import Any, NamedTuple
 
 from .._catalog import ERRORS
 from .._errors import Error, fail, misuse
+from .._messages import Message
 from .._names import Preparation
-from .link import C, Fault, Link, Rejection
+from .link import OUTBOX_COLUMNS, C, Fault, Link, Rejection
 
 SERVER_GONE = 2006
 _BAD_NULL = 1048
@@ -42,6 +43,11 @@ _TABLES = {
     "vow_xa": """scope BIGINT, deadline BIGINT, xid BINARY(40), branch VARBINARY(10), nonce BIGINT NOT NULL,
       probes BIGINT NOT NULL, PRIMARY KEY (scope, deadline, xid, branch)""",
     "vow_expiry": "scope BIGINT PRIMARY KEY, deadline BIGINT NOT NULL",
+    "vow_outbox": """seq BIGINT AUTO_INCREMENT PRIMARY KEY, id VARBINARY(36) NOT NULL, topic VARBINARY(249) NOT NULL,
+      message_key VARBINARY(255) NOT NULL, payload MEDIUMBLOB NOT NULL, headers BLOB, xid VARBINARY(40),
+      created_at BIGINT NOT NULL, error BLOB""",
+    "vow_inbox": """consumer VARBINARY(128), id VARBINARY(128), created_at BIGINT NOT NULL, duplicates BIGINT NOT NULL,
+      PRIMARY KEY (consumer, id), KEY vow_inbox_created_at (created_at)""",
 }
 
 
@@ -53,6 +59,11 @@ class Result(NamedTuple):
 
 def _xa(preparation: Preparation) -> str:
     return f"'{preparation}','',{_FORMAT_ID}"
+
+
+def _binary(value: bytes) -> str:
+    """Returns a literal that is independent of the connection's character set and of the driver's escaping."""
+    return f"X'{value.hex()}'"
 
 
 def _number(error: BaseException) -> int:
@@ -239,6 +250,15 @@ class MySQLLink(Link[C]):
         update = "token = greatest(token, values(token)), uses = uses + 1"
         self.query(f"insert into {table} (name, token) values (%s, {token}) on duplicate key update {update}", name)
         return bool(self.query(f"select 1 from {table} where name = %s and token = {token} limit 1 for update", name))
+
+    def add_to_outbox(self, table: str, message: Message, headers: str | None, xid: str | None) -> None:
+        values = f"%s, %s, {_binary(message.key.encode())}, {_binary(message.payload)}, %s, %s, {self.NOW}"
+        self.query(f"INSERT INTO {table} ({OUTBOX_COLUMNS}) VALUES ({values})", message.id, message.topic, headers, xid)
+
+    def add_to_inbox(self, table: str, consumer: str, message_id: str) -> bool:
+        values = f"{_binary(consumer.encode())}, {_binary(message_id.encode())}, {self.NOW}, 0"
+        insert = f"INSERT INTO {table} VALUES ({values}) ON DUPLICATE KEY UPDATE duplicates = duplicates + 1"
+        return self.execute(insert).affected == 1
 
     def begin_local(self, branch: str) -> None:
         # Override the application's isolation level for this transaction, because gap locks on barrier rows

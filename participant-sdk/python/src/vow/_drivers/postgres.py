@@ -8,8 +8,9 @@ from collections.abc import Sequence
 from typing import Any
 
 from .._errors import Error, fail
+from .._messages import Message
 from .._names import Preparation
-from .link import C, Fault, Link, Rejection
+from .link import OUTBOX_COLUMNS, C, Fault, Link, Rejection
 
 CANCELLED_WAIT = "SyncRepWaitForLSN"  # the source of the notice about a cancelled wait for the standbys
 CONNECTION_FAILURE = "08006"
@@ -30,6 +31,7 @@ _DURABLE = "set local synchronous_commit = {}; set local client_min_messages = w
 _CHECK = "set constraints all immediate; set local session authorization default; set local role to default"
 # The setting is empty, and the cast fails, if the application has ended the transaction.
 _NONCE = "pg_catalog.current_setting('vow.nonce')::bigint"
+_UTF8 = "pg_catalog.convert_from(%s, 'UTF8')"  # a text parameter that is independent of client_encoding
 _WAITS_FOR_OWN_BRANCH = """with locks as materialized (select * from pg_catalog.pg_locks)
   select 1 from locks w join pg_catalog.pg_prepared_xacts on transaction = w.transactionid
   where not w.granted and starts_with(gid, 'vow.{xid}.') and split_part(gid, '.', 3) <> '{branch}'
@@ -62,6 +64,14 @@ _TABLES = {
       branch text collate "C", nonce bigint not null, probes bigint not null,
       primary key (scope, deadline, xid, branch))""",
     "vow_expiry": "create table if not exists vow_expiry (scope bigint primary key, deadline bigint not null)",
+    "vow_outbox": """create table if not exists vow_outbox (
+      seq bigint generated always as identity (cache 1) primary key, id text not null, topic text collate "C" not null,
+      message_key text collate "C" not null, payload bytea not null, headers text, xid text,
+      created_at bigint not null, error text, txid bigint not null default pg_catalog.txid_current());
+      create index if not exists vow_outbox_txid on vow_outbox (txid)""",
+    "vow_inbox": """create table if not exists vow_inbox (consumer text collate "C", id text collate "C",
+      created_at bigint not null, duplicates bigint not null, primary key (consumer, id));
+      create index if not exists vow_inbox_created_at on vow_inbox (created_at)""",
 }
 _UNPREPARABLE = {
     "session-level": "replace pg_advisory_lock() with pg_advisory_xact_lock()",
@@ -242,7 +252,24 @@ class PostgresLink(Link[C]):
         return next((f"{schema}.{name}" for (schema,) in self.query(sql)), None)
 
     def create_table(self, name: str) -> None:
-        self.send(f"begin; select pg_advisory_xact_lock(8534170860177681253); {_TABLES[name]}; commit")
+        self.send("begin; select pg_advisory_xact_lock(8534170860177681253)")
+
+        # Look again under the lock. Even for an existing index, `create index` would wait for the table's writers.
+        if not self.find_table(name):
+            self.send(_TABLES[name])
+        self.send("commit")
+
+    def add_to_outbox(self, table: str, message: Message, headers: str | None, xid: str | None) -> None:
+        insert = f"insert into {table} ({OUTBOX_COLUMNS}) values (%s, %s, {_UTF8}, %s, %s, %s, {self.NOW})"
+        self.write(insert, message.id, message.topic, message.key.encode(), message.payload, headers, xid)
+
+    def add_to_inbox(self, table: str, consumer: str, message_id: str) -> bool:
+        insert = (
+            f"insert into {table} as i values ({_UTF8}, {_UTF8}, {self.NOW}, 0) "
+            "on conflict (consumer, id) do update set duplicates = i.duplicates + 1 returning duplicates"
+        )
+        [(duplicates,)] = self.query(insert, consumer.encode(), message_id.encode())
+        return not duplicates
 
     def _start(self, branch: str, nonce: int, lock_timeout: float, settings: str = "") -> None:
         isolation = self.isolation()

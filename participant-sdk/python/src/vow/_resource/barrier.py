@@ -251,6 +251,7 @@ class Action(Generic[T]):
         with attempt.trying(resource) as branch:
             resource.check_client(attempt)
             with resource.local(branch.preparation.branch) as work:
+                work.is_try = True
                 result = self._run(work, branch.preparation, to_json(payload), attempt.deadline_ms)
 
                 # Set the flag before the local commit at the end of this block. That commit may take effect
@@ -314,6 +315,7 @@ def finish_action(resource: Resource[Any], preparation: Preparation, action: str
             # then commits the row with its work. Otherwise each retry would repeat the work.
             rows.set(work, xid, final_state)
             if callback:
+                work.message_xid = xid if is_confirm else None
                 work.call(callback, _decode(row.payload))
             return
 

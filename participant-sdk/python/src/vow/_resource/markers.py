@@ -7,6 +7,7 @@ only below the expiry bound, and every commit below that bound has been confirme
 from __future__ import annotations
 
 import functools
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from .._drivers.link import REQUEST_TIMEOUT, Link
@@ -82,20 +83,27 @@ class Markers:
 
     def expire(self, cluster_id: int, cutoff: int) -> bool:
         """Deletes a batch of expired markers, and returns true if it was full."""
-        sql = self._resource.link_type
-        expired = f"{self._table} where scope = {scope(cluster_id, self._name)} and deadline < {cutoff}"
-        query = f"select count(*) from (select 1 from {expired} limit {_EXPIRY_BATCH}) as expired limit 1"
-        count = int(self._resource.query("scanning vow_xa", query)[0][0])
-        if not count:
-            return False
+        condition = f"scope = {scope(cluster_id, self._name)} and deadline < {cutoff}"
+        delete = functools.partial(self.delete_below, cluster_id, cutoff)
+        return expire_batch(self._resource, self._table, condition, "deadline", delete)
 
-        # Delete exactly that many rows. With a higher limit, InnoDB would wait for the next marker, which may
-        # be prepared.
-        rows = f"{expired} order by deadline limit {count}"
-        try:
-            self.delete_below(cluster_id, cutoff, sql.DELETE_BATCH.format(table=self._table, rows=rows))
-        except Error as error:
-            if sql.classify(error.__cause__ or error) != "lock_timeout":
-                raise
-            return False
-        return count == _EXPIRY_BATCH
+
+def expire_batch(
+    resource: Resource[Any], table: str, condition: str, order: str, delete: Callable[[str], object]
+) -> bool:
+    """Has `delete` execute a statement for the first rows that meet the condition. Returns true for a full batch."""
+    sql = resource.link_type
+    expired = f"{table} where {condition}"
+    query = f"select count(*) from (select 1 from {expired} limit {_EXPIRY_BATCH}) as expired limit 1"
+    count = int(resource.query(f"scanning {table}", query)[0][0])
+    if not count:
+        return False
+
+    # Delete exactly that many rows. With a higher limit, InnoDB would wait for the next row, which may be prepared.
+    try:
+        delete(sql.DELETE_BATCH.format(table=table, rows=f"{expired} order by {order} limit {count}"))
+    except Error as error:
+        if sql.classify(error.__cause__ or error) != "lock_timeout":
+            raise
+        return False
+    return count == _EXPIRY_BATCH

@@ -8,25 +8,32 @@ import threading
 import time
 import warnings
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import Future
 from contextlib import AbstractContextManager
-from typing import TYPE_CHECKING, Any, Generic, cast
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
 from .._drivers.bridge import Suspend, TaskMutex, wait_for
 from .._drivers.link import REQUEST_TIMEOUT, C, Fault, Link
 from .._errors import Error, fail, misuse, transaction_finished
 from .._names import Preparation, checked_name
+from .._threads import Workers
 from .._transaction import CURRENT, LOCAL, Attempt, current_attempt, reject_in_local, without_transaction
 from .barrier import Action, Rows, finish_action
 from .markers import Markers
+from .messages import Messages
 from .pools import Borrow, BorrowedPool, Pool, Pools
 from .work import BranchWork, LocalWork, Work
 
 if TYPE_CHECKING:
     from .._client import Client
 
-_ENLIST_THREADS = 64
-_SQLITE_TABLES = ("vow_branch", "vow_fence")
+T = TypeVar("T")
+_ASYNC_THREADS = 64
+_SQLITE_TABLES = ("vow_branch", "vow_fence", "vow_inbox")
+
+
+def _new_workers() -> dict[str, Workers]:
+    """Returns the threads that block on behalf of asyncio tasks. A begin can wait for the other two, so all differ."""
+    return {name: Workers(name, _ASYNC_THREADS) for name in ("begin", "setup", "commit")}
 
 
 class Resource(Generic[C]):
@@ -63,6 +70,8 @@ class Resource(Generic[C]):
         self.actions: dict[str, Action[Any]] = {}
         self.tables: dict[str, str] = {}
         self.rows = Rows(self)
+        self.messages = Messages(self)
+        self.workers = _new_workers()
 
         self._new_pools: Callable[[], Pools[C]] = lambda: Pools(self, max_connections, borrow)
         self.unwrap = unwrap
@@ -120,10 +129,13 @@ class Resource(Generic[C]):
 
     def close(self) -> None:
         self.pools.close()
+        for workers in self.workers.values():
+            workers.close()
 
     def restart_in_child(self) -> None:
         LOCAL.set(())
         self._mutex = threading.Lock()
+        self.workers = _new_workers()
         self.pools.disown()
         self._inherited.append(self.pools)  # keeps the drivers' finalizers from running
         self.pools = self._new_pools()
@@ -135,11 +147,14 @@ class Resource(Generic[C]):
     def query(self, operation: str, sql: str) -> Sequence[Sequence[Any]]:
         return self.pools.control.run(operation, lambda link: link.query(sql))
 
+    def look_up_table(self, name: str) -> str | None:
+        """Returns the qualified name of the table, if it exists now."""
+        return self.pools.control.run(f"finding {name}", lambda link: link.find_table(name))
+
     def find_table(self, name: str) -> str | None:
-        if name not in self.tables:
-            found = self.pools.control.run(f"finding {name}", lambda link: link.find_table(name))
-            if found:
-                self.tables[name] = found
+        """Returns the qualified name of the table, if it has existed at any call."""
+        if name not in self.tables and (found := self.look_up_table(name)):
+            self.tables[name] = found
         return self.tables.get(name)
 
     def table(self, name: str) -> str:
@@ -150,12 +165,12 @@ class Resource(Generic[C]):
 
     def find_work(self) -> Work[C] | None:
         """Returns the work that work() would return, if it exists. Does not block."""
-        if local := self._find_local():
+        if local := self.find_local():
             return local
         attempt = CURRENT.get()
         return attempt.find(self) if attempt and not LOCAL.get() else None
 
-    def _find_local(self) -> Work[C] | None:
+    def find_local(self) -> Work[C] | None:
         for work in reversed(LOCAL.get()):
             if work.resource is self:
                 if work.closed:
@@ -170,30 +185,20 @@ class Resource(Generic[C]):
             message = f"{self.name} blocks the event loop, which stalls under load; {remedy}"
             warnings.warn(message, RuntimeWarning, stacklevel=3)
 
-        if local := self._find_local():
+        if local := self.find_local():
             return local
         reject_in_local(f"work on {self.name}")
 
         attempt = current_attempt()
-        work = attempt.find(self) or self._enlist_without_stalling(attempt)
+        work = attempt.find(self) or self.without_stalling(lambda: self._enlist(attempt))
         work.open()
         return work
 
-    def _enlist_without_stalling(self, attempt: Attempt) -> Work[C]:
-        if not (self._suspend and asyncio._get_running_loop()):
-            return self._enlist(attempt)
-
-        future: Future[Work[C]] = Future()
-
-        def enlist() -> None:
-            try:
-                if future.set_running_or_notify_cancel():
-                    future.set_result(self._enlist(attempt))
-            except BaseException as error:
-                future.set_exception(error)
-
-        attempt.runtime.workers("enlist", _ENLIST_THREADS).submit(enlist)
-        return wait_for(future, self._suspend)
+    def without_stalling(self, function: Callable[[], T]) -> T:
+        """Calls a blocking function. With an asynchronous driver, the caller's event loop keeps running."""
+        if self._suspend and asyncio._get_running_loop():
+            return wait_for(self.workers["setup"].call(function), self._suspend)
+        return function()
 
     def _enlist(self, attempt: Attempt) -> Work[C]:
         try:

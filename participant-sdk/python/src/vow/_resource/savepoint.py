@@ -57,6 +57,7 @@ class Savepoint:
         self._must_return = False
         self._owner: object = None
         self._users: set[object] = set()  # the sessions that have run a statement since it was set
+        self._publishers: set[object] = set()  # the sessions that have written nothing but messages, even if closed
 
     def admit(self, session: object, writes: bool, autocommit: bool) -> list[str]:
         """Returns the statements that must precede one of the session."""
@@ -76,10 +77,19 @@ class Savepoint:
             self._users.add(session)
             if writes:
                 self._owner = session
+                self._publishers.discard(session)
             return statements
 
     def is_owned_by(self, session: object) -> bool:
         return self._owner is session
+
+    def has_own_writes(self, session: object) -> bool:
+        """Returns true if the session has uncommitted writes other than those of publish() and once()."""
+        return self._owner is session and session not in self._publishers
+
+    def expect_end(self, session: object) -> None:
+        """Makes settle() fail if the session is closed without a commit, a rollback or a further write."""
+        self._publishers.add(session)
 
     def record_failure(self, session: object) -> None:
         """Lets the session return to the savepoint, which PostgreSQL needs after any failed statement."""
@@ -89,12 +99,19 @@ class Savepoint:
 
     def commit(self, session: object) -> None:
         with self._mutex:
+            if self._owner is session:
+                self._publishers.discard(session)
+
             # A read can call a function that writes, so its commit counts too, unless there is an owner.
             if session in self._users and self._owner in (None, session):
                 self._keep()
             self._users.discard(session)
 
     def roll_back(self, session: object) -> None:
+        self._publishers.discard(session)
+        self.close(session)
+
+    def close(self, session: object) -> None:
         with self._mutex:
             # For the same reason, return after a read, unless that could revert the work of another session.
             if self._owner is session or self._users == {session}:
@@ -108,6 +125,9 @@ class Savepoint:
         with self._mutex:
             if self._owner is not None:
                 raise fail("uncommitted_writes", self._resource)
+            if self._publishers:
+                remedy = "call publish() and once() before the commit of their session; closing it has reverted them"
+                raise fail("uncommitted_writes", self._resource, remedy=remedy)
             self._keep()
             return self._take_return()
 

@@ -38,6 +38,9 @@ class Work(Generic[C]):
         self.failure: BaseException | None = None  # prevents the commit even if the application catches it
         self.savepoint = Savepoint(resource.name, resource.link_type.MOVE_SAVEPOINT)
         self.deadline = math.inf
+        self.unawaited: list[Error] = []  # one for each coroutine that must finish before the commit
+        self.is_try = False
+        self.message_xid: str | None = None  # the transaction whose other branches precede the delivery of a message
         self.has_written = False  # by a statement of the SDK
         self.revoked = False
         self.closed = False
@@ -165,6 +168,8 @@ class Work(Generic[C]):
         self.revoke()
         if self.failure:
             raise self.failure
+        if self.unawaited:
+            raise self.unawaited[0]
         self.settle()
 
     def roll_back(self, preparation: Preparation | None, cause: BaseException) -> None:
@@ -258,6 +263,7 @@ class BranchWork(Work[C]):
         super().__init__(resource, resource.pools.work, preparation.branch)
         self.attempt = attempt
         self.deadline = attempt.deadline
+        self.message_xid = preparation.xid
         self._preparation = preparation
         self._needs_call_savepoint = False
         self._has_call_savepoint = False

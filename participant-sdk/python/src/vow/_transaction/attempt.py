@@ -76,6 +76,7 @@ class Attempt(Transaction):
         self.loop: asyncio.AbstractEventLoop | None = None  # of an `async with` block
         self.callbacks: list[Callback] = []
         self.failure: BaseException | None = None  # prevents the commit even if the application catches it
+        self.unawaited: list[Error] = []  # one for each coroutine that must finish before the commit
         self.cleanups: list[Callable[[], None]] = []  # run when the attempt ends
         self.watchers: dict[type[Watcher], Watcher] = {}
         self.written_hosts: set[str] = set()  # that have prepared a branch for an unsafe method
@@ -255,6 +256,8 @@ class Attempt(Transaction):
             self._active = False
         if self.failure:
             raise self.failure
+        if self.unawaited:
+            raise self.unawaited[0]
         for watcher in list(self.watchers.values()):
             watcher.check()
 

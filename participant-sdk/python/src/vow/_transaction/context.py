@@ -45,6 +45,24 @@ def reject_in_local(what: str) -> None:
         raise misuse(message, "use only the connection of the block or callback, or move the work to another step")
 
 
+def prevent_commit(error: BaseException) -> None:
+    """Fails the caller's transaction and local transactions, even if the application catches the error."""
+    for work in LOCAL.get():
+        work.fail(error)
+    if attempt := CURRENT.get():
+        attempt.fail(error)
+
+
+@contextlib.contextmanager
+def essential() -> Iterator[None]:
+    """Prevents the commit if the block raises, even if the application catches the error."""
+    try:
+        yield
+    except BaseException as error:
+        prevent_commit(error)
+        raise
+
+
 def forget_ended_attempt() -> None:
     """Clears the transaction of an earlier request, in whose context Uvicorn can start the next one."""
     attempt = CURRENT.get()

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Literal, TypedDict, TypeVar, get_args
 
 from .._errors import Error, fail, misuse, verdict_error
 from .._names import find_context, format_labels
-from .._threads import backoff, log
+from .._threads import backoff, log, outlast_cancellation
 from .._tracing import Span
 from .attempt import Attempt
 from .callbacks import Callback
@@ -143,32 +143,13 @@ class Scope:
         """Runs `end` to completion. Returns its result, and the cancellation that has arrived meanwhile, if any."""
         # A registered transaction may wait long for its rollback, and must not take the threads of the others.
         pool = "commit-registered" if self._attempt.is_registered else "commit"
-        done = asyncio.wrap_future(self._in_thread(pool, end))
-
-        cancellation = None
-        while not done.done():
-            try:
-                await asyncio.wait([done])
-            except asyncio.CancelledError as raised:
-                cancellation = raised
-                self._attempt.cancel()
-        return done, cancellation
+        return await outlast_cancellation(self._in_thread(pool, end), self._attempt.cancel)
 
     def _in_thread(self, pool: str, function: Callable[[], T]) -> Future[T]:
         # Do not use the event loop's executor, which may be full of work that waits for the locks of this
         # transaction.
-        future: Future[T] = Future()
         context = contextvars.copy_context()
-
-        def execute() -> None:
-            try:
-                if future.set_running_or_notify_cancel():
-                    future.set_result(context.run(function))
-            except BaseException as error:
-                future.set_exception(error)
-
-        self._runtime.workers(pool, _ASYNC_THREADS).submit(execute)
-        return future
+        return self._runtime.workers(pool, _ASYNC_THREADS).call(lambda: context.run(function))
 
 
 def _enclosing(runtime: Runtime) -> Attempt | None:

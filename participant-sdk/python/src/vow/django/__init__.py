@@ -4,6 +4,6 @@ Importing this package makes Django reject, in a transaction, the statements of 
 backend and lack the setting VOW_EXEMPT.
 """
 
-from ._databases import client, database
+from ._databases import DjangoDatabase, client, database
 
-__all__ = ["client", "database"]
+__all__ = ["DjangoDatabase", "client", "database"]

@@ -15,6 +15,7 @@ from typing import Any
 
 from django.db.backends.base.base import BaseDatabaseWrapper
 from django.db.backends.base.creation import BaseDatabaseCreation
+from django.utils.asyncio import async_unsafe
 
 from .. import without_transaction
 from .._errors import misuse
@@ -22,6 +23,7 @@ from ..adapter import Loan, Session, in_transaction, reject
 from ._databases import close_database, database
 
 _ATOMIC_REMEDY = "end the atomic block first; with ATOMIC_REQUESTS, mark the view with @transaction.non_atomic_requests"
+_ASYNC_MESSAGE = "You cannot call this from an async context - await apublish() or aonce()."
 
 
 class Creation(BaseDatabaseCreation):  # type: ignore[misc]
@@ -92,6 +94,12 @@ class Wrapper(BaseDatabaseWrapper):  # type: ignore[misc]
         self._session = database(self.alias).session(autocommit=True)
         self.autocommit = True
         return self._session
+
+    @async_unsafe(_ASYNC_MESSAGE)  # type: ignore[untyped-decorator]
+    def message_session(self) -> Session:
+        """Returns the session for publish() and once(), after the checks that precede a query."""
+        self.validate_no_broken_transaction()
+        return self._join()
 
     def _reject_earlier_cursor(
         self, execute: Callable[..., Any], sql: str, params: Any, many: bool, context: Any

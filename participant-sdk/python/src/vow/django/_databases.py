@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import functools
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
 from typing import Any
 
+from asgiref.sync import sync_to_async
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 from django.db import DEFAULT_DB_ALIAS, Error, connections
@@ -15,11 +16,12 @@ from django.db.utils import load_backend
 from django.utils.module_loading import import_string
 
 from .._client import Client
-from ..adapter import Adapter, EnlistedDatabase, Loan, in_transaction, reject_unenlisted
+from .._messages import Headers, Key, Payload
+from ..adapter import Adapter, EnlistedDatabase, Loan, Session, essential, in_transaction, reject_unenlisted
 
 _mutex = threading.RLock()  # guards the two members below
 _client: Client | None = None
-_databases: dict[str, EnlistedDatabase] = {}
+_databases: dict[str, DjangoDatabase] = {}
 
 
 def client() -> Client:
@@ -43,8 +45,8 @@ def client() -> Client:
         return _client
 
 
-def database(alias: str = DEFAULT_DB_ALIAS) -> EnlistedDatabase:
-    """Returns the enlisted database, for saga steps, TCC actions and fences."""
+def database(alias: str = DEFAULT_DB_ALIAS) -> DjangoDatabase:
+    """Returns the enlisted database, for messages, saga steps, TCC actions and fences."""
     client()
     if alias not in _databases:
         raise ImproperlyConfigured(f"set DATABASES['{alias}']['ENGINE'] to vow.django.postgresql or vow.django.mysql")
@@ -57,12 +59,50 @@ def close_database(alias: str) -> None:
         _databases[alias].close()
 
 
-def _enlist(client: Client, alias: str, driver: str) -> EnlistedDatabase:
+def _enlist(client: Client, alias: str, driver: str) -> DjangoDatabase:
     values = connections.settings[alias]
     if "VOW_RESOURCE" not in values:
         remedy = "name the database as all services call it, such as 'orders'"
         raise ImproperlyConfigured(f"DATABASES['{alias}'] lacks VOW_RESOURCE; {remedy}")
-    return EnlistedDatabase(client, values["VOW_RESOURCE"], _Adapter(alias, driver), **values.get("VOW_OPTIONS", {}))
+    return DjangoDatabase(client, values["VOW_RESOURCE"], alias, driver, **values.get("VOW_OPTIONS", {}))
+
+
+class DjangoDatabase(EnlistedDatabase):
+    """A database of Django's settings, as database() returns it."""
+
+    def __init__(self, client: Client, name: str, alias: str, driver: str, **options: Any) -> None:
+        super().__init__(client, name, _Adapter(alias, driver), **options)
+        self._alias = alias
+
+    def publish(self, topic: str, key: Key, payload: Payload, headers: Headers = None) -> str:
+        """Adds a message to the current transaction, local transaction or callback, and returns its ID.
+
+        The relay delivers the message if and only if that work and the enclosing atomic blocks commit. Publish after
+        save(), so that the messages of a key are in commit order. Any failure prevents the commit.
+        """
+        return self._session_for("publish()").publish(topic, key, payload, headers)
+
+    def once(self, consumer: str, id: Key) -> bool:
+        """Records that the consumer has handled the message, and returns false if it has done so before.
+
+        Call this method in the transaction and the atomic block of the message's effect, and acknowledge the message
+        only after the commit. Any failure prevents the commit.
+        """
+        return self._session_for("once()").once(consumer, id)
+
+    def apublish(self, topic: str, key: Key, payload: Payload, headers: Headers = None) -> Coroutine[Any, Any, str]:
+        """Calls publish() from asynchronous code. The result must be awaited."""
+        return self.must_await("apublish()", lambda: sync_to_async(self.publish)(topic, key, payload, headers))
+
+    def aonce(self, consumer: str, id: Key) -> Coroutine[Any, Any, bool]:
+        """Calls once() from asynchronous code. The result must be awaited."""
+        return self.must_await("aonce()", lambda: sync_to_async(self.once)(consumer, id))
+
+    def _session_for(self, call: str) -> Session:
+        self.require_transaction(call)
+        with essential():
+            session: Session = connections[self._alias].message_session()
+            return session
 
 
 class _Adapter(Adapter):

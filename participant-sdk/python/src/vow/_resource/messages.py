@@ -1,0 +1,136 @@
+"""The tables vow_outbox and vow_inbox, whose rows commit with the work of the application."""
+
+from __future__ import annotations
+
+import functools
+import json
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+
+from .._errors import Error, fail
+from .._messages import Headers, Key, Payload, inbox_key, new_message
+from .._tracing import current_traceparent
+from .._transaction import CURRENT, LOCAL
+from .markers import expire_batch
+
+if TYPE_CHECKING:
+    from .resource import Resource
+    from .work import Work
+
+T = TypeVar("T")
+_INBOX_RETENTION_MS = 14 * 24 * 3_600_000
+_MAX_REPORTED_MESSAGES = 10_000
+_MAX_REPORTED_BYTES = 500
+
+
+class Execute(Protocol):
+    """A function that runs a statement as a write of the application."""
+
+    def __call__(self, statement: Callable[[], T], /) -> T: ...
+
+
+class Messages:
+    """The statements on the two tables of one database."""
+
+    def __init__(self, resource: Resource[Any]) -> None:
+        self._resource = resource
+        self._name = resource.name
+        self._sql = resource.link_type
+
+    def require_transaction(self, call: str) -> None:
+        """Raises VOW-5081 unless the caller has a transaction in which this database can work."""
+        local = LOCAL.get()
+        if not local and CURRENT.get() is None:
+            remedy = (
+                "call it in a transaction, in local(), or in a step, a confirm or a cancel of this database; an "
+                "on_commit() or after_commit() callback is too late, and a thread needs vow.ContextExecutor"
+            )
+            raise fail("message_not_allowed", call, self._name, "no transaction is running", remedy=remedy)
+
+        if local and all(work.resource is not self._resource for work in local):
+            reason = f"the caller is in local() or a callback of {local[-1].resource.name}"
+            raise fail("message_not_allowed", call, self._name, reason, remedy="call it on that database")
+
+    def publish(
+        self, work: Work[Any], execute: Execute, topic: str, key: Key, payload: Payload, headers: Headers
+    ) -> str:
+        self._reject_try("publish()", work)
+        message = new_message(topic, key, payload, headers)
+        all_headers = message.headers | current_traceparent()
+        encoded = json.dumps(all_headers, separators=(",", ":")) if all_headers else None
+
+        # The relay needs vow_fence too, and creates no table.
+        self._table("vow_fence")
+        table = self._table("vow_outbox")
+        insert = functools.partial(work.link.add_to_outbox, table, message, encoded, work.message_xid)
+        self._write(work, execute, "vow_outbox", insert)
+        return message.id
+
+    def once(self, work: Work[Any], execute: Execute, consumer: str, message_id: Key) -> bool:
+        self._reject_try("once()", work)
+        key = inbox_key(consumer, message_id)
+
+        table = self._table("vow_inbox")
+        return self._write(work, execute, "vow_inbox", functools.partial(work.link.add_to_inbox, table, *key))
+
+    def _reject_try(self, call: str, work: Work[Any]) -> None:
+        if work.is_try:
+            reason = "a try commits before its transaction is decided"
+            raise fail("message_not_allowed", call, self._name, reason, remedy="call it in the confirm")
+
+    def _table(self, name: str) -> str:
+        resource = self._resource
+        try:
+            return resource.tables.get(name) or resource.without_stalling(lambda: resource.table(name))
+        except Error as error:
+            if error.retryable:
+                raise
+            raise fail("message_table_failed", name, self._name, error.message, remedy=error.remedy) from error
+
+    def _write(self, work: Work[Any], execute: Execute, table: str, statement: Callable[[], T]) -> T:
+        try:
+            result = execute(statement)
+        except self._sql.DRIVER_ERROR as error:
+            work.explain_aborted(error)
+            transient = self._resource.as_transient(self._name, error)
+            raise transient or fail("message_table_failed", table, self._name, error) from error
+
+        work.has_written = True
+        return result
+
+    def report_outbox(self) -> dict[str, Any] | None:
+        """Returns the field `outbox` of a scan, or None if the table does not exist."""
+        table = self._resource.look_up_table("vow_outbox")
+        if not table:
+            return None
+
+        oldest = f"select seq, created_at, error from {table} order by seq limit {_MAX_REPORTED_MESSAGES}"
+        [(count, age_ms, blocked, blocked_seq)] = self._resource.query(
+            "scanning vow_outbox",
+            f"select count(*), coalesce({self._sql.NOW} - min(created_at), 0), count(error), "
+            f"min(case when error is not null then seq end) from ({oldest}) as oldest limit 1",
+        )
+        report: dict[str, Any] = {"messages": int(count), "oldest_ms": max(0, int(age_ms)), "blocked": int(blocked)}
+        if blocked_seq is None:
+            return report
+
+        # The relay may have delivered the message since the first query.
+        select = f"select id, topic, error from {table} where seq = {int(blocked_seq)} limit 1"
+        for row in self._resource.query("scanning vow_outbox", select):
+            report.update(zip(("blocked_id", "blocked_topic", "error"), map(_for_report, row), strict=True))
+        return report
+
+    def expire_inbox(self, now_ms: int) -> bool:
+        """Deletes a batch of expired rows, and returns true if it was full."""
+        table = self._resource.look_up_table("vow_inbox")
+        if not table:
+            return False
+
+        delete = functools.partial(self._resource.query, "deleting expired rows")
+        condition = f"created_at < {now_ms - _INBOX_RETENTION_MS}"
+        return expire_batch(self._resource, table, condition, "created_at", delete)
+
+
+def _for_report(value: str | bytes | None) -> str:
+    text = value.decode(errors="replace") if isinstance(value, bytes) else value or ""
+    return text.encode(errors="replace")[:_MAX_REPORTED_BYTES].decode(errors="ignore")
