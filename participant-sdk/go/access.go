@@ -28,6 +28,7 @@ type Access struct {
 	failure   atomic.Pointer[error] // the first error that prevents the commit
 
 	savepoint savepoint // guarded by turn
+	openTxs   sync.Map  // for each *Tx that has not ended, a channel that its end closes
 }
 
 func newAccess(conn *connection) *Access { return &Access{conn: conn, turn: make(chan struct{}, 1)} }
@@ -146,6 +147,9 @@ func preventCommit(ctx context.Context, err error) error {
 // Run calls send, which must run the statement and read its whole result. Statements run one at a time. tx is
 // nil in autocommit mode.
 func (a *Access) Run(ctx context.Context, tx *Tx, statement string, send func(context.Context, Conn) error) error {
+	if statement == tracedStatement {
+		recordRoute(ctx, a, tx)
+	}
 	if err := checkJoinable(statement, a.conn.resource.name); err != nil {
 		return preventCommit(ctx, a.fail(err))
 	}
@@ -174,6 +178,31 @@ func (a *Access) Run(ctx context.Context, tx *Tx, statement string, send func(co
 		return a.doUnblocked(ctx, tx, run)
 	}
 	return a.Do(ctx, run)
+}
+
+// tracedStatement has no effect, even if it reaches a database outside Vow.
+const tracedStatement = "select 1 /* vow */"
+
+// tracedRoute is the place where a statement has run. The context of that statement has a pointer to one.
+type tracedRoute struct {
+	access *Access
+	tx     *Tx
+}
+
+type tracedRouteKey struct{}
+
+// traceStatement runs a statement through exec, and returns its access and its Tx, either of which may be nil.
+// That is the only way to see through an sql.Tx, or a library's wrapper around a transaction.
+func traceStatement(ctx context.Context, exec func(context.Context, string) error) (*Access, *Tx, error) {
+	var route tracedRoute
+	err := exec(context.WithValue(ctx, tracedRouteKey{}, &route), tracedStatement)
+	return route.access, route.tx, err
+}
+
+func recordRoute(ctx context.Context, a *Access, tx *Tx) {
+	if route, ok := ctx.Value(tracedRouteKey{}).(*tracedRoute); ok {
+		*route = tracedRoute{access: a, tx: tx}
+	}
 }
 
 // Do calls fn while no statement runs, unless the access has ended. An adapter uses it to decode a result

@@ -210,11 +210,11 @@ func protect(fn func() error) (err error) {
 	return fn()
 }
 
+// maxReportBytes limits each text that the SDK reports to the coordinator.
+const maxReportBytes = 500
+
 // brief returns a non-empty text of err that fits into a request.
-func brief(err error) string {
-	const maxBytes = 500
-	return truncate(cmp.Or(err.Error(), "error"), maxBytes)
-}
+func brief(err error) string { return truncate(cmp.Or(err.Error(), "error"), maxReportBytes) }
 
 // truncate returns valid UTF-8 of at most maxBytes.
 func truncate(text string, maxBytes int) string {

@@ -7,16 +7,18 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 const (
 	expiryBatchRows  = 500
-	markerBatchRows  = 1000
+	oldestBatchRows  = 1000
+	inboxRetention   = 14 * 24 * time.Hour
 	maxExpiryBatches = 20
 	maxTerm          = 1<<28 - 1
 )
 
-// expiry is the deletion of one cluster's rows after a scan.
+// expiry is the deletion of one cluster's rows after a scan. The cluster ID 0 has no expiry bound.
 type expiry struct {
 	*scanner
 	cluster     uint64
@@ -60,17 +62,52 @@ func (r *Resource) hasExpired(ctx context.Context, conn *connection, xid string)
 // rows.
 func (s *scanner) deleteExpired(ctx context.Context, cluster uint64, finishedBefore int64,
 ) (hasBacklog bool, _ error) {
-	text := s.dialect.text()
-	now, err := s.query(ctx, "select %s limit 1", text.now)
+	cutoff, err := s.timeAgo(ctx, s.dialect.text().retention)
 	if err != nil {
 		return false, err
 	}
-	cutoff := min(number(now[0][0])-text.retention.Milliseconds(), finishedBefore)
 
-	e := &expiry{scanner: s, cluster: cluster, cutoff: cutoff}
+	e := &expiry{scanner: s, cluster: cluster, cutoff: min(cutoff, finishedBefore)}
 	moreMarkers, markersErr := e.deleteMarkers(ctx)
 	moreBarriers, barriersErr := e.deleteBarriers(ctx)
 	return moreMarkers || moreBarriers, errors.Join(markersErr, barriersErr)
+}
+
+// expireInbox is like deleteExpired, for the rows of vow_inbox. They belong to no cluster.
+func (s *scanner) expireInbox(ctx context.Context) (hasBacklog bool, err error) {
+	table, err := s.findTable(ctx, "vow_inbox")
+	if table == "" {
+		return false, err
+	}
+	cutoff, err := s.timeAgo(ctx, inboxRetention)
+	if err != nil {
+		return false, err
+	}
+
+	e := &expiry{scanner: s, cutoff: cutoff}
+	hasBacklog, err = e.deleteOldest(ctx, table, fmt.Sprint("created_at < ", cutoff), "created_at")
+	if isMissingTable(err) {
+		return false, nil
+	}
+	return hasBacklog, err
+}
+
+// findTable returns the qualified name of a table that any process has created, or "".
+func (s *scanner) findTable(ctx context.Context, name string) (table string, err error) {
+	err = s.withControl(ctx, func(conn *connection) (err error) {
+		table, err = s.table(ctx, conn, name, findOnly)
+		return err
+	})
+	return table, err
+}
+
+// timeAgo returns an earlier time on the database's clock, in Unix milliseconds.
+func (s *scanner) timeAgo(ctx context.Context, age time.Duration) (int64, error) {
+	now, err := s.query(ctx, "select %s limit 1", s.dialect.text().now)
+	if err != nil {
+		return 0, err
+	}
+	return number(now[0][0]) - age.Milliseconds(), nil
 }
 
 // delete runs a statement that deletes rows. It raises the expiry bound first, or the rows would appear to be
@@ -97,22 +134,27 @@ func (e *expiry) deleteMarkers(ctx context.Context) (hasBacklog bool, err error)
 	}
 
 	isExpired := fmt.Sprintf("scope = %d and deadline < %d", e.scope(e.cluster), e.cutoff)
+	return e.deleteOldest(ctx, table, isExpired, "deadline")
+}
+
+// deleteOldest deletes the rows that meet a condition, in batches and in the order of a column.
+func (e *expiry) deleteOldest(ctx context.Context, table, isExpired, column string) (hasBacklog bool, err error) {
 	for range maxExpiryBatches {
 		rows, err := e.query(ctx,
 			"select count(*) from (select 1 from %s where %s limit %d) as expired limit 1",
-			table, isExpired, markerBatchRows)
+			table, isExpired, oldestBatchRows)
 		if err != nil || rows[0][0] == "0" {
 			return false, err
 		}
 
-		// Delete exactly that many rows. With a higher limit, InnoDB would wait for the next marker, which
+		// Delete exactly that many rows. With a higher limit, InnoDB would wait for the next row, which
 		// may be prepared.
 		count := number(rows[0][0])
-		err = e.delete(ctx, e.dialect.text().deleteMarkers, table, isExpired, count)
+		err = e.delete(ctx, e.dialect.text().deleteOldest, table, isExpired, column, count)
 		if isLockTimeout(err) {
 			return false, nil
 		}
-		if err != nil || count < markerBatchRows {
+		if err != nil || count < oldestBatchRows {
 			return false, err
 		}
 	}

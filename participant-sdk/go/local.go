@@ -16,6 +16,8 @@ type local struct {
 	access *Access
 	check  string // SQL that fails if the application has ended the transaction; empty once it has run
 
+	isTry, isConfirm bool // the callback is that part of a TCC action
+
 	wrote bool // the transaction has changed its row or run a callback
 	// hasOnlyProof means that find has updated a finished row (proof by update), and set has not changed it
 	// since. The transaction then commits even if its body fails.
@@ -31,7 +33,8 @@ func localOf(ctx context.Context) *local {
 func (r *Resource) localTimeout() time.Duration { return requestTimeout + r.options.LockTimeout }
 
 // Local runs fn in an ordinary transaction of this database alone, without the coordinator and without
-// retries. Its main use is a write under [Resource.Fence] on a database without xa.
+// retries. Use it for [Resource.Once] and [Resource.Publish] in work that involves no other database or
+// service, and for a write under [Resource.Fence] on a database without xa.
 func (r *Resource) Local(ctx context.Context, fn func(context.Context) error) error {
 	if localOf(ctx) != nil || transactionOf(ctx) != nil {
 		return errNested.with("a local transaction")

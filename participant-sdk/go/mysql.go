@@ -60,6 +60,13 @@ var mysqlText = statements{
 			PRIMARY KEY (scope, deadline, xid, branch)) ENGINE=InnoDB`},
 		"vow_expiry": {
 			"CREATE TABLE IF NOT EXISTS vow_expiry (scope BIGINT PRIMARY KEY, deadline BIGINT NOT NULL) ENGINE=InnoDB"},
+		"vow_outbox": {`CREATE TABLE IF NOT EXISTS vow_outbox (seq BIGINT AUTO_INCREMENT PRIMARY KEY,
+			id VARBINARY(36) NOT NULL, topic VARBINARY(249) NOT NULL, message_key VARBINARY(255) NOT NULL,
+			payload MEDIUMBLOB NOT NULL, headers BLOB, xid VARBINARY(40), created_at BIGINT NOT NULL, error BLOB)
+			ENGINE=InnoDB`},
+		"vow_inbox": {`CREATE TABLE IF NOT EXISTS vow_inbox (consumer VARBINARY(128), id VARBINARY(128),
+			created_at BIGINT NOT NULL, duplicates BIGINT NOT NULL, PRIMARY KEY (consumer, id),
+			KEY vow_inbox_created_at (created_at)) ENGINE=InnoDB`},
 	},
 	commit: "COMMIT AND NO CHAIN NO RELEASE",
 	// Also turn autocommit off. A callback that has turned it on fails the check, and so ends here. Otherwise
@@ -69,9 +76,12 @@ var mysqlText = statements{
 	fence: []string{`INSERT INTO %[1]s (name, token) VALUES (%[2]s, %[3]d)
 		ON DUPLICATE KEY UPDATE token = GREATEST(token, VALUES(token)), uses = uses + 1`,
 		"SELECT 1 FROM %[1]s WHERE name = %[2]s AND token = %[3]d LIMIT 1 FOR UPDATE"},
-	raiseBound:    "INSERT INTO %s VALUES (%d, %d) ON DUPLICATE KEY UPDATE deadline = GREATEST(deadline, %[3]d)",
-	deleteMarkers: "DELETE FROM %s WHERE %s ORDER BY deadline LIMIT %d",
-	retention:     time.Hour,
+	raiseBound:   "INSERT INTO %s VALUES (%d, %d) ON DUPLICATE KEY UPDATE deadline = GREATEST(deadline, %[3]d)",
+	deleteOldest: "DELETE FROM %s WHERE %s ORDER BY %s LIMIT %d",
+	upsertInbox:  "INSERT INTO %s VALUES (%s, %s, %s, 0) ON DUPLICATE KEY UPDATE duplicates = duplicates + 1",
+	retention:    time.Hour,
+	quoteText:    func(text string) string { return fmt.Sprintf("X'%x'", text) },
+	quoteBytes:   func(data []byte) string { return fmt.Sprintf("X'%x'", data) },
 }
 
 func (mysql) text() *statements { return &mysqlText }

@@ -30,6 +30,7 @@ const (
 	pgInsufficientPrivilege = "42501"
 	pgUndefinedObject       = "42704"
 	pgUndefinedTable        = "42P01"
+	pgDuplicateTable        = "42P07"
 	pgInsufficientResources = "53"
 	pgOutOfMemory           = "53200"
 	pgWrongObjectState      = "55000"
@@ -75,15 +76,32 @@ var postgresText = statements{
 				primary key (scope, deadline, xid, branch))`},
 		"vow_expiry": {lockCreation + `
 			create table if not exists vow_expiry (scope bigint primary key, deadline bigint not null)`},
+
+		// These fail if another session has just created the table. Otherwise the statement for the index would
+		// wait for that session's transaction, even with "if not exists".
+		"vow_outbox": {lockCreation + `
+			create table vow_outbox (seq bigint generated always as identity (cache 1) primary key, id text not null,
+				topic text collate "C" not null, message_key text collate "C" not null, payload bytea not null,
+				headers text, xid text, created_at bigint not null, error text,
+				txid bigint not null default pg_catalog.txid_current());
+			create index if not exists vow_outbox_txid on vow_outbox (txid)`},
+		"vow_inbox": {lockCreation + `
+			create table vow_inbox (consumer text collate "C", id text collate "C", created_at bigint not null,
+				duplicates bigint not null, primary key (consumer, id));
+			create index if not exists vow_inbox_created_at on vow_inbox (created_at)`},
 	},
 	commit:        "commit",
 	rollback:      []string{"rollback"},
 	moveSavepoint: []string{"release savepoint vow_app; savepoint vow_app"},
 	fence:         []string{upsertFence},
 	raiseBound:    limitLockWait + upsertBound,
-	deleteMarkers: limitLockWait + `delete from %[1]s where ctid = any (array(
-		select ctid from %[1]s where %[2]s order by deadline limit %[3]d))`,
-	retention: time.Hour,
+	deleteOldest: limitLockWait + `delete from %[1]s where ctid = any (array(
+		select ctid from %[1]s where %[2]s order by %[3]s limit %[4]d))`,
+	upsertInbox: `insert into %s as i values (%s, %s, %s, 0)
+		on conflict (consumer, id) do update set duplicates = i.duplicates + 1 returning duplicates`,
+	retention:  time.Hour,
+	quoteText:  func(text string) string { return fmt.Sprintf("convert_from(decode('%x', 'hex'), 'UTF8')", text) },
+	quoteBytes: func(data []byte) string { return fmt.Sprintf("decode('%x', 'hex')", data) },
 }
 
 func (postgres) text() *statements { return &postgresText }

@@ -8,6 +8,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -37,6 +38,16 @@ type openRow struct {
 	id           branchID
 	kind, action string
 	ageMs        int64
+}
+
+// outboxReport is the state of the oldest messages in a reconcile request.
+type outboxReport struct {
+	Messages     int64  `json:"messages"`
+	OldestMs     int64  `json:"oldest_ms"`
+	Blocked      int64  `json:"blocked"`
+	BlockedID    string `json:"blocked_id,omitempty"`
+	BlockedTopic string `json:"blocked_topic,omitempty"`
+	Error        string `json:"error,omitempty"`
 }
 
 type resolutions struct {
@@ -115,15 +126,15 @@ func (s *scanner) reconcile(ctx context.Context, body object) (response resoluti
 	return response, err
 }
 
-// scan finishes abandoned branches, and deletes expired rows. repeatSoon means that expired rows remain, or
-// that a repair or a new error has made `vow status` outdated.
+// scan finishes abandoned branches, reports the outbox, and deletes expired rows. repeatSoon means that expired
+// rows remain, or that a repair or a new error has made `vow status` outdated.
 func (s *scanner) scan(ctx context.Context) (repeatSoon bool, err error) {
 	current, err := s.client.session(ctx)
 	if err != nil {
 		return false, nil // keepSession logs it
 	}
 
-	// List the open branches. Report a failure to the leader, so that `vow status` shows it.
+	// List the open branches.
 	var branches []found
 	var tableID int64
 	err = s.withControl(ctx, func(conn *connection) (err error) {
@@ -134,13 +145,17 @@ func (s *scanner) scan(ctx context.Context) (repeatSoon bool, err error) {
 		return err
 	})
 	if err != nil {
-		_, reportErr := s.reconcile(ctx, object{"page": 0, "error": brief(err)})
-		return false, errors.Join(err, reportErr)
+		return false, s.reportFailure(ctx, err)
 	}
 
-	result, err := s.resolveAll(ctx, branches, tableID)
+	// Finish the branches even if the outbox is unreadable.
+	outbox, outboxErr := s.readOutbox(ctx)
+	result, err := s.resolveAll(ctx, branches, tableID, outbox)
 	if err != nil {
 		return result.repeatSoon, err
+	}
+	if outboxErr != nil {
+		outboxErr = s.reportFailure(ctx, s.dialect.wrap(opQuery, "reading vow_outbox", outboxErr))
 	}
 
 	// Expire only the rows of this cluster. Those of any other may be the only evidence of its commits,
@@ -152,11 +167,57 @@ func (s *scanner) scan(ctx context.Context) (repeatSoon bool, err error) {
 
 	// Expire the rows of one-phase commits, which have the cluster ID 0 and need no response from a leader.
 	hasOnePhaseBacklog, onePhaseErr := s.deleteExpired(ctx, 0, math.MaxInt64)
-	return result.repeatSoon || hasBacklog || hasOnePhaseBacklog, errors.Join(err, onePhaseErr)
+	hasInboxBacklog, inboxErr := s.expireInbox(ctx)
+
+	repeatSoon = result.repeatSoon || hasBacklog || hasOnePhaseBacklog || hasInboxBacklog
+	return repeatSoon, errors.Join(outboxErr, err, onePhaseErr, inboxErr)
+}
+
+// reportFailure sends the error of a scan to the leader, so that `vow status` shows it, and returns that error.
+func (s *scanner) reportFailure(ctx context.Context, err error) error {
+	_, reportErr := s.reconcile(ctx, object{"page": 0, "error": brief(err)})
+	return errors.Join(err, reportErr)
+}
+
+// readOutbox returns the state of the oldest messages, or nil if the database has no outbox.
+func (s *scanner) readOutbox(ctx context.Context) (*outboxReport, error) {
+	table, err := s.findTable(ctx, "vow_outbox")
+	if table == "" {
+		return nil, err
+	}
+
+	rows, err := s.query(ctx, `select count(*), coalesce(%s - min(created_at), 0), count(error),
+		min(case when error is not null then seq end)
+		from (select seq, created_at, error from %s order by seq limit 10000) as oldest limit 1`,
+		s.dialect.text().now, table)
+	if isMissingTable(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	messages, oldestMs, blocked, blockedSeq := rows[0][0], rows[0][1], rows[0][2], rows[0][3]
+	report := &outboxReport{Messages: number(messages), OldestMs: max(number(oldestMs), 0), Blocked: number(blocked)}
+	if report.Blocked == 0 {
+		return report, nil
+	}
+
+	// Describe the oldest blocked message, unless the relay has delivered it meanwhile.
+	rows, err = s.query(ctx, "select id, topic, error from %s where seq = %s limit 1", table, blockedSeq)
+	if err != nil {
+		return nil, err
+	}
+	if len(rows) > 0 {
+		column := func(i int) string { return truncate(strings.ToValidUTF8(rows[0][i], "\uFFFD"), maxReportBytes) }
+		report.BlockedID, report.BlockedTopic, report.Error = column(0), column(1), column(2)
+	}
+	return report, nil
 }
 
 // resolveAll sends the listing in pages, at least one, and executes the leader's resolutions.
-func (s *scanner) resolveAll(ctx context.Context, branches []found, tableID int64) (scanResult, error) {
+func (s *scanner) resolveAll(ctx context.Context, branches []found, tableID int64, outbox *outboxReport,
+) (scanResult, error) {
 	result := scanResult{finishedBefore: math.MaxInt64}
 	failures := map[string]string{}
 	defer func() { s.failures = failures }()
@@ -167,6 +228,7 @@ func (s *scanner) resolveAll(ctx context.Context, branches []found, tableID int6
 
 		// Send the page. Rows may expire only as far as the responses to all pages allow.
 		body := object{"page": page, "has_more": len(branches) > 0, "branches": batch, "table_id": tableID}
+		body.set(page == 1 && outbox != nil, "outbox", outbox)
 		response, err := s.reconcile(ctx, body)
 		if err != nil {
 			return result, err

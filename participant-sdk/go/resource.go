@@ -90,8 +90,13 @@ type statements struct {
 	rollback, moveSavepoint              []string
 	fence                                []string // with the table, the parameter for the name, and the token
 	raiseBound                           string   // with the table, the scope and the cutoff
-	deleteMarkers                        string   // with the table, the condition and the count
+	deleteOldest                         string   // with the table, the condition, the column of the age and the count
+	upsertInbox                          string   // with the table, the consumer, the ID and the time
 	retention                            time.Duration
+
+	// These return literals whose values depend on no setting of the connection, such as its character set.
+	quoteText  func(string) string
+	quoteBytes func([]byte) string
 }
 
 // Resource is a database that takes part in transactions. The types of the packages vowsql and vowpgx
@@ -270,8 +275,9 @@ func (r *Resource) open(ctx context.Context) (err error) {
 		create bool
 	}{
 		{"vow_branch", findOnly},
-		// Create it now on SQLite, whose only connection will be in the transaction that needs the table.
+		// Create these two now on SQLite, whose only connection will be in the transaction that needs them.
 		{"vow_fence", r.dialect == SQLite},
+		{"vow_inbox", r.dialect == SQLite},
 		{"vow_xa", r.xaError == nil},
 		{"vow_expiry", createIfMissing},
 	} {
@@ -309,7 +315,7 @@ func (r *Resource) table(ctx context.Context, conn *connection, name string, cre
 	rows, err := conn.query(ctx, fmt.Sprintf(text.findTable, name))
 	if err == nil && len(rows) == 0 && create {
 		err = conn.execAll(ctx, text.createTable[name]...)
-		if err == nil {
+		if err == nil || hasState(err, pgDuplicateTable) {
 			return r.table(ctx, conn, name, findOnly)
 		}
 	}

@@ -52,7 +52,9 @@ func Begin(ctx context.Context, r *Resource, level sql.IsolationLevel) (*Tx, err
 	if err != nil {
 		return nil, err
 	}
-	return &Tx{ctx: ctx, access: access}, nil
+	tx := &Tx{ctx: ctx, access: access}
+	access.openTxs.Store(tx, make(chan struct{}))
+	return tx, nil
 }
 
 // Joined reports whether tx is part of a distributed transaction or a step.
@@ -75,6 +77,8 @@ func (tx *Tx) route(ctx context.Context, r *Resource, statement string) (*Access
 // Commit keeps the work of a joined Tx for the enclosing transaction. After a failed statement on PostgreSQL,
 // it rolls the work back instead, as the server would.
 func (tx *Tx) Commit() (rolledBack bool, err error) {
+	defer tx.end()
+
 	a := tx.access
 	err = a.Do(context.Background(), func() error {
 		rolledBack = tx.hasFailed
@@ -89,7 +93,35 @@ func (tx *Tx) Commit() (rolledBack bool, err error) {
 
 // Rollback undoes the work of a joined Tx.
 func (tx *Tx) Rollback() error {
+	defer tx.end()
 	return tx.access.Do(context.Background(), func() error { return tx.access.undo(tx) })
+}
+
+// end wakes the callers of awaitOpenTxs that wait for tx.
+func (tx *Tx) end() {
+	if ended, wasOpen := tx.access.openTxs.LoadAndDelete(tx); wasOpen {
+		close(ended.(chan struct{}))
+	}
+}
+
+// awaitOpenTxs waits until each Tx that is open now has ended. It returns false if ctx ends first, or if one of
+// them outlasts the lock timeout.
+func (a *Access) awaitOpenTxs(ctx context.Context) bool {
+	var open []chan struct{}
+	for _, ended := range a.openTxs.Range {
+		open = append(open, ended.(chan struct{}))
+	}
+
+	for _, ended := range open {
+		select {
+		case <-ended:
+		case <-ctx.Done():
+			return false
+		case <-time.After(a.conn.resource.options.LockTimeout):
+			return false
+		}
+	}
+	return true
 }
 
 // beforeStatement prepares the savepoint for a statement of tx, which is nil in autocommit mode.

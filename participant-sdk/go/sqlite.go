@@ -3,6 +3,7 @@ package vow
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -30,13 +31,20 @@ var sqliteText = statements{
 			"CREATE TABLE IF NOT EXISTS main.vow_fence(name TEXT PRIMARY KEY NOT NULL, token INTEGER NOT NULL)"},
 		"vow_expiry": {
 			"CREATE TABLE IF NOT EXISTS main.vow_expiry(scope INTEGER PRIMARY KEY, deadline INTEGER NOT NULL)"},
+		"vow_inbox": {"BEGIN IMMEDIATE",
+			`CREATE TABLE IF NOT EXISTS main.vow_inbox(consumer TEXT NOT NULL, id TEXT NOT NULL,
+			created_at INTEGER NOT NULL, duplicates INTEGER NOT NULL, PRIMARY KEY(consumer, id))`,
+			"CREATE INDEX IF NOT EXISTS main.vow_inbox_created_at ON vow_inbox(created_at)", "COMMIT"},
 	},
 	commit:        "COMMIT",
 	rollback:      []string{"ROLLBACK"},
 	moveSavepoint: []string{"RELEASE SAVEPOINT vow_app", "SAVEPOINT vow_app"},
 	fence:         []string{upsertFence},
 	raiseBound:    upsertBound,
+	deleteOldest:  "DELETE FROM %[1]s WHERE rowid IN (SELECT rowid FROM %[1]s WHERE %[2]s ORDER BY %[3]s LIMIT %[4]d)",
+	upsertInbox:   "INSERT INTO %s VALUES (%s, %s, %s, 0) ON CONFLICT DO NOTHING",
 	retention:     24 * time.Hour,
+	quoteText:     func(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" },
 }
 
 func (sqlite) text() *statements { return &sqliteText }

@@ -145,6 +145,7 @@ func (a *Action[P]) run(ctx context.Context, l *local, payload *P) error {
 		return l.explainRejectedTry(ctx)
 	}
 
+	l.isTry = true
 	if err := l.call(ctx, func(ctx context.Context) error { return a.try(ctx, payload) }); err != nil {
 		return err
 	}
@@ -236,6 +237,7 @@ func (l *local) finishTry(ctx context.Context, confirm bool) error {
 	if err := l.set(ctx, target, nil); err != nil {
 		return err
 	}
+	l.isConfirm = confirm
 	return l.call(ctx, func(ctx context.Context) error { return finish(ctx, confirm, row.payload) })
 }
 

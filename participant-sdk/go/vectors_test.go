@@ -215,3 +215,23 @@ func TestSeveralClustersAreRejected(t *testing.T) {
 		t.Errorf("the error is %v", err)
 	}
 }
+
+func TestMessages(t *testing.T) {
+	check := func(v vector) error {
+		return checkMessage(v.text("topic"), v.text("key"), nil, decode[map[string]string](v["headers"]))
+	}
+	for _, v := range load[vector](t, "messages") {
+		equal(t, check(v), nil)
+	}
+	for _, v := range load[vector](t, "invalid_messages") {
+		err := fmt.Sprint(check(v))
+		if !strings.HasPrefix(err, "VOW-5080: invalid message: the "+v.text("fault")) {
+			t.Errorf("the error for %s is %s", v, err)
+		}
+	}
+
+	// JSON cannot express invalid UTF-8.
+	equal(t, checkMessage("t", "\xff", nil, nil) != nil, true)
+	equal(t, checkMessage("t", "k", nil, map[string]string{"a": "\xff"}) != nil, true)
+	equal(t, encodeHeaders(map[string]string{"A": "é😀\""}, "malformed"), `{"a":"\u00e9\ud83d\ude00\""}`)
+}

@@ -116,6 +116,31 @@ var (
 	stickyTransport = &vow.Transport{StickyHosts: []string{"payments"}} // in the caller
 )
 
+func recordPurchase(ctx context.Context, client *vow.Client, orders *vowsql.Database, db *gorm.DB) error {
+	return client.Run(ctx, "record-purchase", func(ctx context.Context) error {
+		var purchase Purchase
+		if err := db.WithContext(ctx).Create(&purchase).Error; err != nil {
+			return err
+		}
+		_, err := orders.Publish(ctx, "purchase-made", fmt.Sprint(purchase.ID), []byte(`{"amount": 60}`), nil)
+		return err
+	})
+}
+
+func purchaseHandler(billing *vowsql.Database, db *gorm.DB) gin.HandlerFunc {
+	return func(c *gin.Context) {
+		err := billing.Local(c.Request.Context(), func(ctx context.Context) error {
+			if first, err := billing.Once(ctx, "charge", c.GetHeader("ce-id")); !first {
+				return err // nil for a duplicate
+			}
+			return db.WithContext(ctx).Exec("UPDATE account SET balance = balance - 60 WHERE id = 1").Error
+		})
+		if err != nil {
+			vow.WriteError(c.Writer, c.Request, err) // the relay sends the message again
+		}
+	}
+}
+
 func TestCharge(t *testing.T) {
 	cluster := vowtest.Start(t)
 	client := cluster.NewClient(vow.Config{})
@@ -163,4 +188,35 @@ func TestGuideOrderAndPaymentCommitTogether(t *testing.T) {
 		return confirmOrder(ctx, func(context.Context, string) error { mails++; return nil })
 	}), nil)
 	expect(t, "the number of mails", mails, 1)
+}
+
+func TestGuideMessageTakesEffectOnce(t *testing.T) {
+	cluster := vowtest.Start(t)
+	client := cluster.NewClient(vow.Config{})
+	database := vowsql.Connector(client, "shop", vow.Must(vowsql.FromDSN("pgx", newPostgres())))
+	pool := sql.OpenDB(database)
+	defer pool.Close()
+	db := vow.Must(gorm.Open(postgres.New(postgres.Config{Conn: pool})))
+	expectError(t, migrate(db), nil)
+	cluster.RollBackFirstAttempts(pool)
+
+	expectError(t, recordPurchase(background, client, database, db), nil)
+	messages := vowtest.Messages(t, pool)
+	expect(t, "the number of messages", len(messages), 1)
+	expect(t, "the message", messages[0].Topic+" "+string(messages[0].Payload), `purchase-made {"amount": 60}`)
+
+	router := gin.New()
+	router.Use(vowgin.Middleware(client, vow.ServeOptions{}))
+	router.POST("/events", purchaseHandler(database, db))
+	deliver := func(id string) int {
+		request, response := httptest.NewRequest("POST", "/events", nil), httptest.NewRecorder()
+		request.Header.Set("ce-id", id)
+		router.ServeHTTP(response, request)
+		return response.Code
+	}
+	expect(t, "the statuses", fmt.Sprint(deliver(""), deliver(messages[0].ID), deliver(messages[0].ID)), "500 200 200")
+
+	var balance int
+	expectError(t, db.Raw("SELECT balance FROM account WHERE id = 1").Scan(&balance).Error, nil)
+	expect(t, "the balance", balance, 40)
 }

@@ -72,6 +72,15 @@ func (p *Pool) BeginTx(ctx context.Context, options pgx.TxOptions) (pgx.Tx, erro
 	return p.begin(ctx, p.native, options)
 }
 
+// In returns the methods Publish and Once for a transaction that the application has begun on this pool, inside
+// a distributed transaction, a step or [vow.Resource.Local]. Its rollback reverts their effects.
+func (p *Pool) In(tx pgx.Tx) vow.Messenger {
+	return vow.NewMessenger(p.Resource, func(ctx context.Context, statement string) error {
+		_, err := tx.Exec(ctx, statement)
+		return err
+	})
+}
+
 // Conn has the methods of a [pgxpool.Conn]. Its statements join the transaction of their context too.
 type Conn struct {
 	router

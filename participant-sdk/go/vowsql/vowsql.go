@@ -77,6 +77,21 @@ func dialectOf(d driver.Driver) vow.Dialect {
 	return nil
 }
 
+// Execer is an [sql.Tx], or a library's wrapper around one. In GORM, that is tx.Statement.ConnPool.
+type Execer interface {
+	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
+}
+
+// In returns the methods Publish and Once for a transaction that the application has begun on this database,
+// inside a distributed transaction, a step or [vow.Resource.Local]. Its rollback reverts their effects, and so
+// does a return to one of its savepoints.
+func (d *Database) In(tx Execer) vow.Messenger {
+	return vow.NewMessenger(d.Resource, func(ctx context.Context, statement string) error {
+		_, err := tx.ExecContext(ctx, statement)
+		return err
+	})
+}
+
 // Connect implements [driver.Connector]. The result connects only when it runs a statement outside a
 // transaction.
 func (d *Database) Connect(context.Context) (driver.Conn, error) { return &conn{database: d}, nil }

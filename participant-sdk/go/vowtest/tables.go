@@ -3,14 +3,55 @@ package vowtest
 import (
 	"context"
 	"database/sql"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	"vow.invalid/vow"
 )
+
+// Message is a message that the application has published.
+type Message struct {
+	ID, Topic, Key string
+	Payload        []byte
+	Headers        map[string]string // with names in lower case
+}
+
+// Messages returns the committed messages in the database's outbox, in order. No relay runs in the test's
+// cluster, so they stay there. For a pgx pool, pass stdlib.OpenDBFromPool(pool).
+func Messages(t testing.TB, db *sql.DB) []Message {
+	t.Helper()
+
+	messages, err := readOutbox(db)
+	if err != nil {
+		t.Fatalf("vowtest: cannot read the outbox: %v", err)
+	}
+	return messages
+}
+
+func readOutbox(db *sql.DB) (messages []Message, err error) {
+	// The first message creates the table.
+	tables, err := query(db, listTables(db))
+	if !slices.ContainsFunc(tables, func(table []sql.NullString) bool { return table[0].String == "vow_outbox" }) {
+		return nil, err
+	}
+
+	rows, err := query(db, "select id, topic, message_key, payload, headers from vow_outbox order by seq")
+	for _, row := range rows {
+		message := Message{ID: row[0].String, Topic: row[1].String, Key: row[2].String, Payload: []byte(row[3].String)}
+		if headers := row[4]; headers.Valid {
+			if err := json.Unmarshal([]byte(headers.String), &message.Headers); err != nil {
+				return nil, err
+			}
+		}
+		messages = append(messages, message)
+	}
+	return messages, err
+}
 
 // snapshot has the sorted rows of each table.
 type snapshot map[string][]string
@@ -47,7 +88,10 @@ func (s snapshot) differences(other snapshot) (tables []string) {
 	return tables
 }
 
-// readTables reads the application's tables. Vow's own record rollbacks too.
+// ownTables has Vow's tables, which a rollback can change: it is recorded, and a cancel may publish a message.
+var ownTables = []string{"vow_branch", "vow_expiry", "vow_fence", "vow_inbox", "vow_outbox", "vow_xa"}
+
+// readTables reads the application's tables.
 func readTables(databases []*sql.DB) (snapshot, error) {
 	result := snapshot{}
 	for i, db := range databases {
@@ -58,7 +102,7 @@ func readTables(databases []*sql.DB) (snapshot, error) {
 
 		for _, table := range tables {
 			name, quoted := table[0].String, table[1].String
-			if slices.Contains([]string{"vow_branch", "vow_expiry", "vow_fence", "vow_xa"}, name) {
+			if slices.Contains(ownTables, name) {
 				continue
 			}
 

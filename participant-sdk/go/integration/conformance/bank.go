@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -48,6 +49,15 @@ type transfer struct {
 	Try     []string `json:"try"`
 	Confirm []string `json:"confirm"`
 	Cancel  []string `json:"cancel"`
+}
+
+// messageCall is the argument of the statements "-- publish" and "-- once".
+type messageCall struct {
+	Topic, Key, Payload string
+	PayloadHex          string `json:"payload_hex"`
+	Headers             map[string]string
+	Consumer, ID        string
+	Ignore              bool
 }
 
 type stepInput struct {
@@ -136,13 +146,42 @@ func withoutResult[R any](exec func(context.Context, string, ...any) (R, error))
 
 func (b *bank) execAll(ctx context.Context, statements []string) error {
 	trace := traceID(tracer{}.Traceparent(ctx))
+	message := "{message}"
+
 	for _, statement := range statements {
-		err := b.exec(ctx, strings.ReplaceAll(statement, "{trace}", trace))
-		if err != nil && !strings.HasPrefix(statement, "-- ignore") {
+		statement = strings.NewReplacer("{trace}", trace, "{message}", message).Replace(statement)
+		ignore := strings.HasPrefix(statement, "-- ignore")
+
+		var err error
+		if call, ok := parseMessageCall(statement, "-- publish "); ok {
+			payload := append([]byte(call.Payload), vow.Must(hex.DecodeString(call.PayloadHex))...)
+			message, err = b.resource.Publish(ctx, call.Topic, call.Key, payload, call.Headers)
+			ignore = call.Ignore
+		} else if call, ok := parseMessageCall(statement, "-- once "); ok {
+			var first bool
+			if first, err = b.resource.Once(ctx, call.Consumer, call.ID); err == nil && !first {
+				return nil
+			}
+			ignore = call.Ignore
+		} else {
+			err = b.exec(ctx, statement)
+		}
+
+		if err != nil && !ignore {
 			return err
 		}
 	}
 	return nil
+}
+
+func parseMessageCall(statement, prefix string) (call messageCall, ok bool) {
+	argument, ok := strings.CutPrefix(statement, prefix)
+	if ok {
+		if err := json.Unmarshal([]byte(argument), &call); err != nil {
+			panic(err)
+		}
+	}
+	return call, ok
 }
 
 func (b *bank) apply(ctx context.Context, input stepInput) ([]string, error) {
@@ -289,6 +328,15 @@ func (b *bank) writeFenced(ctx context.Context, r request) (object, error) {
 		}
 		return b.execAll(ctx, r.SQL)
 	})
+}
+
+func (b *bank) writeLocally(ctx context.Context, r request) (object, error) {
+	err := b.resource.Local(ctx, func(ctx context.Context) error { return b.execAll(ctx, r.SQL) })
+	return object{"outcome": vow.Committed}, err
+}
+
+func (b *bank) writeOutside(ctx context.Context, r request) (object, error) {
+	return object{"outcome": vow.Committed}, b.execAll(ctx, r.SQL)
 }
 
 func (b *bank) start(ctx context.Context, r request) (object, error) {

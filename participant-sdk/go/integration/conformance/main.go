@@ -46,6 +46,8 @@ func main() {
 		handle("/lock", b.lock)
 		handle("/unlock", b.unlock)
 		handle("/fenced", b.writeFenced)
+		handle("/local", b.writeLocally)
+		handle("/outside", b.writeOutside)
 		handle("/start", b.start)
 		handle("/signal", b.signal)
 		handle("/wait", b.wait)
