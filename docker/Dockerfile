@@ -9,7 +9,7 @@ FROM debian:bookworm-slim AS runtime
 RUN apt-get update \
  && apt-get install -y --no-install-recommends \
       libpoconet80 libpocojson80 libpocofoundation80 libsqlite3-0 libxxhash0 libfmt9 libevent-2.1-7 libssl3 libcurl4 \
-      libgoogle-glog0v6 libprometheus-cpp-core1.0 libtomlplusplus3 libpqxx-6.4 libmariadb3 \
+      libgoogle-glog0v6 libprometheus-cpp-core1.0 libtomlplusplus3 libpqxx-6.4 libmariadb3 librdkafka1 \
       ca-certificates curl openssl \
  && rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/cache/debconf/* /var/log/* /usr/share/doc /usr/share/locale \
  && useradd --system --uid 7400 --home-dir /var/lib/vow --create-home --shell /usr/sbin/nologin vow
@@ -39,7 +39,7 @@ RUN apt-get update \
       libfmt-dev libsqlite3-dev libxxhash-dev \
       thrift-compiler libthrift-dev libboost-dev libevent-dev libssl-dev zlib1g-dev \
       libpoco-dev libcurl4-openssl-dev prometheus-cpp-dev libgoogle-glog-dev libcli11-dev \
-      libtomlplusplus-dev libpqxx-dev libmariadb-dev
+      libtomlplusplus-dev libpqxx-dev libmariadb-dev librdkafka-dev
 COPY CMakeLists.txt CMakePresets.json /src/
 COPY cmake /src/cmake
 COPY thrift /src/thrift

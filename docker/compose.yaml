@@ -1,4 +1,4 @@
-# A three-node cluster, the shop of examples/order-payment on MariaDB, PostgreSQL and SQLite, and monitoring.
+# A three-node cluster, the shop of examples/order-payment on MariaDB, PostgreSQL and SQLite, its relay, and monitoring.
 #
 #   ./dev image && docker compose -p vow -f docker/compose.yaml up -d
 #   docker compose -p vow -f docker/compose.yaml run --rm cli status
@@ -90,6 +90,7 @@ services:
       - inventory-tls:/issued/inventory
       - payments-tls:/issued/payments
       - orders-tls:/issued/orders
+      - relay-tls:/issued/relay
       - audit-tls:/issued/audit
       - prometheus-tls:/issued/prometheus
 
@@ -213,7 +214,23 @@ services:
     volumes: ["payments-tls:/etc/vow/tls:ro"]
     ports: ["127.0.0.1:${PAYMENTS_PORT:-7502}:7500"]
 
-  # Takes part in sagas over HTTP, without the SDK.
+  # Delivers the messages of payments to couriers. `up -d --scale relay=2` adds a standby.
+  relay:
+    <<: *unprivileged
+    image: ${VOW_IMAGE:-vow}
+    command: [relay, --config, /etc/vow/relay.toml]
+    environment:
+      <<: [*client, *passwords]
+    volumes: ["./relay.toml:/etc/vow/relay.toml:ro", "relay-tls:/etc/vow/tls:ro"]
+    depends_on: *once-prepared
+    healthcheck:
+      test: [CMD, healthy, "7490", /readyz]
+      interval: 2s
+      timeout: 3s
+      retries: 5
+      start_period: 30s
+
+  # Takes part in sagas and consumes messages over HTTP, without the SDK.
   couriers:
     <<: *service
     command: [shop-couriers]
@@ -302,5 +319,6 @@ volumes:
   inventory-tls:
   payments-tls:
   orders-tls:
+  relay-tls:
   audit-tls:
   prometheus-tls:

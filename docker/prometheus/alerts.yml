@@ -176,6 +176,32 @@ groups:
           summary: "The database of {{ $labels.resource }} cannot commit, or its barrier table has changed"
           runbook: docs/operations.md#vowdatabasefailing
 
+      - alert: VowRelayMissing
+        expr: max by (cluster, resource) (vow_outbox_oldest_seconds >= 15 and vow_outbox_has_relay == 0)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Messages are waiting in {{ $labels.resource }}, and no relay runs"
+          runbook: docs/operations.md#vowrelaymissing
+
+      - alert: VowMessagesBlocked
+        expr: max by (cluster, resource) (vow_outbox_blocked) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The relay of {{ $labels.resource }} holds {{ $value }} keys or topics"
+          runbook: docs/operations.md#vowmessagesblocked
+
+      - alert: VowMessagesDelayed
+        expr: >-
+          max by (cluster, resource)
+          (vow_outbox_oldest_seconds >= 45 and vow_outbox_has_relay == 1 and vow_outbox_blocked == 0)
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The oldest message in {{ $labels.resource }} has waited {{ $value | printf \"%.0f\" }} s"
+          runbook: docs/operations.md#vowmessagesdelayed
+
       - alert: VowLongLockWait
         expr: max by (cluster) (vow_locks_oldest_wait_seconds) > 300
         for: 1m

@@ -102,6 +102,43 @@ tests:
         exp_samples:
           - {labels: '{alertname="VowDatabaseFailing"}', value: 1}
 
+  - name: messages
+    interval: 15s
+    input_series:
+      - {series: 'vow_is_leader{instance="a"}', values: "1x20"}
+      - {series: 'vow_outbox_oldest_seconds{resource="idle"}', values: "0x20"}
+      - {series: 'vow_outbox_has_relay{resource="idle"}', values: "0x20"}
+      - {series: 'vow_outbox_blocked{resource="idle"}', values: "0x20"}
+      - {series: 'vow_outbox_oldest_seconds{resource="healthy"}', values: "40x20"}
+      - {series: 'vow_outbox_has_relay{resource="healthy"}', values: "1x20"}
+      - {series: 'vow_outbox_blocked{resource="healthy"}', values: "0x20"}
+      - {series: 'vow_outbox_oldest_seconds{resource="failover"}', values: "20x20"}
+      - {series: 'vow_outbox_has_relay{resource="failover"}', values: "1x6 0x1 1x11"}
+      - {series: 'vow_outbox_blocked{resource="failover"}', values: "0x20"}
+      - {series: 'vow_outbox_oldest_seconds{resource="stopped"}', values: "60+15x20"}
+      - {series: 'vow_outbox_has_relay{resource="stopped"}', values: "0x20"}
+      - {series: 'vow_outbox_blocked{resource="stopped"}', values: "1x20"}
+      - {series: 'vow_outbox_oldest_seconds{resource="poisoned"}', values: "60+15x20"}
+      - {series: 'vow_outbox_has_relay{resource="poisoned"}', values: "1x20"}
+      - {series: 'vow_outbox_blocked{resource="poisoned"}', values: "1x20"}
+      - {series: 'vow_outbox_oldest_seconds{resource="retried"}', values: "5x20"}
+      - {series: 'vow_outbox_has_relay{resource="retried"}', values: "1x20"}
+      - {series: 'vow_outbox_blocked{resource="retried"}', values: "0x4 1x4 0x10"}
+      - {series: 'vow_outbox_oldest_seconds{resource="slow"}', values: "60x20"}
+      - {series: 'vow_outbox_has_relay{resource="slow"}', values: "1x20"}
+      - {series: 'vow_outbox_blocked{resource="slow"}', values: "0x20"}
+    promql_expr_test:
+      - expr: count by (alertname, resource) (ALERTS{alertstate="firing"})
+        eval_time: 45s
+        exp_samples: []
+      - expr: count by (alertname, resource) (ALERTS{alertstate="firing"})
+        eval_time: 2m
+        exp_samples:
+          - {labels: '{alertname="VowRelayMissing", resource="stopped"}', value: 1}
+          - {labels: '{alertname="VowMessagesBlocked", resource="stopped"}', value: 1}
+          - {labels: '{alertname="VowMessagesBlocked", resource="poisoned"}', value: 1}
+          - {labels: '{alertname="VowMessagesDelayed", resource="slow"}', value: 1}
+
   - name: named locks
     interval: 15s
     input_series:

@@ -114,6 +114,28 @@ backup:
   storageClass: ""
   accessMode: ReadWriteOnce
 
+# `vow relay`, which delivers the messages that services publish.
+relay:
+  enabled: false
+  replicas: 2  # for each database, one is active
+  # The relay's configuration file: `databases`, `services`, `kafka` and `routes`; see docs/relay.md. The chart sets
+  # `listen`. A change restarts the pods.
+  config:
+    log:
+      format: json
+  # Secrets with the files that `config` names, such as passwords. Each is mounted at /etc/vow/secrets/SECRET.
+  secrets: []
+  # A Secret with the relay's client certificate. The default is FULLNAME-relay-tls.
+  tlsSecret: ""
+  # The value of VOW_ENDPOINTS. The default is this cluster.
+  endpoints: ""
+  extraEnv: []
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+    limits: {memory: 512Mi}
+  nodeSelector: {}
+  tolerations: []
+
 # Settings of the admin pod, the upgrade hook and the backup Job.
 tools:
   resources:
@@ -136,7 +158,7 @@ metrics:
     enabled: false
     labels: {}
 
-# The timing of the probes. The startup probe allows ten minutes for loading the data.
+# The timing of the probes. The startup probe allows ten minutes for loading the data. The relay uses the other two.
 startupProbe: {periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 300}
 livenessProbe: {periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
 readinessProbe: {periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 3}

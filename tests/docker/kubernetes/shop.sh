@@ -11,8 +11,10 @@ install_shop() {
   echo "images: {vow: '$VOW_IMAGE', shop: '$SHOP_IMAGE', postgres: '$POSTGRES_IMAGE', mariadb: '$MARIADB_IMAGE'}" >shop-values.yaml
   runbook $page "Create the credentials"
   runbook $page "Install the shop"
+  runbook $page "Start the relay"
   runbook $page "Place an order"
   check "a saga reserves a courier" within 60 prints '"courier"' tools curl --silent http://orders:7500/orders/o-1
+  check "the relay delivers the payment's message" within 60 prints '"ada"' tools curl --silent http://couriers:7500/receipts
   start_pod load "$VOW_IMAGE" none bash -c "$(<"$root/tests/docker/kubernetes/load")" load $customers $initial_stock $initial_balance
   orders_continue "after the installation" 60
 }

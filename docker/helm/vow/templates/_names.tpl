@@ -75,6 +75,15 @@ vow cluster members set --voters {{ include "vow.addresses" (list . "" .Values.v
 {{ .Values.metrics.serviceMonitor.tlsSecret | default (printf "%s-metrics-tls" (include "vow.fullname" .)) }}
 {{- end -}}
 
+{{- define "vow.relaySecret" -}}
+{{ .Values.relay.tlsSecret | default (printf "%s-relay-tls" (include "vow.fullname" .)) }}
+{{- end -}}
+
+{{/* The label `cluster` of the metrics. */}}
+{{- define "vow.clusterLabel" -}}
+{{ .Values.metrics.serviceMonitor.cluster | default (printf "%s/%s" .Release.Namespace (include "vow.fullname" .)) }}
+{{- end -}}
+
 {{- define "vow.backupClaim" -}}
 {{ .Values.backup.existingClaim | default (printf "%s-backups" (include "vow.fullname" .)) }}
 {{- end -}}

@@ -163,3 +163,13 @@ has_nodes() {
 {{- end -}}
 {{- include "vow.toml" (list "" (mergeOverwrite $config (dict "tls" $tls "auth" $auth "http" $http))) | trim -}}
 {{- end -}}
+
+{{/* The relay's configuration file. The routes come last, because each starts a table. */}}
+{{- define "vow.relayConfig" -}}
+listen = "0.0.0.0:7490"
+{{- include "vow.toml" (list "" (omit .Values.relay.config "routes")) }}
+{{- range .Values.relay.config.routes }}
+[[routes]]
+{{- include "vow.toml" (list "" .) }}
+{{- end }}
+{{- end -}}

@@ -37,6 +37,10 @@ spec:
 {{- $metrics := dict "secretName" (include "vow.metricsSecret" .) "commonName" (include "vow.issuedName" (list . "metrics")) }}
 {{- $_ := set $certificates "metrics" (merge $metrics $client) }}
 {{- end }}
+{{- if and .Values.relay.enabled (not .Values.relay.tlsSecret) }}
+{{- $relay := dict "secretName" (include "vow.relaySecret" .) "commonName" (include "vow.issuedName" (list . "relay")) }}
+{{- $_ := set $certificates "relay" (merge $relay $client) }}
+{{- end }}
 {{- range $holder, $spec := $certificates }}
 ---
 apiVersion: cert-manager.io/v1

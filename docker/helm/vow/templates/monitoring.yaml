@@ -27,7 +27,7 @@ spec:
         - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
         - action: replace
           targetLabel: cluster
-          replacement: {{ .cluster | default (printf "%s/%s" $.Release.Namespace (include "vow.fullname" $)) | quote }}
+          replacement: {{ include "vow.clusterLabel" $ | quote }}
 {{- end }}
 {{- end }}
 {{- with .Values.metrics.prometheusRule }}
