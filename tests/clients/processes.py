@@ -1,9 +1,12 @@
 """Child processes, ports and waiting, for the client suites of every language."""
 import contextlib
+import importlib
 import os
 import signal
 import socket
 import subprocess
+import sys
+import sysconfig
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -17,6 +20,14 @@ suite_scope = contextlib.ExitStack()
 _reserved_ports = []
 # A child gets its parent-death signal when the starting thread ends, so this long-lived thread starts all children.
 _launcher = ThreadPoolExecutor(1)
+
+
+def import_from_venv(name):
+    """Imports a module that ./dev has installed in build/clients/venv. Runs that do not need it work without it."""
+    packages = sysconfig.get_path("platlib", "venv", {"platbase": BUILD / "venv"})
+    if packages not in sys.path:
+        sys.path.append(packages)
+    return importlib.import_module(name)
 
 
 def free_port():

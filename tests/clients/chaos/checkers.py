@@ -13,7 +13,7 @@ ALARMS = re.compile(rb"VOW-(?:5016|5017|5033|5037|5222|5223)")
 
 def wait_until_settled(checkers, system, history, options):
     """Gives recovery its time. The checkers report whatever remains."""
-    transient = [checker for checker in (unfinished, prepared, findings) if checker in checkers]
+    transient = [checker for checker in (unfinished, prepared, outboxes, findings) if checker in checkers]
 
     def is_settled():
         return not any(any(checker(system, history, options)) for checker in transient)
@@ -35,6 +35,12 @@ def prepared(system, history, options):
     for service in system.services:
         if reservations := service.database.reservations():
             yield f"{describe(service)} has reservations: {' '.join(reservations)}"
+
+
+def outboxes(system, history, options):
+    for service in system.services:
+        if count := int(service.database.query("SELECT count(*) FROM vow_outbox")[0]):
+            yield f"{describe(service)} has {count} messages in its outbox"
 
 
 def findings(system, history, options):

@@ -42,6 +42,14 @@ class WorkerFault(ServiceFault):
         return options.workload == "frameworks"  # The other services have only one process.
 
 
+class PipelineFault(Fault):
+    def applies_to(self, options):
+        return options.workload == "messages"
+
+    def targets(self, system, options):
+        return {"the pipeline": system.pipeline}
+
+
 @dataclass(frozen=True)
 class DatabaseFault(Fault):
     covered: tuple = tuple(MEMBERS)  # the databases on which Vow's guarantee holds under this fault
@@ -77,6 +85,26 @@ def kill_leader(system, cluster, chooser):
     time.sleep(chooser.uniform(0, 1))
     leader.start()
     cluster.wait_until_healthy()
+
+
+def kill_relay(system, pipeline, chooser):
+    relay = pipeline.busiest_relay()
+    pipeline.kill(relay)
+    time.sleep(chooser.uniform(0, 1))
+    relay.start()
+
+
+def pause_relay(system, pipeline, chooser):
+    """Stops the relay past its lease. It resumes, often in the middle of a batch, while its successor delivers."""
+    relay = pipeline.busiest_relay()
+    with relay.process.paused():
+        pipeline.wait_for_takeover(relay)
+        time.sleep(chooser.uniform(0, 1))
+
+
+def kill_broker(system, pipeline, chooser):
+    pipeline.kafka.brokers[0].crash_and_restart()
+    pipeline.kafka.wait_until_ready()
 
 
 def restart_database(system, pair, chooser):
@@ -128,6 +156,9 @@ FAULTS = (
     ServiceFault("service_kill", kill_service),
     ServiceFault("service_pause", pause_service),
     Fault("leader_kill", kill_leader),
+    PipelineFault("relay_kill", kill_relay),
+    PipelineFault("relay_pause", pause_relay),
+    PipelineFault("broker_kill", kill_broker),
     DatabaseFault("restart", restart_database),
     *(failover(kind, fail_over, kind) for kind in FAILOVERS),
     failover("double_failover", fail_over_with_leader),

@@ -7,6 +7,7 @@ from chaos.faults import FAULTS
 from chaos.frameworks import FRAMEWORKS
 from chaos.workloads import WORKLOADS
 from chaos.workloads.languages import LANGUAGE_FAULTS
+from chaos.workloads.messages import MESSAGE_FAULTS
 from conformance.sdks import DATABASES, SDKS
 
 
@@ -42,6 +43,13 @@ def check_languages(parser, options):
         parser.error(f"the Java bank of the workload languages does not recover from the fault {min(unsupported)}")
 
 
+def check_messages(parser, options):
+    if not set(options.databases) <= {"postgres", "mysql", "mariadb"}:
+        parser.error("the workload messages runs only on postgres, mysql and mariadb")
+    if unsupported := {fault.name for fault in options.faults} - set(MESSAGE_FAULTS):
+        parser.error(f"the workload messages does not have the fault {min(unsupported)}")
+
+
 def parse_options():
     parser = argparse.ArgumentParser(prog="./dev chaos", usage="see ./dev help chaos", add_help=False)
     parser.add_argument("workload", choices=WORKLOADS)
@@ -70,13 +78,16 @@ def parse_options():
     requested = options.faults
     options.faults = [fault for fault in requested if fault.applies_to(options)]
     if requested and not options.faults:
-        parser.error("none of these faults applies to these databases; --unsafe allows every failover of MariaDB")
+        parser.error("none of these faults applies to this workload and these databases; "
+                     "--unsafe allows every failover of MariaDB")
     if options.failovers and not any(fault.promotes for fault in options.faults):
         parser.error("--failovers needs a fault that is a failover of one of these databases")
     if options.kills and not any(fault.name.endswith("_kill") for fault in options.faults):
-        parser.error("--kills needs worker_kill, service_kill or leader_kill")
+        parser.error("--kills needs a fault whose name ends in _kill")
     if options.workload == "frameworks":
         check_frameworks(parser, options)
     if options.workload == "languages":
         check_languages(parser, options)
+    if options.workload == "messages":
+        check_messages(parser, options)
     return options

@@ -18,6 +18,7 @@ class System:
 
         self.sandbox = sandbox
         self.services = []
+        self.pipeline = None  # the relays and the broker of the workload `messages`
         self.memory_limit = MemoryLimit(sandbox, options.memory_limit << 20) if options.memory_limit else None
         launcher = self.memory_limit.launcher if self.memory_limit else lambda name: ()
         with ThreadPoolExecutor() as pool:

@@ -3,5 +3,6 @@ from chaos.workloads.amplify import Amplify
 from chaos.workloads.bank import Bank
 from chaos.workloads.frameworks import Frameworks
 from chaos.workloads.languages import Languages
+from chaos.workloads.messages import Messages
 
-WORKLOADS = {"bank": Bank, "frameworks": Frameworks, "languages": Languages, "amplify": Amplify}
+WORKLOADS = {"bank": Bank, "frameworks": Frameworks, "languages": Languages, "messages": Messages, "amplify": Amplify}

@@ -21,7 +21,7 @@ class Bank:
     def __init__(self, sandbox, options):
         # A short pause of a service outlasts this session timeout.
         self.system = system = System(sandbox, options, ["--sessions.timeout=3s"])
-        environment = system.cluster.admit_services()
+        self._environment = system.cluster.admit_services()
         self._services = system.services
         self._transfers = []
         self._failing = set()  # the transfers that the application fails on purpose
@@ -33,25 +33,28 @@ class Bank:
         for sdk, server in placements:
             database = Database(server)
             add_accounts(database)
-            program = Program(sandbox, sdk, system.cluster, database, environment, is_proxied=False)
+            program = Program(sandbox, sdk, system.cluster, database, self._environment, is_proxied=False)
             system.services.append(program)
 
     def next_operation(self, chooser):
-        count = min(chooser.choice((1, 2, 2, 2, 3, 3)), len(self._services))
-        # One order of databases avoids deadlocks, which some SDKs resolve only by a timeout.
-        services = sorted(chooser.sample(self._services, count), key=self._services.index)
+        services = self._choose_participants(chooser)
         account = choose_account(chooser)
         fails = chooser.random() < 0.1
 
         if chooser.random() < 0.2:
-            transfer = Transfer(services, ["saga"] * count, account)
+            transfer = Transfer(services, ["saga"] * len(services), account)
             kind = chooser.choice(("saga", "saga_as_code"))
             send = functools.partial(run_saga, is_code=kind == "saga_as_code")
         else:
             transfer = Transfer(services, [chooser.choice(service.modes) for service in services], account)
-            kind = "single_database" if count == 1 else "+".join(sorted(set(transfer.modes)))
+            kind = kind_of(transfer.modes)
             send = functools.partial(run_transaction, timeout_ms=choose_timeout_ms(transfer, chooser))
         return Operation(kind, services, transfer.modes, functools.partial(self._run, send, transfer, fails))
+
+    def _choose_participants(self, chooser):
+        count = min(chooser.choice((1, 2, 2, 2, 3, 3)), len(self._services))
+        # One order of databases avoids deadlocks, which some SDKs resolve only by a timeout.
+        return sorted(chooser.sample(self._services, count), key=self._services.index)
 
     def _run(self, send, transfer, fails):
         self._transfers.append(transfer)
@@ -85,6 +88,10 @@ class Bank:
 def add_accounts(database):
     empty_accounts = ", ".join(f"({account}, 0, 0)" for account in range(ACCOUNTS, ALL_ACCOUNTS))
     database.query(f"INSERT INTO account VALUES {empty_accounts}")
+
+
+def kind_of(modes):
+    return "single_database" if len(modes) == 1 else "+".join(sorted(set(modes)))
 
 
 def choose_account(chooser):

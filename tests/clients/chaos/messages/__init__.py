@@ -1,0 +1,1 @@
+"""The parts of the workload `messages`. Read publishing.py first."""

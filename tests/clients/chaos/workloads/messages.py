@@ -1,0 +1,126 @@
+"""The transfers of `bank`, whose branches publish messages, with relays to Kafka and to an HTTP consumer."""
+import collections
+import contextlib
+import functools
+
+from chaos.checkers import outboxes
+from chaos.faults import FAULTS
+from chaos.history import Operation
+from chaos.messages import deliveries
+from chaos.messages.pipeline import Pipeline
+from chaos.messages.publishing import PublishingTransfer, create_tables, published_messages
+from chaos.messages.visibility import Visibility
+from chaos.nemesis import STALL_SECONDS
+from chaos.workloads.bank import Bank, kind_of, run_saga, run_transaction
+
+# The number of each fault in a round. `renamed` is absent, because the relays keep their configuration.
+MESSAGE_FAULTS = {"relay_kill": 5, "relay_pause": 3, "broker_kill": 1, "service_kill": 5, "service_pause": 1,
+                  "leader_kill": 3, "restart": 1, "crash": 1, "switchover": 1, "silent": 1, "frozen": 1, "read_only": 1,
+                  "double_failover": 1, "cancelled_waits": 1, "killed_waits": 1, "crashed_waits": 1}
+# Few keys, so that transactions compete for them. The timeout is short, because a dead initiator blocks a key.
+KEYS = 20
+TIMEOUT_MS = 5000
+MAX_RELAY_MIB = 128
+
+
+class Messages(Bank):
+    defaults = {"databases": ["postgres", "mysql", "mariadb"], "rate": 15,
+                "faults": [fault for fault in FAULTS for _ in range(MESSAGE_FAULTS.get(fault.name, 0))]}
+
+    def __init__(self, sandbox, options):
+        super().__init__(sandbox, options)
+        self.checkers = (*self.checkers, outboxes, self.early, self.lost, self.invented, self.reordered, self.replays,
+                         self.once, self.relays)
+        self._by_id = {}
+        self._published = self._arrived = None
+
+        for service in self._services:
+            create_tables(service.database)
+        self._pipeline = Pipeline(sandbox, self.system.cluster, self._services, self._environment)
+        self.system.pipeline = self._pipeline
+
+        visibility = Visibility(self._by_id, self._pipeline.kafka_messages, self._pipeline.http_messages)
+        self._visibility = sandbox.enter_context(contextlib.closing(visibility))
+
+    def next_operation(self, chooser):
+        services = self._choose_participants(chooser)
+        if chooser.random() < 0.1:
+            kind, modes = "saga", ["saga"] * len(services)
+            send = functools.partial(run_saga, is_code=False)
+        else:
+            modes = [chooser.choice(service.modes) for service in services]
+            kind = kind_of(modes)
+            send = functools.partial(run_transaction, timeout_ms=TIMEOUT_MS)
+
+        # Phase two usually ends before a relay polls. A slow confirm makes the relay wait for it.
+        transfer = PublishingTransfer(services, modes, chooser.randrange(KEYS),
+                                      http_publisher=chooser.choice(services) if chooser.random() < 0.5 else None,
+                                      straggler=chooser.choice(services) if chooser.random() < 0.05 else None)
+        self._by_id[transfer.id] = transfer
+
+        fails = chooser.random() < 0.1
+        return Operation(kind, services, modes, functools.partial(self._run, send, transfer, fails))
+
+    def early(self, system, history, options):
+        self._visibility.close()
+        yield from self._visibility.violations
+        if self._visibility.failure:
+            yield f"the check has stopped: {self._visibility.failure!r}"
+
+    def lost(self, system, history, options):
+        return deliveries.lost(*self._messages())
+
+    def invented(self, system, history, options):
+        return deliveries.invented(*self._messages())
+
+    def reordered(self, system, history, options):
+        return deliveries.reordered(*self._messages())
+
+    def replays(self, system, history, options):
+        published, arrived = self._messages()
+        return deliveries.broken_replays(select("kafka", published), arrived)
+
+    def once(self, system, history, options):
+        published, _ = self._messages()
+        effects = [payload for service in system.services
+                   for payload in service.database.query("SELECT payload FROM consumed")]
+        return deliveries.wrong_effects(select("http", published), effects)
+
+    def relays(self, system, history, options):
+        for relay in self._pipeline.relays:
+            if not relay.process.is_running():
+                yield f"a relay has exited; see {relay.process.log}"
+        for topics in self._pipeline.stalled_topics:
+            yield f"no message for {STALL_SECONDS} s in {', '.join(sorted(topics))}"
+        if (peak := self._pipeline.peak_memory_bytes() >> 20) >= MAX_RELAY_MIB:
+            yield f"a relay has used {peak} MiB"
+
+    def statistics(self, history):
+        published, arrived = self._published or {}, self._arrived or {}
+        counts = {sink: count(select(sink, published)) for sink in ("kafka", "http")}
+        return super().statistics(history) | {
+            "faults_by_kind": collections.Counter(sorted(injection.name for injection in history.injections)),
+            "messages": count(published),
+            "messages_by_sink": counts,
+            "duplicates_by_sink": {sink: count_duplicates(select(sink, arrived)) for sink in counts},
+            "visibility_checks": self._visibility.checks,
+            "relay_peak_mib": round(self._pipeline.peak_memory_bytes() / (1 << 20), 1)}
+
+    def _messages(self):
+        """Returns the published and the arrived messages, which are collected for the first checker."""
+        if self._arrived is None:
+            self._published = published_messages(self._services, self._by_id)
+            self._arrived = self._pipeline.arrived_messages()
+        return self._published, self._arrived
+
+
+def select(sink, streams):
+    return {stream: payloads for stream, payloads in streams.items() if stream.topic.startswith(sink)}
+
+
+def count(streams):
+    return sum(map(len, streams.values()))
+
+
+def count_duplicates(streams):
+    return sum(len(payloads) - len(set(payloads)) for payloads in streams.values())
