@@ -2,6 +2,7 @@
 import time
 import uuid
 
+from conformance.failover_test import interrupt_wait
 from conformance.fixture import background, nightly
 from conformance.messages.outbox import outbox_rows, publish
 from conformance.pooler import Pooler
@@ -53,18 +54,18 @@ class Standby(MessagesTest):
         self.relay(service, http_route(receiver))
         service.wait_until_drained()
 
-        # The message becomes visible on the primary, although the standby lacks it.
+        # The message becomes visible on the primary, although the standby lacks it. Only a restart ends MySQL's wait.
         pair.stop_standby()
         background.submit(insert, service.database, "lost")
-        wait_until("the insert waits for the standby", pair.waiting_sessions)
-        pair.interrupt_waits(kill=True)
+        interrupt_wait(pair, "terminate" if pair.name == "postgres" else "restart")
         wait_until("the message is visible", lambda: outbox_rows(service.database) or len(receiver.requests) > 1)
 
         # The relay's own write must wait too, and an interruption of that wait proves nothing.
         for is_killed in (False, True, False):
             wait_until("the relay waits for the standby", lambda: pair.waiting_sessions() or len(receiver.requests) > 1)
             self.assertEqual(receiver.payloads("k"), ["replicated"], "the failover would leave a message without its data")
-            pair.interrupt_waits(is_killed)
+            if pair.name == "postgres":
+                pair.interrupt_waits(is_killed)
 
         pair.fail_over()
         wait_until("the new primary accepts connections", lambda: outbox_rows(service.database) == [])
