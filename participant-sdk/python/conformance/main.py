@@ -34,8 +34,8 @@ ROUTES: dict[str, Json] = {
 }
 
 
-def ignoring_errors(condition: object) -> contextlib.suppress:
-    return contextlib.suppress(Exception) if condition else contextlib.suppress()
+def ignoring_errors(condition: object) -> contextlib.AbstractContextManager[None]:
+    return contextlib.suppress(Exception) if condition else contextlib.nullcontext()
 
 
 def run_saga(saga: vow.Saga, elements: list[Json]) -> list[object]:

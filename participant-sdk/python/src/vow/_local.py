@@ -5,11 +5,10 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import contextvars
-import functools
 import math
-from collections.abc import Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from types import TracebackType
-from typing import Generic, TypeVar, cast
+from typing import Generic, cast
 
 from ._drivers.link import C
 from ._errors import misuse
@@ -17,14 +16,18 @@ from ._resource import Resource
 from ._threads import outlast_cancellation
 from ._transaction import CURRENT, LOCAL
 
-T = TypeVar("T")
+ToThread = Callable[[Callable[[], C]], Awaitable[C]]
 
 
 class LocalScope(Generic[C]):
-    """A `with` or `async with` block that commits a local transaction when it ends, or rolls back if it raises."""
+    """A `with` or `async with` block that commits a local transaction when it ends, or rolls back if it raises.
 
-    def __init__(self, resource: Resource[C]) -> None:
+    `to_thread` runs the begin of an `async with` block, if the library's connections belong to a particular thread.
+    """
+
+    def __init__(self, resource: Resource[C], to_thread: ToThread[C] | None = None) -> None:
         self._resource = resource
+        self._to_thread = to_thread or (lambda begin: asyncio.wrap_future(resource.workers["begin"].call(begin)))
         self._block = _local_transaction(resource)
 
     def __enter__(self) -> C:
@@ -40,8 +43,9 @@ class LocalScope(Generic[C]):
         self._previous = LOCAL.get()
         self._context = contextvars.copy_context()
 
-        begun, cancellation = await self._in_thread("begin", self.__enter__)
-        if cancellation:
+        # Wait for the begin even after a cancellation, because its transaction would otherwise stay open.
+        begun = asyncio.ensure_future(self._to_thread(lambda: self._context.run(self.__enter__)))
+        if cancellation := await outlast_cancellation(begun):
             if not begun.exception():
                 await self.__aexit__(type(cancellation), cancellation, None)
             raise cancellation
@@ -55,15 +59,11 @@ class LocalScope(Generic[C]):
     ) -> None:
         LOCAL.set(self._previous)
 
-        ended, cancellation = await self._in_thread("commit", functools.partial(self.__exit__, kind, error, traceback))
-        if cancellation:
+        workers = self._resource.workers["commit"]
+        ended = asyncio.wrap_future(workers.call(lambda: self._context.run(self.__exit__, kind, error, traceback)))
+        if cancellation := await outlast_cancellation(ended):
             raise cancellation from ended.exception()
         ended.result()
-
-    async def _in_thread(self, pool: str, function: Callable[[], T]) -> tuple[asyncio.Future[T], BaseException | None]:
-        """Runs the function to completion, because abandoning it would leave the transaction open."""
-        workers = self._resource.workers[pool]
-        return await outlast_cancellation(workers.call(lambda: self._context.run(function)))
 
 
 @contextlib.contextmanager

@@ -33,18 +33,17 @@ def backoff(initial: float, limit: float) -> Iterator[float]:
 
 
 async def outlast_cancellation(
-    future: concurrent.futures.Future[T], on_cancel: Callable[[], None] = lambda: None
-) -> tuple[asyncio.Future[T], BaseException | None]:
-    """Waits until the future is done. Returns it, and the cancellation that has arrived meanwhile, if any."""
-    done = asyncio.wrap_future(future)
+    future: asyncio.Future[Any], on_cancel: Callable[[], None] = lambda: None
+) -> BaseException | None:
+    """Waits until the future is done. Returns the cancellation that has arrived meanwhile, if any."""
     cancellation = None
-    while not done.done():
+    while not future.done():
         try:
-            await asyncio.wait([done])
+            await asyncio.wait([future])
         except asyncio.CancelledError as raised:
             cancellation = raised
             on_cancel()
-    return done, cancellation
+    return cancellation
 
 
 class Workers:

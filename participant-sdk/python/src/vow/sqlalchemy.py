@@ -151,11 +151,11 @@ class EnlistedEngine(EnlistedDatabase):
 
         if isinstance(session, orm.Session | Connection):
             return function(session)
-        if hasattr(session, "run_sync"):
-            return self.must_await(call, lambda: session.run_sync(function))
-
-        problem = f"{call} on {self.name} needs a session or a connection, but has got {type(session).__name__}"
-        reject(fail("invalid_message", problem, remedy="pass the session of the related writes, as in session=session"))
+        if not hasattr(session, "run_sync"):
+            problem = f"{call} on {self.name} needs a session or a connection, but has got {type(session).__name__}"
+            remedy = "pass the session of the related writes, as in session=session"
+            reject(fail("invalid_message", problem, remedy=remedy))
+        return self.must_await(call, lambda: session.run_sync(function))
 
     def _session_of(self, call: str, writer: orm.Session | Connection) -> Session:
         """Begins the writer's transaction and its nested ones if necessary, and returns Vow's session behind it."""

@@ -232,19 +232,25 @@ class BackendTest(TransactionTestCase):
     def test_messages_of_asynchronous_code(self):
         async def forward():
             if await database.aonce("forwarder", "m"):
+                await Account.objects.filter(id=1).aupdate(balance=F("balance") + 10)
                 await database.apublish("t", "forwarded", "")
+
+        async def forward_locally():
+            async with database.local():
+                await forward()
 
         async def block():
             database.publish("t", "blocking", "")
 
+        with rolled_back():
+            async_to_sync(forward)()
         for _ in range(2):
-            with client.transaction():
-                async_to_sync(forward)()
+            async_to_sync(forward_locally)()
         with self.assertRaises(SynchronousOnlyOperation), client.transaction():
             async_to_sync(block)()
         with self.assertRaisesRegex(vow.Misuse, "await the call"), client.transaction():
             database.apublish("t", "forgotten", "").close()
-        self.assertEqual(published(), ["forwarded"])
+        self.assertEqual((published(), balances()), (["forwarded"], [110, 100]))
 
     def test_step_and_action_use_the_orm(self):
         committed = []

@@ -143,7 +143,8 @@ class Scope:
         """Runs `end` to completion. Returns its result, and the cancellation that has arrived meanwhile, if any."""
         # A registered transaction may wait long for its rollback, and must not take the threads of the others.
         pool = "commit-registered" if self._attempt.is_registered else "commit"
-        return await outlast_cancellation(self._in_thread(pool, end), self._attempt.cancel)
+        done = asyncio.wrap_future(self._in_thread(pool, end))
+        return done, await outlast_cancellation(done, self._attempt.cancel)
 
     def _in_thread(self, pool: str, function: Callable[[], T]) -> Future[T]:
         # Do not use the event loop's executor, which may be full of work that waits for the locks of this

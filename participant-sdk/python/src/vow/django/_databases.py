@@ -16,6 +16,7 @@ from django.db.utils import load_backend
 from django.utils.module_loading import import_string
 
 from .._client import Client
+from .._local import LocalScope
 from .._messages import Headers, Key, Payload
 from ..adapter import Adapter, EnlistedDatabase, Loan, Session, essential, in_transaction, reject_unenlisted
 
@@ -73,6 +74,11 @@ class DjangoDatabase(EnlistedDatabase):
     def __init__(self, client: Client, name: str, alias: str, driver: str, **options: Any) -> None:
         super().__init__(client, name, _Adapter(alias, driver), **options)
         self._alias = alias
+
+    def local(self) -> LocalScope[None]:
+        """Runs a `with` or `async with` block in an ordinary transaction, which does not involve the coordinator."""
+        # Borrow the connection of the request's thread. Django would never close that of another thread.
+        return LocalScope(self._resource, lambda begin: sync_to_async(begin)())
 
     def publish(self, topic: str, key: Key, payload: Payload, headers: Headers = None) -> str:
         """Adds a message to the current transaction, local transaction or callback, and returns its ID.
