@@ -191,9 +191,12 @@ type tracedRoute struct {
 
 type tracedRouteKey struct{}
 
+// execFunc runs a statement in a transaction of the application.
+type execFunc = func(ctx context.Context, statement string) error
+
 // traceStatement runs a statement through exec, and returns its access and its Tx, either of which may be nil.
 // That is the only way to see through an sql.Tx, or a library's wrapper around a transaction.
-func traceStatement(ctx context.Context, exec func(context.Context, string) error) (*Access, *Tx, error) {
+func traceStatement(ctx context.Context, exec execFunc) (*Access, *Tx, error) {
 	var route tracedRoute
 	err := exec(context.WithValue(ctx, tracedRouteKey{}, &route), tracedStatement)
 	return route.access, route.tx, err

@@ -46,7 +46,7 @@ func (r *Resource) Once(ctx context.Context, consumer, id string) (first bool, e
 // calls. The methods In of the packages vowsql and vowpgx return one.
 type Messenger struct {
 	resource *Resource
-	exec     func(ctx context.Context, statement string) error // nil in autocommit mode
+	exec     execFunc // nil in autocommit mode
 }
 
 // NewMessenger returns the Messenger for the transaction in which exec runs a statement. Only driver adapters
@@ -89,18 +89,7 @@ func (m Messenger) Once(ctx context.Context, consumer, id string) (first bool, e
 // call runs fn with a writer for the work in ctx, if that work may use messages. Any error prevents the commit.
 func (m Messenger) call(ctx context.Context, method string, fn func(context.Context, messageWriter) error) error {
 	w := messageWriter{Resource: m.resource, method: method}
-	var err error
-	if m.exec != nil {
-		w.tx, err = w.identifyTx(ctx, m.exec)
-	}
-
-	// Like the other statements of a Tx, this one needs no context of its own.
-	if w.tx != nil && !Joins(ctx, w.Resource) {
-		ctx = withScope(ctx, scopeOf(w.tx.ctx))
-	}
-	if err == nil {
-		err = w.checkScope(ctx)
-	}
+	ctx, err := w.join(ctx, m.exec)
 	if err == nil {
 		err = fn(ctx, w)
 	}
@@ -123,7 +112,29 @@ func (m Messenger) call(ctx context.Context, method string, fn func(context.Cont
 type messageWriter struct {
 	*Resource
 	method string
+	access *Access
 	tx     *Tx // nil in autocommit mode
+}
+
+// join sets the access and the Tx of the call. Even after an error, it returns the context of the caller's work.
+func (w *messageWriter) join(ctx context.Context, exec execFunc) (_ context.Context, err error) {
+	if exec != nil {
+		w.tx, err = w.identifyTx(ctx, exec)
+	}
+
+	// Like the other statements of a Tx, this one needs no context of its own.
+	if w.tx != nil && !Joins(ctx, w.Resource) {
+		ctx = withScope(ctx, scopeOf(w.tx.ctx))
+	}
+	if err != nil {
+		return ctx, err
+	}
+
+	if err := w.checkScope(ctx); err != nil {
+		return ctx, err
+	}
+	w.access, err = w.enlist(ctx)
+	return ctx, err
 }
 
 // notAllowed returns the error for a call whose row would not commit together with the caller's work.
@@ -132,7 +143,7 @@ func (w messageWriter) notAllowed(reason any) *Error {
 }
 
 // identifyTx returns the Tx in which exec runs statements, or nil in autocommit mode and outside a transaction.
-func (w messageWriter) identifyTx(ctx context.Context, exec func(context.Context, string) error) (*Tx, error) {
+func (w messageWriter) identifyTx(ctx context.Context, exec execFunc) (*Tx, error) {
 	access, tx, err := traceStatement(ctx, exec)
 	switch {
 	case access != nil && access.conn.resource == w.Resource:
@@ -228,10 +239,6 @@ func (w messageWriter) addToInbox(ctx context.Context, consumer, id string) (isN
 
 // openTable returns the qualified name of a table, which it creates if necessary.
 func (w messageWriter) openTable(ctx context.Context, name string) (string, error) {
-	if err := w.Ready(ctx); err != nil {
-		return "", err
-	}
-
 	table, err := w.ensureTable(ctx, name)
 	if e := as[*Error](err); err != nil && (e == nil || !e.Retryable) {
 		return "", errMessageTableFailed.with(name, w.name, err)
@@ -246,25 +253,21 @@ func (w messageWriter) write(ctx context.Context, name string, insert func(conte
 	if err != nil {
 		return err
 	}
-	access, err := w.enlist(ctx)
-	if err != nil {
-		return err
-	}
 
 	// Never guess that the caller is inside an open Tx. It may be another goroutine's, whose rollback would lose
 	// the row. One that does not end is probably the caller's own, whose rollback would otherwise leave the row.
-	if w.tx == nil && !access.awaitOpenTxs(ctx) {
+	if w.tx == nil && !w.access.awaitOpenTxs(ctx) {
 		stillOpen := w.notAllowed("a transaction of the application, such as an sql.Tx, is open").withRemedy(
 			"pass it, as in In(tx)." + w.method + " or with GORM In(tx.Statement.ConnPool), or end it first")
 		return cmp.Or[error](ctx.Err(), stillOpen)
 	}
 
-	err = access.Run(ctx, w.tx, "insert", func(ctx context.Context, _ Conn) error {
-		return insert(ctx, access.conn, table)
+	err = w.access.Run(ctx, w.tx, "insert", func(ctx context.Context, _ Conn) error {
+		return insert(ctx, w.access.conn, table)
 	})
 
 	// Leave a transient error or a cancellation unchanged, to be classified like that of any other statement.
-	if err == nil || as[*Error](err) != nil || access.transientError() != nil || ctx.Err() != nil {
+	if err == nil || as[*Error](err) != nil || w.access.transientError() != nil || ctx.Err() != nil {
 		return err
 	}
 	return errMessageTableFailed.with(name, w.name, err)
