@@ -137,7 +137,7 @@ class Bank:
                 self.client.transactional(self.perform)(work["joined"])
         if "then" in work:
             self.perform(work["then"])
-        if "fail" in work:
+        if work.get("fail"):
             raise RuntimeError("the work failed as requested")
 
     def call(self, call: Json) -> None:

@@ -92,7 +92,7 @@ def _checked_payload(payload: object) -> bytes:
     encoded = _encode("the payload", payload) if isinstance(payload, str) else bytes(payload)
     if len(encoded) > _MAX_PAYLOAD_BYTES:
         problem = f"the payload has {len(encoded)} bytes, but the limit is {_MAX_PAYLOAD_BYTES}"
-        raise fail("invalid_message", problem, remedy="store the payload in a table, and publish its key")
+        raise fail("invalid_message", problem)
     return encoded
 
 

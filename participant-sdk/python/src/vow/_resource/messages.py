@@ -41,11 +41,11 @@ class Messages:
         """Raises VOW-5081 unless the caller has a transaction in which this database can work."""
         local = LOCAL.get()
         if not local and CURRENT.get() is None:
-            remedy = (
-                "call it in a transaction, in local(), or in a step, a confirm or a cancel of this database; an "
-                "on_commit() or after_commit() callback is too late, and a thread needs vow.ContextExecutor"
+            reason = (
+                "no transaction or local() is running (there is none in on_commit() and after_commit() callbacks, "
+                "and a thread has one only through vow.ContextExecutor)"
             )
-            raise fail("message_not_allowed", call, self._name, "no transaction is running", remedy=remedy)
+            raise fail("message_not_allowed", call, self._name, reason)
 
         if local and all(work.resource is not self._resource for work in local):
             reason = f"the caller is in local() or a callback of {local[-1].resource.name}"
