@@ -16,9 +16,9 @@ FINDING_TIMEOUT = 60
 
 
 @functools.cache
-def shared(server_type, **options):
-    """Returns the suite's server of a type, which starts when a test first needs it."""
-    return server_type(suite_scope.enter_context(Sandbox(f"messages/{server_type.__name__}")), **options)
+def shared(server_type):
+    """Returns the suite's database server of a type, which starts when a test first needs it."""
+    return server_type(suite_scope.enter_context(Sandbox(f"messages/{server_type.name}")), durable=True)
 
 
 class Service(Program):

@@ -1,4 +1,5 @@
 """Messages to real Kafka brokers. tools/dev/clients.sh downloads Kafka only for the tests of this file."""
+import functools
 import itertools
 import os
 import re
@@ -10,13 +11,18 @@ from conformance.proxy import Message, Trap
 from messages.fixture import MessagesTest, shared
 from messages.kafka import PASSWORD, SCRAM_MECHANISMS, USERNAME, Kafka, library
 from messages.relay import http_route, kafka_route
-from processes import BUILD, wait_until
-from servers import Mysql, Postgres, output_of
+from processes import BUILD, suite_scope, wait_until
+from servers import Mysql, Postgres, Sandbox, output_of
 
 NEWER_LIBRDKAFKA = BUILD / "librdkafka/lib/librdkafka.so.1"
 # A request begins with its size and its API key.
 INIT_PRODUCER_ID = Message("kafka", rb"^.{4}\x00\x16")
 SMALL_MESSAGES = {"max.message.bytes": "2000"}
+
+
+@functools.cache
+def shared_kafka():
+    return Kafka(suite_scope.enter_context(Sandbox("messages/kafka")), secure=True)
 
 
 def java_partition(key, partitions):
@@ -49,7 +55,7 @@ class KafkaTest(MessagesTest):
         self.topic = Topic().name
 
     def start_kafka(self):
-        return shared(Kafka, secure=True)
+        return shared_kafka()
 
     def create_and_consume(self, topic=None, partitions=1, settings=()):
         self.kafka.create_topic(topic or self.topic, partitions, settings)
