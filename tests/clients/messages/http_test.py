@@ -23,10 +23,10 @@ class Http(MessagesTest):
         route = http_route(billing, "order-*", allowed_headers="tenant")
         route["routes"][0]["path"] = "/events"
 
-        for outcome in ("rolled_back", "committed"):
+        for outcome, ending in (("rolled_back", {"fail": True}), ("committed", {})):
             message = publish("order-placed", "Müller 42", outcome, headers={"Tenant": "acme"})
-            work = {"xa": [message, "INSERT INTO entry VALUES ('', '', '{message}')"], "fail": outcome == "rolled_back",
-                    "call": stock.call({"xa": ["UPDATE account SET balance = 0"]})}
+            work = {"xa": [message, "INSERT INTO entry VALUES ('', '', '{message}')"],
+                    "call": stock.call({"xa": ["UPDATE account SET balance = 0"]}), **ending}
             self.assertEqual(orders.run(work, {"traceparent": f"00-{TRACE}-00f067aa0ba902b7-01"}), outcome)
         self.relay(orders, route)
         billing.wait_for("Müller 42", "committed")
