@@ -17,10 +17,10 @@ LEASE_SECONDS = 3
 # The backlog of a run of `drain`, for each second of --seconds.
 BACKLOG_PER_SECOND = 20_000
 
+# The mean time of the relay's polls, in milliseconds.
 POLL_TIME = """
-    select sum(total_plan_time + total_exec_time) / max(calls) from pg_stat_statements
-    where dbid = (select oid from pg_database where datname = current_database())
-      and query ~* '^\\s*(select|with).*vow_outbox'"""
+    select sum(total_plan_time + total_exec_time) / sum(calls) from pg_stat_statements
+    where query ~ '^\\s*with arrivals'"""
 
 
 def compare(contenders, options):
@@ -61,8 +61,8 @@ def publish(system, topic, options):
         return {"per_second": len(results) / elapsed}
 
     publishers = {"no_message": None, "message": "east", "message_no_relay": "west"}
-    with system.relay() as relay:
-        relay.wait_until_active()
+    with system.relay():
+        system.warm_up(topic)
         runs = compare({name: functools.partial(run, publisher) for name, publisher in publishers.items()}, options)
 
     system.connections["west"].execute("truncate vow_outbox")
@@ -91,8 +91,8 @@ def drain(system, topic, options):
         for _ in range(batches):
             send_directly(producer, topic, ids)
 
-    with system.relay() as relay:
-        relay.wait_until_active()
+    with system.relay():
+        system.warm_up(topic)
         runs = compare({"producer": lambda: rate(produce),
                         "relay": lambda: rate_with_backlog("vow_outbox", system.wait_until_drained),
                         "select_and_delete": lambda: rate_with_backlog("bare_outbox", lambda: read_all(connection))},
@@ -149,7 +149,7 @@ def arrival_time(consumer, message_id):
 def poll(system, topic, options):
     flags = ["--shared_preload_libraries=pg_stat_statements", "--pg_stat_statements.track_planning=on"]
     # A prepared transaction keeps the dead rows of a whole server.
-    urls = {name: Postgres(system.sandbox, flags=flags).url("postgres") for name in ("dead_rows", "clean")}
+    urls = {name: Postgres(system.sandbox, durable=True, flags=flags).url("postgres") for name in ("dead_rows", "clean")}
     connections = {name: system.connect(url) for name, url in urls.items()}
     with system.new_client() as client:
         for name, url in urls.items():
@@ -167,10 +167,9 @@ def poll(system, topic, options):
 
     dirty = connections["dead_rows"]
     leave_dead_rows(system, topic, dirty, options.dead_rows)
-    with system.relay(urls) as relay:
-        relay.wait_until_active(len(urls))
+    with system.relay(urls):
         for connection in connections.values():
-            run(connection)  # The first poll of a connection starts at the beginning.
+            system.warm_up(topic, connection)
         runs = compare({name: functools.partial(run, each) for name, each in connections.items()}, options)
 
     return summarize(runs, runs["dead_rows"], runs["clean"], "poll_us") | {"full_scan_us": full_scan_us(dirty)}

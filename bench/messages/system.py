@@ -72,6 +72,11 @@ class System:
 
         wait_until(f"the outbox is empty; see {self.sandbox.logs}", is_empty, timeout=900, interval=0.01)
 
+    def warm_up(self, topic, connection=None):
+        """Waits until a new relay has opened its producer and has delivered a message."""
+        self.insert_backlog(topic, 1, connection)
+        self.wait_until_drained(connection)
+
     def discard_dead_rows(self, table="vow_outbox"):
         """Keeps autovacuum from disturbing the next run."""
         self.connections["east"].execute(f"truncate {table}")
@@ -88,7 +93,7 @@ class System:
 
     def new_producer(self):
         """Returns a transactional producer with the relay's guarantees."""
-        settings = {"transactional.id": str(uuid.uuid4()), "max.in.flight": 1, "linger.ms": 5}
+        settings = {"transactional.id": str(uuid.uuid4()), "max.in.flight": 1, "socket.nagle.disable": True}
         producer = confluent_kafka.Producer(self.kafka.client_settings() | settings)
         producer.init_transactions()
         return producer
