@@ -100,6 +100,16 @@ class Kafka:
         resource = admin.ConfigResource("topic", topic, incremental_configs=[change])
         self._admin.incremental_alter_configs([resource])[resource].result()
 
+    def delete_topic(self, topic):
+        self._admin.delete_topics([topic])[topic].result()
+        wait_until(f"{topic} is gone", lambda: topic not in self._metadata().topics)
+
+    def allow(self, operation, topic):
+        """Lets USERNAME perform the operation. A topic's first ACL forbids all others. Needs `secure`."""
+        admin = library().admin
+        acl = admin.AclBinding("topic", topic, "literal", f"User:{USERNAME}", "*", operation, "allow")
+        self._admin.create_acls([acl])[acl].result()
+
     def consume(self, *topics, isolation="read_committed"):
         """Returns a Consumer of existing topics. The caller closes it, for example with `sandbox.enter_context`."""
         metadata = self._metadata()
@@ -140,6 +150,9 @@ class Kafka:
 
         modules = "org.apache.kafka.common.security"
         return {
+            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            "allow.everyone.if.no.acl.found": "true",
+            "super.users": "User:ANONYMOUS",
             "ssl.keystore.type": "PEM",
             "ssl.keystore.location": directory / "node.pem",
             "ssl.truststore.type": "PEM",

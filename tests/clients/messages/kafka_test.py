@@ -138,6 +138,21 @@ class Records(KafkaTest):
 
         self.create_and_consume(missing).wait_for("k", "early", timeout=120)
 
+    def test_deleted_topic_delays_no_other(self):
+        consumer, deleted = self.create_and_consume(), Topic().name
+        self.kafka.create_topic(deleted)
+        self.kafka_relay()
+        self.orders.publish(deleted, "k", "delivered")
+        self.deliver(consumer, "connected")
+
+        # The producer still has the topic's metadata, and would retry until its transaction times out.
+        self.kafka.delete_topic(deleted)
+        self.orders.commit(publish(deleted, "k", "held"), publish(self.topic, "k", "same batch"))
+        consumer.wait_for("k", "same batch", timeout=12)
+        self.assertIn(deleted, self.orders.wait_for_error())
+
+        self.create_and_consume(deleted).wait_for("k", "held", timeout=120)
+
 
 @nightly
 class Fencing(KafkaTest):
@@ -257,6 +272,22 @@ class Security(KafkaTest):
 
     def test_wrong_password(self):
         self.assert_fails("sasl", self.sasl("PLAIN", f"not-the-{PASSWORD}"), "(?i)invalid username or password")
+
+    def test_forbidden_topic_delays_no_other(self):
+        """The topic's metadata is readable, so only a failed transaction reveals the missing permission."""
+        forbidden = Topic().name
+        held = self.create_and_consume(forbidden)
+        self.kafka.allow("describe", forbidden)
+        self.orders.commit(publish(forbidden, "k", "held"), publish(self.topic, "k", "same batch"))
+
+        self.kafka_relay("sasl", **self.sasl("PLAIN"))
+        self.consumer.wait_for("k", "same batch", timeout=30)
+        self.assertRegex(self.orders.wait_for_error(), f"{forbidden}.*authorization failed")
+        self.orders.publish(self.topic, "k", "later")
+        self.consumer.wait_for("k", "later", timeout=15)
+
+        self.kafka.allow("write", forbidden)
+        held.wait_for("k", "held", timeout=120)
 
     def test_scram(self):
         if not NEWER_LIBRDKAFKA.exists():
