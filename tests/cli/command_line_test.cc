@@ -113,7 +113,7 @@ TEST(CommandLine, UsageErrorsAreJsonOnRequest) {
 }
 
 TEST(CommandLine, ReportsMissingAndInvalidArguments) {
-  EXPECT_THAT(run_vow({}).err, HasSubstr("Available subcommands: serve, tx"));
+  EXPECT_THAT(run_vow({}).err, HasSubstr("Available subcommands: serve, relay, tx"));
   EXPECT_THAT(run_vow({"tx", "show"}).err, HasSubstr("xid is required"));
   EXPECT_THAT(run_vow({"version", "-o", "xml"}).err, HasSubstr("table or json, not 'xml'"));
   EXPECT_THAT(run_vow({"tx", "list", "--endpoints", "no where"}).err,

@@ -1,5 +1,6 @@
 #include "coordinator/cli/relay/kafka_producer.h"
 
+#include <algorithm>
 #include <chrono>
 #include <map>
 #include <stdexcept>
@@ -19,6 +20,7 @@ constexpr std::chrono::seconds kafka_connect_timeout{15};
 constexpr std::chrono::seconds kafka_metadata_timeout{6};
 constexpr std::chrono::seconds kafka_delivery_timeout{15};
 constexpr std::chrono::seconds kafka_stall_time{1};
+constexpr int kafka_first_init_ms = 40;
 constexpr int kafka_poll_ms = 200;
 constexpr int kafka_request_ms = 2'000;
 constexpr int kafka_commit_ms = 5'000;
@@ -96,11 +98,11 @@ std::map<std::string, std::string> producer_properties(const KafkaConfig& settin
 KafkaProducer::KafkaProducer(const KafkaConfig& settings, const std::string& transactional_id,
                              const std::stop_token& stop)
     : uses_scram_(settings.sasl_mechanism.starts_with("SCRAM")) {
-  create(settings, transactional_id);
-
-  // Connect first. Without a connection, the initialization would begin with a backoff of 500 ms.
-  if (const auto failure = query_metadata("", stop)) throw std::runtime_error(failure->reason);
-  initialize(stop);
+  // The first attempt makes the broker abort a predecessor's open transaction, which takes a few milliseconds.
+  // librdkafka would retry only after 500 ms, during which all keys wait, so start again with another handle.
+  if (!connect(settings, transactional_id, /*waits_for_abort=*/false, stop)) {
+    connect(settings, transactional_id, /*waits_for_abort=*/true, stop);
+  }
 }
 
 KafkaProducer::~KafkaProducer() {
@@ -128,12 +130,22 @@ void KafkaProducer::create(const KafkaConfig& settings, const std::string& trans
   (void)conf.release();  // the handle owns it now
 }
 
-void KafkaProducer::initialize(const std::stop_token& stop) {
-  const auto deadline = KafkaClock::now() + kafka_connect_timeout;
-  while (const KafkaError failed = own_error(rd_kafka_init_transactions(handle_.get(), kafka_request_ms))) {
-    rd_kafka_poll(handle_.get(), 0);
+bool KafkaProducer::connect(const KafkaConfig& settings, const std::string& transactional_id,
+                            bool waits_for_abort, const std::stop_token& stop) {
+  create(settings, transactional_id);
 
-    // After a timeout, the next call resumes the same operation.
+  // Without a connection, the initialization would begin with a backoff of 500 ms.
+  if (const auto failure = query_metadata("", stop)) throw std::runtime_error(failure->reason);
+
+  // After a timeout, the next call resumes the same operation.
+  const auto deadline = KafkaClock::now() + kafka_connect_timeout;
+  for (int wait_ms = kafka_first_init_ms;; wait_ms = std::min(2 * wait_ms, kafka_request_ms)) {
+    const KafkaError failed = own_error(rd_kafka_init_transactions(handle_.get(), wait_ms));
+    if (!failed) return true;
+    const bool is_aborting = rd_kafka_error_code(failed.get()) == RD_KAFKA_RESP_ERR_CONCURRENT_TRANSACTIONS;
+    if (is_aborting && !waits_for_abort) return false;
+
+    rd_kafka_poll(handle_.get(), 0);
     const bool may_retry = rd_kafka_error_is_retriable(failed.get()) != 0 && KafkaClock::now() < deadline;
     if (!may_retry || stop.stop_requested()) {
       throw std::runtime_error(outage("initialize transactions", rd_kafka_error_string(failed.get())).reason);

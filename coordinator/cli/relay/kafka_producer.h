@@ -55,7 +55,9 @@ class KafkaProducer {
   static void on_error(rd_kafka_t* handle, int code, const char* reason, void* self);
 
   void create(const KafkaConfig& settings, const std::string& transactional_id);
-  void initialize(const std::stop_token& stop);
+  // Creates and initializes the handle. Returns false if it would have to wait for an abort, but may not.
+  bool connect(const KafkaConfig& settings, const std::string& transactional_id, bool waits_for_abort,
+               const std::stop_token& stop);
   // Queries the metadata of a topic, or with an empty name only that of the brokers.
   [[nodiscard]] std::optional<KafkaFailure> query_metadata(const std::string& topic,
                                                            const std::stop_token& stop);

@@ -53,6 +53,8 @@ class KafkaSink final : public sink {
       if (group.empty()) break;
       commit(batch, group, stop);
     }
+
+    if (!producer_) repeat_rejections(batch);
     return std::move(batch.results);
   }
 
@@ -66,6 +68,7 @@ class KafkaSink final : public sink {
     std::size_t max_group_size = SIZE_MAX;
     // Orders the retries, so that bad messages and topics take turns. 0 until the first rejection.
     std::uint64_t last_rejection = 0;
+    delivery verdict{};  // of that rejection
   };
 
   // A suspect stays forever if an operator drops it. Forgetting all of them only repeats the search.
@@ -74,7 +77,7 @@ class KafkaSink final : public sink {
   [[nodiscard]] bool is_suspect(const message& item) const {
     return suspect_topics_.contains(item.topic) || suspects_.contains(item.id);
   }
-  [[nodiscard]] Suspicion suspicion_of(const message& item) const {
+  [[nodiscard]] const Suspicion& suspicion_of(const message& item) const {
     const auto own = suspects_.find(item.id);
     if (own != suspects_.end()) return own->second;
     return suspect_topics_.at(item.topic);
@@ -99,26 +102,33 @@ class KafkaSink final : public sink {
     return selected;
   }
 
+  // Returns the first unsent message of each key that has no rejection.
+  static Positions leading(const Batch& batch) {
+    const Positions unsent = select(batch, [](const message&) { return true; }, SIZE_MAX);
+    std::set<std::pair<std::string_view, std::string_view>> seen_keys;
+    Positions firsts;
+    for (const std::size_t position : unsent) {
+      const message& item = batch.messages[position];
+      if (seen_keys.emplace(item.topic, item.key).second) firsts.push_back(position);
+    }
+    return firsts;
+  }
+
   // Returns the suspect that has waited longest for its turn, with others of its topic and its kind.
   [[nodiscard]] Positions next_suspects(const Batch& batch) const {
-    const Positions candidates =
-        select(batch, [&](const message& item) { return is_suspect(item); }, SIZE_MAX);
-    if (candidates.empty()) return {};
-
-    // Only the first candidate of each key can begin a transaction.
-    std::set<std::pair<std::string_view, std::string_view>> seen_keys;
     const message* first = nullptr;
-    for (const std::size_t position : candidates) {
+    for (const std::size_t position : leading(batch)) {
       const message& item = batch.messages[position];
-      if (!seen_keys.emplace(item.topic, item.key).second) continue;
+      if (!is_suspect(item)) continue;
       if (first == nullptr || suspicion_of(item).last_rejection < suspicion_of(*first).last_rejection)
         first = &item;
     }
+    if (first == nullptr) return {};
 
-    const Suspicion turn = suspicion_of(*first);
+    const Suspicion& turn = suspicion_of(*first);
     const auto is_alike = [&](const message& item) {
       if (item.topic != first->topic || !is_suspect(item)) return false;
-      const Suspicion own = suspicion_of(item);
+      const Suspicion& own = suspicion_of(item);
       return own.last_rejection == turn.last_rejection && own.max_group_size >= turn.max_group_size;
     };
     return select(batch, is_alike, turn.max_group_size);
@@ -136,14 +146,21 @@ class KafkaSink final : public sink {
     }
   }
 
-  // Rejects the first unsent message of each key of the topic, which defers the later ones.
-  void reject_topic(Batch& batch, const std::string& topic, const std::string& reason) const {
-    std::set<std::string_view> seen_keys;
-    for (const std::size_t position :
-         select(batch, [&](const message& item) { return item.topic == topic; }, SIZE_MAX)) {
-      if (!seen_keys.insert(batch.messages[position].key).second) continue;
-      batch.results[position] = {delivery::result::topic_rejected,
-                                 fmt::format("{} rejected topic {}: {}", name(), topic, reason)};
+  delivery reject_topic(Batch& batch, const std::string& topic, const std::string& reason) const {
+    delivery verdict{delivery::result::topic_rejected,
+                     fmt::format("{} rejected topic {}: {}", name(), topic, reason)};
+    for (const std::size_t position : leading(batch)) {
+      if (batch.messages[position].topic == topic) batch.results[position] = verdict;
+    }
+    return verdict;
+  }
+
+  // Makes the other known bad messages wait for their next retry. If each of them cost a producer in every
+  // round, a few dozen would occupy the sink.
+  void repeat_rejections(Batch& batch) const {
+    for (const std::size_t position : leading(batch)) {
+      const message& item = batch.messages[position];
+      if (is_suspect(item)) batch.results[position] = suspicion_of(item).verdict;
     }
   }
 
@@ -181,8 +198,8 @@ class KafkaSink final : public sink {
     for (const std::string& topic : topics) suspect_topics_.try_emplace(topic);
     if (topics.size() > 1) return;
 
-    suspect_topics_[*topics.begin()].last_rejection = ++rejections_;
-    reject_topic(batch, *topics.begin(), reason);
+    const std::string& topic = *topics.begin();
+    suspect_topics_[topic] = {.last_rejection = ++rejections_, .verdict = reject_topic(batch, topic, reason)};
   }
 
   void suspect_messages_of(Batch& batch, const Positions& group, const KafkaFailure& failure) {
@@ -192,9 +209,12 @@ class KafkaSink final : public sink {
 
     // In a larger group, an earlier message of the key may have been aborted, and must be delivered first.
     if (group.size() > 1) return;
-    suspects_[batch.messages[group.front()].id].last_rejection = ++rejections_;
-    batch.results[group.front()] = {delivery::result::rejected,
-                                    fmt::format("{} rejected the message: {}", name(), failure.reason)};
+
+    Suspicion& culprit = suspects_[batch.messages[group.front()].id];
+    culprit.last_rejection = ++rejections_;
+    culprit.verdict = {delivery::result::rejected,
+                       fmt::format("{} rejected the message: {}", name(), failure.reason)};
+    batch.results[group.front()] = culprit.verdict;
   }
 
   const std::string name_;
