@@ -198,6 +198,8 @@ class KafkaSink final : public sink {
     for (const std::string& topic : topics) suspect_topics_.try_emplace(topic);
     if (topics.size() > 1) return;
 
+    // The topic's suspicion replaces those of its messages, which would otherwise keep their early turns.
+    for (const std::size_t position : group) suspects_.erase(batch.messages[position].id);
     const std::string& topic = *topics.begin();
     suspect_topics_[topic] = {.last_rejection = ++rejections_, .verdict = reject_topic(batch, topic, reason)};
   }
