@@ -88,7 +88,7 @@ class Visibility:
         else:
             # A switchover waits for the sessions of all databases but this one.
             connection = self._pymysql.connect(host="127.0.0.1", port=primary.port, user="root", autocommit=True,
-                                               database=primary.admin_database)
+                                               database=primary.admin_database, ssl_disabled=True)
         self._connections[service] = primary.port, connection
         return connection
 

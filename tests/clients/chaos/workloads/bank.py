@@ -94,8 +94,8 @@ def kind_of(modes):
     return "single_database" if len(modes) == 1 else "+".join(sorted(set(modes)))
 
 
-def choose_account(chooser):
-    return chooser.randrange(HOT_ACCOUNTS if chooser.random() < 0.1 else ALL_ACCOUNTS)
+def choose_account(chooser, hot_share=0.1):
+    return chooser.randrange(HOT_ACCOUNTS if chooser.random() < hot_share else ALL_ACCOUNTS)
 
 
 def choose_timeout_ms(transfer, chooser):

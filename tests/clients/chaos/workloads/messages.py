@@ -11,14 +11,14 @@ from chaos.messages.pipeline import Pipeline
 from chaos.messages.publishing import PublishingTransfer, create_tables, published_messages
 from chaos.messages.visibility import Visibility
 from chaos.nemesis import STALL_SECONDS
-from chaos.workloads.bank import Bank, kind_of, run_saga, run_transaction
+from chaos.workloads.bank import Bank, choose_account, kind_of, run_saga, run_transaction
 
 # The number of each fault in a round. `renamed` is absent, because the relays keep their configuration.
-MESSAGE_FAULTS = {"relay_kill": 5, "relay_pause": 3, "broker_kill": 1, "service_kill": 5, "service_pause": 1,
-                  "leader_kill": 3, "restart": 1, "crash": 1, "switchover": 1, "silent": 1, "frozen": 1, "read_only": 1,
+MESSAGE_FAULTS = {"relay_kill": 8, "relay_pause": 4, "broker_kill": 1, "service_kill": 8, "service_pause": 1,
+                  "leader_kill": 4, "restart": 1, "crash": 1, "switchover": 1, "silent": 1, "frozen": 1, "read_only": 1,
                   "double_failover": 1, "cancelled_waits": 1, "killed_waits": 1, "crashed_waits": 1}
-# Few keys, so that transactions compete for them. The timeout is short, because a dead initiator blocks a key.
-KEYS = 20
+# More transfers than in `bank` compete for the hot accounts. The timeout is short, because a dead initiator blocks one.
+HOT_SHARE = 0.3
 TIMEOUT_MS = 5000
 MAX_RELAY_MIB = 128
 
@@ -53,7 +53,7 @@ class Messages(Bank):
             send = functools.partial(run_transaction, timeout_ms=TIMEOUT_MS)
 
         # Phase two usually ends before a relay polls. A slow confirm makes the relay wait for it.
-        transfer = PublishingTransfer(services, modes, chooser.randrange(KEYS),
+        transfer = PublishingTransfer(services, modes, choose_account(chooser, HOT_SHARE),
                                       http_publisher=chooser.choice(services) if chooser.random() < 0.5 else None,
                                       straggler=chooser.choice(services) if chooser.random() < 0.05 else None)
         self._by_id[transfer.id] = transfer
