@@ -47,6 +47,17 @@ class Sagas(MessagesTest):
         self.assertEqual(self.journal.visible(self.shipping), ["first", "second"])
         self.assertEqual(len(self.cluster.get(f"/v1/sagas?name=ship&key={message.id}")["sagas"]), 1)
 
+    def test_saga_continues_the_trace_of_its_message(self):
+        trace = "4bf92f3577b34da6a3ce929d0e0e4736"
+        step = {"execute": ["INSERT INTO entry VALUES ('', '', '{trace}')"], "compensate": [], "refuse": False}
+        self.orders.publish("t", "k", "replaced below, because the publisher would expand the placeholder")
+        headers = json.dumps({"traceparent": f"00-{trace}-00f067aa0ba902b7-01"})
+        self.orders.database.query(f"UPDATE vow_outbox SET headers = '{headers}', payload = $${json.dumps(step)}$$")
+
+        self.relay(self.orders, self.file_route())
+        traces = wait_until("the step has run", lambda: self.shipping.database.query("SELECT trace FROM entry"))
+        self.assertEqual(traces, [trace])
+
     def test_payload_is_the_input_of_a_saga_as_code(self):
         steps = [{"name": "ship", "call": f"{self.shipping.name}/apply", "input": step_input(self.journal, "shipped")}]
         self.orders.publish("t", "k", json.dumps(steps))
