@@ -220,7 +220,7 @@ class Bank {
       tx.start_saga(to_json(saga->get("saga")), to_json(saga->get("input")));
     if (const auto call = work.getObject("call")) call_service(tx, *call, sticky);
     if (const auto next = work.getObject("then")) perform(tx, *next, sticky);
-    if (work.has("fail")) throw std::runtime_error("the work failed as requested");
+    if (work.optValue("fail", false)) throw std::runtime_error("the work failed as requested");
   }
 
   std::string run(const Object& request) {
