@@ -292,8 +292,12 @@ void Relay::run_in_term(std::stop_source& term, const std::function<void()>& tas
 
 void Relay::set_error(const std::exception& cause) {
   const bool has_code = dynamic_cast<const error*>(&cause) != nullptr;
+  const std::string_view details = cause.what();
+
+  // PostgreSQL quotes the statement in further lines.
+  const std::string first_line(details.substr(0, details.find('\n')));
   const std::string text =
-      has_code ? without_retry_advice(cause) : std::string(relay_failed(sql::trimmed(cause.what())).what());
+      has_code ? without_retry_advice(cause) : std::string(relay_failed(first_line).what());
 
   std::unique_lock guard(mutex_);
   const bool is_repeated = std::exchange(error_, text) == text;

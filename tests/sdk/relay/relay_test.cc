@@ -7,7 +7,7 @@
 namespace vow::relay_test {
 namespace {
 
-constexpr const char* take_over = "update vow_fence set token = token + 1000000";
+constexpr const char* take_over = "update vow_fence set token = token + 1000000000000";
 
 class RelayTest : public RelayFixture {
  protected:
