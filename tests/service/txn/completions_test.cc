@@ -98,12 +98,18 @@ TEST_F(CompletionsTest, NewLeaderKnowsTheCommitsThatItHasNotResumed) {
 }
 
 TEST_F(CompletionsTest, DeposedLeaderGivesNoResult) {
+  // A leader accepts a later term only from a member.
+  node.drop_peer_messages();
+  coordinator().admin().set_members({{"peer:1", "peer:2"}}, [](const Result<void, Error>&) {});
+  node.turn();
+  ASSERT_TRUE(coordinator().on_join_request({NodeId(2), "peer:2", true}).ok());
+  node.turn();
+
   txn::Xid of_successor = begin();
   ++of_successor.term;
   request_completions({of_successor});
   EXPECT_EQ(completed, "pending");
 
-  node.drop_peer_messages();
   const Term term = node.node().raft().term().next();
   const node::PeerMessage append =
       raft::Message{NodeId(2), node.node().self(), term,
