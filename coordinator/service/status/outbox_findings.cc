@@ -68,10 +68,9 @@ void add_messages_blocked(const std::string& resource, const wire::OutboxReport&
                                     resource, pluralize(outbox.blocked, "key or topic", "keys or topics"),
                                     vow::quoted(outbox.blocked_topic));
   std::string remedy = fmt::format(
-      "Fix the receiver or the relay's routes; the relay retries automatically. `vow outbox list --db "
-      "{}=URL` "
-      "shows the errors. If the message can never be delivered, discard it with "
-      "`vow outbox drop {} --db URL --reason TEXT`.",
+      "Fix the receiver or the relay's routes; the relay retries automatically. "
+      "`vow outbox list --db {}=URL` shows the errors. If the message can never be delivered, discard it "
+      "with `vow outbox drop {} --db URL --reason TEXT`.",
       resource, id);
 
   // Such a message is valid, so the remedy must not suggest discarding it.

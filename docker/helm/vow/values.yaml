@@ -118,7 +118,7 @@ backup:
 relay:
   enabled: false
   replicas: 2  # for each database, one is active
-  # The relay's configuration file: `databases`, `services`, `kafka` and `routes`; see docs/relay.md. The chart sets
+  # The relay's configuration file: `databases`, `services`, `kafka` and `routes`; see docs/guide/relay.md. The chart sets
   # `listen`. A change restarts the pods.
   config:
     log:
