@@ -24,7 +24,7 @@ MAX_RELAY_MIB = 128
 
 
 class Messages(Bank):
-    defaults = {"databases": ["postgres", "mysql", "mariadb"], "rate": 15,
+    defaults = {"databases": ["postgres", "mysql", "mariadb"], "rate": 8,
                 "faults": [fault for fault in FAULTS for _ in range(MESSAGE_FAULTS.get(fault.name, 0))]}
 
     def __init__(self, sandbox, options):
