@@ -43,7 +43,17 @@ def java_partition(key, partitions):
 
 
 def oversized_payload():
-    return os.urandom(4000).hex()  # Compression must not shrink it below the limit.
+    """Returns text that compression cannot shrink below the limit. A few of them need several requests."""
+    return os.urandom(200_000).hex()
+
+
+def record_rejections(database):
+    """Makes the table `blamed` list the ID of each rejected message, even if its error is cleared again."""
+    database.query("CREATE TABLE blamed (id text);"
+                   "CREATE FUNCTION blame() RETURNS trigger LANGUAGE plpgsql "
+                   "AS $$ BEGIN INSERT INTO blamed VALUES (new.id); RETURN NULL; END $$;"
+                   "CREATE TRIGGER blame AFTER UPDATE ON vow_outbox FOR EACH ROW "
+                   "WHEN (new.error LIKE '%rejected the message%') EXECUTE FUNCTION blame()")
 
 
 class KafkaTest(MessagesTest):
@@ -99,6 +109,7 @@ class Records(KafkaTest):
         consumer = self.create_and_consume(settings=SMALL_MESSAGES)
         self.kafka_relay()
         self.deliver(consumer, "connected")
+        record_rejections(self.orders.database)
 
         # One batch has several rejected messages. The valid ones also exceed the limit if they are sent together.
         poison = {f"bad{number}": oversized_payload() for number in range(8)}
@@ -110,7 +121,7 @@ class Records(KafkaTest):
         # A producer that is kept after a rejection times out, or fails valid batches.
         wait_until("only the held messages remain", lambda: len(outbox_rows(self.orders.database)) == 2 * len(poison), 30)
         wait_until("each poison has an error", lambda: len(self.orders.blocked_messages()) == len(poison), 30)
-        self.assertEqual({row.key: row.payload.decode() for row in self.orders.blocked_messages()}, poison)
+        poison_ids = {row.id for row in outbox_rows(self.orders.database) if row.payload.decode() == poison[row.key]}
         self.assertRegex(self.orders.wait_for_error(), "(?i)too large")
         for number in range(10):
             self.orders.publish(self.topic, "later", str(number))
@@ -118,11 +129,13 @@ class Records(KafkaTest):
 
         self.catch_up(consumer)
         self.assertEqual({key: consumer.first_arrivals(key) for key in sequences}, dict.fromkeys(poison, ["before"]) | valid)
+        self.assertEqual(set(self.orders.database.query("SELECT id FROM blamed")), poison_ids)
 
         self.kafka.configure_topic(self.topic, "max.message.bytes", 1 << 20)
         self.orders.wait_until_drained(timeout=120)
         self.catch_up(consumer)
-        self.assertEqual({key: consumer.first_arrivals(key) for key in sequences}, sequences)
+        for key, payloads in sequences.items():
+            self.assertTrue(consumer.first_arrivals(key) == payloads, key)
 
     def test_missing_topic_delays_no_other(self):
         consumer, missing = self.create_and_consume(), Topic().name
