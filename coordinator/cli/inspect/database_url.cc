@@ -18,11 +18,20 @@ std::string without_password(const std::string& text) {
   const std::size_t authority = text.find("://");
   if (authority == std::string::npos) return text;
 
-  const std::size_t end = std::min(text.find_first_of("/?", authority + 3), text.size());
+  const std::size_t end = std::min(text.find('/', authority + 3), text.size());
   const std::size_t at = text.rfind('@', end - 1);
   const std::size_t colon = text.find(':', authority + 3);
   if (at == std::string::npos || at < authority || colon >= at) return text;
   return text.substr(0, colon) + text.substr(at);
+}
+
+// A slash in a password ends the authority, so the rest of the password would be shown as the path.
+bool has_at_sign_in_path(const std::string& text) {
+  const std::size_t authority = text.find("://");
+  if (authority == std::string::npos || text.starts_with("sqlite:")) return false;
+
+  const std::size_t path = text.find('/', authority + 3);
+  return text.find('@', path) < text.find('?', path);
 }
 
 std::string percent_decode(const std::string& text) {
@@ -93,6 +102,10 @@ Result<DatabaseUrl, std::string> parse_mysql(const std::string& text, DatabaseUr
 }  // namespace
 
 Result<DatabaseUrl, std::string> parse_database_url(const std::string& text) {
+  if (has_at_sign_in_path(text)) {
+    return Failure{std::string("write / in a password as %2F, and @ in a database's name as %40")};
+  }
+
   DatabaseUrl url;
   url.redacted = without_password_parameter(without_password(text));
 

@@ -10,6 +10,9 @@ namespace {
 constexpr std::chrono::milliseconds max_send_time{100};
 // A response is never taken if an operator drops its message. Forgetting one only causes a duplicate.
 constexpr std::size_t max_untaken_responses = 10'000;
+// Small payloads are exempt from the limit, so that large ones that hang cannot hold them up.
+constexpr std::size_t max_bytes_in_flight = std::size_t{4} * 1024 * 1024;
+constexpr std::size_t small_payload_bytes = std::size_t{64} * 1024;
 
 }  // namespace
 
@@ -50,16 +53,21 @@ void RequestSink::start_next(Lane& lane, std::span<const message> batch) {
   if (in_flight_ >= max_requests_ || !outage_.empty() || requests_.contains(lane.key)) return;
 
   const message& item = batch[lane.positions[lane.next]];
-  start_request(item, [this, key = lane.key](Response response) {
+  const std::size_t bytes = item.payload.size();
+  if (bytes > small_payload_bytes && bytes_in_flight_ + bytes > max_bytes_in_flight) return;
+
+  start_request(item, [this, key = lane.key, bytes](Response response) {
     const std::lock_guard guard(mutex_);
     requests_.at(key).response = std::move(response);
     --in_flight_;
+    bytes_in_flight_ -= bytes;
     responded_.notify_one();
   });
 
   // The callback cannot run before this, because the caller holds the mutex.
   requests_[lane.key] = {.message_id = item.id};
   ++in_flight_;
+  bytes_in_flight_ += bytes;
   lane.has_started = true;
 }
 
@@ -100,6 +108,7 @@ void RequestSink::close() noexcept {
   const std::lock_guard guard(mutex_);
   requests_.clear();
   in_flight_ = 0;
+  bytes_in_flight_ = 0;
   outage_.clear();
 }
 

@@ -64,6 +64,7 @@ class RequestSink : public sink {
   std::condition_variable_any responded_;
   std::map<OrderingKey, Request> requests_;
   std::size_t in_flight_ = 0;
+  std::size_t bytes_in_flight_ = 0;  // of the payloads
   std::string outage_;
 };
 

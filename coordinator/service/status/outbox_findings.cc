@@ -22,6 +22,11 @@ ResourceReports find_outbox_reports(const Leader& leader, std::size_t limit) {
   return leader.scan_reports().worst(limit, /*outboxes_only=*/true);
 }
 
+// A report outlives the processes that sent it, so the outbox may have changed since.
+bool is_stale_outbox(const ScanReport& report, std::uint64_t now_ms) {
+  return now_ms - report.outbox->seen_at_ms > 3 * report.interval_ms;
+}
+
 // Returns the lease of the resource's active relay, or null.
 const locks::Lease* find_relay_lease(const Leader& leader, const std::string& resource) {
   const locks::LockTable& table = leader.context().machine.locks();
@@ -122,10 +127,9 @@ void diagnose_outboxes(const Leader& leader, Findings& findings) {
     Findings found;
     diagnose_outbox(leader, *resource, *report->outbox, found);
 
-    // A report outlives the processes that sent it, so the messages may have been delivered since.
     const std::uint64_t silence_ms = now_ms - report->outbox->seen_at_ms;
     for (wire::Finding& finding : found) {
-      if (silence_ms > 3 * report->interval_ms) finding.remedy += describe_stale_report(silence_ms);
+      if (is_stale_outbox(*report, now_ms)) finding.remedy += describe_stale_report(silence_ms);
       finding.__set_resource(*resource);
       findings.push_back(std::move(finding));
     }
@@ -135,6 +139,10 @@ void diagnose_outboxes(const Leader& leader, Findings& findings) {
 std::vector<wire::OutboxInfo> list_outboxes(const Leader& leader, std::size_t limit) {
   std::vector<wire::OutboxInfo> outboxes;
   for (const auto& [resource, report] : find_outbox_reports(leader, limit)) {
+    // The service may have published after its last scan, so that scan does not show an empty outbox.
+    const bool was_empty = report->outbox->state.messages == 0;
+    if (was_empty && is_stale_outbox(*report, leader.context().monotonic_ms())) continue;
+
     wire::OutboxInfo& info = outboxes.emplace_back();
     info.resource = *resource;
     info.messages = report->outbox->state.messages;

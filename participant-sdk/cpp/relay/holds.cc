@@ -10,6 +10,10 @@ namespace {
 
 using TopicAndKey = std::pair<std::string_view, std::string_view>;
 
+constexpr std::size_t large_payload_bytes = std::size_t{64} * 1024;
+// A poll that looks past a backlog reads all of it, so it is not repeated sooner if it has found nothing.
+constexpr std::chrono::milliseconds yield_interval{500};
+
 // Most waits take a few milliseconds, so the delay is a fraction of the time that has passed.
 Instant::duration recheck_delay(Instant::duration waited, std::chrono::milliseconds limit) {
   return std::clamp<Instant::duration>(waited / 4, std::chrono::milliseconds(2), limit);
@@ -68,6 +72,9 @@ bool Holds::end_batch(const RelayBatch& batch, bool is_full, Instant now) {
   Counts counts;
   for (const auto& [scope, hold] : holds_) ++counts[category(scope, hold)];
 
+  if (batch.empty()) next_yield_ = now + yield_interval;
+  const bool must_yield = is_full && now >= next_yield_;
+
   // Hold each key at its first row that was not delivered.
   std::set<TopicAndKey> advanced;
   std::set<TopicAndKey> stopped_keys;
@@ -81,9 +88,11 @@ bool Holds::end_batch(const RelayBatch& batch, bool is_full, Instant now) {
     }
     stopped_keys.insert(key);
 
-    // A key that is making progress needs no pause, unless a message was rejected.
+    // A key that is making progress needs no pause, unless a message was rejected, or its backlog fills the
+    // batch and so hides the other keys.
     const bool is_rejected = item.state == RowState::rejected || item.state == RowState::topic_rejected;
-    if (item.state == RowState::pending || (advanced.contains(key) && !is_rejected)) continue;
+    const bool needs_pause = !advanced.contains(key) || is_rejected || must_yield;
+    if (item.state == RowState::pending || !needs_pause) continue;
     if (place(item, retried, counts, now)) has_placed = true;
   }
   return !advanced.empty() || (is_full && has_placed);
@@ -145,7 +154,10 @@ Holds::Hold Holds::renew(Hold hold, const BatchRow& item, Instant now) {
 
   if (item.state == RowState::deferred) {
     if (hold.cause == RowState::waiting) hold = {.seq = hold.seq, .cause = item.state, .since = now};
-    hold.retry_at = now + recheck_delay(now - hold.since, std::chrono::milliseconds(100));
+
+    // Each retry fetches the payload again.
+    const bool is_large = item.row.payload_bytes > large_payload_bytes;
+    hold.retry_at = now + recheck_delay(now - hold.since, std::chrono::milliseconds(is_large ? 1'000 : 100));
     return hold;
   }
 

@@ -102,6 +102,8 @@ class Holds {
   bool is_round_open_ = false;
   // After retries have filled a batch, the next one admits none, so they cannot starve the other keys.
   bool skips_retries_ = false;
+  // From this time on, a key whose backlog fills a batch is held briefly, so that the others get a turn.
+  Instant next_yield_{};
 };
 
 }  // namespace vow::sdk

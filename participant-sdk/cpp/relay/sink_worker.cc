@@ -46,6 +46,13 @@ void reject_as_invalid(BatchRow& item, const std::string& reason) {
 }
 
 Result<message, std::string> to_message(const sql::OutboxRow& row, sql::OutboxContent content) {
+  // MySQL returns null instead of a value that is too large, with only a warning.
+  const bool lacks_headers = row.header_bytes > 0 && content.headers.empty();
+  if (content.payload.size() != row.payload_bytes || lacks_headers) {
+    return Failure{std::string(
+        "the database has not returned all of it; on MySQL and MariaDB, raise max_allowed_packet to 2 MiB")};
+  }
+
   std::optional<message_headers> headers = parse_message_headers(content.headers);
   if (!headers) return Failure{std::string("the headers are not a JSON object of strings")};
 

@@ -205,7 +205,7 @@ inline constexpr sdk::ErrorTemplate<vow::error, 3> message_table_failed{
     "check that the table exists or can be created, and that this user may write to it", {}};
 inline constexpr sdk::ErrorTemplate<vow::error, 1> relay_failed{
     "VOW-5086", "cannot use the outbox: {}",
-    "if this persists, check the database, and that the relay's user may select, update and delete in vow_outbox, and select, insert and update in vow_fence", {}};
+    "if this persists, check the database, that no open transaction has locked a row of vow_outbox, and that the relay's user may select, update and delete there, and select, insert and update in vow_fence", {}};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 3> relay_shares_outbox{
     "VOW-5086", "cannot run {}, because {} uses the same outbox, and two relays would reorder its messages",
     "run the relay of this database under one resource name; to change that name, stop the other relay and delete the row '{}' from vow_fence", {}};

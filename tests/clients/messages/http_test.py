@@ -95,6 +95,28 @@ class Http(MessagesTest):
             self.assertEqual(receiver.first_arrivals(key), versions)
 
     @nightly
+    def test_large_messages_in_flight_are_limited(self):
+        def respond(message):
+            if message.key != "small":
+                released.wait()
+            return 204
+
+        released = threading.Event()
+        self.addCleanup(released.set)
+        service, receiver = self.service(shared(Postgres)), self.receiver(respond)
+
+        for number in range(12):
+            service.publish("t", f"large-{number}", "x" * 512 * 1024)
+        service.publish("t", "small", "0")
+        self.relay(service, http_route(receiver))
+
+        receiver.wait_for("small", "0")
+        self.assertLessEqual(len(receiver.requests), 8 + 1)
+
+        released.set()
+        service.wait_until_drained()
+
+    @nightly
     def test_hanging_key_delays_no_other(self):
         def respond(message):
             if message.key == "hanging":

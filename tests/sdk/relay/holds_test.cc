@@ -150,6 +150,22 @@ TEST_F(RelayHolds, StarveNeitherOtherKeysNorOtherHolds) {
   }
 }
 
+TEST_F(RelayHolds, LetOtherKeysPassABacklogThatDrainsSlowly) {
+  add("busy", 100);
+  respond_ = [&](const sql::OutboxRow& row) {
+    const bool is_accepted = row.key != "busy" || row.seq == rows_.front().seq;
+    return is_accepted ? RowState::delivered : RowState::deferred;
+  };
+
+  // Without other keys, few batches are spent on looking for them.
+  for (int i = 0; i < 20; ++i) run_batch(Millis(100));
+  EXPECT_LE(rows_.size(), 84U);
+
+  add("other");
+  for (int i = 0; i < 8; ++i) run_batch(Millis(100));
+  EXPECT_FALSE(has("other"));
+}
+
 TEST_F(RelayHolds, PauseBeforeOfferingDeferredRowsAgain) {
   add("bad");
   fail_with(RowState::deferred);

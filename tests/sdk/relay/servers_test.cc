@@ -154,6 +154,21 @@ TEST_P(RelayOnServer, UsesNoOtherServerThanThatOfItsClaim) {
   EXPECT_EQ(rows(), "1");
 }
 
+TEST_P(RelayOnServer, HoldsAMessageThatTheServerCannotReturn) {
+  if (GetParam() != Product::mariadb) GTEST_SKIP() << "only MariaDB and MySQL limit the size of a value";
+  create_tables();
+  query_(insert("a", "a1"));
+  query_("update vow_outbox set payload = repeat('x', 300000)");
+
+  const std::string limit = query_("select @@global.max_allowed_packet");
+  const sdk::ScopeExit restore([&] { query_("set global max_allowed_packet = " + limit); });
+  query_("set global max_allowed_packet = 524288");
+
+  start();
+  EXPECT_TRUE(holds("a1", "max_allowed_packet"));
+  EXPECT_TRUE(sink_->messages().empty());
+}
+
 class RelayOnPostgres : public RelayOnServer {
  protected:
   RelayOnPostgres() { create_tables(); }
@@ -257,6 +272,14 @@ TEST_P(RelayOnPostgres, NeedsOnlyItsTablesAndSendsNothingThatItCannotDelete) {
   query_("grant delete on vow_outbox to relay");
   EXPECT_TRUE(drains());
   EXPECT_EQ(sink_->received(), "a1");
+}
+
+TEST_P(RelayOnPostgres, ReportsADeleteWithoutEffect) {
+  query_("create function keep() returns trigger language plpgsql as 'begin return null; end'");
+  query_("create trigger keep before delete on vow_outbox for each row execute function keep()");
+  query_(insert("a", "a1"));
+  start();
+  EXPECT_TRUE(fails_with("rows were not deleted"));
 }
 
 }  // namespace

@@ -99,6 +99,16 @@ TEST_F(OutboxStatusTest, BlockedKeyDoesNotHideAStoppedRelay) {
   EXPECT_THAT(next_status().findings.at(0).remedy, ::testing::HasSubstr("No scan has confirmed this"));
 }
 
+TEST_F(OutboxStatusTest, OldScanDoesNotShowAnEmptyOutbox) {
+  ReconcileRequest request = plain_scan();
+  request.scan.__set_outbox({});
+  (void)coordinator().sessions().reconcile(request);
+  EXPECT_EQ(next_status().outboxes.size(), 1U);
+
+  node.advance(20'000);
+  EXPECT_EQ(next_status().outboxes.size(), 0U);
+}
+
 TEST_F(OutboxStatusTest, NeverSuggestsDroppingTheMessageOfAStuckBranch) {
   const std::string xid = to_string(begin());
   report_outbox(5'000, "waiting for the branches of transaction " + xid + "; see its status");

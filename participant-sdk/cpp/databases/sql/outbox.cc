@@ -166,8 +166,14 @@ void Outbox::remove(const Rows& rows) {
   const query_result result = write(
       fmt::format("{} and {} and {}", delete_statement(seqs_of(rows)), has_same_ids(rows), while_claimed()));
 
-  // An operator may have dropped a row meanwhile.
-  if (result.affected_rows < rows.size()) check();
+  if (result.affected_rows == rows.size()) return;
+
+  // An operator may have dropped a row meanwhile. One that is still there would be sent again and again.
+  check();
+  if (!fetch(rows).empty()) {
+    throw std::runtime_error(
+        "delivered rows were not deleted; check the policies and triggers of vow_outbox");
+  }
 }
 
 void Outbox::set_errors(const std::map<std::int64_t, std::string>& errors) {
