@@ -10,6 +10,8 @@ namespace {
 constexpr std::chrono::milliseconds max_send_time{100};
 // A response is never taken if an operator drops its message. Forgetting one only causes a duplicate.
 constexpr std::size_t max_untaken_responses = 10'000;
+// Likewise, the ID of a dropped message is never removed.
+constexpr std::size_t max_rejected_ids = 10'000;
 // Small payloads are exempt from the limit, so that large ones that hang cannot hold them up.
 constexpr std::size_t max_bytes_in_flight = std::size_t{4} * 1024 * 1024;
 constexpr std::size_t small_payload_bytes = std::size_t{64} * 1024;
@@ -45,6 +47,13 @@ bool RequestSink::take_response(Lane& lane, std::span<const message> batch, std:
 
   results[position] = std::move(request.response->verdict);
   const bool is_delivered = results[position].outcome == delivery::result::delivered;
+  if (is_delivered) {
+    rejected_ids_.erase(request.message_id);
+  } else {
+    if (rejected_ids_.size() >= max_rejected_ids) rejected_ids_.clear();
+    rejected_ids_.insert(request.message_id);
+  }
+
   lane.next = is_delivered ? lane.next + 1 : lane.positions.size();
   return true;
 }
@@ -56,11 +65,16 @@ void RequestSink::start_next(Lane& lane, std::span<const message> batch) {
   const std::size_t bytes = item.payload.size();
   if (bytes > small_payload_bytes && bytes_in_flight_ + bytes > max_bytes_in_flight) return;
 
-  start_request(item, [this, key = lane.key, bytes](Response response) {
+  // Retries are the oldest messages, so those that hang would otherwise take every slot that becomes free.
+  const bool is_retry = rejected_ids_.contains(item.id);
+  if (is_retry && 2 * retries_in_flight_ >= max_requests_) return;
+
+  start_request(item, [this, key = lane.key, bytes, is_retry](Response response) {
     const std::lock_guard guard(mutex_);
     requests_.at(key).response = std::move(response);
     --in_flight_;
     bytes_in_flight_ -= bytes;
+    if (is_retry) --retries_in_flight_;
     responded_.notify_one();
   });
 
@@ -68,6 +82,7 @@ void RequestSink::start_next(Lane& lane, std::span<const message> batch) {
   requests_[lane.key] = {.message_id = item.id};
   ++in_flight_;
   bytes_in_flight_ += bytes;
+  if (is_retry) ++retries_in_flight_;
   lane.has_started = true;
 }
 
@@ -109,6 +124,7 @@ void RequestSink::close() noexcept {
   requests_.clear();
   in_flight_ = 0;
   bytes_in_flight_ = 0;
+  retries_in_flight_ = 0;
   outage_.clear();
 }
 

@@ -11,6 +11,7 @@
 #include <map>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -65,6 +66,8 @@ class RequestSink : public sink {
   std::map<OrderingKey, Request> requests_;
   std::size_t in_flight_ = 0;
   std::size_t bytes_in_flight_ = 0;  // of the payloads
+  std::set<std::string> rejected_ids_;  // of the messages whose last request failed
+  std::size_t retries_in_flight_ = 0;
   std::string outage_;
 };
 

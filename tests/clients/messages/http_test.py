@@ -117,6 +117,31 @@ class Http(MessagesTest):
         service.wait_until_drained()
 
     @nightly
+    def test_hanging_retries_leave_requests_for_other_keys(self):
+        def respond(message):
+            if message.key == "good":
+                return 204
+            if message.key in failed:
+                hanging.add(message.key)
+                released.wait()
+                return 204
+            failed.add(message.key)
+            return 500
+
+        failed, hanging, released = set(), set(), threading.Event()
+        self.addCleanup(released.set)
+        service, receiver = self.service(shared(Postgres)), self.receiver(respond)
+
+        for number in range(70):
+            service.publish("t", f"bad-{number}", "0")
+        self.relay(service, http_route(receiver))
+        wait_until("the retries hang", lambda: len(failed) == 70 and len(hanging) >= 32)
+
+        time.sleep(1)  # All retries are due by then.
+        service.publish("t", "good", "0")
+        receiver.wait_for("good", "0", timeout=15)
+
+    @nightly
     def test_hanging_key_delays_no_other(self):
         def respond(message):
             if message.key == "hanging":
