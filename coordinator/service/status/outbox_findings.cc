@@ -48,6 +48,11 @@ std::optional<txn::Xid> parse_awaited_xid(std::string_view error) {
   return txn::parse_xid(error.substr(0, error.find_first_of(" ,.:;")));
 }
 
+// The relay reports an outage as "SINK is unavailable: CAUSE". A rejection can quote any text after its colon.
+bool is_sink_outage(std::string_view error) {
+  return error.substr(0, error.find(':')).ends_with(" is unavailable");
+}
+
 // Returns the ID for a command that an operator may paste into a shell. Plain SQL can insert any ID.
 std::string_view safe_message_id(std::string_view id) {
   const bool is_uuid = id.size() == 36 && id.find_first_not_of("0123456789abcdef-") == id.npos;
@@ -78,7 +83,11 @@ void add_messages_blocked(const std::string& resource, const wire::OutboxReport&
       "with `vow outbox drop {} --db URL --reason TEXT`.",
       resource, id);
 
-  // Such a message is valid, so the remedy must not suggest discarding it.
+  // In these two cases the message is valid, so the remedy must not suggest discarding it.
+  if (is_sink_outage(outbox.error)) {
+    message = fmt::format("A sink of the relay of {} is unavailable, so all of its topics wait.", resource);
+    remedy = "Restore the receiver, or correct its address or credentials; the relay retries automatically.";
+  }
   const std::optional<txn::Xid> awaited = parse_awaited_xid(outbox.error);
   if (awaited) {
     remedy = fmt::format(

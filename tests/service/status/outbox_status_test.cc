@@ -109,6 +109,14 @@ TEST_F(OutboxStatusTest, OldScanDoesNotShowAnEmptyOutbox) {
   EXPECT_EQ(next_status().outboxes.size(), 0U);
 }
 
+TEST_F(OutboxStatusTest, SuggestsDroppingOnlyARejectedMessage) {
+  report_outbox(5'000, "kafka main is unavailable: connection refused");
+  EXPECT_THAT(next_status().findings.at(0).remedy, ::testing::Not(::testing::HasSubstr("drop")));
+
+  report_outbox(5'000, "billing responded with 422: the item is unavailable: tea");
+  EXPECT_THAT(next_status().findings.at(0).remedy, ::testing::HasSubstr("drop"));
+}
+
 TEST_F(OutboxStatusTest, NeverSuggestsDroppingTheMessageOfAStuckBranch) {
   const std::string xid = to_string(begin());
   report_outbox(5'000, "waiting for the branches of transaction " + xid + "; see its status");
