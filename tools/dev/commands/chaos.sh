@@ -27,7 +27,7 @@
 #
 # A list is separated by commas, and its default is everything but patroni. frameworks runs on postgres and mysql, by
 # default under the first four faults. languages runs on the same two, always includes Java, and has the faults service_kill,
-# service_pause, leader_kill, restart, crash and switchover. messages runs on postgres, mysql and mariadb at a rate of 8,
+# service_pause, leader_kill, restart, crash and switchover. messages runs on postgres, mysql and mariadb at a rate of 10,
 # and each of its commits publishes at least 40 messages. Only it has relays and a broker, and it lacks the fault renamed.
 # amplify uses no SDKs or databases, has 2 callers at a rate of 40, and injects no faults unless it is given
 # --faults leader_kill.

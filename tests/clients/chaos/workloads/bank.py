@@ -27,7 +27,7 @@ class Bank:
         self._failing = set()  # the transfers that the application fails on purpose
         self.checkers = (self.transfers, self.total, *CHECKERS)
 
-        placements = [(sdk, server) for server in system.servers.values() for sdk in options.sdks]
+        placements = self._place(options.sdks, list(system.servers.values()))
         if len(placements) == 1:
             placements *= 2
         for sdk, server in placements:
@@ -50,6 +50,10 @@ class Bank:
             kind = kind_of(transfer.modes)
             send = functools.partial(run_transaction, timeout_ms=choose_timeout_ms(transfer, chooser))
         return Operation(kind, services, transfer.modes, functools.partial(self._run, send, transfer, fails))
+
+    def _place(self, sdks, servers):
+        """Returns the SDK and the server of each service."""
+        return [(sdk, server) for server in servers for sdk in sdks]
 
     def _choose_participants(self, chooser):
         count = min(chooser.choice((1, 2, 2, 2, 3, 3)), len(self._services))

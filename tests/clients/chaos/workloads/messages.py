@@ -24,7 +24,7 @@ MAX_RELAY_MIB = 128
 
 
 class Messages(Bank):
-    defaults = {"databases": ["postgres", "mysql", "mariadb"], "rate": 8,
+    defaults = {"databases": ["postgres", "mysql", "mariadb"], "rate": 10,
                 "faults": [fault for fault in FAULTS for _ in range(MESSAGE_FAULTS.get(fault.name, 0))]}
 
     def __init__(self, sandbox, options):
@@ -60,6 +60,14 @@ class Messages(Bank):
 
         fails = chooser.random() < 0.1
         return Operation(kind, services, modes, functools.partial(self._run, send, transfer, fails))
+
+    def _place(self, sdks, servers):
+        """Uses each SDK and server once, because nine outboxes would saturate two cores.
+
+        The offset gives MariaDB to C++, the only SDK with `xa` on it.
+        """
+        count = max(len(sdks), len(servers))
+        return [(sdks[(number + 1) % len(sdks)], servers[number % len(servers)]) for number in range(count)]
 
     def early(self, system, history, options):
         self._visibility.close()
