@@ -65,7 +65,7 @@ class RequestSink : public sink {
   std::condition_variable_any responded_;
   std::map<OrderingKey, Request> requests_;
   std::size_t in_flight_ = 0;
-  std::size_t bytes_in_flight_ = 0;  // of the payloads
+  std::size_t bytes_in_flight_ = 0;     // of the payloads
   std::set<std::string> rejected_ids_;  // of the messages whose last request failed
   std::size_t retries_in_flight_ = 0;
   std::string outage_;

@@ -45,7 +45,7 @@ struct delivery {
   };
 
   result outcome = result::deferred;  ///< See above.
-  std::string reason{};               ///< For a rejection. It appears in `vow status`, so it must have no secret.
+  std::string reason{};  ///< For a rejection. It appears in `vow status`, so it must have no secret.
 };
 
 /// The outbox whose messages a sink receives.
