@@ -21,6 +21,7 @@ constexpr std::size_t max_relay_batch_bytes = std::size_t{4} * 1024 * 1024;
 constexpr std::size_t max_stored_header_bytes = std::size_t{64} * 1024;
 
 constexpr std::chrono::milliseconds busy_poll_interval{10};
+constexpr std::chrono::milliseconds streaming_poll_interval{50};
 constexpr std::chrono::milliseconds idle_poll_interval{100};
 constexpr std::chrono::seconds relay_idle_after{5};
 // The interval of work that only keeps the errors up to date.
@@ -178,8 +179,14 @@ Instant SinkWorker::deliver_batch() {
 
   outage_.reset();
   remove_delivered(batch);
-  if (holds_.end_batch(batch, is_full, now())) return now();
-  return std::min(holds_.next_retry(), now() + poll_interval());
+  const bool has_advanced = holds_.end_batch(batch, is_full, now());
+  if (batch.empty()) is_streaming_ = false;
+  if (!has_advanced) return std::min(holds_.next_retry(), now() + poll_interval());
+
+  // Each batch costs two commits and a request to the sink, so let a steady stream of messages accumulate.
+  const bool was_streaming = std::exchange(is_streaming_, true);
+  const bool has_backlog = is_full || std::ranges::count(batch, RowState::deferred, &BatchRow::state) > 0;
+  return was_streaming && !has_backlog ? now() + streaming_poll_interval : now();
 }
 
 bool SinkWorker::poll(const sql::Exclusions& excluded, RelayBatch& batch) {

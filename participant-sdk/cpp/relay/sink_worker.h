@@ -101,6 +101,7 @@ class SinkWorker {
 
   Holds holds_;
   bool is_open_ = false;
+  bool is_streaming_ = false;  // no poll has been empty since the last delivery
   std::optional<Outage> outage_;
   // The errors that rows have in the database. The text is empty if a predecessor wrote it.
   std::map<std::int64_t, std::string> stored_errors_;
