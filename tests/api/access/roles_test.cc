@@ -160,7 +160,8 @@ TEST(RoleAnnotations, FollowTheKindOfCall) {
       const std::string_view single = name == "enlistments" ? "enlist" : name.substr(0, name.size() - 1);
       EXPECT_EQ(method.roles, all_calls().at(single).method.roles) << name;
     } else if ((method.roles & bit(Role::viewer)) != 0) {
-      EXPECT_EQ(method.verb, "GET") << name;
+      // `completions` only reads too, but its list of xids does not fit into a URL.
+      EXPECT_EQ(method.verb, name == "completions" ? "POST" : "GET") << name;
     }
   }
 }
