@@ -53,20 +53,20 @@ std::vector<OutboxEntry> read_outbox_rows(ParticipantDatabase& target, const std
       target.query(fmt::format("select seq, id, topic, message_key, length(payload), xid, created_at, error "
                                "from vow_outbox where {} order by seq limit {}",
                                condition, limit));
-  const auto clean = [](const std::optional<std::string>& cell) {
-    return sanitize_utf8(sql::text(cell).substr(0, 1'000));
+  const auto to_printable = [](const std::optional<std::string>& field) {
+    return sanitize_utf8(sql::text(field).substr(0, 1'000));
   };
 
   std::vector<OutboxEntry> entries;
-  for (const auto& cells : found.rows) {
-    entries.push_back({.seq = sql::number(cells.at(0)),
-                       .id = clean(cells.at(1)),
-                       .topic = clean(cells.at(2)),
-                       .key = clean(cells.at(3)),
-                       .payload_bytes = sql::number(cells.at(4)),
-                       .xid = clean(cells.at(5)),
-                       .age_ms = age_of_row(cells.at(6)),
-                       .problem = cells.at(7) ? std::optional(clean(cells.at(7))) : std::nullopt});
+  for (const auto& fields : found.rows) {
+    entries.push_back({.seq = sql::number(fields.at(0)),
+                       .id = to_printable(fields.at(1)),
+                       .topic = to_printable(fields.at(2)),
+                       .key = to_printable(fields.at(3)),
+                       .payload_bytes = sql::number(fields.at(4)),
+                       .xid = to_printable(fields.at(5)),
+                       .age_ms = age_of_row(fields.at(6)),
+                       .problem = fields.at(7) ? std::optional(to_printable(fields.at(7))) : std::nullopt});
   }
   return entries;
 }
@@ -76,11 +76,11 @@ OutboxContents read_outbox(ParticipantDatabase& target, std::size_t limit) {
       target.query("select count(*), count(error), min(created_at) from vow_outbox limit 1");
   if (summary.rows.empty()) return {};
 
-  const auto& cells = summary.rows.front();
+  const auto& fields = summary.rows.front();
   OutboxContents contents{.has_table = true,
-                          .total = sql::number(cells.at(0)),
-                          .blocked = sql::number(cells.at(1)),
-                          .oldest_ms = age_of_row(cells.at(2))};
+                          .total = sql::number(fields.at(0)),
+                          .blocked = sql::number(fields.at(1)),
+                          .oldest_ms = age_of_row(fields.at(2))};
   if (contents.blocked > 0) contents.entries = read_outbox_rows(target, "error is not null", limit);
   for (OutboxEntry& entry : read_outbox_rows(target, "error is null", limit - contents.entries.size())) {
     contents.entries.push_back(std::move(entry));

@@ -125,7 +125,7 @@ class PostgresOutbox final : public sql::ServerOutbox {
 
   // Removes the extra row from the result, and computes the next floor from it.
   void raise_floor(const Poll& query, sql::query_result& result) {
-    const auto extra = std::ranges::find_if(result.rows, [](const auto& cells) { return !cells.back(); });
+    const auto extra = std::ranges::find_if(result.rows, [](const auto& fields) { return !fields.back(); });
     floor_.oldest_routed = extra->at(0).value_or("null");
     floor_.arrivals = arrivals_since(sql::text(extra->at(1)));
     result.rows.erase(extra);

@@ -24,17 +24,17 @@ constexpr std::chrono::seconds outbox_scan_timeout{60};
   throw std::runtime_error("another relay has taken over, or the connection leads to another server now");
 }
 
-OutboxRow parse_outbox_row(const std::vector<std::optional<std::string>>& cells) {
-  return {.seq = number(cells.at(0)),
-          .id = from_hex(text(cells.at(1))),
-          .topic = from_hex(text(cells.at(2))),
-          .key = from_hex(text(cells.at(3))),
-          .xid = from_hex(text(cells.at(4))),
-          .payload_bytes = static_cast<std::size_t>(number(cells.at(5))),
-          .header_bytes = static_cast<std::size_t>(number(cells.at(6))),
-          .created_at = std::chrono::milliseconds(number(cells.at(7))),
-          .age = std::chrono::milliseconds(std::max<std::int64_t>(0, number(cells.at(8)))),
-          .has_error = is_true(cells.at(9))};
+OutboxRow parse_outbox_row(const std::vector<std::optional<std::string>>& fields) {
+  return {.seq = number(fields.at(0)),
+          .id = from_hex(text(fields.at(1))),
+          .topic = from_hex(text(fields.at(2))),
+          .key = from_hex(text(fields.at(3))),
+          .xid = from_hex(text(fields.at(4))),
+          .payload_bytes = static_cast<std::size_t>(number(fields.at(5))),
+          .header_bytes = static_cast<std::size_t>(number(fields.at(6))),
+          .created_at = std::chrono::milliseconds(number(fields.at(7))),
+          .age = std::chrono::milliseconds(std::max<std::int64_t>(0, number(fields.at(8)))),
+          .has_error = is_true(fields.at(9))};
 }
 
 std::vector<std::int64_t> seqs_of(const Outbox::Rows& rows) {
@@ -81,10 +81,10 @@ std::int64_t Outbox::require_only_relay(const std::string& lock) {
                                                prefix_of("name", 6), bytes_literal("relay/")));
 
   std::int64_t token = 0;
-  for (const auto& cells : relays.rows) {
-    const std::string name = from_hex(text(cells.at(0)));
+  for (const auto& fields : relays.rows) {
+    const std::string name = from_hex(text(fields.at(0)));
     if (name != lock) throw sdk::relay_shares_outbox(lock, name, name);
-    token = number(cells.at(1));
+    token = number(fields.at(1));
   }
   return token;
 }
@@ -120,7 +120,7 @@ std::vector<OutboxRow> Outbox::poll(const TopicFilter& topics, const Exclusions&
 
   std::vector<OutboxRow> rows;
   rows.reserve(result.rows.size());
-  for (const auto& cells : result.rows) rows.push_back(parse_outbox_row(cells));
+  for (const auto& fields : result.rows) rows.push_back(parse_outbox_row(fields));
 
   if (!std::ranges::is_sorted(rows, {}, &OutboxRow::seq)) std::ranges::sort(rows, {}, &OutboxRow::seq);
   return rows;
@@ -149,8 +149,8 @@ void Outbox::fetch_chunk(const Rows& rows, std::map<std::int64_t, OutboxContent>
       read(fmt::format("select seq, {}, {} from vow_outbox where seq in ({}) and {} and {}", payload, headers,
                        fmt::join(seqs_of(rows), ","), has_same_ids(rows), on_same_server()));
 
-  for (const auto& cells : result.rows) {
-    contents[number(cells.at(0))] = {from_hex(text(cells.at(1))), from_hex(text(cells.at(2)))};
+  for (const auto& fields : result.rows) {
+    contents[number(fields.at(0))] = {from_hex(text(fields.at(1))), from_hex(text(fields.at(2)))};
   }
 }
 
