@@ -9,7 +9,7 @@ vow_library(cli
     command_line.cc commands/access.cc commands/audit.cc commands/cert.cc commands/check.cc commands/cluster.cc commands/completion.cc commands/config.cc
     commands/config_flags.cc commands/explain.cc commands/flags.cc commands/history.cc commands/saga.cc commands/saga_start.cc commands/tx.cc
     commands/doctor.cc commands/doctor_orphans.cc commands/lock.cc commands/participants.cc commands/serve.cc
-    backup/evidence.cc backup/recover.cc backup/snapshot.cc
+    backup/evidence.cc backup/recover.cc backup/backup.cc
     commands/status.cc commands/version.cc inspect/database_flags.cc inspect/lost_work.cc inspect/orphans.cc
     inspect/mysql.cc inspect/postgres.cc inspect/sqlite.cc
 

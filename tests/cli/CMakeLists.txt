@@ -25,7 +25,7 @@ vow_test(cli IN cli
 
 # Tests against an in-process cluster.
 vow_test(cli_cluster IN cli
-  SOURCES backup/snapshot_test.cc client/endpoints_test.cc commands/audit_test.cc commands/check_test.cc commands/history_test.cc
+  SOURCES backup/backup_test.cc client/endpoints_test.cc commands/audit_test.cc commands/check_test.cc commands/history_test.cc
     commands/saga_cluster_test.cc inspect/orphans_test.cc inspect/outcome_query_test.cc commands/several_clusters_test.cc
     relay/http_sink_test.cc
   DEPENDS cli in_process_cluster rest_service)

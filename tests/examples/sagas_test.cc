@@ -105,7 +105,7 @@ class SagaExamples : public ::testing::TestWithParam<std::string> {
         std::filesystem::path(RestService::secret).filename();  // also matches escaped forms
     start_and_await_signal("in-the-snapshot");
     std::filesystem::create_directory(directory_.path() + "/backups");
-    EXPECT_EQ(cli({"snapshot", "save", directory_.path() + "/backups"}).exit_code, 0);
+    EXPECT_EQ(cli({"backup", "save", directory_.path() + "/backups"}).exit_code, 0);
     EXPECT_THAT(read_files(directory_.path() + "/backups"), HasSubstr("in-the-snapshot"));
     for (std::size_t node = 0; node < Cluster::size; ++node) {
       for (const char* path :

@@ -91,7 +91,7 @@ TEST_F(Membership, ReplacesOneLostVolumeButNeverBootstrapsAfterMore) {
 
   for (const std::size_t node : {0, 1}) wipe(node);
   for (const std::size_t node : {0, 1}) start(node, peers(3));
-  await_readyz(2, "503 ", "vow snapshot restore");
+  await_readyz(2, "503 ", "vow backup restore");
   await_readyz(0, "503 ", "the cluster has no leader");
   EXPECT_THAT(run({"init", "--timeout", "1ms"}, admin_).err, HasSubstr("waiting to join cluster"));
 

@@ -85,7 +85,7 @@ def anonymous(member):
 def create(vow, directory):
     with serve(vow, directory / "data") as (address, call):
         in_snapshot = add_state(address, call, "in-snapshot")
-        output_of(vow, "snapshot", "save", directory / "backup", "--endpoints", address)
+        output_of(vow, "backup", "save", directory / "backup", "--endpoints", address)
         in_log = add_state(address, call, "in-log")
     (directory / "contents.json").write_text(json.dumps([in_snapshot, in_log], indent=2))
     path = FIXTURES / f"{json.loads(output_of(vow, 'version', '-o', 'json'))['version']}.tar.xz"
@@ -120,7 +120,7 @@ def check(vow, fixture, directory):
             expect(call, "locks", f"lock-{items['name']}", str(items["token"]))
             expect(call, "history", items["finished"])
             wait_until("the saga has completed", lambda: call(f"sagas/{items['saga']}")["state"] == "completed")
-    output_of(vow, "snapshot", "restore", "--from", directory / "backup", "--node.data", directory / "restored",
+    output_of(vow, "backup", "restore", "--from", directory / "backup", "--node.data", directory / "restored",
               "--reason", "test")
     # A restore drops the locks, and a backup has no history.
     with serve(vow, directory / "restored") as (_, call):

@@ -209,7 +209,7 @@ class Upgrade : public ::testing::Test {
       for (std::size_t node = 0; node < node_count; ++node) {
         fs::remove(path("backup"));
         const auto saved = demo::run(
-            {new_release, "snapshot", "save", path("backup"), "--local", "--endpoints", address(node, http)});
+            {new_release, "backup", "save", path("backup"), "--local", "--endpoints", address(node, http)});
         if (saved.exit_code != 0) return false;
         const auto [index, digest] = digest_of_backup(path("backup"));
         digests_by_index[index].insert(digest);
@@ -221,7 +221,7 @@ class Upgrade : public ::testing::Test {
   }
   [[nodiscard]] demo::CommandResult restore(const char* binary, const std::string& from) const {
     return demo::run(
-        {binary, "snapshot", "restore", "--from", from, "--node.data", path("restored"), "--reason", "test"});
+        {binary, "backup", "restore", "--from", from, "--node.data", path("restored"), "--reason", "test"});
   }
 
   const testing::TemporaryDirectory directory_{testing::TemporaryDirectory::Location::memory};
@@ -255,7 +255,7 @@ TEST_F(Upgrade, RollsBackUntilFinalized) {
   expect_rejection_of_data(0);
   EXPECT_GT(count_newer_commands(data(0)), 0);
   ASSERT_EQ(restore(new_release, data(0)).exit_code, 0);
-  EXPECT_THAT(cli({"snapshot", "verify", path("restored")}).output, HasSubstr("VOW-1009"))
+  EXPECT_THAT(cli({"backup", "verify", path("restored")}).output, HasSubstr("VOW-1009"))
       << "a restore must keep the version, which is then only in the snapshot";
   fs::remove_all(path("restored"));
   replace({0}, new_release, load);

@@ -33,7 +33,7 @@ Check check_leader(const NodeContext& local) {
   std::string detail =
       is_majority_lost
           ? "no leader can be elected, because new nodes have taken the addresses of too many voters; if the "
-            "data of these voters is lost, restore the cluster with `vow snapshot restore` "
+            "data of these voters is lost, restore the cluster with `vow backup restore` "
             "(`vow explain VOW-1017`)"
           : "no leader is known: a majority of the members must be up and able to reach each other";
 

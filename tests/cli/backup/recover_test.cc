@@ -19,7 +19,7 @@ using ::testing::HasSubstr;
 
 class Recovering : public DatabaseServersTest {
  protected:
-  Recovering() { EXPECT_EQ(run_with({"snapshot", "save", backup_}, {}).exit, Exit::ok); }
+  Recovering() { EXPECT_EQ(run_with({"backup", "save", backup_}, {}).exit, Exit::ok); }
 
   CliResult run_with(std::vector<std::string> words, const std::vector<std::string>& urls) {
     for (const std::string& url : urls) words.insert(words.end(), {"--db", url});
@@ -30,7 +30,7 @@ class Recovering : public DatabaseServersTest {
   }
   void restore() {
     old_data_ = cluster_.replace_data([&](const std::string& data, const std::string& peer) {
-      const CliResult restored = run_vow({"snapshot", "restore", "--from", backup_, "--node.data", data,
+      const CliResult restored = run_vow({"backup", "restore", "--from", backup_, "--node.data", data,
                                           "--peer.listen", peer, "--reason", "test"});
       EXPECT_EQ(restored.exit, Exit::ok) << restored.err;
     });
@@ -188,7 +188,7 @@ TEST_F(Recovering, IdentifiesASuspendedSaga) {
   std::ofstream(file) << R"({"name": "order", "steps": [{"name": "a", "wait_for": {"signal": "approval"}}]})";
   ASSERT_EQ(run_with({"saga", "start", file, "--key", "o-1", "--label", "order=4711"}, {}).exit, Exit::ok);
   std::filesystem::remove_all(backup_);
-  ASSERT_EQ(run_with({"snapshot", "save", backup_}, {}).exit, Exit::ok);
+  ASSERT_EQ(run_with({"backup", "save", backup_}, {}).exit, Exit::ok);
   restore();
   EXPECT_THAT(run_with_all({"recover", "list"}).out,
               HasSubstr("  Key: o-1\n  Label: order=4711\n  Waits for the signal approval."));

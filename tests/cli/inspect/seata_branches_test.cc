@@ -201,14 +201,14 @@ TEST_F(SeataBranches, RecoverResolvesFrozenAndLostTransactions) {
   const std::string backup = directory.path() + "/backup";
   const std::string frozen = seata_cluster_.begin_registered();
   const std::string proven = seata_cluster_.begin_registered();
-  ASSERT_EQ(run_vow({"snapshot", "save", backup}, {{"VOW_ENDPOINTS", seata_cluster_.address()}}).exit,
+  ASSERT_EQ(run_vow({"backup", "save", backup}, {{"VOW_ENDPOINTS", seata_cluster_.address()}}).exit,
             Exit::ok);
   const std::string lost = seata_cluster_.begin_registered();
   add_fence_row(proven, 1, 2);
   add_fence_row(lost, 2, 3);
   add_undo_record(lost, 3);
   seata_cluster_.replace_data([&](const std::string& data, const std::string& peer) {
-    const CliResult restored = run_vow({"snapshot", "restore", "--from", backup, "--node.data", data,
+    const CliResult restored = run_vow({"backup", "restore", "--from", backup, "--node.data", data,
                                         "--peer.listen", peer, "--reason", "test"});
     EXPECT_EQ(restored.exit, Exit::ok) << restored.err;
   });

@@ -250,7 +250,7 @@ class Expiry(ConformanceTest):
         [node], before_restore, backup = cluster.nodes, old_xid(cluster), sandbox.directory() / "backup"
         node.process.kill()
         node.data.rename(backup)
-        output_of(VOW, "snapshot", "restore", f"--from={backup}", "--reason=test", *node.flags)
+        output_of(VOW, "backup", "restore", f"--from={backup}", "--reason=test", *node.flags)
         node.process.start()
         cluster.leader()
         evidence = {}  # by database URL

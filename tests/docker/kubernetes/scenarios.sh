@@ -111,7 +111,7 @@ scenario_restore() {
   local page=docker/helm/vow/README.md cluster_id prepared backup
   cluster_id=$(cluster .cluster_id)
   runbook $page "Take a backup now"
-  backup=$(grep -oE 'vow-[^ /]+\.snapshot' runbook.txt) || die "the backup Job printed no file name"
+  backup=$(grep -oE 'vow-[^ /]+\.backup' runbook.txt) || die "the backup Job printed no file name"
   orders_continue "after the backup"
   destroy_volumes vow-{0,1,2}
   # shellcheck disable=SC2034  # check_books reads it

@@ -40,9 +40,9 @@ spec:
                 - bash
                 - -euc
                 - |
-                  [ -n "${SURVIVOR:-}" ] || exec vow snapshot save /backups --keep {{ int .Values.backup.keep }}
+                  [ -n "${SURVIVOR:-}" ] || exec vow backup save /backups --keep {{ int .Values.backup.keep }}
                   # The status 2 means that the state is stale, which is expected without a leader.
-                  vow snapshot save /backups --local --endpoints "$SURVIVOR.{{ include "vow.domain" . }}" || [ $? = 2 ]
+                  vow backup save /backups --local --endpoints "$SURVIVOR.{{ include "vow.domain" . }}" || [ $? = 2 ]
               {{- /* The Service leads to nodes that have caught up. Without a leader, only the pods' own names work. */}}
               {{- $endpoints := print (include "vow.fullname" .) "," (include "vow.addresses" (list . "" .Values.voters 7480)) }}
               {{- include "vow.adminContainer" (list . $endpoints) | nindent 14 }}

@@ -38,7 +38,7 @@ spec:
                   data=$VOW_NODE_DATA
                   time=$(date --utc +%Y%m%dT%H%M%SZ)
                   cd /backups
-                  VOW_NODE_DATA=$data.restored-$time vow snapshot restore --from "$BACKUP" --reason "$REASON" ${FLAGS:-}
+                  VOW_NODE_DATA=$data.restored-$time vow backup restore --from "$BACKUP" --reason "$REASON" ${FLAGS:-}
                   [ ! -e "$data" ] || mv --verbose "$data" "$data.replaced-$time"
                   mv "$data.restored-$time" "$data"
                   sync "$(dirname "$data")"

@@ -141,8 +141,8 @@ class Amplify:
     def _check_snapshot(self):
         path = self._directory / "snapshot"
         try:
-            self._cluster.vow("snapshot", "save", path)
-            loaded = json.loads(output_of(VOW, "snapshot", "verify", path, "--output=json"))
+            self._cluster.vow("backup", "save", path)
+            loaded = json.loads(output_of(VOW, "backup", "verify", path, "--output=json"))
             if loaded["digest"] != loaded["reencoded_digest"]:
                 kept = shutil.copy(path, self._log.with_name(f"index-{loaded['index']}.snapshot"))
                 self._found.append(("snapshot", f"loading has changed the state in {kept}"))

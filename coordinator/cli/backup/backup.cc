@@ -1,4 +1,6 @@
-// vow snapshot save|verify|restore
+// vow backup save|verify|restore
+#include "coordinator/server/backup.h"
+
 #include <algorithm>
 #include <filesystem>
 #include <iterator>
@@ -14,7 +16,6 @@
 #include "coordinator/cli/commands/config_flags.h"
 #include "coordinator/cli/format/table.h"
 #include "coordinator/cli/format/time.h"
-#include "coordinator/server/backup.h"
 #include "storage/disk/posix_file.h"
 
 namespace vow::cli {
@@ -25,9 +26,9 @@ using server::Backup;
 
 // The replicated time advances every minute while the cluster has a leader.
 constexpr std::int64_t stale_after_ms = 300'000;
-constexpr std::string_view backup_suffix = ".snapshot";
+constexpr std::string_view backup_suffix = ".backup";
 
-struct SnapshotFlags {
+struct BackupFlags {
   std::string path;
   std::size_t keep = 0;
   bool local = false;
@@ -45,7 +46,7 @@ T value_or_fail(storage::Result<T> result, const std::string& action, const std:
   if constexpr (!std::is_void_v<T>) return *std::move(result);
 }
 
-Backup checked_backup(storage::Result<Backup> loaded, const SnapshotFlags& flags) {
+Backup checked_backup(storage::Result<Backup> loaded, const BackupFlags& flags) {
   if (!loaded && loaded.error().fault == storage::Fault::wrong_version) {
     throw CommandFailed({"cannot use the backup", flags.path, sanitize(loaded.error().message),
                          "Nothing was changed. Use the release that wrote it.", "VOW-1009"});
@@ -123,8 +124,8 @@ class Download {
   std::int64_t size_ = 0;
 };
 
-void download_snapshot(const Context& context, bool local, Download& file) {
-  const std::string error_prefix = "cannot save a snapshot";
+void download_backup(const Context& context, bool local, Download& file) {
+  const std::string error_prefix = "cannot save a backup";
   const Client client = context.client();
   wire::SaveSnapshotRequest save;
   save.operator_name = operator_identity();
@@ -166,7 +167,7 @@ std::size_t prune_backups(const fs::path& directory, const std::string& prefix, 
   return removed;
 }
 
-Exit save_backup(const Context& context, const SnapshotFlags& flags) {
+Exit save_backup(const Context& context, const BackupFlags& flags) {
   std::error_code ignored;
   const bool is_directory = fs::is_directory(flags.path, ignored);
   if (flags.keep > 0 && !is_directory) {
@@ -174,9 +175,9 @@ Exit save_backup(const Context& context, const SnapshotFlags& flags) {
         {"--keep needs a directory", flags.path, "", "Create the directory first.", "VOW-4005"});
   }
 
-  // Download and check the snapshot before it gets its final name, so that a failure leaves no broken backup.
+  // Download and check the backup before it gets its final name, so that a failure leaves no broken backup.
   Download file(is_directory ? fs::path(flags.path) : fs::absolute(flags.path).parent_path());
-  download_snapshot(context, flags.local, file);
+  download_backup(context, flags.local, file);
   const Backup backup = checked_backup(Backup::load_header(file.path()), flags);
   const machine::Machine& state = backup.state();
 
@@ -205,7 +206,7 @@ Exit save_backup(const Context& context, const SnapshotFlags& flags) {
   return Exit::degraded;
 }
 
-Exit verify_backup(const Context& context, const SnapshotFlags& flags) {
+Exit verify_backup(const Context& context, const BackupFlags& flags) {
   const Backup backup = checked_backup(Backup::load(flags.path), flags);
   const machine::Machine& state = backup.state();
 
@@ -223,7 +224,7 @@ Exit verify_backup(const Context& context, const SnapshotFlags& flags) {
   return Exit::ok;
 }
 
-Exit restore_backup(const Context& context, const SnapshotFlags& flags) {
+Exit restore_backup(const Context& context, const BackupFlags& flags) {
   context.require_reason("restore a backup");
   const server::ServeConfig config = effective_config(context, flags.config).config;
   if (config.node.data.empty()) {
@@ -265,13 +266,13 @@ Exit restore_backup(const Context& context, const SnapshotFlags& flags) {
 
 }  // namespace
 
-void add_snapshot(CLI::App& app, Context& context) {
-  CLI::App* group = add_group(app, "snapshot", "Save, verify and restore backups");
-  const auto flags = std::make_shared<SnapshotFlags>();
+void add_backup(CLI::App& app, Context& context) {
+  CLI::App* group = add_group(app, "backup", "Save, verify and restore backups of the coordinator");
+  const auto flags = std::make_shared<BackupFlags>();
   const auto add_command = subcommand_adder(*group, context, flags);
 
   CLI::App* save = add_command("save", "Download a backup of the replicated state (exit 2 if it is stale)",
-                               "vow snapshot save /backups --keep 48", save_backup);
+                               "vow backup save /backups --keep 48", save_backup);
   save->add_option("path", flags->path, "New file, or a directory in which a name is generated")
       ->required()
       ->option_text("PATH");
@@ -281,16 +282,16 @@ void add_snapshot(CLI::App& app, Context& context) {
   save->add_flag("--local", flags->local, "Use the node that receives the request instead of the leader");
 
   CLI::App* verify = add_command("verify", "Check that a backup is intact and can be restored",
-                                 "vow snapshot verify /backups/latest.snapshot", verify_backup);
+                                 "vow backup verify /backups/latest.backup", verify_backup);
   verify->add_option("path", flags->path, "Backup file, or the data directory of a stopped node")
       ->required()
       ->option_text("PATH");
 
   CLI::App* restore = as_admin_action(
-      add_command(
-          "restore", "Restore a backup to an empty data directory, after all old members have been stopped",
-          "vow snapshot restore --config /etc/vow/vow.toml --from latest.snapshot --reason 'site lost'",
-          restore_backup),
+      add_command("restore",
+                  "Restore a backup to an empty data directory, after all old members have been stopped",
+                  "vow backup restore --config /etc/vow/vow.toml --from latest.backup --reason 'site lost'",
+                  restore_backup),
       context);
   restore
       ->add_option("--from", flags->path, "Backup file, or the data directory of a stopped member or standby")

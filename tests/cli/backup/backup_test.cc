@@ -1,4 +1,4 @@
-// `vow snapshot` with real nodes.
+// `vow backup` with real nodes.
 #include <filesystem>
 #include <fstream>
 
@@ -17,7 +17,7 @@ namespace {
 namespace fs = std::filesystem;
 using ::testing::HasSubstr;
 
-class Snapshots : public ::testing::Test {
+class Backups : public ::testing::Test {
  protected:
   [[nodiscard]] std::string path(const std::string& name) const { return directory_.path() + "/" + name; }
   static CliResult run_at(const std::string& address, const std::vector<std::string>& words) {
@@ -25,7 +25,7 @@ class Snapshots : public ::testing::Test {
   }
   static CliResult restore(const std::string& from, const std::string& to,
                            std::vector<std::string> more = {}) {
-    more.insert(more.begin(), {"snapshot", "restore", "--from", from, "--node.data", to, "--reason", "test"});
+    more.insert(more.begin(), {"backup", "restore", "--from", from, "--node.data", to, "--reason", "test"});
     return run_vow(more);
   }
   static std::string read_file(const std::string& file) {
@@ -36,7 +36,7 @@ class Snapshots : public ::testing::Test {
   const vow::testing::TemporaryDirectory directory_{vow::testing::TemporaryDirectory::Location::memory};
 };
 
-TEST_F(Snapshots, RestoresTheStateAtTheTimeOfTheBackup) {
+TEST_F(Backups, RestoresTheStateAtTheTimeOfTheBackup) {
   TestCluster cluster;
   // Enough state for several downloaded parts.
   std::vector<preparation> kept;
@@ -46,11 +46,11 @@ TEST_F(Snapshots, RestoresTheStateAtTheTimeOfTheBackup) {
       kept.push_back(cluster.sibling(kept[0], "branch" + std::to_string(branch)));
     cluster.commit(kept);
   }
-  const CliResult saved = run_at(cluster.address(), {"snapshot", "save", path("backup")});
+  const CliResult saved = run_at(cluster.address(), {"backup", "save", path("backup")});
   ASSERT_EQ(saved.exit, Exit::ok) << saved.err;
   EXPECT_GT(fs::file_size(path("backup")), limits::snapshot_chunk_bytes);
   EXPECT_EQ(fs::status(path("backup")).permissions(), fs::perms::owner_read | fs::perms::owner_write);
-  EXPECT_THAT(run_vow({"snapshot", "verify", path("backup")}).out,
+  EXPECT_THAT(run_vow({"backup", "verify", path("backup")}).out,
               HasSubstr("Decisions: 100 (100 unfinished)"));
   const preparation lost = cluster.new_preparation();
   cluster.commit({lost});
@@ -70,8 +70,8 @@ TEST_F(Snapshots, RestoresTheStateAtTheTimeOfTheBackup) {
   EXPECT_THAT(status.out, HasSubstr("is in recovery mode"));
 }
 
-TEST_F(Snapshots, RejectsUnusableBackupsBeforeWriting) {
-  ASSERT_EQ(run_at(shared_cluster().address(), {"snapshot", "save", path("backup")}).exit, Exit::ok);
+TEST_F(Backups, RejectsUnusableBackupsBeforeWriting) {
+  ASSERT_EQ(run_at(shared_cluster().address(), {"backup", "save", path("backup")}).exit, Exit::ok);
   const std::string intact = read_file(path("backup"));
   const auto error_for = [&](const std::string& bytes, std::vector<std::string> flags = {}) {
     std::ofstream(path("other"), std::ios::binary) << bytes;
@@ -92,10 +92,10 @@ TEST_F(Snapshots, RejectsUnusableBackupsBeforeWriting) {
   EXPECT_FALSE(fs::exists(path("node")));
 }
 
-TEST_F(Snapshots, NeverOverwritesData) {
+TEST_F(Backups, NeverOverwritesData) {
   const std::string address = shared_cluster().address();
-  ASSERT_EQ(run_at(address, {"snapshot", "save", path("backup")}).exit, Exit::ok);
-  EXPECT_THAT(run_at(address, {"snapshot", "save", path("backup")}).err, HasSubstr("VOW-4031"));
+  ASSERT_EQ(run_at(address, {"backup", "save", path("backup")}).exit, Exit::ok);
+  EXPECT_THAT(run_at(address, {"backup", "save", path("backup")}).err, HasSubstr("VOW-4031"));
   ASSERT_EQ(restore(path("backup"), path("data")).exit, Exit::ok);
   const std::string identity = read_file(path("data/node"));
   EXPECT_THAT(restore(path("backup"), path("data")).err, HasSubstr("never deletes data"));
@@ -107,25 +107,23 @@ TEST_F(Snapshots, NeverOverwritesData) {
   EXPECT_TRUE(fs::exists(path("new/snapshots/backup")));
 }
 
-TEST_F(Snapshots, KeepsTheNewestBackupsOfTheCluster) {
-  std::ofstream(path("vow-1-20200101T000000.000Z.snapshot")) << "of another cluster";
+TEST_F(Backups, KeepsTheNewestBackupsOfTheCluster) {
+  std::ofstream(path("vow-1-20200101T000000.000Z.backup")) << "of another cluster";
   std::vector<std::string> saved;
   for (int i = 0; i < 3; ++i) {
     const CliResult result = run_at(shared_cluster().address(),
-                                    {"snapshot", "save", directory_.path(), "--keep", "2", "-o", "json"});
+                                    {"backup", "save", directory_.path(), "--keep", "2", "-o", "json"});
     saved.push_back(Json::parse(result.out).text("path"));
   }
-  EXPECT_THAT(
-      std::vector<fs::path>(fs::directory_iterator(directory_.path()), {}),
-      ::testing::UnorderedElementsAre(saved[1], saved[2], path("vow-1-20200101T000000.000Z.snapshot")));
+  EXPECT_THAT(std::vector<fs::path>(fs::directory_iterator(directory_.path()), {}),
+              ::testing::UnorderedElementsAre(saved[1], saved[2], path("vow-1-20200101T000000.000Z.backup")));
 }
 
-TEST_F(Snapshots, ClientsOfTheRestoredClusterRejectTheOldMajority) {
+TEST_F(Backups, ClientsOfTheRestoredClusterRejectTheOldMajority) {
   vow::testing::InProcessCluster cluster(3, directory_.path());
   (void)cluster.leader();
   ASSERT_TRUE(eventually([&] {
-    return run_at(cluster.addresses()[0], {"snapshot", "save", directory_.path(), "--local"}).exit ==
-           Exit::ok;
+    return run_at(cluster.addresses()[0], {"backup", "save", directory_.path(), "--local"}).exit == Exit::ok;
   }));
   for (std::size_t i = 0; i < 3; ++i) cluster.stop(i);
   fs::rename(cluster.data_directory(0), path("survivor"));
