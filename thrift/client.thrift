@@ -1449,6 +1449,48 @@ struct TransferLeadershipRequest {
   3: string reason (min = "1", max = "1024"),
 }
 
+// Holds
+
+/** Request to pause the commits that have an `xa` branch on one of the resources. */
+struct AcquireHoldRequest {
+  1: list<string> resources (count = "64", check = "name", max = "512"),
+  /** Maximum duration of the pause. The hold expires afterwards. */
+  2: i32 limit_ms = 500 (min = "1", max = "1500"),
+  /** Maximum time to wait for earlier commits to finish, and for the caller's turn. */
+  3: i32 wait_ms = 30000 (max = "60000"),
+  /** Accepts a resource that the leader does not know, such as that of a stopped service. */
+  4: bool allow_unknown = false,
+}
+
+/** An XA branch of a Seata client whose commit has been decided, but cannot be confirmed. */
+struct UnconfirmedBranch {
+  1: string xid,
+  2: i64 branch_id (as_string = "true"),
+  3: string resource,
+}
+
+/** A granted hold. */
+struct Hold {
+  1: string hold,
+  /** The caller must check that the database does not list these as prepared, before it opens its snapshot. */
+  2: list<UnconfirmedBranch> unconfirmed = [],
+}
+
+/** Selects a hold. */
+struct ReleaseHoldRequest {
+  1: string hold (check = "name", max = "64"),
+}
+
+/** Result of a hold. */
+struct ReleaseHoldResponse {
+  /** True if no transaction has committed on the resources since the grant. */
+  1: bool intact = false,
+  /** Human-readable cause, if the hold is not intact. */
+  2: string reason = "",
+  /** Duration of the pause. */
+  3: i64 paused_ms = 0,
+}
+
 // Named locks
 
 /** Request to open a lease. */
@@ -1924,16 +1966,16 @@ service Coordinator {
 
   /** Opens a session. */
   OpenSessionResponse open_session(1: OpenSessionRequest request) throws (1: Error error)
-    (http = "POST /v1/sessions", role = "participant, initiator", idempotent = "true", leader_only = "true"),
+    (http = "POST /v1/sessions", role = "participant, initiator, operator", idempotent = "true", leader_only = "true"),
   /** Closes a session. */
   Empty close_session(1: CloseSessionRequest request) throws (1: Error error)
-    (http = "DELETE /v1/sessions/{session}", role = "participant, initiator", reserved = "true", prefer_leader = "true"),
+    (http = "DELETE /v1/sessions/{session}", role = "participant, initiator, operator", reserved = "true", prefer_leader = "true"),
   /**
    * Waits for commands. A second poll on the same session ends the first with an empty response. Commands
    * are resent until they are reported.
    */
   PollResponse poll(1: PollRequest request) throws (1: Error error)
-    (http = "POST /v1/sessions/{session}/poll", role = "participant, initiator", idempotent = "true", leader_only = "true", reserved = "true"),
+    (http = "POST /v1/sessions/{session}/poll", role = "participant, initiator, operator", idempotent = "true", leader_only = "true", reserved = "true"),
   /** Reports the results of commands. */
   Empty report(1: ReportRequest request) throws (1: Error error)
     (http = "POST /v1/sessions/{session}/reports", role = "participant", reserved = "true", prefer_leader = "true"),
@@ -2046,6 +2088,15 @@ service Coordinator {
   /** Returns whether participants may delete undo records that are seven days old. */
   UndoRetention undo_retention(1: Empty request) throws (1: Error error)
     (http = "GET /v1/undo-retention", role = "participant, viewer", leader_only = "true"),
+
+  // Holds
+
+  /** Pauses commit decisions on the resources, and responds once the earlier commits have finished there. */
+  Hold acquire_hold(1: AcquireHoldRequest request) throws (1: Error error)
+    (http = "POST /v1/holds", role = "initiator, operator", idempotent = "true", leader_only = "true"),
+  /** Ends a hold. Snapshots that were opened during the hold are consistent only if it is intact. */
+  ReleaseHoldResponse release_hold(1: ReleaseHoldRequest request) throws (1: Error error)
+    (http = "DELETE /v1/holds/{hold}", role = "initiator, operator", idempotent = "true", leader_only = "true", reserved = "true"),
 
   // Named locks
 

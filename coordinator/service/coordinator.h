@@ -30,6 +30,7 @@ class Coordinator {
   [[nodiscard]] virtual SagaApi& sagas() = 0;
   [[nodiscard]] virtual SagaStartApi& saga_starts() = 0;
   [[nodiscard]] virtual LockApi& locks() = 0;
+  [[nodiscard]] virtual HoldApi& holds() = 0;
   [[nodiscard]] virtual AdminApi& admin() = 0;
   [[nodiscard]] virtual RestoreApi& restore() = 0;
   [[nodiscard]] virtual AccessApi& access() = 0;

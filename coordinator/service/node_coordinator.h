@@ -61,7 +61,7 @@ class NodeCoordinator final : public Coordinator {
   bool turn();
   // Returns the delay after which the caller should call wake() and turn() even without an event or a tick.
   [[nodiscard]] std::optional<std::uint64_t> timer_delay_ms() const {
-    return leader_ ? leader_->registered().timer_delay_ms() : std::nullopt;
+    return leader_ ? leader_->timer_delay_ms() : std::nullopt;
   }
   // Handles a peer's announcement of its addresses.
   void on_peer_addresses(NodeId node, const MemberAddresses& addresses);
@@ -84,6 +84,7 @@ class NodeCoordinator final : public Coordinator {
   SagaApi& sagas() override { return require_leader().sagas(); }
   SagaStartApi& saga_starts() override { return require_leader().saga_starts(); }
   LockApi& locks() override { return require_leader().locks(); }
+  HoldApi& holds() override { return require_leader().holds(); }
   AdminApi& admin() override { return require_leader().admin(); }
   RestoreApi& restore() override { return require_leader().restore(); }
   AccessApi& access() override { return require_leader().access(); }

@@ -195,6 +195,15 @@ var (
 	errOutboxInSQLite = define(5083, ErrMisuse, permanent, RolledBack,
 		"cannot publish from %v: no relay can run beside its SQLite database",
 		"publish from a resource on PostgreSQL, MySQL or MariaDB")
+	errSnapshotUnavailable = define(5087, ErrUnavailable, retryable, RolledBack,
+		"cannot open a consistent snapshot within %v ms: %v",
+		"see `vow status`; if the holds expire, raise the snapshot's pause limit")
+	errSnapshotRejected = define(5088, ErrMisuse, permanent, RolledBack,
+		"cannot open a snapshot: %v",
+		"%v")
+	errSnapshotEnded = define(5089, nil, permanent, RolledBack,
+		"the snapshot of %v has ended early: %v",
+		"discard the results, and take a new snapshot")
 	errPgMisconfigured = define(5110, ErrMisuse, permanent, RolledBack,
 		"the PostgreSQL database is misconfigured: %v",
 		"%v")

@@ -118,7 +118,10 @@ Options draw_options(std::uint64_t seed, const Restrictions& restrictions) {
   options.until = restrictions.until;
   if (seed % 3 == 1) options.max_slice_commands = 2 + seed % 7;
   options.declares_members = options.kind == ScenarioKind::coordinator && seed % 4 == 3;
-  options.has_registered_workload = options.kind == ScenarioKind::coordinator && seed % 5 < 2;
+  options.has_hold_workload =
+      options.kind == ScenarioKind::coordinator && (seed % 13 == 8 || seed % 13 == 12);
+  options.has_registered_workload =
+      options.has_hold_workload || (options.kind == ScenarioKind::coordinator && seed % 5 < 2);
   // The leader proposes a rejected record again later, which reorders its proposals.
   if (options.has_registered_workload && seed % 5 == 0)
     options.node.max_pending_commands = random.between(6, 16);
@@ -136,6 +139,7 @@ std::string describe(const Options& options) {
   for (const Chaos fault : options.chaos) chaos += std::string(" ") + to_string(fault);
   if (options.declares_members) chaos += " (declared members)";
   if (options.has_registered_workload) chaos += " (registered transactions)";
+  if (options.has_hold_workload) chaos += " (holds)";
   return fmt::format(
       "{}: {} nodes on {}, tick {} us, election {} ticks, snapshot every {} entries keeping {}, {} clients; "
       "faults:{}",

@@ -105,6 +105,7 @@ struct Options {
   bool sqlite = false;
   bool declares_members = false;  // the leader changes the members itself (coordinator/membership_operator.h)
   bool has_registered_workload = false;  // see tests/sim/registered
+  bool has_hold_workload = false;        // see tests/sim/hold
   std::set<Chaos> chaos;
   double fault_rate = 1;  // multiplier of the fault frequency
   Time tick = 0;

@@ -21,6 +21,7 @@ class ScriptedCoordinator : public services::Coordinator,
                             public services::SagaApi,
                             public services::SagaStartApi,
                             public services::LockApi,
+                            public services::HoldApi,
                             public services::AdminApi,
                             public services::RestoreApi,
                             public services::AccessApi,
@@ -64,6 +65,7 @@ class ScriptedCoordinator : public services::Coordinator,
   services::SagaApi& sagas() override { return *this; }
   services::SagaStartApi& saga_starts() override { return *this; }
   services::LockApi& locks() override { return *this; }
+  services::HoldApi& holds() override { return *this; }
   services::AdminApi& admin() override { return *this; }
   services::AccessApi& access() override { return *this; }
   services::RestoreApi& restore() override { return *this; }
@@ -126,6 +128,13 @@ class ScriptedCoordinator : public services::Coordinator,
   }
   void revoke_lock(const wire::RevokeLockRequest&, services::Callback<wire::Empty> done) override {
     done(wire::Empty());
+  }
+  void acquire_hold(const wire::AcquireHoldRequest&, services::Callback<wire::Hold> done) override {
+    done(wire::Hold());
+  }
+  void release_hold(const wire::ReleaseHoldRequest&,
+                    services::Callback<wire::ReleaseHoldResponse> done) override {
+    done(wire::ReleaseHoldResponse());
   }
   services::Page<wire::LockInfo> list_locks(const wire::ListLocksRequest&) const override { return {}; }
   std::vector<wire::RowLockInfo> list_row_locks(const wire::ListLocksRequest&) const override { return {}; }
@@ -234,6 +243,7 @@ class ScriptedCoordinator : public services::Coordinator,
   services::Owner session_owner(txn::SessionNumber) const override { return {}; }
   services::Owner transaction_owner(const txn::Xid&) const override { return {}; }
   services::Owner lease_owner(std::int64_t) const override { return {}; }
+  services::Owner hold_owner(const std::string&) const override { return {}; }
   services::Owner saga_owner(const sagas::SagaId&) const override { return {}; }
   const sagas::Definition* saga_definition(const sagas::SagaId&) const override { return nullptr; }
   std::optional<sagas::SagaId> keyed_saga(const std::string&, const sagas::Digest&) const override {

@@ -334,6 +334,25 @@ Denial Authorizer::authorize(wire::AwaitSagaRequest& request) const {
   return grant.has(access::Role::viewer) ? Denial() : check_saga(request.saga);
 }
 
+// Holds
+
+// A hold pauses the commits of other principals, so the right to use a resource does not suffice.
+Denial Authorizer::authorize(wire::AcquireHoldRequest& request) const {
+  if (grant.has(access::Role::operator_role)) return {};
+
+  for (const std::string& resource : request.resources) {
+    const std::string shown = services::display_resource(resource);
+    if (grant.may_use("hold:" + shown)) continue;
+    return fmt::format("{} may not pause the commits on {}; {}", grant.principal, vow::quoted(shown),
+                       grant_remedy(grant.principal, "--uses", "hold:" + shown));
+  }
+  return {};
+}
+
+Denial Authorizer::authorize(wire::ReleaseHoldRequest& request) const {
+  return check_owner(state.hold_owner(request.hold), "hold");
+}
+
 // Named locks
 
 Denial Authorizer::authorize(wire::LeaseRequest& request) const {

@@ -52,6 +52,9 @@ struct Authorizer {
   [[nodiscard]] Denial authorize(wire::AcquireLockRequest& request) const;
   [[nodiscard]] Denial authorize(wire::ReleaseLockRequest& request) const;
 
+  [[nodiscard]] Denial authorize(wire::AcquireHoldRequest& request) const;
+  [[nodiscard]] Denial authorize(wire::ReleaseHoldRequest& request) const;
+
   // The role suffices for these requests.
   [[nodiscard]] static Denial authorize(wire::BeginRequest&) { return {}; }
   [[nodiscard]] static Denial authorize(wire::BeginRegisteredRequest&) { return {}; }

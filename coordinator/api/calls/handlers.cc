@@ -226,6 +226,11 @@ void manage_saga(AdminApi& service, const wire::ManageSagaRequest& request, Call
                       request.step, std::move(done));
 }
 
+// Holds
+
+constexpr auto acquire_hold = &HoldApi::acquire_hold;
+constexpr auto release_hold = &HoldApi::release_hold;
+
 // Named locks
 
 constexpr auto open_lease = &LockApi::open_lease;

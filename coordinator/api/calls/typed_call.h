@@ -32,8 +32,12 @@ std::string describe_target(const Request& request) {
           parts.push_back(fmt::format("{}={}", field.name,
                                       field.name == "resource" ? services::display_resource(value) : value));
       } else if constexpr (std::is_same_v<T, std::vector<std::string>>) {
-        if (field.check && !value.empty())
-          parts.push_back(fmt::format("{}={}", field.name, fmt::join(value, ",")));
+        if (!field.check || value.empty()) return true;
+        std::vector<std::string> shown = value;
+        if (field.name == "resources") {
+          for (std::string& resource : shown) resource = services::display_resource(resource);
+        }
+        parts.push_back(fmt::format("{}={}", field.name, fmt::join(shown, ",")));
       }
       return true;
     });
@@ -81,6 +85,7 @@ Service service_of(services::Coordinator& coordinator) {
     if constexpr (std::is_same_v<Service, SagaApi&>) return coordinator.sagas();
     if constexpr (std::is_same_v<Service, SagaStartApi&>) return coordinator.saga_starts();
     if constexpr (std::is_same_v<Service, LockApi&>) return coordinator.locks();
+    if constexpr (std::is_same_v<Service, HoldApi&>) return coordinator.holds();
     if constexpr (std::is_same_v<Service, AdminApi&>) return coordinator.admin();
     if constexpr (std::is_same_v<Service, RestoreApi&>) return coordinator.restore();
     if constexpr (std::is_same_v<Service, const AccessApi&>) return coordinator.access();

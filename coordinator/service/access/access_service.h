@@ -1,7 +1,8 @@
-// Reports the owners of sessions, transactions, leases and sagas on the leader, and ends the sessions whose
-// credentials or rights have ended. The rules that use the owners are in api/calls/authorization.cc.
+// Reports the owners of sessions, transactions, leases, sagas and holds on the leader, and ends the sessions
+// whose credentials or rights have ended. The rules that use the owners are in api/calls/authorization.cc.
 #pragma once
 
+#include "coordinator/service/hold/hold_service.h"
 #include "coordinator/service/router/txn_router.h"
 
 namespace vow::services {
@@ -16,18 +17,20 @@ struct DeniedRollback {
 class AccessService final : public AccessApi {
  public:
   AccessService(std::size_t max_closed_sessions, std::vector<std::string> admins, LeaderContext& leader,
-                TxnService& transactions, const TxnRouter& router)
+                TxnService& transactions, const TxnRouter& router, const HoldService& holds)
       : max_closed_sessions_(max_closed_sessions),
         admins_(std::move(admins)),
         leader_(leader),
         transactions_(transactions),
-        router_(router) {}
+        router_(router),
+        holds_(holds) {}
 
   const access::AccessTable& table() const override { return *leader_.machine.access(); }
   std::vector<std::string> configured_admins() const override { return admins_; }
   Owner session_owner(txn::SessionNumber session) const override;
   Owner transaction_owner(const txn::Xid& xid) const override;
   Owner lease_owner(std::int64_t lease) const override;
+  Owner hold_owner(const std::string& hold) const override { return holds_.owner(hold); }
   Owner saga_owner(const sagas::SagaId& saga) const override;
   const sagas::Definition* saga_definition(const sagas::SagaId& saga) const override;
   std::optional<sagas::SagaId> keyed_saga(const std::string& principal,
@@ -54,6 +57,7 @@ class AccessService final : public AccessApi {
   LeaderContext& leader_;
   TxnService& transactions_;
   const TxnRouter& router_;
+  const HoldService& holds_;
   std::uint64_t next_check_ms_ = 0;
   std::optional<DeniedRollback> denied_rollback_;
 };

@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "common/base/bug_injection.h"
+#include "coordinator/service/context/commit_pause.h"
 #include "coordinator/service/context/node_context.h"
 #include "coordinator/service/context/session_owners.h"
 #include "coordinator/service/delivery/delivery.h"
@@ -43,6 +44,7 @@ class LeaderContext {
   Delivery delivery;
   Ledger ledger;
   SessionOwners owners{ledger};
+  CommitPause pause{ledger};
   const HttpStepClient* http_steps = nullptr;  // for check_destinations()
 
   // Returns a token that expires with the leader, for callbacks that may outlive it.

@@ -1,5 +1,7 @@
 #include "coordinator/service/leader/leader.h"
 
+#include <algorithm>
+
 namespace vow::services {
 namespace {
 
@@ -44,14 +46,17 @@ Leader::Leader(const LeaderOptions& options, Term term, NodeContext& local, Rand
       sagas_(context_, transactions_, {options.http_step_client, options.max_concurrent_requests},
              random.fork()),
       locks_(context_, transactions_),
+      holds_(context_, transactions_, registered_, random.fork()),
       sessions_(context_, transactions_, sagas_, router_),
       membership_(options.replace_after_ms, context_),
       admin_(context_, sagas_, membership_),
-      access_(options.max_closed_sessions, options.admins, context_, transactions_, router_) {
+      access_(options.max_closed_sessions, options.admins, context_, transactions_, router_, holds_) {
   context_.http_steps = options.http_step_client;
 }
 
 void Leader::on_applied(const machine::Command& command, machine::Effect effect) {
+  if (!holds_.is_idle() && effect == machine::Effect::applied) holds_.on_applied(command);
+
   // A transaction that is rolling back has no decision, so a ForceBranch record leaves the replicated state
   // unchanged. It must finish the branch regardless of `effect`.
   if (const auto* force = std::get_if<txn::ForceBranch>(&command)) transactions_.on_forced(*force);
@@ -97,8 +102,16 @@ bool Leader::pump() {
     sessions_.deliver();
   } while (transactions_.has_output() || sagas_.has_output());
 
+  if (!holds_.is_idle()) holds_.advance();
   registered_.phase_two().propose_finish();
   return context_.take_proposed_flag();
+}
+
+std::optional<std::uint64_t> Leader::timer_delay_ms() const {
+  const std::optional<std::uint64_t> rows_ms = registered_.timer_delay_ms();
+  const std::optional<std::uint64_t> holds_ms = holds_.timer_delay_ms();
+  if (rows_ms && holds_ms) return std::min(*rows_ms, *holds_ms);
+  return rows_ms ? rows_ms : holds_ms;
 }
 
 void Leader::tick() {
@@ -117,6 +130,7 @@ void Leader::tick() {
 }
 
 void Leader::shutdown() {
+  holds_.shutdown();
   context_.delivery.shutdown();
   sessions_.deliver();
   transactions_.shutdown();

@@ -7,10 +7,12 @@
 // The leader is deterministic: its owner provides the time and the randomness.
 #pragma once
 
+#include <optional>
 #include <vector>
 
 #include "coordinator/service/access/access_service.h"
 #include "coordinator/service/admin/admin_service.h"
+#include "coordinator/service/hold/hold_service.h"
 #include "coordinator/service/lock/lock_service.h"
 #include "coordinator/service/registered/registered_service.h"
 #include "coordinator/service/restore/restore_service.h"
@@ -68,6 +70,8 @@ class Leader {
   [[nodiscard]] SagaStarter& saga_starts() { return saga_starts_; }
   [[nodiscard]] LockService& locks() { return locks_; }
   [[nodiscard]] const LockService& locks() const { return locks_; }
+  [[nodiscard]] HoldService& holds() { return holds_; }
+  [[nodiscard]] const HoldService& holds() const { return holds_; }
   [[nodiscard]] const DeadlockDetector& deadlocks() const { return sessions_.deadlocks(); }
   [[nodiscard]] const ScanReports& scan_reports() const { return sessions_.scan_reports(); }
 
@@ -79,8 +83,11 @@ class Leader {
   // Returns true if work remains for another loop iteration.
   [[nodiscard]] bool has_more() const {
     return transactions_.is_resuming() || registered_.is_resuming() || sagas_.is_resuming() ||
-           registered_.phase_two().has_ready() || delivery().has_more();
+           registered_.phase_two().has_ready() || delivery().has_more() ||
+           (!holds_.is_idle() && holds_.has_more());
   }
+  // Returns the time after which pump() has work even without an event or a tick.
+  [[nodiscard]] std::optional<std::uint64_t> timer_delay_ms() const;
   // Completes all waiting calls when leadership is lost.
   void shutdown();
 
@@ -99,6 +106,7 @@ class Leader {
   SagaService sagas_;
   SagaStarter saga_starts_{context_, transactions_, sagas_};
   LockService locks_;
+  HoldService holds_;
   SessionService sessions_;
   MembershipService membership_;
   AdminService admin_;

@@ -62,6 +62,7 @@ Ledger::Ledger(const Amounts& max, CallBudget& overloads)
   max_[Limit::saga_work] = sagas::WorkPacer::max_debt;
   max_[Limit::lock_waits] = 20'000;
   max_[Limit::scan_reports] = 4'096;
+  max_[Limit::holds] = 64;
 }
 
 std::shared_ptr<Account> Ledger::subaccount(Account* parent) {

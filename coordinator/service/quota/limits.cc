@@ -40,6 +40,7 @@ constexpr std::array<std::pair<Limit, LimitInfo>, limit_count> limit_table{{
     {Limit::lock_waits,
      {"deadlock_reports", "entries for deadlock detection", "lock timeouts will resolve the deadlocks"}},
     {Limit::scan_reports, {"recovery_reports", "recovery reports", "serve fewer resources"}},
+    {Limit::holds, {"hold_requests", "requests for holds", "retry later, or take fewer snapshots at a time"}},
 }};
 static_assert(std::ranges::is_sorted(limit_table, {}, &std::pair<Limit, LimitInfo>::first),
               "the table must list every limit, in the order of the enum");

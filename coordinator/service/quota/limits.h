@@ -40,8 +40,9 @@ enum class Limit : std::uint8_t {
   lease_requests,  // the lock requests of one lease
   lock_waits,      // the waits and resource names of deadlock detection
   scan_reports,
+  holds,  // that are waiting or active
 };
-inline constexpr std::size_t limit_count = static_cast<std::size_t>(Limit::scan_reports) + 1;
+inline constexpr std::size_t limit_count = static_cast<std::size_t>(Limit::holds) + 1;
 
 // An amount for each limit.
 class Amounts {

@@ -466,6 +466,15 @@ std::uint32_t PhaseTwo::unfinished(const registered::Transaction& entry) const {
                                  entry.state == registered::State::rolling_back ? 1 : 0);
 }
 
+PhaseTwo::Visibility PhaseTwo::visibility(const txn::Xid& xid, std::size_t index) const {
+  const auto it = running_.find(xid);
+  if (it == running_.end()) return Visibility::invisible;
+
+  const BranchProgress& branch = it->second.branches[index];
+  if (branch.is_invisible) return Visibility::invisible;
+  return branch.state == BranchProgress::State::done ? Visibility::visible : Visibility::unconfirmed;
+}
+
 bool PhaseTwo::needs_operator(const txn::Xid& xid) const {
   return failing_.contains(xid) &&
          std::ranges::count(running_.at(xid).branches, wire::BranchFailure::permanent,

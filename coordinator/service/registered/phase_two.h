@@ -88,6 +88,13 @@ class PhaseTwo {
     const auto it = running_.find(xid);
     return it == running_.end() || it->second.invisible > 0;
   }
+  // The same for the branch with this index, which must be one that commits in phase two.
+  enum class Visibility : std::uint8_t {
+    invisible,
+    unconfirmed,  // an XA branch that its database does not know, usually because it has committed
+    visible,
+  };
+  [[nodiscard]] Visibility visibility(const txn::Xid& xid, std::size_t index) const;
   // Requires start().
   [[nodiscard]] bool is_done(const registered::Transaction& entry, const registered::Branch& branch) const {
     const auto index = static_cast<std::size_t>(&branch - entry.branches.data());

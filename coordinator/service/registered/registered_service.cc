@@ -214,7 +214,13 @@ void RegisteredService::request_conclusion(registered::Conclude record, std::uin
 void RegisteredService::propose_conclusion(registered::Conclude record) {
   if (!concluding_.insert(record.xid).second) return;
   record.timestamp_ms = leader_.clock_ms();
-  leader_.propose(machine::Command(registered::Record(std::move(record))));
+
+  const txn::Xid xid = record.xid;
+  const bool is_paused =
+      leader_.pause.is_active() && record.commit && leader_.pause.applies_to(*table().find(xid));
+  const auto command = machine::Command(registered::Record(std::move(record)));
+  if (is_paused) return leader_.pause.enqueue(xid, command);
+  leader_.propose(command);
 }
 
 void RegisteredService::notify(const txn::Xid& xid, bool is_final) {
@@ -409,6 +415,7 @@ std::optional<TransactionInfo> RegisteredService::show(const txn::Xid& xid) cons
     info.blocked_on += "; it times out in " +
                        humanize_duration(xid.deadline_ms() - std::min(xid.deadline_ms(), leader_.clock_ms()));
   }
+  if (leader_.pause.is_queued(xid)) info.blocked_on = CommitPause::blocked_on;
   return info;
 }
 

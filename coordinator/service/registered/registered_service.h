@@ -43,6 +43,8 @@ class RegisteredService final : public RegisteredApi {
   void force_branch(const wire::ForceBranchRequest& request, Callback<void> done);
   // Returns true if a branch may still have to commit, given that another branch has committed.
   [[nodiscard]] bool awaits_commit(const txn::Xid& xid) const;
+  // Returns true if a Conclude of the transaction is in flight, or is queued by a hold.
+  [[nodiscard]] bool is_concluding(const txn::Xid& xid) const { return concluding_.contains(xid); }
 
   // Requests about branches and rows (branch_requests.cc).
   void register_branch(const wire::RegisterBranchRequest& request,

@@ -237,6 +237,20 @@ void add_named_lock_metrics(const Leader& leader, const locks::LockTable& table,
                          oldest_lock_wait_seconds(table, leader.clock_ms())));
 }
 
+void add_hold_metrics(const HoldService& holds, std::vector<Metric>& result) {
+  const auto add_result = [&](const char* label, std::uint64_t count) {
+    result.push_back(counter("vow_holds_total", "Total number of requests for holds, by result", count,
+                             {{"result", label}}));
+  };
+  add_result("intact", holds.counters().intact);
+  add_result("broken", holds.counters().broken);
+  add_result("expired", holds.counters().expired);
+  add_result("rejected", holds.counters().rejected);
+
+  result.push_back(
+      holds.pauses().metric("vow_hold_pause_seconds", "Time for which a hold has paused commits"));
+}
+
 }  // namespace
 
 std::vector<Metric> StatusService::metrics() const {
@@ -320,6 +334,7 @@ void StatusService::add_leader_metrics(std::vector<Metric>& result) const {
                            leader_->deadlocks().victim_count()));
 
   add_named_lock_metrics(*leader_, machine().locks(), result);
+  add_hold_metrics(leader_->holds(), result);
   add_saga_metrics(leader_->sagas(), leader_->clock_ms(), result);
 
   const auto& waiting = leader_->ledger().saga_quota().by_service();

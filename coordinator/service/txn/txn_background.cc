@@ -53,6 +53,11 @@ void TxnService::propose(txn::Decide decide) {
     }
   }
 
+  // The transaction is already deciding, so a queued decision is as final as a proposed one.
+  if (leader_.pause.applies_to(record)) {
+    const txn::Xid xid = record.xid;
+    return leader_.pause.enqueue(xid, machine::Command(std::move(record)));
+  }
   leader_.propose(machine::Command(std::move(record)));
 }
 

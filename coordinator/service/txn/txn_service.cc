@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "common/base/bug_injection.h"
 #include "coordinator/service/context/command_callback.h"
 
 namespace vow::services {
@@ -338,7 +339,8 @@ bool TxnService::awaits_commit(const txn::Xid& xid) const {
     return transaction->state == txn::State::deciding || transaction->state == txn::State::committing;
 
   // The table lacks the unfinished decisions of earlier terms until the scan has resumed them.
-  if (!is_resuming() || xid.deciding_term() == leader_.term) return false;
+  if (!is_resuming() || xid.deciding_term() == leader_.term || VOW_INJECTED_BUG(completion_before_resumed))
+    return false;
   const auto decision = leader_.machine.decisions().find(xid);
   return decision && !decision->is_finished();
 }

@@ -137,6 +137,7 @@ TransactionInfo to_info(const txn::Xid& xid, const txn::Transaction& transaction
 
   info.decided_ms = number(transaction.decided.ms(xid));
   info.blocked_on = describe_blocker(info, transaction.state, leader);
+  if (leader.pause.is_queued(xid)) info.blocked_on = CommitPause::blocked_on;
   return info;
 }
 

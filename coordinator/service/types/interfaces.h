@@ -115,6 +115,16 @@ class LockApi {
   virtual void revoke_lock(const wire::RevokeLockRequest& request, Callback<wire::Empty> done) = 0;
 };
 
+// Holds, which pause commits while a client opens snapshots of its databases. Leader only.
+class HoldApi {
+ public:
+  virtual ~HoldApi() = default;
+  // Responds once the hold is granted.
+  virtual void acquire_hold(const wire::AcquireHoldRequest& request, Callback<wire::Hold> done) = 0;
+  virtual void release_hold(const wire::ReleaseHoldRequest& request,
+                            Callback<wire::ReleaseHoldResponse> done) = 0;
+};
+
 // Admin actions. Leader only. A `done` callback reports success once the change is replicated and applied.
 class AdminApi {
  public:
@@ -161,6 +171,7 @@ class AccessApi {
   [[nodiscard]] virtual Owner session_owner(txn::SessionNumber session) const = 0;
   [[nodiscard]] virtual Owner transaction_owner(const txn::Xid& xid) const = 0;
   [[nodiscard]] virtual Owner lease_owner(std::int64_t lease) const = 0;
+  [[nodiscard]] virtual Owner hold_owner(const std::string& hold) const = 0;
   [[nodiscard]] virtual Owner saga_owner(const sagas::SagaId& saga) const = 0;
   // Returns null unless the saga is unfinished.
   [[nodiscard]] virtual const sagas::Definition* saga_definition(const sagas::SagaId& saga) const = 0;

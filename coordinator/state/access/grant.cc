@@ -10,7 +10,7 @@ namespace {
 // `text` may itself be a pattern. The result is then true if `pattern` matches every name that `text` does.
 bool matches(std::string_view pattern, std::string_view text) {
   // A pattern for other names, such as "s*", must not grant these rights by accident.
-  for (const char* prefix : {"app:", "saga:", "signal:"}) {
+  for (const char* prefix : {"app:", "hold:", "saga:", "signal:"}) {
     if (text.starts_with(prefix) && pattern != "*" && !pattern.starts_with(prefix)) return false;
   }
 

@@ -215,6 +215,15 @@ inline constexpr sdk::ErrorTemplate<vow::misuse, 4> relay_token_too_low{
 inline constexpr sdk::ErrorTemplate<vow::misuse, 2> relay_sequence_cached{
     "VOW-5086", "the sequence {} caches numbers in each session, which would reorder messages",
     "run ALTER SEQUENCE {} CACHE 1", {}};
+inline constexpr sdk::ErrorTemplate<vow::unavailable, 2> snapshot_unavailable{
+    "VOW-5087", "cannot open a consistent snapshot within {} ms: {}",
+    "see `vow status`; if the holds expire, raise the snapshot's pause limit", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 2> snapshot_rejected{
+    "VOW-5088", "cannot open a snapshot: {}",
+    "{}", {}};
+inline constexpr sdk::ErrorTemplate<vow::error, 2> snapshot_ended{
+    "VOW-5089", "the snapshot of {} has ended early: {}",
+    "discard the results, and take a new snapshot", {}};
 inline constexpr sdk::ErrorTemplate<vow::unavailable, 4> queue_full{
     "VOW-5090", "cannot begin '{}': all threads are busy (workers = {}) and the queue is full (max_queued = {})",
     "reduce the load, or raise these limits in client_options::{}", sdk::may_retry};

@@ -425,6 +425,28 @@ TEST_F(Ownership, StarterOfASagaAsCodeNeedsTheRightToSignalIt) {
   EXPECT_EQ(post(orders_, "/v1/signals", by_key).member("result"), "accepted");
 }
 
+TEST_F(Ownership, HoldNeedsARightForEachResourceAndBelongsToItsCaller) {
+  const std::string both =
+      R"({"resources":["orders-db","payments-db"],"limit_ms":1500,"allow_unknown":true})";
+  expect_forbidden(post(orders_, "/v1/holds", both), orders_, "acquire_hold", "--uses hold:orders-db");
+  set_grant(orders_, both_roles_ + R"("uses":["hold:orders-db"])");
+  expect_forbidden(post(orders_, "/v1/holds", both), orders_, "acquire_hold", "--uses hold:payments-db");
+
+  EXPECT_EQ(post(admin_, "/v1/holds", R"({"resources":[]})").status, 400);
+  const std::string brief = R"({"resources":["orders-db"],"limit_ms":1,"allow_unknown":true})";
+  EXPECT_EQ(post(admin_, "/v1/holds", brief).status, 200) << "an operator needs no pattern";
+
+  set_grant(orders_, both_roles_ + R"("uses":["hold:*"])");
+  const http::Reply granted = post(orders_, "/v1/holds", both);
+  ASSERT_EQ(granted.status, 200) << granted.body;
+
+  // On a loaded machine the hold may have expired, and then belongs to nobody.
+  const std::string target = "/v1/holds/" + granted.member("hold");
+  const http::Reply foreign = request(intruder_, "DELETE", target);
+  EXPECT_THAT(foreign.body, HasSubstr(foreign.status == 403 ? not_owner_ : std::string("expired")));
+  EXPECT_EQ(request(orders_, "DELETE", target).status, 200);
+}
+
 TEST_F(Ownership, OnlyTheServiceOfAStepCommitsIt) {
   const std::string xid = begin(orders_);
   const std::string step = R"("step":{"xid":")" + xid + R"(","branch":"-0_0"})";

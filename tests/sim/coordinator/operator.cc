@@ -11,6 +11,13 @@ namespace vow::sim::coordinator {
 
 using services::NodeCoordinator;
 
+void call_if_leader(Host& host, const std::function<void(NodeCoordinator&)>& action) {
+  host.call([&host, action](node::Node&) {
+    NodeCoordinator& coordinator = dynamic_cast<CoordinatorProgram&>(host.program()).coordinator();
+    if (coordinator.is_leader()) action(coordinator);
+  });
+}
+
 wire::ForceBranchRequest to_force_request(const txn::Xid& xid, std::string_view branch, bool committed) {
   wire::ForceBranchRequest request;
   request.xid = to_string(xid);

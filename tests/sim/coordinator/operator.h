@@ -1,6 +1,7 @@
 // A simulated operator who forces stuck branches, requests retries, and changes grants and tokens.
 #pragma once
 
+#include <functional>
 #include <string_view>
 #include <vector>
 
@@ -13,6 +14,9 @@ class NodeCoordinator;
 }
 
 namespace vow::sim::coordinator {
+
+// Runs `action` in the host's process if that considers itself the leader.
+void call_if_leader(Host& host, const std::function<void(services::NodeCoordinator&)>& action);
 
 [[nodiscard]] wire::ForceBranchRequest to_force_request(const txn::Xid& xid, std::string_view branch,
                                                         bool committed);

@@ -42,6 +42,26 @@ void CoordinatorProgram::check_memory(NodeId node) {
     world_.record_event(Rare::state_quota_full);
 }
 
+// Measures by the leader's own clock, because a node that is paused itself cannot end a hold.
+void CoordinatorProgram::check_pause(const services::Leader& leader, NodeId node) {
+  constexpr std::uint64_t max_limit_ms = 1'500;
+  if (!leader.context().pause.is_active()) return paused_since_ms_.reset();
+
+  const std::uint64_t now = leader.context().monotonic_ms();
+  if (!paused_since_ms_ && now < next_pause_ms_) {
+    throw Violation("holds pause commits for at most a tenth of the time",
+                    fmt::format("node {} paused them {} ms too early", node.value(), next_pause_ms_ - now));
+  }
+  if (!paused_since_ms_) paused_since_ms_ = now;
+
+  const std::uint64_t paused_ms = now - *paused_since_ms_;
+  if (paused_ms >= max_limit_ms) {
+    throw Violation("a hold pauses commits for at most its limit",
+                    fmt::format("node {} has paused them for {} ms", node.value(), paused_ms));
+  }
+  next_pause_ms_ = now + 9 * paused_ms;
+}
+
 void CoordinatorProgram::check_leader(const services::Leader& leader, NodeId node) {
   const std::uint64_t now = leader.clock_ms();
   if (leader.term() == led_term_ && now < clock_ms_) {
@@ -51,6 +71,11 @@ void CoordinatorProgram::check_leader(const services::Leader& leader, NodeId nod
   }
   const bool is_new_term = std::exchange(led_term_, leader.term()) != leader.term();
   clock_ms_ = now;
+  if (is_new_term) {
+    paused_since_ms_.reset();
+    next_pause_ms_ = 0;
+  }
+  check_pause(leader, node);
   if (leader.transactions().counters().resumed > 0) world_.record_event(Rare::decision_resumed);
   if (leader.transactions().counters().unserved > 0) world_.record_event(Rare::rollback_unserved);
   if (leader.clock_has_drifted()) world_.record_event(Rare::leader_clock_skewed);

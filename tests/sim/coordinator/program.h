@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <utility>
 
 #include "coordinator/service/context/replica.h"
@@ -45,6 +46,7 @@ class CoordinatorProgram final : public Program {
  private:
   void check_memory(NodeId node);
   void check_leader(const services::Leader& leader, NodeId node);
+  void check_pause(const services::Leader& leader, NodeId node);
 
   World& world_;
   const AccessChecker& access_checker_;
@@ -56,6 +58,9 @@ class CoordinatorProgram final : public Program {
   Term led_term_;
   std::uint64_t clock_ms_ = 0;  // last reading in term led_term_
   bool clock_skewed_ = false;
+  // The pauses of commits in term led_term_, as far as they were observed.
+  std::optional<std::uint64_t> paused_since_ms_;
+  std::uint64_t next_pause_ms_ = 0;
 };
 
 }  // namespace vow::sim::coordinator

@@ -50,6 +50,9 @@ CoordinatorScenario::CoordinatorScenario(World& world)
   if (world.options.has_registered_workload)
     registered_.emplace(world, checker_, identity, options_.decisions,
                         Random(world.options.seed ^ 0x5ea7a5ea7a5ea7a5ULL));
+  if (world.options.has_hold_workload)
+    holds_.emplace(world, checker_, registered_->checker(),
+                   Random(world.options.seed ^ 0x401d401d401d401dULL));
 }
 
 CoordinatorScenario::~CoordinatorScenario() = default;
@@ -64,6 +67,7 @@ std::unique_ptr<Program> CoordinatorScenario::make(NodeId node, Random random) {
                                                       options_.decisions, options, random);
   program->on_leader_ready([this](NodeId leader) {
     for (const auto& process : initiators_) process->retry_at(leader);
+    if (holds_) holds_->on_leader_ready(leader);
   });
   return program;
 }
@@ -113,11 +117,13 @@ void CoordinatorScenario::start(const Context& context) {
       victims.processes, databases, random.fork());
   restorer_->on_restored([this](services::Replica& state) {
     if (registered_) registered_->restored(state);
+    if (holds_) holds_->checker().restored();
     if (placement_) placement_->restored(state.machine());
   });
   restorer_->start();
   nemesis_ = std::make_unique<ClientNemesis>(context, std::move(victims), random.fork());
   nemesis_->start();
+  if (holds_) holds_->start(context.cluster, databases, registered_->resources());
   operator_ = std::make_unique<TransactionOperator>(context, checker_, std::move(databases), random.fork());
   operator_->start();
   if (membership_) membership_->start(context);
@@ -158,6 +164,7 @@ void CoordinatorScenario::settle() {
   for (const auto& process : lock_clients_) process->finish();
   saga_workload_.settle();
   if (registered_) registered_->settle();
+  if (holds_) holds_->settle();
   operator_->settle();
   restorer_->settle();
   if (membership_) membership_->settle();
@@ -218,6 +225,7 @@ std::optional<std::string> CoordinatorScenario::pending_leader_work() const {
   if (locks.entries().size() + locks.leases().size() > 0) return "locks or leases remain";
   if (coordinator_of(*leader).machine().restore_info().is_recovering)
     return "the cluster is in recovery mode";
+  if (!leader_state.holds().is_idle()) return "holds remain";
   if (leader_state.delivery().undelivered() > 0) return "commands are undelivered";
   const std::size_t unfinished = coordinator_of(*leader).machine().decisions().unfinished();
   if (unfinished > 0) return fmt::format("{} decisions are unfinished", unfinished);

@@ -1,5 +1,5 @@
 // The coordinator scenario: the production coordinator on every node, with participants and their databases,
-// initiators, lock clients, a watcher, an operator, and the workloads of tests/sim/saga and tests/sim/registered.
+// initiators, lock clients, a watcher, an operator, and the workloads of tests/sim/{saga,registered,hold}.
 #pragma once
 
 #include <memory>
@@ -16,6 +16,7 @@
 #include "tests/sim/coordinator/placement_operator.h"
 #include "tests/sim/coordinator/restorer.h"
 #include "tests/sim/coordinator/watcher.h"
+#include "tests/sim/hold/hold_workload.h"
 #include "tests/sim/registered/registered_workload.h"
 #include "tests/sim/saga/saga_workload.h"
 #include "tests/sim/scenario.h"
@@ -32,6 +33,7 @@ class CoordinatorScenario final : public Scenario {
   void applying(storage::LogPosition at, std::string_view command) override {
     const std::optional<machine::Command> first = checker_.applying(at, command);
     if (first && registered_) registered_->checker().apply(at, *first);
+    if (first && holds_) holds_->checker().apply(at, *first);
     lock_checker_.applying(at, command);
     access_checker_.applying(at, command);
   }
@@ -59,6 +61,7 @@ class CoordinatorScenario final : public Scenario {
   AccessChecker access_checker_{world_};
   SagaWorkload saga_workload_;
   std::optional<RegisteredWorkload> registered_;
+  std::optional<HoldWorkload> holds_;
   Cluster* cluster_ = nullptr;
   std::unique_ptr<Wire> wire_;
   Registry registry_;

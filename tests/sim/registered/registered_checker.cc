@@ -230,6 +230,19 @@ std::vector<registered::Register> RegisteredChecker::restored(services::Replica&
   return records;
 }
 
+std::vector<registered::Register> RegisteredChecker::prepared_branches_to_commit(const txn::Xid& xid) const {
+  const auto known = models_.find(xid);
+  if (known == models_.end() || known->second.was_restored || !known->second.committed.value_or(false))
+    return {};
+
+  std::vector<registered::Register> records;
+  for (const BranchModel& branch : known->second.branches) {
+    const bool is_prepared = branch.record.preparation || branch.record.protocol == registered::Protocol::xa;
+    if (is_prepared && branch.withdrawal == registered::Withdrawal::none) records.push_back(branch.record);
+  }
+  return records;
+}
+
 std::size_t RegisteredChecker::held_rows(const txn::Xid& xid) const {
   return static_cast<std::size_t>(
       std::ranges::count_if(holders_, [&](const auto& held) { return held.second.xid == xid; }));

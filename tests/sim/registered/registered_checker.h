@@ -73,6 +73,14 @@ class RegisteredChecker {
   [[nodiscard]] bool is_finished(const txn::Xid& xid) const {
     return models_.at(xid).stage == Stage::finished;
   }
+  // Returns the XA and `vow` branches that a transaction commits, unless a restore has affected it.
+  [[nodiscard]] std::vector<registered::Register> prepared_branches_to_commit(const txn::Xid& xid) const;
+  // These require that the branch is registered.
+  [[nodiscard]] bool is_done(const BranchRef& ref) const { return find_branch(ref)->is_done; }
+  [[nodiscard]] bool was_unknown(const BranchRef& ref) const { return find_branch(ref)->was_unknown; }
+  [[nodiscard]] bool is_forced_or_withdrawn(const BranchRef& ref) const {
+    return find_branch(ref)->is_forced || find_branch(ref)->has_ended;
+  }
 
  private:
   enum class Stage : std::uint8_t { open, in_doubt, concluded, finished };

@@ -7,17 +7,6 @@
 #include "tests/sim/violation.h"
 
 namespace vow::sim::coordinator {
-namespace {
-
-// Runs `action` in the host's process if that considers itself the leader.
-void call_if_leader(Host& host, const std::function<void(services::NodeCoordinator&)>& action) {
-  host.call([&host, action](node::Node&) {
-    services::NodeCoordinator& coordinator = dynamic_cast<CoordinatorProgram&>(host.program()).coordinator();
-    if (coordinator.is_leader()) action(coordinator);
-  });
-}
-
-}  // namespace
 
 std::vector<Client*> RegisteredWorkload::start(const Client::Environment& env,
                                                const Client::Timeouts& timeouts, Registry& registry,
@@ -63,6 +52,12 @@ void RegisteredWorkload::restored(services::Replica& replica) {
 void RegisteredWorkload::settle() {
   for (const auto& process : applications_) process->settle();
   for (const auto& store : stores_) store->repair_all();
+}
+
+std::vector<std::string> RegisteredWorkload::resources() const {
+  std::vector<std::string> names;
+  for (const auto& store : stores_) names.push_back(store->resource());
+  return names;
 }
 
 std::optional<std::string> RegisteredWorkload::pending_work() const {

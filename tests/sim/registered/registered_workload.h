@@ -26,6 +26,7 @@ class RegisteredWorkload {
   [[nodiscard]] std::optional<std::string> pending_work() const;
 
   [[nodiscard]] RegisteredChecker& checker() { return checker_; }
+  [[nodiscard]] std::vector<std::string> resources() const;
 
  private:
   [[nodiscard]] Application::Behavior draw_behavior();

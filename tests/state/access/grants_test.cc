@@ -37,6 +37,14 @@ TEST(Grant, SagaAndSignalRightsNeedTheirPrefix) {
   }
 }
 
+TEST(Grant, HoldNeedsItsPrefix) {
+  const auto using_only = [](const char* pattern) { return Grant{"cert:a", participant, {}, {pattern}}; };
+  for (const char* pattern : {"*", "hold:*", "hold:orders-db"})
+    EXPECT_TRUE(using_only(pattern).may_use("hold:orders-db")) << pattern;
+  for (const char* pattern : {"h*", "hold*", "orders-db"})
+    EXPECT_FALSE(using_only(pattern).may_use("hold:orders-db")) << pattern;
+}
+
 TEST(Grant, NamedServiceNeedsItsOwnPattern) {
   const auto may_charge = [](const char* pattern) {
     return Grant{"cert:a", initiator, {}, {pattern}}.may_call("POST service://payments/charges/{$.input.id}");

@@ -369,7 +369,8 @@ class Batch:
             new_id = context.xid(0) if outcome_of(response) == "committed" else response.get(kind.id_field)
             if new_id:
                 # JSON has some numbers as strings.
-                new_id = new_id if len(str(new_id)) >= 40 else int(new_id)
+                is_number = len(str(new_id)) < 40 and str(new_id).isdigit()
+                new_id = int(new_id) if is_number else new_id
                 objects.append(Context(context.xid, self._ids | {kind.id_field: new_id}))
         return objects
 

@@ -19,6 +19,8 @@ DIGIT_PAIRS = [first + second for first in DIGITS for second in DIGITS]
 # Valid strings for the checks that accept no generated name.
 FORMATS = {"node": "1", "address": "127.0.0.1:1", "state": "open", "role": "viewer", "principal": "cert:n0",
            "step_branch": "-0_1"}
+# The ordinary lengths and values of the fields with whose defaults a request would be rejected.
+ORDINARY = {"resources": 1, "allow_unknown": True}
 
 
 class Xids:
@@ -106,7 +108,7 @@ class Requests:
         if self._definition and holds_definition(self._interface, field):
             count = self._shape.size(name, limit, weight=OFTEN)
         elif field.type not in self._interface.structs:
-            count = self._shape.size(name, limit, ordinary=0)
+            count = self._shape.size(name, limit, ordinary=ORDINARY.get(name, 0))
         elif self._prelude:
             count = int(field.is_required)  # to list that branch
         else:
@@ -141,7 +143,7 @@ class Requests:
         if field.enum_names:
             return self._shape.choice(name, *field.enum_names.values(), weight=ALWAYS)
         if field.type == "bool":
-            ordinary = field.default == "1"
+            ordinary = ORDINARY.get(name, field.default == "1")
             return self._shape.choice(name, ordinary, not ordinary, weight=ALWAYS if field.is_required else 2)
         if field.type in ("i32", "i64"):
             return self._number(field, name, indexes)

@@ -1,0 +1,90 @@
+// Waits until the commits that exist now have confirmed their branches on the resources of a hold.
+//
+// The drain scans the slots of the native and the registered transactions once, in batches. A transaction
+// keeps its slot until it has finished, so the scan misses only commits that began after it.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "coordinator/service/registered/registered_service.h"
+#include "coordinator/service/txn/txn_service.h"
+
+namespace vow::services {
+
+class CommitDrain {
+ public:
+  // The sources of the transactions. They must outlive the drain.
+  struct Sources {
+    const LeaderContext& leader;
+    const TxnService& native;
+    const RegisteredService& registered;
+  };
+
+  CommitDrain(const Sources& sources, const std::vector<std::string>& resources)
+      : sources_(sources), resources_(resources) {}
+
+  // Starts again, with the commits that exist now.
+  void restart() { progress_ = Progress(); }
+  // Adds a commit that the scan may have passed.
+  void add(const txn::Xid& xid);
+  // Examines about `budget` transactions and branches. Returns their number.
+  std::size_t advance(std::size_t budget);
+
+  [[nodiscard]] bool is_done() const { return is_scan_complete() && progress_.awaited.empty(); }
+  // Returns true if advance() can make progress without a further confirmation.
+  [[nodiscard]] bool has_more() const { return can_scan() || (!is_done() && !progress_.is_blocked); }
+
+  [[nodiscard]] const HeldResources& resources() const { return resources_; }
+  // Names the transaction and the branch that the drain is waiting for.
+  [[nodiscard]] std::string describe_blocker() const;
+  // Returns the Seata branches that the drain has skipped, because their databases do not know them.
+  [[nodiscard]] std::vector<wire::UnconfirmedBranch> unconfirmed() const;
+
+ private:
+  // The scan stops while this many commits are awaited.
+  static constexpr std::size_t max_awaited = 1'000;
+  // Further unconfirmed branches are awaited like any other, which bounds the size of a grant.
+  static constexpr std::size_t max_unconfirmed = 1'000;
+
+  struct Progress {
+    std::size_t next_page = 0;  // of the native transactions
+    std::size_t next_slot = 0;  // of the registered transactions
+    bool has_scanned_native = false;
+    bool has_scanned_registered = false;
+    std::vector<txn::Xid> awaited;
+    bool is_blocked = false;         // the last of `awaited` was unfinished at the last advance()
+    std::size_t blocked_branch = 0;  // the index of its awaited branch
+    std::set<std::pair<txn::Xid, std::uint64_t>> unconfirmed;
+  };
+
+  [[nodiscard]] const registered::Table& registered_table() const {
+    return sources_.leader.machine.registered();
+  }
+  [[nodiscard]] bool is_scan_complete() const {
+    return progress_.has_scanned_native && progress_.has_scanned_registered;
+  }
+  [[nodiscard]] bool can_scan() const {
+    return !is_scan_complete() && progress_.awaited.size() < max_awaited;
+  }
+  void scan_native_page();
+  void scan_registered_slot();
+
+  // These return true if a covered branch has yet to commit, and note its index.
+  [[nodiscard]] bool must_await(const txn::Xid& xid);
+  [[nodiscard]] bool must_await(const txn::Xid& xid, const txn::Transaction& transaction);
+  [[nodiscard]] bool must_await(const registered::Transaction& entry);
+  // Returns false if the branch has to be awaited instead.
+  [[nodiscard]] bool add_unconfirmed(const registered::Branch& branch);
+
+  const Sources sources_;
+  const HeldResources resources_;
+  Progress progress_;
+  std::size_t cost_ = 0;  // of the current advance()
+};
+
+}  // namespace vow::services
