@@ -16,7 +16,7 @@
 
 #include "coordinator/cli/relay/relay_config.h"
 
-#include "vow/message.h"
+#include "vow/relay.h"
 
 namespace vow::cli {
 

@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "vow/message.h"
+#include "vow/relay.h"
 
 namespace vow::sdk {
 

@@ -20,7 +20,6 @@
 #include "vow/database.h"
 #include "vow/doctor.h"
 #include "vow/export.h"
-#include "vow/message.h"
 #include "vow/row.h"
 
 namespace vow {
@@ -34,6 +33,9 @@ class ClientCore;
 enum class StepMode : std::uint8_t;
 class Transaction;
 }  // namespace sdk
+
+/// The names and values of a message's headers.
+using message_headers = std::vector<std::pair<std::string, std::string>>;
 
 /// The scope of a row operation, publish() or once(): a transaction, or an action's callback identified by
 /// its branch_info.
