@@ -35,6 +35,7 @@
 #include "vow/lock.h"
 #include "vow/retry.h"
 #include "vow/saga.h"
+#include "vow/snapshot.h"
 #include "vow/tracer.h"
 #include "vow/tx.h"
 
@@ -282,6 +283,31 @@ class VOW_EXPORT client {
   [[nodiscard]] std::optional<vow::lock> try_lock(std::string_view name,
                                                   const lock_options& options = lock_options{});
 
+  /// Opens a consistent snapshot of the readers' databases (see snapshot.h), runs `body(snapshot&)` once, and
+  /// returns its result. Commits on these databases pause while the snapshot opens, but not while `body` runs.
+  ///
+  /// Throws unavailable (VOW-5087) if no snapshot can be opened within the timeout, and misuse (VOW-5088) if
+  /// it could never be consistent, for example on a standby. Throws error (VOW-5089) if a database's
+  /// transaction has ended before `body` returns; discard all that `body` has read in that case. An exception
+  /// from `body` propagates. Do not call this in a transaction, whose own writes the snapshot would not show.
+  template <blocking<vow::snapshot&> Body>
+  auto snapshot(const reader_list& readers, const snapshot_options& options, Body&& body)
+      -> std::invoke_result_t<Body&, vow::snapshot&> {
+    using value = std::invoke_result_t<Body&, vow::snapshot&>;
+    if constexpr (std::is_void_v<value>) {
+      snapshot_erased(readers, options, [&](vow::snapshot& view) { body(view); });
+    } else {
+      std::optional<value> returned;
+      snapshot_erased(readers, options, [&](vow::snapshot& view) { returned.emplace(body(view)); });
+      return *std::move(returned);
+    }
+  }
+  /// Same as snapshot() with default options.
+  template <blocking<vow::snapshot&> Body>
+  auto snapshot(const reader_list& readers, Body&& body) {
+    return snapshot(readers, snapshot_options{}, std::forward<Body>(body));
+  }
+
   /// Serves a request that is part of a caller's transaction: runs `body`, prepares its branches and votes.
   /// The response to the caller must contain the reply's headers and the string that `body` returned, if any.
   ///
@@ -334,6 +360,8 @@ class VOW_EXPORT client {
   }
 
   void run_erased(std::string_view name, const run_options& options, const std::function<void(tx&)>& body);
+  void snapshot_erased(const reader_list& readers, const snapshot_options& options,
+                       const std::function<void(vow::snapshot&)>& body);
   [[nodiscard]] reply serve_erased(std::string_view name, const headers& request,
                                    const std::function<std::string(tx&)>& body, const run_options& options);
   void serve_async_erased(std::string name, headers request, std::function<std::string(tx&)> body,

@@ -225,6 +225,16 @@ class resource final : public basic_resource<MYSQL*> {
       : basic_resource(owner, std::move(name), open(adapt(std::move(connect)), std::move(opts))) {}
 };
 
+/// A MariaDB or MySQL database that client::snapshot() reads. Thread-safe. The snapshot covers only InnoDB
+/// tables. Do not close the connection that read() returns.
+class reader final : public basic_reader<MYSQL*> {
+ public:
+  /// Constructs a reader. Each snapshot calls `connect`, which must lead to the primary. It may borrow the
+  /// connection from the application's pool.
+  reader(resource_names resources, connect_function connect)
+      : basic_reader(std::move(resources), open_reader(adapt(std::move(connect)))) {}
+};
+
 using rows = std::vector<std::vector<std::string>>;  ///< Result rows. NULL is returned as an empty string.
 
 /// Runs a statement without parameters in one round trip, and returns all its rows. Throws vow::error. Pass

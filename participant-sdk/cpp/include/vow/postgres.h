@@ -40,7 +40,7 @@ namespace vow::postgres {
 /// connections.
 using connect_function = std::function<std::shared_ptr<pqxx::connection>()>;
 
-/// The libpqxx transaction of a branch. Vow begins and finishes it. It can be used wherever a
+/// The libpqxx transaction of a branch or a snapshot. Vow begins and finishes it. It can be used wherever a
 /// pqxx::dbtransaction is expected, including subtransactions and large objects.
 class work final : public pqxx::dbtransaction {
  public:
@@ -68,7 +68,7 @@ class work final : public pqxx::dbtransaction {
 #endif
 
   [[noreturn]] static void reject_commit() {
-    throw pqxx::usage_error("commit() is not allowed on a branch: Vow commits it with the transaction");
+    throw pqxx::usage_error("commit() is not allowed on a branch or a snapshot: Vow finishes its transaction");
   }
 };
 
@@ -211,6 +211,15 @@ class resource final : public basic_resource<pqxx::dbtransaction&> {
   /// Connects to the database. Throws if it is unreachable or misconfigured; run `vow doctor` for details.
   resource(client& owner, std::string name, connect_function connect, options opts = {})
       : basic_resource(owner, std::move(name), open(adapt(std::move(connect)), std::move(opts))) {}
+};
+
+/// A PostgreSQL database that client::snapshot() reads. Thread-safe.
+class reader final : public basic_reader<pqxx::dbtransaction&> {
+ public:
+  /// Constructs a reader. Each snapshot calls `connect`, which must lead to the primary, directly or through a
+  /// pooler. It may borrow the connection from the application's pool.
+  reader(resource_names resources, connect_function connect)
+      : basic_reader(std::move(resources), open_reader(adapt(std::move(connect)))) {}
 };
 
 }  // namespace vow::postgres

@@ -53,4 +53,14 @@ class resource final : public basic_resource<sqlite3*> {
   }
 };
 
+/// A SQLite database file that client::snapshot() reads. Thread-safe. Each snapshot opens its own read-only
+/// connection, so this or another process may have a resource on the same file. Do not close the connection
+/// that read() returns.
+class reader final : public basic_reader<sqlite3*> {
+ public:
+  /// Constructs a reader of the file at `path`. Only `on_open` and `vfs` of `opts` apply.
+  reader(resource_names resources, std::string path, options opts = {})
+      : basic_reader(std::move(resources), open_reader(linked, std::move(path), std::move(opts))) {}
+};
+
 }  // namespace vow::sqlite

@@ -10,6 +10,7 @@
 
 #include "vow/database.h"
 #include "vow/export.h"
+#include "vow/snapshot.h"
 #include "vow/sql.h"
 
 namespace vow::mysql {
@@ -57,6 +58,8 @@ struct options {
 
 /// Opens the database behind a `resource`. Throws if it is unreachable or misconfigured.
 [[nodiscard]] VOW_EXPORT std::unique_ptr<database> open(sql::connect_function connect, options opts);
+/// Returns the function behind a `reader`. Does not connect. The handle is that of sql::connection::begin_work().
+[[nodiscard]] VOW_EXPORT read_function open_reader(sql::connect_function connect);
 
 /// Throws the vow::error for a failed `operation`, such as "connecting to db.example:3306".
 [[noreturn]] VOW_EXPORT void throw_error(const sql::error_info& cause, const std::string& operation);

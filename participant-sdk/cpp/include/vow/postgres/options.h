@@ -8,6 +8,7 @@
 
 #include "vow/database.h"
 #include "vow/export.h"
+#include "vow/snapshot.h"
 #include "vow/sql.h"
 
 namespace vow::postgres {
@@ -55,5 +56,7 @@ struct options {
 
 /// Opens the database behind a `resource`. Throws if it is unreachable or misconfigured.
 [[nodiscard]] VOW_EXPORT std::unique_ptr<database> open(sql::connect_function connect, options opts);
+/// Returns the function behind a `reader`. Does not connect. The handle is that of sql::connection::begin_work().
+[[nodiscard]] VOW_EXPORT read_function open_reader(sql::connect_function connect);
 
 }  // namespace vow::postgres

@@ -10,6 +10,7 @@
 #include "vow/database.h"
 #include "vow/error.h"
 #include "vow/export.h"
+#include "vow/snapshot.h"
 
 struct sqlite3;
 
@@ -40,6 +41,8 @@ struct options {
 /// Opens the database behind a `resource`. Throws if the file cannot be used.
 [[nodiscard]] VOW_EXPORT std::unique_ptr<database> open(const functions& library, std::string path,
                                                         options opts);
+/// Returns the function behind a `reader`. Does not open the file.
+[[nodiscard]] VOW_EXPORT read_function open_reader(const functions& library, std::string path, options opts);
 
 /// Throws the vow::error for a statement that failed with `result`, including the reason if it was rejected.
 [[noreturn]] VOW_EXPORT void throw_error(const sqlite3* conn, int result, const std::string& message,
