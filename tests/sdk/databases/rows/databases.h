@@ -50,6 +50,11 @@ struct InPostgres {
                                                 const std::string& setup = {}) const {
     return std::make_unique<resource>(owner, name, connect(setup), non_durable);
   }
+  [[nodiscard]] std::unique_ptr<resource> serve_serializable(client& owner, const std::string& name) const {
+    postgres::options serializable = non_durable;
+    serializable.isolation = postgres::isolation::serializable;
+    return std::make_unique<resource>(owner, name, connect(), serializable);
+  }
   [[nodiscard]] std::unique_ptr<database> open() const {
     return postgres::open(postgres::adapt(connect()), non_durable);
   }
