@@ -19,6 +19,8 @@ type Access struct {
 	turn      chan struct{} // held by the running statement
 	isCopying atomic.Bool   // that statement is a COPY
 
+	isSnapshot bool // the function is that of a snapshot
+
 	ended    atomic.Bool
 	endOnce  sync.Once
 	lost     atomic.Bool // a statement has lost the connection
@@ -33,10 +35,11 @@ type Access struct {
 
 func newAccess(conn *connection) *Access { return &Access{conn: conn, turn: make(chan struct{}, 1)} }
 
-// Joins reports whether the statements with this context belong to a transaction or a step on the resource.
+// Joins reports whether the statements with this context belong to a transaction, a snapshot, or a step on
+// the resource.
 func Joins(ctx context.Context, r *Resource) bool {
 	switch scope := scopeOf(ctx).(type) {
-	case *transaction:
+	case *transaction, *snapshot:
 		return true
 	case *local:
 		return scope.Resource == r
@@ -46,9 +49,9 @@ func Joins(ctx context.Context, r *Resource) bool {
 
 // Route decides where a driver adapter runs a statement of the application. tx is nil in autocommit mode.
 //
-// In a transaction or a step, Route returns the access to its connection. Otherwise it returns nil, and the
-// adapter runs the statement as if there were no Vow. It fails if the statement might commit separately from
-// the transaction that it was meant for.
+// In a transaction, a step or a snapshot, Route returns the access to its connection. Otherwise it returns nil,
+// and the adapter runs the statement as if there were no Vow. It fails if the statement might bypass the
+// transaction or the snapshot that it was meant for.
 func Route(ctx context.Context, r *Resource, tx *Tx, statement string) (*Access, error) {
 	switch {
 	case tx != nil:
@@ -81,9 +84,12 @@ func (c *HeldConn) Route(ctx context.Context, r *Resource, tx *Tx, statement str
 	return access, err
 }
 
-// enlist returns the access to the local transaction in ctx, or else to the resource's xa branch, which
-// begins with the first call.
+// enlist returns the access to the snapshot or the local transaction in ctx, or else to the resource's xa
+// branch, which begins with the first call.
 func (r *Resource) enlist(ctx context.Context) (*Access, error) {
+	if s := snapshotOf(ctx); s != nil {
+		return s.enlist(r)
+	}
 	if l := localOf(ctx); l != nil && l.Resource == r {
 		return l.access, nil
 	}
@@ -94,8 +100,12 @@ func (r *Resource) enlist(ctx context.Context) (*Access, error) {
 	return t.enlist(ctx, r)
 }
 
-// checkOutside rejects a write that joins no transaction, unless its context is marked for that.
+// checkOutside rejects a write that joins no transaction, unless its context is marked for that. It also
+// rejects a read that has missed its snapshot.
 func (r *Resource) checkOutside(ctx context.Context, statement string) error {
+	if err := r.checkNoSnapshot(ctx, statement); err != nil {
+		return err
+	}
 	if isRead(statement) {
 		return nil
 	}
@@ -152,6 +162,10 @@ func (a *Access) Run(ctx context.Context, tx *Tx, statement string, send func(co
 	}
 	if err := checkJoinable(statement, a.conn.resource.name); err != nil {
 		return preventCommit(ctx, a.fail(err))
+	}
+	if r := a.conn.resource; a.isSnapshot && r.dialect == MySQL && takesSharedLocks(statement) {
+		return errBadOptions.with("cannot lock rows in a snapshot of "+r.name,
+			"remove FOR SHARE or LOCK IN SHARE MODE, with which the query would read the current data")
 	}
 
 	isWrite := !isRead(statement)
@@ -222,9 +236,19 @@ func (a *Access) Do(ctx context.Context, fn func() error) error {
 	defer func() { <-a.turn }()
 
 	if a.ended.Load() {
-		return errTransactionFinished.with(a.conn.resource.name)
+		return a.endedError()
 	}
 	return fn()
+}
+
+func (a *Access) endedError() error {
+	name := a.conn.resource.name
+	err := errTransactionFinished.with(name)
+	if a.isSnapshot {
+		err.Message = "cannot use " + name + ": the function of the snapshot has returned"
+		err.Remedy = "read all rows and wait for all goroutines inside the function passed to Client.Snapshot"
+	}
+	return err
 }
 
 // awaitTurn takes the turn. It does not wait long for a COPY, whose source of rows may be the caller itself.

@@ -81,21 +81,26 @@ type Pools struct {
 	barriers Pool // confirms and cancels
 	control  Pool // phase two of xa branches, and recovery
 	monitor  Pool // one connection, or the overlapping attempts to replace it
+
+	snapshots Pool // its sessions are never configured, and may be read-only
 }
 
-// NewPools adds the SDK's own pools to that for the application's work, which has up to maxConns connections.
-func NewPools(work Pool, maxConns int, newPool func(size int) Pool) Pools {
+// NewPools adds the SDK's own pools to those for the application's work and its snapshots, each of which has up
+// to maxConns connections.
+func NewPools(work, snapshots Pool, maxConns int, newPool func(size int) Pool) Pools {
 	return Pools{
 		work:     work,
 		tries:    newPool(4),
 		barriers: newPool(4),
 		control:  newPool(max(4, maxConns/2)),
 		monitor:  newPool(int(poolTimeout/monitorInterval) + 1),
+
+		snapshots: snapshots,
 	}
 }
 
 func (p Pools) each(fn func(Pool)) {
-	for _, pool := range []Pool{p.work, p.tries, p.barriers, p.control, p.monitor} {
+	for _, pool := range []Pool{p.work, p.tries, p.barriers, p.control, p.monitor, p.snapshots} {
 		fn(pool)
 	}
 }
@@ -149,7 +154,7 @@ func (r *Resource) take(ctx context.Context, pool Pool) (*connection, error) {
 
 // connectFailed counts a failure to open a connection for work, unless the caller has given up.
 func (r *Resource) connectFailed(ctx context.Context, pool Pool, err error, began time.Time) {
-	if !r.pools.isControl(pool) && ctx.Err() == nil {
+	if !r.pools.isControl(pool) && pool != r.pools.snapshots && ctx.Err() == nil {
 		r.throttle.recordConnectFailure(err, began)
 	}
 }
@@ -191,6 +196,9 @@ func (c *connection) release(reusable bool) {
 // acquire returns a connection on which first has succeeded. It skips idle connections that turn out to be
 // dead, so first must be safe to repeat.
 func (r *Resource) acquire(ctx context.Context, pool Pool, first func(*connection) error) (*connection, error) {
+	if r.options.SnapshotsOnly {
+		return nil, r.snapshotsOnlyError()
+	}
 	if err := r.Ready(ctx); err != nil {
 		return nil, err
 	}

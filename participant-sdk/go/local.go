@@ -36,7 +36,7 @@ func (r *Resource) localTimeout() time.Duration { return requestTimeout + r.opti
 // retries. Use it for [Resource.Once] and [Resource.Publish] in work that involves no other database or
 // service, and for a write under [Resource.Fence] on a database without xa.
 func (r *Resource) Local(ctx context.Context, fn func(context.Context) error) error {
-	if localOf(ctx) != nil || transactionOf(ctx) != nil {
+	if localOf(ctx) != nil || transactionOf(ctx) != nil || snapshotOf(ctx) != nil {
 		return errNested.with("a local transaction")
 	}
 

@@ -163,6 +163,8 @@ func (w messageWriter) identifyTx(ctx context.Context, exec execFunc) (*Tx, erro
 func (w messageWriter) checkScope(ctx context.Context) error {
 	l := localOf(ctx)
 	switch {
+	case snapshotOf(ctx) != nil:
+		return w.notAllowed("a snapshot is read-only")
 	case l != nil && l.isTry:
 		return w.notAllowed("a try commits before its transaction is decided")
 	case l != nil && l.Resource != w.Resource:

@@ -73,6 +73,9 @@ var mysqlText = statements{
 	// the connection's next barrier row would commit without its work.
 	rollback:      []string{"ROLLBACK AND NO CHAIN NO RELEASE", "SET autocommit = 0"},
 	moveSavepoint: []string{"SAVEPOINT vow_app"}, // replaces the earlier one
+	// The session's setting also covers a transaction that follows a COMMIT of the application.
+	beginSnapshot: []string{"SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY",
+		"SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY"},
 	fence: []string{`INSERT INTO %[1]s (name, token) VALUES (%[2]s, %[3]d)
 		ON DUPLICATE KEY UPDATE token = GREATEST(token, VALUES(token)), uses = uses + 1`,
 		"SELECT 1 FROM %[1]s WHERE name = %[2]s AND token = %[3]d LIMIT 1 FOR UPDATE"},
@@ -356,4 +359,27 @@ func (mysql) listPrepared(ctx context.Context, conn *connection) (branches []pre
 		}
 	}
 	return branches, err
+}
+
+func (mysql) listSeataPrepared(ctx context.Context, conn *connection) (ids []string, err error) {
+	rows, err := conn.query(ctx, "XA RECOVER")
+	for _, row := range rows {
+		if format, id := row[0], row[3]; format == seataFormatID {
+			ids = append(ids, id)
+		}
+	}
+	return ids, err
+}
+
+func (mysql) openSnapshot(ctx context.Context, conn *connection) error {
+	if err := conn.execAll(ctx, "START TRANSACTION WITH CONSISTENT SNAPSHOT"); err != nil {
+		return err
+	}
+
+	// MariaDB 12 reports the setting as a word.
+	row, err := conn.queryRow(ctx, "SELECT @@global.read_only LIMIT 1")
+	if err == nil && row[0] != "0" && row[0] != "OFF" {
+		return errReadOnly
+	}
+	return err
 }

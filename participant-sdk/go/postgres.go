@@ -3,6 +3,7 @@ package vow
 import (
 	"context"
 	"database/sql"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"slices"
@@ -93,6 +94,7 @@ var postgresText = statements{
 	commit:        "commit",
 	rollback:      []string{"rollback"},
 	moveSavepoint: []string{"release savepoint vow_app; savepoint vow_app"},
+	beginSnapshot: []string{"begin isolation level repeatable read read only"},
 	fence:         []string{upsertFence},
 	raiseBound:    limitLockWait + upsertBound,
 	deleteOldest: limitLockWait + `delete from %[1]s where ctid = any (array(
@@ -422,4 +424,35 @@ func (postgres) listPrepared(ctx context.Context, conn *connection) (branches []
 		branches = append(branches, preparedBranch{name: row[0], ageMs: number(row[1]), hasAge: true})
 	}
 	return branches, err
+}
+
+func (postgres) listSeataPrepared(ctx context.Context, conn *connection) (ids []string, err error) {
+	rows, err := conn.query(ctx, "select gid from pg_catalog.pg_prepared_xacts")
+	if err != nil {
+		return nil, err
+	}
+
+	// The JDBC driver joins the format, the global part and the qualifier with underscores, the last two in Base64.
+	for _, row := range rows {
+		parts := strings.Split(row[0], "_")
+		if len(parts) != 3 || parts[0] != seataFormatID {
+			continue
+		}
+		global, globalErr := base64.StdEncoding.DecodeString(parts[1])
+		qualifier, qualifierErr := base64.StdEncoding.DecodeString(parts[2])
+		if globalErr == nil && qualifierErr == nil {
+			ids = append(ids, string(global)+string(qualifier))
+		}
+	}
+
+	// The query has taken a snapshot before it read the list, so start the transaction again.
+	return ids, conn.execAll(ctx, "rollback and chain")
+}
+
+func (postgres) openSnapshot(ctx context.Context, conn *connection) error {
+	row, err := conn.queryRow(ctx, "select pg_is_in_recovery()")
+	if err == nil && isTrue(row[0]) {
+		return errReadOnly
+	}
+	return err
 }

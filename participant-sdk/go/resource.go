@@ -15,7 +15,8 @@ import (
 // DBOptions configures a database. The zero value of a field selects its default.
 type DBOptions struct {
 	// MaxConns limits the connections that vowsql opens for transactions and steps; 16 by default. vowpgx uses
-	// the application's pool instead. Tries, phase two and the monitor have their own connections.
+	// the application's pool instead. Tries, phase two and the monitor have their own connections. So do
+	// snapshots, up to the same number.
 	MaxConns int
 	// Isolation is the level of xa branches; by default the database's on PostgreSQL, and read committed on
 	// MySQL. The application cannot begin a stricter transaction inside a branch.
@@ -28,6 +29,13 @@ type DBOptions struct {
 	LogUnmarked bool
 	// Dialect is needed only if vowsql does not recognize the driver.
 	Dialect Dialect
+
+	// SnapshotsOnly is for a process that reads the database only through [Client.Snapshot]. The process does
+	// not serve the name, and needs only the right to read. Any statement outside a snapshot fails.
+	SnapshotsOnly bool
+	// Aliases are the other names under which services write this database, such as the JDBC URL of a Seata
+	// client. Snapshots need them to pause those commits too.
+	Aliases []string
 
 	AllowNonDurable bool     // accepts a PostgreSQL server without fsync or full_page_writes, for tests
 	IgnoredFindings []string // codes of MySQL settings to accept, such as "VOW-5132"
@@ -42,6 +50,9 @@ type Dialect interface {
 	connect(ctx context.Context, conn *connection) error
 	// beginLocal begins a local transaction, and returns the statements that verify that it is still intact.
 	beginLocal(ctx context.Context, conn *connection) (check string, err error)
+	// openSnapshot follows the statements beginSnapshot, and fixes the data that the transaction sees. It fails
+	// with errReadOnly on a replica.
+	openSnapshot(ctx context.Context, conn *connection) error
 	// wrap turns the driver's error in one of the SDK's own operations into an Error.
 	wrap(op operation, subject string, err error) error
 	isTransient(err error) bool
@@ -67,6 +78,9 @@ type serverDialect interface {
 	wrapFinish(id branchID, commit bool, err error) error
 	// listPrepared returns the prepared xa branches.
 	listPrepared(ctx context.Context, conn *connection) ([]preparedBranch, error)
+	// listSeataPrepared returns the prepared XA branches of Seata's clients, each as its global part followed
+	// by its qualifier. It may run between beginSnapshot and openSnapshot.
+	listSeataPrepared(ctx context.Context, conn *connection) ([]string, error)
 }
 
 type operation int
@@ -88,6 +102,7 @@ type statements struct {
 	createTable                          map[string][]string
 	commit                               string
 	rollback, moveSavepoint              []string
+	beginSnapshot                        []string // must not yet fix the data that the transaction sees
 	fence                                []string // with the table, the parameter for the name, and the token
 	raiseBound                           string   // with the table, the scope and the cutoff
 	deleteOldest                         string   // with the table, the condition, the column of the age and the count
@@ -172,6 +187,10 @@ func NewResource(c *Client, name string, pools Pools, options DBOptions) *Resour
 	// Announce the resource before it is open. An announcement replaces the session, so a later one would
 	// fail the transaction that has waited for it.
 	err := r.checkOptions()
+	if err == nil && options.SnapshotsOnly {
+		c.spawn(r.closeWithClient)
+		return r
+	}
 	if err == nil {
 		err = announce(c, c.resources, name, r)
 	}
@@ -193,13 +212,21 @@ func (r *Resource) checkOptions() error {
 		return errBadOptions.with("the driver of "+r.name+" is unknown", "set DBOptions.Dialect")
 	case r.options.LockTimeout < time.Millisecond:
 		return errBadOptions.with("the lock timeout of "+r.name+" is below 1 ms", "raise DBOptions.LockTimeout")
+	case r.options.SnapshotsOnly:
+		return nil // the name may be a JDBC URL, which the coordinator checks
 	}
 	return checkName(r.name)
 }
 
 // Ready waits until the database has passed its checks, or an attempt to open it has failed. Call it at
 // startup to notice a wrong address or setting before the first transaction does. It needs no coordinator.
+//
+// With [DBOptions.SnapshotsOnly], Ready only connects.
 func (r *Resource) Ready(ctx context.Context) error {
+	if r.options.SnapshotsOnly {
+		return r.checkReachable(ctx)
+	}
+
 	attempt := r.opening.Load()
 	select {
 	case <-attempt.done:
@@ -216,6 +243,24 @@ func (r *Resource) Ready(ctx context.Context) error {
 	case <-r.client.ctx.Done():
 		return errBadOptions.with(errClosed, "create a new client")
 	}
+}
+
+func (r *Resource) checkReachable(ctx context.Context) error {
+	if err := r.checkOptions(); err != nil {
+		return err
+	}
+
+	conn, err := r.take(ctx, r.pools.snapshots)
+	if err == nil {
+		conn.release(reuse)
+	}
+	return err
+}
+
+// closeWithClient closes a resource that the client does not list, because it is not announced.
+func (r *Resource) closeWithClient() {
+	<-r.client.ctx.Done()
+	r.close()
 }
 
 // serve opens the database, and then monitors it and recovers its branches until the client is closed.

@@ -39,13 +39,8 @@ func Begin(ctx context.Context, r *Resource, level sql.IsolationLevel) (*Tx, err
 		return &Tx{ctx: ctx}, nil
 	}
 
-	// The level of a running transaction cannot change, and a weaker one could corrupt data silently.
-	actual := sql.LevelReadCommitted
-	if transactionOf(ctx) != nil {
-		actual = cmp.Or(r.options.Isolation, actual)
-	}
-	if level > actual && r.dialect != SQLite {
-		return nil, preventCommit(ctx, errSessionIsolation.with(r.name, level, actual))
+	if err := r.checkIsolation(ctx, level); err != nil {
+		return nil, preventCommit(ctx, err)
 	}
 
 	access, err := r.enlist(ctx)
@@ -57,7 +52,28 @@ func Begin(ctx context.Context, r *Resource, level sql.IsolationLevel) (*Tx, err
 	return tx, nil
 }
 
-// Joined reports whether tx is part of a distributed transaction or a step.
+// checkIsolation rejects a stricter level than that of the transaction in ctx. The level of a running
+// transaction cannot change, and a weaker one could corrupt data silently.
+func (r *Resource) checkIsolation(ctx context.Context, level sql.IsolationLevel) error {
+	actual := sql.LevelReadCommitted
+	switch scopeOf(ctx).(type) {
+	case *transaction:
+		actual = cmp.Or(r.options.Isolation, actual)
+	case *snapshot:
+		actual = sql.LevelSnapshot
+	}
+	if level <= actual || r.dialect == SQLite {
+		return nil
+	}
+
+	err := errSessionIsolation.with(r.name, level, actual)
+	if snapshotOf(ctx) != nil {
+		err.Remedy = "in a snapshot, request at most repeatable read"
+	}
+	return err
+}
+
+// Joined reports whether tx is part of a distributed transaction, a step or a snapshot.
 func (tx *Tx) Joined() bool { return tx.access != nil }
 
 // route is [Route] for a statement of tx. Such a statement needs no context of its own.
@@ -270,6 +286,20 @@ func isRead(text string) bool {
 		}
 		previous = token
 	}
+}
+
+// takesSharedLocks reports whether the SQL has the clause FOR SHARE or LOCK IN SHARE MODE.
+func takesSharedLocks(text string) bool {
+	previous, text := nextToken(text)
+	for previous != "" {
+		var token string
+		token, text = nextToken(text)
+		if isOneOf(token, "share") && isOneOf(previous, "for", "in") {
+			return true
+		}
+		previous = token
+	}
+	return false
 }
 
 // checkJoinable rejects SQL that would misbehave on the connection of a transaction.

@@ -216,7 +216,7 @@ func (c *Client) serveWithoutContext(ctx context.Context, in Incoming, fn func(c
 	}
 
 	// Mark the context, so that the database adapters can tell it from a forgotten one.
-	if localOf(ctx) == nil {
+	if localOf(ctx) == nil && snapshotOf(ctx) == nil {
 		outer, _ := scopeOf(ctx).(outside) // of the server's middleware, if this is a route's
 		ctx = withScope(ctx, outside{request: in.Name, inner: cmp.Or(outer.inner, &sync.Map{})})
 	}

@@ -39,6 +39,7 @@ var sqliteText = statements{
 	commit:        "COMMIT",
 	rollback:      []string{"ROLLBACK"},
 	moveSavepoint: []string{"RELEASE SAVEPOINT vow_app", "SAVEPOINT vow_app"},
+	beginSnapshot: []string{"PRAGMA query_only = ON", "BEGIN"},
 	fence:         []string{upsertFence},
 	raiseBound:    upsertBound,
 	deleteOldest:  "DELETE FROM %[1]s WHERE rowid IN (SELECT rowid FROM %[1]s WHERE %[2]s ORDER BY %[3]s LIMIT %[4]d)",
@@ -93,4 +94,9 @@ func (s sqlite) checkSettings(ctx context.Context, r *Resource, conn *connection
 
 func (sqlite) beginLocal(ctx context.Context, conn *connection) (string, error) {
 	return "RELEASE SAVEPOINT vow_work", conn.execAll(ctx, "BEGIN IMMEDIATE", "SAVEPOINT vow_work")
+}
+
+func (sqlite) openSnapshot(ctx context.Context, conn *connection) error {
+	_, err := conn.queryRow(ctx, "SELECT count(*) FROM sqlite_schema")
+	return err
 }

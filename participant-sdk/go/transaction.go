@@ -80,7 +80,7 @@ func (c *Client) RunWith(ctx context.Context, name string, options RunOptions, f
 	case Mandatory:
 		return errTransactionRequired.with("'" + name + "'")
 	case Required:
-		if localOf(ctx) != nil {
+		if localOf(ctx) != nil || snapshotOf(ctx) != nil {
 			return errNested.with(name)
 		}
 		return c.runAttempts(ctx, name, options, labels, fn)
@@ -185,11 +185,22 @@ const ContextKey = "vow.invalid/vow.scope"
 // outside is the scope of work that is known to belong to no transaction.
 type outside struct {
 	request string       // the name of the request that arrived without a transaction, if that is the reason
-	inner   *sync.Map    // the contexts of the transactions that this request is running
+	inner   *sync.Map    // the contexts of the transactions and snapshots that this request is running
 	hidden  *transaction // the one that WithoutTransaction has left, or nil
 }
 
-// callInside calls the function of a transaction that has begun from the context outer.
+// running returns the contexts of the transactions and snapshots that the request is running.
+func (o outside) running() (contexts []context.Context) {
+	if o.inner == nil {
+		return nil
+	}
+	for inner := range o.inner.Range {
+		contexts = append(contexts, inner.(context.Context))
+	}
+	return contexts
+}
+
+// callInside calls the function of a transaction or a snapshot that has begun from the context outer.
 func callInside(outer, inner context.Context, fn func(context.Context) error) error {
 	if scope, _ := scopeOf(outer).(outside); scope.inner != nil {
 		scope.inner.Store(inner, nil)
@@ -202,21 +213,22 @@ func callInside(outer, inner context.Context, fn func(context.Context) error) er
 // commit. Usually a closure has captured the wrong context, and the effect would survive a rollback.
 func checkBypass(ctx context.Context, target string) (err error) {
 	scope, _ := scopeOf(ctx).(outside)
-	if scope.inner == nil {
-		return nil
-	}
+	for _, inner := range scope.running() {
+		if snapshotOf(inner) != nil {
+			continue // a snapshot has no rollback that the effect could survive
+		}
 
-	for inner := range scope.inner.Range {
 		bypass := errUnmarkedContext.with(target)
 		bypass.Message = "cannot use " + target + " with the context of a request that is running a transaction"
 		bypass.Remedy = "pass the context that the transaction's function or handler receives; " +
 			"for work that must take effect by itself, use vow.WithoutTransaction"
-		err = preventCommit(inner.(context.Context), bypass)
+		err = preventCommit(inner, bypass)
 	}
 	return err
 }
 
-// scopeOf returns the *transaction, the *local or the outside of a context. An unmarked context yields nil.
+// scopeOf returns the *transaction, the *local, the *snapshot or the outside of a context. An unmarked context
+// yields nil.
 func scopeOf(ctx context.Context) any { return ctx.Value(ContextKey) }
 
 func withScope(ctx context.Context, scope any) context.Context {
@@ -247,6 +259,7 @@ func XID(ctx context.Context) string {
 
 // WithoutTransaction returns a context for work that belongs to no transaction, even if ctx has one. Use it for
 // requests to third parties, and for the writes of jobs, migrations and tests, which then commit by themselves.
+// It also leaves a snapshot.
 func WithoutTransaction(ctx context.Context) context.Context {
 	return withScope(ctx, outside{hidden: transactionOf(ctx)})
 }

@@ -226,3 +226,18 @@ func (otelTracer) Traceparent(ctx context.Context) string {
 	propagation.TraceContext{}.Inject(ctx, carrier)
 	return carrier["traceparent"]
 }
+
+func totalBalance(ctx context.Context, client *vow.Client, east, west *vowpgx.Pool) (int, error) {
+	const query = "SELECT sum(balance) FROM account"
+	var inEast, inWest int
+	err := client.Snapshot(ctx, []vow.Database{east, west}, func(ctx context.Context) error {
+		if err := east.QueryRow(ctx, query).Scan(&inEast); err != nil {
+			return err
+		}
+		return west.QueryRow(ctx, query).Scan(&inWest)
+	})
+	if err != nil {
+		return 0, err
+	}
+	return inEast + inWest, nil
+}

@@ -3,8 +3,8 @@
 //
 //	db := sql.OpenDB(vowsql.Connector(client, "orders", connector))
 //
-// Each statement joins the transaction, saga step or TCC callback of its context. Other statements reach the
-// driver as before.
+// Each statement joins the transaction, saga step, TCC callback or snapshot of its context. Other statements
+// reach the driver as before.
 package vowsql
 
 import (
@@ -52,7 +52,8 @@ func ConnectorWith(client *vow.Client, name string, connector driver.Connector, 
 		newPool = func(int) vow.Pool { return only }
 	}
 
-	pools := vow.NewPools(newPool(options.MaxConns), options.MaxConns, newPool)
+	snapshots := newSDKPool(connector, options.MaxConns) // these only read, so SQLite can have several
+	pools := vow.NewPools(newPool(options.MaxConns), snapshots, options.MaxConns, newPool)
 	return &Database{Resource: vow.NewResource(client, name, pools, options), connector: connector}
 }
 

@@ -108,16 +108,20 @@ func openBank(ctx context.Context, client *vow.Client, name, address string) (b 
 	return b, errors.Join(err, stepErr, sagaErr)
 }
 
-// connect uses vowpgx for PostgreSQL, unless BANK_DRIVER names a driver of database/sql.
-func (b *bank) connect(ctx context.Context, name string, address *url.URL) error {
-	driver, dsn := "sqlite3", address.Path
+// driverOf returns the arguments of sql.Open. For PostgreSQL, the driver is empty and selects vowpgx, unless
+// BANK_DRIVER names one.
+func driverOf(address *url.URL) (driver, dsn string) {
 	switch address.Scheme {
 	case "mysql":
-		driver, dsn = "mysql", fmt.Sprintf("%s@tcp(%s)%s", address.User, address.Host, address.Path)
+		return "mysql", fmt.Sprintf("%s@tcp(%s)%s", address.User, address.Host, address.Path)
 	case "postgresql":
-		driver, dsn = os.Getenv("BANK_DRIVER"), address.String()
+		return os.Getenv("BANK_DRIVER"), address.String()
 	}
+	return "sqlite3", address.Path
+}
 
+func (b *bank) connect(ctx context.Context, name string, address *url.URL) error {
+	driver, dsn := driverOf(address)
 	if driver == "" {
 		pool := vowpgx.Wrap(b.client, name, newPool(ctx, dsn))
 		b.resource, b.exec = pool.Resource, withoutResult(pool.Exec)

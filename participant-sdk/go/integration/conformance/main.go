@@ -53,6 +53,8 @@ func main() {
 		handle("/wait", b.wait)
 	}
 
+	handle("/snapshot", (&reporter{client: client, readers: map[string]reader{}}).snapshot)
+
 	log.Fatal(http.ListenAndServe("127.0.0.1:"+os.Getenv("BANK_PORT"), nil))
 }
 
@@ -83,6 +85,9 @@ type request struct {
 	Token                 uint64 `json:"token,string"`
 	SQL                   []string
 	Saga, Input, Body     json.RawMessage
+	Readers               []readerRequest
+	LimitMs               time.Duration `json:"limit_ms"`
+	AllowUnknown          bool          `json:"allow_unknown"`
 }
 
 func handle(path string, fn func(context.Context, request) (object, error)) {

@@ -1,0 +1,452 @@
+package vow
+
+// This file implements docs/participant-snapshots.md.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	maxHoldWait   = time.Minute // the coordinator's limit for wait_ms
+	seataFormatID = "9752"      // of the XA IDs of Seata's clients
+)
+
+// SnapshotOptions configures a snapshot. The zero value of a field selects its default.
+type SnapshotOptions struct {
+	Timeout      time.Duration // limits opening the snapshot, but not its function; 30 s
+	PauseLimit   time.Duration // for which each attempt may pause commits; 500 ms, and at most 1.5 s
+	AllowUnknown bool          // accepts a name that the cluster does not know, such as that of a stopped service
+}
+
+// Snapshot calls fn once, with a context whose statements read the databases at one point in time. They see
+// all or none of each transaction's xa branches, and those of every transaction that has committed before the
+// call. Commits on these databases pause briefly before fn runs.
+//
+// Use the results of fn only if Snapshot returns nil, because it verifies afterwards that each database has
+// stayed in the snapshot. Errors and panics of fn reach the caller. An error that matches [ErrUnavailable]
+// means that fn has not run.
+//
+// The snapshot is read-only. The statements on each database run one at a time, and only until fn returns.
+func (c *Client) Snapshot(ctx context.Context, databases []Database, fn func(context.Context) error) error {
+	return c.SnapshotWith(ctx, databases, SnapshotOptions{}, fn)
+}
+
+// SnapshotWith is like [Client.Snapshot], with options.
+func (c *Client) SnapshotWith(ctx context.Context, databases []Database, options SnapshotOptions,
+	fn func(context.Context) error,
+) error {
+	if isInTransaction(ctx) {
+		return errSnapshotRejected.with("the caller is inside a transaction, a step or another snapshot",
+			"take the snapshot before or after it")
+	}
+	s, err := newSnapshot(c, databases, options)
+	if err != nil {
+		return err
+	}
+
+	// End the snapshot with the client, because Close waits for the connections.
+	work, cancel := context.WithCancel(withScope(ctx, s))
+	defer cancel()
+	stop := context.AfterFunc(c.ctx, cancel)
+	defer stop()
+
+	defer s.rollBack()
+	if err := s.open(work); err != nil {
+		return err
+	}
+	if err := s.call(func() error { return callInside(ctx, work, fn) }, cancel); err != nil {
+		return err
+	}
+	return s.inParallel((*reader).verify)
+}
+
+// isInTransaction reports whether ctx has a transaction of any kind, or belongs to a request that is running one.
+// A request may take several snapshots concurrently.
+func isInTransaction(ctx context.Context) bool {
+	switch scope := scopeOf(ctx).(type) {
+	case nil:
+		return false
+	case outside:
+		return slices.ContainsFunc(scope.running(), func(inner context.Context) bool { return snapshotOf(inner) == nil })
+	}
+	return true
+}
+
+// snapshot is one call of Client.Snapshot, and the scope of its function.
+type snapshot struct {
+	client  *Client
+	options SnapshotOptions
+	readers []*reader
+	names   []string // of all readers
+}
+
+func snapshotOf(ctx context.Context) *snapshot {
+	s, _ := scopeOf(ctx).(*snapshot)
+	return s
+}
+
+func newSnapshot(c *Client, databases []Database, options SnapshotOptions) (*snapshot, error) {
+	if len(databases) == 0 {
+		return nil, errSnapshotRejected.with("it has no database", "pass each database that the function reads")
+	}
+
+	options.Timeout = cmp.Or(options.Timeout, 30*time.Second)
+	options.PauseLimit = cmp.Or(options.PauseLimit, 500*time.Millisecond)
+	s := &snapshot{client: c, options: options}
+
+	for _, database := range databases {
+		r := &reader{Resource: database.resource()}
+		if err := r.checkOptions(); err != nil {
+			return nil, err
+		}
+		for _, name := range r.names() {
+			if slices.Contains(s.names, name) {
+				return nil, errSnapshotRejected.with("the name '"+name+"' occurs twice", "pass each database once")
+			}
+			s.names = append(s.names, name)
+		}
+		s.readers = append(s.readers, r)
+	}
+
+	// All snapshots take their connections in one order, so that they cannot deadlock on full pools.
+	slices.SortFunc(s.readers, func(a, b *reader) int { return strings.Compare(a.name, b.name) })
+	return s, nil
+}
+
+// open repeats attempts until one succeeds, the request is rejected, or the timeout passes.
+func (s *snapshot) open(ctx context.Context) error {
+	timeout := s.options.Timeout
+	if deadline, ok := ctx.Deadline(); ok {
+		timeout = min(timeout, time.Until(deadline))
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+
+	// Keep the last error of each kind. After a database has let a hold expire, the coordinator reports only
+	// that the next hold must wait.
+	var ownErr, coordinatorErr error
+	for failures := 0; ; failures++ {
+		err := s.attempt(ctx)
+		if err == nil {
+			return nil
+		}
+		s.rollBack()
+
+		if final := s.finalError(ctx, err); final != nil {
+			return final
+		}
+		switch {
+		case ctx.Err() != nil && cmp.Or(ownErr, coordinatorErr) != nil:
+			// The timeout has interrupted the attempt, so the earlier errors say more.
+		case as[*apiError](err) != nil:
+			coordinatorErr = err
+		default:
+			ownErr = err
+		}
+
+		if !sleep(ctx, backoff(failures, retryPause, time.Second)) {
+			cause := strings.ReplaceAll(errors.Join(ownErr, coordinatorErr).Error(), "\n", "; ")
+			unavailable := errSnapshotUnavailable.with(timeout.Milliseconds(), cause)
+			unavailable.cause = ctx.Err()
+			return cmp.Or[error](s.finalError(ctx, err), unavailable)
+		}
+	}
+}
+
+// finalError returns the Error for a failed attempt that must not be repeated, and otherwise nil.
+func (s *snapshot) finalError(ctx context.Context, err error) error {
+	switch {
+	case s.client.ctx.Err() != nil:
+		return errBadOptions.with(errClosed, "create a new client")
+	case ctx.Err() == context.Canceled:
+		return beginFailure("snapshot", ctx.Err())
+	case isDenied(err):
+		return errAccessDenied.with("snapshot", err)
+	case errors.Is(err, errReadOnly):
+		return errSnapshotRejected.with(err, "connect to the primary, because a replica can lag")
+	case hasCode(err, "not_found"):
+		return errSnapshotRejected.with(err, "use the names under which the services register the databases; "+
+			"for a service that is stopped, set SnapshotOptions.AllowUnknown")
+	case isRejected(err):
+		return errSnapshotRejected.with(err, "correct the names of the databases, or the SnapshotOptions")
+	}
+	return nil
+}
+
+// attempt opens a snapshot in each database during one hold. After an error, the caller must roll back.
+func (s *snapshot) attempt(ctx context.Context) error {
+	// Wait for the coordinator first, so that no database transaction stays open during its outage.
+	leader, err := s.client.session(ctx)
+	if err != nil {
+		return err
+	}
+	for _, r := range s.readers {
+		if err := r.begin(ctx); err != nil {
+			return r.explain(err)
+		}
+	}
+
+	granted, err := s.acquireHold(ctx, leader)
+	if err != nil {
+		return err
+	}
+
+	// Release the hold after a failure or a cancellation too. Commits would otherwise wait until it expires.
+	openErr := s.openReaders(ctx, granted.Unconfirmed)
+	releaseErr := s.releaseHold(context.WithoutCancel(ctx), leader, granted.ID)
+	if err := cmp.Or(openErr, releaseErr); err != nil {
+		return err
+	}
+
+	// The savepoint ends with the transaction, so verify can tell that from a later one.
+	return s.inParallel(func(r *reader) error { return r.explain(r.conn.execAll(ctx, "savepoint vow_snapshot")) })
+}
+
+// hold is the coordinator's grant. While it lasts, no transaction commits on the resources.
+type hold struct {
+	ID          string `json:"hold"`
+	Unconfirmed []unconfirmedBranch
+}
+
+// unconfirmedBranch is an XA branch of a Seata client. Only its database knows whether it has committed.
+type unconfirmedBranch struct {
+	XID, Resource string
+	BranchID      string `json:"branch_id"`
+}
+
+// acquireHold requests a hold once. ctx must have a deadline.
+func (s *snapshot) acquireHold(ctx context.Context, leader *session) (granted hold, err error) {
+	// Leave time for the response, whose error names what the hold has waited for.
+	deadline, _ := ctx.Deadline()
+	remaining := max(time.Until(deadline), 0)
+	wait := min(remaining-min(remaining/4, callTimeout), maxHoldWait)
+
+	// Do not spend the whole wait on a frozen leader, which the session's poll detects sooner.
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stop := context.AfterFunc(leader.ctx, cancel)
+	defer stop()
+
+	body := object{
+		"resources":     s.names,
+		"limit_ms":      s.options.PauseLimit.Milliseconds(),
+		"wait_ms":       wait.Milliseconds(),
+		"allow_unknown": s.options.AllowUnknown,
+	}
+	err = s.client.callOn(ctx, leader, request{path: "/v1/holds", body: body, wait: wait}, &granted)
+	return granted, err
+}
+
+// releaseHold fails unless the coordinator confirms that the hold was intact.
+func (s *snapshot) releaseHold(ctx context.Context, leader *session, id string) error {
+	var response struct {
+		Intact bool
+		Reason string
+	}
+	r := request{method: "DELETE", path: "/v1/holds/" + url.PathEscape(id)}
+	if err := s.client.callOn(ctx, leader, r, &response); err != nil {
+		// Use %v to hide the code, which could pass for a rejection of the snapshot.
+		return fmt.Errorf("the release of the hold failed: %v", err)
+	}
+
+	if !response.Intact {
+		return errors.New("the hold was not intact: " + response.Reason)
+	}
+	return nil
+}
+
+// openReaders opens the snapshot in each database, while commits are paused.
+func (s *snapshot) openReaders(ctx context.Context, unconfirmed []unconfirmedBranch) error {
+	limited, cancel := context.WithTimeout(ctx, s.options.PauseLimit)
+	defer cancel()
+
+	return s.inParallel(func(r *reader) error {
+		err := r.open(limited, unconfirmed)
+		if err != nil && limited.Err() != nil && ctx.Err() == nil {
+			err = fmt.Errorf("no response within the pause limit of %v", s.options.PauseLimit)
+		}
+		return r.explain(err)
+	})
+}
+
+// call lends the connections to fn. Even after a panic, it takes them back from the goroutines that outlive fn.
+func (s *snapshot) call(fn func() error, interrupt context.CancelFunc) error {
+	for _, r := range s.readers {
+		r.access = newAccess(r.conn)
+		r.access.isSnapshot = true
+	}
+
+	defer func() {
+		for _, r := range s.readers {
+			r.access.revoke()
+		}
+		interrupt()
+		for _, r := range s.readers {
+			_ = r.access.end() // its errors concern only a commit
+		}
+	}()
+	return fn()
+}
+
+// rollBack ends the database transactions, and releases their connections.
+func (s *snapshot) rollBack() {
+	_ = s.inParallel(func(r *reader) error {
+		r.rollBack()
+		return nil
+	})
+}
+
+// inParallel calls fn for all readers, and returns the first error.
+func (s *snapshot) inParallel(fn func(*reader) error) error {
+	errs := make([]error, len(s.readers))
+	var group sync.WaitGroup
+	for i, r := range s.readers {
+		group.Go(func() { errs[i] = protect(func() error { return fn(r) }) })
+	}
+	group.Wait()
+	return cmp.Or(errs...)
+}
+
+// readerOf returns nil if the database is not part of the snapshot.
+func (s *snapshot) readerOf(database *Resource) *reader {
+	for _, r := range s.readers {
+		if r.Resource == database {
+			return r
+		}
+	}
+	return nil
+}
+
+// enlist returns the access for a statement with the snapshot's context.
+func (s *snapshot) enlist(database *Resource) (*Access, error) {
+	r := s.readerOf(database)
+	if r == nil {
+		return nil, errBadOptions.with("cannot use "+database.name+" in a snapshot that does not include it",
+			"pass it to Client.Snapshot too; for its current data, use vow.WithoutTransaction")
+	}
+	return r.access, nil
+}
+
+// reader is the part of a snapshot in one database.
+type reader struct {
+	*Resource
+	conn   *connection // nil between the attempts
+	access *Access     // valid once the function runs
+}
+
+func (r *reader) names() []string { return append([]string{r.name}, r.options.Aliases...) }
+
+// explain adds the database's name to an error.
+func (r *reader) explain(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", r.name, err)
+}
+
+// begin takes a connection, and sends the statements that precede the hold. It skips idle connections that turn
+// out to be dead.
+func (r *reader) begin(ctx context.Context) error {
+	for skipped := 0; ; skipped++ {
+		conn, err := r.take(ctx, r.pools.snapshots)
+		if err != nil {
+			return err
+		}
+
+		err = conn.execAll(ctx, r.dialect.text().beginSnapshot...)
+		if err == nil {
+			r.conn = conn
+			return nil
+		}
+
+		conn.release(discard)
+		isDead := r.dialect.isLost(err) && !isTimeout(err)
+		if !isDead || ctx.Err() != nil || skipped == r.options.MaxConns {
+			return err
+		}
+	}
+}
+
+// open makes the database take its snapshot.
+func (r *reader) open(ctx context.Context, unconfirmed []unconfirmedBranch) error {
+	if err := r.checkCommitted(ctx, unconfirmed); err != nil {
+		return err
+	}
+
+	err := r.dialect.openSnapshot(ctx, r.conn)
+	if errors.Is(err, errReadOnly) {
+		r.pools.snapshots.Reset() // after a switchover, the idle connections lead to the old primary too
+	}
+	return err
+}
+
+// checkCommitted fails if one of the branches is still prepared in this database. It must precede the snapshot,
+// which would otherwise miss a branch that commits between the two.
+func (r *reader) checkCommitted(ctx context.Context, branches []unconfirmedBranch) error {
+	names := r.names()
+	isOwn := func(b unconfirmedBranch) bool { return slices.Contains(names, b.Resource) }
+	if r.server == nil || !slices.ContainsFunc(branches, isOwn) {
+		return nil
+	}
+
+	prepared, err := r.server.listSeataPrepared(ctx, r.conn)
+	if err != nil {
+		return fmt.Errorf("listing the prepared branches failed: %w", err)
+	}
+	for _, b := range branches {
+		if slices.Contains(prepared, b.XID+"-"+b.BranchID) {
+			return fmt.Errorf("branch %s of the committed transaction %s is still prepared", b.BranchID, b.XID)
+		}
+	}
+	return nil
+}
+
+// verify fails unless the database transaction is still the one that was opened.
+func (r *reader) verify() error {
+	err := r.conn.execAll(context.Background(), "rollback to savepoint vow_snapshot")
+	if err == nil {
+		return nil
+	}
+	return errSnapshotEnded.with(r.name,
+		fmt.Errorf("its connection was closed, or a statement has ended its transaction (%w)", err))
+}
+
+func (r *reader) rollBack() {
+	if r.conn == nil {
+		return
+	}
+
+	err := r.conn.execAll(context.Background(), r.dialect.text().rollback...)
+	r.conn.release(err == nil)
+	r.conn = nil
+}
+
+// checkNoSnapshot rejects a statement outside any snapshot that was probably meant for one.
+func (r *Resource) checkNoSnapshot(ctx context.Context, statement string) error {
+	// Let gorm.Open query the server's version, for which it accepts no context.
+	if r.options.SnapshotsOnly && !isOneOf(statement, "select version()", "select sqlite_version()") {
+		return r.snapshotsOnlyError()
+	}
+
+	scope, _ := scopeOf(ctx).(outside)
+	for _, inner := range scope.running() {
+		if s := snapshotOf(inner); s != nil && s.readerOf(r) != nil && isRead(statement) {
+			return errBadOptions.with("cannot read "+r.name+" with the context of a request that is running a snapshot",
+				"pass the context that the snapshot's function receives; for current data, use vow.WithoutTransaction")
+		}
+	}
+	return nil
+}
+
+func (r *Resource) snapshotsOnlyError() error {
+	return errBadOptions.with("cannot use "+r.name+" outside a snapshot, because it has the option SnapshotsOnly",
+		"pass the context that the function of Client.Snapshot receives, as in db.WithContext(ctx) or QueryContext")
+}
