@@ -32,7 +32,8 @@ build_go_program() {
 
 build_sdk_programs() {
   need_mysql
-  if selects_sdk Cpp; then
+  # In the tests of snapshots, C++ writes to the databases on which another SDK has no xa branches.
+  if selects_sdk Cpp || selects '^conformance\.snapshots\.'; then
     required_step "build the C++ conformance program" build release conformance_bank || return
   fi
   if selects_sdk Python || selects '^python_sdk\.'; then need_python_sdk test; fi

@@ -69,13 +69,13 @@ class Caller:
 
     def __init__(self, bank, timeout_s=120):
         self._cluster = bank.cluster
-        self._xid = new_xid(bank.cluster, timeout_s)
+        self.xid = new_xid(bank.cluster, timeout_s)
         self._paths = itertools.count(1)
         self._branches = set()
 
     def call(self, program, route, work, path=None, headers=(), is_lost=False):
         """Sends a nested call with the next path, which starts at 1, or the given one. The commit omits a lost reply."""
-        context = f"1.{self._xid}.{path or next(self._paths):016x}"
+        context = f"1.{self.xid}.{path or next(self._paths):016x}"
         reply = send(program, route, work, {"vow-context": context, **dict(headers)})
         if reply.branches not in (None, "1") and not is_lost:
             self._branches.update(tuple(element.split(".")[1:]) for element in reply.branches.split(","))
@@ -86,13 +86,13 @@ class Caller:
         preparations = [{"branch": branch, "nonce": int(nonce)} for branch, nonce in self._branches]
 
         def final_verdict():
-            verdict = post(self._cluster, f"/v1/transactions/{self._xid}/commit", preparations=preparations)["verdict"]
+            verdict = post(self._cluster, f"/v1/transactions/{self.xid}/commit", preparations=preparations)["verdict"]
             return verdict != "pending" and verdict
 
         return wait_until("the transaction is decided", final_verdict)
 
     def roll_back(self):
-        post(self._cluster, f"/v1/transactions/{self._xid}/rollback")
+        post(self._cluster, f"/v1/transactions/{self.xid}/rollback")
 
 
 @contextlib.contextmanager

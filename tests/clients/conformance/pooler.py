@@ -12,6 +12,7 @@ listen_port = {port}
 unix_socket_dir =
 auth_type = any
 pool_mode = transaction
+max_client_conn = 300
 server_round_robin = 1
 server_login_retry = 0.1
 """

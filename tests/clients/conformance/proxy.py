@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class Message:
-    """Regular expressions that identify a request of one channel: `coordinator`, `database` or `caller`."""
+    """Regular expressions that identify a request of one channel, such as `coordinator`, `database` or `caller`."""
 
     channel: str
     request: bytes
@@ -20,10 +20,10 @@ class Message:
     preceded_by: bytes = b""  # an earlier request on the same connection
 
 
-def coordinator_call(method, path):
+def coordinator_call(method, path, verb=b"POST"):
     """Matches a call in Thrift's binary protocol, whose response repeats the method, or in HTTP."""
     thrift = rb"\x80\x01\x00[\x01\x02]\x00\x00\x00." + method
-    return Message("coordinator", thrift + rb"|^POST /v1/\S*" + path + b" ", thrift + b"|^HTTP/")
+    return Message("coordinator", thrift + b"|^" + verb + rb" /v1/\S*" + path + b" ", thrift + b"|^HTTP/")
 
 
 def contains(pattern, data):
@@ -103,7 +103,11 @@ class Network:
     def partition(self):
         """Cuts the program off from the coordinator."""
         self._is_partitioned = True
-        shut_down(*(client for client, channel in self._connections.copy().items() if channel == "coordinator"))
+        self.disconnect("coordinator")
+
+    def disconnect(self, channel):
+        """Closes the existing connections of a channel."""
+        shut_down(*(client for client, name in self._connections.copy().items() if name == channel))
 
     def heal(self):
         self.trap, self.request_rewrites, self._is_partitioned = None, {}, False

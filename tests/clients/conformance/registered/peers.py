@@ -90,19 +90,19 @@ class SeataCaller:
 
 
 class SeataService(contextlib.ExitStack):
-    """Registers one TCC branch for each request, and confirms phase two unless `is_stuck` is set.
+    """Registers one branch for each request, and confirms phase two unless `is_stuck` is set.
 
     `respond(xid)` returns the status of the response. `events` has a pair of `try`, `commit` or `rollback` and the xid
-    for each effect, in order.
+    for each effect, in order. A stuck service reports an XA branch as unknown to its database.
     """
 
-    def __init__(self, bank, respond=lambda xid: 200):
+    def __init__(self, bank, respond=lambda xid: 200, protocol="tcc"):
         super().__init__()
         self.events = []
         self.is_stuck = False
         self.rejected_commands = 0
-        self._cluster, self._respond = bank.cluster, respond
-        self._resource = f"seata{next(_numbers)}"
+        self._cluster, self._respond, self._protocol = bank.cluster, respond, protocol
+        self.resource = f"seata{next(_numbers)}"
         self._is_closed = False
 
         self.call = {"url": self.enter_context(fake_service(self._try)), "work": {}, "seata": True}
@@ -113,10 +113,16 @@ class SeataService(contextlib.ExitStack):
     def actions(self):
         return [action for action, _ in self.events]
 
+    def register(self, xid):
+        """Returns the coordinator's response, and the `branch_id` in it."""
+        branch_id = str(2**62 + next(_numbers))  # A floating-point number cannot represent it.
+        response = post(self._cluster, f"/v1/registered/{xid}/branches",
+                        branch_id=branch_id, protocol=self._protocol, resource=self.resource)
+        return response | {"branch_id": branch_id}
+
     def _try(self, headers, _):
         xid = headers["TX_XID"]
-        response = post(self._cluster, f"/v1/registered/{xid}/branches",
-                        branch_id=str(next(_numbers)), protocol="tcc", resource=self._resource)
+        response = self.register(xid)
         if response["result"] != "ok":
             return 500, {}, response["message"].encode()
 
@@ -128,7 +134,7 @@ class SeataService(contextlib.ExitStack):
             # A session ends with its leader, or expires on a loaded machine.
             with contextlib.suppress(AssertionError, OSError):
                 session = post(self._cluster, "/v1/sessions", process="seata",
-                               participant={"resources": [self._resource]})["session"]
+                               participant={"resources": [self.resource]})["session"]
                 while not self._is_closed:
                     for command in post(self._cluster, f"/v1/sessions/{session}/poll", wait_ms=100)["commands"]:
                         post(self._cluster, f"/v1/sessions/{session}/reports", reports=[self._execute(command)])
@@ -138,7 +144,8 @@ class SeataService(contextlib.ExitStack):
         report = {field: command[field] for field in ("xid", "preparation", "action")}
         if self.is_stuck:
             self.rejected_commands += 1
-            return report | {"completed": False, "error": "the service is stuck"}
+            failure = {"failure": "unknown_branch"} if self._protocol == "xa" else {}
+            return report | {"completed": False, "error": "the service is stuck", **failure}
 
         event = (command["action"], command["xid"])
         if event not in self.events:
@@ -148,7 +155,7 @@ class SeataService(contextlib.ExitStack):
     def _stop(self, poller):
         """Finishes the remaining branches first, because they would stay in the shared cluster."""
         def is_finished():
-            path = f"/v1/transactions?unfinished=true&resource={self._resource}"
+            path = f"/v1/transactions?unfinished=true&resource={self.resource}"
             return not self._cluster.get(path)["transactions"]
 
         self.is_stuck = False

@@ -1,0 +1,1 @@
+"""Snapshots across databases, as docs/participant-snapshots.md specifies them."""
