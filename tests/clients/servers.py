@@ -246,10 +246,16 @@ class Node:
         return f"127.0.0.1:{self.ports[key]}"
 
     def get(self, path):
+        return json.loads(self._get_body(path))
+
+    def metrics(self):
+        return self._get_body("/metrics").decode()
+
+    def _get_body(self, path):
         response, body = request(self.ports["http.listen"], "GET", path, timeout=10, tls=self._tls)
         if response.status != 200:
             raise OSError(f"GET {path} failed with status {response.status}: {body}")
-        return json.loads(body)
+        return body
 
     def is_leader(self):
         try:

@@ -45,6 +45,7 @@ packages_of() { # COMMAND
     python) echo python3-venv python3-dev gcc pkg-config libmariadb-dev ;; # PyPI has mysqlclient only as source
     bench | chaos) echo "${build[@]}" "${databases[@]}" ;;
     chaos_frameworks) echo haproxy ;;
+    chaos_snapshots) echo pgbouncer ;;
     chaos_patroni) echo patroni python3-etcd etcd-server haproxy procps ;;
     bench_compare) echo gnuplot-nox ;;
     bench_locks) echo etcd-server ;;

@@ -9,6 +9,8 @@ from processes import wait_until
 
 # The errors that tell an operator to repair a branch or a step.
 ALARMS = re.compile(rb"VOW-(?:5016|5017|5033|5037|5222|5223)")
+# A Seata XA branch whose confirmation is lost causes this finding for 12 hours. `prepared` checks that it has finished.
+UNKNOWN_XA_BRANCH = "xa_branch_unknown"
 
 
 def wait_until_settled(checkers, system, history, options):
@@ -25,7 +27,15 @@ def wait_until_settled(checkers, system, history, options):
 def unfinished(system, history, options):
     for kind in ("transactions", "sagas"):
         for work in system.cluster.get(f"/v1/{kind}?unfinished=true")[kind]:
-            yield f"one of the {kind} has not finished: {work}"
+            if kind == "sagas" or not has_unknown_xa_branch(system.cluster, work["xid"]):
+                yield f"one of the {kind} has not finished: {work}"
+
+
+def has_unknown_xa_branch(cluster, xid):
+    resources = {finding.get("resource") for finding in cluster.get("/v1/status")["findings"]
+                 if finding["kind"] == UNKNOWN_XA_BRANCH}
+    return bool(resources) and any(branch["resource"] in resources and branch["last_error"]
+                                   for branch in cluster.get(f"/v1/transactions/{xid}")["branches"])
 
 
 def prepared(system, history, options):
@@ -45,7 +55,8 @@ def outboxes(system, history, options):
 
 def findings(system, history, options):
     for finding in system.cluster.get("/v1/status")["findings"]:
-        yield f"{finding['kind']}: {finding['message']} {finding.get('error', '')}"
+        if finding["kind"] != UNKNOWN_XA_BRANCH:
+            yield f"{finding['kind']}: {finding['message']} {finding.get('error', '')}"
 
 
 def alarms(system, history, options):

@@ -61,8 +61,8 @@ def is_complete(history, options):
     return history.now() >= options.seconds
 
 
-def inject_faults(system, history, options):
-    """Returns when the run is complete, or a service has stalled."""
+def inject_faults(system, history, options, after_recovery=lambda: True):
+    """Returns when the run is complete, or a service has stalled. `after_recovery` returns false to prolong the run."""
     working = wait_for_commits(history, system.services)
     broken = [describe(service) for service in system.services if service not in working]
     assert not broken, f"no commits even without a fault: {', '.join(broken)}"
@@ -80,7 +80,7 @@ def inject_faults(system, history, options):
         observe_recovery(system, history, injection)
         if injection.stalled:
             return
-        if is_complete(history, options):
+        if after_recovery() and is_complete(history, options):
             break
 
     # One working mode ends a pause, but the others must have recovered too.

@@ -8,6 +8,7 @@ from chaos.frameworks import FRAMEWORKS
 from chaos.workloads import WORKLOADS
 from chaos.workloads.languages import LANGUAGE_FAULTS
 from chaos.workloads.messages import MESSAGE_FAULTS
+from chaos.workloads.snapshots import SNAPSHOT_FAULTS
 from conformance.sdks import DATABASES, SDKS
 
 
@@ -50,6 +51,13 @@ def check_messages(parser, options):
         parser.error(f"the workload messages does not have the fault {min(unsupported)}")
 
 
+def check_snapshots(parser, options):
+    if not set(options.databases) <= {"postgres", "mysql"}:
+        parser.error("the workload snapshots runs only on postgres and mysql")
+    if unsupported := {fault.name for fault in options.faults} - set(SNAPSHOT_FAULTS):
+        parser.error(f"the guarantee of snapshots excludes the failover {min(unsupported)}")
+
+
 def parse_options():
     parser = argparse.ArgumentParser(prog="./dev chaos", usage="see ./dev help chaos", add_help=False)
     parser.add_argument("workload", choices=WORKLOADS)
@@ -60,6 +68,7 @@ def parse_options():
     length.add_argument("--kills", type=int)
     length.add_argument("--batches", type=parse_numbers)
     parser.add_argument("--commits", type=int, default=0)
+    parser.add_argument("--snapshots", type=int, default=0)
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
     add_list(parser, "--faults", {fault.name: fault for fault in FAULTS})
     add_list(parser, "--sdks", {sdk.name.lower(): sdk for sdk in SDKS})
@@ -75,6 +84,8 @@ def parse_options():
 
     if options.batches and options.workload != "amplify":
         parser.error("only the workload amplify has batches")
+    if options.snapshots and options.workload != "snapshots":
+        parser.error("only the workload snapshots takes snapshots")
     requested = options.faults
     options.faults = [fault for fault in requested if fault.applies_to(options)]
     if requested and not options.faults:
@@ -90,4 +101,6 @@ def parse_options():
         check_languages(parser, options)
     if options.workload == "messages":
         check_messages(parser, options)
+    if options.workload == "snapshots":
+        check_snapshots(parser, options)
     return options

@@ -6,6 +6,7 @@
 #                     frameworks: transfers through Django, FastAPI, GORM and Asio, behind a retrying proxy
 #                     languages: transfers through Java with Seata's client, C++, Go and Python, from each initiator
 #                     messages: transfers that publish messages, which two relays deliver to Kafka and over HTTP
+#                     snapshots: transfers in all SDKs and Seata XA, which the SDKs' snapshots and `vow dump` must see whole
 #                     amplify: requests that are expensive to serve, with checks of memory and CPU time
 #   --seconds S       inject faults, or send batches, for this long (default: 120)
 #   --batches LIST    instead, send only these batches of amplify, such as 3,7-9
@@ -13,6 +14,7 @@
 #   --failovers N     instead, inject faults until the databases have failed over this many times in total
 #   --kills N         instead, inject faults until this many processes other than databases have been killed
 #   --commits N       in any case, inject faults until this many operations have committed
+#   --snapshots N     in any case, inject faults until this many snapshots, and a dump for every 100, have succeeded
 #   --seed N          repeat the order of faults and operations, but not their timing (default: random)
 #   --faults LIST     worker_kill, service_kill, service_pause, leader_kill, relay_kill, relay_pause, broker_kill, restart,
 #                     and the database failovers: crash, switchover, silent, frozen, read_only, renamed, double_failover,
@@ -29,6 +31,8 @@
 # default under the first four faults. languages runs on the same two, always includes Java, and has the faults service_kill,
 # service_pause, leader_kill, restart, crash and switchover. messages runs on postgres, mysql and mariadb at a rate of 10,
 # and each of its commits publishes at least 40 messages. Only it has relays and a broker, and it lacks the fault renamed.
+# snapshots runs on postgres and mysql at a rate of 20, always includes Java, and has the faults service_kill, service_pause,
+# leader_kill and restart.
 # amplify uses no SDKs or databases, has 2 callers at a rate of 40, and injects no faults unless it is given
 # --faults leader_kill.
 # VOW_BINARY, VOW_CPP_BANK and VOW_ASIO_BANK name binaries to use instead of building them. The last line is JSON with the
@@ -48,7 +52,8 @@ needs() { [[ " $needed " == *" $1 "* ]]; } # WORKLOAD_OR_SDK_OR_DATABASE
 # These may install packages. They come first, so that sudo does not prompt after a long build.
 if [ "$needed" != amplify ]; then need_packages_of chaos; fi
 if needs frameworks; then need_packages_of chaos_frameworks; fi
-if needs languages; then need_packages_of java; fi
+if needs languages || needs snapshots; then need_packages_of java; fi
+if needs snapshots; then need_packages_of chaos_snapshots; fi
 if needs messages; then need_kafka; fi
 if needs python || needs messages; then need_python_sdk test; fi
 if needs go; then need_go; fi
@@ -56,10 +61,11 @@ if needs patroni; then need_packages_of chaos_patroni; fi
 if needs mysql; then
   need_mysql
   [ -x build/mysql/mysqld ] || die "there is no MySQL server; to run without it, pass --databases postgres,mariadb,sqlite"
+  if needs snapshots; then PATH=$PWD/build/mysql:$PATH; fi # `vow dump` needs MySQL's own mysqldump
 fi
 
 if [ -z "${VOW_BINARY:-}" ]; then build release vow; fi
-if needs languages; then build_seata_clients 2.6.0; fi
+if needs languages || needs snapshots; then build_seata_clients 2.6.0; fi
 if needs frameworks; then
   if needs cpp && [ -z "${VOW_ASIO_BANK:-}" ]; then build release bank_asio; fi
   if needs go; then go build -C examples/frameworks/gorm -o "$PWD/build/clients/bank-gorm" .; fi

@@ -4,5 +4,7 @@ from chaos.workloads.bank import Bank
 from chaos.workloads.frameworks import Frameworks
 from chaos.workloads.languages import Languages
 from chaos.workloads.messages import Messages
+from chaos.workloads.snapshots import Snapshots
 
-WORKLOADS = {"bank": Bank, "frameworks": Frameworks, "languages": Languages, "messages": Messages, "amplify": Amplify}
+WORKLOADS = {"bank": Bank, "frameworks": Frameworks, "languages": Languages, "messages": Messages,
+             "snapshots": Snapshots, "amplify": Amplify}

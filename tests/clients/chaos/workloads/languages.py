@@ -24,14 +24,7 @@ class Languages(Bank):
     def __init__(self, sandbox, options):
         super().__init__(sandbox, options)
         self.checkers = (*self.checkers, self.undo_records, row_locks)
-
-        def start_java(server):
-            database = JavaDatabase(server)
-            add_accounts(database)
-            return JavaProgram(sandbox, self.system.cluster, database, CLIENT_SETTINGS)
-
-        with ThreadPoolExecutor() as pool:
-            self._java_services = list(pool.map(start_java, self.system.servers.values()))
+        self._java_services = start_java_services(self.system)
         self._services.extend(self._java_services)
 
     def next_operation(self, chooser):
@@ -55,9 +48,7 @@ class Languages(Bank):
         else:
             services = chooser.sample(self._services, 2)
 
-        # Only transfers of the same account conflict, so one order for each account avoids deadlocks.
-        order = random.Random(account).sample(self._services, len(self._services))
-        return sorted(services, key=order.index)
+        return in_lock_order(services, self._services, account)
 
     def undo_records(self, system, history, options):
         """Tolerates those of committed transfers, because Seata's client confirms a commit before it deletes them."""
@@ -74,6 +65,23 @@ class Languages(Bank):
             "committed_by_kind": collections.Counter(sorted(operation.kind for operation in committed)),
             "committed_in_four_languages": sum(len(operation.services) == 4 for operation in committed),
             "kills_by_target": collections.Counter(sorted(injection.target for injection in history.kills()))}
+
+
+def start_java_services(system):
+    """Returns one Java bank for each server."""
+    def start(server):
+        database = JavaDatabase(server)
+        add_accounts(database)
+        return JavaProgram(system.sandbox, system.cluster, database, CLIENT_SETTINGS)
+
+    with ThreadPoolExecutor() as pool:
+        return list(pool.map(start, system.servers.values()))
+
+
+def in_lock_order(participants, services, account):
+    # Only transfers of the same account conflict, so one order for each account avoids deadlocks.
+    order = random.Random(account).sample(services, len(services))
+    return sorted(participants, key=order.index)
 
 
 def row_locks(system, history, options):
