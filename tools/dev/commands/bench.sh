@@ -5,7 +5,7 @@
 #   --seconds S   duration of each measurement
 #   --json FILE   also write the results to FILE: an object if exactly one benchmark is named, otherwise an array
 #
-# VOW_BINARY names the binary that compare, messages, sdks and seata use, instead of building it.
+# VOW_BINARY names the binary that compare, messages, sdks, seata and snapshots use, instead of building it.
 # The last line of each benchmark's output is its result as a JSON object.
 
 names=() options=() json=''
@@ -35,7 +35,7 @@ need_packages_of bench
 configure release
 mapfile -t known < <(cmake --build --preset release --target help | sed -n 's/^bench_\([a-z0-9_]*\): phony$/\1/p')
 ((${#known[@]} > 0)) || die "found no benchmark targets"
-known+=(compare messages seata sdks) # scripts, not targets
+known+=(compare messages seata sdks snapshots) # scripts, not targets
 for name in "${names[@]}"; do
   [[ " ${known[*]} " == *" $name "* ]] || usage_error "unknown benchmark '$name'; choose from: ${known[*]}"
 done
@@ -75,6 +75,7 @@ if [[ " ${names[*]} " == *" compare "* ]]; then
   need_packages_of bench_compare
   targets+=(vow_bench_tcc_load)
 fi
+if [[ " ${names[*]} " == *" snapshots "* && -z ${VOW_CPP_BANK:-} ]]; then targets+=(conformance_bank); fi
 ((${#targets[@]} == 0)) || build release "${targets[@]}" || die "cannot build the benchmarks; see the errors above"
 
 results=()
