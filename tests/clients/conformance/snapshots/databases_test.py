@@ -168,7 +168,10 @@ class Databases(SnapshotTest):
     def test_unconfirmed_seata_branch_must_not_be_prepared(self, writers, reader):
         with UnconfirmedBranch(writers.bank, writers.second.database) as branch:
             reader.resources[1].append(branch.resource)
-            self.assert_fails(reader.read(branch.count_entries, timeout_ms=4 * FAILING_TIMEOUT_MS), "VOW-5087", branch.xid)
+
+            # The long pauses of this test on the other setups can delay the first grant.
+            response = reader.read(branch.count_entries, timeout_ms=4 * FAILING_TIMEOUT_MS)
+            self.assert_fails(response, "VOW-5087", branch.xid)
 
             # A snapshot that opened before this check would lack the branch. New connections have no cached statements.
             fresh = Reader(reader.program, writers.first.database, writers.second.database)
