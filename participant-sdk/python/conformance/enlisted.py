@@ -1,4 +1,4 @@
-"""An enlisted SQLAlchemy engine with the interface of vow.postgres.Postgres, so that the scenarios can test it."""
+"""SQLAlchemy engines with the interfaces of plain drivers, so that the scenarios can test them."""
 
 import contextlib
 import functools
@@ -8,16 +8,14 @@ from typing import Any
 import vow
 
 
-class Enlisted:
-    """The database, which also serves as its own connection and cursor."""
+class Engine:
+    """A blocking or asynchronous engine, for callers on threads."""
 
-    def __init__(self, client: vow.Client, name: str, url: str, driver: str) -> None:
+    def __init__(self, client: vow.Client, url: str, driver: str) -> None:
         # Import SQLAlchemy only here, because that takes longer than the rest of the program's startup.
         from sqlalchemy import create_engine, make_url
         from sqlalchemy.ext.asyncio import create_async_engine
         from sqlalchemy.util import greenlet_spawn
-
-        from vow.sqlalchemy import enlist
 
         parsed = make_url(url)
         parsed = parsed.set(drivername=f"{parsed.drivername}+{driver}")
@@ -27,15 +25,8 @@ class Enlisted:
         self._run: Callable[[Any], Any] = lambda function: (
             client.loop.run(greenlet_spawn(function)) if is_async else function()
         )
+        self._original: Any = engine
         self._engine: Any = getattr(engine, "sync_engine", engine).execution_options(isolation_level="AUTOCOMMIT")
-        self._database = enlist(client, name, engine)
-        self.check = self._database.check
-        self.fence = self._database.fence
-
-    def connection(self) -> "Enlisted":
-        return self
-
-    cursor = connection
 
     def _call(self, function: Callable[[Any], Any]) -> Any:
         """Calls the function with a new connection of the engine."""
@@ -46,8 +37,36 @@ class Enlisted:
 
         return self._run(call)
 
-    def execute(self, statement: str) -> None:
-        self._call(lambda connection: connection.exec_driver_sql(statement, execution_options={"no_parameters": True}))
+    def execute(self, statement: str) -> object:
+        """Returns the first value of the result, if there is one."""
+
+        def execute(connection: Any) -> object:
+            result = connection.exec_driver_sql(statement, execution_options={"no_parameters": True})
+            return result.scalar() if result.returns_rows else None
+
+        return self._call(execute)
+
+    def reader(self, names: list[str]) -> vow.Reader[None]:
+        from vow.sqlalchemy import Reader
+
+        return Reader(names, self._original)
+
+
+class Enlisted(Engine):
+    """The database, which also serves as its own connection and cursor."""
+
+    def __init__(self, client: vow.Client, name: str, url: str, driver: str) -> None:
+        from vow.sqlalchemy import enlist
+
+        super().__init__(client, url, driver)
+        self._database = enlist(client, name, self._original)
+        self.check = self._database.check
+        self.fence = self._database.fence
+
+    def connection(self) -> "Enlisted":
+        return self
+
+    cursor = connection
 
     def publish(self, topic: str, key: str, payload: str | bytes, headers: dict[str, str] | None) -> str:
         return str(self._call(lambda session: self._database.publish(topic, key, payload, headers, session=session)))

@@ -14,6 +14,7 @@ from enlisted import Enlisted
 from httpx import HTTPTransport
 from opentelemetry import context, propagate, trace
 from opentelemetry.sdk.trace import TracerProvider
+from readers import Source
 from server import Server
 
 import vow
@@ -75,6 +76,7 @@ class Bank:
         )
         self.http = httpx.Client(transport=transport, timeout=None)
         self.locks: dict[str, vow.Lock] = {}
+        self.sources: dict[tuple[str, ...], Source] = {}
 
         self.transfer = self.database.tcc(
             "transfer",
@@ -182,6 +184,23 @@ class Bank:
     def outside(self, request: Json) -> Json:
         self.execute(None, request["sql"])
         return {"outcome": "committed"}
+
+    def source(self, names: list[str], url: str) -> Source:
+        key = (url, *names)
+        if key not in self.sources:
+            self.sources[key] = Source(self.client, names, url)
+        return self.sources[key]
+
+    def snapshot(self, request: Json) -> Json:
+        work = [(self.source(each["resources"], each["database"]), each["sql"]) for each in request["readers"]]
+        with self.client.snapshot(
+            *(source.reader for source, _ in work),
+            timeout=request["timeout_ms"] / 1000,
+            pause_limit=request.get("limit_ms", 500) / 1000,
+            allow_unknown=request.get("allow_unknown", False),
+        ) as view:
+            values = [[source.query(view, statement) for statement in statements] for source, statements in work]
+        return {"values": values}
 
     def start(self, request: Json) -> Json:
         return {"id": self.client.start_saga(request["saga"], request["input"], key=request["key"])}

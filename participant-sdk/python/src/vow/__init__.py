@@ -21,6 +21,7 @@ from ._errors import (
 from ._locks import Lock
 from ._propagation.routes import Request, route, trust_header
 from ._sagas import AsyncSaga, Saga, SagaStatus, UnusableOutput
+from ._snapshot import Reader, Snapshot
 from ._steps import idempotency_key
 from ._transaction.call import Call, expect, seata_calls
 from ._transaction.callbacks import after_commit
@@ -42,12 +43,14 @@ __all__ = [
     "Misuse",
     "Options",
     "OutcomeUnknown",
+    "Reader",
     "Refused",
     "Request",
     "RolledBack",
     "Saga",
     "SagaStatus",
     "ServiceError",
+    "Snapshot",
     "Transaction",
     "Unavailable",
     "UnusableOutput",

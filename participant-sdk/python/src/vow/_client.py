@@ -24,6 +24,7 @@ from ._propagation.routes import mark_wrapped
 from ._runtime import Registry, Runtime
 from ._sagas import AsyncSaga, Saga, SagaStatus
 from ._session import Settings
+from ._snapshot import Reader, SnapshotScope
 from ._steps import Step, finished
 from ._threads import EventLoop, log
 from ._transaction import CURRENT, reject_in_local
@@ -229,6 +230,17 @@ class Client:
     def serve(self, name: str, headers: Mapping[str, str], *, share: bool = False) -> Scope:
         """Returns a context manager that joins a caller's transaction. Respond with `response_headers` after it."""
         return serve(self._runtime, name, headers, share)
+
+    def snapshot(
+        self, *readers: Reader[Any], timeout: float = 30, pause_limit: float = 0.5, allow_unknown: bool = False
+    ) -> SnapshotScope:
+        """Returns a context manager, for `with` or `async with`, whose block reads the databases at one point in time.
+
+        The block sees all or none of each transaction's xa branches. Its results are valid only if it ends without an
+        error. Opening the snapshot pauses the commits on these databases for at most `pause_limit` (up to 1.5), and
+        raises Unavailable after `timeout`. `allow_unknown` accepts a name that no running service has.
+        """
+        return SnapshotScope(self, readers, timeout, pause_limit, allow_unknown)
 
     def wait_for_outcome(self, xid: str, timeout: float = 60) -> Outcome:
         """Returns "committed" or "rolled_back", or raises OutcomeUnknown."""

@@ -14,7 +14,7 @@ from ._drivers.link import C
 from ._errors import misuse
 from ._resource import Resource
 from ._threads import outlast_cancellation
-from ._transaction import CURRENT, LOCAL
+from ._transaction import CURRENT, LOCAL, reject_in_snapshot
 
 ToThread = Callable[[Callable[[], C]], Awaitable[C]]
 
@@ -68,6 +68,7 @@ class LocalScope(Generic[C]):
 
 @contextlib.contextmanager
 def _local_transaction(resource: Resource[C]) -> Iterator[C]:
+    reject_in_snapshot("a local transaction")
     if attempt := CURRENT.get():
         remedy = "remove local() to join the transaction, or commit separately in vow.without_transaction()"
         error = misuse(f"cannot begin a local transaction of {resource.name} in a transaction", remedy)

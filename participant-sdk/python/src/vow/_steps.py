@@ -32,6 +32,10 @@ def idempotency_key() -> str:
     raise misuse("no saga step is running", "call idempotency_key() in a step or a compensation")
 
 
+def in_step() -> bool:
+    return _RUNNING.get(None) is not None
+
+
 def finished(result: T) -> T:
     """Rejects a result whose work has yet to run, because the function would only appear to have succeeded."""
     if isinstance(result, Awaitable | Generator | AsyncGenerator):

@@ -1,7 +1,8 @@
 """The interface by which a database library joins transactions with the application's own connections.
 
 vow.sqlalchemy and vow.django use nothing else. An adapter lends connections to Vow. Whenever its library wants a
-connection in a transaction, step or TCC callback, the adapter gives it a Session instead.
+connection in a transaction, step or TCC callback, the adapter gives it a Session instead. In a snapshot, it
+gives it a SnapshotSession.
 """
 
 from __future__ import annotations
@@ -20,24 +21,31 @@ from ._client import Client
 from ._database import Database
 from ._drivers import link_type
 from ._drivers.bridge import Runner, run_on
-from ._drivers.link import REQUEST_TIMEOUT, Link, LinkOptions
-from ._errors import Error, fail, misuse, transaction_finished
+from ._drivers.link import READER_OPTIONS, REQUEST_TIMEOUT, Link, LinkOptions
+from ._errors import Error, Misuse, fail, misuse, transaction_finished
 from ._messages import Headers, Key, Payload
 from ._resource import Resource, Work
 from ._resource.pools import PoolTimeout
 from ._resource.savepoint import is_write
+from ._snapshot import Names, Reader, Reading, Retry, Snapshot
 from ._threads import EventLoop, spawn
-from ._transaction import CURRENT, LOCAL, current_attempt, essential, prevent_commit, without_transaction
+from ._transaction import CURRENT, LOCAL, SNAPSHOT, current_attempt, essential, prevent_commit, without_transaction
 from ._transaction.attempt import Watcher
 
 __all__ = [
     "Adapter",
+    "AdapterReader",
     "Cursor",
     "EnlistedDatabase",
     "Loan",
+    "Names",
     "PoolTimeout",
+    "Reading",
     "Session",
+    "Snapshot",
+    "SnapshotSession",
     "Watcher",
+    "current_snapshot",
     "essential",
     "in_transaction",
     "reject",
@@ -99,6 +107,11 @@ class Adapter(ABC):
 def in_transaction() -> bool:
     """Returns true in a transaction, in local(), and in a step or TCC callback of a database."""
     return CURRENT.get() is not None or bool(LOCAL.get())
+
+
+def current_snapshot() -> Snapshot | None:
+    """Returns the snapshot in whose block the caller runs."""
+    return SNAPSHOT.get()
 
 
 def watcher(kind: type[W]) -> W | None:
@@ -316,13 +329,66 @@ class Session:
             reject(misuse(message, "use one loop in a process, and call Client.start() on it"))
 
 
+class AdapterReader(Reader[None]):
+    """A reader whose connections belong to the application. Snapshot.find() returns its transaction for `key`."""
+
+    def __init__(self, names: Names, adapter: Adapter, key: object) -> None:
+        try:
+            is_async = link_type(adapter.driver).IS_ASYNC
+        except Misuse:
+            remedy = "use a driver that Vow can enlist, or the Reader of vow.postgres, vow.mysql or vow.sqlite"
+            raise fail("snapshot_rejected", f"the driver '{adapter.driver}' is not supported", remedy) from None
+
+        def borrow(client: Client) -> tuple[Link[Any], Callable[[bool], None]]:
+            try:
+                return _Source(client, adapter, READER_OPTIONS).borrow()
+            except PoolTimeout as error:
+                raise Retry(f"{self.name}: {error}") from error
+
+        super().__init__(names, borrow, key, adapter.suspend if is_async else None)
+
+
+class SnapshotSession:
+    """A DB-API connection for one of the library's sessions in a snapshot. All of them share one real connection.
+
+    Other attributes are those of the real connection.
+    """
+
+    def __init__(self, reading: Reading[Any]) -> None:
+        self.dbapi_connection = reading.link.cursor_source
+        self._reading = reading
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.dbapi_connection, name)
+
+    def cursor(self, *arguments: Any, **options: Any) -> Cursor:
+        """Returns a cursor, which must fetch its rows when it executes, because the connection is shared."""
+        self._reading.check_usable()
+        return Cursor(self, self.dbapi_connection.cursor(*arguments, **options))
+
+    def execute(self, *arguments: Any, **options: Any) -> Any:
+        """Executes a statement with a new cursor, as the connections of psycopg do."""
+        return self.cursor().execute(*arguments, **options)
+
+    def close(self) -> None:
+        """Does nothing. The session has no writes, and the snapshot lasts until the end of its block."""
+
+    commit = rollback = terminate = close
+
+    def run(self, statement: object, execute: Callable[[], T]) -> T:
+        return self._reading.guarded(lambda _: execute(), statement)
+
+    def run_if_live(self, function: Callable[[], object]) -> None:
+        self._reading.run_if_usable(function)
+
+
 class Cursor:
     """A DB-API cursor whose statements belong to a session."""
 
-    session: Session
+    session: Session | SnapshotSession
     _cursor: Any
 
-    def __init__(self, session: Session, cursor: Any) -> None:
+    def __init__(self, session: Session | SnapshotSession, cursor: Any) -> None:
         self.__dict__.update(session=session, _cursor=cursor)
 
     def __getattr__(self, name: str) -> Any:
@@ -342,7 +408,7 @@ class Cursor:
         self.close()
 
     @property
-    def connection(self) -> Session:
+    def connection(self) -> Session | SnapshotSession:
         """The session, because a commit of the driver's connection would end the branch."""
         return self.session
 

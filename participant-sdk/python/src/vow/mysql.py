@@ -11,17 +11,30 @@ import pymysql
 
 from ._client import Client
 from ._database import DriverDatabase
-from ._drivers.link import REQUEST_TIMEOUT, LinkOptions
+from ._drivers.link import READER_OPTIONS, REQUEST_TIMEOUT, LinkOptions
 from ._drivers.pymysql import PyMySQLLink
 from ._errors import misuse
 from ._resource import Resource
+from ._snapshot import DriverReader, Names
 
-__all__ = ["MySQL"]
+__all__ = ["MySQL", "Reader"]
 
 if TYPE_CHECKING:
     Connection = pymysql.Connection[Any]
 else:
     Connection = pymysql.Connection
+
+
+def _arguments(name: Names, url: str, options: dict[str, Any]) -> dict[str, Any]:
+    """Returns the arguments of pymysql.connect()."""
+    parts = urlsplit(url)
+    texts = {"user": parts.username, "password": parts.password, "database": parts.path[1:]}
+    address = {"host": parts.hostname, "port": parts.port or 3306}
+    options = {**address, **{key: unquote(text) for key, text in texts.items() if text}, **options}
+    if parts.query or not options.get("database"):
+        remedy = "use mysql://USER:PASSWORD@HOST:PORT/DATABASE, and pass other options as keyword arguments"
+        raise misuse(f"the URL of {name} has a query or no database", remedy)
+    return {**options, "autocommit": True}
 
 
 def _connect(options: dict[str, Any], link_options: LinkOptions) -> PyMySQLLink:
@@ -55,14 +68,16 @@ class MySQL(DriverDatabase[Connection]):
         ignored_findings: Collection[str] = (),
         **options: Any,
     ) -> None:
-        parts = urlsplit(url)
-        texts = {"user": parts.username, "password": parts.password, "database": parts.path[1:]}
-        address = {"host": parts.hostname, "port": parts.port or 3306}
-        options = {**address, **{key: unquote(text) for key, text in texts.items() if text}, **options}
-        if parts.query or not options.get("database"):
-            remedy = "use mysql://USER:PASSWORD@HOST:PORT/DATABASE, and pass other options as keyword arguments"
-            raise misuse(f"the URL of {name} has a query or no database", remedy)
-
         link_options = LinkOptions(lock_timeout, ignored_findings=ignored_findings)
-        connect = functools.partial(_connect, {**options, "autocommit": True}, link_options)
+        connect = functools.partial(_connect, _arguments(name, url, options), link_options)
         super().__init__(Resource(client, name, PyMySQLLink, connect, max_connections, pool_timeout))
+
+
+class Reader(DriverReader[Connection]):
+    """A MySQL or MariaDB database for Client.snapshot(), which opens one connection to it.
+
+    `names` are all resource names under which services write to the database. The other arguments are as for MySQL.
+    """
+
+    def __init__(self, names: Names, url: str = "", **options: Any) -> None:
+        super().__init__(names, functools.partial(_connect, _arguments(names, url, options), READER_OPTIONS))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Callable
 from typing import Any, Literal
 
@@ -10,14 +11,25 @@ from psycopg.conninfo import conninfo_to_dict
 
 from ._client import Client
 from ._database import DriverDatabase
-from ._drivers.link import REQUEST_TIMEOUT, LinkOptions
+from ._drivers.link import READER_OPTIONS, REQUEST_TIMEOUT, LinkOptions
 from ._drivers.psycopg import PsycopgLink
 from ._resource import Resource
+from ._snapshot import DriverReader, Names
 
-__all__ = ["Postgres"]
+__all__ = ["Postgres", "Reader"]
 
 Connection = psycopg.Connection[Any]
 Isolation = Literal["read committed", "repeatable read", "serializable"]
+
+
+def _connect(conninfo: str | Callable[[], str], options: dict[str, Any], link_options: LinkOptions) -> PsycopgLink:
+    text = conninfo if isinstance(conninfo, str) else conninfo()
+    try:
+        defaults = {} if "connect_timeout" in conninfo_to_dict(text) else {"connect_timeout": REQUEST_TIMEOUT}
+        connection = psycopg.connect(text, **{**defaults, **options, "autocommit": True})
+    except psycopg.Error as error:
+        raise PsycopgLink.connect_error(error) from error
+    return PsycopgLink(connection, link_options)
 
 
 class Postgres(DriverDatabase[Connection]):
@@ -41,14 +53,17 @@ class Postgres(DriverDatabase[Connection]):
         **options: Any,
     ) -> None:
         link_options = LinkOptions(lock_timeout, isolation, allow_non_durable)
-
-        def connect() -> PsycopgLink:
-            text = conninfo if isinstance(conninfo, str) else conninfo()
-            try:
-                defaults = {} if "connect_timeout" in conninfo_to_dict(text) else {"connect_timeout": REQUEST_TIMEOUT}
-                connection = psycopg.connect(text, **{**defaults, **options, "autocommit": True})
-            except psycopg.Error as error:
-                raise PsycopgLink.connect_error(error) from error
-            return PsycopgLink(connection, link_options)
-
+        connect = functools.partial(_connect, conninfo, options, link_options)
         super().__init__(Resource(client, name, PsycopgLink, connect, max_connections, pool_timeout))
+
+
+class Reader(DriverReader[Connection]):
+    """A PostgreSQL database for Client.snapshot(), which opens one connection to it.
+
+    `names` are all resource names under which services write to the database. The other arguments are as for Postgres.
+    """
+
+    def __init__(self, names: Names, conninfo: str | Callable[[], str] = "", **options: Any) -> None:
+        # Prepare no statements, which would outlive the connection behind a pooler.
+        options = {"prepare_threshold": None, **options}
+        super().__init__(names, functools.partial(_connect, conninfo, options, READER_OPTIONS))

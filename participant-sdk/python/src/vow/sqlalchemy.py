@@ -1,7 +1,7 @@
-"""SQLAlchemy engines that take part in Vow's transactions.
+"""SQLAlchemy engines that take part in Vow's transactions and snapshots.
 
 Importing this module makes SQLAlchemy reject, in a transaction, the statements of all engines that are neither
-enlisted nor exempt.
+enlisted nor exempt. In a snapshot, it rejects those of all engines that are neither its readers nor exempt.
 """
 
 from __future__ import annotations
@@ -33,11 +33,17 @@ from ._errors import fail, misuse
 from ._messages import Headers, Key, Payload
 from .adapter import (
     Adapter,
+    AdapterReader,
     Cursor,
     EnlistedDatabase,
     Loan,
+    Names,
     PoolTimeout,
+    Reading,
     Session,
+    Snapshot,
+    SnapshotSession,
+    current_snapshot,
     essential,
     in_transaction,
     reject,
@@ -51,14 +57,18 @@ if TYPE_CHECKING:
     _Writer = orm.Session | orm.scoped_session[Any] | Connection
     _AsyncWriter = AsyncSession | async_scoped_session[Any] | AsyncConnection
 
-__all__ = ["EnlistedEngine", "enlist", "exempt"]
+__all__ = ["EnlistedEngine", "Reader", "enlist", "exempt"]
 
 T = TypeVar("T")
 _ROLLED_BACK = "vow_rolled_back"  # marks an object whose insert was rolled back after the commit of its session
+_SNAPSHOT = "vow_snapshot"  # marks a session with the ID of the snapshot that it has last read
 
 # The database of each enlisted engine, or None for an exempt one. The key is the dialect, because the copies that
 # Engine.execution_options() returns share it.
 _declared: weakref.WeakKeyDictionary[Dialect, EnlistedDatabase | None] = weakref.WeakKeyDictionary()
+
+# The dialects of the engines that have an _Interceptor.
+_intercepted: weakref.WeakSet[Dialect] = weakref.WeakSet()
 
 # The sessions of Vow on which each outermost transaction of the ORM has called publish() or once().
 _publishers: weakref.WeakKeyDictionary[orm.SessionTransaction, set[Session]] = weakref.WeakKeyDictionary()
@@ -93,21 +103,37 @@ def enlist(
     )
 
     _declared[engine.dialect] = database
-    _Interceptor(engine, database)
+    _intercept_once(engine)
     return database
 
 
 def exempt(engine: Engine | AsyncEngine) -> None:
-    """Lets the engine run statements during transactions. They commit by themselves, and again in each retry."""
+    """Lets the engine run statements in transactions and snapshots. They commit alone, and again in each retry."""
     _declared[_undeclared(engine).dialect] = None
+
+
+class Reader(AdapterReader):
+    """An engine for Client.snapshot(). Inside the block, its sessions and connections read the snapshot.
+
+    `names` are all resource names under which services write to the database. The engine need not be enlisted. Each
+    snapshot takes one connection from its pool.
+    """
+
+    def __init__(self, names: Names, engine: Engine | AsyncEngine) -> None:
+        engine = _blocking(engine)
+        super().__init__(names, _adapter_of(engine), key=engine.dialect)
+
+        if isinstance(engine.pool, StaticPool | SingletonThreadPool):
+            problem = f"with {type(engine.pool).__name__}, other work would share the connection of {self.name}"
+            raise fail("snapshot_rejected", problem, "use the default pool, or NullPool")
+        _intercept_once(engine)
 
 
 class EnlistedEngine(EnlistedDatabase):
     """The database of an enlisted engine, as enlist() returns it."""
 
     def __init__(self, client: Client, name: str, engine: Engine, **options: Any) -> None:
-        adapter = _AsyncAdapter(engine) if engine.dialect.is_async else _Adapter(engine)
-        super().__init__(client, name, adapter, **options)
+        super().__init__(client, name, _adapter_of(engine), **options)
         self._engine = engine
 
     @overload
@@ -193,21 +219,41 @@ def _withdraw_messages(session: orm.Session, transaction: orm.SessionTransaction
         Session.rollback(publisher)
 
 
-def _undeclared(engine: Engine | AsyncEngine) -> Engine:
+def _blocking(engine: Engine | AsyncEngine) -> Engine:
     """Returns the blocking engine, which an asynchronous one wraps."""
-    blocking = engine if isinstance(engine, Engine) else engine.sync_engine
+    return engine if isinstance(engine, Engine) else engine.sync_engine
+
+
+def _undeclared(engine: Engine | AsyncEngine) -> Engine:
+    blocking = _blocking(engine)
     if blocking.dialect in _declared:
         raise misuse(f"{blocking!r} is already enlisted or exempt", "declare each engine once")
     return blocking
 
 
 def _check_statement(cursor: object, *arguments: Any) -> None:
-    """Rejects a statement that would commit outside the current transaction."""
-    if not in_transaction() or isinstance(cursor, Cursor):
+    """Rejects a statement that would commit outside the current transaction, or read outside the current snapshot."""
+    if isinstance(cursor, Cursor):
         return
 
     # The last argument is the execution context. A column's default is evaluated with that of its statement.
     context = arguments[-1]
+    if in_transaction():
+        _check_in_transaction(context)
+    elif snapshot := current_snapshot():
+        _check_in_snapshot(snapshot, context)
+
+
+def _check_in_snapshot(snapshot: Snapshot, context: Any) -> None:
+    is_exempt = context.dialect in _declared and _declared[context.dialect] is None
+    if snapshot.find(context.dialect):
+        snapshot.reject_read(repr(context.engine.url), "open sessions and connections inside the snapshot's block")
+    if not is_exempt:
+        remedy = "add the engine's vow.sqlalchemy.Reader, or use it in vow.without_transaction()"
+        snapshot.reject_read(repr(context.engine.url), remedy)
+
+
+def _check_in_transaction(context: Any) -> None:
     if context.dialect not in _declared:
         remedy = "pass the engine to vow.sqlalchemy.enlist(), or to exempt() if it may commit separately"
         reject_unenlisted(repr(context.engine.url), remedy)
@@ -267,6 +313,21 @@ def _watch_session(session: orm.Session, *_: object) -> None:
         unit.sessions.add(session)
 
 
+@event.listens_for(orm.Session, "after_begin")
+def _check_objects(session: orm.Session, transaction: orm.SessionTransaction, connection: Connection) -> None:
+    """Rejects a session that takes objects into or out of a snapshot, because it would mix two points in time."""
+    snapshot = current_snapshot()
+    if snapshot is None:
+        if _SNAPSHOT in session.info and len(session.identity_map):
+            remedy = "load all attributes inside the snapshot's block, and close the session there"
+            raise misuse("the session has objects from a snapshot, and would now read outside it", remedy)
+        session.info.pop(_SNAPSHOT, None)
+    elif snapshot.find(connection.dialect):
+        if session.info.get(_SNAPSHOT) != snapshot.id and len(session.identity_map):
+            snapshot.reject_read("objects that a session has loaded", "open a new session inside the snapshot's block")
+        session.info[_SNAPSHOT] = snapshot.id
+
+
 @event.listens_for(orm.Session, "before_attach", raw=True)
 def _watch_object(session: orm.Session, state: orm.InstanceState[Any]) -> None:
     if unit := watcher(_UnitOfWork):
@@ -292,24 +353,40 @@ def _configured_isolation(dialect: Dialect) -> str | None:
     return level and level.replace("_", " ").upper()
 
 
-class _Interceptor:
-    """The hooks that give an engine sessions in place of its connections during a transaction."""
+def _intercept_once(engine: Engine) -> None:
+    if engine.dialect not in _intercepted:
+        _intercepted.add(engine.dialect)
+        _Interceptor(engine)
 
-    def __init__(self, engine: Engine, database: EnlistedDatabase) -> None:
+
+class _Interceptor:
+    """The hooks that give an engine sessions in place of its connections during a transaction or snapshot."""
+
+    def __init__(self, engine: Engine) -> None:
         self._dialect = engine.dialect
-        self._database = database
         self._sessions = NullPool(self._new_session, dialect=engine.dialect)
         self._intercept(engine.pool)
 
         self._set_real_isolation = engine.dialect.set_isolation_level
         engine.dialect.set_isolation_level = self._set_isolation  # type: ignore[method-assign]
 
+    @property
+    def _joined(self) -> EnlistedDatabase | None:
+        """The engine's database, if it is enlisted and the caller is in a transaction."""
+        return _declared.get(self._dialect) if in_transaction() else None
+
+    @property
+    def _reading(self) -> Reading[Any] | None:
+        """The engine's part of the caller's snapshot."""
+        snapshot = current_snapshot()
+        return snapshot.find(self._dialect) if snapshot else None
+
     def _intercept(self, pool: Pool) -> Pool:
         connect = pool.connect
         recreate = pool.recreate
 
         def connect_or_join() -> PoolProxiedConnection:
-            if in_transaction():
+            if self._joined or self._reading:
                 return self._join()
 
             # Refer to the connection weakly, so that an abandoned one still returns to the pool immediately.
@@ -322,14 +399,16 @@ class _Interceptor:
         return pool
 
     def _commit_unless_in_transaction(self, connection: Any) -> None:
-        if in_transaction():
+        if database := self._joined:
             # SQLAlchemy assumes that a failed commit has ended the work, and would return it to the pool.
             connection.dbapi_connection.rollback()
-            self._database.reject_earlier_session()
+            database.reject_earlier_session()
         connection.dbapi_connection.commit()
 
     def _new_session(self) -> Any:
-        return self._database.session(autocommit=_configured_isolation(self._dialect) == "AUTOCOMMIT")
+        if database := self._joined:
+            return database.session(autocommit=_configured_isolation(self._dialect) == "AUTOCOMMIT")
+        return SnapshotSession(cast(Reading[Any], self._reading))
 
     def _join(self) -> PoolProxiedConnection:
         connection = self._sessions.connect()
@@ -338,14 +417,17 @@ class _Interceptor:
         session.cursor = functools.partial(self._client_side_cursor, session)
         return connection
 
-    def _client_side_cursor(self, session: Session, *arguments: Any, **options: Any) -> Cursor:
+    def _client_side_cursor(self, session: Any, *arguments: Any, **options: Any) -> Cursor:
         """Drops the arguments with which the dialects request a cursor that would occupy the shared connection."""
         streaming = getattr(self._dialect, "_sscursor", None)
         arguments = tuple(value for value in arguments if not isinstance(value, str) and value is not streaming)
         options = {key: value for key, value in options.items() if key not in ("name", "server_side")}
-        return Session.cursor(session, *arguments, **options)
+        cursor: Cursor = type(session).cursor(session, *arguments, **options)
+        return cursor
 
     def _set_isolation(self, dbapi_connection: Any, level: Any) -> None:
+        if isinstance(dbapi_connection, SnapshotSession):  # which has the snapshot's level
+            return
         if not isinstance(dbapi_connection, Session):
             self._set_real_isolation(dbapi_connection, level)
             return
@@ -353,8 +435,13 @@ class _Interceptor:
         # The transaction has begun with the engine's level.
         dbapi_connection.autocommit = level == "AUTOCOMMIT"
         if level not in ("AUTOCOMMIT", _configured_isolation(self._dialect) or self._dialect.default_isolation_level):
-            message = f"cannot change the isolation level of {self._database.name} in a transaction"
+            database = cast(EnlistedDatabase, _declared[self._dialect])
+            message = f"cannot change the isolation level of {database.name} in a transaction"
             reject(misuse(message, "pass isolation_level to create_engine()"))
+
+
+def _adapter_of(engine: Engine) -> Adapter:
+    return _AsyncAdapter(engine) if engine.dialect.is_async else _Adapter(engine)
 
 
 class _Adapter(Adapter):

@@ -1,4 +1,4 @@
-"""SQLite through the standard library, for tcc actions, saga steps, fences and once()."""
+"""SQLite through the standard library, for tcc actions, saga steps, fences, once() and snapshots."""
 
 from __future__ import annotations
 
@@ -8,18 +8,20 @@ import inspect
 import os
 import sqlite3
 from collections.abc import Sequence
+from pathlib import Path
 from typing import Any
 
 from ._client import Client
 from ._database import DriverDatabase
-from ._drivers.link import Fault, Handle, Link, LinkOptions
+from ._drivers.link import READER_OPTIONS, Fault, Handle, Link, LinkOptions
 from ._errors import Error, fail
 from ._messages import Headers, Key, Payload
 from ._names import Preparation
 from ._resource import Resource, Work
+from ._snapshot import DriverReader, Names, Reading
 from ._transaction import essential
 
-__all__ = ["SQLite"]
+__all__ = ["Reader", "SQLite"]
 
 _TABLES = {
     "vow_branch": """CREATE TABLE IF NOT EXISTS main.vow_branch(xid TEXT NOT NULL, branch TEXT NOT NULL,
@@ -41,7 +43,7 @@ class _Handle(Handle):
 
     _target: Any
 
-    def __init__(self, work: Work[Any], target: object = None) -> None:
+    def __init__(self, work: Work[Any] | Reading[Any], target: object = None) -> None:
         object.__setattr__(self, "_work", work)
         object.__setattr__(self, "_target", target or work.link.connection)
 
@@ -84,10 +86,11 @@ class _Link(Link[sqlite3.Connection]):
     IS_SERVER = False
     RETENTION_MS = 24 * 3_600_000
 
-    def __init__(self, path: str, lock_timeout: float) -> None:
+    def __init__(self, path: str, lock_timeout: float, read_only: bool = False) -> None:
         self._path = path
+        name = f"{Path(path).as_uri()}?mode=ro" if read_only else path
         try:
-            connection = sqlite3.connect(path, lock_timeout, isolation_level=None, check_same_thread=False)
+            connection = sqlite3.connect(name, lock_timeout, isolation_level=None, check_same_thread=False, uri=True)
         except sqlite3.Error as error:
             raise fail("sqlite.cannot_use", path, error) from error
         super().__init__(connection, LinkOptions(lock_timeout))
@@ -173,6 +176,13 @@ class _Link(Link[sqlite3.Connection]):
     def roll_back(self, preparation: Preparation | None) -> None:
         self.query("ROLLBACK")
 
+    def begin_snapshot(self) -> None:
+        self.query("BEGIN")
+
+    def open_snapshot(self) -> bool:
+        self.query("SELECT count(*) FROM sqlite_master")
+        return True
+
     def close_driver(self) -> None:
         self.connection.close()
 
@@ -214,3 +224,14 @@ class SQLite(DriverDatabase[sqlite3.Connection]):
     def _after_fork(self) -> None:
         while self._forking:
             self._resource.pools.work.release(self._forking.pop(), reuse=False)
+
+
+class Reader(DriverReader[sqlite3.Connection]):
+    """A SQLite file for Client.snapshot(), which opens it read-only.
+
+    `names` are all resource names under which services write to the file.
+    """
+
+    def __init__(self, names: Names, path: str | os.PathLike[str]) -> None:
+        connect = functools.partial(_Link, os.path.abspath(path), READER_OPTIONS.lock_timeout, read_only=True)
+        super().__init__(names, connect)

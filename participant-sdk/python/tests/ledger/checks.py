@@ -1,7 +1,7 @@
 import asyncio
 import contextlib
 
-from asgiref.sync import async_to_sync
+from asgiref.sync import async_to_sync, sync_to_async
 from django.core.exceptions import SynchronousOnlyOperation
 from django.core.signals import request_finished
 from django.db import IntegrityError, connection, connections, transaction
@@ -271,3 +271,53 @@ class BackendTest(TransactionTestCase):
             with client.transaction():
                 reserve(10)
         self.assertEqual((states, committed, balances()), (["compensated", "completed"], [1], [89, 110]))
+
+
+class SnapshotTest(TransactionTestCase):
+    databases = "__all__"
+
+    def setUp(self):
+        Account.objects.bulk_create([Account(1, 100), Account(2, 100)])
+
+    def snapshot(self):
+        return client.snapshot(vow.django.Reader(database.name), allow_unknown=True)
+
+    def credit(self):
+        with vow.without_transaction():
+            add(1, 10)
+
+    def test_queries_read_the_snapshot(self):
+        async def report():
+            async with self.snapshot():
+                await sync_to_async(self.credit)()
+                return (await Account.objects.aget(id=1)).balance
+
+        with self.snapshot():
+            self.credit()
+            with transaction.atomic():
+                self.assertEqual(balances(), [100, 100])
+            connection.close()
+            self.assertEqual([account.balance for account in Account.objects.iterator(1)], [100, 100])
+
+        self.assertEqual(async_to_sync(report)(), 110)
+        self.assertEqual(balances(), [120, 100])
+
+    def test_lazy_queries_fail_after_the_block(self):
+        with self.snapshot():
+            lazy = Account.objects.all()
+            loaded = Account.objects.only("id").order_by("id")
+            account, _ = loaded
+
+        self.assertEqual(len(loaded), 2)
+        for read in (lazy.count, lambda: list(lazy.filter(id=1)), lambda: account.balance):
+            self.assertRaisesRegex(vow.Misuse, "outside the snapshot", read)
+
+    def test_other_connections_fail_in_the_block(self):
+        for alias, remedy in (("default", "create cursors inside"), ("other", "add its vow.django.Reader")):
+            with (
+                connections[alias].cursor() as cursor,
+                self.assertRaisesRegex(vow.Misuse, remedy),
+                self.snapshot(),
+                contextlib.suppress(vow.Misuse),
+            ):
+                cursor.execute("select 1")

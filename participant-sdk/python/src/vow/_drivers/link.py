@@ -11,7 +11,7 @@ import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, NamedTuple, TypeVar
 
 from .._errors import Error, fail, misuse
 from .._messages import Message
@@ -21,12 +21,14 @@ if TYPE_CHECKING:
     from asyncio import AbstractEventLoop
 
     from .._resource.work import Work
+    from .._snapshot import Reading
     from .bridge import Runner
 
 C = TypeVar("C")
 Fault = Literal["lost", "read_only", "lock_timeout", "conflict"]
 
 REQUEST_TIMEOUT = 5
+SEATA_FORMAT_ID = 9752
 OUTBOX_COLUMNS = "id, topic, message_key, payload, headers, xid, created_at"
 _TCP_OPTIONS = {"TCP_USER_TIMEOUT": 5000, "TCP_KEEPIDLE": 2, "TCP_KEEPINTVL": 1}
 
@@ -37,6 +39,20 @@ class LinkOptions:
     isolation: str | None = None
     allow_non_durable: bool = False
     ignored_findings: Collection[str] = ()
+
+
+READER_OPTIONS = LinkOptions(lock_timeout=60)  # a reader waits only for the locks of DDL
+
+
+class SeataBranch(NamedTuple):
+    """An XA branch of a Seata client. The xid is the global part of its XA ID."""
+
+    xid: str
+    branch_id: int
+
+    @property
+    def qualifier(self) -> str:
+        return f"-{self.branch_id}"
 
 
 class Rejection(Exception):
@@ -54,12 +70,12 @@ class Handle:
     """The base class of the application's view of a pooled connection, which is valid for one transaction.
 
     A subclass also derives from the driver's class, shares the state of the connection, and passes each statement
-    through Work.guarded(). Cursors refer to the handle, so they are revoked with it.
+    through guarded() of its work or snapshot. Cursors refer to the handle, so they are revoked with it.
     """
 
     __slots__ = ("_work",)
 
-    def __init__(self, work: Work[Any]) -> None:
+    def __init__(self, work: Work[Any] | Reading[Any]) -> None:
         self._work = work
         self.__dict__ = work.link.connection.__dict__  # type: ignore[misc]
 
@@ -71,7 +87,7 @@ class Handle:
             self._work.fail(error)
 
     def commit(self) -> None:
-        raise misuse("cannot commit a connection that belongs to Vow", "remove the call; Vow commits at the end")
+        raise misuse("cannot commit a connection that belongs to Vow", "remove the call; Vow ends the transaction")
 
     def rollback(self) -> None:
         error = misuse("cannot roll back or close a connection that belongs to Vow", "raise an exception instead")
@@ -305,4 +321,28 @@ class Link(ABC, Generic[C]):
 
     def list_prepared(self) -> list[tuple[str, int | None]]:
         """Returns the names of the prepared branches, with their ages in milliseconds if the server knows them."""
+        return []
+
+    @abstractmethod
+    def begin_snapshot(self) -> None:
+        """Prepares a read-only transaction, without taking its snapshot."""
+
+    @abstractmethod
+    def open_snapshot(self) -> bool:
+        """Takes the snapshot. Returns false if the server is a standby or read-only."""
+
+    def mark_snapshot(self) -> None:
+        """Leaves a mark that ends with the transaction."""
+        self.send("SAVEPOINT vow_snapshot")
+
+    def check_snapshot(self) -> None:
+        """Raises the driver's error if the mark is gone."""
+        self.send("RELEASE SAVEPOINT vow_snapshot")
+
+    def bypasses_snapshot(self, statement: object) -> bool:
+        """Returns true for SQL that the server accepts in a snapshot, but executes on the latest rows."""
+        return False
+
+    def find_prepared(self, branches: Sequence[SeataBranch]) -> list[SeataBranch]:
+        """Returns those of the branches that the server lists as prepared."""
         return []

@@ -13,7 +13,7 @@ from .._catalog import ERRORS
 from .._errors import Error, fail, misuse
 from .._messages import Message
 from .._names import Preparation
-from .link import OUTBOX_COLUMNS, C, Fault, Link, Rejection
+from .link import OUTBOX_COLUMNS, SEATA_FORMAT_ID, C, Fault, Link, Rejection, SeataBranch
 
 SERVER_GONE = 2006
 _BAD_NULL = 1048
@@ -33,6 +33,10 @@ _FAULTS: dict[str, Fault] = {_ERRORS[SERVER_GONE]: "lost", _ERRORS[_READ_ONLY]: 
 _APPLICATION_ERRORS = {1048, 1062, 1792, 1213, 3101, *range(1397, 1403), 1440, 1613, 1614}
 _SETTINGS = ("version", "wsrep_on", "read_only", "super_read_only", "innodb_flush_log_at_trx_commit")
 _CHANGED_SETTINGS = ("autocommit", "innodb_lock_wait_timeout", "lock_wait_timeout")
+# A shared locking clause at the end of a query or subquery. A read-only transaction rejects only FOR UPDATE.
+_LOCKING_READ = re.compile(
+    r"\b(for\s+share|lock\s+in\s+share\s+mode)(\s+(of|nowait|wait|skip)\b[\w`., ]*)?\s*([);]|$)", re.IGNORECASE
+)
 _ASCII = "CHARACTER SET ascii COLLATE ascii_bin NOT NULL"
 _TABLES = {
     "vow_branch": f"""xid CHAR(40) {_ASCII}, branch VARCHAR(10) {_ASCII}, nonce BIGINT UNSIGNED NOT NULL,
@@ -64,6 +68,10 @@ def _xa(preparation: Preparation) -> str:
 def _binary(value: bytes) -> str:
     """Returns a literal that is independent of the connection's character set and of the driver's escaping."""
     return f"X'{value.hex()}'"
+
+
+def _text(value: str | bytes) -> str:
+    return value if isinstance(value, str) else value.decode(errors="replace")
 
 
 def _number(error: BaseException) -> int:
@@ -342,7 +350,21 @@ class MySQLLink(Link[C]):
     def list_prepared(self) -> list[tuple[str, int | None]]:
         rows = self.query("XA RECOVER")
         names = [data for format_id, _, bqual_length, data in rows if format_id == _FORMAT_ID and not bqual_length]
-        return [(name if isinstance(name, str) else name.decode(errors="replace"), None) for name in names]
+        return [(_text(name), None) for name in names]
+
+    def begin_snapshot(self) -> None:
+        self.send("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY")
+
+    def open_snapshot(self) -> bool:
+        self.send("START TRANSACTION WITH CONSISTENT SNAPSHOT")
+        return bool(self.query("SELECT NOT @@global.read_only LIMIT 1")[0][0])
+
+    def bypasses_snapshot(self, statement: object) -> bool:
+        return isinstance(statement, str | bytes) and bool(_LOCKING_READ.search(_text(statement)))
+
+    def find_prepared(self, branches: Sequence[SeataBranch]) -> list[SeataBranch]:
+        prepared = {_text(data) for format_id, _, _, data in self.query("XA RECOVER") if format_id == SEATA_FORMAT_ID}
+        return [branch for branch in branches if branch.xid + branch.qualifier in prepared]
 
     def close_driver(self) -> None:
         self._driver.close()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import math
 from abc import abstractmethod
 from collections.abc import Sequence
@@ -10,7 +11,7 @@ from typing import Any
 from .._errors import Error, fail
 from .._messages import Message
 from .._names import Preparation
-from .link import OUTBOX_COLUMNS, C, Fault, Link, Rejection
+from .link import OUTBOX_COLUMNS, SEATA_FORMAT_ID, C, Fault, Link, Rejection, SeataBranch
 
 CANCELLED_WAIT = "SyncRepWaitForLSN"  # the source of the notice about a cancelled wait for the standbys
 CONNECTION_FAILURE = "08006"
@@ -132,6 +133,12 @@ def _may_have_succeeded(error: Exception) -> bool:
 def _has_lost_nonce(error: Exception) -> bool:
     state = _state(error)
     return state == _INVALID_TEXT or (state == _UNDEFINED_OBJECT and "vow.nonce" in str(error))
+
+
+def _gid(branch: SeataBranch) -> str:
+    """Returns the name under which the JDBC driver prepares the branch."""
+    xid, qualifier = (base64.b64encode(part.encode()).decode() for part in (branch.xid, branch.qualifier))
+    return f"{SEATA_FORMAT_ID}_{xid}_{qualifier}"
 
 
 class PostgresLink(Link[C]):
@@ -369,3 +376,20 @@ class PostgresLink(Link[C]):
             return False
         xid, branch, _ = preparation
         return bool(control.query(_WAITS_FOR_OWN_BRANCH.format(xid=xid, branch=branch, pid=self.facts["process_id"])))
+
+    def begin_snapshot(self) -> None:
+        self.send("begin isolation level repeatable read read only")
+
+    def open_snapshot(self) -> bool:
+        return not self.query("select pg_is_in_recovery()")[0][0]
+
+    def mark_snapshot(self) -> None:
+        # Use no savepoint, because the application could not call pg_export_snapshot() in one.
+        self.send("set local vow.nonce = '1'")
+
+    def check_snapshot(self) -> None:
+        self.send(f"select {_NONCE}")
+
+    def find_prepared(self, branches: Sequence[SeataBranch]) -> list[SeataBranch]:
+        prepared = {gid for (gid,) in self.query("select gid from pg_catalog.pg_prepared_xacts")}
+        return [branch for branch in branches if _gid(branch) in prepared]

@@ -14,6 +14,7 @@ from .._errors import misuse
 
 if TYPE_CHECKING:
     from .._resource import Work
+    from .._snapshot import Snapshot
     from .attempt import Attempt
     from .interface import Transaction
 
@@ -21,6 +22,7 @@ P = ParamSpec("P")
 T = TypeVar("T")
 CURRENT: ContextVar[Attempt | None] = ContextVar("vow.transaction", default=None)
 LOCAL: ContextVar[tuple[Work[Any], ...]] = ContextVar("vow.local_transactions", default=())
+SNAPSHOT: ContextVar[Snapshot | None] = ContextVar("vow.snapshot", default=None)
 
 
 def current() -> Transaction:
@@ -45,6 +47,12 @@ def reject_in_local(what: str) -> None:
         raise misuse(message, "use only the connection of the block or callback, or move the work to another step")
 
 
+def reject_in_snapshot(what: str) -> None:
+    """Raises Misuse in a snapshot's block, because the queries of a transaction would read outside the snapshot."""
+    if SNAPSHOT.get():
+        raise misuse(f"cannot begin {what} in a snapshot", "begin it after the block, or in vow.without_transaction()")
+
+
 def prevent_commit(error: BaseException) -> None:
     """Fails the caller's transaction and local transactions, even if the application catches the error."""
     for work in LOCAL.get():
@@ -64,26 +72,32 @@ def essential() -> Iterator[None]:
 
 
 def forget_ended_attempt() -> None:
-    """Clears the transaction of an earlier request, in whose context Uvicorn can start the next one."""
+    """Clears the transaction or snapshot of an earlier request, in whose context Uvicorn can start the next one."""
     attempt = CURRENT.get()
     if attempt and attempt.outcome is not None:
         CURRENT.set(None)
 
+    snapshot = SNAPSHOT.get()
+    if snapshot and snapshot.has_ended:
+        SNAPSHOT.set(None)
+
 
 @contextlib.contextmanager
 def without_transaction() -> Iterator[None]:
-    """Runs the block outside the current transaction. Its effects remain after a rollback, and repeat in a retry."""
+    """Runs the block outside the transaction or snapshot. Its effects survive a rollback, and repeat in a retry."""
     attempt = CURRENT.set(None)
     local = LOCAL.set(())
+    snapshot = SNAPSHOT.set(None)
     try:
         yield
     finally:
+        SNAPSHOT.reset(snapshot)
         LOCAL.reset(local)
         CURRENT.reset(attempt)
 
 
 class ContextExecutor(concurrent.futures.ThreadPoolExecutor):
-    """A thread pool that runs each function in the transaction of the code that submits it."""
+    """A thread pool that runs each function in the transaction or snapshot of the code that submits it."""
 
     def submit(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> concurrent.futures.Future[T]:
         context = contextvars.copy_context()

@@ -14,7 +14,7 @@ from .._threads import backoff, log, outlast_cancellation
 from .._tracing import Span
 from .attempt import Attempt
 from .callbacks import Callback
-from .context import CURRENT, reject_in_local
+from .context import CURRENT, reject_in_local, reject_in_snapshot
 from .initiator import Initiator
 from .interface import Transaction
 from .participant import Participant
@@ -156,6 +156,7 @@ class Scope:
 def _enclosing(runtime: Runtime) -> Attempt | None:
     """Returns the running transaction that a new block joins."""
     reject_in_local("a transaction")
+    reject_in_snapshot("a transaction")
     outer = CURRENT.get()
     if outer is None or outer.runtime is not runtime or outer.outcome == "committed":
         return None
@@ -258,6 +259,7 @@ def serve(runtime: Runtime, name: str, headers: Mapping[str, str], share: bool) 
     def join() -> Attempt:
         runtime.check_open()
         reject_in_local("a served call")
+        reject_in_snapshot("a served call")
         if xid.registered and share:
             raise fail("registered_share", name)
 

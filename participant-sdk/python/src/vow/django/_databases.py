@@ -72,7 +72,7 @@ class DjangoDatabase(EnlistedDatabase):
     """A database of Django's settings, as database() returns it."""
 
     def __init__(self, client: Client, name: str, alias: str, driver: str, **options: Any) -> None:
-        super().__init__(client, name, _Adapter(alias, driver), **options)
+        super().__init__(client, name, DjangoAdapter(alias, driver), **options)
         self._alias = alias
 
     def local(self) -> LocalScope[None]:
@@ -111,7 +111,7 @@ class DjangoDatabase(EnlistedDatabase):
             return session
 
 
-class _Adapter(Adapter):
+class DjangoAdapter(Adapter):
     def __init__(self, alias: str, driver: str) -> None:
         self.driver = driver
         self._alias = alias
@@ -151,7 +151,12 @@ def _guard(connection: Any, **_: object) -> None:
     connection.create_cursor = functools.partial(connection.vow_guard, connection.create_cursor)
 
 
-connection_created.connect(_guard)
-if settings.configured:
-    for _connection in connections.all(initialized_only=True):
-        _guard(_connection)
+def guard_connections(guard: Callable[..., None]) -> None:
+    """Calls the function with each database wrapper of this thread, and with each one that connects later."""
+    connection_created.connect(guard)
+    if settings.configured:
+        for connection in connections.all(initialized_only=True):
+            guard(connection)
+
+
+guard_connections(_guard)

@@ -1,0 +1,211 @@
+"""One database's part of a snapshot: the way to connect, and the transaction that reads."""
+
+from __future__ import annotations
+
+import contextlib
+import contextvars
+import functools
+import os
+import threading
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from concurrent.futures import Future
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
+
+from .._drivers.bridge import Suspend, TaskMutex
+from .._drivers.link import C, Link, SeataBranch
+from .._errors import Error, fail, misuse
+from .._threads import Workers
+
+if TYPE_CHECKING:
+    from .._client import Client
+
+T = TypeVar("T")
+Names = str | Sequence[str]
+GiveBack = Callable[[bool], None]  # its argument is true if the connection can be reused
+
+
+class Retry(Exception):
+    """The cause of a failed attempt to open a snapshot, after which another attempt may succeed."""
+
+
+class Reader(Generic[C]):
+    """A way to connect to one database for snapshots. It needs only the right to read, and keeps no connection.
+
+    `names` are all resource names under which services write to the database.
+    """
+
+    def __init__(
+        self,
+        names: Names,
+        borrow: Callable[[Client], tuple[Link[C], GiveBack]],
+        key: object = None,
+        suspend: Suspend | None = None,
+    ) -> None:
+        self.names = (names,) if isinstance(names, str) else tuple(names)
+        if not self.names:
+            raise fail("snapshot_rejected", "a reader has no name", "pass the resource name of its database")
+
+        self.name = self.names[0]
+        self._borrow = borrow
+        self._key = key  # by which a library finds the reader in the current snapshot
+        self._suspend = suspend  # of an asynchronous driver
+
+
+class DriverReader(Reader[C]):
+    """A reader that opens a connection of a driver for each snapshot."""
+
+    def __init__(self, names: Names, connect: Callable[[], Link[C]]) -> None:
+        def borrow(_: Client) -> tuple[Link[C], GiveBack]:
+            link = connect()
+            return link, lambda _: link.close()
+
+        super().__init__(names, borrow)
+
+
+class Reading(Generic[C]):
+    """A reader's database transaction in one attempt.
+
+    Its steps, from begin() to close(), block. They run in order on a thread of its own, so that the databases work in
+    parallel, and so that close() also cleans up after a step that the caller has abandoned.
+    """
+
+    link: Link[C]  # set by begin()
+
+    def __init__(self, reader: Reader[C], client: Client) -> None:
+        self.reader = reader
+        self.failure: BaseException | None = None  # the application's first mistake
+        self.is_revoked = False
+        self.is_abandoned = False
+        self._client = client
+        self._process = os.getpid()
+        self._give_back: GiveBack | None = None
+        self._worker = Workers("snapshot", 1)
+        self._mutex = TaskMutex(reader._suspend) if reader._suspend else threading.RLock()  # held by a statement
+
+    def submit(self, step: Callable[[Reading[C]], None]) -> Future[None]:
+        context = contextvars.copy_context()
+        return self._worker.call(lambda: context.run(step, self))
+
+    def submit_close(self) -> Future[None]:
+        closed = self.submit(Reading._close)
+        self._worker.close()
+        return closed
+
+    def abandon(self) -> None:
+        """Fails the running step from any thread, and prevents the reuse of the connection."""
+        self.is_abandoned = True
+        if self._give_back:
+            self.link.shut_down()
+
+    def begin(self) -> None:
+        """Connects, and begins a transaction that has no snapshot yet."""
+        with self._opening():
+            self.link, self._give_back = self.reader._borrow(self._client)
+            if not self.is_abandoned:
+                self.link.adopt()
+                self.link.begin_snapshot()
+
+    def open(self, unconfirmed: Sequence[Mapping[str, Any]]) -> None:
+        """Takes the snapshot. Commits are paused meanwhile."""
+        own = [branch for branch in unconfirmed if branch["resource"] in self.reader.names]
+        with self._opening():
+            if own:
+                self._check_finished([SeataBranch(branch["xid"], int(branch["branch_id"])) for branch in own])
+            is_primary = self.link.open_snapshot()
+
+        if not is_primary:
+            self.abandon()  # a new connection may reach the new primary
+            raise fail("snapshot_rejected", f"{self.reader.name} is a standby or read-only", "connect to the primary")
+
+    def _check_finished(self, branches: Sequence[SeataBranch]) -> None:
+        # Leave the transaction for the query. It would take the snapshot before the list is read, and a
+        # branch that commits in between would be missing from both.
+        self.link.roll_back(None)
+        if prepared := self.link.find_prepared(branches):
+            xid, branch_id = prepared[0]
+            raise Retry(f"the branch {branch_id} of {xid} is still prepared in {self.reader.name}")
+        self.link.begin_snapshot()
+
+    def mark(self) -> None:
+        """Marks the transaction for check()."""
+        with self._opening():
+            self.link.mark_snapshot()
+
+    def check(self) -> None:
+        """Raises an error unless the transaction is still the one that has taken the snapshot."""
+        with self._mutex:
+            try:
+                self.link.check_snapshot()
+            except (*self.link.DRIVER_ERROR, OSError) as error:
+                is_lost = isinstance(error, OSError) or self.link.classify(error) == "lost"
+                cause = "the connection was lost" if is_lost else "its transaction has failed, or was ended"
+                raise fail("snapshot_ended", self.reader.name, cause) from error
+
+    def _close(self) -> None:
+        if self._give_back is None:
+            return
+
+        is_restored = False
+        if not self.is_abandoned:
+            with self._mutex, contextlib.suppress(Exception):
+                self.link.roll_back(None)
+                self.link.restore()
+                is_restored = True
+
+        # Shut down any other connection, which ends its transaction even if the pool cannot close it now.
+        if not is_restored:
+            self.link.shut_down()
+
+        # Read the flag after detaching. Until then, abandon() can still shut the socket down.
+        self.link.detach()
+        self._give_back(is_restored and not self.is_abandoned)
+
+    @contextlib.contextmanager
+    def _opening(self) -> Iterator[None]:
+        """Turns the transient errors of a step into Retry, and the driver's other errors into a rejection."""
+        name = self.reader.name
+        try:
+            yield
+        except Error as error:
+            if error.retryable:
+                raise Retry(f"{name}: {error.message}") from error
+            raise
+        except OSError as error:
+            raise Retry(f"{name}: {error}") from error
+        except Exception as error:
+            if not self._give_back or not isinstance(error, self.link.DRIVER_ERROR):
+                raise
+            if self.link.translate(error, "opening a snapshot").retryable:
+                raise Retry(f"{name}: {error}") from error
+            raise fail("snapshot_rejected", f"{name}: {error}", "check the reader's database and privileges") from error
+
+    @functools.cached_property
+    def handle(self) -> C:
+        """The application's view of a driver's connection."""
+        return cast(C, self.link.HANDLE(self))
+
+    def fail(self, error: BaseException) -> None:
+        """Makes the snapshot's block raise the error, even if the application catches it."""
+        self.failure = self.failure or error
+
+    def check_usable(self) -> None:
+        if self.is_revoked or os.getpid() != self._process:
+            message = f"cannot read {self.reader.name} through a snapshot that has ended, or belongs to another process"
+            raise misuse(message, "fetch all results, and close sessions and cursors, inside the snapshot's block")
+
+    def guarded(self, statement: Callable[..., T], *arguments: object, **options: object) -> T:
+        """Executes a statement of the application. The first argument is its SQL, if the caller has that."""
+        if arguments and self.link.bypasses_snapshot(arguments[0]):
+            message = f"a locking read of {self.reader.name} would return the latest rows instead of the snapshot"
+            error = misuse(message, "remove FOR SHARE or LOCK IN SHARE MODE")
+            self.fail(error)
+            raise error
+
+        with self._mutex:
+            self.check_usable()
+            return statement(*arguments, **options)
+
+    def run_if_usable(self, function: Callable[[], object]) -> None:
+        with self._mutex:
+            if not self.is_revoked:
+                function()
