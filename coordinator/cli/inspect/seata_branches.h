@@ -13,10 +13,8 @@
 #pragma once
 
 #include <cstddef>
-#include <optional>
 #include <set>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "coordinator/cli/inspect/participant_database.h"
@@ -29,8 +27,6 @@ namespace vow::cli {
 // Returns "<xid>-<branch id>" for a Seata branch, as its client logs it, and otherwise the prepared name.
 [[nodiscard]] std::string branch_label(const preparation& id);
 
-// Parses the name under which the JDBC driver prepares a Seata branch in PostgreSQL.
-[[nodiscard]] std::optional<preparation> parse_seata_gid(std::string_view gid);
 // Returns the statement that commits or rolls back a prepared XA branch.
 [[nodiscard]] std::string seata_xa_statement(DatabaseUrl::Kind kind, const preparation& id, bool commit);
 

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "coordinator/cli/inspect/orphans.h"
+#include "participant-sdk/cpp/databases/sql/seata.h"
 #include "tests/cli/database_fixture.h"
 #include "tests/cli/json_view.h"
 #include "tests/support/eventually.h"
@@ -22,11 +23,11 @@ TEST(SeataGid, MatchesTheNameOfTheJdbcDriver) {
   const preparation id{"0p3k2e00001g8002nq4v6s1f00g000001000000a", "9223372036854775807", 0};
   const std::string gid =
       "9752_MHAzazJlMDAwMDFnODAwMm5xNHY2czFmMDBnMDAwMDAxMDAwMDAwYQ==_LTkyMjMzNzIwMzY4NTQ3NzU4MDc=";
-  EXPECT_TRUE(parse_seata_gid(gid) == id);
+  EXPECT_TRUE(sql::parse_seata_gid(gid) == id);
   EXPECT_EQ(seata_xa_statement(DatabaseUrl::Kind::postgres, id, true), "COMMIT PREPARED '" + gid + "'");
-  EXPECT_FALSE(parse_seata_gid("1" + gid).has_value()) << "another format id";
+  EXPECT_FALSE(sql::parse_seata_gid("1" + gid).has_value()) << "another format id";
   for (const char* other : {"", "9752", "9752_", "9752_!_!", "9752_MTAuMC4wLjE6ODA5MTo3_LTg="})
-    EXPECT_FALSE(parse_seata_gid(other).has_value()) << other;
+    EXPECT_FALSE(sql::parse_seata_gid(other).has_value()) << other;
 }
 
 class SeataBranches : public DatabaseServersTest {

@@ -63,6 +63,61 @@ void execute(pqxx::dbtransaction& db, const std::string& sql) { db.exec(sql); }
 void execute(MYSQL* db, const std::string& sql) { vow::mysql::run(db, sql); }
 void execute(sqlite3* db, const std::string& sql) { vow::sqlite::run(db, sql); }
 
+Var first_value(const vow::sql::query_result& result) {
+  if (result.rows.empty() || !result.rows[0].at(0)) return {};
+  return *result.rows[0][0];
+}
+Var query(pqxx::dbtransaction& db, const std::string& sql) {
+  const pqxx::result result = db.exec(sql);
+  if (result.empty() || result[0][0].is_null()) return {};
+  return std::string(result[0][0].c_str());
+}
+Var query(MYSQL* db, const std::string& sql) { return first_value(vow::mysql::connection::execute(db, sql)); }
+Var query(sqlite3* db, const std::string& sql) { return first_value(vow::sqlite::execute(db, sql)); }
+
+vow::postgres::connect_function connect_to_postgres(const std::string& address) {
+  return [address] { return std::make_shared<pqxx::connection>(address); };
+}
+
+vow::mysql::connect_function connect_to_mysql(const Poco::URI& url) {
+  const std::string& login = url.getUserInfo();
+  const std::size_t colon = login.find(':');
+
+  vow::mysql::parameters server;
+  server.port = url.getPort();
+  server.user = login.substr(0, colon);
+  if (colon != std::string::npos) server.password = login.substr(colon + 1);
+  server.database = url.getPath().substr(1);
+  return vow::mysql::connect_to(server);
+}
+
+// A reader of any kind of database.
+struct AnyReader {
+  template <class Reader>
+  explicit AnyReader(const std::shared_ptr<Reader>& opened)
+      : reader(opened), select([opened](vow::snapshot& view, const std::string& sql) {
+          return query(opened->read(view), sql);
+        }) {}
+
+  std::shared_ptr<const vow::reader> reader;
+  std::function<Var(vow::snapshot&, const std::string&)> select;
+};
+
+AnyReader open_reader(const Object& description) {
+  std::vector<std::string> names;
+  const Array::Ptr resources = description.getArray("resources");
+  for (const Var& name : *resources) names.push_back(name.toString());
+
+  const std::string address = text(description, "database");
+  const Poco::URI url(address);
+  if (url.getScheme() == "sqlite")
+    return AnyReader(std::make_shared<vow::sqlite::reader>(names, url.getPath()));
+  if (url.getScheme() == "postgresql") {
+    return AnyReader(std::make_shared<vow::postgres::reader>(names, connect_to_postgres(address)));
+  }
+  return AnyReader(std::make_shared<vow::mysql::reader>(names, connect_to_mysql(url)));
+}
+
 std::string from_hex(const std::string& digits) {
   std::string bytes;
   for (std::size_t i = 0; i < digits.size(); i += 2) {
@@ -198,6 +253,7 @@ class Bank {
     if (path == "/unlock") return unlock(request);
     if (path == "/fenced") return write_fenced(request);
     if (path == "/local") return write_local(request);
+    if (path == "/snapshot") return snapshot(request);
     if (path == "/start") return start(request);
     if (path == "/signal") return signal(request);
     if (path == "/wait") return wait(request);
@@ -273,6 +329,38 @@ class Bank {
     return to_json({{"outcome", "committed"}});
   }
 
+  const AnyReader& find_reader(const Object& description) {
+    const std::string key = to_json(description.get("resources")) + text(description, "database");
+    const std::lock_guard guard(mutex_);
+    if (!readers_.contains(key)) readers_.emplace(key, open_reader(description));
+    return readers_.at(key);
+  }
+
+  Array::Ptr read_values(vow::snapshot& view, const Object& description) {
+    const AnyReader& source = find_reader(description);
+    const Array::Ptr statements = description.getArray("sql");
+    Array::Ptr values = new Array;
+    for (const Var& sql : *statements) values->add(source.select(view, sql.toString()));
+    return values;
+  }
+
+  std::string snapshot(const Object& request) {
+    const Array::Ptr descriptions = request.getArray("readers");
+    vow::reader_list readers;
+    for (const Var& item : *descriptions)
+      readers.emplace_back(*find_reader(*item.extract<Object::Ptr>()).reader);
+
+    vow::snapshot_options options{.timeout = milliseconds(request.getValue<int>("timeout_ms")),
+                                  .allow_unknown = request.optValue("allow_unknown", false)};
+    if (request.has("limit_ms")) options.pause_limit = milliseconds(request.getValue<int>("limit_ms"));
+
+    return client_.snapshot(readers, options, [&](vow::snapshot& view) {
+      Array::Ptr values = new Array;
+      for (const Var& item : *descriptions) values->add(read_values(view, *item.extract<Object::Ptr>()));
+      return to_json({{"values", values}});
+    });
+  }
+
   std::string start(const Object& request) {
     const Var saga = request.get("saga");
     const vow::saga_status status =
@@ -303,6 +391,7 @@ class Bank {
   vow::saga_registration saga_;
   std::mutex mutex_;
   std::map<std::string, std::shared_ptr<vow::lock>> locks_;  // guarded by mutex_
+  std::map<std::string, AnyReader> readers_;                 // guarded by mutex_
 };
 
 vow::client_options client_options() {
@@ -323,15 +412,11 @@ std::unique_ptr<Bank> open_bank(vow::client& client) {
     return std::make_unique<Bank>(client,
                                   std::make_unique<vow::sqlite::resource>(client, name, url.getPath()));
   if (url.getScheme() == "postgresql") {
-    const auto connect = [address] { return std::make_shared<pqxx::connection>(address); };
-    return std::make_unique<Bank>(client, std::make_unique<vow::postgres::resource>(client, name, connect));
+    return std::make_unique<Bank>(
+        client, std::make_unique<vow::postgres::resource>(client, name, connect_to_postgres(address)));
   }
-  vow::mysql::parameters server;
-  server.port = url.getPort();
-  server.user = url.getUserInfo();
-  server.database = url.getPath().substr(1);
-  return std::make_unique<Bank>(
-      client, std::make_unique<vow::mysql::resource>(client, name, vow::mysql::connect_to(server)));
+  return std::make_unique<Bank>(client,
+                                std::make_unique<vow::mysql::resource>(client, name, connect_to_mysql(url)));
 }
 
 struct Application {

@@ -8,8 +8,6 @@ namespace vow::sql {
 namespace {
 
 constexpr std::chrono::minutes max_session_age{30};
-// Lets a lock timeout that ends at the deadline report the better error.
-constexpr std::chrono::milliseconds deadline_grace{500};
 
 }  // namespace
 
@@ -60,9 +58,9 @@ void Session::write(const std::function<void()>& request) {
   gate.succeed(std::chrono::steady_clock::now());
 }
 
-void Session::set_deadline(Instant deadline) {
+void Session::set_deadline(Instant deadline, std::chrono::milliseconds grace) {
   has_deadline_ = true;
-  socket_.set_deadline(deadline == Instant::max() ? deadline : deadline + deadline_grace);
+  socket_.set_deadline(deadline == Instant::max() ? deadline : deadline + grace);
 }
 
 void Session::clear_deadline() {

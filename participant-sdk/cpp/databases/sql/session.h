@@ -38,7 +38,8 @@ class Session {
   void commit(const std::string& sql, bool has_written);
 
   // Replaces the timeout of each request with one deadline, which also covers the application's statements.
-  void set_deadline(Instant deadline);
+  // `grace` lets a lock timeout that ends at the deadline report the better error.
+  void set_deadline(Instant deadline, std::chrono::milliseconds grace = std::chrono::milliseconds(500));
   void clear_deadline();
 
   // Returns the application's handle, valid until end_work().

@@ -1,5 +1,6 @@
 #include "participant-sdk/cpp/databases/sql/watchdog.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <stdexcept>
 #include <system_error>
@@ -70,7 +71,7 @@ void Watchdog::shut_down_outdated() {
   }
 }
 
-std::unique_ptr<connection> Watchdog::connect(const connect_function& connect) {
+std::unique_ptr<connection> Watchdog::connect(const connect_function& connect, Instant deadline) {
   {
     const std::lock_guard lock(mutex_);
     if (abandoned_.size() >= max_abandoned_attempts) {
@@ -80,11 +81,13 @@ std::unique_ptr<connection> Watchdog::connect(const connect_function& connect) {
   }
 
   Attempt attempt = std::async(std::launch::async, std::cref(connect));
-  if (attempt.wait_for(request_timeout) == std::future_status::ready) return attempt.get();
+  const Instant timeout = std::chrono::steady_clock::now() + request_timeout;
+  if (attempt.wait_until(std::min(deadline, timeout)) == std::future_status::ready) return attempt.get();
 
   const std::lock_guard lock(mutex_);
   abandoned_.push_back(std::move(attempt));
-  throw std::runtime_error("the server did not respond within 5 s");
+  throw std::runtime_error(deadline < timeout ? "the server did not respond in time"
+                                              : "the server did not respond within 5 s");
 }
 
 }  // namespace vow::sql

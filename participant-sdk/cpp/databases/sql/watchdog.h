@@ -51,9 +51,11 @@ class Watchdog {
     std::atomic<bool> is_shut_down_{false};
   };
 
-  // Calls `connect` on another thread, and throws if it has not returned within request_timeout. The
-  // destructor waits for such calls, because the function may refer to the application's objects.
-  [[nodiscard]] std::unique_ptr<connection> connect(const connect_function& connect);
+  // Calls `connect` on another thread, and throws if it has not returned within request_timeout, or at
+  // `deadline`. The destructor waits for such calls, because the function may refer to the application's
+  // objects.
+  [[nodiscard]] std::unique_ptr<connection> connect(const connect_function& connect,
+                                                    Instant deadline = Instant::max());
 
   [[nodiscard]] WriteGate& writes() { return writes_; }
 

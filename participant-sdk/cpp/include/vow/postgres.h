@@ -68,7 +68,8 @@ class work final : public pqxx::dbtransaction {
 #endif
 
   [[noreturn]] static void reject_commit() {
-    throw pqxx::usage_error("commit() is not allowed on a branch or a snapshot: Vow finishes its transaction");
+    throw pqxx::usage_error(
+        "commit() is not allowed on a branch or a snapshot: Vow finishes its transaction");
   }
 };
 

@@ -96,7 +96,10 @@ struct resource_names : std::vector<std::string> {
 };
 
 /// A database that snapshots read. Unlike a resource, it is not announced to the coordinator, creates no
-/// table, and needs only the right to read. It connects for each snapshot. Thread-safe.
+/// table, and needs only the right to read. Thread-safe.
+///
+/// A reader keeps no connection: each attempt connects, on another thread. A connection from the application's
+/// pool is returned intact only if the snapshot succeeds, and is otherwise closed.
 class VOW_EXPORT reader {
  public:
   /// Constructs a reader from an adapter's function, such as postgres::open_reader(). Does not connect.

@@ -58,19 +58,19 @@ struct InPostgres {
   [[nodiscard]] std::unique_ptr<database> open() const {
     return postgres::open(postgres::adapt(connect()), non_durable);
   }
-
- private:
-  static testing::PostgresServer& server() {
-    static testing::PostgresServer instance({.fsync = is_durable});
-    if (!instance.is_running()) instance.start();
-    return instance;
-  }
   [[nodiscard]] postgres::connect_function connect(const std::string& setup = {}) const {
     return [dsn = dsn_, setup] {
       auto created = std::make_unique<pqxx::connection>(dsn);
       if (!setup.empty()) pqxx::nontransaction(*created).exec(setup);
       return created;
     };
+  }
+
+ private:
+  static testing::PostgresServer& server() {
+    static testing::PostgresServer instance({.fsync = is_durable});
+    if (!instance.is_running()) instance.start();
+    return instance;
   }
   static inline const postgres::options non_durable{.lock_timeout = long_lock_timeout,
                                                     .allow_non_durable = true};
@@ -101,15 +101,15 @@ struct InMariadb {
   }
   [[nodiscard]] std::unique_ptr<database> open() const { return mysql::open(mysql::adapt(connect()), {}); }
   static void crash() { server().restart(); }
+  [[nodiscard]] mysql::connect_function connect() const {
+    return mysql::connect_to(
+        {.socket = server().socket(), .user = "root", .password = {}, .database = schema_});
+  }
 
  private:
   static testing::MysqlServer& server() {
     static testing::MysqlServer instance;
     return instance;
-  }
-  [[nodiscard]] mysql::connect_function connect() const {
-    return mysql::connect_to(
-        {.socket = server().socket(), .user = "root", .password = {}, .database = schema_});
   }
   const std::string schema_ = server().new_database();
 };

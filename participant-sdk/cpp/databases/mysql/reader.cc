@@ -1,0 +1,63 @@
+// The read-only transaction of a snapshot on MariaDB and MySQL.
+#include "participant-sdk/cpp/databases/sql/reader.h"
+
+#include <stdexcept>
+#include <utility>
+
+#include "participant-sdk/cpp/databases/sql/seata.h"
+#include "participant-sdk/cpp/databases/sql/values.h"
+#include "participant-sdk/cpp/support/error_catalog.h"
+
+#include "vow/mysql/options.h"
+
+namespace vow::mysql {
+namespace {
+
+class SnapshotTransaction final : public sql::ReadTransaction {
+ public:
+  SnapshotTransaction(std::shared_ptr<sql::ReaderState> state, time_point deadline)
+      : ReadTransaction(std::move(state), isolation_sql, deadline) {}
+
+ private:
+  // Applies to the next transaction only. At READ COMMITTED, each statement would take a new snapshot.
+  static constexpr const char* isolation_sql = "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY";
+  static constexpr unsigned no_such_savepoint = 1305;
+
+  std::vector<database::prepared_branch> list_seata_xa(sql::Session& session) override {
+    auto listed = sql::list_seata_xa_in_mysql(session.driver());
+    session.run(isolation_sql);  // in case the server has counted the listing as the next transaction
+    return listed;
+  }
+
+  void take_snapshot(sql::Session& session) override {
+    // The savepoint identifies the transaction: every statement that ends it also removes the savepoint.
+    session.run("START TRANSACTION WITH CONSISTENT SNAPSHOT");
+    session.run("SAVEPOINT vow_snapshot");
+
+    // Check this after the snapshot is taken, because a switchover keeps the connection open.
+    const std::string read_only =
+        sql::text(session.run("SELECT @@global.read_only LIMIT 1").rows.at(0).at(0));
+    if (read_only != "0" && read_only != "OFF") {
+      throw sdk::snapshot_rejected("the server is read-only, and may be a replica",
+                                   "connect the reader to the primary");
+    }
+  }
+
+  void verify_and_roll_back(sql::Session& session) override {
+    try {
+      session.run("RELEASE SAVEPOINT vow_snapshot");
+    } catch (const sql::failure& cause) {
+      if (cause.info().code != no_such_savepoint) throw;
+      throw std::runtime_error("the function has committed or rolled back");
+    }
+    session.run("ROLLBACK AND NO CHAIN NO RELEASE");
+  }
+};
+
+}  // namespace
+
+read_function open_reader(sql::connect_function connect) {
+  return sql::make_read_function<SnapshotTransaction>(std::move(connect));
+}
+
+}  // namespace vow::mysql

@@ -1,0 +1,63 @@
+#include "participant-sdk/cpp/databases/sql/reader.h"
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+#include <stdexcept>
+
+#include "vow/error.h"
+
+namespace vow::sql {
+namespace {
+
+// Clears the deadline afterwards, because the session must survive the waits for the coordinator, and the
+// application's function.
+void run_with_deadline(Session& session, Instant deadline, const std::function<void()>& requests) {
+  session.set_deadline(deadline, /*grace=*/{});
+  requests();
+  session.clear_deadline();
+}
+
+std::unique_ptr<connection> connect_reader(ReaderState& state, Instant deadline) {
+  try {
+    auto conn = state.watchdog.connect(state.connect, deadline);
+    if (conn == nullptr) throw std::runtime_error("the connect function returned null");
+    return conn;
+  } catch (const error& cause) {
+    throw std::runtime_error(cause.info().message);
+  }
+}
+
+}  // namespace
+
+ReadTransaction::ReadTransaction(std::shared_ptr<ReaderState> state, const std::string& begin_sql,
+                                 Instant deadline)
+    : state_(std::move(state)),
+      session_(connect_reader(*state_, deadline), state_->watchdog, Role::work, /*lock_timeout=*/{}) {
+  // Give up before a late deadline, so that time remains to find a new primary.
+  const Instant timeout = std::chrono::steady_clock::now() + request_timeout;
+  run_with_deadline(session_, std::min(deadline, timeout), [&] { session_.run(begin_sql); });
+}
+
+std::vector<seata_branch> ReadTransaction::prepared_seata_branches(Instant deadline) {
+  std::vector<database::prepared_branch> listed;
+  run_with_deadline(session_, deadline, [&] { listed = list_seata_xa(session_); });
+
+  std::vector<seata_branch> branches;
+  for (const database::prepared_branch& item : listed) branches.push_back({item.id.xid, item.id.branch});
+  return branches;
+}
+
+void ReadTransaction::open(Instant deadline) {
+  run_with_deadline(session_, deadline, [&] { take_snapshot(session_); });
+}
+
+void* ReadTransaction::begin_work() { return session_.begin_work(); }
+
+void ReadTransaction::finish() {
+  session_.end_work();
+  verify_and_roll_back(session_);
+  session_.release_to_pool();
+}
+
+}  // namespace vow::sql
