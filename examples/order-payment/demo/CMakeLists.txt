@@ -16,8 +16,8 @@ if(NOT VOW_BUILD_EXAMPLES OR VOW_SANITIZED)
 endif()
 
 vow_test_program(demo
-  SOURCES main.cc databases.cc shop.cc scenario.cc reporter.cc traffic.cc watch.cc
-  DEPENDS demo_processes postgres_server mysql_server
+  SOURCES main.cc databases.cc shop.cc scenario.cc reporter.cc traffic.cc watch.cc live_totals.cc
+  DEPENDS demo_processes sdk_postgres sdk_mysql sdk_sqlite postgres_server mysql_server
   LINKS SQLite::SQLite3 PkgConfig::libmariadb)
 target_compile_definitions(demo PRIVATE VOW_BINARY="$<TARGET_FILE:vow>" SHOP_DIR="$<TARGET_FILE_DIR:shop-orders>"
   VOW_SOURCE="${PROJECT_SOURCE_DIR}")

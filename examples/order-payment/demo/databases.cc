@@ -30,6 +30,8 @@ Rows query_sqlite(const std::string& path, const std::string& sql) {
 
   const int opened = sqlite3_open_v2(path.c_str(), &file, SQLITE_OPEN_READWRITE, nullptr);
   sqlite3_busy_timeout(file, 10'000);
+  // A checkpoint would lock the file against a service that is restarting.
+  sqlite3_db_config(file, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, static_cast<int*>(nullptr));
   const int status = opened == SQLITE_OK ? sqlite3_exec(file, sql.c_str(), add, &rows, nullptr) : opened;
 
   const std::string error = sqlite3_errmsg(file);
@@ -139,12 +141,16 @@ class LocalDatabases final : public Databases {
 
 }  // namespace
 
+Sums Databases::sums() const {
+  return {.stock = query_integer(inventory(), Sums::stock_sql),
+          .balance = query_integer(payments(), Sums::balance_sql),
+          .sold = query_integer(orders(), Sums::sold_sql),
+          .revenue = query_integer(orders(), Sums::revenue_sql)};
+}
+
 Totals Databases::totals() const {
   Totals result;
-  result.stock = query_integer(inventory(), "SELECT COALESCE(SUM(quantity), 0) FROM item");
-  result.balance = query_integer(payments(), "SELECT COALESCE(SUM(balance + reserved), 0) FROM account");
-  result.sold = query_integer(orders(), "SELECT COALESCE(SUM(quantity), 0) FROM purchase");
-  result.revenue = query_integer(orders(), "SELECT COALESCE(SUM(amount), 0) FROM purchase");
+  static_cast<Sums&>(result) = sums();
   for (const auto& row : query(orders(), "SELECT id FROM purchase")) result.orders.insert(row.at(0));
   if (billing_.empty()) return result;
 

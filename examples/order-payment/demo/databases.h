@@ -9,11 +9,19 @@
 
 namespace vow::demo {
 
-struct Totals {
+struct Sums {
+  static constexpr const char* stock_sql = "SELECT COALESCE(SUM(quantity), 0) FROM item";
+  static constexpr const char* balance_sql = "SELECT COALESCE(SUM(balance + reserved), 0) FROM account";
+  static constexpr const char* sold_sql = "SELECT COALESCE(SUM(quantity), 0) FROM purchase";
+  static constexpr const char* revenue_sql = "SELECT COALESCE(SUM(amount), 0) FROM purchase";
+
   std::int64_t stock = 0;    // units in the inventory
   std::int64_t balance = 0;  // sum of all accounts, in cents
   std::int64_t sold = 0;     // units in all orders
   std::int64_t revenue = 0;
+};
+
+struct Totals : Sums {
   std::int64_t invoiced = 0;       // sum of all invoices, in cents
   std::set<std::string> orders;    // order ids
   std::set<std::string> invoices;  // their order ids
@@ -31,6 +39,8 @@ class Databases {
   // Returns the URL of the billing database, or an empty string. It has none of Vow's tables, so urls() omits it.
   [[nodiscard]] const std::string& billing() const { return billing_; }
 
+  // Both read one database after the other, so their results are exact only while no order is running.
+  [[nodiscard]] Sums sums() const;
   [[nodiscard]] Totals totals() const;
   [[nodiscard]] std::int64_t settled_amount() const;
   // Returns the number of messages in the outbox of the payments service.

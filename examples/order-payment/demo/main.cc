@@ -125,6 +125,7 @@ std::string summary_json(const Options& options, const Databases& databases, con
                       R"("initial_balance":{},"balance":{},"revenue":{}}})",
                       outcome.initial_stock, outcome.totals.stock, outcome.totals.sold,
                       outcome.initial_balance, outcome.totals.balance, outcome.totals.revenue);
+  json += fmt::format(R"(,"snapshots":{},"wrong_snapshots":{})", outcome.snapshots, outcome.wrong_snapshots);
 
   if (options.keep) {
     json += fmt::format(R"(,"databases":{{"inventory":"{}","payments":"{}","orders":"{}"}})",

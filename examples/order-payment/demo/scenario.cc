@@ -96,6 +96,12 @@ void Scenario::place_orders() {
     reporter_.print("Billing writes an invoice and calls payments (Python).");
   }
 
+  if (cluster_) {
+    reporter_.print(
+        fmt::format("Meanwhile, a report adds up the {} in consistent snapshots of the databases.",
+                    config_.has_money_in_snapshots() ? "stock and the money" : "stock"));
+  }
+
   run_traffic("early", 4s, [](const Traffic&) {});
   if (cluster_) reporter_.suggest(vow_command("tx list"));
 }
@@ -443,9 +449,19 @@ void Scenario::verify_databases() {
   reporter_.expect(outcome_.phantom_orders == 0, "no rejected order is recorded");
   reporter_.suggest(shell_command(databases_->payments(), "SELECT SUM(balance) FROM account"));
 
+  if (cluster_) verify_snapshots();
   if (config_.has_billing()) verify_invoices();
   if (cluster_) verify_receipts();
   if (cluster_) audit_databases();
+}
+
+// Snapshots do not cover the invoices, because an AT branch is visible before its transaction commits.
+void Scenario::verify_snapshots() {
+  const char* const checked = config_.has_money_in_snapshots() ? "stock and money were" : "stock was";
+  reporter_.expect(
+      outcome_.snapshots > 0 && outcome_.wrong_snapshots == 0,
+      fmt::format("{} also conserved in all {} snapshots of running orders", checked, outcome_.snapshots),
+      fmt::format("{} had wrong totals", outcome_.wrong_snapshots));
 }
 
 void Scenario::verify_invoices() {
@@ -553,6 +569,7 @@ void Scenario::run_traffic(const std::string& name, std::chrono::milliseconds du
   }
 
   Traffic traffic(*shop_, name, options);
+  if (cluster_) start_live_totals();
   const auto start_time = Clock::now();
   {
     const std::jthread progress([&](const std::stop_token& stop) {
@@ -564,6 +581,9 @@ void Scenario::run_traffic(const std::string& name, std::chrono::milliseconds du
     });
     action(traffic);  // must run on this thread: a child process dies with the thread that started it
     std::this_thread::sleep_until(start_time + duration);
+    // A loaded machine may need longer for the first snapshot.
+    if (cluster_ && outcome_.snapshots == 0)
+      (void)eventually([&] { return live_totals_->stats().snapshots > 0; });
     traffic.stop();
   }
 
@@ -571,6 +591,7 @@ void Scenario::run_traffic(const std::string& name, std::chrono::milliseconds du
   reporter_.print(fmt::format("{} customers: {} orders placed, {} retries, {} unknown; longest stall {} ms",
                               options.customers, count.placed, count.retries, count.unknown,
                               traffic.longest_stall_ms()));
+  if (cluster_) finish_live_totals();
 
   outcome_.orders += count.orders;
   outcome_.committed += count.placed;
@@ -578,6 +599,29 @@ void Scenario::run_traffic(const std::string& name, std::chrono::milliseconds du
   outcome_.unknown += count.unknown;
   placed_.merge(traffic.placed());
   rejected_.merge(traffic.rejected());
+}
+
+void Scenario::start_live_totals() {
+  LiveTotals::Expected expected{.stock = initial_stock};
+  if (config_.has_money_in_snapshots()) expected.cents = initial_balance_;
+  live_totals_.emplace(cluster_->addresses(), *databases_, expected);
+}
+
+void Scenario::finish_live_totals() {
+  const LiveTotals::Stats stats = live_totals_->stats();
+  live_totals_.reset();
+  outcome_.snapshots += stats.snapshots;
+  outcome_.wrong_snapshots += stats.wrong_snapshots;
+
+  if (stats.snapshots == 0) {
+    reporter_.print("no snapshot could be opened meanwhile. " + stats.error);
+    return;
+  }
+
+  // The plain reads are not a check, because they are wrong only by chance.
+  reporter_.print(fmt::format("wrong totals: {} of {} snapshots (longest pause {} ms), {} of {} plain reads",
+                              stats.wrong_snapshots, stats.snapshots, stats.longest_pause.count(),
+                              stats.wrong_plain_reads, stats.plain_reads));
 }
 
 void Scenario::wait_until_finished() {

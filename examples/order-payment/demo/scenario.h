@@ -12,6 +12,7 @@
 
 #include "examples/order-payment/demo/cluster.h"
 #include "examples/order-payment/demo/databases.h"
+#include "examples/order-payment/demo/live_totals.h"
 #include "examples/order-payment/demo/reporter.h"
 #include "examples/order-payment/demo/shop.h"
 #include "examples/order-payment/demo/traffic.h"
@@ -28,6 +29,8 @@ struct Config {
   std::string billing_jar;                      // the Java service, which only the orders service in Go calls
 
   [[nodiscard]] bool has_billing() const { return !billing_jar.empty(); }
+  // Returns false for reservations, which are confirmed after the commit, so that a snapshot can see them half done.
+  [[nodiscard]] bool has_money_in_snapshots() const { return charges == "xa"; }
 };
 
 // The results of one run.
@@ -42,6 +45,8 @@ struct Outcome {
   std::uint64_t phantom_orders = 0;
   std::uint64_t leftovers = 0;  // unfinished branches and audit violations
   bool audit_passed = true;
+  std::uint64_t snapshots = 0;  // taken while orders were running
+  std::uint64_t wrong_snapshots = 0;
   std::int64_t initial_stock = 0;
   std::int64_t initial_balance = 0;
   Totals totals;  // at the end of the run
@@ -80,6 +85,7 @@ class Scenario {
   void kill_billing_under_load();
   void kill_at_random();
   void verify_databases();
+  void verify_snapshots();
   void verify_invoices();
   void verify_receipts();
   // Runs `vow audit` on the databases, and records its result.
@@ -94,6 +100,9 @@ class Scenario {
   void open_account(const std::string& owner, std::int64_t balance);
   void run_traffic(const std::string& name, std::chrono::milliseconds duration,
                    const std::function<void(const Traffic&)>& action, const TrafficOptions& options = {});
+  void start_live_totals();
+  // Stops the snapshots of the traffic, and records their results.
+  void finish_live_totals();
   void wait_until_finished();
   // Waits until the outbox of the payments service is empty, or has not shrunk for 20 seconds.
   void wait_until_delivered();
@@ -106,6 +115,7 @@ class Scenario {
   const std::unique_ptr<Databases> databases_;
   std::optional<Cluster> cluster_;
   std::optional<Shop> shop_;
+  std::optional<LiveTotals> live_totals_;  // set while traffic runs with Vow
   std::int64_t initial_balance_ = 0;
   std::set<std::string> placed_;
   std::set<std::string> rejected_;

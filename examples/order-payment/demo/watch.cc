@@ -2,7 +2,9 @@
 #include <csignal>
 #include <deque>
 #include <mutex>
+#include <sstream>
 
+#include <Poco/JSON/Object.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -60,7 +62,27 @@ class ControlPanel {
 
 Shop::Service to_service(std::size_t process) { return static_cast<Shop::Service>(process - Cluster::size); }
 
-std::string state_json(Cluster& cluster, Shop& shop, const Traffic::Stats& stats) {
+std::string totals_json(const LiveTotals& totals) {
+  const LiveTotals::Stats stats = totals.stats();
+  Poco::JSON::Object object;
+  object.set("stock", stats.latest.stock);
+  object.set("sold", stats.latest.sold);
+  if (totals.expected().cents) {
+    object.set("balance", stats.latest.balance);
+    object.set("revenue", stats.latest.revenue);
+  }
+  object.set("snapshots", stats.snapshots);
+  object.set("wrong_snapshots", stats.wrong_snapshots);
+  object.set("plain_reads", stats.plain_reads);
+  object.set("wrong_plain_reads", stats.wrong_plain_reads);
+  object.set("error", stats.error);
+
+  std::ostringstream json;
+  object.stringify(json);
+  return json.str();
+}
+
+std::string state_json(Cluster& cluster, Shop& shop, const Traffic::Stats& stats, const LiveTotals& totals) {
   const auto leader = cluster.find_leader();
   std::vector<std::string> entries;
   for (std::size_t i = 0; i < Cluster::size; ++i) {
@@ -74,8 +96,9 @@ std::string state_json(Cluster& cluster, Shop& shop, const Traffic::Stats& stats
 
   const http::Response status =
       leader ? http::get(cluster.http_port(*leader), "/v1/status") : http::Response();
-  return fmt::format(R"({{"placed":{},"retries":{},"processes":[{}],"status":{}}})", stats.placed,
-                     stats.retries, fmt::join(entries, ","), status.status == 200 ? status.body : "null");
+  return fmt::format(R"({{"placed":{},"retries":{},"totals":{},"processes":[{}],"status":{}}})", stats.placed,
+                     stats.retries, totals_json(totals), fmt::join(entries, ","),
+                     status.status == 200 ? status.body : "null");
 }
 
 void start_unless_running(Cluster& cluster, Shop& shop, std::size_t index) {
@@ -117,7 +140,7 @@ Outcome Scenario::watch(const sigset_t& signals) {
       const bool is_signaled = sigtimedwait(&signals, nullptr, &poll_interval) >= 0;
       if (is_signaled) break;
 
-      const auto actions = panel.exchange(state_json(*cluster_, *shop_, traffic.stats()));
+      const auto actions = panel.exchange(state_json(*cluster_, *shop_, traffic.stats(), *live_totals_));
       for (const std::string& action : actions) execute_action(*cluster_, *shop_, action);
     }
 

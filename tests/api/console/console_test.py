@@ -471,6 +471,7 @@ class Demo(unittest.TestCase):
         page.driver.get(next(found[1] for line in demo.stdout if (found := re.search(r"control panel: (\S+)", line))))
         placed = lambda: int(page.text("#placed") or 0)
         until(lambda: placed() > 10, page.text)
+        page.expect_text("sold = 1,000,000 units")
         page.click("Kill", beside="payments")
         page.expect_text("No process serves payments-db")
         page.inspect("demo")
