@@ -21,6 +21,7 @@ vow_library(cli
     client/listing.cc client/routing.cc commands/cluster_placement.cc inspect/outcome_router.cc
     relay/http_sink.cc relay/monitor.cc relay/relay_config.cc
     relay/kafka_producer.cc relay/kafka_sink.cc relay/outbox.cc relay/relay.cc relay/request_sink.cc relay/saga_sink.cc
+    dump/directory.cc dump/dump.cc dump/mysql_dump.cc dump/postgres_dump.cc dump/sqlite_dump.cc dump/tool.cc
   PRECOMPILED services
   DEPENDS calls certificates config server service_types history rpc_client txn
   LINKS CLI11::CLI11 CURL::libcurl PkgConfig::rdkafka Poco::JSON Poco::Net Poco::Foundation Threads::Threads

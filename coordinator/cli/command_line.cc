@@ -136,6 +136,7 @@ void add_subcommands(CLI::App& app, Context& context, const ServeFunction& serve
   add_participants(app, context);
   add_doctor(app, context);
   add_audit(app, context);
+  add_dump(app, context);
   add_backup(app, context);
   add_recover(app, context);
   add_check(app, context);

@@ -20,6 +20,7 @@ int main(int argc, char** argv) {
     if (equals != std::string::npos) context.environment[text.substr(0, equals)] = text.substr(equals + 1);
   }
   context.color = ::isatty(STDOUT_FILENO) == 1 && context.variable("NO_COLOR").empty();
+  context.is_interactive = ::isatty(STDERR_FILENO) == 1;
 
   const std::vector<std::string> arguments(argv + 1, argv + argc);
   if (vow::cli::serves_with_json_log(arguments, context)) vow::server::convert_stderr_to_json();

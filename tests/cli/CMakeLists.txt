@@ -33,11 +33,12 @@ vow_test(cli_cluster IN cli
 # Tests against real database servers.
 vow_test(cli_servers IN cli
   SOURCES backup/recover_test.cc commands/audit_servers_test.cc commands/doctor_servers_test.cc inspect/seata_branches_test.cc
-    relay/outbox_test.cc
+    relay/outbox_test.cc dump/dump_test.cc
   DEPENDS cli in_process_cluster postgres_server mysql_server
-  RUNS VOW_BUYER=buyer
+  RUNS VOW_BUYER=buyer VOW_BINARY=vow
   LABELS slow
   SHARDS 2)
+vow_test_on_mysql(cli_dump 1 full cli_test cli_servers --gtest_filter=Dumps.*)
 
 if(NOT VOW_SANITIZED)
   add_test(NAME cli_lock COMMAND tests/cli/lock_test $<TARGET_FILE:vow> WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})

@@ -31,6 +31,8 @@ TEST(CommandLine, EverySubcommandHasHelpWithExample) {
                                                           {"saga", "signal"},
                                                           {"search"},
                                                           {"relay"},
+                                                          {"dump"},
+                                                          {"backup", "save"},
                                                           {"outbox", "list"},
                                                           {"outbox", "drop"},
                                                           {"lock", "revoke"},

@@ -1,5 +1,6 @@
 # shellcheck shell=bash
-# Provides a MySQL server for tests as build/mysql/mysqld. Debian stable has only MariaDB.
+# Provides a MySQL server for tests as build/mysql/mysqld, and its clients mysql and mysqldump beside it.
+# Debian stable has only MariaDB.
 #
 # The packages of Debian unstable are unpacked into build/mysql with all their libraries, and run through their own
 # dynamic loader. Nothing is installed on the system.
@@ -8,7 +9,7 @@
 source tools/dev/unpack.sh
 
 need_mysql() {
-  [ ! -x build/mysql/mysqld ] || return 0
+  [ ! -x build/mysql/mysqldump ] || return 0
   mkdir -p build
   local log=build/mysql.log
   info "downloading the MySQL server (60 MB)"
@@ -21,8 +22,18 @@ need_mysql() {
 }
 
 fetch_mysql() { # DIRECTORY
-  local dir=$PWD/$1
-  unpack_packages "$dir" unstable "$(dpkg --print-architecture)" mysql-server-core || return
+  local dir=$PWD/$1 client
+  unpack_packages "$dir" unstable "$(dpkg --print-architecture)" mysql-server-core mysql-client-core || return
+  for client in mysql mysqldump; do
+    mv "$dir/usr/bin/$client" "$dir/usr/sbin/" || return
+    cat >"$dir/$client" <<'END'
+#!/bin/sh
+here=$(dirname "$(readlink -f "$0")")
+libraries=$(echo "$here"/usr/lib/*-linux-gnu)
+exec "$here"/usr/lib*/ld-linux-*.so.* --library-path "$libraries" "$here/usr/sbin/$(basename "$0")" "$@"
+END
+    chmod +x "$dir/$client"
+  done
   rm -rf "${dir:?}"/usr/{bin,share/{perl,doc,man,locale}}
   cat >"$dir/mysqld" <<'END'
 #!/bin/sh

@@ -29,6 +29,7 @@ struct Context {
   std::ostream& err;
   Environment environment{};
   bool color = false;
+  bool is_interactive = false;  // `err` is a terminal
 
   // Set by flags.
   Format format = Format::table;

@@ -1,5 +1,6 @@
 #include "coordinator/cli/inspect/database_flags.h"
 
+#include <algorithm>
 #include <map>
 #include <sstream>
 #include <utility>
@@ -13,11 +14,15 @@
 namespace vow::cli {
 namespace {
 
-// Splits "[RESOURCE=]URL". A URL's own equals signs follow the colon of its scheme.
+// Splits "[RESOURCE=]URL". Both parts may contain equals signs, because Seata's resources are JDBC URLs.
 std::pair<std::string, std::string> split_resource(const std::string& argument) {
-  const std::size_t separator = argument.find_first_of("=:");
-  if (separator == std::string::npos || argument[separator] != '=') return {"", argument};
-  return {argument.substr(0, separator), argument.substr(separator + 1)};
+  if (database_kind(argument)) return {"", argument};
+
+  for (std::size_t at = argument.find('='); at != std::string::npos; at = argument.find('=', at + 1)) {
+    const std::string url = argument.substr(at + 1);
+    if (database_kind(url)) return {argument.substr(0, at), url};
+  }
+  return {"", argument};
 }
 
 }  // namespace
@@ -32,7 +37,7 @@ void add_database_flags(CLI::App& app, DatabaseFlags& flags) {
       ->option_text("URL");
 }
 
-Databases open_databases(const Context& context, const DatabaseFlags& flags) {
+std::vector<NamedDatabase> parse_databases(const Context& context, const DatabaseFlags& flags) {
   const bool from_flag = !flags.urls.empty();
   std::vector<std::string> urls = flags.urls;
   std::istringstream words(from_flag ? std::string() : context.variable("VOW_DB"));
@@ -43,8 +48,8 @@ Databases open_databases(const Context& context, const DatabaseFlags& flags) {
                          "VOW-4005"});
   }
 
-  Databases databases;
-  std::map<std::string, ParticipantDatabase*> opened;  // by URL, which several resources may share
+  std::vector<NamedDatabase> databases;
+  std::map<std::string, std::size_t> positions;  // by URL, which several resources may share
   for (const std::string& argument : urls) {
     const auto [resource, url] = split_resource(argument);
     auto parsed = parse_database_url(url);
@@ -54,11 +59,30 @@ Databases open_databases(const Context& context, const DatabaseFlags& flags) {
           {"invalid database URL", from_flag ? "--db" : "VOW_DB", parsed.error(), "", "VOW-4005"});
     }
 
-    if (!opened.contains(url)) {
-      databases.push_back(participant_database(*std::move(parsed), context.variable("VOW_DB_PASSWORD")));
-      opened[url] = databases.back().get();
-    }
-    if (!resource.empty()) opened[url]->add_resource(resource);
+    const auto [position, is_new] = positions.try_emplace(url, databases.size());
+    if (is_new) databases.push_back({.url = *std::move(parsed)});
+
+    NamedDatabase& named = databases[position->second];
+    if (named.url.password.empty()) named.url.password = context.variable("VOW_DB_PASSWORD");
+    if (!resource.empty() && std::ranges::count(named.resources, resource) == 0)
+      named.resources.push_back(resource);
+  }
+  return databases;
+}
+
+void limit_connect_time(const Context& context, DatabaseUrl& url) {
+  if (url.kind != DatabaseUrl::Kind::postgres) return;
+
+  const bool has_timeout = url.connection_uri.find("connect_timeout=") != std::string::npos ||
+                           !context.variable("PGCONNECT_TIMEOUT").empty();
+  if (!has_timeout) url.connection_uri = with_uri_parameter(url.connection_uri, "connect_timeout=5");
+}
+
+Databases open_databases(const Context& context, const DatabaseFlags& flags) {
+  Databases databases;
+  for (const NamedDatabase& named : parse_databases(context, flags)) {
+    databases.push_back(participant_database(named.url));
+    for (const std::string& resource_name : named.resources) databases.back()->add_resource(resource_name);
   }
   return databases;
 }

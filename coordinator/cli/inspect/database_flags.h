@@ -1,4 +1,4 @@
-// The --db flag of `vow doctor`, `vow audit` and `vow outbox`.
+// The --db flag of `vow doctor`, `vow audit`, `vow outbox` and `vow dump`.
 #pragma once
 
 #include <memory>
@@ -18,9 +18,20 @@ struct DatabaseFlags {
 
 void add_database_flags(CLI::App& app, DatabaseFlags& flags);
 
+struct NamedDatabase {
+  DatabaseUrl url;
+  std::vector<std::string> resources{};
+};
+
+// Returns the databases in --db or, without that flag, in the space-separated VOW_DB. Arguments with the same URL
+// are one database. Throws CommandFailed if there are none.
+[[nodiscard]] std::vector<NamedDatabase> parse_databases(const Context& context, const DatabaseFlags& flags);
+// Gives a PostgreSQL URL a connect timeout, unless it has one. By default, libpq waits for a silent host for
+// minutes, and the command could not stop before that.
+void limit_connect_time(const Context& context, DatabaseUrl& url);
+
 using Databases = std::vector<std::unique_ptr<ParticipantDatabase>>;
-// Returns the databases in --db or, without that flag, in the space-separated VOW_DB. Throws CommandFailed if
-// there are none.
+// Returns the objects for the result of parse_databases(). Does not connect.
 [[nodiscard]] Databases open_databases(const Context& context, const DatabaseFlags& flags);
 
 // Prints a warning for each table whose prepared branches were not all read. Returns true if there is one.

@@ -7,6 +7,8 @@
 #include <Poco/Exception.h>
 #include <Poco/URI.h>
 
+#include "common/base/strings.h"
+
 namespace vow::cli {
 namespace {
 
@@ -40,13 +42,48 @@ std::string percent_decode(const std::string& text) {
   return plain;
 }
 
-// Masks the `password` query parameter, which libpq also accepts.
+// Masks the query parameters `password` and `sslpassword`, which libpq also accepts.
 std::string without_password_parameter(std::string text) {
-  const std::size_t at = text.find("password=");
-  if (at == std::string::npos) return text;
-  const std::size_t end = std::min(text.find('&', at), text.size());
-  text.replace(at, end - at, "password=***");
+  for (std::size_t at = text.find("password="); at != std::string::npos;
+       at = text.find("password=", at + 1)) {
+    const std::size_t end = std::min(text.find('&', at), text.size());
+    text.replace(at, end - at, "password=***");
+  }
   return text;
+}
+
+// Splits a URI as libpq does. Throws Poco::Exception if an escape is malformed.
+Result<PostgresLogin, std::string> split_login(const std::string& uri) {
+  PostgresLogin login{.uri = uri};
+
+  // The user and the password end at the first "@", if that precedes the path.
+  const std::size_t authority = uri.find("://") + 3;
+  const std::size_t at = uri.find_first_of("@/", authority);
+  const bool has_user = at != std::string::npos && uri[at] == '@';
+  const std::size_t query = uri.find('?', has_user ? at : authority);
+  if (query != std::string::npos) login.uri.erase(query);
+
+  const std::size_t colon = uri.find(':', authority);
+  if (has_user && colon < at) {
+    login.password = percent_decode(uri.substr(colon + 1, at - colon - 1));
+    login.uri.erase(colon, at - colon);
+  }
+  if (query == std::string::npos) return login;
+
+  for (const std::string_view part : split_at(std::string_view(uri).substr(query + 1), '&')) {
+    const std::string parameter(part);
+    const std::string decoded = percent_decode(parameter);
+    if (decoded.starts_with("sslpassword=")) {
+      return Failure{std::string("sslpassword would be visible in the tool's arguments; use a service file")};
+    }
+
+    if (decoded.starts_with("password=")) {
+      login.password = decoded.substr(decoded.find('=') + 1);
+    } else if (!parameter.empty()) {
+      login.uri = with_uri_parameter(login.uri, parameter);
+    }
+  }
+  return login;
 }
 
 // Returns false if the parameter is not supported.
@@ -101,7 +138,17 @@ Result<DatabaseUrl, std::string> parse_mysql(const std::string& text, DatabaseUr
 
 }  // namespace
 
+std::optional<DatabaseUrl::Kind> database_kind(std::string_view text) {
+  if (text.starts_with("postgresql://") || text.starts_with("postgres://"))
+    return DatabaseUrl::Kind::postgres;
+  if (text.starts_with("mysql://") || text.starts_with("mariadb://")) return DatabaseUrl::Kind::mysql;
+  if (text.starts_with("sqlite:")) return DatabaseUrl::Kind::sqlite;
+  return std::nullopt;
+}
+
 Result<DatabaseUrl, std::string> parse_database_url(const std::string& text) {
+  const auto kind = database_kind(text);
+  if (!kind) return Failure{std::string(unknown_scheme_message)};
   if (has_at_sign_in_path(text)) {
     return Failure{std::string("write / in a password as %2F, and @ in a database's name as %40")};
   }
@@ -109,23 +156,25 @@ Result<DatabaseUrl, std::string> parse_database_url(const std::string& text) {
   DatabaseUrl url;
   url.redacted = without_password_parameter(without_password(text));
 
-  if (text.starts_with("postgresql://") || text.starts_with("postgres://")) {
-    url.kind = DatabaseUrl::Kind::postgres;
+  url.kind = *kind;
+  if (url.kind == DatabaseUrl::Kind::mysql) return parse_mysql(text, std::move(url));
+  if (url.kind == DatabaseUrl::Kind::postgres) {
     url.connection_uri = text;
     return url;
   }
-  if (text.starts_with("mysql://") || text.starts_with("mariadb://")) {
-    url.kind = DatabaseUrl::Kind::mysql;
-    return parse_mysql(text, std::move(url));
+
+  const std::string_view scheme = text.starts_with("sqlite://") ? "sqlite://" : "sqlite:";
+  url.path = text.substr(scheme.size());
+  if (url.path.empty()) return Failure{std::string("no file specified; expected sqlite:PATH")};
+  return url;
+}
+
+Result<PostgresLogin, std::string> split_postgres_password(const std::string& uri) {
+  try {
+    return split_login(uri);
+  } catch (const Poco::Exception&) {
+    return Failure{std::string("the URL has a malformed escape; write % as %25")};
   }
-  if (text.starts_with("sqlite:")) {
-    url.kind = DatabaseUrl::Kind::sqlite;
-    const std::string_view scheme = text.starts_with("sqlite://") ? "sqlite://" : "sqlite:";
-    url.path = text.substr(scheme.size());
-    if (url.path.empty()) return Failure{std::string("no file specified; expected sqlite:PATH")};
-    return url;
-  }
-  return Failure{std::string(unknown_scheme_message)};
 }
 
 std::string with_uri_parameter(const std::string& uri, const std::string& parameter) {

@@ -7,7 +7,9 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <string_view>
 
 #include "common/base/result.h"
 
@@ -32,10 +34,19 @@ struct DatabaseUrl {
   std::string key_file;
 };
 
+// Returns the kind of database whose scheme begins `text`.
+[[nodiscard]] std::optional<DatabaseUrl::Kind> database_kind(std::string_view text);
 // Returns the parsed URL, or an error message that never contains the password.
 [[nodiscard]] Result<DatabaseUrl, std::string> parse_database_url(const std::string& text);
 // Appends "name=value" to the query of a URI.
 [[nodiscard]] std::string with_uri_parameter(const std::string& uri, const std::string& parameter);
+
+struct PostgresLogin {
+  std::string uri{};  // without secrets, so that it may be a program's argument
+  std::string password{};
+};
+// Removes the password from a connection URI. Returns an error message if it has a secret that cannot be removed.
+[[nodiscard]] Result<PostgresLogin, std::string> split_postgres_password(const std::string& uri);
 
 // Returns the first line of a file. Throws std::runtime_error if it is unreadable or empty. The error omits the
 // path, which may be a misplaced password.

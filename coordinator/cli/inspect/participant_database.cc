@@ -130,8 +130,7 @@ std::vector<FinishedBranch> to_finished(std::vector<record::store::row_summary> 
   return branches;
 }
 
-std::unique_ptr<ParticipantDatabase> participant_database(DatabaseUrl url, const std::string& password) {
-  if (url.password.empty()) url.password = password;
+std::unique_ptr<ParticipantDatabase> participant_database(const DatabaseUrl& url) {
   if (url.kind == DatabaseUrl::Kind::sqlite) return sqlite_database(url);
   const bool is_postgres = url.kind == DatabaseUrl::Kind::postgres;
   return std::make_unique<ServerDatabase>(url, is_postgres ? postgres_database(url) : mysql_database(url));

@@ -89,9 +89,8 @@ class ParticipantDatabase {
   std::vector<std::string> resources_;
 };
 
-// Creates the database object without connecting. `password` applies to a MySQL URL that has none.
-[[nodiscard]] std::unique_ptr<ParticipantDatabase> participant_database(DatabaseUrl url,
-                                                                        const std::string& password);
+// Creates the database object without connecting.
+[[nodiscard]] std::unique_ptr<ParticipantDatabase> participant_database(const DatabaseUrl& url);
 
 // The SDK's adapter for a database server, and the function that opens its connections.
 struct ServerAccess {

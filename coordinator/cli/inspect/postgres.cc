@@ -12,17 +12,19 @@ namespace vow::cli {
 namespace {
 
 std::unique_ptr<pqxx::connection> connect_to_postgres(const DatabaseUrl& url) {
-  if (url.password_file.empty()) return std::make_unique<pqxx::connection>(url.connection_uri);
+  std::string uri = url.connection_uri;
+  if (!url.password_file.empty()) {
+    uri = with_uri_parameter(uri, "password=" + sagas::percent_encode(read_password_file(url.password_file)));
+  }
 
-  const std::string parameter = "password=" + sagas::percent_encode(read_password_file(url.password_file));
   try {
-    return std::make_unique<pqxx::connection>(with_uri_parameter(url.connection_uri, parameter));
+    return std::make_unique<pqxx::connection>(uri);
   } catch (const pqxx::broken_connection& failure) {
-    // libpq quotes a malformed URI.
+    // libpq quotes a malformed URI, with its password.
     std::string text = failure.what();
-    const std::size_t at = text.find(parameter);
+    const std::size_t at = text.find(uri);
     if (at == std::string::npos) throw;
-    throw pqxx::broken_connection(text.replace(at, parameter.size(), "password=***"));
+    throw pqxx::broken_connection(text.replace(at, uri.size(), url.redacted));
   }
 }
 

@@ -14,7 +14,7 @@
 #include "common/base/strings.h"
 #include "coordinator/cli/commands/commands.h"
 #include "coordinator/cli/commands/config_flags.h"
-#include "coordinator/cli/inspect/participant_database.h"
+#include "coordinator/cli/inspect/database_flags.h"
 #include "coordinator/cli/relay/monitor.h"
 #include "coordinator/cli/relay/sinks.h"
 #include "coordinator/server/certificate_watcher.h"
@@ -128,10 +128,7 @@ std::unique_ptr<database> outbox_adapter(const Context& context, DatabaseUrl url
     return mysql_database(url).adapter;
   }
 
-  // By default, libpq waits for a silent host for minutes, and the relay could not stop before that.
-  const bool has_timeout = url.connection_uri.find("connect_timeout=") != std::string::npos ||
-                           !context.variable("PGCONNECT_TIMEOUT").empty();
-  if (!has_timeout) url.connection_uri = with_uri_parameter(url.connection_uri, "connect_timeout=5");
+  limit_connect_time(context, url);
   return postgres_database(url).adapter;
 }
 

@@ -63,11 +63,26 @@ TEST(DatabaseUrls, RedactsPasswords) {
   for (const char* text :
        {"postgresql://vow:s3cret@db/shop", "mysql://vow:s3cret@db/shop",
         "mysql://vow:s3cret:@db/shop?socket=/a@b", "postgresql://vow@db/shop?password=s3cret&sslmode=require",
-        "postgresql://vow:s3c@s3cret@db/shop", "postgresql://vow:s3c?ret@db/shop"}) {
+        "postgresql://vow:s3c@s3cret@db/shop", "postgresql://vow:s3c?ret@db/shop",
+        "postgresql://vow@db/shop?sslpassword=s3cret&password=s3cret"}) {
     const DatabaseUrl url = parsed(text);
     EXPECT_THAT(url.redacted, Not(HasSubstr("s3c"))) << text;
     EXPECT_THAT(url.redacted, HasSubstr("vow@db/shop")) << text;
   }
+}
+
+TEST(DatabaseUrls, SeparatesPostgresPassword) {
+  const auto separated = [](const std::string& uri) {
+    const auto login = split_postgres_password(uri);
+    return login.ok() ? login->uri + " " + login->password : login.error();
+  };
+  EXPECT_EQ(separated("postgresql://db:5433/shop"), "postgresql://db:5433/shop ");
+  EXPECT_EQ(separated("postgresql://vow:a%2F?b@db:5433/shop?sslmode=require"),
+            "postgresql://vow@db:5433/shop?sslmode=require a/?b");
+  EXPECT_EQ(separated("postgres:///shop?password=a@b&host=/run&port=1"),
+            "postgres:///shop?host=/run&port=1 a@b");
+  EXPECT_THAT(separated("postgresql://db/shop?sslpassword=s3cret"), HasSubstr("service file"));
+  EXPECT_THAT(separated("postgresql://vow:100%@db/shop"), HasSubstr("%25"));
 }
 
 TEST(DatabaseUrls, ReportsMalformedUrls) {

@@ -170,7 +170,7 @@ TEST_F(SeataBranches, DoctorRollsBackTheXaBranchesOfALostCluster) {
 }
 
 TEST_F(SeataBranches, OnlyADecidedOrphanGetsAStatement) {
-  const auto database = participant_database(*parse_database_url(mysql_url()), "");
+  const auto database = participant_database(*parse_database_url(mysql_url()));
   PreparedBranchInfo orphan{.database = database.get(), .branch = {{"x", "7", 0}, "xa"}};
   orphan.outcome = Outcome::committed;
   EXPECT_EQ(manual_statement(orphan), "");
