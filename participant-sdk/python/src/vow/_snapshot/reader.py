@@ -133,10 +133,11 @@ class Reading(Generic[C]):
 
     def check(self) -> None:
         """Raises an error unless the transaction is still the one that has taken the snapshot."""
+        kinds: tuple[type[Exception], ...] = (*self.link.DRIVER_ERROR, OSError)
         with self._mutex:
             try:
                 self.link.check_snapshot()
-            except (*self.link.DRIVER_ERROR, OSError) as error:
+            except kinds as error:
                 is_lost = isinstance(error, OSError) or self.link.classify(error) == "lost"
                 cause = "the connection was lost" if is_lost else "its transaction has failed, or was ended"
                 raise fail("snapshot_ended", self.reader.name, cause) from error
