@@ -76,6 +76,8 @@ var mysqlText = statements{
 	// The session's setting also covers a transaction that follows a COMMIT of the application.
 	beginSnapshot: []string{"SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY",
 		"SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY"},
+	markSnapshot:  "SAVEPOINT vow_snapshot",
+	checkSnapshot: "RELEASE SAVEPOINT vow_snapshot",
 	fence: []string{`INSERT INTO %[1]s (name, token) VALUES (%[2]s, %[3]d)
 		ON DUPLICATE KEY UPDATE token = GREATEST(token, VALUES(token)), uses = uses + 1`,
 		"SELECT 1 FROM %[1]s WHERE name = %[2]s AND token = %[3]d LIMIT 1 FOR UPDATE"},

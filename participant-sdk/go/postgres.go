@@ -95,6 +95,8 @@ var postgresText = statements{
 	rollback:      []string{"rollback"},
 	moveSavepoint: []string{"release savepoint vow_app; savepoint vow_app"},
 	beginSnapshot: []string{"begin isolation level repeatable read read only"},
+	markSnapshot:  "set local vow.nonce = '1'", // pg_export_snapshot would reject a savepoint
+	checkSnapshot: "select " + currentNonce,
 	fence:         []string{upsertFence},
 	raiseBound:    limitLockWait + upsertBound,
 	deleteOldest: limitLockWait + `delete from %[1]s where ctid = any (array(

@@ -103,6 +103,7 @@ type statements struct {
 	commit                               string
 	rollback, moveSavepoint              []string
 	beginSnapshot                        []string // must not yet fix the data that the transaction sees
+	markSnapshot, checkSnapshot          string   // the second fails outside the transaction that ran the first
 	fence                                []string // with the table, the parameter for the name, and the token
 	raiseBound                           string   // with the table, the scope and the cutoff
 	deleteOldest                         string   // with the table, the condition, the column of the age and the count

@@ -206,8 +206,7 @@ func (s *snapshot) attempt(ctx context.Context) error {
 		return err
 	}
 
-	// The savepoint ends with the transaction, so verify can tell that from a later one.
-	return s.inParallel(func(r *reader) error { return r.explain(r.conn.execAll(ctx, "savepoint vow_snapshot")) })
+	return s.inParallel(func(r *reader) error { return r.explain(r.mark(ctx)) })
 }
 
 // hold is the coordinator's grant. While it lasts, no transaction commits on the resources.
@@ -409,14 +408,23 @@ func (r *reader) checkCommitted(ctx context.Context, branches []unconfirmedBranc
 	return nil
 }
 
+// mark lets verify tell the database transaction from a later one.
+func (r *reader) mark(ctx context.Context) error {
+	return r.conn.execAll(ctx, r.dialect.text().markSnapshot)
+}
+
 // verify fails unless the database transaction is still the one that was opened.
 func (r *reader) verify() error {
-	err := r.conn.execAll(context.Background(), "rollback to savepoint vow_snapshot")
+	err := r.conn.execAll(context.Background(), r.dialect.text().checkSnapshot)
 	if err == nil {
 		return nil
 	}
-	return errSnapshotEnded.with(r.name,
-		fmt.Errorf("its connection was closed, or a statement has ended its transaction (%w)", err))
+
+	cause := "a statement has failed or ended its transaction"
+	if r.dialect.isLost(err) {
+		cause = "its connection was lost"
+	}
+	return errSnapshotEnded.with(r.name, fmt.Errorf("%s (%w)", cause, err))
 }
 
 func (r *reader) rollBack() {

@@ -40,6 +40,8 @@ var sqliteText = statements{
 	rollback:      []string{"ROLLBACK"},
 	moveSavepoint: []string{"RELEASE SAVEPOINT vow_app", "SAVEPOINT vow_app"},
 	beginSnapshot: []string{"PRAGMA query_only = ON", "BEGIN"},
+	markSnapshot:  "SAVEPOINT vow_snapshot",
+	checkSnapshot: "RELEASE SAVEPOINT vow_snapshot",
 	fence:         []string{upsertFence},
 	raiseBound:    upsertBound,
 	deleteOldest:  "DELETE FROM %[1]s WHERE rowid IN (SELECT rowid FROM %[1]s WHERE %[2]s ORDER BY %[3]s LIMIT %[4]d)",
