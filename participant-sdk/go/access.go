@@ -19,7 +19,7 @@ type Access struct {
 	turn      chan struct{} // held by the running statement
 	isCopying atomic.Bool   // that statement is a COPY
 
-	isSnapshot bool // the function is that of a snapshot
+	snapshot *snapshot // nil unless the function is that of a snapshot
 
 	ended    atomic.Bool
 	endOnce  sync.Once
@@ -101,7 +101,7 @@ func (r *Resource) enlist(ctx context.Context) (*Access, error) {
 }
 
 // checkOutside rejects a write that joins no transaction, unless its context is marked for that. It also
-// rejects a read that has missed its snapshot.
+// rejects a statement that has missed its snapshot.
 func (r *Resource) checkOutside(ctx context.Context, statement string) error {
 	if err := r.checkNoSnapshot(ctx, statement); err != nil {
 		return err
@@ -142,9 +142,12 @@ func (r *Resource) logUnmarked(ctx context.Context, statement string) {
 		"statement", start, "error", errUnmarkedContext.with(r.name))
 }
 
-// preventCommit fails the transaction or the callback in ctx, even if the application ignores the returned
-// error.
+// preventCommit fails the transaction, the callback or the snapshot in ctx, even if the application ignores the
+// returned error.
 func preventCommit(ctx context.Context, err error) error {
+	if s := snapshotOf(ctx); s != nil {
+		s.fail(err)
+	}
 	if l := localOf(ctx); l != nil {
 		l.access.fail(err)
 	}
@@ -163,9 +166,9 @@ func (a *Access) Run(ctx context.Context, tx *Tx, statement string, send func(co
 	if err := checkJoinable(statement, a.conn.resource.name); err != nil {
 		return preventCommit(ctx, a.fail(err))
 	}
-	if r := a.conn.resource; a.isSnapshot && r.dialect == MySQL && takesSharedLocks(statement) {
-		return errBadOptions.with("cannot lock rows in a snapshot of "+r.name,
-			"remove FOR SHARE or LOCK IN SHARE MODE, with which the query would read the current data")
+	if r := a.conn.resource; a.snapshot != nil && r.dialect == MySQL && isLockingRead(statement) {
+		return a.snapshot.fail(errBadOptions.with("a locking read of "+r.name+" would bypass the snapshot",
+			"remove FOR SHARE or LOCK IN SHARE MODE; instead of SET with a subquery, use SELECT INTO"))
 	}
 
 	isWrite := !isRead(statement)
@@ -244,7 +247,7 @@ func (a *Access) Do(ctx context.Context, fn func() error) error {
 func (a *Access) endedError() error {
 	name := a.conn.resource.name
 	err := errTransactionFinished.with(name)
-	if a.isSnapshot {
+	if a.snapshot != nil {
 		err.Message = "cannot use " + name + ": the function of the snapshot has returned"
 		err.Remedy = "read all rows and wait for all goroutines inside the function passed to Client.Snapshot"
 	}

@@ -373,6 +373,19 @@ func (mysql) listSeataPrepared(ctx context.Context, conn *connection) (ids []str
 	return ids, err
 }
 
+// These also match in string literals, whose end depends on the server's SQL mode.
+var (
+	sharedLockPattern = regexp.MustCompile(`(?i)\b(for|lock\s+in)\s+share\b`)
+	subqueryPattern   = regexp.MustCompile(`(?i)\bselect\b`)
+)
+
+// isLockingRead reports whether InnoDB would read the latest rows instead of the snapshot, although the
+// transaction is read-only. It does so for a subquery of any statement that is not a SELECT.
+func isLockingRead(statement string) bool {
+	first, rest := nextToken(statement)
+	return sharedLockPattern.MatchString(statement) || isOneOf(first, "set", "do") && subqueryPattern.MatchString(rest)
+}
+
 func (mysql) openSnapshot(ctx context.Context, conn *connection) error {
 	if err := conn.execAll(ctx, "START TRANSACTION WITH CONSISTENT SNAPSHOT"); err != nil {
 		return err

@@ -288,20 +288,6 @@ func isRead(text string) bool {
 	}
 }
 
-// takesSharedLocks reports whether the SQL has the clause FOR SHARE or LOCK IN SHARE MODE.
-func takesSharedLocks(text string) bool {
-	previous, text := nextToken(text)
-	for previous != "" {
-		var token string
-		token, text = nextToken(text)
-		if isOneOf(token, "share") && isOneOf(previous, "for", "in") {
-			return true
-		}
-		previous = token
-	}
-	return false
-}
-
 // checkJoinable rejects SQL that would misbehave on the connection of a transaction.
 func checkJoinable(text, resource string) error {
 	first, text := nextToken(text)

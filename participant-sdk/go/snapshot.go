@@ -8,9 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -65,6 +68,9 @@ func (c *Client) SnapshotWith(ctx context.Context, databases []Database, options
 	if err := s.call(func() error { return callInside(ctx, work, fn) }, cancel); err != nil {
 		return err
 	}
+	if err := loadOrZero(&s.failure); err != nil {
+		return err
+	}
 	return s.inParallel((*reader).verify)
 }
 
@@ -86,6 +92,8 @@ type snapshot struct {
 	options SnapshotOptions
 	readers []*reader
 	names   []string // of all readers
+
+	failure atomic.Pointer[error] // the first misuse by the function
 }
 
 func snapshotOf(ctx context.Context) *snapshot {
@@ -119,6 +127,13 @@ func newSnapshot(c *Client, databases []Database, options SnapshotOptions) (*sna
 	// All snapshots take their connections in one order, so that they cannot deadlock on full pools.
 	slices.SortFunc(s.readers, func(a, b *reader) int { return strings.Compare(a.name, b.name) })
 	return s, nil
+}
+
+// fail makes the snapshot return err, which it also returns. A function that ignores the error of a rejected
+// statement would otherwise report a zero value as data.
+func (s *snapshot) fail(err error) error {
+	s.failure.CompareAndSwap(nil, &err)
+	return err
 }
 
 // open repeats attempts until one succeeds, the request is rejected, or the timeout passes.
@@ -173,8 +188,7 @@ func (s *snapshot) finalError(ctx context.Context, err error) error {
 	case errors.Is(err, errReadOnly):
 		return errSnapshotRejected.with(err, "connect to the primary, because a replica can lag")
 	case hasCode(err, "not_found"):
-		return errSnapshotRejected.with(err, "use the names under which the services register the databases; "+
-			"for a service that is stopped, set SnapshotOptions.AllowUnknown")
+		return errSnapshotRejected.with(err, "correct the name, or set SnapshotOptions.AllowUnknown")
 	case isRejected(err):
 		return errSnapshotRejected.with(err, "correct the names of the databases, or the SnapshotOptions")
 	}
@@ -184,7 +198,7 @@ func (s *snapshot) finalError(ctx context.Context, err error) error {
 // attempt opens a snapshot in each database during one hold. After an error, the caller must roll back.
 func (s *snapshot) attempt(ctx context.Context) error {
 	// Wait for the coordinator first, so that no database transaction stays open during its outage.
-	leader, err := s.client.session(ctx)
+	leader, err := s.awaitLeader(ctx)
 	if err != nil {
 		return err
 	}
@@ -201,12 +215,24 @@ func (s *snapshot) attempt(ctx context.Context) error {
 
 	// Release the hold after a failure or a cancellation too. Commits would otherwise wait until it expires.
 	openErr := s.openReaders(ctx, granted.Unconfirmed)
-	releaseErr := s.releaseHold(context.WithoutCancel(ctx), leader, granted.ID)
+	releaseErr := s.releaseHold(leader, granted.ID)
 	if err := cmp.Or(openErr, releaseErr); err != nil {
 		return err
 	}
 
 	return s.inParallel(func(r *reader) error { return r.explain(r.mark(ctx)) })
+}
+
+// awaitLeader waits only briefly, so that a denial of access ends the snapshot before its timeout.
+func (s *snapshot) awaitLeader(ctx context.Context) (*session, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+
+	leader, err := s.client.session(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("no leader is reachable: %w", err)
+	}
+	return leader, nil
 }
 
 // hold is the coordinator's grant. While it lasts, no transaction commits on the resources.
@@ -222,17 +248,41 @@ type unconfirmedBranch struct {
 }
 
 // acquireHold requests a hold once. ctx must have a deadline.
-func (s *snapshot) acquireHold(ctx context.Context, leader *session) (granted hold, err error) {
-	// Leave time for the response, whose error names what the hold has waited for.
+//
+// The request outlives ctx, because the leader would still grant it. Commits would then pause until the hold
+// expires, unless that late grant is released.
+func (s *snapshot) acquireHold(ctx context.Context, leader *session) (hold, error) {
+	type response struct {
+		granted hold
+		err     error
+	}
+	responses := make(chan response)
 	deadline, _ := ctx.Deadline()
+
+	go func() {
+		granted, err := s.requestHold(leader, deadline)
+		select {
+		case responses <- response{granted, err}:
+		case <-ctx.Done():
+			if err == nil {
+				_ = s.releaseHold(leader, granted.ID) // after an error, the hold expires
+			}
+		}
+	}()
+
+	select {
+	case r := <-responses:
+		return r.granted, r.err
+	case <-ctx.Done():
+		return hold{}, fmt.Errorf("the leader has not granted a hold: %w", ctx.Err())
+	}
+}
+
+// requestHold ends with the session, whose poll detects a frozen leader sooner than this request would.
+func (s *snapshot) requestHold(leader *session, deadline time.Time) (granted hold, err error) {
+	// Leave time for the response, whose error names what the hold has waited for.
 	remaining := max(time.Until(deadline), 0)
 	wait := min(remaining-min(remaining/4, callTimeout), maxHoldWait)
-
-	// Do not spend the whole wait on a frozen leader, which the session's poll detects sooner.
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	stop := context.AfterFunc(leader.ctx, cancel)
-	defer stop()
 
 	body := object{
 		"resources":     s.names,
@@ -240,18 +290,18 @@ func (s *snapshot) acquireHold(ctx context.Context, leader *session) (granted ho
 		"wait_ms":       wait.Milliseconds(),
 		"allow_unknown": s.options.AllowUnknown,
 	}
-	err = s.client.callOn(ctx, leader, request{path: "/v1/holds", body: body, wait: wait}, &granted)
+	err = s.client.callOn(leader.ctx, leader, request{path: "/v1/holds", body: body, wait: wait}, &granted)
 	return granted, err
 }
 
 // releaseHold fails unless the coordinator confirms that the hold was intact.
-func (s *snapshot) releaseHold(ctx context.Context, leader *session, id string) error {
+func (s *snapshot) releaseHold(leader *session, id string) error {
 	var response struct {
 		Intact bool
 		Reason string
 	}
 	r := request{method: "DELETE", path: "/v1/holds/" + url.PathEscape(id)}
-	if err := s.client.callOn(ctx, leader, r, &response); err != nil {
+	if err := s.client.callOn(context.Background(), leader, r, &response); err != nil {
 		// Use %v to hide the code, which could pass for a rejection of the snapshot.
 		return fmt.Errorf("the release of the hold failed: %v", err)
 	}
@@ -280,7 +330,7 @@ func (s *snapshot) openReaders(ctx context.Context, unconfirmed []unconfirmedBra
 func (s *snapshot) call(fn func() error, interrupt context.CancelFunc) error {
 	for _, r := range s.readers {
 		r.access = newAccess(r.conn)
-		r.access.isSnapshot = true
+		r.access.snapshot = s
 	}
 
 	defer func() {
@@ -292,7 +342,31 @@ func (s *snapshot) call(fn func() error, interrupt context.CancelFunc) error {
 			_ = r.access.end() // its errors concern only a commit
 		}
 	}()
+
+	runningFunctions.Add(1)
+	defer runningFunctions.Add(-1)
 	return fn()
+}
+
+// runningFunctions counts the calls of snapshot.call, so that no stack is searched while there is none.
+var runningFunctions atomic.Int64
+
+// isInSnapshotFunction reports whether this goroutine is running the function of a snapshot. Only its stack
+// shows that for a statement that has lost the context.
+func isInSnapshotFunction() bool {
+	if runningFunctions.Load() == 0 {
+		return false
+	}
+
+	var callers [256]uintptr
+	frames := runtime.CallersFrames(callers[:runtime.Callers(0, callers[:])])
+	call := runtime.FuncForPC(reflect.ValueOf((*snapshot).call).Pointer()).Name()
+	for {
+		frame, more := frames.Next()
+		if frame.Function == call || !more {
+			return frame.Function == call
+		}
+	}
 }
 
 // rollBack ends the database transactions, and releases their connections.
@@ -328,8 +402,8 @@ func (s *snapshot) readerOf(database *Resource) *reader {
 func (s *snapshot) enlist(database *Resource) (*Access, error) {
 	r := s.readerOf(database)
 	if r == nil {
-		return nil, errBadOptions.with("cannot use "+database.name+" in a snapshot that does not include it",
-			"pass it to Client.Snapshot too; for its current data, use vow.WithoutTransaction")
+		return nil, s.fail(errBadOptions.with("cannot use "+database.name+" in a snapshot that does not include it",
+			"pass it to Client.Snapshot too; for its current data, use vow.WithoutTransaction"))
 	}
 	return r.access, nil
 }
@@ -416,15 +490,13 @@ func (r *reader) mark(ctx context.Context) error {
 // verify fails unless the database transaction is still the one that was opened.
 func (r *reader) verify() error {
 	err := r.conn.execAll(context.Background(), r.dialect.text().checkSnapshot)
-	if err == nil {
+	switch {
+	case err == nil:
 		return nil
+	case r.dialect.isLost(err):
+		return errSnapshotEnded.with(r.name, fmt.Errorf("its connection was lost (%w)", err))
 	}
-
-	cause := "a statement has failed or ended its transaction"
-	if r.dialect.isLost(err) {
-		cause = "its connection was lost"
-	}
-	return errSnapshotEnded.with(r.name, fmt.Errorf("%s (%w)", cause, err))
+	return errSnapshotEnded.with(r.name, "a statement has failed, or has ended its transaction")
 }
 
 func (r *reader) rollBack() {
@@ -439,17 +511,26 @@ func (r *reader) rollBack() {
 
 // checkNoSnapshot rejects a statement outside any snapshot that was probably meant for one.
 func (r *Resource) checkNoSnapshot(ctx context.Context, statement string) error {
-	// Let gorm.Open query the server's version, for which it accepts no context.
-	if r.options.SnapshotsOnly && !isOneOf(statement, "select version()", "select sqlite_version()") {
-		return r.snapshotsOnlyError()
-	}
-
+	// Reject writes too, because any statement, such as CALL, can return data.
 	scope, _ := scopeOf(ctx).(outside)
 	for _, inner := range scope.running() {
-		if s := snapshotOf(inner); s != nil && s.readerOf(r) != nil && isRead(statement) {
-			return errBadOptions.with("cannot read "+r.name+" with the context of a request that is running a snapshot",
-				"pass the context that the snapshot's function receives; for current data, use vow.WithoutTransaction")
+		if s := snapshotOf(inner); s != nil && s.readerOf(r) != nil {
+			return s.fail(errBadOptions.with(
+				"cannot use "+r.name+" with the context of a request that is running a snapshot",
+				"pass the context that the snapshot's function receives; "+
+					"to write, or to read the current data, use vow.WithoutTransaction"))
 		}
+	}
+
+	switch {
+	case isOneOf(statement, "select version()", "select sqlite_version()"):
+		return nil // gorm.Open accepts no context for these
+	case r.options.SnapshotsOnly:
+		return r.snapshotsOnlyError()
+	case scopeOf(ctx) == nil && isInSnapshotFunction():
+		return errBadOptions.with("cannot use "+r.name+" in a snapshot without its context",
+			"pass the context that the snapshot's function receives, as in db.WithContext(ctx) or QueryContext; "+
+				"to write, or to read the current data, use vow.WithoutTransaction")
 	}
 	return nil
 }

@@ -63,6 +63,7 @@ func TestIdiomsOfDatabaseSQLStayInTheSnapshot(t *testing.T) {
 				var balance int
 				expectError(t, prepared.QueryRowContext(ctx).Scan(&balance), nil)
 				expect(t, "the balance from a prepared statement", balance, 100)
+				expectCode(t, prepared.QueryRow().Scan(&balance), "VOW-5004")
 
 				for _, end := range []func(*sql.Tx) error{(*sql.Tx).Commit, (*sql.Tx).Rollback} {
 					tx := vow.Must(db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelRepeatableRead, ReadOnly: true}))
@@ -78,6 +79,11 @@ func TestIdiomsOfDatabaseSQLStayInTheSnapshot(t *testing.T) {
 				}
 				group.Wait()
 				expect(t, "the sum from goroutines", sum.Load(), 400)
+
+				// Other work of the process needs no context for its reads.
+				group.Go(func() { balance = db.scanInt(background, selectBalance) })
+				group.Wait()
+				expect(t, "the current balance", balance, 90)
 				return nil
 			})
 			expectError(t, err, nil)
@@ -88,7 +94,54 @@ func TestIdiomsOfDatabaseSQLStayInTheSnapshot(t *testing.T) {
 	}
 }
 
-func TestReportWithGORMCannotLeaveItsSnapshot(t *testing.T) {
+func TestIdiomsOfPgxStayInTheSnapshot(t *testing.T) {
+	s := startService(t, vow.Config{})
+	err := inSnapshot(background, s.Client, s.db, func(ctx context.Context) error {
+		expectError(t, s.withdraw(vow.WithoutTransaction(ctx)), nil)
+
+		var balance int
+		var batch pgx.Batch
+		batch.Queue(selectBalance).QueryRow(func(row pgx.Row) error { return row.Scan(&balance) })
+		expectError(t, s.db.SendBatch(ctx, &batch).Close(), nil)
+		expect(t, "the balance from a batch", balance, 100)
+
+		var exported strings.Builder
+		conn := vow.Must(s.db.Acquire(ctx))
+		defer conn.Release()
+		vow.Must(conn.Conn().PgConn().CopyTo(ctx, &exported, "COPY ("+selectBalance+") TO STDOUT"))
+		expect(t, "the export", exported.String(), "100\n")
+
+		// This is how pg_dump joins a snapshot.
+		return s.db.QueryRow(ctx, "SELECT pg_export_snapshot()").Scan(new(string))
+	})
+	expectError(t, err, nil)
+}
+
+func TestPreloadsOfGORMStayInTheSnapshot(t *testing.T) {
+	forEachShop(t, func(t *testing.T, s shop) {
+		expectError(t, s.WithContext(outside).Create(newOrder("first")).Error, nil)
+		expectItems := func(db *gorm.DB, want int) error {
+			var order Order
+			err := db.Preload("Items").First(&order).Error
+			expect(t, "the number of items", len(order.Items), want)
+			return err
+		}
+
+		err := inSnapshot(background, s.client, s.database, func(ctx context.Context) error {
+			// This also fills GORM's cache with statements from outside the snapshot.
+			expectError(t, s.WithContext(outside).Delete(&Item{ID: 1}).Error, nil)
+			expectError(t, expectItems(s.WithContext(outside), 1), nil)
+
+			expectError(t, expectItems(s.WithContext(ctx), 2), nil)
+			return s.WithContext(ctx).Transaction(func(tx *gorm.DB) error {
+				return tx.Transaction(func(nested *gorm.DB) error { return expectItems(nested, 2) })
+			})
+		})
+		expectError(t, err, nil)
+	})
+}
+
+func TestDatabaseWithSnapshotsOnlyRejectsOtherWork(t *testing.T) {
 	client := newClient(t, vow.Config{})
 	connector := vow.Must(vowsql.FromDSN("mysql", newDSN(t, "mysql")))
 	reader := vowsql.ConnectorWith(client, uniqueName(), connector, vow.DBOptions{SnapshotsOnly: true})
@@ -100,11 +153,11 @@ func TestReportWithGORMCannotLeaveItsSnapshot(t *testing.T) {
 
 	var balance int
 	err := inSnapshot(background, client, reader, func(ctx context.Context) error {
-		expectCode(t, db.Raw(selectBalance).Scan(&balance).Error, "VOW-5004")
-		expectCode(t, db.WithContext(ctx).Raw(selectBalance+" FOR SHARE").Scan(&balance).Error, "VOW-5004")
-		return db.WithContext(ctx).Transaction(func(tx *gorm.DB) error {
-			return tx.Raw(selectBalance).Scan(&balance).Error
-		})
+		forgotten := make(chan error)
+		go func() { forgotten <- db.Raw(selectBalance).Scan(&balance).Error }()
+		expectCode(t, <-forgotten, "VOW-5004")
+
+		return db.WithContext(ctx).Raw(selectBalance).Scan(&balance).Error
 	})
 	expectError(t, err, nil)
 	expect(t, "the balance", balance, 100)
@@ -112,26 +165,52 @@ func TestReportWithGORMCannotLeaveItsSnapshot(t *testing.T) {
 	expectCode(t, reader.Local(background, func(context.Context) error { return nil }), "VOW-5004")
 }
 
-func TestSnapshotRejectsWorkThatWouldLeaveIt(t *testing.T) {
+func TestIgnoredErrorFailsTheSnapshot(t *testing.T) {
+	client := newClient(t, vow.Config{})
+	postgres, mysql := openSQL(t, client, "pgx", vow.DBOptions{}), openSQL(t, client, "mysql", vow.DBOptions{})
+	unlisted := openSQL(t, client, "sqlite3", vow.DBOptions{})
+	databases := []vow.Database{postgres.Resource, mysql.Resource}
+
+	inRequest(client, func(request context.Context) {
+		expectFailure := func(name, code string, mistake func(context.Context) (sql.Result, error)) {
+			t.Run(name, func(t *testing.T) {
+				expectCode(t, client.SnapshotWith(request, databases, patient, func(ctx context.Context) error {
+					_, _ = mistake(ctx)
+					return nil
+				}), code)
+			})
+		}
+		exec := func(db database, statement string) func(context.Context) (sql.Result, error) {
+			return func(ctx context.Context) (sql.Result, error) { return db.ExecContext(ctx, statement) }
+		}
+
+		expectFailure("failed statement", "VOW-5089", exec(postgres, "SELECT 1 / 0"))
+		expectFailure("unlisted database", "VOW-5004", exec(unlisted, selectBalance))
+		expectFailure("shared lock", "VOW-5004", exec(mysql, selectBalance+` AND 'it\'s' <> '' FOR SHARE`))
+		expectFailure("subquery of SET", "VOW-5004", exec(mysql, "SET @balance = ("+selectBalance+")"))
+		expectFailure("context of the request", "VOW-5004", func(context.Context) (sql.Result, error) {
+			return postgres.ExecContext(request, "TABLE account")
+		})
+
+		earlier := vow.Must(postgres.BeginTx(request, nil))
+		defer earlier.Rollback()
+		expectFailure("earlier Tx", "VOW-5068", func(ctx context.Context) (sql.Result, error) {
+			return earlier.ExecContext(ctx, selectBalance)
+		})
+	})
+}
+
+func TestSnapshotsAndTransactionsDoNotNest(t *testing.T) {
 	s := startService(t, vow.Config{})
-	other := wrap(s.Client, uniqueName(), s.db.Config().ConnString())
-	defer other.Close()
 	nothing := func(context.Context) error { return nil }
 
 	inRequest(s.Client, func(request context.Context) {
-		earlier := vow.Must(s.db.Begin(request))
-		defer earlier.Rollback(background)
-
-		err := inSnapshot(request, s.Client, s.db, func(ctx context.Context) error {
-			expectCode(t, s.db.QueryRow(request, selectBalance).Scan(new(int)), "VOW-5004")
-			expectCode(t, other.QueryRow(ctx, selectBalance).Scan(new(int)), "VOW-5004")
-			expectCode(t, earlier.QueryRow(ctx, selectBalance).Scan(new(int)), "VOW-5068")
+		expectError(t, inSnapshot(request, s.Client, s.db, func(ctx context.Context) error {
 			expectCode(t, s.Run(ctx, "nested", nothing), "VOW-5004")
 			expectCode(t, s.db.Local(ctx, nothing), "VOW-5004")
 			expectCode(t, inSnapshot(ctx, s.Client, s.db, nothing), "VOW-5088")
-			return s.withdraw(request) // as a handler would store its report
-		})
-		expectError(t, err, nil)
+			return nil
+		}), nil)
 
 		expectError(t, s.Run(request, "outer", func(ctx context.Context) error {
 			expectCode(t, inSnapshot(ctx, s.Client, s.db, nothing), "VOW-5088")
@@ -139,7 +218,6 @@ func TestSnapshotRejectsWorkThatWouldLeaveIt(t *testing.T) {
 			return nil
 		}), nil)
 	})
-	s.expectBalance(t, 90)
 }
 
 func TestSnapshotEndsAfterAPanic(t *testing.T) {
@@ -147,37 +225,49 @@ func TestSnapshotEndsAfterAPanic(t *testing.T) {
 	defer func() {
 		expect(t, "the panic", recover(), any(errDeclined))
 		expect(t, "the number of open transactions", s.query(`SELECT count(*) FROM pg_stat_activity
-			WHERE datname = current_database() AND query = 'savepoint vow_snapshot'`), 0)
+			WHERE datname = current_database() AND state = 'idle in transaction'`), 0)
 	}()
 	_ = inSnapshot(background, s.Client, s.db, func(context.Context) error { panic(errDeclined) })
 }
 
 func TestCancelledSnapshotReleasesItsHold(t *testing.T) {
-	ctx, cancel := context.WithCancel(background)
-	defer cancel()
+	for _, moment := range []string{"before the grant arrives", "during the hold"} {
+		t.Run(moment, func(t *testing.T) {
+			ctx, cancel := context.WithCancel(background)
+			defer cancel()
 
-	var isReleased atomic.Bool
-	client := newClient(t, vow.Config{Endpoints: lossyEndpoints(t, func(r *http.Request) bool {
-		if r.Method == "DELETE" && strings.HasPrefix(r.URL.Path, "/v1/holds/") {
-			isReleased.Store(true)
-		}
-		return false
-	})})
+			var isReleased atomic.Bool
+			hasReturned := make(chan struct{})
+			client := newClient(t, vow.Config{Endpoints: lossyEndpoints(t, func(r *http.Request) bool {
+				if r.URL.Path == "/v1/holds" && moment == "before the grant arrives" {
+					cancel()
+					<-hasReturned
+				}
+				if strings.HasPrefix(r.URL.Path, "/v1/holds/") {
+					isReleased.Store(true)
+				}
+				return false
+			})})
 
-	// Cancel when the SDK sends its statement during the hold.
+			reader := newWatchedReader(client, "pg_is_in_recovery", cancel)
+			err := inSnapshot(ctx, client, reader, func(context.Context) error { return errDeclined })
+			close(hasReturned)
+			expectError(t, err, context.Canceled)
+			waitUntil(t, "the hold is released", isReleased.Load)
+		})
+	}
+}
+
+// newWatchedReader returns a database that calls a function before it sends a text.
+func newWatchedReader(client *vow.Client, text string, action func()) vow.Database {
 	config := vow.Must(pgx.ParseConfig(newPostgres() + "?sslmode=disable"))
 	config.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
 		socket, err := new(net.Dialer).DialContext(ctx, network, address)
-		return watchedSocket{socket, "pg_is_in_recovery", cancel}, err
+		return watchedSocket{socket, text, action}, err
 	}
-	reader := vowsql.ConnectorWith(client, uniqueName(), stdlib.GetConnector(*config), vow.DBOptions{SnapshotsOnly: true})
-
-	err := inSnapshot(ctx, client, reader, func(context.Context) error { return errDeclined })
-	expectError(t, err, context.Canceled)
-	expect(t, "the release", isReleased.Load(), true)
+	return vowsql.ConnectorWith(client, uniqueName(), stdlib.GetConnector(*config), vow.DBOptions{SnapshotsOnly: true})
 }
 
-// watchedSocket calls a function before it sends a text.
 type watchedSocket struct {
 	net.Conn
 	text   string
