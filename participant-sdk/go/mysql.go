@@ -27,6 +27,7 @@ const (
 	mysqlNoSuchSavepoint  = 1305 // ER_SP_DOES_NOT_EXIST
 	mysqlUnknownBranch    = 1397 // ER_XAER_NOTA
 	mysqlWrongBranchState = 1399 // ER_XAER_RMFAIL
+	mysqlBranchError      = 1401 // ER_XAER_RMERR
 	mysqlBranchRolledBack = 1402 // ER_XA_RBROLLBACK
 	mysqlConnectionLost   = 2013 // CR_SERVER_LOST
 )
@@ -365,6 +366,10 @@ func (mysql) listPrepared(ctx context.Context, conn *connection) (branches []pre
 
 func (mysql) listSeataPrepared(ctx context.Context, conn *connection) (ids []string, err error) {
 	rows, err := conn.query(ctx, "XA RECOVER")
+	if mysqlNumber(err) == mysqlBranchError { // MySQL names the missing privilege only in a warning
+		return nil, errCannotListBranches
+	}
+
 	for _, row := range rows {
 		if format, id := row[0], row[3]; format == seataFormatID {
 			ids = append(ids, id)

@@ -22,6 +22,8 @@ const (
 	seataFormatID = "9752"      // of the XA IDs of Seata's clients
 )
 
+var errCannotListBranches = errors.New("the user lacks a privilege")
+
 // SnapshotOptions configures a snapshot. The zero value of a field selects its default.
 type SnapshotOptions struct {
 	Timeout      time.Duration // limits opening the snapshot, but not its function; 30 s
@@ -187,6 +189,8 @@ func (s *snapshot) finalError(ctx context.Context, err error) error {
 		return errAccessDenied.with("snapshot", err)
 	case errors.Is(err, errReadOnly):
 		return errSnapshotRejected.with(err, "connect to the primary, because a replica can lag")
+	case errors.Is(err, errCannotListBranches):
+		return errSnapshotRejected.with(err, "GRANT XA_RECOVER_ADMIN ON *.* TO the reader's user")
 	case hasCode(err, "not_found"):
 		return errSnapshotRejected.with(err, "correct the name, or set SnapshotOptions.AllowUnknown")
 	case isRejected(err):

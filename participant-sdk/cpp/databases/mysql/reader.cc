@@ -22,9 +22,19 @@ class SnapshotTransaction final : public sql::ReadTransaction {
   // Applies to the next transaction only. At READ COMMITTED, each statement would take a new snapshot.
   static constexpr const char* isolation_sql = "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY";
   static constexpr unsigned no_such_savepoint = 1305;
+  static constexpr unsigned xa_resource_error = 1401;
 
   std::vector<database::prepared_branch> list_seata_xa(sql::Session& session) override {
-    auto listed = sql::list_seata_xa_in_mysql(session.driver());
+    std::vector<database::prepared_branch> listed;
+    try {
+      listed = sql::list_seata_xa_in_mysql(session.driver());
+    } catch (const sql::failure& cause) {
+      // MySQL names the missing privilege only in a warning.
+      if (cause.info().code != xa_resource_error) throw;
+      throw sdk::snapshot_rejected("the user may not list Seata's prepared branches",
+                                   "GRANT XA_RECOVER_ADMIN ON *.* TO the reader's user");
+    }
+
     session.run(isolation_sql);  // in case the server has counted the listing as the next transaction
     return listed;
   }

@@ -24,6 +24,7 @@ _READ_ONLY = 1290
 _NO_SUCH_SAVEPOINT = 1305
 _XAER_NOTA = 1397
 _XAER_RMFAIL = 1399
+_XAER_RMERR = 1401
 _XA_RBROLLBACK = 1402
 
 _FORMAT_ID = 7761783  # distinguishes Vow's branches from other XA transactions
@@ -363,7 +364,15 @@ class MySQLLink(Link[C]):
         return isinstance(statement, str | bytes) and bool(_LOCKING_READ.search(_text(statement)))
 
     def find_prepared(self, branches: Sequence[SeataBranch]) -> list[SeataBranch]:
-        prepared = {_text(data) for format_id, _, _, data in self.query("XA RECOVER") if format_id == SEATA_FORMAT_ID}
+        try:
+            rows = self.query("XA RECOVER")
+        except self.DRIVER_ERROR as error:
+            if _number(error) != _XAER_RMERR:  # MySQL names the missing privilege only in a warning
+                raise
+            remedy = "GRANT XA_RECOVER_ADMIN ON *.* TO the reader's user"
+            raise fail("snapshot_rejected", "the user may not list Seata's prepared branches", remedy) from error
+
+        prepared = {_text(data) for format_id, _, _, data in rows if format_id == SEATA_FORMAT_ID}
         return [branch for branch in branches if branch.xid + branch.qualifier in prepared]
 
     def close_driver(self) -> None:
