@@ -32,7 +32,7 @@ build_go_program() {
 
 build_sdk_programs() {
   need_mysql
-  # In the tests of snapshots, C++ writes to the databases on which another SDK has no xa branches.
+  # In the tests of snapshots, C++ writes to the databases that the other SDKs read.
   if selects_sdk Cpp || selects '^conformance\.snapshots\.'; then
     required_step "build the C++ conformance program" build release conformance_bank || return
   fi

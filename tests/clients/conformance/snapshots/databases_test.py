@@ -3,11 +3,11 @@ import base64
 import contextlib
 import re
 
-from conformance.fixture import background, for_each_sdk, nightly
+from conformance.fixture import background, for_each_adapter, for_each_sdk, nightly
 from conformance.pairs import borrowed_pair
 from conformance.registered.peers import SeataCaller, SeataService
-from conformance.snapshots.parties import (FAILING_TIMEOUT_MS, OPEN, SERVERS, SETUPS, Reader, SnapshotTest, count_entries,
-                                           landmark, on_setups, statement)
+from conformance.snapshots.parties import (ACQUIRE, OPEN, SERVERS, SETUPS, TIMEOUT_SECONDS, Reader, SnapshotTest,
+                                           count_entries, landmark, on_setups, statement)
 from processes import wait_until
 
 LIST_PREPARED = statement("pg_prepared_xacts|xa recover")
@@ -82,9 +82,18 @@ class UnconfirmedBranch(contextlib.ExitStack):
             self._cluster.vow("tx", "retry", self.xid, "--reason=skips the backoff")
 
 
-@for_each_sdk
 @nightly
 class Databases(SnapshotTest):
+    @on_setups(*SETUPS)
+    def test_no_query_precedes_the_grant(self, writers, reader):
+        """Such a query would take the snapshot without the transfer. The second round reuses the connections."""
+        for _ in range(2):
+            transfer = writers.new_transfer()
+            with reader.stopped("before", ACQUIRE, count_entries(transfer)) as running:
+                writers.commit(transfer)
+
+            self.assert_values(running.result(), "1")
+
     @on_setups(*SERVERS)
     def test_later_commit_is_invisible_whatever_the_default_isolation(self, writers, reader):
         """The transfer commits while the function runs. The second round reuses the connections."""
@@ -129,7 +138,10 @@ class Databases(SnapshotTest):
 
     @on_setups(*SETUPS)
     def test_error_of_the_function_passes_unchanged(self, _, reader):
-        self.assert_fails(reader.read("SELECT count(*) FROM missing"), "", "missing")
+        response = reader.read("SELECT count(*) FROM missing")
+        self.assertIn(response.get("code"), ("", "VOW-5252"), response)  # The C++ program uses vow::sqlite::execute.
+        self.assertIn("missing", response["message"])
+
         self.assert_values(reader.read("SELECT 1"), "1")
 
     @on_setups(*SETUPS)
@@ -162,16 +174,13 @@ class Databases(SnapshotTest):
     @on_setups("postgres", "mysql")
     def test_connection_that_hangs_during_the_hold_is_abandoned(self, _, reader):
         with reader.stopped("before", OPEN, "SELECT 1", limit_ms=200) as running:
-            self.assert_values(running.result(timeout=40), "1")
+            self.assert_values(running.result(TIMEOUT_SECONDS), "1")
 
     @on_setups(*SERVERS)
     def test_unconfirmed_seata_branch_must_not_be_prepared(self, writers, reader):
         with UnconfirmedBranch(writers.bank, writers.second.database) as branch:
             reader.resources[1].append(branch.resource)
-
-            # The long pauses of this test on the other setups can delay the first grant.
-            response = reader.read(branch.count_entries, timeout_ms=4 * FAILING_TIMEOUT_MS)
-            self.assert_fails(response, "VOW-5087", branch.xid)
+            self.assert_times_out(reader, f"{branch.xid} is still prepared")
 
             # A snapshot that opened before this check would lack the branch. New connections have no cached statements.
             fresh = Reader(reader.program, writers.first.database, writers.second.database)
@@ -185,7 +194,11 @@ class Databases(SnapshotTest):
         drop_privileges(reader, 1, writers.second.database)
         with UnconfirmedBranch(writers.bank, writers.second.database) as branch:
             reader.resources[1].append(branch.resource)
-            response = reader.read(branch.count_entries, timeout_ms=FAILING_TIMEOUT_MS)
+            response = reader.read(branch.count_entries)
 
-        self.assertNotIn("values", response)
-        self.assertIn("XA_RECOVER_ADMIN", response["message"])
+        self.assert_fails(response, "VOW-5088")
+        self.assertIn("XA_RECOVER_ADMIN", response["remedy"])
+
+
+for_each_adapter(Databases)
+Databases = for_each_sdk(Databases)

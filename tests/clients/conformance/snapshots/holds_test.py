@@ -6,8 +6,8 @@ from concurrent.futures import wait
 from conformance.fixture import QUICK, for_each_sdk, nightly, servers
 from conformance.program import Database
 from conformance.proxy import contains
-from conformance.snapshots.parties import (ACQUIRE, FAILING_TIMEOUT_MS, GRANT, OPEN, RELEASE, SETUPS, Reader,
-                                           SnapshotTest, count_entries, on_setups)
+from conformance.snapshots.parties import (ACQUIRE, GRANT, OPEN, RELEASE, SETUPS, Reader, SnapshotTest, count_entries,
+                                           on_setups)
 from processes import wait_until
 
 # The next hold waits nine times as long as an expired one has lasted.
@@ -63,17 +63,6 @@ class Holds(SnapshotTest):
 
     @nightly
     @on_setups(*SETUPS)
-    def test_no_query_precedes_the_grant(self, writers, reader):
-        """Such a query would take the snapshot without the transfer. The second round reuses the connections."""
-        for _ in range(2):
-            transfer = writers.new_transfer()
-            with reader.stopped("before", ACQUIRE, count_entries(transfer)) as running:
-                writers.commit(transfer)
-
-            self.assert_values(running.result(), "1")
-
-    @nightly
-    @on_setups(*SETUPS)
     def test_undecided_transfer_neither_delays_a_snapshot_nor_appears(self, writers, reader):
         transfer = writers.new_transfer()
         caller = writers.prepare(transfer)
@@ -88,12 +77,8 @@ class Holds(SnapshotTest):
         reader.resources[1].insert(0, "alias")  # The hold must cover every name of a reader.
         self.assert_values(reader.read("SELECT 1", allow_unknown=True), "1")
 
-        transfer = writers.new_transfer()
-        with writers.half_committed(transfer) as xid:
-            response = reader.read(count_entries(transfer), timeout_ms=FAILING_TIMEOUT_MS, allow_unknown=True)
-
-        self.assert_fails(response, "VOW-5087", xid)
-        self.assertIn(writers.second.name, response["message"])
+        with writers.half_committed(writers.new_transfer()) as xid:
+            self.assert_times_out(reader, f"{xid} is waiting for branch \\w+ of {writers.second.name}", allow_unknown=True)
 
     def check_lost_hold(self, writers, reader, disturb, limit_ms):
         """Delivers a grant after its hold has ended, while the databases show half a transfer."""

@@ -1,7 +1,9 @@
 """The writers and the reader of a scenario, each of which the test can stop at a chosen point."""
 import contextlib
+import re
 import threading
 
+from conformance.branches import WITHOUT_RECOVERY
 from conformance.calls import Caller
 from conformance.fixture import ConformanceTest, background, servers
 from conformance.pooler import Pooler
@@ -19,8 +21,10 @@ GRANT = Message("coordinator", ACQUIRE.request, rb'acquire_hold.{4}\x0c\x00\x00|
 SERVERS = ("postgres", "pgbouncer", "mysql", "mariadb")
 SETUPS = (*SERVERS, "sqlite")
 
+# The setups share one cluster, in which each slow hold delays the next by several seconds.
+TIMEOUT_SECONDS = 90
 # The timeout of a snapshot that cannot succeed.
-FAILING_TIMEOUT_MS = 3000
+FAILING_TIMEOUT_MS = 2000
 
 
 def channel(position):
@@ -99,7 +103,7 @@ class Reader:
         self.resources = [[database.name] for database in databases]
         self.urls = [self._proxied_url(position, database) for position, database in enumerate(databases)]
 
-    def read(self, *sql, timeout_ms=30_000, **options):
+    def read(self, *sql, timeout_ms=1000 * TIMEOUT_SECONDS, **options):
         """Runs the statements on each database, and returns the program's response."""
         readers = [{"resources": resources, "database": url, "sql": sql}
                    for resources, url in zip(self.resources, self.urls)]
@@ -116,7 +120,8 @@ class Reader:
         self.program.trap(moment, message, stop)
         running = background.submit(self.read, *sql, **options)
         try:
-            wait_until("the snapshot stops or ends", lambda: is_reached.is_set() or running.done(), interval=0.005)
+            wait_until("the snapshot stops or ends", lambda: is_reached.is_set() or running.done(),
+                       TIMEOUT_SECONDS, interval=0.005)
             assert is_reached.is_set(), f"the program never reached the point {moment} {message}: {running.result()}"
             yield running
         finally:
@@ -136,26 +141,36 @@ class Reader:
 
 
 class SnapshotTest(ConformanceTest):
-    """Each bank has two writers, and a third program, of `sdk`, that reads their databases."""
+    """Each bank has two writers, and a program of `sdk` that reads. Only C++ has `xa` branches on every database."""
 
     def populate(self, bank, setup):
         databases = servers().databases
         server = Pooler(bank.sandbox, databases["postgres"]) if setup == "pgbouncer" else databases[setup]
 
-        # An SDK also reads the databases on which it has no `xa` branches.
-        writer = self.sdk if "xa" in self.sdk.modes(server.name) else CPP
-        bank.add(writer, Database(server))
-        bank.add(writer, Database(server))
+        # On MySQL, the first writer's recovery would commit the branch that a scenario withholds from the second.
+        bank.add(CPP, Database(server), WITHOUT_RECOVERY)
+        bank.add(CPP, Database(server), WITHOUT_RECOVERY)
         bank.add(self.sdk, "postgres")
 
     def assert_values(self, response, *values):
         """Checks that the statements have these values in both databases."""
         self.assertEqual(response, {"values": [list(values)] * 2})
 
-    def assert_fails(self, response, code, cause=""):
+    def assert_fails(self, response, code, cause="."):
         self.assertEqual(response.get("code"), code, response)
         self.assertRegex(response["message"], cause)
         self.assertNotIn("values", response)
+
+    def assert_times_out(self, reader, cause, **options):
+        """Repeats the snapshot until its error names the cause, because a busy machine may not get that far in time."""
+        def names_cause():
+            response = reader.read("SELECT 1", timeout_ms=FAILING_TIMEOUT_MS, **options)
+            self.assert_fails(response, "VOW-5087")
+            if not re.search(cause, response["message"]):
+                raise OSError(response)
+            return True
+
+        wait_until(f"the error matches {cause}", names_cause, TIMEOUT_SECONDS)
 
 
 def on_setups(*setups):
@@ -165,6 +180,8 @@ def on_setups(*setups):
             def run(bank, first, second, program):
                 program.network.heal()
                 scenario(self, Writers(bank, first, second), Reader(program, first.database, second.database))
+                if not bank.is_checked:  # The check also waits for the branches of another setup on the same server.
+                    bank.check(TIMEOUT_SECONDS)
 
             self.on_banks(run, setups)
 

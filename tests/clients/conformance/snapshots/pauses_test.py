@@ -1,5 +1,6 @@
-"""The limits on pauses, as writers see them. The test requests the holds itself, so one SDK suffices."""
+"""The limits on pauses. The test requests the holds itself, so one SDK suffices. Each test prints its measurements."""
 import json
+import re
 import time
 
 from conformance.branches import JSON
@@ -11,6 +12,13 @@ from servers import request
 
 # The time of a commit on a busy machine.
 SLACK_SECONDS = 2
+PAUSED_SECONDS = "vow_hold_pause_seconds_sum"
+
+
+def seconds_of(action, *arguments):
+    start = time.monotonic()
+    action(*arguments)
+    return time.monotonic() - start
 
 
 @nightly
@@ -19,20 +27,26 @@ class Pauses(ConformanceTest):
         # The wait after a long pause would delay the holds of other tests.
         self.bank = self.private_bank("postgres")
         self.addCleanup(self.bank.abandon)
+        self.leader = self.bank.cluster.leader()
         self.writers = Writers(self.bank, self.bank.add(self.sdk, "postgres"), self.bank.add(self.sdk, "postgres"))
         self.writers.commit(self.writers.new_transfer())
 
-    def acquire(self, service, limit_ms):
-        """Returns once a hold is granted, and never releases it."""
-        def is_granted():
-            fields = {"resources": [service.name], "limit_ms": limit_ms, "wait_ms": 30_000}
-            port = self.bank.cluster.leader().ports["http.listen"]
-            response, body = request(port, "POST", "/v1/holds", json.dumps(fields).encode(), JSON)
-            if response.status != 200:
-                raise OSError(body)
-            return True
+    def call(self, method, path, body=None):
+        response, text = request(self.leader.ports["http.listen"], method, path, body, JSON)
+        if response.status != 200:
+            raise OSError(text)
+        return json.loads(text)
 
-        wait_until(f"{service.name} is held", is_granted, timeout=30)
+    def acquire(self, service, limit_ms):
+        """Returns the ID of a granted hold. On a busy machine, a short hold can expire before its grant."""
+        body = json.dumps({"resources": [service.name], "limit_ms": limit_ms, "wait_ms": 60_000}).encode()
+        return wait_until(f"{service.name} is held", lambda: self.call("POST", "/v1/holds", body))["hold"]
+
+    def acquire_and_release(self, service):
+        self.call("DELETE", f"/v1/holds/{self.acquire(service, limit_ms=1500)}")
+
+    def metric(self, series):
+        return float(re.search(rf"^{re.escape(series)} (\S+)$", self.leader.metrics(), re.MULTILINE)[1])
 
     def test_dead_holder_pauses_commits_until_its_limit(self):
         transfer = self.writers.new_transfer()
@@ -44,6 +58,8 @@ class Pauses(ConformanceTest):
         transfer.outcome = caller.commit()
         decided = time.monotonic()
 
+        print(f"with a limit of 1 s, the leader paused for {self.metric(PAUSED_SECONDS):.3f} s, "
+              f"and a commit took {decided - granted:.3f} s")
         self.assertEqual(transfer.outcome, "committed")
         self.assertGreater(decided - requested, 0.95)
         self.assertLess(decided - granted, 1 + SLACK_SECONDS)
@@ -55,29 +71,42 @@ class Pauses(ConformanceTest):
             for _ in range(3):
                 self.acquire(service, limit_ms=200)
 
-        start = time.monotonic()
+        def transfer():
+            self.assert_outcome(self.writers.new_transfer().run(), "committed")
+
+        start, latencies = time.monotonic(), []
         holders = [background.submit(hold_repeatedly, service) for service in self.bank.programs]
         while not all(holder.done() for holder in holders):
-            self.assert_outcome(self.writers.new_transfer().run(), "committed")
+            latencies.append(seconds_of(transfer))
         for holder in holders:
             holder.result()
 
-        # Five pauses have preceded the last grant.
-        self.assertLess(5 * 0.2 / (time.monotonic() - start), 0.105)
+        # Complete the last period: a transfer outlasts its pause, and the next grant marks its end.
+        transfer()
+        paused = self.metric(PAUSED_SECONDS)
+        self.acquire_and_release(self.writers.first)
+        elapsed = time.monotonic() - start
+
+        print(f"commits were paused for {paused:.3f} of {elapsed:.3f} s; "
+              f"the slowest of {len(latencies)} transfers took {max(latencies):.3f} s")
+        self.assertGreaterEqual(paused, 6 * 0.2 - 0.001)
+        self.assertLess(paused / elapsed, 0.101)
+        self.assertLess(max(latencies), 0.2 + SLACK_SECONDS)
         self.bank.check()
 
     def test_stuck_branch_delays_no_hold_on_other_resources(self):
         other = self.bank.add(self.sdk, "postgres")
         with self.writers.half_committed(self.writers.new_transfer()):
             blocked = background.submit(self.acquire, self.writers.second, limit_ms=100)
-            start = time.monotonic()
-            for _ in range(3):
-                self.acquire(other, limit_ms=100)
+            wait_until("the request waits", lambda: self.metric('vow_limit_used_ratio{limit="hold_requests"}'))
+            latencies = [seconds_of(self.acquire_and_release, other) for _ in range(3)]
 
-            # The blocked request waits for 30 s, and the other three take a second each.
-            self.assertLess(time.monotonic() - start, 15)
+            # A request that paused commits while it waits for the branch would expire.
             self.assertFalse(blocked.done())
+            self.assertEqual(self.metric('vow_holds_total{result="expired"}'), 0)
 
+        print(f"beside a stuck branch, the slowest of 3 holds took {max(latencies):.3f} s")
+        self.assertLess(latencies[0], SLACK_SECONDS)  # The others also wait for their ration.
         blocked.result()
         self.bank.check()
 
