@@ -1,4 +1,6 @@
 // Tests the parts of client::snapshot() that only the C++ SDK has. The conformance runner tests the protocol.
+#include <optional>
+
 #include <gmock/gmock.h>
 
 #include "tests/sdk/client/fixture.h"
@@ -77,11 +79,18 @@ TEST_F(SnapshotCalls, RejectReaderOutsideSnapshot) {
 TEST_F(SnapshotCalls, ReturnBorrowedConnectionsWithoutTransaction) {
   const InPostgres in_postgres;
   const InMariadb in_mariadb;
-  const std::shared_ptr<pqxx::connection> pooled_postgres = in_postgres.connect()();
-  const mysql::connection pooled_mariadb(in_mariadb.connect()());
-  const postgres::reader first("first", [&] { return pooled_postgres; });
-  const mysql::reader second("second",
-                             [&] { return std::shared_ptr<MYSQL>(pooled_mariadb.get(), [](MYSQL*) {}); });
+
+  // A failed attempt closes its connections, so each attempt borrows new ones.
+  std::shared_ptr<pqxx::connection> pooled_postgres;
+  std::optional<mysql::connection> pooled_mariadb;
+  const postgres::reader first("first", [&] {
+    pooled_postgres = in_postgres.connect()();
+    return pooled_postgres;
+  });
+  const mysql::reader second("second", [&] {
+    pooled_mariadb.emplace(in_mariadb.connect()());
+    return std::shared_ptr<MYSQL>(pooled_mariadb->get(), [](MYSQL*) {});
+  });
 
   client_.snapshot({first, second}, unserved_, [&](snapshot& view) {
     EXPECT_EQ(InPostgres::query(first.read(view), "select count(*) from price"), "2");
@@ -90,7 +99,7 @@ TEST_F(SnapshotCalls, ReturnBorrowedConnectionsWithoutTransaction) {
 
   // Both writes would fail on a closed connection, or in the snapshot's read-only transaction.
   pqxx::nontransaction(*pooled_postgres).exec("update price set cents = 1");
-  mysql::run(pooled_mariadb.get(), "update price set cents = 2");
+  mysql::run(pooled_mariadb->get(), "update price set cents = 2");
   EXPECT_EQ(in_postgres.outside("select max(cents) from price"), "1");
   EXPECT_EQ(in_mariadb.outside("select max(cents) from price"), "2");
 }
