@@ -1,6 +1,8 @@
 // `vow doctor --orphans`, `vow audit` and `vow recover` with the branches that Seata's clients leave in real servers.
 #include "coordinator/cli/inspect/seata_branches.h"
 
+#include <cstdlib>
+
 #include <fmt/format.h>
 
 #include "coordinator/cli/inspect/orphans.h"
@@ -127,6 +129,8 @@ TEST(SeataXaBranch, IsCommittedOnlyIfTheDetailsShowNoWithdrawal) {
 
 // The rows have no xid of Vow, so the listing is empty although the query has reached its limit.
 TEST_F(SeataBranches, TruncatedReadOfUndoRecordsIsInconclusive) {
+  if (std::getenv("VOW_HEAVY") == nullptr) GTEST_SKIP() << "reads a million rows; run by cli_million_rows";
+
   query_postgres(fmt::format("insert into undo_log select 'x', 1, 0, now() from generate_series(1, {})",
                              max_listed_branches));
   for (const CliResult& result :
