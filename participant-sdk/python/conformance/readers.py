@@ -22,8 +22,11 @@ class Source:
         elif drivers := sys.argv[1:]:
             self._engine = Engine(client, url, drivers[is_mysql])
             self.reader = self._engine.reader(names)
+        elif is_mysql:
+            # PyMySQL would otherwise load the system's certificates for each connection, and so for each snapshot.
+            self.reader = mysql.Reader(names, url, ssl_disabled=True)
         else:
-            self.reader = mysql.Reader(names, url) if is_mysql else postgres.Reader(names, url)
+            self.reader = postgres.Reader(names, url)
 
     def query(self, view: vow.Snapshot, statement: str) -> str | None:
         """Returns the first value of the result as text."""
