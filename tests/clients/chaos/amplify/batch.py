@@ -188,8 +188,10 @@ class Batch:
                 await self._attacker.end_sagas()
 
     async def _prepare_creator(self, call, shape, prelude):
+        # The first probe for a hold is granted, and makes all later ones wait for their turn.
+        may_wait = self._chooser.random() < 0.5 or call in self._kinds["holds"].creators
         return await self._prepare(call, principal_for(call), shape, lambda: self._context(1),
-                                   may_wait=self._chooser.random() < 0.5, prelude=prelude)
+                                   may_wait=may_wait, prelude=prelude)
 
     async def _use_objects(self, kind):
         chooser = self._chooser

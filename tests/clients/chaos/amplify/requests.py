@@ -21,6 +21,8 @@ FORMATS = {"node": "1", "address": "127.0.0.1:1", "state": "open", "role": "view
            "step_branch": "-0_1"}
 # The ordinary lengths and values of the fields with whose defaults a request would be rejected.
 ORDINARY = {"resources": 1, "allow_unknown": True}
+# A request for a hold has no other sizes, and holds get few batches.
+WEIGHTS = {"resources": ALWAYS, "resources[].bytes": ALWAYS}
 
 
 class Xids:
@@ -108,7 +110,7 @@ class Requests:
         if self._definition and holds_definition(self._interface, field):
             count = self._shape.size(name, limit, weight=OFTEN)
         elif field.type not in self._interface.structs:
-            count = self._shape.size(name, limit, ordinary=ORDINARY.get(name, 0))
+            count = self._shape.size(name, limit, ordinary=ORDINARY.get(name, 0), weight=WEIGHTS.get(name, 1))
         elif self._prelude:
             count = int(field.is_required)  # to list that branch
         else:
@@ -182,7 +184,7 @@ class Requests:
     def _name(self, field, name, indexes):
         if field.check in FORMATS:
             return FORMATS[field.check]
-        length = self._shape.size(f"{name}.bytes", self._max_bytes(field))
+        length = self._shape.size(f"{name}.bytes", self._max_bytes(field), weight=WEIGHTS.get(f"{name}.bytes", 1))
         prefix = "l=" if field.check == "label" else ""
         filler = self._shape.choice(f"{name}.filler", *"x=@/%\"") if length > 1 else "x"
         return self._counting(name, indexes, lambda number: (prefix + name_of(number)).ljust(length, filler))
