@@ -9,13 +9,13 @@ from processes import wait_until
 
 # The errors that tell an operator to repair a branch or a step.
 ALARMS = re.compile(rb"VOW-(?:5016|5017|5033|5037|5222|5223)")
-# A Seata XA branch whose confirmation is lost causes this finding for 12 hours. `prepared` checks that it has finished.
-UNKNOWN_XA_BRANCH = "xa_branch_unknown"
+# The checkers whose violations recovery removes. A workload may have its own checker under one of these names.
+TRANSIENT = ("unfinished", "prepared", "outboxes", "findings")
 
 
 def wait_until_settled(checkers, system, history, options):
     """Gives recovery its time. The checkers report whatever remains."""
-    transient = [checker for checker in (unfinished, prepared, outboxes, findings) if checker in checkers]
+    transient = [checker for checker in checkers if checker.__name__ in TRANSIENT]
 
     def is_settled():
         return not any(any(checker(system, history, options)) for checker in transient)
@@ -27,15 +27,7 @@ def wait_until_settled(checkers, system, history, options):
 def unfinished(system, history, options):
     for kind in ("transactions", "sagas"):
         for work in system.cluster.get(f"/v1/{kind}?unfinished=true")[kind]:
-            if kind == "sagas" or not has_unknown_xa_branch(system.cluster, work["xid"]):
-                yield f"one of the {kind} has not finished: {work}"
-
-
-def has_unknown_xa_branch(cluster, xid):
-    resources = {finding.get("resource") for finding in cluster.get("/v1/status")["findings"]
-                 if finding["kind"] == UNKNOWN_XA_BRANCH}
-    return bool(resources) and any(branch["resource"] in resources and branch["last_error"]
-                                   for branch in cluster.get(f"/v1/transactions/{xid}")["branches"])
+            yield f"one of the {kind} has not finished: {work}"
 
 
 def prepared(system, history, options):
@@ -55,8 +47,7 @@ def outboxes(system, history, options):
 
 def findings(system, history, options):
     for finding in system.cluster.get("/v1/status")["findings"]:
-        if finding["kind"] != UNKNOWN_XA_BRANCH:
-            yield f"{finding['kind']}: {finding['message']} {finding.get('error', '')}"
+        yield f"{finding['kind']}: {finding['message']} {finding.get('error', '')}"
 
 
 def alarms(system, history, options):

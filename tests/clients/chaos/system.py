@@ -4,17 +4,21 @@ from concurrent.futures import ThreadPoolExecutor
 from chaos.memory_limit import MemoryLimit
 from chaos.patroni import Patroni
 from replication import Pair
-from servers import Cluster, Sqlite
+from servers import Cluster, Mysql, Postgres, Sqlite
+
+SINGLE_SERVERS = {"postgres": Postgres, "mysql": Mysql}
 
 
 class System:
-    """Three nodes with TLS, a server with a standby for each database, and the services that the workload adds."""
+    """Three nodes with TLS, a server for each database, and the services that the workload adds."""
 
-    def __init__(self, sandbox, options, node_flags):
+    def __init__(self, sandbox, options, node_flags, has_standbys=True):
         def start_server(name):
             if name == "patroni":
                 return Patroni(sandbox)
-            return Sqlite(sandbox) if name == "sqlite" else Pair(sandbox, name)
+            if name == "sqlite":
+                return Sqlite(sandbox)
+            return Pair(sandbox, name) if has_standbys else SINGLE_SERVERS[name](sandbox, durable=True)
 
         self.sandbox = sandbox
         self.services = []

@@ -5,7 +5,8 @@ from pathlib import Path
 
 from chaos.snapshots.ledger import Contents
 from chaos.snapshots.readers import resource_of
-from servers import Mysql, Postgres, output_of, postgres_binaries
+from chaos.system import SINGLE_SERVERS
+from servers import output_of, postgres_binaries
 
 
 @dataclass
@@ -41,8 +42,7 @@ class Dumps:
         """Restores every set into new databases on scratch servers, and yields the errors of their contents."""
         yield from self._violations
 
-        kinds = {"postgres": Postgres, "mysql": Mysql}
-        servers = {name: kinds[name](self._system.sandbox) for name in self._system.servers}
+        servers = {name: SINGLE_SERVERS[name](self._system.sandbox) for name in self._system.servers}
         for dump in self.complete:
             contents = {service.name: restore(dump, service, servers[service.database.server.name])
                         for service in self._system.services}

@@ -16,11 +16,12 @@ HOT_ACCOUNTS = 4
 
 class Bank:
     defaults = {}
+    has_standbys = True
     drive = staticmethod(inject_faults)
 
     def __init__(self, sandbox, options):
         # A short pause of a service outlasts this session timeout.
-        self.system = system = System(sandbox, options, ["--sessions.timeout=3s"])
+        self.system = system = System(sandbox, options, ["--sessions.timeout=3s"], self.has_standbys)
         self._environment = system.cluster.admit_services()
         self._services = system.services
         self._transfers = []

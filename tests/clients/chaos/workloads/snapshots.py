@@ -14,7 +14,7 @@ from chaos.snapshots.dumps import Dumps
 from chaos.snapshots.ledger import Ledger
 from chaos.snapshots.pauses import Pauses
 from chaos.snapshots.readers import Readers
-from chaos.system import describe
+from chaos.snapshots.seata_xa import tolerate_unknown_branches
 from chaos.workloads.bank import Bank, choose_account
 from chaos.workloads.languages import in_lock_order, start_java_services
 from conformance.pooler import Pooler
@@ -25,17 +25,19 @@ from processes import wait_until
 # The number of each fault in a round. The guarantee of snapshots excludes database failovers.
 SNAPSHOT_FAULTS = {"service_kill": 2, "service_pause": 1, "leader_kill": 2, "restart": 1}
 SNAPSHOTS_PER_DUMP = 100
-# The number that each reader must take between two faults.
-SNAPSHOTS_PER_FAULT = 15
+# Each reader takes a number of snapshots between two faults. It grows with --snapshots, so that outages do not prolong the run.
+MIN_SNAPSHOTS_PER_FAULT = 3
+MAX_FAULTS = 50
 
 
 class Snapshots(Bank):
     defaults = {"databases": ["postgres", "mysql"], "rate": 20,
                 "faults": [fault for fault in FAULTS for _ in range(SNAPSHOT_FAULTS.get(fault.name, 0))]}
+    has_standbys = False
 
     def __init__(self, sandbox, options):
         super().__init__(sandbox, options)
-        self.checkers = (*self.checkers, self.snapshots, self.dumps, self.control, self.availability)
+        self.checkers = (*tolerate_unknown_branches(self.checkers), self.snapshots, self.dumps, self.control, self.availability)
         self._services.extend(start_java_services(self.system))
 
         self._ledger = Ledger(service.name for service in self._services)
@@ -63,7 +65,7 @@ class Snapshots(Bank):
     def drive(self, system, history, options):
         self._readers.check_names()
 
-        tasks = [functools.partial(self._take_snapshot, reader, random.Random(f"{options.seed} reader {number}"))
+        tasks = [functools.partial(self._take_snapshot, reader, random.Random(f"{options.seed} reader {number}"), history)
                  for number, reader in enumerate(self._readers.programs)]
         tasks += [self._dump_if_due, self._observe]
 
@@ -75,6 +77,8 @@ class Snapshots(Bank):
                 self._is_over.set()
                 self._seconds = history.now()
 
+        failures = [*self._readers.failures, *self._dumps.failures]
+        (system.sandbox.logs / "failures.log").write_text("".join(f"{failure}\n" for failure in failures))
         for loop in loops:
             loop.result()
 
@@ -98,9 +102,9 @@ class Snapshots(Bank):
         while not self._is_over.is_set():
             self._is_over.wait(task())
 
-    def _take_snapshot(self, reader, chooser):
+    def _take_snapshot(self, reader, chooser, history):
         # Only the leader's rationing limits the rate. A dead service fails immediately.
-        return 0 if self._readers.take_snapshot(reader, chooser) else 0.1
+        return 0 if self._readers.take_snapshot(reader, chooser, history) else 0.1
 
     def _due_dumps(self):
         return math.ceil(self._readers.total() / SNAPSHOTS_PER_DUMP)
@@ -118,24 +122,25 @@ class Snapshots(Bank):
     def _await_reads(self, history, options):
         """Waits for further snapshots and the due dumps. Returns whether the run has enough of them, or has stalled."""
         readers, dumps = self._readers, self._dumps
-        targets = {reader: count + SNAPSHOTS_PER_FAULT for reader, count in readers.counts.items()}
+        quota = max(MIN_SNAPSHOTS_PER_FAULT, math.ceil(options.snapshots / MAX_FAULTS / len(readers.programs)))
+        targets = {reader: count + quota for reader, count in readers.counts.items()}
         try:
             for reader, target in targets.items():
-                wait_until(f"{describe(reader)} has taken {SNAPSHOTS_PER_FAULT} more snapshots",
-                           lambda reader=reader, target=target: readers.counts[reader] >= target, STALL_SECONDS)
+                while readers.counts[reader] < target:
+                    readers.await_snapshot(reader)
 
             is_enough = readers.total() >= options.snapshots
             due = self._due_dumps()
             wait_until("a dump has succeeded", lambda: len(dumps.complete) >= due, STALL_SECONDS)
         except AssertionError as error:
-            self._stalls.append(f"after the {history.injections[-1]}: {error}; the last failed dump: {dumps.failures[-1:]}")
+            self._stalls.append(f"after the {history.injections[-1]}: {error}; see failures.log")
             return True
 
         history.report(f"  {readers.total()} snapshots and {len(dumps.complete)} dumps so far")
         return is_enough
 
     def snapshots(self, system, history, options):
-        return self._readers.violations
+        return self._readers.violations(history)
 
     def dumps(self, system, history, options):
         return self._dumps.violations()
@@ -152,7 +157,7 @@ class Snapshots(Bank):
         return {"faults_by_kind": collections.Counter(sorted(injection.name for injection in history.injections)),
                 "snapshots": readers.total(),
                 "snapshots_by_sdk": {reader.sdk.name.lower(): count for reader, count in readers.counts.items()},
-                "failed_snapshots": readers.failures,
+                "failed_snapshots": collections.Counter(sorted(failure.cause for failure in readers.failures)),
                 "dumps": len(dumps.complete),
                 "failed_dumps": len(dumps.failures),
                 "plain_reads": readers.plain_reads,
