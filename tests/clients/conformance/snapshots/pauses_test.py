@@ -2,6 +2,7 @@
 import json
 import re
 import time
+from concurrent.futures import wait
 
 from conformance.branches import JSON
 from conformance.fixture import ConformanceTest, background, for_each_sdk, nightly
@@ -98,7 +99,7 @@ class Pauses(ConformanceTest):
         other = self.bank.add(self.sdk, "postgres")
         with self.writers.half_committed(self.writers.new_transfer()):
             blocked = background.submit(self.acquire, self.writers.second, limit_ms=100)
-            wait_until("the request waits", lambda: self.metric('vow_limit_used_ratio{limit="hold_requests"}'))
+            self.assertFalse(wait([blocked], timeout=0.5).done, "the request has not waited")
             latencies = [seconds_of(self.acquire_and_release, other) for _ in range(3)]
 
             # A request that paused commits while it waits for the branch would expire.
