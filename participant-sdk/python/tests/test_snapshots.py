@@ -64,6 +64,7 @@ def test_connection_is_valid_only_in_the_block(client, postgres):
 def test_sessions_share_the_snapshot_despite_commits(shop):
     _, scope = snapshot_of(shop, pool_pre_ping=True, pool_size=1, max_overflow=0)
     engine = shop.engines[-1]
+    options = {"isolation_level": "AUTOCOMMIT", "stream_results": True, "postgresql_readonly": True}
 
     def read_total():
         with Session(engine) as session:
@@ -77,7 +78,7 @@ def test_sessions_share_the_snapshot_despite_commits(shop):
             totals.append(session.scalar(TOTAL))
             session.rollback()
             totals.append(session.scalar(TOTAL))
-        with engine.execution_options(isolation_level="AUTOCOMMIT", stream_results=True).connect() as connection:
+        with engine.execution_options(**options).connect() as connection:
             return [*totals, connection.scalar(TOTAL)]
 
     assert run_in(shop, scope, report) == [200] * 4
@@ -93,8 +94,7 @@ def test_sessions_share_the_snapshot_despite_commits(shop):
 
 
 @drivers("postgresql+psycopg")
-def test_reads_outside_the_snapshot_fail(shop):
-    other = shop.create_engine()
+def test_reads_from_before_the_block_fail_in_it(shop):
     assert shop.database
     reader = vow.sqlalchemy.Reader(shop.name, shop.engine)
 
@@ -103,31 +103,57 @@ def test_reads_outside_the_snapshot_fail(shop):
         with pytest.raises(vow.Misuse, match=remedy), scope, contextlib.suppress(Exception):
             read()
 
-    with Session(other) as session:
-        session.scalar(TOTAL)
+    with Session(shop.create_engine()) as session:
         assert_fails("add the engine's", lambda: session.scalar(TOTAL))
 
-    with shop.session() as session:
-        account = session.get(Account, 1)
-        assert_fails("open sessions and connections inside", lambda: session.scalar(TOTAL))
-        session.commit()
-        assert_fails("open a new session", lambda: account.balance)
+    for enclosing in (contextlib.nullcontext, shop.client.transaction):
+        with enclosing(), shop.session() as session:
+            session.scalar(TOTAL)
+            with vow.without_transaction():
+                assert_fails("open sessions and connections inside", lambda: session.scalar(TOTAL))
 
-    with shop.session() as session:
-        with shop.client.snapshot(reader, allow_unknown=True):
+    with Session(shop.engine, expire_on_commit=False) as session:
+        account = session.get(Account, 1)
+        session.commit()
+        assert_fails("open a new session", lambda: session.get(Account, account.id))
+        assert_fails("open a new session", lambda: session.scalars(select(Account)).all())
+
+
+@drivers("postgresql+psycopg")
+def test_lazy_reads_fail_after_the_block(shop):
+    engine, scope = snapshot_of(shop)
+
+    with Session(engine) as session:
+        with scope:
             account = session.get(Account, 1)
+            assert session.get(Account, 1) is account
+            query = session.query(Account).filter_by(id=2)
             session.commit()
-            with vow.without_transaction(), other.begin() as connection:
-                connection.execute(text(CREDIT))
-        with pytest.raises(vow.Misuse, match="objects from a snapshot"):
-            assert account.balance
+
+        for _ in range(2):
+            with pytest.raises(vow.Misuse, match="objects from a snapshot"):
+                assert account.balance
+
+        session.close()
+        for read in (query.all, query.count):
+            with pytest.raises(vow.Misuse, match="lazy query"):
+                read()
+        assert session.scalar(TOTAL) == 200
+
+    with pytest.raises(vow.Misuse, match="second block"), scope:
+        pass
 
 
 @drivers("mysql+pymysql")
 def test_locking_read_fails(shop):
+    for statement in ("select 1 from account for share /* report */", "set @total = (select count(*) from account)"):
+        engine, scope = snapshot_of(shop)
+        with pytest.raises(vow.Misuse, match="locking read"), scope, Session(engine) as session:
+            session.execute(text(statement))
+
     engine, scope = snapshot_of(shop)
-    with pytest.raises(vow.Misuse, match="locking read"), scope, Session(engine) as session:
-        session.get(Account, 1, with_for_update={"read": True})
+    with scope, Session(engine) as session:
+        assert session.scalar(text("select 'for share'")) == "for share"
 
 
 @drivers("postgresql+asyncpg")

@@ -375,6 +375,11 @@ class SnapshotSession:
 
     commit = rollback = terminate = close
 
+    def set_read_only(self, value: object) -> None:
+        """Does nothing, unlike the method of psycopg, which would fail in the open transaction."""
+
+    set_deferrable = set_read_only
+
     def run(self, statement: object, execute: Callable[[], T]) -> T:
         return self._reading.guarded(lambda _: execute(), statement)
 

@@ -12,25 +12,13 @@ import weakref
 from collections.abc import Awaitable, Callable, Collection, Coroutine
 from typing import TYPE_CHECKING, Any, TypeVar, cast, overload
 
-from sqlalchemy import (
-    Connection,
-    Dialect,
-    Engine,
-    NullPool,
-    Pool,
-    SingletonThreadPool,
-    StaticPool,
-    event,
-    exc,
-    inspect,
-    orm,
-    util,
-)
-from sqlalchemy.pool import PoolProxiedConnection
+from sqlalchemy import Connection, Dialect, Engine, event, exc, inspect, orm, util
+from sqlalchemy.pool import NullPool, Pool, PoolProxiedConnection, SingletonThreadPool, StaticPool
 
 from ._client import Client
 from ._errors import fail, misuse
 from ._messages import Headers, Key, Payload
+from ._snapshot.orm import track_origins
 from .adapter import (
     Adapter,
     AdapterReader,
@@ -61,7 +49,6 @@ __all__ = ["EnlistedEngine", "Reader", "enlist", "exempt"]
 
 T = TypeVar("T")
 _ROLLED_BACK = "vow_rolled_back"  # marks an object whose insert was rolled back after the commit of its session
-_SNAPSHOT = "vow_snapshot"  # marks a session with the ID of the snapshot that it has last read
 
 # The database of each enlisted engine, or None for an exempt one. The key is the dialect, because the copies that
 # Engine.execution_options() returns share it.
@@ -126,7 +113,9 @@ class Reader(AdapterReader):
         if isinstance(engine.pool, StaticPool | SingletonThreadPool):
             problem = f"with {type(engine.pool).__name__}, other work would share the connection of {self.name}"
             raise fail("snapshot_rejected", problem, "use the default pool, or NullPool")
+
         _intercept_once(engine)
+        track_origins()  # changes SQLAlchemy's classes, so only in a process that takes snapshots
 
 
 class EnlistedEngine(EnlistedDatabase):
@@ -233,14 +222,13 @@ def _undeclared(engine: Engine | AsyncEngine) -> Engine:
 
 def _check_statement(cursor: object, *arguments: Any) -> None:
     """Rejects a statement that would commit outside the current transaction, or read outside the current snapshot."""
-    if isinstance(cursor, Cursor):
-        return
+    session = cursor.session if isinstance(cursor, Cursor) else None
 
     # The last argument is the execution context. A column's default is evaluated with that of its statement.
     context = arguments[-1]
-    if in_transaction():
+    if session is None and in_transaction():
         _check_in_transaction(context)
-    elif snapshot := current_snapshot():
+    elif (snapshot := current_snapshot()) and not isinstance(session, SnapshotSession):
         _check_in_snapshot(snapshot, context)
 
 
@@ -311,21 +299,6 @@ def _database_of(session: orm.Session, instance: Any) -> EnlistedDatabase | None
 def _watch_session(session: orm.Session, *_: object) -> None:
     if unit := watcher(_UnitOfWork):
         unit.sessions.add(session)
-
-
-@event.listens_for(orm.Session, "after_begin")
-def _check_objects(session: orm.Session, transaction: orm.SessionTransaction, connection: Connection) -> None:
-    """Rejects a session that takes objects into or out of a snapshot, because it would mix two points in time."""
-    snapshot = current_snapshot()
-    if snapshot is None:
-        if _SNAPSHOT in session.info and len(session.identity_map):
-            remedy = "load all attributes inside the snapshot's block, and close the session there"
-            raise misuse("the session has objects from a snapshot, and would now read outside it", remedy)
-        session.info.pop(_SNAPSHOT, None)
-    elif snapshot.find(connection.dialect):
-        if session.info.get(_SNAPSHOT) != snapshot.id and len(session.identity_map):
-            snapshot.reject_read("objects that a session has loaded", "open a new session inside the snapshot's block")
-        session.info[_SNAPSHOT] = snapshot.id
 
 
 @event.listens_for(orm.Session, "before_attach", raw=True)

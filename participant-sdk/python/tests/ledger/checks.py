@@ -5,14 +5,14 @@ from asgiref.sync import async_to_sync, sync_to_async
 from django.core.exceptions import SynchronousOnlyOperation
 from django.core.signals import request_finished
 from django.db import IntegrityError, connection, connections, transaction
-from django.db.models import F
+from django.db.models import F, Prefetch, prefetch_related_objects
 from django.test import TestCase, TransactionTestCase, override_settings
 
 import vow
 import vow.django
 from vow.testing import take_messages
 
-from .models import Account
+from .models import Account, Entry
 
 client = vow.django.client()
 database = vow.django.database()
@@ -273,51 +273,102 @@ class BackendTest(TransactionTestCase):
         self.assertEqual((states, committed, balances()), (["compensated", "completed"], [1], [89, 110]))
 
 
+class ReplicaRouter:
+    def db_for_read(self, model, **hints):
+        return "other"
+
+
 class SnapshotTest(TransactionTestCase):
     databases = "__all__"
 
     def setUp(self):
         Account.objects.bulk_create([Account(1, 100), Account(2, 100)])
+        Entry.objects.create(id=1, account_id=1)
 
     def snapshot(self):
-        return client.snapshot(vow.django.Reader(database.name), allow_unknown=True)
+        return client.snapshot(vow.django.Reader(database.name), pause_limit=1.5, allow_unknown=True)
 
     def credit(self):
         with vow.without_transaction():
             add(1, 10)
+            Entry.objects.create(id=Entry.objects.count() + 1, account_id=1)
+
+    def assert_block_fails(self, remedy, read):
+        with self.assertRaisesRegex(vow.Misuse, remedy), self.snapshot(), contextlib.suppress(vow.Misuse):
+            read()
 
     def test_queries_read_the_snapshot(self):
-        async def report():
-            async with self.snapshot():
-                await sync_to_async(self.credit)()
-                return (await Account.objects.aget(id=1)).balance
+        earlier = Account.objects.order_by("id")
+        called = []
 
-        with self.snapshot():
+        with self.snapshot(), vow.ContextExecutor(1) as threads:
             self.credit()
             with transaction.atomic():
                 self.assertEqual(balances(), [100, 100])
+                transaction.on_commit(lambda: called.append(balances()))
             connection.close()
-            self.assertEqual([account.balance for account in Account.objects.iterator(1)], [100, 100])
 
-        self.assertEqual(async_to_sync(report)(), 110)
-        self.assertEqual(balances(), [120, 100])
+            self.assertEqual([account.balance for account in earlier.iterator(1)], [100, 100])
+            self.assertEqual(earlier[0].entries.count(), 1)
+            self.assertEqual(Entry.objects.get().account.balance, 100)
+            self.assertEqual(Account.objects.raw("select id from ledger_account where id = 1")[0].balance, 100)
+            self.assertEqual(threads.submit(balances).result(), [100, 100])
+
+        self.assertEqual(called, [[110, 100]])
+        self.assertEqual(earlier[0].balance, 110)
+
+    def test_asynchronous_queries_read_the_snapshot(self):
+        async def report():
+            async with self.snapshot():
+                await sync_to_async(self.credit)()
+                return await asyncio.gather(sync_to_async(balances, thread_sensitive=False)(), Entry.objects.acount())
+
+        self.assertEqual(async_to_sync(report)(), [[100, 100], 1])
 
     def test_lazy_queries_fail_after_the_block(self):
         with self.snapshot():
             lazy = Account.objects.all()
+            raw = Account.objects.raw("select * from ledger_account")
             loaded = Account.objects.only("id").order_by("id")
             account, _ = loaded
+            entry = Entry.objects.get()
+            unfinished = Account.objects.iterator(2)
+            next(unfinished)
+            wrapper = connections["default"]
 
         self.assertEqual(len(loaded), 2)
-        for read in (lazy.count, lambda: list(lazy.filter(id=1)), lambda: account.balance):
-            self.assertRaisesRegex(vow.Misuse, "outside the snapshot", read)
+        for read in (
+            lazy.count,
+            lazy.using("other").count,
+            lambda: list(raw),
+            lambda: account.balance,
+            account.entries.count,
+            lambda: entry.account,
+            lambda: next(unfinished),
+            wrapper.cursor,
+        ):
+            self.assertRaisesRegex(vow.Misuse, "inside the (snapshot's )?block", read)
+
+    def test_prefetch_leaves_a_shared_queryset_usable(self):
+        entries = Entry.objects.order_by("id")
+        prefetch = Prefetch("entries", entries)
+
+        with self.snapshot():
+            self.credit()
+            account = Account.objects.prefetch_related(prefetch).get(id=1)
+            plain = Account.objects.get(id=1)
+
+        self.assertEqual(len(account.entries.all()), 1)
+        self.assertRaisesRegex(vow.Misuse, "outside the snapshot", prefetch_related_objects, [plain], prefetch)
+        self.assertEqual(entries.count(), 2)
 
     def test_other_connections_fail_in_the_block(self):
-        for alias, remedy in (("default", "create cursors inside"), ("other", "add its vow.django.Reader")):
-            with (
-                connections[alias].cursor() as cursor,
-                self.assertRaisesRegex(vow.Misuse, remedy),
-                self.snapshot(),
-                contextlib.suppress(vow.Misuse),
-            ):
-                cursor.execute("select 1")
+        with connection.cursor() as cursor:
+            self.assert_block_fails("create cursors inside", lambda: cursor.execute("select 1"))
+
+        self.assert_block_fails("add its vow.django.Reader", lambda: connections["other"].cursor().callproc("now"))
+        with override_settings(DATABASE_ROUTERS=[ReplicaRouter()]):
+            self.assert_block_fails("add its vow.django.Reader", balances)
+
+        with self.snapshot():
+            self.assertEqual(Account.objects.using("audit").count(), 0)

@@ -34,10 +34,11 @@ _FAULTS: dict[str, Fault] = {_ERRORS[SERVER_GONE]: "lost", _ERRORS[_READ_ONLY]: 
 _APPLICATION_ERRORS = {1048, 1062, 1792, 1213, 3101, *range(1397, 1403), 1440, 1613, 1614}
 _SETTINGS = ("version", "wsrep_on", "read_only", "super_read_only", "innodb_flush_log_at_trx_commit")
 _CHANGED_SETTINGS = ("autocommit", "innodb_lock_wait_timeout", "lock_wait_timeout")
-# A shared locking clause at the end of a query or subquery. A read-only transaction rejects only FOR UPDATE.
+# A read-only transaction rejects only FOR UPDATE. InnoDB also locks the rows of a subquery in SET and DO.
 _LOCKING_READ = re.compile(
-    r"\b(for\s+share|lock\s+in\s+share\s+mode)(\s+(of|nowait|wait|skip)\b[\w`., ]*)?\s*([);]|$)", re.IGNORECASE
+    r"\b(for\s+share|in\s+share\s+mode)\b|^\s*(set(?!\s+statement)|do)\b.*\bselect\b", re.I | re.S
 )
+_QUOTED = re.compile(r"""'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"|`[^`]*`|(?:--\s|#)[^\n]*|/\*(?!M?!).*?\*/""", re.S)
 _ASCII = "CHARACTER SET ascii COLLATE ascii_bin NOT NULL"
 _TABLES = {
     "vow_branch": f"""xid CHAR(40) {_ASCII}, branch VARCHAR(10) {_ASCII}, nonce BIGINT UNSIGNED NOT NULL,
@@ -358,10 +359,13 @@ class MySQLLink(Link[C]):
 
     def open_snapshot(self) -> bool:
         self.send("START TRANSACTION WITH CONSISTENT SNAPSHOT")
-        return bool(self.query("SELECT NOT @@global.read_only LIMIT 1")[0][0])
+        read_only = self.query("SELECT @@global.read_only LIMIT 1")[0][0]
+        return read_only in (0, "OFF", b"OFF")  # an enumeration since MariaDB 12
 
     def bypasses_snapshot(self, statement: object) -> bool:
-        return isinstance(statement, str | bytes) and bool(_LOCKING_READ.search(_text(statement)))
+        if not isinstance(statement, str | bytes):
+            return False
+        return bool(_LOCKING_READ.search(_QUOTED.sub(" ", _text(statement))))
 
     def find_prepared(self, branches: Sequence[SeataBranch]) -> list[SeataBranch]:
         try:

@@ -198,7 +198,8 @@ class Reading(Generic[C]):
         """Executes a statement of the application. The first argument is its SQL, if the caller has that."""
         if arguments and self.link.bypasses_snapshot(arguments[0]):
             message = f"a locking read of {self.reader.name} would return the latest rows instead of the snapshot"
-            error = misuse(message, "remove FOR SHARE or LOCK IN SHARE MODE")
+            remedy = "remove FOR SHARE or LOCK IN SHARE MODE; instead of SET with a subquery, use SELECT INTO"
+            error = misuse(message, remedy)
             self.fail(error)
             raise error
 

@@ -79,6 +79,7 @@ class SnapshotScope:
         self._pause_limit = pause_limit
         self._allow_unknown = allow_unknown
         self._worker = Workers("snapshot", 1)
+        self._has_started = False
         self._cancelled = threading.Event()
         self._readings: list[Reading[Any]] = []  # of the current attempt
 
@@ -124,7 +125,10 @@ class SnapshotScope:
             raise fail("snapshot_rejected", "the caller is in a transaction or a step", remedy)
         if SNAPSHOT.get():
             raise fail("snapshot_rejected", "the caller is in another snapshot", "pass all readers to one snapshot")
+        if self._has_started:
+            raise misuse("the result of snapshot() is used for a second block", "call snapshot() for each block")
 
+        self._has_started = True
         context = contextvars.copy_context()
         return self._worker.call(lambda: context.run(self._open))
 

@@ -6,22 +6,17 @@ thread stays untouched, because the tasks of an asynchronous server can share it
 
 from __future__ import annotations
 
-import contextlib
 import functools
-import threading
 from collections.abc import Callable
 from typing import Any
 
 from django.db import DEFAULT_DB_ALIAS, connections
 from django.db.utils import ConnectionHandler, load_backend
 
-from .._errors import misuse
+from .._transaction import without_transaction
 from ..adapter import AdapterReader, Loan, Names, current_snapshot
 from ._databases import DjangoAdapter, guard_connections
-
-_ORIGIN = "vow_snapshot"  # the hint of a queryset, or the attribute of an object's state, with the ID of its snapshot
-_mutex = threading.Lock()  # held while an alias is added
-_aliases: set[str] = set()  # of all readers
+from ._origins import track_origins
 
 
 class Reader(AdapterReader):
@@ -34,37 +29,37 @@ class Reader(AdapterReader):
         backend = load_backend(connections.settings[alias]["ENGINE"]).DatabaseWrapper
         super().__init__(names, _Adapter(alias, backend.Database.__name__.lower()), key=alias)
 
-        # Change Django only in a process that takes snapshots.
-        with _mutex:
-            if not _aliases:
-                _route_queries()
-                _track_origins()
-            _aliases.add(alias)
+        # Change Django's classes only in a process that takes snapshots.
+        _route_queries()
+        track_origins()
 
 
 class _Adapter(DjangoAdapter):
     def borrow(self) -> Loan:
         wrapper = connections.create_connection(self._alias)
         wrapper.inc_thread_sharing()
+
+        # Bypass Django's pool. After an unfinished iterator(), the connection could not return to it.
+        options = {key: value for key, value in wrapper.settings_dict["OPTIONS"].items() if key != "pool"}
+        wrapper.settings_dict = {**wrapper.settings_dict, "OPTIONS": options}
         wrapper.ensure_connection()
         wrapper.commit()  # without AUTOCOMMIT, the setup of the connection has begun a transaction
-        connection = wrapper.connection
 
         # Pose as an atomic block, in which Django neither commits nor reconnects, and atomic() is a savepoint.
         wrapper.autocommit = False
         wrapper.in_atomic_block = True
+        wrapper.on_commit = self._on_commit
         close = wrapper.close
         wrapper.close = lambda: None  # for close_old_connections()
+        return Loan(wrapper.connection, lambda _: close(), notes={}, dbapi_connection=wrapper)
 
-        def give_back(_: bool) -> None:
-            # Close even a connection of a pool, because an unfinished iterator() still has a cursor on it.
-            with contextlib.suppress(Exception):
-                connection.close()
-            close()
-
-        return Loan(connection, give_back, notes={}, dbapi_connection=wrapper)
+    def _on_commit(self, func: Callable[[], object], robust: bool = False) -> None:
+        """Passes the function to the thread's own wrapper, because that of the snapshot never commits."""
+        with without_transaction():
+            connections[self._alias].on_commit(func, robust)
 
 
+@functools.cache
 def _route_queries() -> None:
     """Makes `connections` return the wrappers of the current snapshot."""
     own_wrapper = ConnectionHandler.__getitem__
@@ -82,80 +77,41 @@ def _route_queries() -> None:
     ConnectionHandler.__getitem__ = find_wrapper
 
 
+def _check_wrapper(wrapper: Any) -> None:
+    """Rejects the use of a snapshot's wrapper after the block, and that of any other wrapper inside it."""
+    if reading := getattr(wrapper, "vow_reading", None):
+        reading.check_usable()
+    elif snapshot := current_snapshot():
+        database = f"DATABASES['{wrapper.alias}']"
+        if snapshot.find(wrapper.alias):
+            snapshot.reject_read(database, "look up connections and create cursors inside the snapshot's block")
+        if not wrapper.settings_dict.get("VOW_EXEMPT"):
+            snapshot.reject_read(database, "add its vow.django.Reader, or use it in vow.without_transaction()")
+
+
 def _check_statement(execute: Callable[..., Any], sql: str, params: Any, many: bool, context: Any) -> Any:
     wrapper = context["connection"]
     if reading := getattr(wrapper, "vow_reading", None):
         return reading.guarded(execute, sql, params, many, context)
 
-    if snapshot := current_snapshot():
-        database = f"DATABASES['{wrapper.alias}']"
-        if snapshot.find(wrapper.alias):
-            snapshot.reject_read(database, "create cursors inside the snapshot's block")
-        if not wrapper.settings_dict.get("VOW_EXEMPT"):
-            snapshot.reject_read(database, "add its vow.django.Reader, or use it in vow.without_transaction()")
+    _check_wrapper(wrapper)
     return execute(sql, params, many, context)
 
 
+def _create_cursor(wrapper: Any, create: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
+    _check_wrapper(wrapper)
+    return create(*arguments, **options)
+
+
 def _guard(connection: Any, **_: object) -> None:
+    if _check_statement in connection.execute_wrappers:
+        return
+
     # Insert it first, because the block of execute_wrapper() removes the last element.
-    if _check_statement not in connection.execute_wrappers:
-        connection.execute_wrappers.insert(0, _check_statement)
+    connection.execute_wrappers.insert(0, _check_statement)
 
-
-def _track_origins() -> None:
-    """Rejects the lazy queries of querysets and objects after their snapshot. Django has no hook for that."""
-    # Import the ORM only here, because a database backend imports this package while the ORM is being loaded.
-    from django.db.models import Model
-    from django.db.models.query import QuerySet, RawQuerySet
-
-    for kind in (QuerySet, RawQuerySet):
-        kind.__init__ = _marking_queryset(kind.__init__)
-        kind.db = property(_checking_origin(kind.db.fget))
-    Model.from_db = classmethod(_marking_object(Model.from_db.__func__))
-
-
-def _marking_queryset(initialize: Callable[..., None]) -> Callable[..., None]:
-    @functools.wraps(initialize)
-    def mark(queryset: Any, *arguments: Any, **options: Any) -> None:
-        initialize(queryset, *arguments, **options)
-
-        # Copy the hints, which the queryset shares with its source. Its own copies inherit them.
-        if snapshot := current_snapshot():
-            queryset._hints = {_ORIGIN: snapshot.id, **queryset._hints}
-
-    return mark
-
-
-def _marking_object(from_db: Callable[..., Any]) -> Callable[..., Any]:
-    @functools.wraps(from_db)
-    def mark(*arguments: Any, **options: Any) -> Any:
-        instance = from_db(*arguments, **options)
-        if snapshot := current_snapshot():
-            setattr(instance._state, _ORIGIN, snapshot.id)
-        return instance
-
-    return mark
-
-
-def _checking_origin(select_alias: Callable[[Any], str]) -> Callable[[Any], str]:
-    """Wraps the property `db`, which a queryset evaluates for each query."""
-
-    def check(queryset: Any) -> str:
-        alias = select_alias(queryset)
-        if alias not in _aliases or getattr(queryset, "_for_write", False):
-            return alias
-
-        # The query for a relation or a deferred field has its object as a hint.
-        state = getattr(queryset._hints.get("instance"), "_state", None)
-        origin = getattr(state, _ORIGIN, None) or queryset._hints.get(_ORIGIN)
-        snapshot = current_snapshot()
-        if origin and (snapshot is None or snapshot.id != origin):
-            message = f"a lazy query for {queryset.model.__name__} would read outside the snapshot that it comes from"
-            remedy = "evaluate it inside the block, with list(), select_related() or prefetch_related()"
-            raise misuse(message, remedy)
-        return alias
-
-    return check
+    # Guard new cursors too, because callproc() and copy() bypass those wrappers.
+    connection.create_cursor = functools.partial(_create_cursor, connection, connection.create_cursor)
 
 
 guard_connections(_guard)

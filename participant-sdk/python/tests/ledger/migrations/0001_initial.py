@@ -6,4 +6,11 @@ class Migration(migrations.Migration):
         migrations.CreateModel(
             "Account", [("id", models.IntegerField(primary_key=True)), ("balance", models.IntegerField())]
         ),
+        migrations.CreateModel(
+            "Entry",
+            [
+                ("id", models.IntegerField(primary_key=True)),
+                ("account", models.ForeignKey("Account", models.CASCADE, related_name="entries")),
+            ],
+        ),
     )
