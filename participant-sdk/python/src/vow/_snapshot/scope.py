@@ -25,8 +25,11 @@ if TYPE_CHECKING:
     from .._client import Client
 
 _MAX_CONNECT = 3 * REQUEST_TIMEOUT  # leaves time for a list of hosts
-_MAX_WAIT = 5  # for one grant, which is also the longest that a cancelled snapshot keeps its connections
 _REPORTED_CAUSES = 3
+
+# The wait for one grant. It is long, because the next request starts at the end of the leader's queue. A cancelled
+# snapshot keeps its connections until the wait ends.
+_MAX_WAIT = 30
 
 
 class Snapshot:
