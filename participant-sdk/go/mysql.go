@@ -387,8 +387,14 @@ var (
 // isLockingRead reports whether InnoDB would read the latest rows instead of the snapshot, although the
 // transaction is read-only. It does so for a subquery of any statement that is not a SELECT.
 func isLockingRead(statement string) bool {
+	if sharedLockPattern.MatchString(statement) {
+		return true
+	}
+
+	// MariaDB's SET STATEMENT ... FOR SELECT is an ordinary query.
 	first, rest := nextToken(statement)
-	return sharedLockPattern.MatchString(statement) || isOneOf(first, "set", "do") && subqueryPattern.MatchString(rest)
+	second, _ := nextToken(rest)
+	return isOneOf(first, "set", "do") && !isOneOf(second, "statement") && subqueryPattern.MatchString(rest)
 }
 
 func (mysql) openSnapshot(ctx context.Context, conn *connection) error {
