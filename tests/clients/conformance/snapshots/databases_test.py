@@ -132,8 +132,9 @@ class Databases(SnapshotTest):
     @on_setups(*SETUPS)
     def test_function_that_ends_the_transaction_gets_no_result(self, writers, reader):
         query = count_entries(writers.new_transfer())
-        for sql in (["COMMIT"], ["ROLLBACK"], ["COMMIT", "BEGIN"]):
-            self.assert_fails(reader.read(query, *sql, query), "VOW-5089")
+        begin_again = ["COMMIT", "BEGIN"] if writers.first.database.server.name == "sqlite" else ["COMMIT AND CHAIN"]
+        for sql in (["COMMIT"], ["ROLLBACK"], begin_again):
+            self.assert_fails(reader.read(query, *sql), "VOW-5089")
             self.assert_values(reader.read(query), "0")
 
     @on_setups(*SETUPS)
@@ -146,7 +147,8 @@ class Databases(SnapshotTest):
 
     @on_setups(*SETUPS)
     def test_function_cannot_change_a_database(self, writers, reader):
-        reader.read("UPDATE account SET balance = balance + 1")
+        response = reader.read("UPDATE account SET balance = balance + 1")
+        self.assertRegex(response.get("message", ""), "(?i)read.?only", response)
         self.assertEqual(writers.first.database.gain() + writers.second.database.gain(), 0)
 
     @on_setups(*SERVERS)
