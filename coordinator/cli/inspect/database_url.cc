@@ -36,6 +36,12 @@ bool has_at_sign_in_path(const std::string& text) {
   return text.find('@', path) < text.find('?', path);
 }
 
+// libpq ends the password at its first "@", and would show the rest as the host.
+bool has_at_sign_in_password(const std::string& text) {
+  const std::size_t first = text.find('@');
+  return first != std::string::npos && text.find('@', first + 1) < text.find_first_of("/?", first);
+}
+
 std::string percent_decode(const std::string& text) {
   std::string plain;
   Poco::URI::decode(text, plain);
@@ -151,6 +157,9 @@ Result<DatabaseUrl, std::string> parse_database_url(const std::string& text) {
   if (!kind) return Failure{std::string(unknown_scheme_message)};
   if (has_at_sign_in_path(text)) {
     return Failure{std::string("write / in a password as %2F, and @ in a database's name as %40")};
+  }
+  if (*kind == DatabaseUrl::Kind::postgres && has_at_sign_in_password(text)) {
+    return Failure{std::string("write @ in a user name or a password as %40")};
   }
 
   DatabaseUrl url;

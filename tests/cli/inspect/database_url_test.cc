@@ -63,7 +63,7 @@ TEST(DatabaseUrls, RedactsPasswords) {
   for (const char* text :
        {"postgresql://vow:s3cret@db/shop", "mysql://vow:s3cret@db/shop",
         "mysql://vow:s3cret:@db/shop?socket=/a@b", "postgresql://vow@db/shop?password=s3cret&sslmode=require",
-        "postgresql://vow:s3c@s3cret@db/shop", "postgresql://vow:s3c?ret@db/shop",
+        "mysql://vow:s3c@s3cret@db/shop", "postgresql://vow:s3c?ret@db/shop",
         "postgresql://vow@db/shop?sslpassword=s3cret&password=s3cret"}) {
     const DatabaseUrl url = parsed(text);
     EXPECT_THAT(url.redacted, Not(HasSubstr("s3c"))) << text;
@@ -95,6 +95,7 @@ TEST(DatabaseUrls, ReportsMalformedUrls) {
   EXPECT_THAT(parse_error("mysql://clerk@db/shop?charset=utf8"), HasSubstr("charset"));
   EXPECT_THAT(parse_error("mysql://clerk@db:many/shop"), HasSubstr("malformed URL"));
   EXPECT_THAT(parse_error("postgresql://clerk:s3c/ret@db/shop"), HasSubstr("%2F"));
+  EXPECT_THAT(parse_error("postgresql://clerk:s3@cret@db/shop"), HasSubstr("%40"));
   EXPECT_THAT(parse_error("sqlite:"), HasSubstr("no file"));
   EXPECT_THAT(parse_error("oracle://db/shop"), HasSubstr("must begin with postgresql://"));
   EXPECT_THAT(parse_error(""), HasSubstr("must begin with"));
