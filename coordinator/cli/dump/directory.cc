@@ -50,6 +50,8 @@ int open_for_reading(const std::string& path) {
 DumpDirectory::DumpDirectory(std::filesystem::path path) : path_(std::move(path)) {
   const std::string text = path_.string();
   is_new_ = ::mkdir(text.c_str(), 0700) == 0;
+  if (!is_new_ && errno == ENOENT)
+    throw cannot_write_dump("the parent directory of " + text + " does not exist");
   if (!is_new_ && errno != EEXIST) checked_call(-1, "create", text);
 
   // Lock before the check, or two dumps could both find the directory empty. Some network file systems cannot

@@ -15,6 +15,7 @@
 #include <fmt/ranges.h>
 
 #include "common/base/strings.h"
+#include "common/types/xid.h"
 #include "coordinator/cli/commands/commands.h"
 #include "coordinator/cli/commands/flags.h"
 #include "coordinator/cli/dump/directory.h"
@@ -23,6 +24,10 @@
 #include "coordinator/cli/format/time.h"
 #include "coordinator/cli/inspect/database_flags.h"
 #include "coordinator/server/serve.h"
+#include "coordinator/service/types/routes.h"
+#include "participant-sdk/cpp/databases/sql/branch_table.h"
+#include "participant-sdk/cpp/databases/sql/values.h"
+#include "participant-sdk/cpp/support/error_catalog.h"
 #include "participant-sdk/cpp/support/scope_exit.h"
 
 #include "vow/client.h"
@@ -34,6 +39,8 @@ namespace {
 // The longest pause that the coordinator allows, because mysqldump has to start within it.
 constexpr std::chrono::milliseconds dump_pause_limit{1'500};
 constexpr std::chrono::milliseconds dump_poll_interval{50};
+// Older commits under other names, or of other clusters, may come from services that no longer exist.
+constexpr std::int64_t recent_writer_ms = 5 * 60 * 1'000;
 constexpr const char* dump_error_prefix = "cannot dump the databases";
 
 struct DumpFlags {
@@ -146,6 +153,11 @@ DatabaseDumps select_dumps(const Context& context, const DatabaseFlags& flags) {
            "VOW-4005"});
     }
 
+    // The names appear in the output. The coordinator compares Seata's without their passwords.
+    for (std::string& name : target.resources) {
+      if (name.starts_with("jdbc:")) name = services::display_resource(name);
+    }
+
     std::string file_name = dump_file_name(target);
     if (!file_names.insert(file_name).second) {
       throw CommandFailed({"two databases would be written to " + file_name, target.url.redacted, "",
@@ -157,6 +169,35 @@ DatabaseDumps select_dumps(const Context& context, const DatabaseFlags& flags) {
     dumps.push_back({.target = std::move(target), .file_name = std::move(file_name)});
   }
   return dumps;
+}
+
+// Throws if the database has a recent commit that the hold would not have paused.
+void require_all_writers(const NamedDatabase& target, std::uint32_t cluster_id) {
+  std::vector<std::int64_t> scopes;
+  for (const std::string& name : target.resources) scopes.push_back(sql::scope_of(cluster_id, name));
+
+  const std::string query = fmt::format(
+      "select max(xid) from vow_xa where deadline > {} and scope not in ({}) group by scope limit 100",
+      now_ms() - recent_writer_ms, fmt::join(scopes, ", "));
+  for (const auto& row : participant_database(target.url)->query(query).rows) {
+    const std::string text = sql::text(row.at(0));
+    const std::optional<txn::Xid> xid = txn::parse_xid(text);
+    if (!xid || xid->cluster_id == 0) continue;  // a one-phase commit
+
+    if (xid->cluster_id == cluster_id) {
+      throw sdk::snapshot_rejected(
+          fmt::format("transaction {} has written the database under a name that was left out", text),
+          fmt::format(
+              "Repeat the URL for each of its names. `vow tx show {}` lists the transaction's resources",
+              text));
+    }
+    throw sdk::snapshot_rejected(
+        fmt::format(
+            "cluster {} has written the database in the last minutes, but the endpoints lead to cluster {}",
+            xid->cluster_id, cluster_id),
+        "Pass the endpoints of the one cluster that writes it. If a cluster was replaced, retry in five "
+        "minutes");
+  }
 }
 
 client_options dump_client_options(const Context& context) {
@@ -298,11 +339,16 @@ Exit write_dump(const Context& context, const DumpFlags& flags, std::stop_source
   // Check everything that needs no hold, so that a dump that cannot succeed pauses no commit.
   DatabaseDumps dumps = select_dumps(context, flags.databases);
   const client_options connection = dump_client_options(context);
+  const auto cluster = context.client().call(dump_error_prefix, calls::show_cluster);
+
   DumpDirectory directory(flags.directory);
   for (DatabaseDump& dump : dumps) {
     dump.path = directory.add(dump.file_name);
     const DumpRequest request{dump.target.url, dump.path, context.environment, options.stop};
-    with_dump_errors(dump, [&] { dump.plan = dump_format(request.url).plan(request); });
+    with_dump_errors(dump, [&] {
+      dump.plan = dump_format(request.url).plan(request);
+      require_all_writers(dump.target, static_cast<std::uint32_t>(cluster->cluster_id));
+    });
     dump.source = std::make_unique<vow::reader>(dump.target.resources, dump.plan.begin_reading);
   }
 

@@ -146,8 +146,9 @@ ToolCommand mysqldump_command(const DumpRequest& request, const std::string& ser
   arguments = {"--no-defaults",    "--single-transaction", "--verbose",
                "--routines",       "--triggers",           "--events",
                "--no-tablespaces", "--hex-blob",           "--max-allowed-packet=1G"};
-  if (!is_mariadb)
+  if (!is_mariadb) {
     arguments.insert(arguments.end(), {"--set-gtid-purged=OFF", "--loose-column-statistics=0"});
+  }
 
   add_mysql_address(arguments, url);
   add_mysql_tls(arguments, url, is_mariadb);

@@ -13,6 +13,7 @@
 
 #include "common/base/check.h"
 #include "coordinator/cli/dump/tool.h"
+#include "participant-sdk/cpp/support/thread_pool.h"
 #include "tests/cli/database_fixture.h"
 #include "tests/cli/json_view.h"
 #include "tests/cli/sqlite_fixture.h"
@@ -283,6 +284,30 @@ TEST_F(Dumps, FailWhileACommitIsUnfinished) {
   const CliResult result =
       dump({"--db", "orders-db=" + postgres_url(), "--db", "unserved=" + postgres_url(), "--timeout", "1s"});
   expect_failure(result, "VOW-5087", "1000 ms");
+}
+
+TEST_F(Dumps, RejectADatabaseWithWritersThatAreNotHeld) {
+  prepare_in_postgres(cluster_.new_preparation());
+  query_postgres("commit prepared '" + postgres_prepared_names().at(0) + "'");
+  expect_failure(dump({"--db", "orders-db=" + postgres_url()}), "VOW-5088", "a name that was left out");
+
+  const preparation foreign = TestCluster::foreign_preparation(cluster_.id() ^ 1, /*age_ms=*/0);
+  prepare_in_mysql(foreign);
+  // The branch can be committed only once the server has closed its session.
+  ASSERT_TRUE(eventually(
+      [&] { return !sdk::capture_exception([&] { query_mysql("XA COMMIT " + mysql::xa_name(foreign)); }); }));
+  expect_failure(dump({"--db", "unserved=" + mysql_url()}), "VOW-5088", "the endpoints lead to cluster");
+
+  // Old markers do not count.
+  query_mysql("UPDATE vow_xa SET deadline = deadline - 24 * 3600000");
+  const CliResult result = dump({"--db", "unserved=" + postgres_url(), "--db", "money-db=" + mysql_url()});
+  EXPECT_EQ(result.exit, Exit::ok) << result.err;
+}
+
+TEST_F(Dumps, NameFilesWithoutThePasswordsOfResources) {
+  const CliResult result = dump({"--db", "jdbc:postgresql://db/orders?password=secret=" + postgres_url()});
+  ASSERT_EQ(result.exit, Exit::ok) << result.err;
+  EXPECT_THAT(result.out + contents("dump/manifest.json"), Not(HasSubstr("secret")));
 }
 
 TEST_F(Dumps, EndTheirToolsAfterASignal) {
