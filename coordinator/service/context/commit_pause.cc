@@ -7,8 +7,12 @@
 
 namespace vow::services {
 
+std::string seata_database(std::string_view resource) {
+  return display_resource(resource.substr(0, resource.find('?')));
+}
+
 HeldResources::HeldResources(const std::vector<std::string>& names) : names_(names.begin(), names.end()) {
-  for (const std::string& held : names_) by_displayed_name_.emplace(display_resource(held), held);
+  for (const std::string& held : names_) by_seata_database_.emplace(seata_database(held), held);
 }
 
 // The name of a `tcc` or `hooks` branch starts with "-". Its callback can wait for a row of a paused
@@ -21,7 +25,7 @@ bool HeldResources::covers(const registered::Branch& branch) const {
   if (branch.preparation) return covers(branch.preparation->branch, branch.resource);
 
   return branch.protocol == registered::Protocol::xa && branch.withdrawal == registered::Withdrawal::none &&
-         by_displayed_name_.contains(display_resource(branch.resource));
+         by_seata_database_.contains(seata_database(branch.resource));
 }
 
 bool HeldResources::covers(const txn::Decide& decide) const {
@@ -37,7 +41,7 @@ bool HeldResources::covers(const registered::Transaction& entry) const {
 
 std::vector<std::string> HeldResources::names_of(const registered::Branch& branch) const {
   std::vector<std::string> names;
-  const auto [first, last] = by_displayed_name_.equal_range(display_resource(branch.resource));
+  const auto [first, last] = by_seata_database_.equal_range(seata_database(branch.resource));
   for (auto it = first; it != last; ++it) names.push_back(it->second);
   return names;
 }

@@ -13,6 +13,10 @@
 
 namespace vow::services {
 
+// Returns the part of a Seata resource id that holds compare. Users see an id only without its password, and
+// clients drop most parameters of their JDBC URL from it.
+[[nodiscard]] std::string seata_database(std::string_view resource);
+
 // The resources that a hold names. It *covers* their `xa` branches, and the transactions that have one.
 class HeldResources {
  public:
@@ -28,8 +32,7 @@ class HeldResources {
 
  private:
   std::set<std::string> names_;
-  // Seata's resource ids are compared without their passwords, because users see them only in that form.
-  std::multimap<std::string, std::string> by_displayed_name_;
+  std::multimap<std::string, std::string> by_seata_database_;
 };
 
 class CommitPause {

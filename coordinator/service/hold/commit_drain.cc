@@ -10,7 +10,7 @@
 namespace vow::services {
 
 void CommitDrain::add(const txn::Xid& xid) {
-  progress_.awaited.push_back(xid);
+  progress_.awaited.push_back({xid});
   progress_.is_blocked = false;
 }
 
@@ -26,8 +26,9 @@ std::size_t CommitDrain::advance(std::size_t budget) {
   // All commits have to finish, so checking them can stop at the first one that has not.
   progress_.is_blocked = false;
   while (cost_ < budget && !progress_.awaited.empty() && !progress_.is_blocked) {
-    progress_.is_blocked = must_await(progress_.awaited.back());
-    if (!progress_.is_blocked) progress_.awaited.pop_back();
+    const Status status = examine(progress_.awaited.back(), budget);
+    progress_.is_blocked = status == Status::blocked;
+    if (status == Status::finished) progress_.awaited.pop_back();
   }
   return cost_;
 }
@@ -44,7 +45,9 @@ void CommitDrain::scan_native_page() {
   table.for_each_in_page(progress_.next_page,
                          [this](const txn::Xid& xid, const txn::Transaction& transaction) {
                            ++cost_;
-                           if (must_await(xid, transaction)) progress_.awaited.push_back(xid);
+                           Awaited commit{xid};
+                           if (examine(commit, transaction) == Status::blocked)
+                             progress_.awaited.push_back(commit);
                          });
   ++progress_.next_page;
 }
@@ -55,56 +58,60 @@ void CommitDrain::scan_registered_slot() {
 
   ++cost_;
   const registered::Transaction* const entry = registered_table().at(progress_.next_slot);
-  if (entry != nullptr && must_await(*entry)) progress_.awaited.push_back(entry->xid);
+  if (entry != nullptr && may_commit(*entry)) progress_.awaited.push_back({entry->xid});
   ++progress_.next_slot;
 }
 
-bool CommitDrain::must_await(const txn::Xid& xid) {
-  ++cost_;
-  if (xid.is_registered()) {
-    const registered::Transaction* const entry = registered_table().find(xid);
-    return entry != nullptr && must_await(*entry);
-  }
+bool CommitDrain::may_commit(const registered::Transaction& entry) const {
+  // A transaction that was open in a restored backup may have committed in some of its databases.
+  if (entry.state == registered::State::committing || entry.state == registered::State::in_doubt) return true;
 
-  const txn::Transaction* const transaction = sources_.native.open().find(xid);
-  return transaction != nullptr && must_await(xid, *transaction);
+  return entry.state == registered::State::open && sources_.registered.is_concluding(entry.xid) &&
+         !sources_.leader.pause.is_queued(entry.xid);
 }
 
-bool CommitDrain::must_await(const txn::Xid& xid, const txn::Transaction& transaction) {
+CommitDrain::Status CommitDrain::examine(Awaited& commit, std::size_t budget) {
+  ++cost_;
+  if (commit.xid.is_registered()) {
+    const registered::Transaction* const entry = registered_table().find(commit.xid);
+    return entry != nullptr ? examine(commit, *entry, budget) : Status::finished;
+  }
+
+  const txn::Transaction* const transaction = sources_.native.open().find(commit.xid);
+  return transaction != nullptr ? examine(commit, *transaction) : Status::finished;
+}
+
+CommitDrain::Status CommitDrain::examine(Awaited& commit, const txn::Transaction& transaction) {
   const bool is_in_flight =
-      transaction.state == txn::State::deciding && !sources_.leader.pause.is_queued(xid);
-  if (!is_in_flight && transaction.state != txn::State::committing) return false;
+      transaction.state == txn::State::deciding && !sources_.leader.pause.is_queued(commit.xid);
+  if (!is_in_flight && transaction.state != txn::State::committing) return Status::finished;
 
   cost_ += transaction.branches.size();
-  for (std::size_t index = 0; index < transaction.branches.size(); ++index) {
-    const txn::OpenBranch& branch = transaction.branches[index];
-    if (!branch.has_work() || !resources_.covers(branch.preparation.branch, branch.resource)) continue;
-    progress_.blocked_branch = index;
-    return true;
+  for (commit.branch = 0; commit.branch < transaction.branches.size(); ++commit.branch) {
+    const txn::OpenBranch& branch = transaction.branches[commit.branch];
+    if (branch.has_work() && resources_.covers(branch.preparation.branch, branch.resource))
+      return Status::blocked;
   }
-  return false;
+  return Status::finished;
 }
 
-bool CommitDrain::must_await(const registered::Transaction& entry) {
-  // A transaction that was open in a restored backup may have committed in some of its databases.
-  const bool is_in_doubt = entry.state == registered::State::in_doubt;
-  const bool is_in_flight = entry.state == registered::State::open &&
-                            sources_.registered.is_concluding(entry.xid) &&
-                            !sources_.leader.pause.is_queued(entry.xid);
-  if (!is_in_doubt && !is_in_flight && entry.state != registered::State::committing) return false;
+// Comparing a resource id is expensive, so one transaction may take several calls.
+CommitDrain::Status CommitDrain::examine(Awaited& commit, const registered::Transaction& entry,
+                                         std::size_t budget) {
+  if (!may_commit(entry)) return Status::finished;
 
   using Visibility = PhaseTwo::Visibility;
-  for (std::size_t index = 0; index < entry.branches.size(); ++index) {
-    const registered::Branch& branch = entry.branches[index];
-    cost_ += 1 + branch.resource.size() / 32;
+  for (; commit.branch < entry.branches.size(); ++commit.branch) {
+    if (cost_ > budget) return Status::out_of_budget;
+    const registered::Branch& branch = entry.branches[commit.branch];
+    cost_ += 1 + branch.resource.size() / 4;
 
-    const Visibility visibility = sources_.registered.phase_two().visibility(entry.xid, index);
+    const Visibility visibility = sources_.registered.phase_two().visibility(entry.xid, commit.branch);
     if (visibility == Visibility::visible || !resources_.covers(branch)) continue;
     if (visibility == Visibility::unconfirmed && add_unconfirmed(branch)) continue;
-    progress_.blocked_branch = index;
-    return true;
+    return Status::blocked;
   }
-  return false;
+  return Status::finished;
 }
 
 bool CommitDrain::add_unconfirmed(const registered::Branch& branch) {
@@ -133,19 +140,19 @@ std::string CommitDrain::describe_blocker() const {
   const char* const still_scanning = "the leader is still looking for unfinished commits";
   if (!progress_.is_blocked) return still_scanning;
 
-  const txn::Xid& xid = progress_.awaited.back();
+  const auto& [xid, blocked_branch] = progress_.awaited.back();
   std::optional<TransactionInfo> info;
   if (xid.is_registered())
     info = sources_.registered.show(xid);
   else if (const txn::Transaction* const transaction = sources_.native.open().find(xid))
     info = to_info(xid, *transaction, sources_.leader);
-  if (!info || progress_.blocked_branch >= info->branches.size()) return still_scanning;
+  if (!info || blocked_branch >= info->branches.size()) return still_scanning;
 
   // The transaction's own `blocked_on` may name a branch on a resource that is not held.
   std::string awaited = info->blocked_on;
   if (info->state == "open") awaited = "a majority of the nodes to persist its outcome";
   if (info->state == "committing") {
-    const BranchInfo& branch = info->branches[progress_.blocked_branch];
+    const BranchInfo& branch = info->branches[blocked_branch];
     const Delivery& delivery = sources_.leader.delivery;
     const bool is_served = delivery.instance_count(branch.resource) > 0 ||
                            delivery.instance_count(route_name(branch.application, branch.resource)) > 0;

@@ -51,14 +51,21 @@ class CommitDrain {
   // Further unconfirmed branches are awaited like any other, which bounds the size of a grant.
   static constexpr std::size_t max_unconfirmed = 1'000;
 
+  struct Awaited {
+    txn::Xid xid;
+    // The index of the awaited branch. For a registered transaction, the earlier branches are not examined
+    // again: their indexes are stable, and a branch never becomes covered or invisible again.
+    std::size_t branch = 0;
+  };
+  enum class Status : std::uint8_t { finished, blocked, out_of_budget };
+
   struct Progress {
     std::size_t next_page = 0;  // of the native transactions
     std::size_t next_slot = 0;  // of the registered transactions
     bool has_scanned_native = false;
     bool has_scanned_registered = false;
-    std::vector<txn::Xid> awaited;
-    bool is_blocked = false;         // the last of `awaited` was unfinished at the last advance()
-    std::size_t blocked_branch = 0;  // the index of its awaited branch
+    std::vector<Awaited> awaited;
+    bool is_blocked = false;  // the last of `awaited` was unfinished at the last advance()
     std::set<std::pair<txn::Xid, std::uint64_t>> unconfirmed;
   };
 
@@ -74,10 +81,13 @@ class CommitDrain {
   void scan_native_page();
   void scan_registered_slot();
 
-  // These return true if a covered branch has yet to commit, and note its index.
-  [[nodiscard]] bool must_await(const txn::Xid& xid);
-  [[nodiscard]] bool must_await(const txn::Xid& xid, const txn::Transaction& transaction);
-  [[nodiscard]] bool must_await(const registered::Transaction& entry);
+  // Returns true if the transaction commits, or may commit without passing the queue.
+  [[nodiscard]] bool may_commit(const registered::Transaction& entry) const;
+
+  // These look for a covered branch that has yet to commit, and note its index.
+  [[nodiscard]] Status examine(Awaited& commit, std::size_t budget);
+  [[nodiscard]] Status examine(Awaited& commit, const txn::Transaction& transaction);
+  [[nodiscard]] Status examine(Awaited& commit, const registered::Transaction& entry, std::size_t budget);
   // Returns false if the branch has to be awaited instead.
   [[nodiscard]] bool add_unconfirmed(const registered::Branch& branch);
 

@@ -21,6 +21,24 @@ constexpr std::uint64_t max_rationed_pause_ms = 2'000;
 // Time that services get to open their sessions with a new leader, before their resources count as unknown.
 constexpr std::uint64_t hold_reconnect_ms = 5'000;
 constexpr std::size_t max_ended_holds = 64;
+constexpr std::size_t max_served_clients = 64;
+
+// Rejects the names that `vow participants` lists although no branch has them.
+std::optional<Error> check_held_name(const std::string& name) {
+  const std::string shown = display_resource(name);
+  if (is_saga_resource(name)) {
+    return Error{Code::invalid,
+                 fmt::format("{} is a saga, and a hold needs the resource of a database", vow::quoted(shown)),
+                 {}};
+  }
+  if (!name.starts_with("app:")) return std::nullopt;
+
+  const std::string resource = shown.substr(shown.find('/') + 1);
+  return Error{Code::invalid,
+               fmt::format("{} is a route to a Seata application; name only its resource, {}",
+                           vow::quoted(shown), vow::quoted(resource)),
+               {}};
+}
 
 }  // namespace
 
@@ -63,7 +81,9 @@ std::optional<Error> HoldService::check_admission(const wire::AcquireHoldRequest
 
   // A hold on a misspelled name would be intact, and protect nothing.
   for (const std::string& resource : request.resources) {
+    if (std::optional<Error> error = check_held_name(resource)) return error;
     if (request.allow_unknown || is_known(resource)) continue;
+
     const Code code = now_ms() < term_started_ms_ + hold_reconnect_ms ? Code::not_ready : Code::not_found;
     return Error{code,
                  fmt::format("no connected process serves the resource {}; compare the name with `vow "
@@ -76,9 +96,17 @@ std::optional<Error> HoldService::check_admission(const wire::AcquireHoldRequest
 }
 
 bool HoldService::is_known(const std::string& resource) const {
-  return leader_.delivery.instance_count(resource) > 0 ||
-         leader_.delivery.instance_count(route_name(any_route, resource)) > 0 ||
-         leader_.machine.decisions().resources().contains(resource);
+  const auto is_served = [this](const std::string& name) {
+    return leader_.delivery.instance_count(name) > 0;
+  };
+  if (leader_.machine.decisions().resources().contains(resource)) return true;
+  if (is_served(route_name(any_route, resource))) return true;
+  if (is_served(route_name(any_route, seata_database(resource)))) return true;
+
+  // The saga steps of a resource are served too, as RESOURCE/STEP.
+  const std::size_t slash = resource.rfind('/');
+  const bool is_step = slash != std::string::npos && is_served(resource.substr(0, slash));
+  return is_served(resource) && !is_step;
 }
 
 Owner HoldService::owner(const std::string& hold) const {
@@ -126,19 +154,18 @@ void HoldService::advance_waiting() {
     if (request.stage != Stage::waiting) continue;
 
     cost += request.drain.advance(batch_size());
-    if (request.drain.is_done()) make_ready(request);
+    if (!request.drain.is_done()) continue;
+
+    request.stage = Stage::ready;
+    request.ready_order = ++ready_count_;
   }
 }
 
-// A client has at most one request in each round, so its backlog does not delay the others.
-void HoldService::make_ready(Request& request) {
-  std::uint64_t last_round = round_;
-  for (const Request& other : requests_) {
-    if (other.client == request.client) last_round = std::max(last_round, other.turn.first);
-  }
-
-  request.stage = Stage::ready;
-  request.turn = {last_round + 1, ++turns_};
+// The client whose last pause is the oldest comes first. Its backlog then delays no other client, and it keeps
+// its place when it repeats a request that has timed out.
+std::pair<std::ptrdiff_t, std::uint64_t> HoldService::turn_of(const Request& request) const {
+  const std::ptrdiff_t recency = served_.end() - std::ranges::find(served_, request.client);
+  return {recency, request.ready_order};
 }
 
 void HoldService::reject_overdue() {
@@ -189,11 +216,14 @@ void HoldService::start_next_pause() {
 
   for (Request& request : requests_) {
     if (request.stage != Stage::ready || request.done.is_cancelled()) continue;
-    if (active_ == nullptr || request.turn < active_->turn) active_ = &request;
+    if (active_ == nullptr || turn_of(request) < turn_of(*active_)) active_ = &request;
   }
   if (active_ == nullptr) return;
 
-  round_ = active_->turn.first;
+  std::erase(served_, active_->client);
+  served_.push_front(active_->client);
+  if (served_.size() > max_served_clients) served_.pop_back();
+
   paused_since_ms_ = now_ms();
   active_->stage = Stage::pausing;
   active_->deadline_ms = now_ms() + active_->limit_ms;

@@ -68,9 +68,8 @@ class HoldService final : public HoldApi {
     Stage stage = Stage::waiting;
     std::string id;  // set by the grant
     std::string owner;
-    std::string client;  // for fair turns
-    // The round and the order of becoming ready. The lowest turn is the next.
-    std::pair<std::uint64_t, std::uint64_t> turn;
+    std::string client;             // for fair turns
+    std::uint64_t ready_order = 0;  // among the requests of all clients
     std::uint64_t limit_ms = 0;
     std::uint64_t deadline_ms = 0;  // of the wait, and then of the pause
     Callback<wire::Hold> done;      // empty after the grant
@@ -91,7 +90,8 @@ class HoldService final : public HoldApi {
                                                      const Account* account);
   [[nodiscard]] bool is_known(const std::string& resource) const;
   void advance_waiting();
-  void make_ready(Request& request);
+  // Returns the position of a ready request in the queue. The lowest is the next.
+  [[nodiscard]] std::pair<std::ptrdiff_t, std::uint64_t> turn_of(const Request& request) const;
   void start_next_pause();
   void advance_pausing();
   void end_overdue_pause();
@@ -124,9 +124,9 @@ class HoldService final : public HoldApi {
   Request* active_ = nullptr;  // the request that is pausing or granted
   std::uint64_t paused_since_ms_ = 0;
   std::uint64_t next_pause_ms_ = 0;  // the earliest start of another pause
-  std::uint64_t round_ = 0;          // of the last pause
-  std::uint64_t turns_ = 0;
-  std::deque<EndedHold> ended_;  // the latest holds that have ended before their release
+  std::uint64_t ready_count_ = 0;
+  std::deque<std::string> served_;  // the clients of the recent pauses, each once, the latest first
+  std::deque<EndedHold> ended_;     // the latest holds that have ended before their release
   Counters counters_;
   DurationHistogram pauses_;
 };

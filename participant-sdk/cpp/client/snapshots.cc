@@ -18,8 +18,8 @@ namespace vow {
 namespace sdk {
 namespace {
 
-// The long-poll duration. It exceeds the longest interval that the coordinator enforces between two pauses.
-constexpr std::chrono::milliseconds max_hold_wait{30'000};
+// The longest wait that the coordinator allows. A new request would queue behind the others of its principal.
+constexpr std::chrono::milliseconds max_hold_wait{60'000};
 constexpr std::chrono::milliseconds max_pause_limit{1'500};
 constexpr retry snapshot_backoff{.max_backoff = std::chrono::milliseconds(500)};
 constexpr std::size_t max_snapshot_causes = 3;

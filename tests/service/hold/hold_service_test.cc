@@ -195,6 +195,24 @@ TEST_F(HoldTest, ClientsTakeTurns) {
   EXPECT_EQ(impatient.error().code, Code::overloaded);
 }
 
+TEST_F(HoldTest, ClientKeepsItsTurnWhenItRepeatsARequest) {
+  const HoldSpec spec{.limit_ms = 50, .wait_ms = 60'000};
+  call_from("greedy");
+  (void)acquire({"a"}, spec);
+  call_from("impatient");
+  const auto timed_out = acquire({"a"}, {.wait_ms = 100});
+  node.advance(200);
+  ASSERT_EQ(timed_out.error().code, Code::overloaded);
+
+  call_from("greedy");
+  const auto second = acquire({"a"}, spec);
+  call_from("impatient");
+  const auto repeated = acquire({"a"}, spec);
+  node.advance(500);
+  EXPECT_FALSE(repeated.is_pending());
+  EXPECT_TRUE(second.is_pending());
+}
+
 TEST_F(HoldTest, LimitsTheWaitingRequestsAndDropsCancelledOnes) {
   (void)commit_on("a");
   call_from("greedy");
@@ -217,6 +235,18 @@ TEST_F(HoldTest, RejectsUnknownResources) {
   EXPECT_EQ(rejected.error().code, Code::not_found);
   EXPECT_THAT(rejected.error().message, mentions("typo"));
   EXPECT_TRUE(release(acquire({"a", "db"}, strict))->intact);
+}
+
+TEST_F(HoldTest, RejectsServedNamesThatAreNoResources) {
+  node.advance(5'000);
+  (void)open_session({{"a"}, {"a/step"}, {"saga:a"}, {"eu/b"}});
+  (void)connect("orders", {"db"});
+
+  EXPECT_THAT(acquire({"app:*/db"}).error().message, mentions("name only its resource, \"db\""));
+  EXPECT_EQ(acquire({"app:orders/db"}).error().code, Code::invalid);
+  EXPECT_EQ(acquire({"saga:a"}).error().code, Code::invalid);
+  EXPECT_EQ(acquire({"a/step"}, {.allow_unknown = false}).error().code, Code::not_found);
+  EXPECT_TRUE(release(acquire({"eu/b"}, {.allow_unknown = false}))->intact);
 }
 
 TEST_F(HoldTest, ForcedBranchFailsTheRequest) {
@@ -261,6 +291,16 @@ TEST_F(HoldTest, CommitThatEscapesTheQueueBreaksTheHold) {
   EXPECT_FALSE(released->intact);
   EXPECT_THAT(released->reason, mentions(to_string(xid) + " committed during the hold"));
   EXPECT_EQ(hold_count("broken"), 1);
+}
+
+TEST_F(HoldTest, IgnoresTheParametersOfAJdbcUrl) {
+  const std::string database = "jdbc:postgresql://db/shop";
+  (void)connect("orders", {database});
+  const txn::Xid xid = open_with({{.protocol = xa, .resource = database + "?currentSchema=sales"}});
+
+  const auto hold = acquire({database + "?user=shop"}, {.allow_unknown = false});
+  EXPECT_TRUE(conclude(xid, true).is_pending());
+  EXPECT_TRUE(release(hold)->intact);
 }
 
 TEST_F(HoldTest, GrantListsAnUnknownXaBranchUnderTheRequestedName) {
@@ -355,6 +395,15 @@ TEST_F(SlowResumeHoldTest, NewLeaderAwaitsTheCommitsThatItHasNotResumed) {
   confirm("b");
   node.advance(400);
   EXPECT_TRUE(release(hold)->intact);
+}
+
+TEST_F(SlowResumeHoldTest, FindsTheCoveredBranchAfterSeveralBatchesOfOthers) {
+  const BranchSpec other{.protocol = xa, .resource = "another-db"};
+  (void)conclude(open_with({other, other, other, {.protocol = xa}}), true);
+
+  const auto hold = acquire({"db"});
+  node.advance(1'100);
+  EXPECT_THAT(hold.error().message, mentions("branch 4 of db"));
 }
 
 }  // namespace
