@@ -7,6 +7,7 @@ namespace {
 
 constexpr auto registers = InjectedBug::Detector::registers;
 constexpr auto transactions = InjectedBug::Detector::transactions;
+constexpr auto holds = InjectedBug::Detector::holds;
 constexpr auto other_tests = InjectedBug::Detector::other_tests;
 
 constexpr std::array all = {
@@ -58,16 +59,15 @@ constexpr std::array all = {
                 "heartbeats commit entries that the follower may not have"},
     InjectedBug{"high_term_never_approached", registers,
                 "a node never catches up with a term above its term limit"},
-    InjectedBug{"hold_before_resumed", transactions,
+    InjectedBug{"hold_before_resumed", holds,
                 "a new leader grants a hold before it has resumed the commits of earlier terms"},
-    InjectedBug{"hold_granted_before_phase_two", transactions,
+    InjectedBug{"hold_granted_before_phase_two", holds,
                 "a hold is granted without waiting for the commits that preceded its pause"},
-    InjectedBug{"hold_survives_commit", transactions,
-                "a commit that escapes the queue does not break the hold"},
-    InjectedBug{"hold_released_without_majority", transactions, "a deposed leader calls its hold intact"},
-    InjectedBug{"hold_never_expires", transactions, "a dead holder pauses commits for the rest of the term"},
-    InjectedBug{"holds_not_rationed", transactions, "a pause starts as soon as the previous one has ended"},
-    InjectedBug{"completion_before_resumed", transactions,
+    InjectedBug{"hold_survives_commit", holds, "a commit that escapes the queue does not break the hold"},
+    InjectedBug{"hold_released_without_majority", holds, "a deposed leader calls its hold intact"},
+    InjectedBug{"hold_never_expires", holds, "a dead holder pauses commits for the rest of the term"},
+    InjectedBug{"holds_not_rationed", holds, "a pause starts as soon as the previous one has ended"},
+    InjectedBug{"completion_before_resumed", holds,
                 "a new leader calls a transaction complete before it has resumed its commit"},
     InjectedBug{"leader_ignores_hung_disk", registers, "a leader does not step down when its disk hangs"},
     InjectedBug{"placement_before_own_entry", transactions,

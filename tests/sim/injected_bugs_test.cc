@@ -21,11 +21,23 @@ namespace {
 constexpr std::uint64_t max_seeds = 1'500;
 constexpr RunnerOptions runner{.processes = 2};
 
-std::vector<Job> seeds(std::uint64_t first, std::uint64_t count, std::optional<ScenarioKind> world) {
-  Restrictions restrictions;
-  restrictions.kind = world;
+std::vector<Job> seeds(std::uint64_t first, std::uint64_t count) {
   std::vector<Job> jobs;
-  for (std::uint64_t i = 0; i < count; ++i) jobs.push_back({first + i, restrictions});
+  for (std::uint64_t i = 0; i < count; ++i) jobs.push_back({first + i, Restrictions()});
+  return jobs;
+}
+
+// Returns max_seeds jobs that can reach the bug, in the order of their seeds.
+std::vector<Job> jobs_for(const InjectedBug& bug, std::uint64_t first) {
+  Restrictions restrictions;
+  restrictions.kind = bug.scenario();
+
+  std::vector<Job> jobs;
+  for (std::uint64_t seed = first; jobs.size() < max_seeds; ++seed) {
+    const bool needs_holds = bug.detector == InjectedBug::Detector::holds;
+    if (!needs_holds || draw_options(seed, restrictions).has_hold_workload)
+      jobs.push_back({seed, restrictions});
+  }
   return jobs;
 }
 
@@ -76,6 +88,9 @@ std::uint64_t seed_offset(std::string_view bug) {
       {"stale_votes_counted", 43},
       {"placement_before_own_entry", 173},
       {"other_cluster_serves_locks_and_keys", 13},
+      {"hold_before_resumed", 687},
+      {"hold_released_without_majority", 137},
+      {"completion_before_resumed", 37},
   };
   return caught_by.contains(bug) ? caught_by.at(bug) : 0;
 }
@@ -90,9 +105,9 @@ TEST_P(InjectedBugTest, IsDetected) {
   std::uint64_t tried = 0;
   bool caught = false;
   constexpr std::uint64_t first = 1'000'000;
-  std::vector<Job> jobs = seeds(first, max_seeds, GetParam().scenario());
-  std::rotate(jobs.begin(), jobs.begin() + static_cast<std::ptrdiff_t>(seed_offset(GetParam().name)),
-              jobs.end());
+  std::vector<Job> jobs = jobs_for(GetParam(), first);
+  const std::uint64_t start = first + seed_offset(GetParam().name);
+  std::rotate(jobs.begin(), std::ranges::lower_bound(jobs, start, {}, &Job::seed), jobs.end());
   run_jobs(jobs, runner, [&](const RunResult& result, const Restrictions&) {
     ++tried;
     caught = caught || result.failed;
@@ -107,7 +122,7 @@ INSTANTIATE_TEST_SUITE_P(Catalog, InjectedBugTest, ::testing::ValuesIn(simulator
                          [](const auto& param_info) { return std::string(param_info.param.name); });
 
 TEST(InjectedBugs, NoViolationWhenDisabled) {
-  run_jobs(seeds(2'000'000, 60, std::nullopt), runner, [&](const RunResult& result, const Restrictions&) {
+  run_jobs(seeds(2'000'000, 60), runner, [&](const RunResult& result, const Restrictions&) {
     EXPECT_FALSE(result.failed) << "seed " << result.seed << ": " << result.check << ": " << result.details;
     return true;
   });
