@@ -1,4 +1,4 @@
-// How each kind of database joins the snapshot of a dump, and how its snapshot becomes a file.
+// How each kind of database opens its snapshot for a dump, and how that snapshot becomes a file.
 #pragma once
 
 #include <functional>

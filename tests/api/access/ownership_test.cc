@@ -440,7 +440,7 @@ TEST_F(Ownership, HoldNeedsARightForEachResourceAndBelongsToItsCaller) {
   const http::Reply granted = post(orders_, "/v1/holds", both);
   ASSERT_EQ(granted.status, 200) << granted.body;
 
-  // On a loaded machine the hold may have expired, and then belongs to nobody.
+  // On a loaded machine the hold may have expired, and then has no owner.
   const std::string target = "/v1/holds/" + granted.member("hold");
   const http::Reply foreign = request(intruder_, "DELETE", target);
   EXPECT_THAT(foreign.body, HasSubstr(foreign.status == 403 ? not_owner_ : std::string("expired")));
