@@ -157,8 +157,12 @@ class Bank:
         timeout = request["timeout_ms"] / 1000
         options = vow.Options(timeout=timeout, outcome_timeout=timeout, max_attempts=request["attempts"])
         options["registered"] = request.get("registered", False)
-        self.client.run(lambda _: self.perform(request["work"]), "transfer", **options)
-        return {"outcome": "committed"}
+
+        def transfer(transaction: vow.Transaction) -> str:
+            self.perform(request["work"])
+            return transaction.xid
+
+        return {"outcome": "committed", "xid": self.client.run(transfer, "transfer", **options)}
 
     def lock(self, request: Json) -> Json:
         lock = self.client.lock(request["name"], timeout=request["wait_ms"] / 1000)

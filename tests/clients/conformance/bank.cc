@@ -286,11 +286,13 @@ class Bank {
                                    .retry = retry,
                                    .outcome_timeout = timeout,
                                    .registered = request.optValue("registered", false)};
+    std::string xid;
     client_.run("transfer", options, [&](vow::tx& tx) {
+      xid = tx.xid();
       Sessions sticky;
       perform(tx, *request.getObject("work"), sticky);
     });
-    return to_json({{"outcome", "committed"}});
+    return to_json({{"outcome", "committed"}, {"xid", xid}});
   }
 
   std::string lock(const Object& request) {

@@ -295,10 +295,12 @@ func (b *bank) serve(w http.ResponseWriter, r *http.Request) {
 func (b *bank) run(ctx context.Context, r request) (object, error) {
 	timeout := r.TimeoutMs * time.Millisecond
 	options := vow.RunOptions{Timeout: timeout, OutcomeTimeout: timeout, MaxAttempts: r.Attempts, Registered: r.Registered}
+	var xid string
 	err := b.client.RunWith(ctx, "transfer", options, func(ctx context.Context) error {
+		xid = vow.XID(ctx)
 		return b.perform(ctx, r.Work)
 	})
-	return object{"outcome": vow.Committed}, err
+	return object{"outcome": vow.Committed, "xid": xid}, err
 }
 
 func (b *bank) lock(ctx context.Context, r request) (object, error) {
