@@ -818,6 +818,8 @@ struct BranchInfo {
   8: i64 voted_ms = 0,
   /** Time at which the branch confirmed the outcome; 0 under the same conditions. */
   9: i64 confirmed_ms = 0,
+  /** Set if a current recovery scan reports the branch as stuck in its database. Only for a single transaction. */
+  10: optional bool still_prepared,
   /** For a branch of a registered transaction: at, tcc, xa, saga_annotation or vow. Empty for a native transaction. */
   50: string protocol = "",
   /** Application that registered the branch. */
@@ -1744,6 +1746,8 @@ struct Status {
   13: i64 state_bytes,
   /** Up to 100 outboxes, first those with problems. Only the leader of the home cluster has any. */
   14: list<OutboxInfo> outboxes = [],
+  /** Time of the latest recorded backup; 0 if there was none since the bootstrap or restore. */
+  15: i64 last_backup_ms = 0,
 }
 
 /** Selects the samples since a given time. */
@@ -1798,13 +1802,21 @@ struct SnapshotData {
   1: string data,
 }
 
+/** Report that a backup was saved and verified. */
+struct RecordBackupRequest {
+  /** Name of the operator, for the audit log. With authentication, the principal replaces it. */
+  1: string operator_name = "" (max = "128"),
+  /** Location of the backup, for the audit log. */
+  2: string reason = "" (max = "1024"),
+}
+
 /** Progress of the recovery after a restore. */
 struct RecoveryInfo {
   /** True in recovery mode, in which no lock is granted. */
   1: bool recovering,
   /** Time of the latest restore; 0 if there was none. */
   2: i64 restored_ms,
-  /** Time of the restored state. Later decisions are lost. */
+  /** Time of the restored state; 0 if it was empty. Later decisions are lost. */
   3: i64 backup_ms,
   4: string operator_name,
   5: string reason,
@@ -1813,6 +1825,36 @@ struct RecoveryInfo {
   7: i64 forced_outcomes,
   /** Time until no process can hold a lock from before the restore. */
   8: i64 leases_expire_in_ms,
+  /** Up to 1,000 resources of the decisions in the backup, in order. Other resources may exist. */
+  9: list<string> backup_resources = [],
+  /** Up to 1,000 resources that participants serve or have scanned recently, in order. Saga steps are left out. */
+  10: list<string> served_resources = [],
+}
+
+/** Selects a page of forced outcomes. */
+struct ListForcedOutcomesRequest {
+  1: i32 limit = 1000 (min = "1", max = "10000"),
+  /** Pagination cursor: `next_cursor` of the previous page. */
+  2: optional string after (check = "xid"),
+}
+
+/** Outcome that an admin has given to a transaction whose history was lost. */
+struct ForcedOutcomeInfo {
+  1: string xid,
+  2: bool committed,
+  /** For a commit: the preparations that commit. The nonce 0 excludes a branch. */
+  3: list<Preparation> preparations,
+  /** Time of the first request, which also supplies `operator_name` and `reason`. */
+  4: i64 at_ms,
+  5: string operator_name,
+  6: string reason,
+}
+
+/** Forced outcomes in the order of their xids. */
+struct ListForcedOutcomesResponse {
+  1: list<ForcedOutcomeInfo> outcomes,
+  /** Value of `after` for the next page; absent if the list is complete. A page may be shorter than the limit. */
+  2: optional string next_cursor,
 }
 
 /** Request to give an outcome to a transaction whose history was lost. */
@@ -1851,6 +1893,8 @@ struct GrantInfo {
   3: list<string> serves,
   /** Resources, sagas, saga steps, URLs of HTTP steps and locks that the principal may use as well. */
   4: list<string> uses,
+  /** True if `vow access apply` manages the grant, and removes it once its file no longer has the principal. */
+  5: bool managed = false,
 }
 
 /** Request to replace the grant of a principal. */
@@ -1866,6 +1910,8 @@ struct SetGrantRequest {
   5: string operator_name = "" (max = "128"),
   /** Justification, for the audit log. */
   6: string reason = "" (max = "1024"),
+  /** Marks the grant as managed by `vow access apply`. The mark does not affect the rights. */
+  7: bool managed = false,
 }
 
 /** Request to remove the grant of a principal. */
@@ -2217,12 +2263,18 @@ service Coordinator {
   /** Returns a part of a snapshot file. The error `not_found` means that the node no longer has the snapshot. */
   SnapshotData read_snapshot(1: ReadSnapshotRequest request) throws (1: Error error)
     (http = "GET /v1/snapshots/{snapshot}", role = "admin", expensive = "true"),
+  /** Records that a backup was saved just now, which resets the age that `backup.max_age` limits. */
+  Empty record_backup(1: RecordBackupRequest request) throws (1: Error error)
+    (http = "POST /v1/backups", role = "admin", idempotent = "true", leader_only = "true"),
   /** Returns the latest restore and the progress of the recovery. */
   RecoveryInfo show_recovery(1: Empty request) throws (1: Error error)
     (http = "GET /v1/recovery", role = "viewer", leader_only = "true"),
   /** Gives an outcome to a transaction whose history was lost. The outcome never changes. */
   Empty force_outcome(1: ForceOutcomeRequest request) throws (1: Error error)
     (http = "POST /v1/transactions/{xid}/force-outcome", role = "admin", idempotent = "true", leader_only = "true"),
+  /** Lists the forced outcomes, of which the cluster retains 10,000. */
+  ListForcedOutcomesResponse list_forced_outcomes(1: ListForcedOutcomesRequest request) throws (1: Error error)
+    (http = "GET /v1/recovery/forced-outcomes", role = "viewer", leader_only = "true", expensive = "true"),
   /** Leaves recovery mode, so that locks are granted again. */
   Empty finish_recovery(1: FinishRecoveryRequest request) throws (1: Error error)
     (http = "POST /v1/recovery/finish", role = "admin", idempotent = "true", leader_only = "true"),

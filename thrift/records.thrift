@@ -71,6 +71,7 @@ enum CommandKind {
   force_registered = 36,
   /** Followed by a Placement. */
   set_placement = 37,
+  record_backup = 38,
 }
 
 /** The first byte of a snapshot chunk. Structs of the given type follow until the chunk ends. */
@@ -185,6 +186,11 @@ struct ForceOutcome {
 
 /** Leaves the recovery mode that follows a restore. */
 struct FinishRecovery {
+  1: i64 timestamp_ms,
+}
+
+/** Records that a backup was saved and verified. */
+struct RecordBackup {
   1: i64 timestamp_ms,
 }
 
@@ -575,6 +581,8 @@ struct Grant {
   /** Both hold names, and prefixes followed by "*". */
   3: list<string> serves,
   4: list<string> uses,
+  /** The grant comes from the file of `vow access apply`. */
+  5: bool managed,
 }
 
 struct RemoveGrant {
@@ -623,6 +631,8 @@ struct RestoreInfo {
   4: string reason,
   /** Recovery mode: no lock is granted. */
   5: bool recovering,
+  /** The resources of the decisions in the backup, in order. */
+  6: list<string> resources,
 }
 
 /** The parts of the replicated state that are not split into chunks. */
@@ -649,6 +659,8 @@ struct SnapshotHeader {
   /** The ids of the most recently removed members, oldest first. */
   14: list<i64> removed_members,
   15: Placement placement,
+  /** The time of the latest RecordBackup since the bootstrap or restore; 0 if there was none. */
+  16: i64 last_backup_ms,
 }
 
 struct DecidedBranch {

@@ -9,7 +9,7 @@ vow_library(cli
     command_line.cc commands/access.cc commands/audit.cc commands/cert.cc commands/check.cc commands/cluster.cc commands/completion.cc commands/config.cc
     commands/config_flags.cc commands/explain.cc commands/flags.cc commands/history.cc commands/saga.cc commands/saga_start.cc commands/tx.cc
     commands/doctor.cc commands/doctor_orphans.cc commands/lock.cc commands/participants.cc commands/serve.cc
-    backup/evidence.cc backup/recover.cc backup/backup.cc
+    backup/resolve.cc backup/recover.cc backup/backup.cc
     commands/status.cc commands/version.cc inspect/database_flags.cc inspect/lost_work.cc inspect/orphans.cc
     inspect/mysql.cc inspect/postgres.cc inspect/sqlite.cc
 
@@ -22,6 +22,7 @@ vow_library(cli
     relay/http_sink.cc relay/monitor.cc relay/relay_config.cc
     relay/kafka_producer.cc relay/kafka_sink.cc relay/outbox.cc relay/relay.cc relay/request_sink.cc relay/saga_sink.cc
     dump/directory.cc dump/dump.cc dump/mysql_dump.cc dump/postgres_dump.cc dump/sqlite_dump.cc dump/tool.cc
+    backup/collect.cc backup/old_history.cc backup/old_sessions.cc backup/plan.cc backup/plan_output.cc inspect/restores.cc
   PRECOMPILED services
   DEPENDS calls certificates config server service_types history rpc_client txn
   LINKS CLI11::CLI11 CURL::libcurl PkgConfig::rdkafka Poco::JSON Poco::Net Poco::Foundation Threads::Threads

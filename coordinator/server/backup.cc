@@ -3,11 +3,14 @@
 #include <algorithm>
 #include <filesystem>
 #include <random>
+#include <set>
+#include <vector>
 
 #include <fcntl.h>
 #include <fmt/format.h>
 
 #include "coordinator/node/version_check.h"
+#include "coordinator/server/node_options.h"
 #include "coordinator/server/node_store.h"
 #include "coordinator/server/supported_version.h"
 #include "storage/disk/posix_file.h"
@@ -31,6 +34,30 @@ std::uint64_t extend_digest(std::uint64_t digest, std::string_view chunk) {
   return storage::snapshot_format::stored_checksum(storage::snapshot_format::encode_chunk(chunk, digest));
 }
 
+std::vector<std::string> sorted_addresses(const std::vector<Endpoint>& endpoints) {
+  std::vector<std::string> addresses;
+  addresses.reserve(endpoints.size());
+  for (const Endpoint& endpoint : endpoints) addresses.push_back(to_string(endpoint));
+  std::ranges::sort(addresses);
+  return addresses;
+}
+
+// Returns the resources of the retained decisions, and those of an earlier restore whose recovery is unfinished.
+std::vector<std::string> named_resources(const machine::Machine& state) {
+  constexpr std::size_t max_resources = 1'000;
+
+  std::set<std::string> names;
+  for (std::string& name : state.decisions().resources().all()) {
+    if (!name.empty()) names.insert(std::move(name));
+  }
+  const machine::RestoreInfo& earlier = state.restore_info();
+  if (earlier.is_recovering) names.insert(earlier.resources.begin(), earlier.resources.end());
+
+  std::vector<std::string> resources(names.begin(), names.end());
+  resources.resize(std::min(resources.size(), max_resources));
+  return resources;
+}
+
 }  // namespace
 
 storage::Result<Backup> Backup::load(const std::string& path) {
@@ -50,6 +77,16 @@ storage::Result<Backup> Backup::load_header(const std::string& path) {
   Backup backup;
   if (const auto read = backup.read_file(path, /*header_only=*/true); !read)
     return backup_error(read.error());
+  return backup;
+}
+
+Backup Backup::empty(std::uint32_t cluster_id, const ServeConfig& config, std::uint64_t now_ms) {
+  const machine::DeclareMembers declared{.voters = sorted_addresses(config.cluster.initial),
+                                         .standbys = sorted_addresses(config.cluster.standbys)};
+
+  Backup backup;
+  backup.replica_ = std::make_unique<services::Replica>(decision_options(config));
+  backup.replica_->substitute_for_backup(cluster_id, now_ms, declared);
   return backup;
 }
 
@@ -140,6 +177,7 @@ storage::Result<NodeId> Backup::restore_to(const std::string& directory, machine
   } while (std::ranges::count(state().decisions().incarnations(), restore.incarnation) > 0);
 
   // Apply the restore to the state in memory.
+  restore.resources = named_resources(state());
   replica_->restore_from_backup(restore);
 
   // Write the directory, with this node as the only voter. Keep the cluster version, because the state may

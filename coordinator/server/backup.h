@@ -1,7 +1,8 @@
 // Reads a backup and restores it to an empty data directory (docs/runbooks/restore.md).
 //
 // The source is a snapshot file from `vow backup save`, or the data directory of a stopped member or
-// standby. All of them may lack committed entries, so they are treated alike.
+// standby. All of them may lack committed entries, so they are treated alike. So is the empty state that
+// takes their place if nothing is left of a cluster.
 #pragma once
 
 #include <cstdint>
@@ -10,6 +11,7 @@
 #include <string>
 
 #include "coordinator/node/boot.h"
+#include "coordinator/server/serve_config.h"
 #include "coordinator/service/context/replica.h"
 
 namespace vow::server {
@@ -21,6 +23,10 @@ class Backup {
   // Verifies the checksums of a snapshot file, and loads only the cluster's identity and time. Uses little
   // memory.
   [[nodiscard]] static storage::Result<Backup> load_header(const std::string& path);
+  // Returns an empty state under the ID of a lost cluster. It takes the members and the options from `config`,
+  // as a new cluster does.
+  [[nodiscard]] static Backup empty(std::uint32_t cluster_id, const ServeConfig& config,
+                                    std::uint64_t now_ms);
 
   [[nodiscard]] const machine::Machine& state() const { return replica_->machine(); }
   // Returns the number of log entries of a data directory that are not known to be committed, and were left
@@ -33,7 +39,7 @@ class Backup {
   [[nodiscard]] std::uint64_t reencoded_digest() const;
 
   // Makes `directory` the only voter of a new incarnation of the cluster, and returns its node id. Chooses
-  // the node id and the incarnation in `restore`. Fails, and changes nothing, if the directory belongs to a
+  // the node id, the incarnation and the resources in `restore`. Fails, and changes nothing, if the directory belongs to a
   // cluster.
   [[nodiscard]] storage::Result<NodeId> restore_to(const std::string& directory, machine::Restore restore);
 

@@ -95,6 +95,7 @@ services::CoordinatorOptions coordinator_options(const ServeConfig& config,
   options.home_cluster_id = static_cast<std::uint32_t>(config.cluster.home);
   options.consoles = console_links(config.http.consoles);
   options.leader.admins = admin_names(config);
+  options.max_backup_age_ms = config.backup.max_age_ms;
 
   const MemoryShares& shares = config.memory.shares;
   options.leader.max_heap_bytes = shares.heap;

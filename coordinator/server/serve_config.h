@@ -131,6 +131,9 @@ struct ServeConfig {
     std::uint64_t max_bytes = 0;  // 0 disables the history
     std::uint64_t retention_ms = 0;
   } history;
+  struct Backup {
+    std::uint64_t max_age_ms = 0;  // 0 disables the monitoring
+  } backup;
   struct Auth {
     std::string admins;  // comma-separated certificate names
   } auth;

@@ -33,6 +33,7 @@ NodeCoordinator::NodeCoordinator(const CoordinatorOptions& options, Replica& rep
     : options_(options), random_(random), local_(replica, options.max_history, options.max_recent_bytes) {
   local_.state_quota_bytes = options.leader.max_state_bytes;
   local_.consoles = options.consoles;
+  local_.max_backup_age_ms = options.max_backup_age_ms;
   local_.call_budget = std::make_shared<CallBudget>(options.max_pending_bytes);
 
   replica.on_applied([this](const Replica::Change& change) {

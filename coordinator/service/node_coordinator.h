@@ -29,6 +29,7 @@ struct CoordinatorOptions {
   std::size_t max_history = 100'000;
   std::size_t max_recent_bytes = 128u << 20;  // of the finished transactions and sagas in memory
   std::size_t max_pending_bytes = CallBudget::default_bytes;
+  std::uint64_t max_backup_age_ms = 0;  // 0 if backups are not monitored
 };
 
 class NodeCoordinator final : public Coordinator {

@@ -62,7 +62,7 @@ var (
 		"raise RunOptions.Timeout, or check for clock skew between the database and the coordinator")
 	errCannotCommit = define(5016, nil, permanent, Unknown,
 		"%v cannot be committed: %v",
-		"check whether the database was replaced or restored from a backup, then resolve the branch with `vow tx resolve`")
+		"check that this is the right database; if it has lost the branch, apply the missing changes before you run `vow tx resolve`")
 	errCannotRollBack = define(5017, nil, permanent, Unknown,
 		"%v cannot be rolled back: it is committed",
 		"this should never happen; preserve the database and report a bug")
@@ -95,7 +95,7 @@ var (
 		"store large data in the database and return a key")
 	errStepInDoubt = define(5033, nil, permanent, RolledBack,
 		"the saga step ended its own local transaction, so its result is unknown",
-		"remove COMMIT, ROLLBACK and DDL from the step; inspect the database, complete or revert the step manually, then run `vow saga skip`")
+		"remove COMMIT, ROLLBACK and DDL from the step; pause the saga, inspect the database, complete or revert the step manually, then run `vow saga skip`")
 	errSagaRequestTooLarge = define(5034, ErrMisuse, permanent, RolledBack,
 		"the saga's %v is too large: %v bytes",
 		"store large data in a database and pass a key")
@@ -110,7 +110,7 @@ var (
 		"correct the request in the application")
 	errStepRowLost = define(5037, nil, permanent, RolledBack,
 		"cannot compensate the completed step '%v': its row in vow_branch is missing",
-		"check that all processes of the resource use one database; restore the row, or revert the step manually and run `vow saga skip --compensated`")
+		"check that all processes of the resource use one database; restore the row, or pause the saga, revert the step manually and run `vow saga skip --compensated`")
 	errSagaUnavailable = define(5039, ErrUnavailable, retryable, RolledBack,
 		"no coordinator accepted the saga request, so it had no effect: %v",
 		"check the cluster with `vow cluster status`, then repeat the request")
@@ -266,7 +266,7 @@ var (
 		"this database is now inconsistent with the other participants; find out who finished the branch manually, and repair the data")
 	errBranchLost = define(5223, nil, permanent, Committed,
 		"the transaction of %v is committed, but this database has neither the branch nor its marker",
-		"a failover, a restore or a manual rollback has lost the branch, or this is the wrong database: apply the missing changes, then resolve the branch with `vow tx resolve`")
+		"check that this is the right database; if a failover, a restore or a manual rollback has lost the branch, apply the missing changes before you run `vow tx resolve`")
 	errPgQueryFailed = define(5224, nil, retryable, RolledBack,
 		"%v in PostgreSQL failed: %v",
 		"Vow retries automatically; see the server's message")

@@ -20,6 +20,7 @@ vow_test(cli IN cli
     inspect/perf_report_test.cc
     client/routing_test.cc
     relay/relay_config_test.cc
+    backup/plan_test.cc
   DEPENDS cli service test_support
   LABELS asan)
 
@@ -32,7 +33,7 @@ vow_test(cli_cluster IN cli
 
 # Tests against real database servers.
 vow_test(cli_servers IN cli
-  SOURCES backup/recover_test.cc commands/audit_servers_test.cc commands/doctor_servers_test.cc inspect/seata_branches_test.cc
+  SOURCES backup/recover_test.cc commands/audit_servers_test.cc commands/forcing_test.cc commands/doctor_servers_test.cc inspect/seata_branches_test.cc
     relay/outbox_test.cc dump/dump_test.cc
   DEPENDS cli in_process_cluster postgres_server mysql_server
   RUNS VOW_BUYER=buyer VOW_BINARY=vow

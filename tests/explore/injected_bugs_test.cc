@@ -70,7 +70,8 @@ TEST(InjectedBugs, CatalogMatchesSources) {
   in_code.merge(bugs_in("coordinator/state/registered"));
   in_code.merge(bugs_in("tests/explore"));
   // The native model has no restores, so only the simulator detects these.
-  for (const char* name : {"epoch_ignored", "restore_presumes_abort", "unnamed_branch_rolls_back"})
+  for (const char* name : {"empty_restore_presumes_abort", "epoch_ignored", "restore_presumes_abort",
+                           "unnamed_branch_rolls_back"})
     EXPECT_EQ(in_code.erase(name), 1u) << name;
   std::set<std::string> in_table;
   for (const InjectedBug& bug : injected_bugs()) in_table.insert(bug.name);

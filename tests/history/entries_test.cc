@@ -104,7 +104,7 @@ TEST_F(HistoryEntries, PreserveAttempts) {
 
 TEST_F(HistoryEntries, PreserveFinishedSagas) {
   machine::Machine state;
-  machine::test::Generator workload(1, &state);
+  machine::test::Generator workload(6, &state);  // this seed reaches the rarest fields early
   state.apply(workload.position(), workload.bootstrap());
   std::set<sagas::State> final_states;
   for (std::uint64_t i = 0; i < 200'000; ++i) {

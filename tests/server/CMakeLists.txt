@@ -4,6 +4,8 @@ vow_test(node_store IN server
   LABELS asan)
 # Not run under sanitizers: their object checks need file descriptors and report false errors without them.
 vow_test(open_files IN server SOURCES fd_limits_test.cc DEPENDS cli server test_support)
+# Not run under sanitizers, because it replaces pwrite(), which they intercept.
+vow_test(full_disks IN server SOURCES full_disks_test.cc DEPENDS cli in_process_cluster test_support)
 vow_test(server IN server
   SOURCES member_names_test.cc saga_start_test.cc service_secrets_test.cc startup_test.cc
   DEPENDS in_process_cluster http_fakes rest_service test_support)

@@ -27,6 +27,7 @@ TEST_F(Membership, EmptyNodesAreLiveAndWaitForAnAdmin) {
               AllOf(HasSubstr("auth.admins"), HasSubstr("VOW-3009")));
   EXPECT_THAT(run({"init"}, {.ca_file = authority_.ca_file()}).err, HasSubstr("VOW-3008"));
   EXPECT_THAT(run({"members"}, admin_).err, HasSubstr("vow cluster init"));
+  EXPECT_THAT(run({"members"}, admin_).err, HasSubstr("vow backup restore"));
 
   const std::string first = administer({"init", "--reason", "first start"});
   for (const std::size_t node : {0, 1, 2}) await_readyz(node, "200 ", "is a voter");

@@ -156,6 +156,62 @@ TEST_F(SecureCluster, GrantListShowsConfiguredAdminsAndOpenHostPatterns) {
               HasSubstr("https://api.example* of cert:orders"));
 }
 
+TEST_F(SecureCluster, ApplyChangesOnlyTheGrantsOfItsFiles) {
+  const std::string file = directory_.path() + "/grants.json";
+  const auto apply = [&](const std::string& grants) {
+    std::ofstream(file) << R"({"grants": {)" << grants << "}}";
+    return administer(0, {"access", "apply", file, "--reason", "test"});
+  };
+  const std::string orders =
+      R"("cert:orders": {"roles": ["initiator", "participant"], "serves": ["orders-db"]})";
+  const std::string relay = R"("cert:relay": {"roles": ["initiator"], "uses": ["relay/orders-db"]})";
+  administer(0, {"grant", "set", "token:manual", "--role", "viewer"});
+  administer(0, {"grant", "set", "cert:relay", "--role", "initiator", "--uses", "relay/orders-db"});
+
+  // The file adopts an equal grant, and a repetition changes nothing.
+  EXPECT_THAT(apply(orders + "," + relay), HasSubstr("updated: 2. Removed: 0. Unchanged: 0."));
+  EXPECT_THAT(apply(orders + "," + relay), HasSubstr("updated: 0. Removed: 0. Unchanged: 2."));
+  await_all_nodes(as("orders"), cli::Exit::ok);
+
+  // A manual change neither survives the next run nor protects a grant from its removal.
+  for (const char* principal : {"cert:orders", "cert:relay"}) {
+    EXPECT_THAT(run_at(0, as("admin"), {"grant", "add", principal, "--uses", "stock-db"}).err,
+                HasSubstr("`vow access apply` reverts"));
+  }
+  cluster_->start(cluster_->stop_leader());
+  EXPECT_THAT(apply(orders), HasSubstr("Removed the grant of cert:relay"));
+  EXPECT_THAT(administer(0, {"grant", "list"}),
+              ::testing::AllOf(::testing::ContainsRegex("orders-db[ -]+file"), HasSubstr("token:manual"),
+                               ::testing::Not(HasSubstr("stock-db"))));
+
+  std::ofstream(file) << R"({"grants": {}})";
+  EXPECT_THAT(administer(0, {"access", "apply", file, "--output", "json"}), HasSubstr(R"("cert:orders")"));
+}
+
+TEST_F(SecureCluster, ApplyChangesNothingIfTheFileIsInvalid) {
+  const std::string file = directory_.path() + "/grants.json";
+  std::ofstream(file) << R"({"grants": {"cert:orders": {"roles": ["viewer"]}}})";
+  administer(0, {"access", "apply", file});
+  const std::string before = administer(0, {"grant", "list"});
+
+  const std::string valid_start = R"({"grants": {"cert:a": {"roles": ["viewer"]}, )";
+  const std::pair<std::string, const char*> cases[] = {
+      {"", R"({"grants": {...}})"},
+      {valid_start, "cannot apply the grants"},
+      {valid_start + R"("cert:b": {"roles": ["root"]}}})", "cert:b: roles[0]"},
+      {valid_start + R"("cert:b": {"roles": [], "use": []}}})", "got use"},
+      {valid_start + R"("cert:b": null}})", "expected an object"},
+      {valid_start + R"("orders": {"roles": []}}})", "orders: principal"},
+  };
+  for (const auto& [text, cause] : cases) {
+    std::ofstream(file) << text;
+    const cli::CliResult result = run_at(0, as("admin"), {"access", "apply", file});
+    EXPECT_EQ(result.exit, cli::Exit::error) << text;
+    EXPECT_THAT(result.err, HasSubstr(cause));
+    EXPECT_EQ(administer(0, {"grant", "list"}), before);
+  }
+}
+
 TEST_F(SecureCluster, TlsErrorsPointToTheCertificates) {
   const std::string other = directory_.path() + "/other";
   cert({"create-ca"}, other);
@@ -170,7 +226,7 @@ TEST_F(SecureCluster, TlsErrorsPointToTheCertificates) {
       EXPECT_THAT(cli::run_vow({"status"}, environment).err, ::testing::Not(HasSubstr("--dev")));
     }
   }
-  EXPECT_THAT(run_at(0, distrusts_node, {"status"}).err, HasSubstr("Check VOW_CA_FILE"));
+  EXPECT_THAT(run_at(0, distrusts_node, {"status"}).err, HasSubstr("check VOW_CA_FILE"));
 }
 
 TEST_F(SecureCluster, CheckPerfMeasuresTheNode) {
@@ -179,20 +235,51 @@ TEST_F(SecureCluster, CheckPerfMeasuresTheNode) {
       HasSubstr("round trip to the node"));
 }
 
-TEST_F(SecureCluster, AuditAndDoctorNameTheRoleThatTheyNeed) {
-  const std::string file = directory_.path() + "/stock.db";
-  std::ofstream(file).close();
-  const std::vector<std::string> audit{"audit", "--db", "sqlite:" + file};
-  const std::vector<std::string> doctor{"doctor",       "--db", "sqlite:" + file, "--orphans",
-                                        "--cluster-id", "7",    "--reason",       "lost"};
+TEST_F(SecureCluster, AdminsAndViewersCanQueryOutcomes) {
+  const std::string database = "sqlite:" + make_database("stock");
+  const std::vector<std::string> commands[] = {{"audit", "--db", database},
+                                               {"doctor", "--db", database, "--orphans"},
+                                               {"recover", "list", "--db", database}};
   administer(0, {"grant", "set", "cert:orders", "--role", "viewer"});
-  for (const auto& arguments : {audit, doctor}) {
-    EXPECT_THAT(
-        run_at(0, as("orders"), arguments).err,
-        ::testing::AllOf(HasSubstr("Use credentials with the role participant"), HasSubstr("VOW-3009")));
+  await_all_nodes(as("orders"), cli::Exit::ok);
+
+  // Each command uses another node, so two of them must find the leader through a follower.
+  for (std::size_t node = 0; node < 3; ++node) {
+    for (const char* principal : {"admin", "orders"}) {
+      cli::CliResult result;
+      EXPECT_TRUE(eventually([&] {
+        result = run_at(node, as(principal), commands[node]);
+        return result.exit != cli::Exit::error && result.err.find("VOW-3009") == std::string::npos;
+      })) << commands[node][0]
+          << " as " << principal << ": " << result.err;
+    }
   }
-  administer(0, {"grant", "set", "cert:orders", "--role", "participant"});
-  EXPECT_TRUE(eventually([&] { return run_at(0, as("orders"), audit).out.starts_with("Checked"); }));
+}
+
+TEST_F(SecureCluster, EmptyRestoreKeepsOnlyTheConfiguredMembersAndAdmins) {
+  administer(0, {"grant", "set", "cert:orders", "--role", "viewer"});
+  std::string peers;
+  for (std::size_t node = 0; node < 3; ++node) {
+    cluster_->stop(node);
+    std::filesystem::remove_all(cluster_->data_directory(node));
+    peers += (node == 0 ? "" : ",") + cluster_->peer_address(node);
+  }
+
+  const cli::CliResult restored = cli::run_vow(
+      {"backup", "restore", "--empty", "--cluster-id", "7", "--reason", "test", "--node.data",
+       cluster_->data_directory(0), "--peer.listen", cluster_->peer_address(0), "--cluster.initial", peers});
+  ASSERT_EQ(restored.exit, cli::Exit::ok) << restored.err;
+  for (std::size_t node = 0; node < 3; ++node) cluster_->start(node);
+
+  EXPECT_THAT(administer(2, {"grant", "list"}),
+              ::testing::AllOf(HasSubstr("cert:admin"), ::testing::Not(HasSubstr("cert:orders"))));
+  administer(1, {"grant", "set", "cert:orders", "--role", "viewer"});
+}
+
+TEST_F(SecureCluster, BackupIsAudited) {
+  administer(0, {"backup", "save", directory_.path() + "/latest.backup"});
+  EXPECT_TRUE(is_audited(R"("call":"record_backup")"));
+  EXPECT_TRUE(is_audited("/latest.backup"));
 }
 
 TEST_F(SecureCluster, AuthorityIsReplacedUnderLoad) {

@@ -45,13 +45,15 @@ class SingleNode final : private node::Transport, private node::Disk {
   void restore(storage::MemoryLogStore copy, machine::Restore parameters) {
     Replica state(decisions);
     ASSERT_TRUE(node::replay_committed(copy, *snapshots_, state).ok());
-    parameters.node = id;
-    state.restore_from_backup(parameters);
-    (void)node::execute(
-        node::SaveSnapshot{state.machine().applied(), raft::encode({.voters = {id}}), state.freeze(), {}},
-        *snapshots_);
-    log_ = storage::MemoryLogStore(log_.identity());
-    restart();
+    restore(state, std::move(parameters));
+  }
+  // The same without a backup.
+  void restore_empty(machine::Restore parameters) {
+    Replica state(decisions);
+    state.substitute_for_backup(cluster_id, parameters.timestamp_ms, {});
+    // The restored snapshot must supersede the one of the bootstrap.
+    state.applied_to({Index(100), state.machine().applied().term});
+    restore(state, std::move(parameters));
   }
 
   // Advances virtual time in small steps.
@@ -117,6 +119,16 @@ class SingleNode final : private node::Transport, private node::Disk {
   struct UnencodableState final : node::StateMachine::Frozen {
     std::optional<std::string> next_chunk() override { throw std::bad_alloc(); }
   };
+
+  void restore(Replica& state, machine::Restore parameters) {
+    parameters.node = id;
+    state.restore_from_backup(parameters);
+    (void)node::execute(
+        node::SaveSnapshot{state.machine().applied(), raft::encode({.voters = {id}}), state.freeze(), {}},
+        *snapshots_);
+    log_ = storage::MemoryLogStore(log_.identity());
+    restart();
+  }
 
   void start() {
     replica_ = std::make_unique<Replica>(decisions);

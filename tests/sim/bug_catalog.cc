@@ -8,6 +8,7 @@ namespace {
 constexpr auto registers = InjectedBug::Detector::registers;
 constexpr auto transactions = InjectedBug::Detector::transactions;
 constexpr auto holds = InjectedBug::Detector::holds;
+constexpr auto lost_backups = InjectedBug::Detector::lost_backups;
 constexpr auto other_tests = InjectedBug::Detector::other_tests;
 
 constexpr std::array all = {
@@ -154,6 +155,8 @@ constexpr std::array all = {
                 "released rows stay in their entry, so a snapshot locks them again"},
     InjectedBug{"report_action_ignored", other_tests, "a report for a prepare command confirms the commit"},
     InjectedBug{"epoch_ignored", transactions, "an xid of a lost history is resolved by its term alone"},
+    InjectedBug{"empty_restore_presumes_abort", lost_backups,
+                "a cluster that was restored without a backup reports earlier transactions as rolled back"},
     InjectedBug{"restore_applies_log_tail", transactions,
                 "a restore applies entries that may not be committed"},
     InjectedBug{"restore_grants_locks", transactions, "a restored cluster grants locks immediately"},

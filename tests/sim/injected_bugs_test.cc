@@ -27,6 +27,11 @@ std::vector<Job> seeds(std::uint64_t first, std::uint64_t count) {
   return jobs;
 }
 
+bool can_reach(const InjectedBug& bug, const Options& options) {
+  if (bug.detector == InjectedBug::Detector::holds) return options.has_hold_workload;
+  return bug.detector != InjectedBug::Detector::lost_backups || options.loses_backups;
+}
+
 // Returns max_seeds jobs that can reach the bug, in the order of their seeds.
 std::vector<Job> jobs_for(const InjectedBug& bug, std::uint64_t first) {
   Restrictions restrictions;
@@ -34,9 +39,7 @@ std::vector<Job> jobs_for(const InjectedBug& bug, std::uint64_t first) {
 
   std::vector<Job> jobs;
   for (std::uint64_t seed = first; jobs.size() < max_seeds; ++seed) {
-    const bool needs_holds = bug.detector == InjectedBug::Detector::holds;
-    if (!needs_holds || draw_options(seed, restrictions).has_hold_workload)
-      jobs.push_back({seed, restrictions});
+    if (can_reach(bug, draw_options(seed, restrictions))) jobs.push_back({seed, restrictions});
   }
   return jobs;
 }
@@ -53,43 +56,25 @@ std::vector<InjectedBug> simulator_bugs() {
 // around, so a stale offset only costs time; the test then prints a better one.
 std::uint64_t seed_offset(std::string_view bug) {
   static const std::map<std::string_view, std::uint64_t> caught_by{
-      {"saga_timeout_overrides_signal", 92},
-      {"saga_run_not_reassigned", 129},
-      {"saga_aborts_unseen_steps", 92},
-      {"rolls_back_on_changed_vote", 17},
-      {"restore_presumes_abort", 56},
-      {"reconcile_rolls_back_open", 16},
-      {"finished_before_resumed", 21},
-      {"aborts_deciding_by_rollback", 19},
-      {"admits_beyond_state_quota", 56},
-      {"change_before_own_entry", 40},
-      {"checksum_ignored", 143},
-      {"commit_ignores_deadline", 21},
-      {"drops_tombstones_early", 64},
-      {"ended_session_commits", 416},
-      {"failed_fsync_retried", 96},
-      {"high_term_never_approached", 48},
-      {"joint_step_skipped", 38},
-      {"lease_renewed_without_majority", 18},
-      {"transaction_lock_expires_with_lease", 113},
-      {"lock_query_not_linearizable", 30},
-      {"lock_revoked_immediately", 53},
-      {"missing_commits_ignored", 64},
-      {"previous_entry_not_compared", 75},
-      {"restore_applies_log_tail", 266},
-      {"restore_resumes_sagas", 34},
-      {"rolls_back_on_overloaded", 240},
-      {"truncation_ignores_pending_writes", 177},
-      {"unnamed_branch_rolls_back", 136},
-      {"lock_granted_after_release", 15},
-      {"shared_lock_skips_queue", 19},
-      {"read_confirmed_by_older_round", 89},
-      {"saga_closes_unseen_steps", 32},
-      {"stale_votes_counted", 43},
-      {"placement_before_own_entry", 173},
-      {"other_cluster_serves_locks_and_keys", 13},
-      {"hold_before_resumed", 687},
-      {"hold_released_without_majority", 137},
+      {"saga_timeout_overrides_signal", 92},  {"saga_run_not_reassigned", 129},
+      {"saga_aborts_unseen_steps", 92},       {"rolls_back_on_changed_vote", 17},
+      {"restore_presumes_abort", 56},         {"empty_restore_presumes_abort", 32},
+      {"reconcile_rolls_back_open", 16},      {"finished_before_resumed", 21},
+      {"aborts_deciding_by_rollback", 19},    {"admits_beyond_state_quota", 56},
+      {"change_before_own_entry", 40},        {"checksum_ignored", 143},
+      {"commit_ignores_deadline", 21},        {"drops_tombstones_early", 64},
+      {"ended_session_commits", 416},         {"failed_fsync_retried", 96},
+      {"high_term_never_approached", 48},     {"joint_step_skipped", 38},
+      {"lease_renewed_without_majority", 18}, {"transaction_lock_expires_with_lease", 113},
+      {"lock_query_not_linearizable", 30},    {"lock_revoked_immediately", 53},
+      {"missing_commits_ignored", 64},        {"previous_entry_not_compared", 75},
+      {"restore_applies_log_tail", 266},      {"restore_resumes_sagas", 34},
+      {"rolls_back_on_overloaded", 240},      {"truncation_ignores_pending_writes", 177},
+      {"unnamed_branch_rolls_back", 136},     {"lock_granted_after_release", 15},
+      {"shared_lock_skips_queue", 19},        {"read_confirmed_by_older_round", 89},
+      {"saga_closes_unseen_steps", 32},       {"stale_votes_counted", 43},
+      {"placement_before_own_entry", 173},    {"other_cluster_serves_locks_and_keys", 13},
+      {"hold_before_resumed", 687},           {"hold_released_without_majority", 137},
       {"completion_before_resumed", 37},
   };
   return caught_by.contains(bug) ? caught_by.at(bug) : 0;
@@ -104,7 +89,8 @@ TEST_P(InjectedBugTest, IsDetected) {
   bugs::active = GetParam().name;
   std::uint64_t tried = 0;
   bool caught = false;
-  constexpr std::uint64_t first = 1'000'000;
+  const bool needs_lost_backups = GetParam().detector == InjectedBug::Detector::lost_backups;
+  const std::uint64_t first = needs_lost_backups ? first_seed_without_backups : 1'000'000;
   std::vector<Job> jobs = jobs_for(GetParam(), first);
   const std::uint64_t start = first + seed_offset(GetParam().name);
   std::rotate(jobs.begin(), std::ranges::lower_bound(jobs, start, {}, &Job::seed), jobs.end());

@@ -131,6 +131,8 @@ Options draw_options(std::uint64_t seed, const Restrictions& restrictions) {
                               Chaos::membership, Chaos::restore})
       options.chaos.erase(fault);
   }
+  options.loses_backups = options.kind == ScenarioKind::coordinator && options.has_fault(Chaos::restore) &&
+                          seed >= first_seed_without_backups && seed % 11 < 5;
   return options;
 }
 
@@ -140,6 +142,7 @@ std::string describe(const Options& options) {
   if (options.declares_members) chaos += " (declared members)";
   if (options.has_registered_workload) chaos += " (registered transactions)";
   if (options.has_hold_workload) chaos += " (holds)";
+  if (options.loses_backups) chaos += " (lost backups)";
   return fmt::format(
       "{}: {} nodes on {}, tick {} us, election {} ticks, snapshot every {} entries keeping {}, {} clients; "
       "faults:{}",

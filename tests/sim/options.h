@@ -106,6 +106,7 @@ struct Options {
   bool declares_members = false;  // the leader changes the members itself (coordinator/membership_operator.h)
   bool has_registered_workload = false;  // see tests/sim/registered
   bool has_hold_workload = false;        // see tests/sim/hold
+  bool loses_backups = false;            // a restore may have to start from an empty state
   std::set<Chaos> chaos;
   double fault_rate = 1;  // multiplier of the fault frequency
   Time tick = 0;
@@ -122,6 +123,9 @@ struct Options {
 
   [[nodiscard]] bool has_fault(Chaos fault) const { return chaos.contains(fault); }
 };
+
+// Only seeds from this one on lose their backups. The tests name lower seeds for the runs that they produce.
+inline constexpr std::uint64_t first_seed_without_backups = 3'000'000;
 
 [[nodiscard]] Options draw_options(std::uint64_t seed, const Restrictions& restrictions = {});
 // Returns a one-line summary for the trace.

@@ -212,8 +212,13 @@ class ScriptedCoordinator : public services::Coordinator,
   void read_snapshot(const wire::ReadSnapshotRequest&, services::Callback<wire::SnapshotData> done) override {
     done(wire::SnapshotData());
   }
+  void record_backup(const wire::RecordBackupRequest&, services::Callback<void> done) override { done({}); }
   wire::RecoveryInfo show_recovery(const wire::Empty&) const override { return {}; }
   void force_outcome(const wire::ForceOutcomeRequest&, services::Callback<void> done) override { done({}); }
+  wire::ListForcedOutcomesResponse list_forced_outcomes(
+      const wire::ListForcedOutcomesRequest&) const override {
+    return {};
+  }
   void finish_recovery(const wire::FinishRecoveryRequest&, services::Callback<void> done) override {
     done({});
   }

@@ -52,6 +52,7 @@ wire::GrantInfo to_grant_info(const access::Grant& grant, access::Roles roles) {
     if ((roles & bit(role)) != 0) info.roles.emplace_back(name(role));
   info.serves = grant.serves;
   info.uses = grant.uses;
+  info.managed = grant.is_managed;
   return info;
 }
 
@@ -215,7 +216,23 @@ Result<wire::SagaInfo, Error> show_saga(StatusApi& service, const wire::ShowSaga
                             request.saga));
 }
 
-void manage_saga(AdminApi& service, const wire::ManageSagaRequest& request, Callback<void> done) {
+// Returns true for a restored saga in recovery mode. A step that ran as a transaction after the backup may then
+// still have prepared branches. Its effects are invisible until they commit, so the step would be repeated.
+bool awaits_recovery(Coordinator& coordinator, const sagas::SagaId& id) {
+  const auto saga = coordinator.status().show(id);
+  return saga && saga->suspended && coordinator.restore().show_recovery({}).recovering;
+}
+
+void manage_saga(Coordinator& coordinator, const wire::ManageSagaRequest& request, Callback<void> done) {
+  if (awaits_recovery(coordinator, to_saga_id(request.saga))) {
+    return done(
+        reject(Code::invalid,
+               "the saga was restored, and its steps may have transactions that are still in doubt, so a "
+               "step could run twice; run `vow recover resolve` and `vow recover finish`, and then inspect "
+               "the saga again"));
+  }
+
+  AdminApi& service = coordinator.admin();
   if (request.action == wire::SagaAction::retry_now) return done(service.retry(to_saga_id(request.saga)));
   service.manage_saga(to_saga_id(request.saga),
                       {.kind = static_cast<sagas::AdminAction::Kind>(request.action),
@@ -315,7 +332,23 @@ void admin_rollback(TxnApi& service, const wire::AdminRollbackRequest& request, 
                    std::move(done));
 }
 
-constexpr auto force_branch = &TxnApi::force_branch;
+// Rejects a branch that is known to be prepared. Forcing it would let the decision and the markers of the other
+// branches expire, and recovery could still commit it on top of a manual repair.
+void force_branch(Coordinator& coordinator, const wire::ForceBranchRequest& request, Callback<void> done) {
+  const auto transaction = coordinator.status().show(to_xid(request.xid)).value_or(wire::TransactionInfo());
+  for (const wire::BranchInfo& branch : transaction.branches) {
+    if (branch.branch != request.branch || !branch.still_prepared) continue;
+    return done(
+        reject(Code::invalid,
+               fmt::format("branch {} is still prepared in {}, and this action does not change the "
+                           "database; fix the error that `vow tx show {}` reports, or finish the branch "
+                           "there and retry after the next recovery scan",
+                           branch.branch, branch.resource, request.xid)));
+  }
+
+  coordinator.transactions().force_branch(request, std::move(done));
+}
+
 // The loop runs only once the node has a cluster. Before that, the HTTP server passes the call to discovery.
 wire::Empty init_cluster(Coordinator&, const wire::AdminRequest&) { return {}; }
 void set_members(AdminApi& service, const wire::SetMembersRequest& request, Callback<void> done) {
@@ -349,8 +382,10 @@ void finalize_cluster(AdminApi& service, const wire::AdminRequest&, Callback<voi
 
 constexpr auto save_snapshot = &StatusApi::save_snapshot;
 constexpr auto read_snapshot = &StatusApi::read_snapshot;
+constexpr auto record_backup = &RestoreApi::record_backup;
 constexpr auto show_recovery = &RestoreApi::show_recovery;
 constexpr auto force_outcome = &RestoreApi::force_outcome;
+constexpr auto list_forced_outcomes = &RestoreApi::list_forced_outcomes;
 constexpr auto finish_recovery = &RestoreApi::finish_recovery;
 
 // Access control
@@ -367,7 +402,7 @@ wire::CallerInfo show_caller(Coordinator&, const wire::Empty&, const RequestCont
 }
 
 void set_grant(AdminApi& service, const wire::SetGrantRequest& request, Callback<void> done) {
-  access::Grant grant{request.principal, 0, request.serves, request.uses};
+  access::Grant grant{request.principal, 0, request.serves, request.uses, request.managed};
   for (const std::string& role : request.roles) grant.roles |= bit(*access::parse_role(role));
   service.change_access(std::move(grant), std::move(done));
 }

@@ -76,8 +76,12 @@ function availableActions(saga) {
     ...more,
   });
   const compensated = saga.state === "compensating";
+  const skipDescription = `Marks the step as manually ${compensated ? "compensated" : "completed"}. Before you do its work, pause the saga and check that no attempt took effect.`;
+  const resumeDescription = saga.suspended
+    ? "Continues the restored saga. First skip the steps that it completed after the backup, or they may run twice."
+    : "Continues the saga.";
   const skip = ({ name }) =>
-    action(`Skip ${name}`, "skip", "skip", `Marks the step as manually ${compensated ? "compensated" : "completed"}.`, {
+    action(`Skip ${name}`, "skip", "skip", skipDescription, {
       command: ["saga", "skip", saga.saga, name],
       flags: compensated ? ["--compensated"] : [],
       body: { action: "skip", step: name, compensated },
@@ -110,11 +114,11 @@ function availableActions(saga) {
     canRetry && action("Retry now", "retry", "retry_now", "Retries the failing steps or function immediately."),
     saga.steps.filter((step) => step.rejected).map(newKey),
     saga.paused
-      ? action("Resume", "resume", "resume", "Continues the saga.")
+      ? action("Resume", "resume", "resume", resumeDescription)
       : action("Pause", "pause", "pause", "Starts no new attempts until resumed. The deadline still applies."),
     [...stuck, ...saga.steps.filter((step) => step.state === "sleeping")].map(skip),
     canAbort && action("Abort", "abort", "abort", "Compensates the executed steps.", { isFinal: true }),
-    action("Force end", "force", "force", "Ends the saga without executing or compensating further steps.", {
+    action("Force end", "force", "force", "Ends the saga without compensation. The effects of its steps remain.", {
       isFinal: true,
     }),
   ];

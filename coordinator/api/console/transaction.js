@@ -31,8 +31,8 @@ function barsOf(tx, branch) {
 
 function summary(tx) {
   const outcome = commits(tx) ? "Committed. " : cause(tx) && ["Not committed: ", untrusted(cause(tx)), ". "];
-  if (tx.reason === "history_lost") return "The outcome is unknown, because a restore lost its history. See `vow recover list`.";
-  if (tx.state === "in_doubt") return "It was open in a restored backup, and keeps its locks. See `vow recover list`.";
+  if (tx.reason === "history_lost") return "The outcome is unknown, because a restore lost its history. See `vow recover resolve`.";
+  if (tx.state === "in_doubt") return "It was open in a restored backup, and keeps its locks. See `vow recover resolve`.";
   if (tx.state === "forgotten") return "The outcome is no longer retained.";
   return [outcome, tx.blocked_on && ["Waiting for ", untrusted(blockedOn(tx)), "."]];
 }
@@ -48,7 +48,7 @@ function availableActions(tx) {
   };
   const resolve = ({ branch, resource }) => ({
     title: `Resolve ${resource}`,
-    description: `Marks branch ${branch} in ${resource} as manually ${commits(tx) ? "committed" : "rolled back"} and stops retrying. Use only if the branch can never finish.`,
+    description: `Marks branch ${branch} in ${resource} as manually ${commits(tx) ? "committed" : "rolled back"} and stops retrying. It does not change the database. Use it only if the branch is no longer prepared there, and the data matches that outcome.`,
     command: ["tx", "resolve", tx.xid, branch],
     flags: [commits(tx) ? "--committed" : "--rolled-back"],
     path: `${path}/branches/${branch}/force`,

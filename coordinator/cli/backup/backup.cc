@@ -32,6 +32,7 @@ struct BackupFlags {
   std::string path;
   std::size_t keep = 0;
   bool local = false;
+  bool empty = false;
   std::uint32_t cluster_id = 0;
   std::uint64_t min_token = 0;
   ConfigFlags config;
@@ -76,7 +77,7 @@ JsonObject backup_json(const std::string& path, const machine::Machine& state) {
 std::string describe_backup(const machine::Machine& state) {
   return fmt::format(
       "cluster {} at log index {}, {}", state.decisions().cluster_id(), state.applied().index.value(),
-      state_time_ms(state) == 0 ? "from before its first transaction" : "as of " + ago(state_time_ms(state)));
+      state_time_ms(state) == 0 ? "which records no transaction" : "as of " + ago(state_time_ms(state)));
 }
 
 // A file that is removed unless it has been given its final name. A backup contains the hashes of tokens and
@@ -167,6 +168,22 @@ std::size_t prune_backups(const fs::path& directory, const std::string& prefix, 
   return removed;
 }
 
+// Records the backup in the cluster, which monitors its age. Returns false after reporting a failure.
+bool record_backup(const Context& context, const fs::path& file) {
+  wire::RecordBackupRequest request;
+  request.operator_name = operator_identity();
+  request.reason = ("saved " + file.string()).substr(0, 1'024);
+
+  try {
+    (void)context.client().call("cannot record the backup", calls::record_backup, request);
+    return true;
+  } catch (const CommandFailed& failure) {
+    context.report({"the backup was saved, but not recorded in the cluster", file, failure.diagnostic().cause,
+                    "The file is usable. See `vow status`, and save another backup.", "VOW-4048"});
+    return false;
+  }
+}
+
 Exit save_backup(const Context& context, const BackupFlags& flags) {
   std::error_code ignored;
   const bool is_directory = fs::is_directory(flags.path, ignored);
@@ -200,10 +217,15 @@ Exit save_backup(const Context& context, const BackupFlags& flags) {
   }
 
   context.print(backup_json(target, state), text);
-  if (!is_stale) return Exit::ok;
-  context.report({"the backup is stale", target, "its node has been without a leader, or a clock is wrong",
-                  "No older backup was removed. See `vow status`.", "VOW-4032"});
-  return Exit::degraded;
+  if (is_stale) {
+    context.report({"the backup is stale", target, "its node has been without a leader, or a clock is wrong",
+                    "No older backup was removed. See `vow status`.", "VOW-4032"});
+    return Exit::degraded;
+  }
+
+  // A local backup may come from a node that lags behind, and must work without a leader.
+  if (flags.local) return Exit::ok;
+  return record_backup(context, target) ? Exit::ok : Exit::degraded;
 }
 
 Exit verify_backup(const Context& context, const BackupFlags& flags) {
@@ -224,6 +246,29 @@ Exit verify_backup(const Context& context, const BackupFlags& flags) {
   return Exit::ok;
 }
 
+Backup restore_source(const BackupFlags& flags, const server::ServeConfig& config) {
+  if (!flags.empty && flags.path.empty()) {
+    throw CommandFailed({"pass --from or --empty", "", "",
+                         "Use --empty only if no backup and no data directory is left.", "VOW-4005"});
+  }
+  if (!flags.empty) return checked_backup(Backup::load(flags.path), flags);
+
+  if (flags.cluster_id == 0) {
+    throw CommandFailed({"--empty needs the --cluster-id of the lost cluster", "", "",
+                         "`vow doctor --orphans` shows the cluster of each prepared branch.", "VOW-4005"});
+  }
+  return Backup::empty(flags.cluster_id, config, static_cast<std::uint64_t>(now_ms()));
+}
+
+std::string describe_empty_state(std::uint32_t cluster_id) {
+  return fmt::format(
+      "Restored an empty state for cluster {}. Every earlier transaction is in doubt, and the sagas,\n"
+      "idempotency keys, locks, grants and tokens are lost. The only admins are those in auth.admins.\n"
+      "Warning: a backup or an old data directory keeps more, even if it is old. If one exists, do not\n"
+      "start this node; restore with --from to another empty directory instead.\n",
+      cluster_id);
+}
+
 Exit restore_backup(const Context& context, const BackupFlags& flags) {
   context.require_reason("restore a backup");
   const server::ServeConfig config = effective_config(context, flags.config).config;
@@ -233,9 +278,10 @@ Exit restore_backup(const Context& context, const BackupFlags& flags) {
   }
 
   // Describe the backup first, because the restore changes its state.
-  Backup backup = checked_backup(Backup::load(flags.path), flags);
+  Backup backup = restore_source(flags, config);
   JsonObject json = backup_json(flags.path, backup.state());
-  std::string text = fmt::format("Restored {}.\n", describe_backup(backup.state()));
+  std::string text = flags.empty ? describe_empty_state(flags.cluster_id)
+                                 : fmt::format("Restored {}.\n", describe_backup(backup.state()));
 
   // Write the data directory of the restored node.
   machine::Restore restore;
@@ -259,8 +305,9 @@ Exit restore_backup(const Context& context, const BackupFlags& flags) {
                 text + fmt::format("{} now holds node {}, the only voter. Next:\n"
                                    "  1. Make sure that no old member can ever start again.\n"
                                    "  2. Start this node, and then the others with empty data directories.\n"
-                                   "  3. Run `vow recover status`.\n",
-                                   config.node.data, node.value()));
+                                   "  3. {} `vow recover status`.\n",
+                                   config.node.data, node.value(),
+                                   flags.empty ? "Set the grants again, and run" : "Run"));
   return Exit::ok;
 }
 
@@ -271,15 +318,17 @@ void add_backup(CLI::App& app, Context& context) {
   const auto flags = std::make_shared<BackupFlags>();
   const auto add_command = subcommand_adder(*group, context, flags);
 
-  CLI::App* save = add_command("save", "Download a backup of the replicated state (exit 2 if it is stale)",
-                               "vow backup save /backups --keep 48", save_backup);
+  CLI::App* save =
+      add_command("save", "Download a backup of the replicated state (exit 2 if stale or not recorded)",
+                  "vow backup save /backups --keep 48", save_backup);
   save->add_option("path", flags->path, "New file, or a directory in which a name is generated")
       ->required()
       ->option_text("PATH");
   save->add_option("--keep", flags->keep,
                    "Then remove all but the N newest backups of this cluster from the directory")
       ->option_text("N");
-  save->add_flag("--local", flags->local, "Use the node that receives the request instead of the leader");
+  save->add_flag("--local", flags->local,
+                 "Use the node that receives the request, and do not record the backup");
 
   CLI::App* verify = add_command("verify", "Check that a backup is intact and can be restored",
                                  "vow backup verify /backups/latest.backup", verify_backup);
@@ -293,10 +342,13 @@ void add_backup(CLI::App& app, Context& context) {
                   "vow backup restore --config /etc/vow/vow.toml --from latest.backup --reason 'site lost'",
                   restore_backup),
       context);
+  CLI::Option* from = restore->add_option(
+      "--from", flags->path, "Backup file, or the data directory of a stopped member or standby");
+  from->option_text("PATH");
   restore
-      ->add_option("--from", flags->path, "Backup file, or the data directory of a stopped member or standby")
-      ->required()
-      ->option_text("PATH");
+      ->add_flag("--empty", flags->empty,
+                 "Restore an empty state under --cluster-id; only if no backup exists")
+      ->excludes(from);
   restore->add_option("--min-token", flags->min_token, "Make all later fencing tokens higher than this")
       ->check(CLI::Range(std::uint64_t{0}, std::uint64_t{1} << 52))
       ->option_text("TOKEN");

@@ -1,62 +1,69 @@
-// Finds the work whose history a restore has lost, and the evidence for its outcome.
-//
-//    evidence                                            conclusion
-//    the history of an old member has the commit         commit exactly its preparations
-//    another branch has committed, or a commit is forced commit
-//    Seata: a branch was cancelled, or the history has   roll back
-//    the rollback
-//    none, or another branch was cancelled               no proof
+// The evidence for the outcomes of the transactions whose history a restore has lost. These are plain values:
+// collect.h fills them in, and plan.h draws the conclusions.
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
-#include "coordinator/cli/inspect/database_flags.h"
-#include "coordinator/cli/inspect/outcome_query.h"
+#include "vow/branch.h"
+#include "vow/record.h"
 
 namespace vow::cli {
 
+// A prepared branch, a marker, or a row of vow_branch or of Seata's tables.
 struct FoundBranch {
   preparation id;
-  std::string state;  // prepared, committed or cancelled
-  std::string database;
-  bool is_undo_record = false;
+  record::state state = record::state::prepared;
+  std::string mode{};  // xa, tcc, hooks, at or step
+  std::string database{};
 };
 
-// A transaction of unknown outcome that has a prepared branch, or that was open in the backup.
-struct InDoubt {
-  std::vector<FoundBranch> branches;
-  bool is_forced_commit = false;                      // an admin has forced other branches to commit
-  std::optional<std::vector<preparation>> decided{};  // from a history
-  std::vector<preparation> forced{};                  // from the history of an earlier restore
-  bool is_frozen = false;                             // a registered transaction that was open in the backup
-  bool has_logged_rollback = false;  // a history has the rollback of a registered transaction
+// An outcome that an admin has forced.
+struct ForcedOutcome {
+  bool committed = false;
+  std::vector<preparation> preparations{};  // the nonce 0 excludes a branch
+};
 
-  // Describes the proof of a commit, or returns an empty string.
-  [[nodiscard]] std::string commit_evidence() const;
-  // Describes the proof of a rollback, or returns an empty string.
-  [[nodiscard]] std::string rollback_evidence() const;
-  // Returns the preparations to name in a forced commit, which never include Seata's branches. `chosen`
-  // overrides the evidence for its branches. Throws CommandFailed if a branch has several candidates.
-  [[nodiscard]] std::vector<preparation> preparations_to_commit(const std::vector<preparation>& chosen) const;
+struct TransactionEvidence {
+  std::vector<FoundBranch> branches{};
+  std::optional<ForcedOutcome> forced{};  // since the restore, or in the backup
+  bool is_frozen = false;                 // a registered transaction that was open in the backup
+
+  // From the histories of old members.
+  std::optional<std::vector<preparation>> logged_commit{};
+  std::optional<std::vector<preparation>> logged_forced_commit{};  // after an earlier restore
+  bool has_logged_rollback = false;                                // of a registered transaction
+};
+
+struct DatabaseEvidence {
+  std::string url;
+  std::vector<std::string> resources{};  // as the operator has named them
+  std::vector<std::string> problems{};   // the reasons why this database may hide a commit
+
+  std::map<std::int64_t, std::uint32_t> marker_scopes{};  // the cluster of each scope in vow_xa
+  std::map<std::int64_t, std::int64_t> expiry_bounds{};   // vow_expiry, by scope
+  bool has_unscoped_branches = false;                     // of this cluster; they name no resource
+};
+
+// A branch from before the restore that is still prepared, although its outcome is known.
+struct UnfinishedBranch {
+  FoundBranch branch;
+  bool commits = false;
 };
 
 struct Evidence {
-  std::map<std::string, InDoubt> transactions;                 // by xid
-  std::map<std::string, std::vector<FoundBranch>> saga_steps;  // the rows of vow_branch, by saga id
-  std::vector<preparation> committing;                         // prepared branches of committed transactions
-  std::vector<preparation> rolling_back;  // prepared Seata branches of transactions that rolled back
-  std::vector<std::string> gaps;          // describes the evidence that could not be searched
-  std::vector<std::string> lost_sagas;    // sagas that started after the backup
-  bool is_truncated = false;              // a database has more prepared branches than were read
+  std::uint32_t cluster_id = 0;
+  // By xid: the transactions in doubt, and those that this recovery has forced to roll back.
+  std::map<std::string, TransactionEvidence> transactions{};
+  std::vector<DatabaseEvidence> databases{};
+  std::set<std::string> backup_resources{};
+  std::set<std::string> served_resources{};
+  std::vector<UnfinishedBranch> unfinished{};
+  std::vector<std::string> notes{};  // observations that do not affect the plan
 };
-
-// Reads the databases, and the histories in the data directories of stopped members. `frozen` lists the
-// registered transactions that the cluster holds in doubt.
-[[nodiscard]] Evidence collect_evidence(const Databases& databases,
-                                        const std::vector<std::string>& directories,
-                                        const std::vector<std::string>& frozen, OutcomeQuerier& cluster);
 
 }  // namespace vow::cli

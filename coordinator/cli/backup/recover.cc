@@ -1,63 +1,54 @@
-// vow recover status|list|force-outcome|finish
+// vow recover status|list. The subcommands that change the cluster are in resolve.cc.
 #include <algorithm>
+#include <map>
 #include <memory>
 
 #include <Poco/JSON/Array.h>
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 
-#include "coordinator/cli/backup/evidence.h"
+#include "coordinator/cli/backup/resolve.h"
 #include "coordinator/cli/commands/commands.h"
 #include "coordinator/cli/commands/flags.h"
 #include "coordinator/cli/format/table.h"
 #include "coordinator/cli/format/time.h"
-#include "coordinator/cli/inspect/seata_branches.h"
+#include "coordinator/cli/inspect/database_flags.h"
+#include "coordinator/cli/inspect/outcome_query.h"
 #include "coordinator/state/saga/records.h"
 
 namespace vow::cli {
 namespace {
 
-struct RecoverFlags {
-  DatabaseFlags databases;
-  std::vector<std::string> histories;
-  std::string xid;
-  bool commit = false;
-  bool rollback = false;
-  std::vector<std::string> preparations;
-  std::vector<std::string> excluded;
-  bool holders_stopped = false;
-};
-
-// Returns the registered transactions that were open in the backup.
-std::vector<std::string> frozen_transactions(const Client& client) {
-  std::vector<std::string> frozen;
-  wire::ListTransactionsRequest request;
-  request.__set_state("in_doubt");
-  request.unfinished = true;
-  request.limit = 1'000;
-
-  while (true) {
-    const auto page = client.call_leader("cannot list transactions", calls::list_transactions, request);
-    for (const wire::TransactionInfo& transaction : page->transactions) frozen.push_back(transaction.xid);
-    if (!page->__isset.next_cursor) return frozen;
-    request.__set_after(page->next_cursor);
-  }
+// Returns the period whose history the latest restore has lost, as in "sagas that started ...".
+std::string describe_lost_period(const wire::RecoveryInfo& info) {
+  const auto utc = [](std::int64_t unix_ms) {
+    return fmt::format("{:%Y-%m-%dT%H:%M:%S}Z", fmt::gmtime(static_cast<std::time_t>(unix_ms / 1'000)));
+  };
+  if (info.backup_ms == 0) return "before " + utc(info.restored_ms);
+  return fmt::format("between {} and {}", utc(info.backup_ms), utc(info.restored_ms));
 }
 
-Evidence find_evidence(const Context& context, const RecoverFlags& flags) {
-  const Databases databases = open_databases(context, flags.databases);
-  const Client client = context.client();
-  OutcomeQuerier cluster(client.client_addresses("cannot query the cluster"), client.credentials());
-  Evidence evidence = collect_evidence(databases, flags.histories, frozen_transactions(client), cluster);
-
-  // The rows that were not read may belong to further transactions in doubt.
-  evidence.is_truncated = report_truncated_tables(context, databases);
-  for (const std::string& gap : evidence.gaps) {
-    context.report({"the evidence is incomplete", "", gap, "", "VOW-4034"});
+std::string describe_recovery_steps(const wire::RecoveryInfo& info) {
+  std::string when;
+  if (info.leases_expire_in_ms != 0) {
+    when = fmt::format(" in {}, when the old leases have expired",
+                       humanize_duration(static_cast<std::uint64_t>(info.leases_expire_in_ms)));
   }
-  return evidence;
+
+  return fmt::format(
+      "\nThe cluster is in recovery mode: new transactions commit, but no lock is granted.\n"
+      "Next (docs/runbooks/restore.md):\n"
+      "  1. Make sure that the old members never start again. {}\n"
+      "  2. Restart all participant processes. A paused one may still hold a commit command.\n"
+      "  3. Set VOW_DB to RESOURCE=URL for every resource, including those whose services are down.\n"
+      "  4. Run `vow recover resolve --all-resources --participants-restarted`, and read the plan.\n"
+      "     Then repeat the command with `--apply --reason TEXT`.\n"
+      "  5. Run `vow recover finish --all-resources --reason TEXT`{}. Then run `vow audit`.\n"
+      "  6. Run `vow recover list`, and only then resume the suspended sagas.\n",
+      info.backup_ms == 0 ? "Set the grants again." : "Repeat the changes to grants since the backup.", when);
 }
 
-Exit show_recovery(const Context& context, const RecoverFlags&) {
+Exit show_recovery(const Context& context, const DatabaseFlags&) {
   const auto info = context.client().call("cannot query the recovery", calls::show_recovery);
   if (info->restored_ms == 0) {
     context.print(info.json, "This cluster was never restored.\n");
@@ -65,29 +56,90 @@ Exit show_recovery(const Context& context, const RecoverFlags&) {
   }
 
   std::string text = fmt::format(
-      "Restored {} by {}: {}\nThe restored state is from {}; later decisions were lost.\n"
+      "Restored {} by {}: {}\nThe decisions and the sagas that began {} were lost.\n"
       "Forced outcomes: {}. Suspended sagas: {}.\n",
       ago(info->restored_ms), sanitize(info->operator_name), sanitize(info->reason),
-      info->backup_ms == 0 ? "before the first transaction" : ago(info->backup_ms), info->forced_outcomes,
-      info->suspended_sagas);
-
+      describe_lost_period(info.body), info->forced_outcomes, info->suspended_sagas);
   if (info->recovering) {
-    std::string when;
-    if (info->leases_expire_in_ms != 0) {
-      when = fmt::format(" in {}, when the old leases have expired",
-                         humanize_duration(static_cast<std::uint64_t>(info->leases_expire_in_ms)));
-    }
-    text += fmt::format(
-        "\nThe cluster is in recovery mode: new transactions commit, but no lock is granted. Next:\n"
-        "  1. Restart all participant processes. A paused one may still hold a commit command.\n"
-        "  2. Run `vow recover list --db URL...` with every participant database.\n"
-        "  3. Resolve each transaction in doubt, and resume each suspended saga.\n"
-        "  4. Run `vow recover finish --db URL...`{}.\n",
-        when);
+    text += describe_recovery_steps(info.body);
+  } else if (info->suspended_sagas > 0) {
+    text += "\nNext: run `vow recover list`, and resume the suspended sagas.\n";
   }
 
   context.print(info.json, text);
   return info->recovering || info->suspended_sagas > 0 ? Exit::degraded : Exit::ok;
+}
+
+struct StepRow {
+  std::string xid;
+  std::size_t step = 0;
+  bool committed = false;
+  std::string database;
+};
+
+struct StepRows {
+  std::map<std::string, std::vector<StepRow>> by_saga;
+  bool is_truncated = false;
+};
+
+StepRows read_step_rows(const Context& context, const Databases& databases, std::uint32_t cluster_id) {
+  const FinishedQuery query{.saga_steps = true, .cluster_id = cluster_id, .limit = max_listed_branches};
+  StepRows rows;
+  for (const auto& database : databases) {
+    const auto found = with_database("read a database", *database, [&] { return database->finished(query); });
+    if (found.size() >= query.limit) {
+      rows.is_truncated = true;
+      context.report({"the list of saga steps is incomplete", database->redacted_url(),
+                      fmt::format("only the newest {} were read", found.size()),
+                      "Query vow_branch for the others."});
+    }
+
+    for (const FinishedBranch& row : found) {
+      const auto xid = txn::parse_xid(row.id.xid);
+      const auto branch = txn::BranchName::parse(row.id.branch);
+      if (!xid || !branch) continue;
+      const auto step = sagas::parse_step_name(*branch);
+      rows.by_saga[to_string(sagas::SagaId{*xid, step.saga_index})].push_back(
+          {row.id.xid, step.step, row.committed, database->redacted_url()});
+    }
+  }
+  return rows;
+}
+
+// A saga is lost if the cluster has lost the history of the transaction that started it, even if that
+// transaction has been forced to commit.
+std::vector<std::string> find_lost_sagas(const StepRows& rows, const wire::RecoveryInfo& recovery,
+                                         OutcomeQuerier& cluster) {
+  std::vector<std::string> candidates;
+  std::vector<preparation> queries;
+  for (const auto& [saga, steps] : rows.by_saga) {
+    // A transaction that had expired before the backup can only have been lost in an earlier restore.
+    const std::string& xid = steps.front().xid;
+    if (static_cast<std::int64_t>(txn::parse_xid(xid)->deadline_ms()) < recovery.backup_ms) continue;
+    candidates.push_back(saga);
+    queries.push_back({xid, "-0_0", 1});  // no forced outcome names a step
+  }
+
+  const std::vector<Outcome> outcomes = cluster.outcomes(queries);
+  std::vector<std::string> lost;
+  for (std::size_t i = 0; i < candidates.size(); ++i) {
+    if (outcomes[i] == Outcome::history_lost) lost.push_back(candidates[i]);
+  }
+  return lost;
+}
+
+std::vector<wire::SagaInfo> suspended_sagas(const Client& client) {
+  std::vector<wire::SagaInfo> suspended;
+  wire::ListSagasRequest request;
+  request.unfinished = true;
+  request.limit = 1'000;
+
+  while (true) {
+    const auto page = client.call_leader("cannot list sagas", calls::list_sagas, request);
+    std::ranges::copy_if(page->sagas, std::back_inserter(suspended), &wire::SagaInfo::suspended);
+    if (!page->__isset.next_cursor) return suspended;
+    request.__set_after(page->next_cursor);
+  }
 }
 
 // Returns the lines by which an operator finds a saga in its services, and the signals that it still waits
@@ -108,289 +160,88 @@ std::string identify_saga(const wire::SagaInfo& saga) {
 // The text and JSON of `vow recover list`.
 struct RecoveryListing {
   std::string text;
-  Poco::JSON::Array transactions;
   Poco::JSON::Array sagas;
 
-  Poco::JSON::Array add_rows(const std::vector<FoundBranch>& rows, const auto& label) {
+  // `info` is null for a saga that the cluster has lost.
+  Poco::JSON::Array add_steps(const wire::SagaInfo* info, const std::vector<StepRow>& rows) {
     Poco::JSON::Array array;
-    for (const FoundBranch& row : rows) {
-      text += fmt::format("  {:9}  {}  in {}\n", row.state, sanitize(label(row.id)), sanitize(row.database));
-      array.add(json_object({{"name", label(row.id)}, {"state", row.state}, {"database", row.database}}));
+    for (const StepRow& row : rows) {
+      const bool has_name = info != nullptr && row.step < info->steps.size();
+      const std::string label = has_name ? info->steps[row.step].name : fmt::format("step {}", row.step);
+      const std::string state = row.committed ? "committed" : "cancelled";
+      text += fmt::format("  {}  {}  in {}\n", state, sanitize(label), sanitize(row.database));
+      array.add(json_object({{"name", label}, {"state", state}, {"database", row.database}}));
     }
     return array;
   }
 
-  void add_transaction(const std::string& xid, const InDoubt& transaction) {
-    const bool commits = !transaction.commit_evidence().empty();
-    const std::string proof = commits ? transaction.commit_evidence() : transaction.rollback_evidence();
-
-    text += fmt::format("Transaction {}, begun {}\n", xid,
-                        ago(static_cast<std::int64_t>(txn::parse_xid(xid)->begin_ms)));
-    if (transaction.is_frozen) {
-      text += "  It was open in the backup. `vow tx show` lists its branches at that time.\n";
-    }
-    const auto rows = add_rows(transaction.branches, branch_label);
-
-    std::string conclusion;
-    if (proof.empty()) {
-      conclusion = "no_proof";
-      text +=
-          "  No proof of a commit. Make sure that --db lists every database before you roll "
-          "back (docs/runbooks/restore.md).\n\n";
-    } else {
-      conclusion = commits ? "commit" : "rollback";
-      text += fmt::format("  {}: {}.\n\n", commits ? "Commit it" : "Roll it back", proof);
-    }
-    transactions.add(
-        json_object({{"xid", xid}, {"conclusion", conclusion}, {"evidence", proof}, {"branches", rows}}));
+  void add_suspended(const wire::SagaInfo& saga, const std::vector<StepRow>& rows) {
+    text += fmt::format("Saga {} ({}), {} at the backup\n", saga.saga, sanitize(saga.name), saga.state);
+    text += identify_saga(saga);
+    const Poco::JSON::Array steps = add_steps(&saga, rows);
+    text +=
+        "  Skip the steps that have completed since (`vow saga skip`) before you resume or abort it, because "
+        "the cluster does not know of them. Only steps with rows are shown, so check the services for HTTP "
+        "and transactional steps. A saga that is written as code may have added steps "
+        "(docs/runbooks/restore.md).\n\n";
+    sagas.add(json_object({{"saga", saga.saga}, {"state", std::string("suspended")}, {"steps", steps}}));
   }
 
-  // `info` is null for a saga that the cluster has lost.
-  void add_saga(const std::string& saga, const wire::SagaInfo* info, const std::vector<FoundBranch>& steps) {
-    if (info != nullptr) {
-      text += fmt::format("Saga {} ({}), {} at the backup\n", saga, sanitize(info->name), info->state);
-      text += identify_saga(*info);
-    } else {
-      text += fmt::format("Saga {}, started after the backup\n", saga);
-    }
-
-    const auto rows = add_rows(steps, [&](const preparation& id) {
-      const std::size_t step = sagas::parse_step_name(*txn::BranchName::parse(id.branch)).step;
-      return info != nullptr && step < info->steps.size() ? info->steps[step].name
-                                                          : fmt::format("step {}", step);
-    });
-
-    text += info != nullptr
-                ? "  Skip the steps that have completed since (`vow saga skip`), then run `vow saga resume`. "
-                  "Only steps with rows are shown. A saga that is written as code may have added steps "
-                  "(docs/runbooks/restore.md).\n\n"
-                : "  The cluster has lost it. If it did not finish, complete or compensate it manually.\n\n";
-    sagas.add(json_object(
-        {{"saga", saga}, {"state", std::string(info != nullptr ? "suspended" : "lost")}, {"steps", rows}}));
+  void add_lost(const std::string& saga, const std::vector<StepRow>& rows) {
+    text += fmt::format("Saga {}, which the restored state lacks\n", saga);
+    const Poco::JSON::Array steps = add_steps(nullptr, rows);
+    text += "  The cluster has lost it. If it did not finish, complete or compensate it manually.\n\n";
+    sagas.add(json_object({{"saga", saga}, {"state", std::string("lost")}, {"steps", steps}}));
   }
 };
 
-std::vector<wire::SagaInfo> suspended_sagas(const Client& client) {
-  std::vector<wire::SagaInfo> suspended;
-  wire::ListSagasRequest request;
-  request.unfinished = true;
-  request.limit = 1'000;
+Exit list_affected_sagas(const Context& context, const DatabaseFlags& flags) {
+  const Databases databases = open_databases(context, flags);
+  const Client client = context.client();
+  const auto recovery = client.call("cannot query the recovery", calls::show_recovery);
+  OutcomeQuerier cluster(client.client_addresses("cannot query the cluster"), client.credentials());
 
-  while (true) {
-    const auto page = client.call_leader("cannot list sagas", calls::list_sagas, request);
-    std::ranges::copy_if(page->sagas, std::back_inserter(suspended), &wire::SagaInfo::suspended);
-    if (!page->__isset.next_cursor) return suspended;
-    request.__set_after(page->next_cursor);
-  }
-}
-
-Exit list_in_doubt(const Context& context, const RecoverFlags& flags) {
-  Evidence evidence = find_evidence(context, flags);
-  const std::vector<wire::SagaInfo> suspended = suspended_sagas(context.client());
+  StepRows rows = read_step_rows(context, databases, cluster.cluster_id());
+  const std::vector<std::string> lost = find_lost_sagas(rows, recovery.body, cluster);
+  const std::vector<wire::SagaInfo> suspended = suspended_sagas(client);
 
   RecoveryListing listing;
-  for (const auto& [xid, transaction] : evidence.transactions) listing.add_transaction(xid, transaction);
-  for (const wire::SagaInfo& saga : suspended) {
-    listing.add_saga(saga.saga, &saga, evidence.saga_steps[saga.saga]);
-  }
-  for (const std::string& saga : evidence.lost_sagas) {
-    listing.add_saga(saga, nullptr, evidence.saga_steps[saga]);
-  }
+  for (const wire::SagaInfo& saga : suspended) listing.add_suspended(saga, rows.by_saga[saga.saga]);
+  for (const std::string& saga : lost) listing.add_lost(saga, rows.by_saga[saga]);
 
-  listing.text += fmt::format("Transactions in doubt: {}. Suspended sagas: {}. Lost sagas: {}.\n",
-                              evidence.transactions.size(), suspended.size(), evidence.lost_sagas.size());
-  if (!evidence.transactions.empty()) {
+  listing.text +=
+      fmt::format("Suspended sagas: {}. Lost sagas: at least {}.\n", suspended.size(), lost.size());
+  if (recovery->restored_ms != 0) {
+    listing.text += fmt::format(
+        "Every saga that started {} is lost. Those that left no row cannot be listed; find them in the "
+        "application's data.\n",
+        describe_lost_period(recovery.body));
+  }
+  if (recovery->recovering) {
     listing.text +=
-        "Resolve each with: vow recover force-outcome XID --commit|--rollback --db URL... --reason TEXT\n";
-  }
-  context.print(json_object({{"transactions", listing.transactions}, {"sagas", listing.sagas}}),
-                listing.text);
-
-  const bool is_clear =
-      evidence.transactions.empty() && suspended.empty() && !evidence.is_truncated && evidence.gaps.empty();
-  return is_clear ? Exit::ok : Exit::degraded;
-}
-
-std::vector<preparation> chosen_preparations(const RecoverFlags& flags) {
-  std::vector<preparation> chosen;
-  for (const std::string& text : flags.preparations) {
-    preparation& id = chosen.emplace_back();
-    const bool is_parsed = preparation::parse(text, id);
-    if (!is_parsed || id.xid != flags.xid) {
-      throw CommandFailed({fmt::format("invalid preparation '{}'", text), "--preparation",
-                           "expected a name of this transaction, as `vow recover list` shows it", "",
-                           "VOW-4005"});
-    }
-  }
-  for (const std::string& branch : flags.excluded) chosen.push_back({flags.xid, branch, 0});
-  return chosen;
-}
-
-// Throws CommandFailed if the evidence contradicts the requested outcome. Proof of a commit takes precedence.
-void require_consistent_outcome(const InDoubt& transaction, bool commit, const std::string& error_prefix) {
-  const std::string commit_proof = transaction.commit_evidence();
-  if (!commit && !commit_proof.empty()) {
-    throw CommandFailed({error_prefix, "", "it must not be rolled back, because " + commit_proof,
-                         "Resolve it with --commit.", "VOW-4034"});
+        "Do not act on this list yet: a step may still be a transaction in doubt, and would run twice. Run "
+        "`vow recover resolve` and `vow recover finish` first.\n";
   }
 
-  const std::string rollback_proof = transaction.rollback_evidence();
-  if (commit && commit_proof.empty() && !rollback_proof.empty()) {
-    throw CommandFailed({error_prefix, "", "it must not be committed, because " + rollback_proof,
-                         "Resolve it with --rollback.", "VOW-4034"});
-  }
-}
-
-std::string describe_forced_outcome(const std::string& xid, bool commit,
-                                    const std::vector<preparation>& named) {
-  std::string text = fmt::format("Transaction {} is {}.\n", xid, commit ? "committed" : "rolled back");
-  for (const preparation& id : named) {
-    text += id.nonce == 0 ? fmt::format("  excluded  branch {}\n", id.branch)
-                          : fmt::format("  commits   {}\n", id.name());
-  }
-  if (commit) text += "Branches in other databases stay in doubt until you repeat this command with them.\n";
-
-  const bool is_registered = txn::parse_xid(xid).value_or(txn::Xid()).is_registered();
-  if (!is_registered) return text + "Participants finish their branches at their next recovery scan.\n";
-  return text +
-         "Vow finishes the branches that were registered in the backup. Finish later branches of "
-         "Seata clients manually; `vow doctor --orphans` lists them.\n";
-}
-
-Exit force_transaction_outcome(const Context& context, const RecoverFlags& flags) {
-  if (flags.commit == flags.rollback) {
-    throw CommandFailed({"pass either --commit or --rollback", "", "", "", "VOW-4005"});
-  }
-  auto request = context.admin_request<wire::ForceOutcomeRequest>("force an outcome");
-  const std::string error_prefix = fmt::format("cannot resolve {}", flags.xid);
-  const std::vector<preparation> chosen = chosen_preparations(flags);
-
-  // Check the requested outcome against the evidence in the databases, because a forced outcome is permanent.
-  // An admin who names the preparations needs no access to the databases.
-  const bool is_manual =
-      !chosen.empty() && flags.databases.urls.empty() && context.variable("VOW_DB").empty();
-  const InDoubt transaction = is_manual ? InDoubt() : find_evidence(context, flags).transactions[flags.xid];
-  if (transaction.branches.empty() && chosen.empty() && !transaction.is_frozen) {
-    throw CommandFailed({error_prefix, "", "the databases hold no branch of it that is in doubt",
-                         "See `vow recover list` and `vow tx show`.", "VOW-4034"});
-  }
-  require_consistent_outcome(transaction, flags.commit, error_prefix);
-
-  request.xid = flags.xid;
-  request.committed = flags.commit;
-  std::vector<preparation> to_commit;
-  if (flags.commit) to_commit = transaction.preparations_to_commit(chosen);
-  for (const preparation& id : to_commit) {
-    wire::Preparation& named = request.preparations.emplace_back();
-    named.branch = id.branch;
-    named.nonce = static_cast<std::int64_t>(id.nonce);
-  }
-
-  const std::string text = describe_forced_outcome(flags.xid, flags.commit, to_commit);
-  const auto reply = context.client().call(error_prefix, calls::force_outcome, request);
-  context.print(reply.json, text);
-  return Exit::ok;
-}
-
-Exit finish_recovery(const Context& context, const RecoverFlags& flags) {
-  auto request = context.admin_request<wire::FinishRecoveryRequest>("leave recovery mode");
-  request.holders_stopped = flags.holders_stopped;
-  const std::string error_prefix = "cannot leave recovery mode";
-
-  const Evidence evidence = find_evidence(context, flags);
-  const std::size_t count = evidence.transactions.size();
-  if (count > 0) {
-    throw CommandFailed({error_prefix, "", fmt::format("transactions are still in doubt: {}", count),
-                         "See `vow recover list`.", "VOW-4034"});
-  }
-  if (evidence.is_truncated) {
-    throw CommandFailed({error_prefix, "", "the rows that were not read may belong to transactions in doubt",
-                         "Finish or delete the table's obsolete prepared rows, and retry.", "VOW-4034"});
-  }
-
-  // Require the transactions from before the restore to have finished. The restore has dropped their named
-  // locks, so a new holder could otherwise run before their branches have committed.
-  const std::int64_t restored_ms = context.client().call(error_prefix, calls::show_recovery)->restored_ms;
-  const auto require_finished = [&](const std::vector<preparation>& ids, const char* outcome) {
-    for (const preparation& id : ids) {
-      if (static_cast<std::int64_t>(txn::parse_xid(id.xid)->begin_ms) >= restored_ms) continue;
-      throw CommandFailed(
-          {error_prefix, "", fmt::format("{} must {}, but is still prepared", branch_label(id), outcome),
-           is_seata_branch(id) ? "Start its service, or finish the branch manually (docs/runbooks/seata.md)."
-                               : "Start its participant, and retry after its next recovery scan.",
-           "VOW-4034"});
-    }
-  };
-  require_finished(evidence.committing, "commit");
-  // Wait for rollbacks too. An AT branch that was registered after the backup has lost its row locks, and
-  // cannot roll back once another transaction has changed its rows.
-  require_finished(evidence.rolling_back, "roll back");
-
-  const auto reply = context.client().call(error_prefix, calls::finish_recovery, request);
-  context.print(reply.json,
-                "The cluster has left recovery mode and grants locks again. Check it with `vow audit`.\n");
-  return Exit::ok;
-}
-
-void add_outcome_flags(CLI::App& subcommand, RecoverFlags& flags) {
-  subcommand.add_option("xid", flags.xid, "Transaction ID")->required()->option_text("XID");
-  CLI::Option* commit =
-      subcommand.add_flag("--commit", flags.commit, "Commit its branches in the given databases");
-  subcommand.add_flag("--rollback", flags.rollback, "Roll back all of its branches");
-
-  subcommand
-      .add_option("--preparation", flags.preparations,
-                  "Commit this preparation, and no other of its branch; repeatable")
-      ->allow_extra_args(false)
-      ->needs(commit)
-      ->option_text("NAME");
-  subcommand
-      .add_option("--exclude", flags.excluded,
-                  "Roll back this branch although the transaction commits; repeatable")
-      ->allow_extra_args(false)
-      ->needs(commit)
-      ->option_text("BRANCH");
+  const JsonObject period = json_object({{"from_ms", recovery->backup_ms}, {"to_ms", recovery->restored_ms}});
+  context.print(json_object({{"sagas", listing.sagas}, {"lost_period", period}}), listing.text);
+  return suspended.empty() && !rows.is_truncated && !recovery->recovering ? Exit::ok : Exit::degraded;
 }
 
 }  // namespace
 
 void add_recover(CLI::App& app, Context& context) {
   CLI::App* group = add_group(app, "recover", "Resolve the work whose history a restore has lost");
-  const auto flags = std::make_shared<RecoverFlags>();
+  const auto flags = std::make_shared<DatabaseFlags>();
   const auto add_command = subcommand_adder(*group, context, flags);
 
   add_command("status", "Show the latest restore and the remaining steps (exit 2 if there are any)",
               "vow recover status", show_recovery);
+  add_resolving_commands(*group, context);
   CLI::App* list = add_command(
-      "list", "List the transactions and sagas in doubt, with the evidence (exit 2 if there are any)",
-      "vow recover list --db postgresql://vow@db.example/orders", list_in_doubt);
-
-  CLI::App* force_outcome = as_admin_action(
-      add_command("force-outcome", "Force the outcome of a transaction in doubt, permanently",
-                  "vow recover force-outcome 0p3k2e00001g8002nq4v6s1f00g000001000000a --commit --db "
-                  "postgresql://vow@db.example/orders --reason 'the payment has committed'",
-                  force_transaction_outcome),
-      context);
-  add_outcome_flags(*force_outcome, *flags);
-
-  CLI::App* finish = as_admin_action(
-      add_command("finish", "Leave recovery mode, so that locks are granted again",
-                  "vow recover finish --db postgresql://vow@db.example/orders --reason 'all resolved'",
-                  finish_recovery),
-      context);
-  finish->add_flag(
-      "--holders-stopped", flags->holders_stopped,
-      "Confirm that all processes that held locks have stopped, instead of waiting for their leases");
-
-  for (CLI::App* subcommand : {list, force_outcome, finish})
-    add_database_flags(*subcommand, flags->databases);
-  for (CLI::App* subcommand : {list, force_outcome}) {
-    subcommand
-        ->add_option("--history", flags->histories,
-                     "Data directory of an old member to search for commits; repeatable")
-        ->allow_extra_args(false)
-        ->option_text("DIRECTORY");
-  }
+      "list", "List the suspended and the lost sagas, with their steps (exit 2 if any is suspended)",
+      "vow recover list --db postgresql://vow@db.example/orders", list_affected_sagas);
+  add_database_flags(*list, *flags);
 }
 
 }  // namespace vow::cli

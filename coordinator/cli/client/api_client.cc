@@ -96,8 +96,8 @@ CommandFailed no_node_reachable(const std::string& error_prefix, bool uses_tls,
   // A node that rejects a certificate may just close the connection, so any failure can be one of TLS.
   const char* const remedy =
       uses_tls || may_require_tls
-          ? "Check VOW_CA_FILE, VOW_CERT_FILE and VOW_KEY_FILE, and that --endpoints names a running node "
-            "with TLS by a host in its certificate."
+          ? "Check that --endpoints names a running node with TLS by a host in its certificate, and check "
+            "VOW_CA_FILE, VOW_CERT_FILE and VOW_KEY_FILE."
           : "Check --endpoints, or start a local node with `vow serve --dev`.";
   return CommandFailed({error_prefix, "", fmt::format("no node is reachable: {}", fmt::join(lines, "; ")),
                         remedy, "VOW-4001"});

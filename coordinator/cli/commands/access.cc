@@ -1,6 +1,11 @@
-// vow grant, vow token and vow whoami
+// vow access, vow grant, vow token and vow whoami
 #include <algorithm>
+#include <fstream>
+#include <iostream>
 #include <limits>
+#include <map>
+#include <set>
+#include <sstream>
 
 #include <fmt/ranges.h>
 
@@ -13,7 +18,7 @@ namespace vow::cli {
 namespace {
 
 struct AccessFlags {
-  std::string target;  // the principal, or the token's name or ID
+  std::string target;  // the principal, the token's name or ID, or the file of grants
   std::vector<std::string> roles;
   std::vector<std::string> serves;
   std::vector<std::string> uses;
@@ -32,9 +37,10 @@ std::string grants_table(const Context& context, const std::vector<wire::GrantIn
   const auto list = [](const std::vector<std::string>& names) {
     return fmt::format("{}", fmt::join(names, ","));
   };
-  Table table({"PRINCIPAL", "ROLES", "SERVES", "USES"});
+  Table table({"PRINCIPAL", "ROLES", "SERVES", "USES", "SOURCE"});
   for (const wire::GrantInfo& grant : grants) {
-    table.row({grant.principal, list(grant.roles), list(grant.serves), list(grant.uses)});
+    table.row({grant.principal, list(grant.roles), list(grant.serves), list(grant.uses),
+               grant.managed ? "file" : ""});
   }
   return table.is_empty() ? "No grants found.\n" : table.text(context.color);
 }
@@ -60,17 +66,39 @@ void warn_of_open_hosts(const Context& context, const std::string& principal,
   }
 }
 
-Exit set_grant(const Context& context, const AccessFlags& flags) {
+void warn_if_managed(const Context& context, const wire::GrantInfo& grant) {
+  if (!grant.managed) return;
+
+  context.report(
+      {.message = fmt::format("the next `vow access apply` reverts this change of {}", grant.principal),
+       .remedy = "Make the same change in its file, or in the value `grants` of the Helm chart."});
+}
+
+// Returns the principal's grant, which is empty if it has none.
+wire::GrantInfo current_grant(const Context& context, const std::string& principal) {
+  const auto reply = context.client().call("cannot read the grant", calls::list_grants);
+  const auto found = std::ranges::find(reply->grants, principal, &wire::GrantInfo::principal);
+  return found == reply->grants.end() ? wire::GrantInfo() : *found;
+}
+
+// A managed grant stays managed, so that removing it from the file still revokes it.
+Exit replace_grant(const Context& context, const AccessFlags& flags, const wire::GrantInfo& current) {
   auto request = access_request<wire::SetGrantRequest>(context);
   request.principal = flags.target;
   request.roles = flags.roles;
   request.serves = flags.serves;
   request.uses = flags.uses;
+  request.managed = current.managed;
 
   const auto reply = context.client().call("cannot set the grant", calls::set_grant, request);
   context.print(reply.json, fmt::format("Updated the grant of {}.\n", sanitize(flags.target)));
   warn_of_open_hosts(context, flags.target, flags.uses);
+  warn_if_managed(context, current);
   return Exit::ok;
+}
+
+Exit set_grant(const Context& context, const AccessFlags& flags) {
+  return replace_grant(context, flags, current_grant(context, flags.target));
 }
 
 Exit add_to_grant(const Context& context, const AccessFlags& flags) {
@@ -80,22 +108,22 @@ Exit add_to_grant(const Context& context, const AccessFlags& flags) {
     }
   };
 
+  const wire::GrantInfo current = current_grant(context, flags.target);
   AccessFlags merged = flags;
-  const auto current = context.client().call("cannot read the grant", calls::list_grants);
-  for (const wire::GrantInfo& grant : current->grants) {
-    if (grant.principal != flags.target) continue;
-    merge(merged.roles, grant.roles);
-    merge(merged.serves, grant.serves);
-    merge(merged.uses, grant.uses);
-  }
-  return set_grant(context, merged);
+  merge(merged.roles, current.roles);
+  merge(merged.serves, current.serves);
+  merge(merged.uses, current.uses);
+  return replace_grant(context, merged, current);
 }
 
 Exit remove_grant(const Context& context, const AccessFlags& flags) {
   auto request = access_request<wire::RemoveGrantRequest>(context);
   request.principal = flags.target;
+  const wire::GrantInfo current = current_grant(context, flags.target);
+
   const auto reply = context.client().call("cannot remove the grant", calls::remove_grant, request);
   context.print(reply.json, fmt::format("Removed the grant of {}.\n", sanitize(flags.target)));
+  warn_if_managed(context, current);
   return Exit::ok;
 }
 
@@ -111,6 +139,130 @@ Exit list_grants(const Context& context, const AccessFlags&) {
   context.print(reply.json, grants_table(context, rows));
 
   for (const wire::GrantInfo& grant : reply->grants) warn_of_open_hosts(context, grant.principal, grant.uses);
+  return Exit::ok;
+}
+
+// The requests that set the grants of a file, by principal.
+using DeclaredGrants = std::map<std::string, wire::SetGrantRequest>;
+
+CommandFailed invalid_grants_error(const std::string& file, const std::string& cause) {
+  return CommandFailed({"cannot apply the grants", file, sanitize(cause),
+                        "Nothing was changed. See docs/security/access-control.md for the format.",
+                        "VOW-4005"});
+}
+
+std::string read_grants_text(const std::string& file) {
+  std::ostringstream text;
+  if (file == "-") {
+    text << std::cin.rdbuf();
+    return text.str();
+  }
+
+  const std::ifstream stream(file);
+  if (!stream) throw invalid_grants_error(file, "the file cannot be read");
+  text << stream.rdbuf();
+  return text.str();
+}
+
+// Validates one entry of the file by the rules of the server. Returns its request, or an error message.
+Result<wire::SetGrantRequest, std::string> parse_declared_grant(const std::string& principal,
+                                                                const json::Value& entry) {
+  if (entry.type() != typeid(json::Object)) return Failure{std::string("expected an object")};
+  json::Object fields = entry.extract<json::Object>();
+  for (const auto& [name, value] : *fields) {
+    if (name != "roles" && name != "serves" && name != "uses")
+      return Failure{fmt::format("expected roles, serves or uses, got {}", name)};
+  }
+  fields->set("principal", principal);
+
+  wire::SetGrantRequest request;
+  api::ValidationError error;
+  if (!api::from_json({}, fields, request, error)) return Failure{error.text()};
+  if (!api::is_within_limits({}, request, error)) return Failure{error.text()};
+  return request;
+}
+
+DeclaredGrants read_declared_grants(const std::string& file) {
+  const auto document = json::parse_object(read_grants_text(file));
+  if (!document) throw invalid_grants_error(file, document.error());
+
+  // The member is required, so that an empty input does not revoke every grant.
+  const json::Object entries = (*document)->getObject("grants");
+  if (entries.isNull() || (*document)->size() != 1)
+    throw invalid_grants_error(file, R"(expected an object of the form {"grants": {...}})");
+
+  DeclaredGrants declared;
+  for (const auto& [principal, entry] : *entries) {
+    const auto request = parse_declared_grant(principal, entry);
+    if (!request) throw invalid_grants_error(file, fmt::format("{}: {}", principal, request.error()));
+    declared[principal] = *request;
+  }
+  return declared;
+}
+
+bool is_applied(const wire::SetGrantRequest& declared, const std::vector<wire::GrantInfo>& grants) {
+  const auto as_set = [](const std::vector<std::string>& names) {
+    return std::set<std::string>(names.begin(), names.end());
+  };
+
+  const auto grant = std::ranges::find(grants, declared.principal, &wire::GrantInfo::principal);
+  return grant != grants.end() && grant->managed && as_set(grant->roles) == as_set(declared.roles) &&
+         grant->serves == declared.serves && grant->uses == declared.uses;
+}
+
+// Sets the grants that differ from the file, and returns their principals.
+std::vector<std::string> set_declared_grants(const Context& context, const DeclaredGrants& declared,
+                                             const std::vector<wire::GrantInfo>& current) {
+  std::vector<std::string> principals;
+  for (const auto& [principal, grant] : declared) {
+    warn_of_open_hosts(context, principal, grant.uses);
+    if (is_applied(grant, current)) continue;
+
+    wire::SetGrantRequest request = grant;
+    request.operator_name = operator_identity();
+    request.reason = context.reason;
+    request.managed = true;
+    (void)context.client().call("cannot set the grant of " + principal, calls::set_grant, request);
+    principals.push_back(principal);
+  }
+  return principals;
+}
+
+// Removes the managed grants that the file no longer has, and returns their principals.
+std::vector<std::string> remove_undeclared_grants(const Context& context, const DeclaredGrants& declared,
+                                                  const std::vector<wire::GrantInfo>& current) {
+  std::vector<std::string> principals;
+  for (const wire::GrantInfo& grant : current) {
+    if (!grant.managed || declared.contains(grant.principal)) continue;
+
+    auto request = access_request<wire::RemoveGrantRequest>(context);
+    request.principal = grant.principal;
+    (void)context.client().call("cannot remove the grant of " + grant.principal, calls::remove_grant,
+                                request);
+    principals.push_back(grant.principal);
+  }
+  return principals;
+}
+
+Exit apply_grants(const Context& context, const AccessFlags& flags) {
+  const DeclaredGrants declared = read_declared_grants(flags.target);
+  const auto current = context.client().call("cannot list the grants", calls::list_grants);
+
+  const std::vector<std::string> updated = set_declared_grants(context, declared, current->grants);
+  const std::vector<std::string> removed = remove_undeclared_grants(context, declared, current->grants);
+  const std::size_t unchanged = declared.size() - updated.size();
+
+  std::string text;
+  for (const std::string& principal : updated)
+    text += fmt::format("Updated the grant of {}.\n", sanitize(principal));
+  for (const std::string& principal : removed)
+    text += fmt::format("Removed the grant of {}.\n", sanitize(principal));
+  text += fmt::format("Grants updated: {}. Removed: {}. Unchanged: {}.\n", updated.size(), removed.size(),
+                      unchanged);
+  context.print(json_object({{"updated", json::Raw{api::to_json(updated)}},
+                             {"removed", json::Raw{api::to_json(removed)}},
+                             {"unchanged", unchanged}}),
+                text);
   return Exit::ok;
 }
 
@@ -185,6 +337,16 @@ void add_rights_flags(CLI::App& subcommand, AccessFlags& flags) {
   add_list("--uses", flags.uses, "Resources, sagas, steps, URLs and locks that it uses; * ends a prefix");
 }
 
+void add_access_commands(CLI::App& app, Context& context, const std::shared_ptr<AccessFlags>& flags) {
+  CLI::App* const group = add_group(app, "access", "Manage the rights of principals with a file");
+  const auto add_command = subcommand_adder(*group, context, flags);
+
+  CLI::App* const apply_command =
+      add_command("apply", "Set the grants of a file, and remove those that only an earlier file had",
+                  "vow access apply grants.json --reason 'release 42'", apply_grants);
+  with_access_target(apply_command, context, *flags, "file", "JSON file, or - for standard input");
+}
+
 void add_grant_commands(CLI::App& app, Context& context, const std::shared_ptr<AccessFlags>& flags) {
   CLI::App* const group = add_group(app, "grant", "Manage the rights of principals");
   const auto add_command = subcommand_adder(*group, context, flags);
@@ -229,6 +391,7 @@ void add_token_commands(CLI::App& app, Context& context, const std::shared_ptr<A
 
 void add_access_control(CLI::App& app, Context& context) {
   const auto flags = std::make_shared<AccessFlags>();
+  add_access_commands(app, context, flags);
   add_grant_commands(app, context, flags);
   add_token_commands(app, context, flags);
 

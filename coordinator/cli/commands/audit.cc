@@ -15,6 +15,7 @@
 #include "coordinator/cli/inspect/database_flags.h"
 #include "coordinator/cli/inspect/lost_work.h"
 #include "coordinator/cli/inspect/outcome_router.h"
+#include "coordinator/cli/inspect/restores.h"
 #include "coordinator/cli/inspect/seata_branches.h"
 
 namespace vow::cli {
@@ -54,21 +55,33 @@ std::vector<preparation> audited_branches(const std::vector<DatabaseSnapshot>& s
   return ids;
 }
 
+// Returns the newest finished branches, and all that belong to a transaction with a forced outcome.
+std::vector<FinishedBranch> read_audited_rows(ParticipantDatabase& database, const OutcomeRouter& clusters,
+                                              const Restores& restores, std::size_t max_rows) {
+  std::vector<FinishedBranch> rows =
+      database.finished({.cluster_id = clusters.selected_id(), .limit = max_rows});
+
+  const std::set<std::string> forced(restores.forced_xids().begin(), restores.forced_xids().end());
+  std::erase_if(rows, [&](const FinishedBranch& row) { return forced.contains(row.id.xid); });
+  for (FinishedBranch& row : look_up_finished(database, restores.forced_xids()))
+    rows.push_back(std::move(row));
+  return rows;
+}
+
 // Reads the databases before querying the coordinator, so that a branch that advances in between can only
 // move toward the reported outcome.
 std::vector<DatabaseSnapshot> take_snapshots(const Databases& databases, OutcomeRouter& clusters,
-                                             std::size_t max_rows) {
+                                             const Restores& restores, std::size_t max_rows) {
   std::vector<DatabaseSnapshot> snapshots;
   std::set<std::string> seen;  // a server lists the branches of all its databases
   for (const auto& database : databases) {
     with_database("audit a database", *database, [&] {
-      DatabaseSnapshot snapshot{
-          .database = database->redacted_url(),
-          .prepared = {},
-          .finished = database->finished({.cluster_id = clusters.selected_id(), .limit = max_rows}),
-          .leaked_locks = database->leaked_locks(),
-          .prepared_outcomes = {},
-          .finished_outcomes = {}};
+      DatabaseSnapshot snapshot{.database = database->redacted_url(),
+                                .prepared = {},
+                                .finished = read_audited_rows(*database, clusters, restores, max_rows),
+                                .leaked_locks = database->leaked_locks(),
+                                .prepared_outcomes = {},
+                                .finished_outcomes = {}};
       for (PreparedBranch& branch : database->prepared()) {
         const bool is_new = seen.insert(branch.id.name()).second;
         if (is_new) snapshot.prepared.push_back(std::move(branch));
@@ -159,8 +172,7 @@ void print_audit_counts(const Context& context, const AuditCounts& counts) {
     fmt::print(context.out, "Branches with an unknown outcome: {} (vow explain VOW-2004).\n", counts.unknown);
   }
   if (counts.lost > 0) {
-    fmt::print(context.out,
-               "Finished branches that cannot be checked, because a restore lost their history: {}.\n",
+    fmt::print(context.out, "Finished branches without a decision, because their history was lost: {}.\n",
                counts.lost);
   }
 }
@@ -194,7 +206,8 @@ Exit audit(const Context& context, const AuditFlags& flags) {
 
   const Databases databases = open_databases(context, flags.databases);
   OutcomeRouter clusters(context, "cannot audit");
-  std::vector<DatabaseSnapshot> snapshots = take_snapshots(databases, clusters, flags.rows);
+  const Restores restores(clusters);
+  std::vector<DatabaseSnapshot> snapshots = take_snapshots(databases, clusters, restores, flags.rows);
   AuditResult result = evaluate(snapshots, now_ms());
 
   // Repeat the audit during the grace period, and keep only the violations that persist. The databases are
@@ -204,14 +217,18 @@ Exit audit(const Context& context, const AuditFlags& flags) {
   while (!result.violations.empty() && !expired) {
     std::this_thread::sleep_for(grace_period / 8);
     expired = std::chrono::steady_clock::now() >= deadline;
-    snapshots = take_snapshots(databases, clusters, flags.rows);
+    snapshots = take_snapshots(databases, clusters, restores, flags.rows);
     AuditResult recheck = evaluate(snapshots, now_ms());
     recheck.violations = persistent_violations(result.violations, recheck.violations);
     result = std::move(recheck);
   }
 
-  const LostWork lost = find_lost_work(context, databases, {since_ms, flags.rows, flags.ignored_steps});
+  LostWork lost = find_lost_work(context, databases, {since_ms, flags.rows, flags.ignored_steps});
   result.violations.insert(result.violations.end(), lost.violations.begin(), lost.violations.end());
+  for (std::string& description : restores.unchecked(snapshots)) {
+    lost.unchecked.push_back(std::move(description));
+    lost.is_conclusive = false;
+  }
 
   // Pass only if the audit was also complete. An incomplete one without violations counts as degraded.
   const bool is_truncated = report_truncated_tables(context, databases);

@@ -310,9 +310,9 @@ void add_cluster(CLI::App& app, Context& context) {
     return as_admin_action(added, context);
   };
 
-  CLI::App* initialize =
-      add_command("init", "Bootstrap a cluster of empty nodes with cluster.bootstrap = manual",
-                  "vow cluster init --endpoints node-a", init);
+  CLI::App* initialize = add_command(
+      "init", "Bootstrap a new cluster of empty nodes; to replace a lost one, use `vow backup restore`",
+      "vow cluster init --endpoints node-a", init);
   as_admin_action(initialize, context)->get_option("--reason")->description("Reason for the audit log");
   initialize
       ->add_option("--timeout", flags->timeout, "Time to wait for the nodes and for a leader (default: 60s)")

@@ -22,7 +22,6 @@ struct DoctorFlags {
   bool fix = false;
   bool orphans = false;
   bool offline = false;
-  std::string cluster_id;
   std::string sql_dialect;
 };
 
@@ -176,15 +175,12 @@ Exit print_sql(const Context& context, const std::string& dialect) {
 Exit doctor(const Context& context, const DoctorFlags& flags) {
   if (!flags.sql_dialect.empty()) return print_sql(context, flags.sql_dialect);
 
-  if (!flags.cluster_id.empty() && !flags.orphans) {
-    throw CommandFailed({"--cluster-id requires --orphans", "--cluster-id", "", "", "VOW-4005"});
-  }
   if (flags.orphans && flags.fix) {
     throw CommandFailed(
         {"--fix and --orphans are mutually exclusive", "--fix", "", "Run them separately.", "VOW-4005"});
   }
 
-  if (flags.orphans) return run_orphans_command(context, flags.databases, flags.cluster_id, flags.offline);
+  if (flags.orphans) return run_orphans_command(context, flags.databases, flags.offline);
   return examine_all(context, flags);
 }
 
@@ -196,7 +192,7 @@ void add_doctor(CLI::App& app, Context& context) {
       app, context, "doctor",
       "Check that databases are set up for distributed transactions (exit 1 on errors, 2 on warnings)",
       "vow doctor --db postgresql://vow@db.example/orders --db sqlite:/var/lib/shop/stock.db --fix\n"
-      "  vow doctor --db postgresql://vow@db.example/orders --orphans --cluster-id 7 --reason 'cluster lost'",
+      "  vow doctor --db postgresql://vow@db.example/orders --orphans",
       [&context, flags] { return doctor(context, *flags); });
 
   add_database_flags(*subcommand, flags->databases);
@@ -212,12 +208,6 @@ void add_doctor(CLI::App& app, Context& context) {
       ->option_text("DIALECT");
 
   subcommand->add_flag("--offline", flags->offline, "With --orphans, do not contact a cluster");
-  subcommand
-      ->add_option("--cluster-id", flags->cluster_id,
-                   "With --orphans, roll back the branches of this cluster, which must be permanently lost")
-      ->option_text("ID");
-  subcommand->add_option("--reason", context.reason, "Reason for the rollback (required with --cluster-id)")
-      ->option_text("TEXT");
 }
 
 }  // namespace vow::cli

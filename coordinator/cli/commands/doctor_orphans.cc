@@ -1,13 +1,11 @@
 #include "coordinator/cli/commands/doctor_orphans.h"
 
 #include <algorithm>
-#include <limits>
 #include <optional>
 
 #include <Poco/JSON/Array.h>
 #include <fmt/ostream.h>
 
-#include "common/base/strings.h"
 #include "coordinator/cli/client/history_query.h"
 #include "coordinator/cli/client/routing.h"
 #include "coordinator/cli/format/table.h"
@@ -18,19 +16,8 @@
 namespace vow::cli {
 namespace {
 
-std::uint32_t parse_cluster_id(const std::string& text) {
-  const auto number = parse_number(text);
-  if (number && *number > 0 && *number <= std::numeric_limits<std::uint32_t>::max()) {
-    return static_cast<std::uint32_t>(*number);
-  }
-  throw CommandFailed({fmt::format("invalid cluster ID '{}'", text), "--cluster-id",
-                       "expected a positive integer",
-                       "`vow doctor --orphans` shows the cluster ID of each branch.", "VOW-4005"});
-}
-
-// Connects to the clusters. If none is reachable, a listing of all branches continues without them, but a
-// rollback fails: the operator must confirm with --offline that no cluster is left.
-std::optional<OutcomeRouter> connect_to_clusters(const Context& context, bool rolling_back) {
+// Connects to the clusters. If none is reachable, a listing of all branches continues without them.
+std::optional<OutcomeRouter> connect_to_clusters(const Context& context) {
   for (const Context& cluster : context.clusters()) {
     (void)cluster.client();  // invalid flags are always an error
   }
@@ -39,18 +26,8 @@ std::optional<OutcomeRouter> connect_to_clusters(const Context& context, bool ro
     return OutcomeRouter(context, "cannot query the cluster");
   } catch (const CommandFailed& failed) {
     if (!context.cluster.empty()) throw;  // its branches cannot be selected without its ID
-    if (!rolling_back) {
-      context.report(failed.diagnostic());
-      return std::nullopt;
-    }
-
-    Diagnostic error_info = failed.diagnostic();
-    const bool is_denied = error_info.code == "VOW-3008" || error_info.code == "VOW-3009";
-    if (is_denied) throw;  // the cluster is running
-    error_info.remedy =
-        "The cluster that owns these branches may still be running. Set --endpoints to a running cluster, or "
-        "pass --offline if none is left.";
-    throw CommandFailed(error_info);
+    context.report(failed.diagnostic());
+    return std::nullopt;
   }
 }
 
@@ -85,7 +62,6 @@ JsonObject to_json_object(const PreparedBranchInfo& orphan) {
                       {"age_ms", age ? json::Value(static_cast<std::uint64_t>(age->count())) : json::Value()},
                       {"outcome", orphan.outcome ? std::string(name(*orphan.outcome)) : std::string()},
                       {"orphaned", orphan.is_orphaned},
-                      {"rolled_back", orphan.rolled_back},
                       {"statement", manual_statement(orphan)},
                       {"status", status_text(orphan)}});
 }
@@ -144,39 +120,25 @@ void print_text(const Context& context, const std::vector<PreparedBranchInfo>& o
 
 }  // namespace
 
-Exit run_orphans_command(const Context& context, const DatabaseFlags& flags, const std::string& cluster_id,
-                         bool offline) {
-  const bool rolling_back = !cluster_id.empty();
-  const std::uint32_t lost_cluster_id = rolling_back ? parse_cluster_id(cluster_id) : 0;
-  if (!context.cluster.empty() && (rolling_back || offline)) {
-    throw CommandFailed({"--cluster excludes --cluster-id and --offline", "--cluster",
-                         "it selects a running cluster", "", "VOW-4005"});
+Exit run_orphans_command(const Context& context, const DatabaseFlags& flags, bool offline) {
+  if (!context.cluster.empty() && offline) {
+    throw CommandFailed(
+        {"--cluster excludes --offline", "--cluster", "it selects a running cluster", "", "VOW-4005"});
   }
-  if (rolling_back) context.require_reason("roll back orphaned branches");
 
   const Databases databases = open_databases(context, flags);
-  std::optional<OutcomeRouter> router = offline ? std::nullopt : connect_to_clusters(context, rolling_back);
+  std::optional<OutcomeRouter> router = offline ? std::nullopt : connect_to_clusters(context);
   OutcomeRouter* const clusters = router ? &*router : nullptr;
 
   const std::uint64_t now_ms = cli::now_ms();
   std::vector<PreparedBranchInfo> orphans = find_orphans(databases, clusters, now_ms);
   const bool is_truncated = report_truncated_tables(context, databases);
   check_withdrawals(context, orphans);
-  if (rolling_back) roll_back_orphans(lost_cluster_id, clusters, orphans, now_ms);
 
   if (context.as_json()) {
     print_json(context, orphans, clusters);
   } else {
     print_text(context, orphans, clusters, now_ms);
-  }
-
-  if (rolling_back) {
-    context.report({fmt::format("rollback of the branches of cluster {} requested by {}: {}", lost_cluster_id,
-                                operator_identity(), context.reason)});
-    const auto remains = [&](const PreparedBranchInfo& orphan) {
-      return orphan.cluster_id == lost_cluster_id && !orphan.rolled_back;
-    };
-    return std::ranges::any_of(orphans, remains) ? Exit::error : Exit::ok;
   }
 
   // Without a cluster, the result is conclusive only if there is no branch or the operator chose --offline.

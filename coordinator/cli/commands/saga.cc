@@ -119,11 +119,12 @@ void add_sagas(CLI::App& app, Context& context) {
 
   add_action("abort", wire::SagaAction::abort,
              "Abort a saga that has not reached its pivot and compensate its steps", "Saga aborted.");
-  add_action("force", wire::SagaAction::force, "Terminate a saga without compensation", "Saga terminated.");
+  add_action("force", wire::SagaAction::force,
+             "Terminate a saga without compensation; the effects of its steps remain", "Saga terminated.");
 
-  CLI::App* skip_command =
-      add_action("skip", wire::SagaAction::skip, "Mark a step as completed after performing it manually",
-                 "Step skipped.");
+  CLI::App* skip_command = add_action(
+      "skip", wire::SagaAction::skip,
+      "Mark a step as completed; pause the saga before you perform the step manually", "Step skipped.");
   skip_command->add_option("step", flags->step, "Step name")->required()->option_text("STEP");
   skip_command->add_option("--step-output", flags->output, "JSON output of the step, for use by later steps");
   skip_command->add_flag("--compensated", flags->compensated,

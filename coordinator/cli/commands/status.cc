@@ -1,4 +1,5 @@
 // vow status
+#include <algorithm>
 #include <sstream>
 
 #include <fmt/ostream.h>
@@ -7,6 +8,7 @@
 #include "coordinator/cli/commands/commands.h"
 #include "coordinator/cli/commands/flags.h"
 #include "coordinator/cli/format/table.h"
+#include "coordinator/cli/format/time.h"
 
 namespace vow::cli {
 namespace {
@@ -31,8 +33,35 @@ void print_outbox_summary(std::ostream& out, const wire::OutboxInfo& outbox) {
   fmt::print(out, ". Relay: {}.\n", outbox.relay.empty() ? std::string("none") : sanitize(outbox.relay));
 }
 
+// Adds the failed readiness checks of the followers. The leader sees that they lag, but not why.
+void add_follower_findings(const Client& client, const std::string& error_prefix,
+                           Reply<wire::Status>& status) {
+  const auto cluster = client.call_leader(error_prefix, calls::show_cluster);
+  for (const wire::MemberInfo& member : cluster->members) {
+    if (member.node == status->node || !member.active) continue;
+    try {
+      const auto own =
+          client.call_nodes({}, error_prefix, calls::show_status, wire::StatusRequest(), member.node);
+      for (const wire::Finding& finding : own->findings) {
+        if (finding.kind == "node_not_ready") status.body.findings.push_back(finding);
+      }
+    } catch (const CommandFailed&) {
+      continue;  // The leader's finding already names the member.
+    }
+  }
+  status.json = parse_json(api::to_json(status.body));
+}
+
+bool reports_lag(const wire::Finding& finding) {
+  return finding.kind == "replication_stalled" || finding.kind == "node_lagging";
+}
+
 Listing show_findings(const Context& context) {
-  const auto status = context.client().call_leader("cannot show the status", calls::show_status);
+  const std::string error_prefix = "cannot show the status";
+  const Client client = context.client();
+  auto status = client.call_leader(error_prefix, calls::show_status);
+  if (std::ranges::any_of(status->findings, reports_lag)) add_follower_findings(client, error_prefix, status);
+
   const bool is_healthy = status->findings.empty() && status->is_leader;
 
   std::ostringstream out;
@@ -46,6 +75,7 @@ Listing show_findings(const Context& context) {
     out << "No leader responded; the state of transactions and participants is unknown.\n";
   }
   for (const wire::OutboxInfo& outbox : status->outboxes) print_outbox_summary(out, outbox);
+  if (status->last_backup_ms != 0) fmt::print(out, "Latest backup: {}.\n", ago(status->last_backup_ms));
   if (status->state_quota_bytes > 0) {
     fmt::print(out, "Memory budget: {} MiB. The state uses {} of its {} MiB ({} %).\n",
                status->memory_budget_bytes >> 20, status->state_bytes >> 20, status->state_quota_bytes >> 20,

@@ -136,7 +136,7 @@ CommandFailed rollback_error(const std::string& error_prefix, const std::string&
   const std::string remedy = "See: vow tx show " + xid;
   if (response.reason == wire::Reason::history_lost) {
     return CommandFailed(
-        {error_prefix, "", "a restore has lost its outcome", "See: vow recover list", "VOW-2117"});
+        {error_prefix, "", "a restore has lost its outcome", "See: vow recover resolve", "VOW-2117"});
   }
 
   switch (response.verdict) {
@@ -247,7 +247,7 @@ void add_transactions(CLI::App& app, Context& context) {
   as_admin_action(rollback_command, context);
 
   CLI::App* resolve_command = with_xid(add_command(
-      "resolve", "Record the outcome of a stuck branch after finishing it manually in its database",
+      "resolve", "Record the outcome of a branch that is lost, or that you have finished in its database",
       "vow tx resolve 0p3k2e00001g8002nq4v6s1f00g000001000000a 2 --committed --reason 'applied manually'",
       resolve_branch));
   resolve_command->add_option("branch", flags->branch, "Branch name or ID, as shown by `vow tx show`")

@@ -143,16 +143,24 @@ std::string step_remedy(const wire::SagaInfo& saga, const wire::StepInfo& step, 
       step.rejected
           ? fmt::format(
                 "\nThe step is retried slowly, with the same idempotency key. If the service has stored the "
-                "rejection, fix its cause and run: vow saga retry {} --new-key --reason ...\n",
+                "rejection, fix its cause, verify that no attempt took effect, and run: vow saga retry {} "
+                "--new-key --reason ...\n",
                 id)
           : fmt::format(
                 "\nThe step is retried automatically. To retry immediately: vow saga retry {} --reason ...\n",
                 id);
-  return fmt::format("{}If {} can never be {}, do it {}", retry, sanitize(step.name),
-                     compensating ? "compensated" : "completed", skip);
+  return fmt::format(
+      "{}If {} can never be {}, pause the saga, and check that no attempt took effect.\n"
+      "Do it {}Then resume the saga.\n",
+      retry, sanitize(step.name), compensating ? "compensated" : "completed", skip);
 }
 
 std::string saga_remedy(const wire::SagaInfo& saga, const std::string& id) {
+  if (saga.suspended) {
+    return "\nThe saga was restored from a backup, and may have run further steps since. After `vow recover "
+           "finish`,\nskip those steps before you resume it, or they may run twice. See "
+           "docs/runbooks/restore.md.\n";
+  }
   if (saga.paused) {
     return fmt::format("\nThe saga is paused. To resume it: vow saga resume {} --reason ...\n", id);
   }

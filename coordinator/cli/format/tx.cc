@@ -20,7 +20,7 @@ std::string format_state(const std::string& state) {
       {"deciding", "all branches have voted; the decision is being replicated"},
       {"committing", "the commit is final; not all branches have confirmed it"},
       {"committed", "final"},
-      {"in_doubt", "it was open in a restored backup; see `vow recover list`"},
+      {"in_doubt", "it was open in a restored backup; see `vow recover resolve`"},
       {"rolling_back", "the rollback is final; not all branches have confirmed it"},
       {"rolled_back", "final"},
       {"nothing_to_commit", "all branches were read-only"},
@@ -101,6 +101,10 @@ std::string transaction_remedy(const wire::TransactionInfo& transaction, const s
   for (const wire::BranchInfo& branch : transaction.branches) {
     if (branch.last_error.empty() || branch.state != "prepared") continue;
 
+    // No command exists for a branch that only a recovery scan has found.
+    if (branch.attempts == 0)
+      return "\nFix the cause of the error. The service retries the branch in each recovery scan.\n";
+
     const bool committed = state == "committing" || state == "committed";
     const char* const changed_row =
         branch.protocol == "at" && !committed
@@ -108,9 +112,10 @@ std::string transaction_remedy(const wire::TransactionInfo& transaction, const s
             : "";
     return fmt::format(
         "{3}\nThe branch is retried automatically. To retry immediately: vow tx retry {0} --reason ...\n"
-        "If it can never succeed, finish it manually in its database, then run:\n"
+        "If it can never succeed, {4} manually in its database. Once it is no longer prepared there, run:\n"
         "  vow tx resolve {0} {1} {2} --reason ...\n",
-        xid, branch.branch, committed ? "--committed" : "--rolled-back", changed_row);
+        xid, branch.branch, committed ? "--committed" : "--rolled-back", changed_row,
+        committed ? "commit it" : "roll it back");
   }
   return {};
 }

@@ -36,19 +36,18 @@ std::optional<Violation> check_prepared(const DatabaseSnapshot& snapshot, const 
     violation.message =
         fmt::format("prepared by cluster {}, which is not the audited cluster", xid->cluster_id);
     violation.remedy =
-        "audit that cluster with --endpoints; "
-        "if it is permanently lost, see `vow doctor --orphans --cluster-id`";
+        "never finish it manually; audit that cluster with --endpoints, or if it is permanently lost, "
+        "restore it (with --empty if there is no backup) and run `vow recover resolve`";
     return violation;
   }
   if (outcome == Outcome::history_lost) {
     violation.message = "still prepared, and a restore has lost the history of its transaction";
-    violation.remedy = "resolve it with `vow recover`";
+    violation.remedy = "run `vow recover resolve`";
     return violation;
   }
   if (outcome == Outcome::transaction_committed) {
     violation.message = "still prepared, but the transaction committed and its decision was compacted";
-    violation.remedy =
-        "compare with the other databases and finish the branch manually (vow explain VOW-2113)";
+    violation.remedy = "follow `vow explain VOW-2113`";
     return violation;
   }
 

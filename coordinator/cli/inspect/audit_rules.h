@@ -6,7 +6,7 @@
 //    prepared                         committed, rolled back   orphan; partial_commit if another committed
 //    undo record                      committed                consistent; the client deletes it later
 //    prepared                         history lost             orphan
-//    finished record                  history lost             counted, but cannot be checked
+//    finished record                  history lost             counted; see restores.h
 //    prepared, past its deadline      of another cluster       orphan
 //    committed record                 open, rolled back        outcome_mismatch
 //    cancelled record                 committed                outcome_mismatch

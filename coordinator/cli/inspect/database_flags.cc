@@ -80,7 +80,8 @@ void limit_connect_time(const Context& context, DatabaseUrl& url) {
 
 Databases open_databases(const Context& context, const DatabaseFlags& flags) {
   Databases databases;
-  for (const NamedDatabase& named : parse_databases(context, flags)) {
+  for (NamedDatabase& named : parse_databases(context, flags)) {
+    limit_connect_time(context, named.url);
     databases.push_back(participant_database(named.url));
     for (const std::string& resource_name : named.resources) databases.back()->add_resource(resource_name);
   }

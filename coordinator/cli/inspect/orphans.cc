@@ -83,7 +83,6 @@ std::string manual_statement(const PreparedBranchInfo& orphan) {
 }
 
 std::string status_text(const PreparedBranchInfo& orphan) {
-  if (!orphan.rollback_result.empty()) return orphan.rollback_result;
   if (!orphan.outcome) return "outcome not queried";
 
   const std::string owner = fmt::format("belongs to cluster {}", orphan.cluster_id);
@@ -91,56 +90,19 @@ std::string status_text(const PreparedBranchInfo& orphan) {
     case Outcome::open:
       return "in flight: not decided yet";
     case Outcome::wrong_cluster:
-      return orphan.is_orphaned ? owner + ": orphaned" : owner;
+      return orphan.is_orphaned ? owner + ": orphaned (VOW-2010)" : owner;
     case Outcome::transaction_committed:
       if (is_seata_branch(orphan.branch.id)) {
         return "transaction committed, but the branch may be withdrawn (docs/runbooks/seata.md)";
       }
       return "transaction committed, but its list of branches was compacted (VOW-2113)";
     case Outcome::history_lost:
-      return "in doubt: see `vow recover list` (VOW-2117)";
+      return "in doubt: see `vow recover resolve` (VOW-2117)";
     case Outcome::unknown:
     case Outcome::undetermined:
       return "outcome unknown (VOW-2004)";
     default:
       return fmt::format("{}: {}", name(*orphan.outcome), orphan.is_orphaned ? "orphaned" : "finishing");
-  }
-}
-
-void roll_back_orphans(std::uint32_t lost_cluster_id, const OutcomeRouter* clusters,
-                       std::vector<PreparedBranchInfo>& orphans, std::uint64_t now_ms) {
-  // Reject the request unless the cluster is gone. A running cluster may have committed these transactions,
-  // and a rollback of their branches would break atomicity.
-  if (clusters != nullptr && clusters->is_running(lost_cluster_id)) {
-    throw CommandFailed(
-        {fmt::format("cannot roll back the branches of cluster {}", lost_cluster_id), "--cluster-id",
-         "that cluster is running and decides its own transactions",
-         "Start a process that serves the resource to finish the branches. See `vow participants`.",
-         "VOW-4006"});
-  }
-  if (clusters != nullptr && clusters->is_partial()) {
-    throw CommandFailed({fmt::format("cannot roll back the branches of cluster {}", lost_cluster_id),
-                         "--cluster-id", "a cluster in the endpoints did not respond, and may be that one",
-                         "If it is permanently lost, remove it from the endpoints.", "VOW-4006"});
-  }
-
-  // Roll back the cluster's prepared branches that are past their deadline. A failure affects only its
-  // branch.
-  for (PreparedBranchInfo& orphan : orphans) {
-    if (orphan.cluster_id != lost_cluster_id) continue;
-    if (orphan.branch.is_record) {
-      orphan.rollback_result = "skipped: only the application can cancel it (" + orphan.branch.mode + ")";
-    } else if (orphan.deadline_ms >= now_ms) {
-      orphan.rollback_result = "skipped: the deadline has not passed";
-    } else {
-      try {
-        orphan.database->roll_back(orphan.branch.id);
-        orphan.rollback_result = "rolled back";
-        orphan.rolled_back = true;
-      } catch (const std::exception& exception) {
-        orphan.rollback_result = "rollback failed: " + error_message(exception);
-      }
-    }
   }
 }
 

@@ -1,8 +1,7 @@
-// Finds branches that Vow has prepared in participant databases, and rolls back those of a lost cluster.
+// Finds the branches that Vow has prepared in participant databases, with their clusters and outcomes.
 //
-// An xid identifies its cluster. Branches of a connected cluster are never modified, because its
-// participants eventually finish them. Branches of another cluster are rolled back only if the operator names
-// that cluster and gives a reason: it may still be running elsewhere and may have decided to commit.
+// It never finishes a branch. The outcome depends on all databases of the transaction, so the branches of a
+// lost cluster need a restore and `vow recover resolve`.
 #pragma once
 
 #include <cstdint>
@@ -25,9 +24,6 @@ struct PreparedBranchInfo {
   // True if the outcome is final and the branch was prepared over a minute ago, or if the branch belongs to
   // an unlisted cluster and its deadline has passed.
   bool is_orphaned = false;
-  // Description of the rollback attempt, if there was one.
-  std::string rollback_result{};
-  bool rolled_back = false;
 };
 
 // Returns all prepared branches without duplicates. `clusters` is null if there is no cluster to query.
@@ -41,10 +37,5 @@ struct PreparedBranchInfo {
 [[nodiscard]] std::string manual_statement(const PreparedBranchInfo& orphan);
 // Returns the text of the STATUS column.
 [[nodiscard]] std::string status_text(const PreparedBranchInfo& orphan);
-
-// Rolls back the expired branches of cluster `lost_cluster_id` and records the result in each. `clusters` is
-// null with --offline. Throws CommandFailed if one of them is, or may be, the cluster declared lost.
-void roll_back_orphans(std::uint32_t lost_cluster_id, const OutcomeRouter* clusters,
-                       std::vector<PreparedBranchInfo>& orphans, std::uint64_t now_ms);
 
 }  // namespace vow::cli

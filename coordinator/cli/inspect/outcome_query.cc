@@ -22,6 +22,14 @@ constexpr milliseconds call_timeout{5'000};
 constexpr milliseconds retry_interval{100};
 constexpr std::size_t max_batch_size = 1'000;  // per call
 
+CommandFailed access_denied(const Endpoint& node, const std::string& cause, std::string code) {
+  return CommandFailed({"cannot query transaction outcomes", to_string(node), sanitize(cause),
+                        "Use credentials with any role, such as viewer. The grant needs no names.",
+                        std::move(code)});
+}
+
+}  // namespace
+
 Outcome to_outcome(const wire::TransactionResponse& response) {
   switch (response.verdict) {
     case wire::Verdict::committed:
@@ -43,15 +51,6 @@ Outcome to_outcome(const wire::TransactionResponse& response) {
       return Outcome::undetermined;
   }
 }
-
-// Only the response to `open_session` contains the cluster ID, so the viewer role is not sufficient.
-CommandFailed access_denied(const Endpoint& node, const std::string& cause, std::string code) {
-  return CommandFailed({"cannot query transaction outcomes", to_string(node), sanitize(cause),
-                        "Use credentials with the role participant or initiator. The grant needs no names.",
-                        std::move(code)});
-}
-
-}  // namespace
 
 const char* name(Outcome outcome) {
   switch (outcome) {
@@ -84,30 +83,28 @@ bool OutcomeQuerier::try_leader(const Endpoint& endpoint, std::string& hint) {
   rpc::Channel channel(loop, credentials_.channel_to(endpoint));
   rpc::Client client(channel);
 
-  // Open a session to test for leadership, because only the leader opens one.
-  wire::OpenSessionRequest request;
-  request.process = "vow";
-  const auto opened = client.open_session(request, call_timeout);
-  if (!opened) {
-    last_error_ = fmt::format("{}: {}", to_string(endpoint), sanitize(opened.error().message()));
-    const wire::Error* const rejection = opened.error().server_error();
+  const auto cluster = client.show_cluster({}, call_timeout);
+  if (!cluster) {
+    last_error_ = fmt::format("{}: {}", to_string(endpoint), sanitize(cluster.error().message()));
+    const wire::Error* const rejection = cluster.error().server_error();
     if (rejection == nullptr) return false;
     if (rejection->code == wire::ErrorCode::unauthenticated ||
         rejection->code == wire::ErrorCode::forbidden) {
       throw access_denied(endpoint, rejection->message,
                           std::string(find_explanation(to_string(rejection->code))->code));
     }
-    hint = rejection->leader;
+    return false;
+  }
+
+  if (!cluster->is_leader) {
+    last_error_ = fmt::format("{}: this node is not the leader", to_string(endpoint));
+    const auto leader = std::ranges::find(cluster->members, cluster->leader, &wire::MemberInfo::node);
+    if (leader != cluster->members.end()) hint = leader->client;
     return false;
   }
 
   leader_ = endpoint;
-  cluster_id_ = static_cast<std::uint32_t>(opened->cluster_id);
-
-  // Close the session. This is best effort: if the request fails, the session expires.
-  wire::CloseSessionRequest close_request;
-  close_request.session = opened->session;
-  (void)client.close_session(close_request, call_timeout);
+  cluster_id_ = static_cast<std::uint32_t>(cluster->cluster_id);
   return true;
 }
 

@@ -12,6 +12,7 @@
 #include "common/base/endpoint.h"
 #include "common/rpc/credentials.h"
 #include "coordinator/cli/errors/error.h"
+#include "thrift/gen/client/client_types.h"
 
 #include "vow/branch.h"
 
@@ -30,6 +31,7 @@ enum class Outcome : std::uint8_t {
   undetermined,  // no leader responded in time
 };
 [[nodiscard]] const char* name(Outcome outcome);
+[[nodiscard]] Outcome to_outcome(const wire::TransactionResponse& response);
 
 class OutcomeQuerier {
  public:

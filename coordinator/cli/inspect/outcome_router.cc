@@ -73,8 +73,12 @@ std::optional<std::uint32_t> OutcomeRouter::selected_id() const {
   return is_narrowed_ ? clusters_.front().id : std::nullopt;
 }
 
-bool OutcomeRouter::is_running(std::uint32_t cluster_id) const {
-  return std::ranges::any_of(clusters_, [&](const Cluster& cluster) { return cluster.id == cluster_id; });
+std::vector<std::pair<std::uint32_t, Context>> OutcomeRouter::responding() const {
+  std::vector<std::pair<std::uint32_t, Context>> result;
+  for (const Cluster& cluster : clusters_) {
+    if (cluster.querier) result.emplace_back(cluster.id.value(), cluster.context);
+  }
+  return result;
 }
 
 bool OutcomeRouter::is_partial() const {

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "coordinator/cli/client/context.h"
@@ -27,7 +28,8 @@ class OutcomeRouter {
   [[nodiscard]] bool is_selected(const preparation& id) const;
   // Returns the ID of the cluster in --cluster, if any.
   [[nodiscard]] std::optional<std::uint32_t> selected_id() const;
-  [[nodiscard]] bool is_running(std::uint32_t cluster_id) const;
+  // Returns the IDs and the contexts of the clusters that have responded.
+  [[nodiscard]] std::vector<std::pair<std::uint32_t, Context>> responding() const;
   [[nodiscard]] bool is_partial() const;
   [[nodiscard]] bool has_several() const { return clusters_.size() > 1; }
   // Returns the ID of the cluster, or null if there are several.

@@ -1,9 +1,12 @@
 #include "coordinator/cli/inspect/participant_database.h"
 
+#include <algorithm>
+#include <stdexcept>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "common/types/xid.h"
 #include "coordinator/cli/inspect/seata_branches.h"
 #include "participant-sdk/cpp/databases/sql/branch_table.h"
 #include "participant-sdk/cpp/databases/sql/session.h"
@@ -48,8 +51,11 @@ class ServerDatabase final : public ParticipantDatabase {
     if (has_branch_table()) rows = adapter_->records()->list(max_listed_branches, std::nullopt);
     if (rows.size() >= max_listed_branches) truncated_tables_.emplace("vow_branch");
     for (auto& row : rows) {
-      branches.push_back(
-          {.id = std::move(row.id), .mode = std::move(row.kind), .age = row.age, .is_record = true});
+      branches.push_back({.id = std::move(row.id),
+                          .mode = std::move(row.kind),
+                          .age = row.age,
+                          .is_record = true,
+                          .is_attempting = row.state == record::state::attempting});
     }
 
     for (auto& branch : prepared_seata_branches(connection(), kind(), truncated_tables_)) {
@@ -69,6 +75,10 @@ class ServerDatabase final : public ParticipantDatabase {
     return branches;
   }
 
+  bool has_table(const std::string& table) override {
+    return !query(fmt::format("select count(*) from {} where 1 = 0", table)).rows.empty();
+  }
+
   sql::query_result query(const std::string& statement) override {
     try {
       return connection().run(statement);
@@ -80,30 +90,76 @@ class ServerDatabase final : public ParticipantDatabase {
   }
 
   std::uint64_t execute(const std::string& statement) override {
-    sql::connection& conn = connection();
-    const std::uint64_t changed = conn.run(statement).affected_rows;
-    if (kind() == DatabaseUrl::Kind::mysql) conn.run("COMMIT");  // the server may have autocommit off
-    return changed;
+    return connection().run(statement).affected_rows;
   }
 
   // Locks cannot leak here: they are released with their session or prepared transaction.
   std::vector<std::string> leaked_locks() override { return {}; }
 
-  void roll_back(const preparation& id) override {
-    if (is_seata_branch(id)) {
-      connection().run(seata_xa_statement(kind(), id, /*commit=*/false));
-    } else {
-      adapter_->finish_listed(id, /*is_commit=*/false);
+  void confirm_primary(std::chrono::milliseconds timeout) override {
+    // MySQL's administrators can write even to a read-only replica.
+    const char* const is_replica =
+        kind() == DatabaseUrl::Kind::postgres ? "select pg_is_in_recovery()" : "SELECT @@global.read_only";
+    if (sql::is_true(query(is_replica).rows.at(0).at(0))) throw std::runtime_error("it is read-only");
+
+    // A database of Seata's clients has neither table. Missing rows prove nothing there anyway.
+    for (const char* const table : {"vow_xa", "vow_branch"}) {
+      if (has_table(table)) return write_temporary_row(table, timeout);
     }
   }
 
  private:
+  // Inserts and deletes a row in one transaction, whose commit waits for the synchronous standbys. The row
+  // belongs to no transaction, so unlike a probe it cannot affect a branch.
+  void write_temporary_row(std::string_view table, std::chrono::milliseconds timeout) {
+    const std::string xid = txn::to_string(txn::Xid());
+    const bool is_marker = table == "vow_xa";
+    const std::string row =
+        is_marker
+            ? fmt::format("(scope, deadline, xid, branch, nonce, probes) values (0, 0, '{}', 'write', 0, 0)",
+                          xid)
+            : fmt::format(
+                  "(xid, branch, nonce, kind, action, state, created_at, deadline) "
+                  "values ('{}', 'write', 0, 'id', '', 'permanent', 0, 0)",
+                  xid);
+    const char* const marker_key = is_marker ? "scope = 0 and deadline = 0 and " : "";
+    const bool is_postgres = kind() == DatabaseUrl::Kind::postgres;
+
+    sql::connection& conn = connection();
+    session_->set_deadline(std::chrono::steady_clock::now() + timeout);
+    std::string notices;
+    try {
+      conn.run(is_postgres
+                   ? "begin; set local synchronous_commit = on; set local client_min_messages = warning"
+                   : "BEGIN");
+      conn.run(fmt::format("insert into {} {}", table, row));
+      conn.run(fmt::format("delete from {} where {}xid = '{}' and branch = 'write'", table, marker_key, xid));
+      if (is_postgres) {
+        conn.run_with_notices("commit", notices);
+      } else {
+        conn.run("COMMIT");
+      }
+    } catch (const sql::failure& cause) {
+      const bool has_timed_out = session_->has_timed_out();
+      session_.reset();  // ends the transaction
+      throw std::runtime_error(has_timed_out ? "the commit did not return" : sql::trimmed(cause.what()));
+    }
+    session_->clear_deadline();
+
+    // PostgreSQL reports success with a warning if the wait is cancelled.
+    if (notices.find("SyncRepWaitForLSN") != std::string::npos) {
+      throw std::runtime_error("the wait for a synchronous standby was cancelled");
+    }
+  }
+
   // Returns a connection that works for the next minute. Listings can take longer than the adapter's timeout.
   [[nodiscard]] sql::connection& connection() {
     if (session_) session_->clear_deadline();
     if (!session_ || !session_->is_reusable()) {
       session_.emplace(watchdog_.connect(connect_), watchdog_, sql::Role::control,
                        std::chrono::milliseconds(0));
+      // Otherwise all queries would read from the snapshot of the first.
+      if (kind() == DatabaseUrl::Kind::mysql) session_->run("SET SESSION autocommit = 1");
     }
     session_->set_deadline(std::chrono::steady_clock::now() + std::chrono::minutes(1));
     return session_->driver();
@@ -126,6 +182,21 @@ std::vector<FinishedBranch> to_finished(std::vector<record::store::row_summary> 
   std::vector<FinishedBranch> branches;
   for (auto& row : rows) {
     branches.push_back({std::move(row.id), std::move(row.kind), row.state == record::state::committed});
+  }
+  return branches;
+}
+
+std::vector<FinishedBranch> look_up_finished(ParticipantDatabase& database,
+                                             const std::vector<std::string>& xids) {
+  constexpr std::ptrdiff_t xids_per_query = 500;
+  std::vector<FinishedBranch> branches;
+  for (auto next = xids.begin(); next != xids.end();) {
+    const auto last = next + std::min(xids_per_query, xids.end() - next);
+    FinishedQuery query{.limit = max_listed_branches};
+    query.xids.assign(next, last);
+    next = last;
+
+    for (FinishedBranch& row : database.finished(query)) branches.push_back(std::move(row));
   }
   return branches;
 }

@@ -1,4 +1,4 @@
-// Interface to a participant's database for `vow doctor`, `vow audit` and `vow outbox`. It needs no client or
+// Interface to a participant's database for `vow doctor`, `vow audit`, `vow recover` and `vow outbox`. It needs no client or
 // coordinator session, and holds no locks between calls.
 #pragma once
 
@@ -27,6 +27,7 @@ struct PreparedBranch {
   std::string mode;                                // xa, tcc, hooks, at
   std::optional<std::chrono::milliseconds> age{};  // unset if the database does not report it
   bool is_record = false;                          // a row that only the application can finish
+  bool is_attempting = false;  // a row whose prepare hook has not returned, so it has never voted
 
   // Returns true for an AT branch. Its changes are already committed locally, so a commit leaves no work.
   [[nodiscard]] bool is_undo_record() const { return mode == "at"; }
@@ -68,14 +69,16 @@ class ParticipantDatabase {
   virtual std::vector<PreparedBranch> prepared() = 0;
   // Returns finished branches or saga steps, newest first. A cancelled step was refused or compensated.
   virtual std::vector<FinishedBranch> finished(const FinishedQuery& query) = 0;
+  virtual bool has_table(const std::string& table) = 0;
   // Runs a query on one of Vow's tables. A missing table has no rows.
   virtual sql::query_result query(const std::string& statement) = 0;
   // Runs and commits a statement that changes one of Vow's tables. Returns the number of changed rows.
   virtual std::uint64_t execute(const std::string& statement) = 0;
   // Describes locks of Vow that belong to no prepared branch.
   virtual std::vector<std::string> leaked_locks() = 0;
-  // Rolls back a prepared branch that is not a row.
-  virtual void roll_back(const preparation& id) = 0;
+  // Throws unless the connection of finished() and query() leads to a primary that acknowledges a write within
+  // `timeout`. A replica or a former primary, which may lack rows, cannot. The write leaves no row.
+  virtual void confirm_primary(std::chrono::milliseconds timeout) = 0;
 
   // Returns the tables of which prepared() has read only max_listed_branches rows.
   [[nodiscard]] const std::set<std::string>& truncated_tables() const { return truncated_tables_; }
@@ -88,6 +91,10 @@ class ParticipantDatabase {
   const std::string redacted_url_;
   std::vector<std::string> resources_;
 };
+
+// Returns all finished branches of these transactions, however many newer rows the database has.
+[[nodiscard]] std::vector<FinishedBranch> look_up_finished(ParticipantDatabase& database,
+                                                           const std::vector<std::string>& xids);
 
 // Creates the database object without connecting.
 [[nodiscard]] std::unique_ptr<ParticipantDatabase> participant_database(const DatabaseUrl& url);

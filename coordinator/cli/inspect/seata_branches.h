@@ -24,6 +24,8 @@
 namespace vow::cli {
 
 [[nodiscard]] inline bool is_seata_branch(const preparation& id) { return id.nonce == 0; }
+// Returns true for the name of a database that only Seata's clients use, and that has none of Vow's tables.
+[[nodiscard]] inline bool is_seata_resource(const std::string& name) { return name.starts_with("jdbc:"); }
 // Returns "<xid>-<branch id>" for a Seata branch, as its client logs it, and otherwise the prepared name.
 [[nodiscard]] std::string branch_label(const preparation& id);
 

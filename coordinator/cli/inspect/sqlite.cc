@@ -63,7 +63,8 @@ class SqliteDatabase final : public ParticipantDatabase {
   std::vector<PreparedBranch> prepared() override {
     std::vector<PreparedBranch> branches;
     for (auto& row : sqlite::records::list(open_read_only().get(), /*finished=*/false, max_listed_branches)) {
-      branches.push_back({std::move(row.id), row.kind, row.age, row.kind != "xa"});
+      branches.push_back(
+          {std::move(row.id), row.kind, row.age, row.kind != "xa", row.state == record::state::attempting});
     }
     if (branches.size() >= max_listed_branches) truncated_tables_.emplace("vow_branch");
     return branches;
@@ -74,6 +75,10 @@ class SqliteDatabase final : public ParticipantDatabase {
         sql::xid_condition(query) + (query.saga_steps ? " and kind = 'step'" : " and kind <> 'step'");
     return to_finished(
         sqlite::records::list(open_read_only().get(), /*finished=*/true, query.limit, condition));
+  }
+
+  bool has_table(const std::string& table) override {
+    return !query("select count(*) from " + table + " where 1 = 0").rows.empty();
   }
 
   sql::query_result query(const std::string& statement) override {
@@ -111,11 +116,8 @@ class SqliteDatabase final : public ParticipantDatabase {
             " guard triggers (vow_guard_...) block all writes because table vow_branch is missing"};
   }
 
-  void roll_back(const preparation& id) override {
-    (void)open_read_only();  // throws if the file is missing; the next line would create it
-    sqlite::Database db(path_);
-    sqlite::rollback_prepared(db, id);
-  }
+  // A file has no replicas, and only its service may write to it.
+  void confirm_primary(std::chrono::milliseconds /*timeout*/) override {}
 
  private:
   [[nodiscard]] Connection open_read_only() const { return Connection(path_, SQLITE_OPEN_READONLY); }

@@ -157,11 +157,22 @@ std::string message_id_condition(const ParticipantDatabase& target, const std::s
   return fmt::format("id = x'{}'", digits);
 }
 
+// Throws if the relay holds the message only until its transaction has finished. That transaction has committed,
+// so dropping the message would discard a part of it.
+void reject_if_awaiting_branches(const OutboxEntry& entry) {
+  if (!entry.problem || !entry.problem->starts_with("waiting for the branches of transaction ")) return;
+  throw CommandFailed({fmt::format("cannot drop message {}", vow::quoted(entry.id)), "",
+                       "it is valid, and only waits for the other branches of its transaction",
+                       fmt::format("Find the unfinished branch with `vow tx show {}`.", sanitize(entry.xid)),
+                       "VOW-4046"});
+}
+
 // Returns the deleted row, or nothing if the outbox does not have the message.
 std::optional<OutboxEntry> delete_outbox_row(ParticipantDatabase& target, const std::string& id) {
   const std::string has_id = message_id_condition(target, id);
   const std::vector<OutboxEntry> found = read_outbox_rows(target, has_id, 1);
   if (found.empty()) return std::nullopt;
+  reject_if_awaiting_branches(found.front());
 
   // Delete by the primary key: on InnoDB, a scan would wait for the rows of prepared branches. The ID stays in the
   // condition, because a failover can reuse the number.

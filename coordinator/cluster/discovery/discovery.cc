@@ -82,7 +82,10 @@ DiscoveryStep Discovery::bootstrap() const {
                     *occupied_standbys_.begin())};
   }
   if (mode_ == BootstrapMode::manual) {
-    return KeepPolling{"`vow cluster init`, because cluster.bootstrap is manual"};
+    return KeepPolling{
+        "`vow cluster init`, because cluster.bootstrap is manual. Run it only for a new installation; if "
+        "these nodes have lost a cluster, use `vow backup restore`, with --empty if there is no backup "
+        "(docs/runbooks/restore.md)"};
   }
   return InitCluster{.cluster = new_cluster()};
 }
@@ -140,7 +143,8 @@ std::optional<DiscoveryStep> Discovery::join_formed() const {
     if (cluster.identity != first_cluster->identity) {
       return AbortDiscovery{fmt::format(
           "{} belongs to cluster {} (incarnation {}) and {} to cluster {} (incarnation {}); remove the "
-          "members of the wrong cluster from cluster.initial, or give them empty data directories",
+          "members of the wrong cluster from cluster.initial, or move their data directories away and keep "
+          "them",
           *first_address, first_cluster->identity.cluster_id, first_cluster->identity.incarnation, address,
           cluster.identity.cluster_id, cluster.identity.incarnation)};
     }
@@ -186,7 +190,7 @@ std::optional<std::string> Discovery::find_conflict() const {
     }
     if (!is_new || (response.node == self_ && response.process_id != process_)) {
       return fmt::format(
-          "{} and {} have the same node id ({}) because a data directory was copied; give one of them an "
+          "{} and {} have the same node id ({}) because a data directory was copied; give the copy an "
           "empty data directory",
           is_new ? "this node" : *other->second, address, response.node.value());
     }

@@ -24,6 +24,10 @@ PeerLinks::~PeerLinks() {
 }
 
 void PeerLinks::send(node::PeerMessage message) {
+  // A restore removes all old members at once. If they still voted for each other, they would go on deciding
+  // transactions beside the restored cluster.
+  if (is_removed_) return;
+
   const std::lock_guard lock(mutex_);
   const auto found = peers_.find(node::receiver(message));
   if (found == peers_.end()) return;  // removed or not yet known; Raft retries
@@ -175,7 +179,8 @@ void PeerLinks::on_response(NodeId node, const std::string& address,
   if (response.verdict == Verdict::removed && !is_removed_.exchange(true)) {
     options_.alarm(
         fmt::format("this node ({}) was removed from the cluster. It stays unready and keeps its data. To "
-                    "rejoin, delete its data directory and restart it (`vow explain VOW-1016`)",
+                    "rejoin, check that the cluster has a leader, then delete its data directory and restart "
+                    "it (`vow explain VOW-1016`)",
                     options_.self.value()));
   }
   if (responder != node || response.verdict == Verdict::wrong_cluster) return;  // a different node responded

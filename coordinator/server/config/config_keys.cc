@@ -234,6 +234,10 @@ const Key keys[] = {
     {"history.retention", Kind::duration, "720h", "Retention period of history entries",
      [](C& c) -> Target { return &c.history.retention_ms; }, minute, 100'000 * hour},
 
+    {"backup.max_age", Kind::duration, "0s",
+     "Time without a successful `vow backup save` after which the cluster reports a finding; 0s disables it",
+     [](C& c) -> Target { return &c.backup.max_age_ms; }, 0, 100'000 * hour},
+
     {"auth.admins", Kind::string, "",
      "Comma-separated names of the client certificates that have the admin role without a grant",
      [](C& c) -> Target { return &c.auth.admins; }},

@@ -88,7 +88,7 @@ std::optional<std::string> check_skip_action(const sagas::SagaId& id, const saga
   if (const auto& transaction = saga.steps()[action.step].transaction) {
     return fmt::format(
         "step {} is a committed transaction with unconfirmed branches; "
-        "`vow tx show {}` lists them, and `vow tx resolve` resolves one manually",
+        "`vow tx show {}` lists them and their errors, and the step completes when they have committed",
         step, to_string(transaction->xid));
   }
 
@@ -96,8 +96,8 @@ std::optional<std::string> check_skip_action(const sagas::SagaId& id, const saga
   const bool is_aborted = saga.state() == sagas::State::compensating;
   if (is_aborted && !action.compensation) {
     return fmt::format(
-        "saga {} is aborted, so step {} must be compensated; compensate it manually, "
-        "then skip it with --compensated",
+        "saga {} is aborted, so step {} must be compensated; if you have compensated it manually, "
+        "skip it with --compensated",
         to_string(id), step);
   }
   if (action.compensation && !is_aborted) {

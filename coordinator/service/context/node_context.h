@@ -51,6 +51,7 @@ struct NodeContext {
   HistorySink* history = &HistorySink::none();
   std::shared_ptr<CallBudget> call_budget;
   std::size_t state_quota_bytes = 0;
+  std::uint64_t max_backup_age_ms = 0;     // 0 if backups are not monitored
   std::atomic<std::size_t> heap_bytes{0};  // measured by another thread; 0 if there is none
   txn::ClockTime now;
   ExpiryClock expiry_clock;

@@ -47,6 +47,11 @@ class Replica final : public node::StateMachine {
 
   // See Machine::restore_from_backup(). Must be called before bootstrap.
   void restore_from_backup(const machine::Restore& restore) { machine_.restore_from_backup(restore); }
+  // See Machine::substitute_for_backup().
+  void substitute_for_backup(std::uint32_t cluster_id, std::uint64_t now_ms,
+                             const machine::DeclareMembers& declared) {
+    machine_.substitute_for_backup(cluster_id, now_ms, declared);
+  }
 
   std::string apply(storage::LogPosition position, std::string_view bytes) override;
   void applied_to(storage::LogPosition position) override;

@@ -111,7 +111,7 @@ class Leader {
   MembershipService membership_;
   AdminService admin_;
   AccessService access_;
-  RestoreService restore_{context_, router_};
+  RestoreService restore_{context_, router_, sessions_.scan_reports()};
 };
 
 }  // namespace vow::services

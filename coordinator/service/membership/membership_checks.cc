@@ -54,8 +54,8 @@ Check check_member(const NodeContext& local) {
   // A removed node may still have a configuration that lists it.
   if (knows_of_removal(local)) {
     return failed(
-        "was removed from the cluster; to rejoin, delete its data directory or volume and restart it "
-        "(`vow explain VOW-1016`)");
+        "was removed from the cluster; to rejoin, check that the cluster has a leader, then delete its data "
+        "directory or volume and restart it (`vow explain VOW-1016`)");
   }
 
   const raft::Configuration& configuration = local.node->raft().configuration();

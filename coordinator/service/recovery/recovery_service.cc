@@ -30,7 +30,7 @@ std::string describe_operator_cause(const Ruling& ruling) {
                        ruling.xid.cluster_id);
   }
   if (ruling.outcome.reason == txn::Reason::history_lost)
-    return "a restore has lost its outcome (history_lost); resolve it with `vow recover`";
+    return "a restore has lost its outcome (history_lost); run `vow recover resolve`";
   return fmt::format("its outcome is no longer known ({})", ruling.stuck->reason);
 }
 

@@ -14,8 +14,17 @@ void add_stuck_branches(ScanReport::Groups& groups, const std::vector<wire::Foun
     StuckBranches& group = groups[*rulings[i].stuck];
     ++group.count;
 
+    const bool needs_operator = rulings[i].stuck->kind == StuckCause::Kind::needs_operator;
+    if (!needs_operator && group.listed.size() < StuckBranches::max_listed) {
+      if (const auto parsed = txn::parse_prepared_name(branches[i].name)) group.listed.push_back(*parsed);
+    }
+
     const bool is_oldest = group.count == 1 || rulings[i].age_ms > group.age_ms(now_ms);
-    if (is_oldest) group = {group.count, branches[i].name, branches[i].error, rulings[i], now_ms};
+    if (!is_oldest) continue;
+    group.name = branches[i].name;
+    group.error = branches[i].error;
+    group.ruling = rulings[i];
+    group.seen_at_ms = now_ms;
   }
 }
 
@@ -167,6 +176,22 @@ void ScanReports::sweep(std::uint64_t now_ms, const std::function<bool(const std
 const ScanReport* ScanReports::find(const std::string& resource) const {
   const auto it = reports_.find(resource);
   return it == reports_.end() ? nullptr : &it->second;
+}
+
+std::vector<ReportedBranch> ScanReports::find_branches(const txn::Xid& xid) const {
+  std::vector<ReportedBranch> found;
+  for (const auto& [resource, report] : reports_) {
+    for (const auto& [cause, group] : report.stuck) {
+      if (cause.kind == StuckCause::Kind::needs_operator) continue;
+
+      const auto oldest = group.ruling.xid == xid ? txn::parse_prepared_name(group.name) : std::nullopt;
+      if (oldest) found.push_back({resource, report, group, oldest->preparation, /*is_oldest=*/true});
+      for (const txn::PreparedName& listed : group.listed) {
+        if (listed.xid == xid) found.push_back({resource, report, group, listed.preparation});
+      }
+    }
+  }
+  return found;
 }
 
 std::vector<std::pair<const std::string*, const ScanReport*>> ScanReports::worst(std::size_t limit,

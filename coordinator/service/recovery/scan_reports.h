@@ -1,9 +1,9 @@
 // The leader's summary of the latest recovery scan of each resource, from which findings and metrics are
 // derived. Pure.
 //
-// A report has a fixed size: a count and the oldest branch for each cause. Only a complete scan, whose pages
-// one process has sent in order, can lower a count or clear an error. Silence, a failed scan and a partial
-// scan never do.
+// A report has a bounded size: a count, the oldest branch and a few more names for each cause. Only a complete
+// scan, whose pages one process has sent in order, can lower a count or clear an error. Silence, a failed scan
+// and a partial scan never do.
 #pragma once
 
 #include <cstddef>
@@ -15,14 +15,19 @@
 #include <utility>
 #include <vector>
 
+#include "common/types/prepared_name.h"
 #include "coordinator/service/quota/ledger.h"
 #include "coordinator/service/recovery/rules.h"
 
 namespace vow::services {
 
-// The branches of a resource that are stuck for the same cause. The other members describe the oldest one.
+// The branches of a resource that are stuck for the same cause.
 struct StuckBranches {
+  static constexpr std::size_t max_listed = 16;
+
   std::size_t count = 0;
+  std::vector<txn::PreparedName> listed;  // the first ones in the scan, unless they need an operator
+  // The oldest one.
   std::string name;
   std::string error;
   Ruling ruling;
@@ -88,6 +93,15 @@ struct ScanReport {
   }
 };
 
+// A stuck branch of one transaction. The references are valid until the reports change.
+struct ReportedBranch {
+  const std::string& resource;
+  const ScanReport& report;
+  const StuckBranches& group;
+  txn::Preparation preparation;
+  bool is_oldest = false;  // of its group, whose error is then its own
+};
+
 // All times are monotonic.
 class ScanReports {
  public:
@@ -113,6 +127,9 @@ class ScanReports {
 
   // Returns null if the resource has no report.
   [[nodiscard]] const ScanReport* find(const std::string& resource) const;
+  // Returns the reported branches of a transaction, except those that need an operator. A branch may appear more
+  // than once.
+  [[nodiscard]] std::vector<ReportedBranch> find_branches(const txn::Xid& xid) const;
   // Returns up to `limit` resources and their reports: first those with stuck branches, then the unhealthy
   // ones, then those with waiting messages. The principals take turns.
   [[nodiscard]] std::vector<std::pair<const std::string*, const ScanReport*>> worst(

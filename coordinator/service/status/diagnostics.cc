@@ -4,6 +4,7 @@
 #include <set>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "common/base/units.h"
 #include "coordinator/service/txn/txn_view.h"
@@ -31,18 +32,20 @@ void diagnose_readiness(const StatusService& service, Findings& findings) {
   for (const Check& check : service.checks()) {
     if (check.ok) continue;
     if (check.name == "leader") {
-      add_finding(
-          findings, "no_leader", Severity::critical,
-          "The cluster has no leader, so transactions cannot commit.",
-          "No data is lost. An election takes a few seconds. If this persists, start the nodes that are "
-          "down: a majority must be up and able to reach each other.")
+      add_finding(findings, "no_leader", Severity::critical,
+                  "The cluster has no leader, so transactions cannot commit.",
+                  "An election takes a few seconds. If this persists, start the nodes that are down: a "
+                  "majority must be up, have free disk space, and be able to reach each other. If the data "
+                  "of a majority is lost, follow docs/runbooks/lose-the-majority.md.")
           .__set_error(check.detail);
       continue;
     }
     add_finding(
         findings, "node_not_ready", Severity::warning,
         fmt::format("Node {} is not ready: {}.", node_label(service, service.node().self()), check.detail),
-        "See the node's log for details.")
+        check.name == "disk" ? "Free space on its disk, or repair the disk. Do not delete files in its data "
+                               "directory. The node then resumes by itself."
+                             : "See the node's log for details.")
         .__set_node(to_string(service.node().self()));
   }
 }
@@ -75,10 +78,11 @@ void diagnose_overload(const StatusService& service, Findings& findings) {
       .__set_node(to_string(service.node().self()));
 }
 
-// A stalled disk stops all commits, even while the node still passes its readiness checks.
-void diagnose_disk(const StatusService& service, Findings& findings) {
+// Returns true if a finding was added. A stalled disk stops all commits, even while the node still passes its
+// readiness checks.
+bool diagnose_disk(const StatusService& service, Findings& findings) {
   const raft::Raft& raft = service.node().raft();
-  if (!raft.is_disk_stalled()) return;
+  if (!raft.is_disk_stalled()) return false;
   add_finding(
       findings, "disk_stalled", Severity::critical,
       fmt::format("Transactions cannot commit: the log of the leader, {}, {}.",
@@ -86,6 +90,29 @@ void diagnose_disk(const StatusService& service, Findings& findings) {
                   raft.log().has_pending_writes() ? "waits for a write" : "is full and waits for a snapshot"),
       "Check the disk. If it is only slow, reduce the load, or raise memory.budget for a larger log.")
       .__set_node(to_string(service.node().self()));
+  return true;
+}
+
+// Returns true if a finding was added. A follower whose disk is full or hangs still responds to heartbeats, so
+// the leader stays in office although it can commit nothing.
+bool diagnose_replication(const StatusService& service, const Trends& trends, Findings& findings) {
+  const raft::Status status = service.node().raft().status();
+  const bool is_stalled = status.commit == trends.past_commit_index && status.commit < trends.past_last_index;
+  if (!is_stalled) return false;
+
+  std::vector<std::string> behind;
+  for (const raft::FollowerStatus& entry : status.followers) {
+    if (status.configuration.is_voter(entry.node) && entry.match <= status.commit)
+      behind.push_back(node_label(service, entry.node));
+  }
+  if (behind.empty()) return false;
+
+  add_finding(findings, "replication_stalled", Severity::critical,
+              fmt::format("Transactions cannot commit: no majority stores the leader's log. It waits for {}.",
+                          fmt::join(behind, ", ")),
+              "Check these nodes for a full or hung disk; their /readyz?verbose names the cause. Commits and "
+              "prepared branches then resume by themselves. Restarting participants does not help.");
+  return true;
 }
 
 // While the log is writable, a write error belongs to a snapshot.
@@ -295,9 +322,27 @@ void diagnose_restore(const machine::Machine& state, Findings& findings) {
     add_finding(
         findings, "sagas_suspended", Severity::warning,
         fmt::format("{} suspended by a restore.", pluralize(number(suspended), "saga is", "sagas are")),
-        "Run `vow recover list` to compare each saga with its databases. Skip its completed steps, then "
-        "resume it.");
+        "After `vow recover finish`, run `vow recover list` to compare each saga with its databases. Skip "
+        "its completed steps before you resume it, or they may run twice. See docs/runbooks/restore.md.");
   }
+}
+
+void diagnose_backups(const StatusService& service, Findings& findings) {
+  const std::uint64_t max_age_ms = service.max_backup_age_ms();
+  if (max_age_ms == 0 || service.backup_age_ms() <= max_age_ms) return;
+
+  const std::string age = humanize_duration(service.backup_age_ms());
+  std::string cause = "The cluster has never been backed up";
+  if (service.machine().last_backup_ms() != 0) {
+    cause = fmt::format("The latest backup is {} old", age);
+  } else if (service.machine().restore_info().restored_ms != 0) {
+    cause = fmt::format("The cluster has not been backed up since its restore {} ago", age);
+  }
+
+  add_finding(findings, "backup_overdue", Severity::warning,
+              fmt::format("{}; backup.max_age is {}.", cause, format_duration(max_age_ms)),
+              "Check the output of the job that runs `vow backup save`, and run the command now. See "
+              "`vow explain VOW-4047`.");
 }
 
 void diagnose_oldest_transaction(const StatusService& service, Findings& findings) {
@@ -327,6 +372,19 @@ void diagnose_rollbacks(const Trends& trends, Findings& findings) {
               fmt::format("More transactions are rolled back than committed: {} versus {} in the last {}.",
                           rollbacks, commits, format_duration(Trends::window_ms)),
               "See the history for the reasons. A common cause is a service or database that is down.");
+}
+
+void diagnose_work(const StatusService& status, const Leader& leader, const Trends& trends,
+                   Findings& findings) {
+  diagnose_registered(status, findings);
+  diagnose_resources(status.monitored_resources(), findings);
+  diagnose_sagas(leader, findings);
+  diagnose_restore(status.machine(), findings);
+  diagnose_recovery(leader, findings);
+  diagnose_outboxes(leader, findings);
+  diagnose_contention(trends, findings);
+  diagnose_oldest_transaction(status, findings);
+  diagnose_rollbacks(trends, findings);
 }
 
 }  // namespace
@@ -367,21 +425,16 @@ std::vector<wire::Finding> diagnose(const StatusService& status, const Trends& t
 
   // The other findings need the leader's view of the members and of the work in progress.
   if (const Leader* const leader = status.leader_state()) {
-    diagnose_disk(status, findings);
+    const bool is_stalled = diagnose_disk(status, findings) || diagnose_replication(status, trends, findings);
     diagnose_members(status, trends, findings);
     diagnose_membership(leader->membership(), findings);
     diagnose_budgets(status, findings);
     diagnose_version(status, findings);
     diagnose_limits(*leader, findings);
-    diagnose_registered(status, findings);
-    diagnose_resources(status.monitored_resources(), findings);
-    diagnose_sagas(*leader, findings);
-    diagnose_restore(status.machine(), findings);
-    diagnose_recovery(*leader, findings);
-    diagnose_outboxes(*leader, findings);
-    diagnose_contention(trends, findings);
-    diagnose_oldest_transaction(status, findings);
-    diagnose_rollbacks(trends, findings);
+    diagnose_backups(status, findings);
+
+    // While nothing commits, all work looks stuck, and its remedies would blame the participants.
+    if (!is_stalled) diagnose_work(status, *leader, trends, findings);
   }
 
   std::stable_partition(findings.begin(), findings.end(),

@@ -15,6 +15,7 @@ struct Trends {
   static constexpr std::uint64_t lag_ms = 2'000;
   static constexpr std::uint64_t window_ms = 10'000;
   Index past_commit_index;  // commit index `lag_ms` ago
+  Index past_last_index;    // last index of the log at that time
   std::vector<wire::HotRow> hot_rows;
   std::vector<wire::Sample> samples;
 };
@@ -43,6 +44,8 @@ wire::Finding& add_finding(Findings& findings, std::string kind, Severity severi
 void diagnose_sagas(const Leader& leader, Findings& findings);
 // Appends the findings about the branches and errors that participants have reported (recovery_findings.cc).
 void diagnose_recovery(const Leader& leader, std::vector<wire::Finding>& findings);
+// Adds the stuck branches that participants have reported for the transaction, and their errors, to its view.
+void add_reported_branches(const Leader& leader, const txn::Xid& xid, TransactionInfo& info);
 // Appends the findings about undelivered messages (outbox_findings.cc).
 void diagnose_outboxes(const Leader& leader, Findings& findings);
 // Returns up to `limit` outboxes, first those with problems.

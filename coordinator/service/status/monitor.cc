@@ -56,6 +56,8 @@ void Monitor::sample(const Leader& leader, txn::ClockTime now) {
   // Padding with index 0 ensures that no follower counts as lagging early in the term.
   term_state_.committed.resize(Trends::lag_ms / HotRows::sample_interval_ms);
   term_state_.committed.push_front(service_.node().raft().commit());
+  term_state_.appended.resize(Trends::lag_ms / HotRows::sample_interval_ms);
+  term_state_.appended.push_front(service_.node().raft().log().last().index);
 }
 
 void Monitor::await(const wire::StatusRequest& request, txn::ClockTime now, Callback<wire::Status> done) {
@@ -92,6 +94,7 @@ void Monitor::refresh(txn::ClockTime now) {
   status_.memory_budget_bytes = number(service_.memory_budget_bytes());
   status_.state_quota_bytes = number(service_.state_quota_bytes());
   status_.state_bytes = number(service_.state_bytes());
+  status_.last_backup_ms = number(service_.machine().last_backup_ms());
 
   Trends trends;
   if (leader != nullptr) {
@@ -104,6 +107,7 @@ void Monitor::refresh(txn::ClockTime now) {
     add_deadlocks(*leader, now);
     trends = {
         .past_commit_index = term_state_.committed.back(),
+        .past_last_index = term_state_.appended.back(),
         .hot_rows = status_.hot_rows,
         .samples = time_series_.between(clock_ms - std::min(clock_ms, Trends::window_ms), clock_ms).samples};
   }

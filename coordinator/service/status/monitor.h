@@ -38,6 +38,7 @@ class Monitor {
     std::uint64_t sample_at_ms = 0;
     HotRows hot_rows{};
     std::deque<Index> committed{};  // commit index at each recent sample, newest first
+    std::deque<Index> appended{};   // the same for the last index of the log
   };
   struct Waiter {
     std::string after;

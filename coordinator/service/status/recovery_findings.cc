@@ -1,4 +1,6 @@
 // Findings about the branches and errors that participants report with `reconcile`.
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "common/base/units.h"
@@ -6,6 +8,40 @@
 
 namespace vow::services {
 namespace {
+
+// A report outlives the processes that sent it, so its branches may have been finished since.
+bool is_stale_group(const ScanReport& report, const StuckBranches& group, std::uint64_t now_ms) {
+  return now_ms > group.seen_at_ms + 3 * report.interval_ms;
+}
+
+std::string operator_remedy(const Ruling& ruling) {
+  if (ruling.outcome.verdict == txn::Verdict::wrong_cluster) {
+    return fmt::format(
+        "Do not finish the branch manually: its transaction may have committed in other databases. If "
+        "cluster {} exists, connect the service to it. If it is lost, restore it, even without a backup; see "
+        "`vow explain VOW-2010`.",
+        ruling.xid.cluster_id);
+  }
+  if (ruling.outcome.reason == txn::Reason::history_lost) {
+    return "Do not finish the branch manually: its transaction may have committed in other databases. "
+           "`vow recover resolve` finds the outcome; follow docs/runbooks/restore.md.";
+  }
+  return fmt::format(
+      "Vow will not finish the branch, and its rows stay locked. List such branches with "
+      "`vow doctor --db URL --orphans`, and follow `vow explain {}`.",
+      ruling.stuck->reason);
+}
+
+std::string overdue_remedy(const ScanReport& report, txn::Verdict verdict) {
+  if (verdict == txn::Verdict::pending || verdict == txn::Verdict::unknown) {
+    return "The branch waits for the cluster to replicate its outcome, and its service is not at fault. If "
+           "this persists, see `vow cluster status` and the members' /readyz?verbose.";
+  }
+  return fmt::format(
+      "The rows stay locked until the branch is finished. Check the log of {}, and restart the process if it "
+      "hangs.",
+      report.process);
+}
 
 wire::Finding stuck_finding(const std::string& resource, const ScanReport& report, const StuckBranches& group,
                             std::uint64_t now_ms) {
@@ -18,10 +54,7 @@ wire::Finding stuck_finding(const std::string& resource, const ScanReport& repor
   if (ruling.stuck->kind == StuckCause::Kind::needs_operator) {
     finding.kind = "branch_needs_operator";
     cause = describe_operator_cause(ruling);
-    finding.remedy = fmt::format(
-        "Vow will not finish the branch, and its rows stay locked. List such branches with "
-        "`vow doctor --db URL --orphans`, and follow `vow explain {}`.",
-        ruling.stuck->reason);
+    finding.remedy = operator_remedy(ruling);
   } else if (ruling.stuck->kind == StuckCause::Kind::finish_failed) {
     cause = fmt::format("recovery cannot {}",
                         ruling.outcome.verdict == txn::Verdict::committed ? "commit it" : "roll it back");
@@ -30,25 +63,21 @@ wire::Finding stuck_finding(const std::string& resource, const ScanReport& repor
   } else if (ruling.stuck->kind == StuckCause::Kind::foreign) {
     cause = "its transaction has committed it for another resource";
     finding.remedy =
-        "Look up the branch's resource with `vow tx show`. If that resource uses this database server, start "
-        "its service. Otherwise the initiator has listed a branch whose vote was denied: roll the branch "
-        "back manually.";
+        "Look up the branch's resource with `vow tx show`. If that resource uses this database server, or "
+        "did under an earlier name, start its service under that name. Roll the branch back manually only if "
+        "that resource never had access to the server: the initiator has then listed a branch whose vote was "
+        "denied.";
   } else {
     cause = fmt::format("the state of its transaction is {}", name(ruling.outcome.verdict));
-    finding.remedy = fmt::format(
-        "The rows stay locked until the branch is finished. Check the log of {}, and restart the "
-        "process if it hangs.",
-        report.process);
+    finding.remedy = overdue_remedy(report, ruling.outcome.verdict);
   }
 
   finding.message = fmt::format("Branch {} has been prepared in {} for {}: {}.", group.name, resource,
                                 humanize_duration(group.age_ms(now_ms)), cause);
   if (group.count > 1) finding.message += fmt::format(" It is the oldest of {} such branches.", group.count);
 
-  // Mention it if the report is stale. A report outlives the processes that sent it, so the branch may have
-  // been finished since.
-  const bool is_stale = now_ms > group.seen_at_ms + 3 * report.interval_ms;
-  if (is_stale) finding.remedy += describe_stale_report(now_ms - group.seen_at_ms);
+  if (is_stale_group(report, group, now_ms))
+    finding.remedy += describe_stale_report(now_ms - group.seen_at_ms);
 
   finding.__set_resource(resource);
   if (ruling.outcome.verdict != txn::Verdict::wrong_cluster) finding.__set_xid(to_string(ruling.xid));
@@ -110,7 +139,46 @@ void add_untracked_resource(const std::string& resource, Findings& findings) {
       .__set_resource(resource);
 }
 
+// Returns the view of the branch. The leader has no record of a branch that never voted, or of a rollback in an
+// earlier term, so such a branch is added.
+BranchInfo& find_or_add_branch(TransactionInfo& info, const txn::Preparation& preparation) {
+  const std::int64_t nonce = number(preparation.nonce.value());
+  const auto known = std::ranges::find_if(info.branches, [&](const BranchInfo& branch) {
+    return branch.branch == preparation.branch.view() && branch.nonce == nonce;
+  });
+  if (known != info.branches.end()) return *known;
+
+  BranchInfo& added = info.branches.emplace_back();
+  added.branch = preparation.branch.view();
+  added.nonce = nonce;
+  added.state = "prepared";
+  return added;
+}
+
+// An error may name a statement for its own branch, so the error of another branch is marked as such.
+std::string reported_error(const ReportedBranch& reported) {
+  if (reported.is_oldest || reported.group.error.empty()) return reported.group.error;
+  return fmt::format("it fails, as does the older branch {}, whose error is: {}", reported.group.name,
+                     reported.group.error);
+}
+
 }  // namespace
+
+void add_reported_branches(const Leader& leader, const txn::Xid& xid, TransactionInfo& info) {
+  const std::uint64_t now_ms = leader.context().monotonic_ms();
+  for (const ReportedBranch& reported : leader.scan_reports().find_branches(xid)) {
+    BranchInfo& branch = find_or_add_branch(info, reported.preparation);
+    if (branch.confirmed_ms != 0) continue;  // it has finished since the scan
+
+    if (branch.resource.empty()) branch.resource = reported.resource;
+    if (branch.last_error.empty()) branch.last_error = reported_error(reported);
+    if (!is_stale_group(reported.report, reported.group, now_ms)) branch.__set_still_prepared(true);
+    if (info.blocked_on.empty()) {
+      info.blocked_on = fmt::format("branch {} of {} to finish: the last recovery scan found it prepared",
+                                    branch.branch, branch.resource);
+    }
+  }
+}
 
 std::string describe_stale_report(std::uint64_t silence_ms) {
   return fmt::format(" No scan has confirmed this for {}; a running instance of the service updates it.",

@@ -24,10 +24,12 @@ Advice advise_blocked(const BranchProblem& problem, const registered::Branch* br
   const bool is_at_rollback =
       branch != nullptr && branch->protocol == registered::Protocol::at && !problem.is_commit;
   if (!is_at_rollback) {
-    return {Severity::critical, problem.is_commit ? "cannot commit" : "cannot roll back",
-            fmt::format(
-                "Fix the cause in the service's log, then run {}. Or finish the branch manually, and run {}.",
-                retry, resolve)};
+    return {
+        Severity::critical, problem.is_commit ? "cannot commit" : "cannot roll back",
+        fmt::format(
+            "Fix the cause in the service's log, then run {}. If that is impossible, stop the service, {} "
+            "manually, and run {}.",
+            retry, problem.is_commit ? "commit the branch" : "roll the branch back", resolve)};
   }
   return {Severity::critical,
           fmt::format(
@@ -35,7 +37,8 @@ Advice advise_blocked(const BranchProblem& problem, const registered::Branch* br
               branch->row_summary),
           fmt::format(
               "The rows stay locked. Set the row to its image after the branch in undo_log, then run {}. Or "
-              "undo the branch manually, and run {}. See docs/runbooks/seata.md.",
+              "undo the branch and delete its row of undo_log in one database transaction, and run {}. See "
+              "docs/runbooks/seata.md.",
               retry, resolve)};
 }
 
@@ -50,8 +53,9 @@ Advice advise(const BranchProblem& problem, const registered::Branch* branch) {
     case BranchProblem::Kind::failed_after_commit:
       return {Severity::critical,
               "failed after its transaction had committed, so its changes are probably missing",
-              "Apply the changes manually, or compensate the other branches. The application must not commit "
-              "after a failed or unfinished call."};
+              "If `vow doctor --db URL --orphans` does not list the branch, and its changes are missing, "
+              "apply them manually or compensate the other branches. The application must not commit after a "
+              "failed or unfinished call."};
     case BranchProblem::Kind::xa_unknown:
       return {
           Severity::warning, "is unknown to its database, and is being retried",
@@ -117,7 +121,8 @@ void diagnose_registered(const StatusService& status, Findings& findings) {
         findings, "transactions_in_doubt", Severity::critical,
         fmt::format("{} open in the restored backup. Their rows stay locked until an admin decides them.",
                     pluralize(number(count), "registered transaction was", "registered transactions were")),
-        "Run `vow recover list` with all databases, then `vow recover force-outcome` for each transaction.");
+        "Run `vow recover resolve` with all databases. For those that it leaves in doubt, find the outcome "
+        "as docs/runbooks/seata.md describes before you run `vow recover force-outcome`.");
   }
 
   const std::optional<DeniedRollback>& denied = status.leader_state()->access().denied_rollback();

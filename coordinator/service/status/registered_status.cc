@@ -40,7 +40,11 @@ std::optional<TransactionInfo> StatusService::show_registered(const txn::Xid& xi
   if (const txn::ForceOutcome* const forced = machine().decisions().forced_outcomes().find(xid))
     return to_info(*forced);
 
-  const txn::Response response = registered::to_response(xid, found, std::nullopt, machine().decisions());
+  // Only the leader can tell that the history of a later term than its own was lost.
+  const txn::Response response =
+      leader_ && found.status == registered::Status::not_leader
+          ? leader_->registered().replicated_outcome(xid, std::nullopt)
+          : registered::to_response(xid, found, std::nullopt, machine().decisions());
   const bool is_known =
       found.is_commit() || found.is_rollback() || response.verdict == txn::Verdict::forgotten;
   if (!is_known) return std::nullopt;

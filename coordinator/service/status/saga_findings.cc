@@ -29,6 +29,14 @@ bool has_fault(const sagas::StepScheduler::Progress& progress, StepFault fault, 
   return fault == StepFault::failing && progress.errors >= sagas::StepScheduler::repeated_error_threshold;
 }
 
+// Vow keeps retrying a step, so manual work could take effect in addition to an attempt.
+std::string manual_step_remedy(const char* verb) {
+  return fmt::format(
+      "pause the saga and check that no attempt took effect. Then {} the step manually, skip it, and resume "
+      "the saga.",
+      verb);
+}
+
 // `is_truncated` means that `group.count` is a lower bound.
 void add_step_finding(StepFault fault, const FaultKey& key, const FaultGroup& group, bool is_truncated,
                       Findings& findings) {
@@ -45,13 +53,12 @@ void add_step_finding(StepFault fault, const FaultKey& key, const FaultGroup& gr
 
   switch (fault) {
     case StepFault::failing:
-      add_finding(
-          findings, "step_failing", severity,
-          fmt::format("{} has failed {} times in a row{}.", subject, group.progress.errors,
-                      others("failing")),
-          fmt::format("Fix the service that {0}s the step; Vow retries automatically. If it can never "
-                      "succeed, {0} the step manually and skip it.",
-                      verb));
+      add_finding(findings, "step_failing", severity,
+                  fmt::format("{} has failed {} times in a row{}.", subject, group.progress.errors,
+                              others("failing")),
+                  fmt::format("Fix the service that {}s the step; Vow retries automatically. If it can never "
+                              "succeed, {}",
+                              verb, manual_step_remedy(verb)));
       break;
     case StepFault::rejected:
       add_finding(
@@ -59,16 +66,17 @@ void add_step_finding(StepFault fault, const FaultKey& key, const FaultGroup& gr
           fmt::format("{} is rejected after the pivot{}.", subject, others("rejected")),
           "Fix the cause. Vow retries slowly with the same idempotency key. If the service has stored the "
           "rejection for that key, first verify that no earlier attempt took effect, because a new key would "
-          "repeat it. Then run `vow saga retry --new-key`, or execute the step manually and skip it.");
+          "repeat it. Then run `vow saga retry --new-key`. If the step can never succeed, " +
+              manual_step_remedy(verb));
       break;
     case StepFault::pending:
       add_finding(
           findings, "step_pending", Severity::warning,
           fmt::format("{} has been pending for more than ten minutes{}.", subject, others("pending")),
           fmt::format("Check why the service keeps responding 202 or 425; Vow keeps asking. If 202 means "
-                      "success, list it in \"accept_on\" for new sagas. If the service will never finish, {} "
-                      "the step manually and skip it.",
-                      verb));
+                      "success, list it in \"accept_on\" for new sagas. If you are sure that it will never "
+                      "finish, {}",
+                      manual_step_remedy(verb)));
       break;
     case StepFault::blocked:
       add_finding(
@@ -152,10 +160,12 @@ void add_function_finding(SagaRuns::Problem::Kind kind, const std::string& saga,
                   "running.");
       break;
     case Kind::function_failed:
-      add_finding(findings, "saga_function_failing", Severity::warning,
-                  fmt::format("The function of {} fails in {}.", saga, affected),
-                  "Fix the cause, or deploy a fix that keeps the recorded steps; Vow retries automatically. "
-                  "If the function can never succeed, finish its work manually and run `vow saga force`.");
+      add_finding(
+          findings, "saga_function_failing", Severity::warning,
+          fmt::format("The function of {} fails in {}.", saga, affected),
+          "Fix the cause, or deploy a fix that keeps the recorded steps; Vow retries automatically. "
+          "If the function can never succeed, run `vow saga force`, which compensates nothing. Then check "
+          "which steps took effect, and complete or undo the work manually.");
       break;
     case Kind::hung:
       add_finding(findings, "saga_function_hung", Severity::warning,

@@ -7,6 +7,7 @@
 #include "coordinator/service/membership/membership_checks.h"
 #include "coordinator/service/registered/registered_view.h"
 #include "coordinator/service/saga/saga_view.h"
+#include "coordinator/service/status/diagnostics.h"
 #include "coordinator/service/txn/txn_view.h"
 
 namespace vow::services {
@@ -147,7 +148,7 @@ Page<TransactionInfo> StatusService::list_transactions(const TransactionFilter& 
 
   PageBuilder<TransactionInfo> page(filter.limit, filter.max_bytes);
   for (const auto& [section, xid] : oldest) {
-    page.add(show(xid).value(), cursor_text({section, to_string(xid)}));
+    page.add(show_recorded(xid).value(), cursor_text({section, to_string(xid)}));
     if (page.has_ended()) return page.take();
   }
 
@@ -177,6 +178,15 @@ void StatusService::add_finished(PageBuilder<TransactionInfo>& page, const Trans
 }
 
 std::optional<TransactionInfo> StatusService::show(const txn::Xid& xid) const {
+  std::optional<TransactionInfo> info = show_recorded(xid);
+  if (!info || !leader_) return info;
+
+  add_reported_branches(*leader_, xid, *info);
+  shorten_errors(*info);
+  return info;
+}
+
+std::optional<TransactionInfo> StatusService::show_recorded(const txn::Xid& xid) const {
   std::optional<TransactionInfo> info = xid.is_registered() ? show_registered(xid) : show_native(xid);
   if (info) shorten_errors(*info);
   return info;
@@ -286,6 +296,12 @@ std::vector<SessionInfo> StatusService::list_sessions() const {
 
 std::vector<ResourceInfo> StatusService::list_resources() const {
   return leader_ ? leader_->delivery().resources(local_.now.monotonic_ms) : std::vector<ResourceInfo>();
+}
+
+std::uint64_t StatusService::backup_age_ms() const {
+  const std::uint64_t backup_ms = machine().last_backup_ms();
+  const std::uint64_t since_ms = backup_ms != 0 ? backup_ms : machine().restore_info().restored_ms;
+  return wall_ms() - std::min(wall_ms(), since_ms);
 }
 
 void StatusService::tick() {

@@ -72,6 +72,11 @@ class StatusService final : public StatusApi {
   [[nodiscard]] std::vector<CertificateStatus> certificates() const { return certificates_(); }
   [[nodiscard]] std::uint64_t wall_ms() const { return local_.now.wall_ms; }
 
+  // Returns the time since the latest recorded backup, or else since the latest restore, or else since 1970.
+  [[nodiscard]] std::uint64_t backup_age_ms() const;
+  // Returns 0 if backups are not monitored.
+  [[nodiscard]] std::uint64_t max_backup_age_ms() const { return local_.max_backup_age_ms; }
+
   [[nodiscard]] const PeerHealth& peers() const { return local_.peers; }
   [[nodiscard]] std::uint64_t memory_budget_bytes() const {
     return node().memory_budget_bytes(node().self());
@@ -90,6 +95,8 @@ class StatusService final : public StatusApi {
  private:
   [[nodiscard]] const SagaService* saga_service() const { return leader_ ? &leader_->sagas() : nullptr; }
   void add_finished(PageBuilder<TransactionInfo>& page, const TransactionFilter& filter) const;
+  // Returns the view of a transaction without the reports of recovery scans, which are too costly for a list.
+  [[nodiscard]] std::optional<TransactionInfo> show_recorded(const txn::Xid& xid) const;
   [[nodiscard]] std::optional<TransactionInfo> show_native(const txn::Xid& xid) const;
   // Returns the oldest matching registered transactions that are unfinished (registered_status.cc).
   [[nodiscard]] std::vector<txn::Xid> find_oldest_registered(const TransactionFilter& filter) const;

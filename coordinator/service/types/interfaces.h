@@ -146,13 +146,16 @@ class AdminApi {
   virtual void change_access(access::Record record, Callback<void> done) = 0;
 };
 
-// Recovery after a restore from a backup. Leader only.
+// The record of backups, and the recovery after a restore. Leader only.
 class RestoreApi {
  public:
   virtual ~RestoreApi() = default;
 
+  virtual void record_backup(const wire::RecordBackupRequest& request, Callback<void> done) = 0;
   [[nodiscard]] virtual wire::RecoveryInfo show_recovery(const wire::Empty& request) const = 0;
   virtual void force_outcome(const wire::ForceOutcomeRequest& request, Callback<void> done) = 0;
+  [[nodiscard]] virtual wire::ListForcedOutcomesResponse list_forced_outcomes(
+      const wire::ListForcedOutcomesRequest& request) const = 0;
   virtual void finish_recovery(const wire::FinishRecoveryRequest& request, Callback<void> done) = 0;
 };
 

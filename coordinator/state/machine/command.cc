@@ -41,6 +41,7 @@ constexpr std::tuple struct_commands{
     KindOf<txn::BeginEpoch>{CommandKind::begin_epoch},
     KindOf<txn::ForceOutcome>{CommandKind::force_outcome},
     KindOf<FinishRecovery>{CommandKind::finish_recovery},
+    KindOf<RecordBackup>{CommandKind::record_backup},
     KindOf<sagas::CompleteStep>{CommandKind::complete_step},
     KindOf<sagas::CompensateStep>{CommandKind::compensate_step},
     KindOf<sagas::AbortSaga>{CommandKind::abort_saga},

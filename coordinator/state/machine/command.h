@@ -64,7 +64,7 @@ using Command =
                  txn::ResetTime, txn::BeginEpoch, txn::ForceOutcome, FinishRecovery, sagas::CompleteStep,
                  sagas::CompensateStep, sagas::AbortSaga, sagas::AdministerSaga, sagas::AddStep,
                  sagas::CloseSaga, sagas::FireTimer, sagas::SignalSaga, sagas::ExpireKeys, locks::Record,
-                 access::Record, DeclareMembers, RemoveMember, registered::Record, Placement>;
+                 access::Record, DeclareMembers, RemoveMember, registered::Record, Placement, RecordBackup>;
 
 [[nodiscard]] std::string encode(const Command& command);
 // Returns nothing if the bytes are malformed, or use a command or field that this binary does not know.

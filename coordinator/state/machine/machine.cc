@@ -102,11 +102,17 @@ struct Machine::CommandVisitor {
     return effect_if(std::exchange(machine.restore_info_.is_recovering, false));
   }
 
+  Effect operator()(const RecordBackup& backup) const {
+    machine.last_backup_ms_ = backup.timestamp_ms;
+    return Effect::applied;
+  }
+
   Effect operator()(const txn::ResetTime& reset) const {
     machine.decisions_.reset_time(reset, position.term);
     machine.registered_.reschedule(machine.decisions_);
     machine.sagas_.reset_time(reset.timestamp_ms);
     machine.keys_.reset_time(reset.timestamp_ms);
+    machine.last_backup_ms_ = std::min(machine.last_backup_ms_, reset.timestamp_ms);
     return Effect::applied;
   }
 

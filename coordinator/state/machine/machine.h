@@ -35,6 +35,9 @@ class Machine {
   // Turns the state of a backup into the first state of a new incarnation, in recovery mode. Afterwards
   // applied() is the position at which the new log starts.
   void restore_from_backup(const Restore& restore);
+  // Turns a new state into the substitute for a missing backup of a lost cluster. It has no epochs, so after
+  // restore_from_backup() the history of every earlier xid is lost.
+  void substitute_for_backup(std::uint32_t cluster_id, std::uint64_t now_ms, const DeclareMembers& declared);
 
   [[nodiscard]] const txn::Decisions& decisions() const { return decisions_; }
   // Returns the registered transactions. Their effect() describes the last command.
@@ -56,6 +59,8 @@ class Machine {
   // state.
   [[nodiscard]] sagas::SignalResult signal_result() const { return signal_result_; }
   [[nodiscard]] const RestoreInfo& restore_info() const { return restore_info_; }
+  // Returns the time of the latest recorded backup, or 0 if this incarnation has none.
+  [[nodiscard]] std::uint64_t last_backup_ms() const { return last_backup_ms_; }
   [[nodiscard]] const locks::LockTable& locks() const { return locks_; }
   // Returns the result of the last lock command. It is not part of the replicated state.
   [[nodiscard]] const locks::Effect& lock_effect() const { return lock_effect_; }
@@ -94,13 +99,16 @@ class Machine {
     sagas::KeyTable::Storage::Frozen keys;
     registered::Table::Frozen registered;
     Placement placement;
+    std::uint64_t last_backup_ms = 0;
   };
   [[nodiscard]] Frozen freeze() {
-    return {members_, decisions_.freeze(), sagas_.freeze(),      locks_.freeze(), access_, restore_info_,
-            roster_,  keys_.freeze(),      registered_.freeze(), placement_};
+    return {
+        members_, decisions_.freeze(), sagas_.freeze(),      locks_.freeze(), access_,        restore_info_,
+        roster_,  keys_.freeze(),      registered_.freeze(), placement_,      last_backup_ms_};
   }
   void restore(Members members) { members_ = std::move(members); }
   void restore(RestoreInfo info) { restore_info_ = std::move(info); }
+  void restore(RecordBackup last) { last_backup_ms_ = last.timestamp_ms; }
   void restore(Roster roster) { roster_ = std::move(roster); }
   void restore(Placement placement) { placement_ = placement; }
   void restore(access::AccessTable table) {
@@ -133,6 +141,7 @@ class Machine {
   locks::LockTable locks_;
   locks::Effect lock_effect_;
   RestoreInfo restore_info_;
+  std::uint64_t last_backup_ms_ = 0;
   std::shared_ptr<const access::AccessTable> access_ = std::make_shared<access::AccessTable>();
 };
 

@@ -46,8 +46,10 @@ void map_fields(auto& codec, Is<txn::ForceOutcome> auto& v) {
   schema::ForceOutcome(codec, v.timestamp_ms, v.xid, v.committed, v.preparations, v.operator_name, v.reason);
 }
 void map_fields(auto& codec, Is<FinishRecovery> auto& v) { schema::FinishRecovery(codec, v.timestamp_ms); }
+void map_fields(auto& codec, Is<RecordBackup> auto& v) { schema::RecordBackup(codec, v.timestamp_ms); }
 void map_fields(auto& codec, Is<RestoreInfo> auto& v) {
-  schema::RestoreInfo(codec, v.restored_ms, v.backup_ms, v.operator_name, v.reason, v.is_recovering);
+  schema::RestoreInfo(codec, v.restored_ms, v.backup_ms, v.operator_name, v.reason, v.is_recovering,
+                      v.resources);
 }
 void map_fields(auto& codec, Is<txn::TimeReset> auto& v) {
   schema::TimeReset(codec, v.term, v.time_ms, v.previous_horizon_ms);
@@ -198,7 +200,7 @@ void map_fields(auto& codec, Is<registered::Finished> auto& v) {
 }
 
 void map_fields(auto& codec, Is<access::Grant> auto& v) {
-  schema::Grant(codec, v.principal, v.roles, v.serves, v.uses);
+  schema::Grant(codec, v.principal, v.roles, v.serves, v.uses, v.is_managed);
 }
 void map_fields(auto& codec, Is<access::RemoveGrant> auto& v) { schema::RemoveGrant(codec, v.principal); }
 void map_fields(auto& codec, Is<access::Token> auto& v) {

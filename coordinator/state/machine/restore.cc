@@ -13,8 +13,21 @@ constexpr std::uint64_t token_margin_ms = 7 * 24 * 3'600'000;
 // random part separates two restores of one backup. Outcomes do not depend on this, because the epochs
 // differ.
 constexpr std::uint64_t min_skipped_terms = 2'048;
+// Every earlier restore has advanced the lost cluster's tokens and terms. Without a backup, the number of those
+// restores is unknown. A higher lost term only delays an outcome (service/txn/later_terms.h).
+constexpr std::uint64_t assumed_restores = 50;
+// Takes the place of the lost cluster's incarnations, which are unknown without a backup.
+constexpr std::uint32_t unknown_incarnation = 1;
 
 }  // namespace
+
+void Machine::substitute_for_backup(std::uint32_t cluster_id, std::uint64_t now_ms,
+                                    const DeclareMembers& declared) {
+  decisions_.bootstrap(cluster_id, unknown_incarnation);
+  locks_.restore_counter((now_ms + assumed_restores * token_margin_ms) * 1'000);
+  roster_.declared = declared;
+  applied_.term = Term(assumed_restores * 2 * min_skipped_terms);
+}
 
 void Machine::restore_from_backup(const Restore& restore) {
   const std::uint64_t backup_ms = decisions_.time_ms();
@@ -22,7 +35,9 @@ void Machine::restore_from_backup(const Restore& restore) {
                    .backup_ms = backup_ms,
                    .operator_name = restore.operator_name,
                    .reason = restore.reason,
-                   .is_recovering = !VOW_INJECTED_BUG(restore_grants_locks)};
+                   .is_recovering = !VOW_INJECTED_BUG(restore_grants_locks),
+                   .resources = restore.resources};
+  last_backup_ms_ = 0;
 
   // Treat the outcomes of open transactions as unknown, and suspend the sagas. The lost history may have
   // decided any of those transactions, and advanced any saga.

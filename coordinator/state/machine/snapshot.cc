@@ -19,6 +19,7 @@ struct SnapshotHeader {
   RestoreInfo restore_info{};
   Roster roster{};
   Placement placement{};
+  std::uint64_t last_backup_ms = 0;
 };
 
 void map_fields(auto& codec, Is<SnapshotHeader> auto& v) {
@@ -26,7 +27,7 @@ void map_fields(auto& codec, Is<SnapshotHeader> auto& v) {
   schema::SnapshotHeader(codec, head.cluster_id, head.incarnations, v.members, head.grace_period_ms,
                          head.horizon_ms, head.time_ms, head.time_resets, head.finished_count, head.resources,
                          v.lock_counter, head.epochs, v.restore_info, v.roster.declared, v.roster.removed,
-                         v.placement);
+                         v.placement, v.last_backup_ms);
 }
 
 std::string encode_header(Machine::Frozen& state) {
@@ -34,7 +35,8 @@ std::string encode_header(Machine::Frozen& state) {
                         .lock_counter = state.locks.counter,
                         .restore_info = state.restore_info,
                         .roster = std::move(state.roster),
-                        .placement = state.placement};
+                        .placement = state.placement,
+                        .last_backup_ms = state.last_backup_ms};
   for (const auto& [node, addresses] : state.members) header.members.push_back({node, addresses});
   return encode_struct(header, {static_cast<char>(ChunkKind::header)});
 }
@@ -192,6 +194,7 @@ bool SnapshotReader::restore_header(std::string_view bytes) {
   machine_->mutable_decisions().restore(std::move(header.decisions));
   machine_->mutable_locks().restore_counter(header.lock_counter);
   machine_->restore(std::move(header.restore_info));
+  machine_->restore(RecordBackup{header.last_backup_ms});
   has_header_ = true;
   return true;
 }

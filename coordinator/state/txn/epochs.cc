@@ -33,6 +33,8 @@ History Epochs::history(Term term, std::uint32_t epoch) const {
                        : std::ranges::lower_bound(terms_, term, {}, &TermEpochs::term);
   if (row == terms_.end()) return History::missing;
   if (row->term != term) {
+    if (VOW_INJECTED_BUG(empty_restore_presumes_abort) && row == terms_.begin()) return History::complete;
+
     // A term that precedes all rows of a full table may have been dropped from it.
     const bool may_have_expired = row == terms_.begin() && terms_.size() >= max_terms;
     return may_have_expired ? History::expired : History::missing;

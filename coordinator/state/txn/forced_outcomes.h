@@ -51,6 +51,7 @@ class ForcedOutcomes {
   [[nodiscard]] Response response(const Xid& xid, const std::optional<Preparation>& preparation) const;
   [[nodiscard]] std::size_t size() const { return outcomes_.size(); }
   [[nodiscard]] std::vector<ForceOutcome> all() const;
+  [[nodiscard]] const std::map<Xid, ForceOutcome>& by_xid() const { return outcomes_; }
 
  private:
   std::map<Xid, ForceOutcome> outcomes_;

@@ -53,7 +53,8 @@ void check_cluster_completions(ClientCore& core, CoordinatorSession* session, co
       set_row_states(
           items, RowState::rejected,
           fmt::format("transaction {} belongs to a cluster that is not among the relay's endpoints; "
-                      "add that cluster, or set the message's xid to null if it no longer exists",
+                      "add that cluster, or restore it if it is lost; set the message's xid to null only if "
+                      "no database has a prepared branch of that transaction",
                       xid));
     } else {
       const std::string detail =

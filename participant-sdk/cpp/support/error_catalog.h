@@ -76,7 +76,7 @@ inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> database_deadline_passe
     "raise run_options::timeout, or check for clock skew between the database and the coordinator", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::error, 1> cannot_commit{
     "VOW-5016", "{name} cannot be committed: {}",
-    "check whether the database was replaced or restored from a backup, then resolve the branch with `vow tx resolve`", sdk::unknown_outcome};
+    "check that this is the right database; if it has lost the branch, apply the missing changes before you run `vow tx resolve`", sdk::unknown_outcome};
 inline constexpr sdk::ErrorTemplate<vow::error, 0> cannot_roll_back{
     "VOW-5017", "{name} cannot be rolled back: it is committed",
     "this should never happen; preserve the database and report a bug", sdk::unknown_outcome};
@@ -133,7 +133,7 @@ inline constexpr sdk::ErrorTemplate<vow::error, 2> output_too_long{
     "store large data in the database and return a key", {}};
 inline constexpr sdk::ErrorTemplate<vow::error, 0> step_in_doubt{
     "VOW-5033", "the saga step ended its own local transaction, so its result is unknown",
-    "remove COMMIT, ROLLBACK and DDL from the step; inspect the database, complete or revert the step manually, then run `vow saga skip`", {}};
+    "remove COMMIT, ROLLBACK and DDL from the step; pause the saga, inspect the database, complete or revert the step manually, then run `vow saga skip`", {}};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 2> saga_request_too_large{
     "VOW-5034", "the saga's {} is too large: {} bytes",
     "store large data in a database and pass a key", {}};
@@ -148,7 +148,7 @@ inline constexpr sdk::ErrorTemplate<vow::misuse, 1> saga_request_rejected{
     "correct the request in the application", {}};
 inline constexpr sdk::ErrorTemplate<vow::error, 1> step_row_lost{
     "VOW-5037", "cannot compensate the completed step '{}': its row in vow_branch is missing",
-    "check that all processes of the resource use one database; restore the row, or revert the step manually and run `vow saga skip --compensated`", {}};
+    "check that all processes of the resource use one database; restore the row, or pause the saga, revert the step manually and run `vow saga skip --compensated`", {}};
 inline constexpr sdk::ErrorTemplate<vow::unavailable, 1> saga_unavailable{
     "VOW-5039", "no coordinator accepted the saga request, so it had no effect: {}",
     "check the cluster with `vow cluster status`, then repeat the request", sdk::may_retry};
@@ -238,7 +238,7 @@ inline constexpr sdk::ErrorTemplate<vow::error, 0> branch_committed_manually{
     "this database is now inconsistent with the other participants; find out who finished the branch manually, and repair the data", sdk::unknown_outcome};
 inline constexpr sdk::ErrorTemplate<vow::error, 0> branch_lost{
     "VOW-5223", "the transaction of {name} is committed, but this database has neither the branch nor its marker",
-    "a failover, a restore or a manual rollback has lost the branch, or this is the wrong database: apply the missing changes, then resolve the branch with `vow tx resolve`", sdk::committed_outcome};
+    "check that this is the right database; if a failover, a restore or a manual rollback has lost the branch, apply the missing changes before you run `vow tx resolve`", sdk::committed_outcome};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 0> invalid_branch_name{
     "VOW-5245", "invalid prepared branch name \"{name}\"",
     "use the preparation from the transaction unchanged", {}};

@@ -112,7 +112,7 @@ TEST_F(AccessTest, SecretIsReturnedOnceAndNeverStored) {
   const Credentials ci = add_principal("ci", R"("roles":["operator"],"uses":["a*"])");
   EXPECT_EQ(
       request(ci, "GET", "/v1/caller").body,
-      R"({"authenticated":true,"grant":{"principal":"token:ci","roles":["viewer","operator"],"serves":[],"uses":["a*"]},"token_id":")" +
+      R"({"authenticated":true,"grant":{"principal":"token:ci","roles":["viewer","operator"],"serves":[],"uses":["a*"],"managed":false},"token_id":")" +
           ci.token_id + "\",\"expiry_ms\":0}\n");
   EXPECT_THAT(request(ci, "GET", "/v1/grants").body,
               HasSubstr(R"({"principal":"token:ci","roles":["operator"],)"));

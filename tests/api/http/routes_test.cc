@@ -69,6 +69,8 @@ const std::map<std::string, Example>& examples() {
        {"/v1/holds", R"({"resources":["a","b"],"limit_ms":1500,"wait_ms":1,"allow_unknown":true})"}},
       {"DELETE /v1/holds/{hold}", {"/v1/holds/7.93f1c2d04b7e55a1", ""}},
       {"GET /v1/recovery", {"/v1/recovery", ""}},
+      {"GET /v1/recovery/forced-outcomes", {"/v1/recovery/forced-outcomes?limit=3&after=" + xid, ""}},
+      {"POST /v1/backups", {"/v1/backups", "{" + audit_fields + "}"}},
       {"POST /v1/recovery/finish",
        {"/v1/recovery/finish", R"({"holders_stopped":true,)" + audit_fields + "}"}},
       {"POST /v1/snapshots", {"/v1/snapshots", "{" + audit_fields + "}"}},
@@ -151,7 +153,8 @@ const std::map<std::string, Example>& examples() {
       {"GET /v1/grants", {"/v1/grants", ""}},
       {"POST /v1/grants",
        {"/v1/grants",
-        R"({"principal":"cert:a","roles":["viewer"],"serves":["a"],"uses":["b*"],)" + audit_fields + "}"}},
+        R"({"principal":"cert:a","roles":["viewer"],"serves":["a"],"uses":["b*"],"managed":true,)" +
+            audit_fields + "}"}},
       {"POST /v1/grants/remove", {"/v1/grants/remove", R"({"principal":"cert:a",)" + audit_fields + "}"}},
       {"GET /v1/tokens", {"/v1/tokens", ""}},
       {"POST /v1/tokens", {"/v1/tokens", R"({"name":"ci","ttl_s":60,)" + audit_fields + "}"}},

@@ -68,6 +68,68 @@ TEST_F(Backups, RestoresTheStateAtTheTimeOfTheBackup) {
   const CliResult status = run_at(cluster.address(), {"recover", "status"});
   EXPECT_EQ(status.exit, Exit::degraded);
   EXPECT_THAT(status.out, HasSubstr("is in recovery mode"));
+  EXPECT_THAT(run_at(cluster.address(), {"recover", "status", "-o", "json"}).out,
+              HasSubstr("unserved-branch7"))
+      << "the resources of the backup";
+}
+
+TEST_F(Backups, EmptyRestoreLosesEarlierTransactionsUnderTheOldId) {
+  vow::testing::InProcessCluster cluster(1, directory_.path());
+  client_options options;
+  options.endpoints = cluster.addresses();
+  options.log = [](log_level, std::string_view) {};
+  client application(options);
+  const auto begin = [&] { return application.run("probe", [](tx& txn) { return std::string(txn.xid()); }); };
+  const std::string lost = begin();
+  const std::uint32_t cluster_id = txn::parse_xid(lost)->cluster_id;
+
+  cluster.stop(0);
+  fs::remove_all(cluster.data_directory(0));
+  const CliResult restored =
+      run_vow({"backup", "restore", "--empty", "--cluster-id", std::to_string(cluster_id), "--reason", "test",
+               "--node.data", cluster.data_directory(0), "--peer.listen", cluster.peer_address(0)});
+  ASSERT_EQ(restored.exit, Exit::ok) << restored.err;
+  EXPECT_THAT(restored.out, HasSubstr("Warning: a backup"));
+
+  cluster.start(0);
+  EXPECT_TRUE(eventually([&] {
+    return run_at(cluster.addresses()[0], {"tx", "show", lost}).out.find("history_lost") != std::string::npos;
+  }));
+
+  // The application was not restarted.
+  EXPECT_TRUE(eventually([&] { return txn::parse_xid(begin())->term > txn::parse_xid(lost)->term; }));
+  EXPECT_EQ(txn::parse_xid(begin())->cluster_id, cluster_id);
+}
+
+TEST_F(Backups, RestoreNeedsExactlyOneSource) {
+  const auto error_for = [&](std::vector<std::string> flags) {
+    flags.insert(flags.begin(), {"backup", "restore", "--node.data", path("data"), "--reason", "test"});
+    const CliResult result = run_vow(flags);
+    EXPECT_FALSE(fs::exists(path("data")));
+    return result.err;
+  };
+  EXPECT_THAT(error_for({"--cluster-id", "7"}), HasSubstr("pass --from or --empty"));
+  EXPECT_THAT(error_for({"--empty"}), HasSubstr("needs the --cluster-id"));
+  EXPECT_THAT(error_for({"--empty", "--cluster-id", "7", "--from", path("backup")}), HasSubstr("excludes"));
+}
+
+TEST_F(Backups, OnlyABackupFromTheLeaderCountsAsRecent) {
+  vow::testing::InProcessCluster cluster(
+      1, directory_.path(), [](server::ServeConfig& config) { config.backup.max_age_ms = 3'600'000; });
+  const std::string address = cluster.addresses()[0];
+  const auto status_has = [&](const std::string& text) {
+    return eventually([&] { return run_at(address, {"status"}).out.find(text) != std::string::npos; });
+  };
+  ASSERT_TRUE(status_has("has never been backed up"));
+
+  const std::uint64_t records = cluster.stats().records;
+  EXPECT_EQ(run_at(address, {"backup", "save", path("local"), "--local"}).exit, Exit::ok);
+  EXPECT_EQ(run_at(address, {"backup", "save", path("local")}).exit, Exit::error) << "the file exists";
+  EXPECT_EQ(cluster.stats().records, records);
+
+  EXPECT_EQ(run_at(address, {"backup", "save", path("backup")}).exit, Exit::ok);
+  EXPECT_TRUE(status_has("Latest backup: "));
+  EXPECT_EQ(run_at(address, {"status"}).exit, Exit::ok);
 }
 
 TEST_F(Backups, RejectsUnusableBackupsBeforeWriting) {
@@ -146,16 +208,13 @@ TEST_F(Backups, ClientsOfTheRestoredClusterRejectTheOldMajority) {
   };
   ASSERT_TRUE(eventually(begins));
 
+  // The restored node would notify the old members of their removal, and they would then elect no leader.
+  cluster.stop(0);
   cluster.start(1);
   cluster.start(2);
-  const auto view = [&](std::size_t index) {
-    return Json::parse(run_at(cluster.addresses()[index], {"cluster", "status", "-o", "json"}).out);
-  };
   ASSERT_TRUE(eventually([&] {
     return run_at(cluster.addresses()[1], {"recover", "status"}).exit == Exit::ok;
   })) << "the old majority elects a leader";
-  EXPECT_EQ(view(0).list("members").size(), 1u);
-  cluster.stop(0);
   EXPECT_TRUE(eventually([&] { return has_rejected.load(); }));
 
   // An empty transaction needs no request, so the probe is a lock.

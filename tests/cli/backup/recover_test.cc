@@ -1,10 +1,10 @@
-// `vow recover` on real database servers.
+// `vow recover` on real database servers. tests/clients/conformance/recovery_test.py has the schedule of each rule.
 #include <filesystem>
 #include <fstream>
 
 #include <fmt/format.h>
 
-#include "coordinator/cli/backup/evidence.h"
+#include "coordinator/cli/inspect/participant_database.h"
 #include "tests/cli/database_fixture.h"
 #include "tests/cli/json_view.h"
 #include "tests/cli/sqlite_fixture.h"
@@ -14,7 +14,6 @@
 namespace vow::cli {
 namespace {
 
-using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 
 class Recovering : public DatabaseServersTest {
@@ -25,13 +24,33 @@ class Recovering : public DatabaseServersTest {
     for (const std::string& url : urls) words.insert(words.end(), {"--db", url});
     return run_vow(words, {{"VOW_ENDPOINTS", cluster_.address()}});
   }
-  CliResult run_with_all(std::vector<std::string> words) {
-    return run_with(std::move(words), {postgres_url(), mysql_url()});
+  CliResult run_with_all(std::vector<std::string> words) { return run_with(std::move(words), all_urls()); }
+  // The fixture prepares all branches under the name "unserved".
+  [[nodiscard]] std::vector<std::string> all_urls() const {
+    return {"orders-db=" + postgres_url(), "unserved=" + postgres_url(), "money-db=" + mysql_url()};
   }
-  void restore() {
+  // Runs a subcommand of `vow recover` with all confirmations.
+  CliResult recover(std::vector<std::string> words, const std::vector<std::string>& urls) {
+    if (words.at(0) == "finish") {
+      words.emplace_back("--holders-stopped");
+    } else {
+      words.emplace_back("--participants-restarted");
+    }
+    words.insert(words.begin(), "recover");
+    words.insert(words.end(), {"--all-resources", "--reason", "test"});
+    for (const char* resource_name : {"orders-db", "money-db", "unserved"})
+      words.insert(words.end(), {"--confirm-resource", resource_name});
+    return run_with(std::move(words), urls);
+  }
+  CliResult recover(std::vector<std::string> words) { return recover(std::move(words), all_urls()); }
+
+  void restore() { restore_with({"--from", backup_}); }
+  void restore_with(const std::vector<std::string>& source) {
     old_data_ = cluster_.replace_data([&](const std::string& data, const std::string& peer) {
-      const CliResult restored = run_vow({"backup", "restore", "--from", backup_, "--node.data", data,
-                                          "--peer.listen", peer, "--reason", "test"});
+      std::vector<std::string> words{"backup",        "restore", "--node.data", data,
+                                     "--peer.listen", peer,      "--reason",    "test"};
+      words.insert(words.end(), source.begin(), source.end());
+      const CliResult restored = run_vow(words);
       EXPECT_EQ(restored.exit, Exit::ok) << restored.err;
     });
   }
@@ -78,31 +97,60 @@ TEST_F(Recovering, OmittedDatabaseStaysPreparedUntilItIsAdded) {
   restore();
   start_participant();
 
-  const CliResult listed = run_with_all({"recover", "list"});
-  EXPECT_EQ(listed.exit, Exit::degraded) << listed.err;
-  EXPECT_THAT(listed.out,
+  const CliResult planned = recover({"resolve"});
+  EXPECT_EQ(planned.exit, Exit::ok) << planned.out << planned.err;
+  EXPECT_THAT(planned.out,
               ::testing::AllOf(HasSubstr(in_postgres.name()), HasSubstr(in_mysql.name()),
-                               HasSubstr("Commit it: branch " + finished.branch + " has committed")));
-  const std::vector<std::string> resolve{"recover",  "force-outcome", finished.xid,
-                                         "--commit", "--reason",      "has a marker"};
-  const CliResult resolved = run_with(resolve, {postgres_url()});
-  ASSERT_EQ(resolved.exit, Exit::ok) << resolved.err;
-  ASSERT_TRUE(eventually([&] { return query_postgres("select count(*) from purchase") == "2"; }));
+                               HasSubstr("Commit: branch " + finished.branch + " has committed")));
+  EXPECT_THAT(recover({"finish"}).err, HasSubstr("still in doubt: 1")) << "a plan forces no outcome";
 
-  EXPECT_EQ(run_with_all({"audit", "--grace-period", "1s"}).exit, Exit::error);
+  // A commit needs no complete search.
+  const CliResult partial = recover({"resolve", "--apply"},
+                                    {"unserved=" + postgres_url(), "money-db=mysql://root@127.0.0.1:1/down"});
+  EXPECT_EQ(partial.exit, Exit::degraded) << partial.err;
+  EXPECT_THAT(partial.out, HasSubstr("it cannot be read"));
+  EXPECT_EQ(query_postgres("select count(*) from purchase"), "2");
   EXPECT_EQ(mysql_prepared_count(), 1u);
-  EXPECT_THAT(run_with_all({"recover", "list"}).out, HasSubstr("Commit it"));
-  const std::vector<std::string> finish{"recover", "finish", "--holders-stopped", "--reason", "test"};
-  EXPECT_THAT(run_with_all(finish).err, HasSubstr("still in doubt: 1"));
+  EXPECT_EQ(run_with_all({"audit", "--grace-period", "10ms"}).exit, Exit::error);
+  EXPECT_THAT(recover({"finish"}).err, HasSubstr("still in doubt: 1"));
 
-  ASSERT_EQ(run_with_all(resolve).exit, Exit::ok);
-  ASSERT_TRUE(eventually([&] { return query_mysql("SELECT COUNT(*) FROM account") == "1"; }));
-  EXPECT_EQ(run_with_all(finish).exit, Exit::ok);
+  EXPECT_EQ(recover({"resolve", "--apply"}).exit, Exit::ok);
+  EXPECT_EQ(query_mysql("SELECT COUNT(*) FROM account"), "1");
+  EXPECT_EQ(recover({"finish"}).exit, Exit::ok);
   EXPECT_EQ(run_with_all({"audit"}).exit, Exit::ok);
   EXPECT_EQ(run_with({"recover", "status"}, {}).exit, Exit::ok);
 }
 
+TEST_F(Recovering, EmptyRestoreResolvesTheBranchesOfALostCluster) {
+  const preparation finished = TestCluster::foreign_preparation(77, 0);
+  const preparation undecided = TestCluster::foreign_preparation(77, 0);
+  const preparation unvoted = cluster_.sibling(finished, "-h");
+  prepare_in_postgres(finished);
+  prepare_in_postgres(undecided);
+  prepare_in_mysql(cluster_.sibling(finished, "b"));
+  query_postgres("commit prepared '" + finished.name() + "'");
+  EXPECT_THAT(recover({"resolve"}).out, HasSubstr("prepared branches of cluster 77"));
+
+  restore_with({"--empty", "--cluster-id", "77"});
+  start_participant();
+  const CliResult applied = recover({"resolve", "--apply"});
+  EXPECT_EQ(applied.exit, Exit::ok) << applied.out << applied.err;
+  EXPECT_THAT(applied.out, HasSubstr("a caller may have seen a commit:\n  " + undecided.xid));
+  EXPECT_EQ(query_postgres("select count(*) from purchase"), "1");
+  EXPECT_EQ(query_mysql("SELECT COUNT(*) FROM account"), "1");
+
+  // A row that appears later is settled by repeating the command.
+  TestSqlite stock;
+  stock.commit(TestCluster::foreign_preparation(77, 0));
+  stock.record(unvoted, "hooks", "attempting");
+  std::vector<std::string> urls = all_urls();
+  urls.push_back("stock-db=" + stock.url());
+  EXPECT_THAT(recover({"resolve", "--apply", "--timeout", "1s"}, urls).out,
+              HasSubstr(unvoted.name() + " must roll back"));
+}
+
 TEST_F(Recovering, OldHistoryProvesACommitAndItsBranches) {
+  ASSERT_EQ(run_with_all({"doctor", "--fix"}).exit, Exit::ok);
   preparation committed = cluster_.new_preparation();
   preparation unlisted = cluster_.sibling(committed, "b");
   preparation undecided = cluster_.new_preparation();
@@ -112,8 +160,7 @@ TEST_F(Recovering, OldHistoryProvesACommitAndItsBranches) {
   cluster_.commit({committed});
   restore();
   const auto resolve = [&](const preparation& id, const char* outcome) {
-    return run_with_all(
-        {"recover", "force-outcome", id.xid, outcome, "--history", old_data_, "--reason", "test"});
+    return recover({"force-outcome", id.xid, outcome, "--history", old_data_});
   };
   const std::string damaged = old_data_ + "/history/commits-0000000099";
   std::ofstream(damaged) << "not a block";
@@ -122,14 +169,14 @@ TEST_F(Recovering, OldHistoryProvesACommitAndItsBranches) {
   EXPECT_TRUE(std::filesystem::exists(damaged));
   EXPECT_THAT(resolve(committed, "--commit").out, HasSubstr("excluded  branch b"));
   EXPECT_EQ(resolve(undecided, "--rollback").exit, Exit::ok);
-  EXPECT_THAT(run_with_all({"recover", "finish", "--holders-stopped", "--reason", "test"}).err,
-              HasSubstr("must commit"));
+  EXPECT_THAT(recover({"finish"}).err, HasSubstr("must commit"));
 
   // A second restore from the same backup loses the forced outcomes.
   restore();
   EXPECT_THAT(resolve(committed, "--rollback").err, HasSubstr("already forced"));
   EXPECT_THAT(resolve(committed, "--commit").out, HasSubstr("excluded  branch b"));
-  EXPECT_EQ(resolve(undecided, "--rollback").exit, Exit::ok);
+  const CliResult rolled_back = resolve(undecided, "--rollback");
+  ASSERT_EQ(rolled_back.exit, Exit::ok) << rolled_back.err;
   start_participant();
   ASSERT_TRUE(eventually([&] { return postgres_prepared_names().empty() && mysql_prepared_count() == 0; }));
   EXPECT_EQ(query_postgres("select count(*) from purchase"), "1");
@@ -148,6 +195,23 @@ TEST_F(Recovering, ListsTheStepsOfLostSagas) {
   ASSERT_EQ(sagas.size(), 1u);
   EXPECT_EQ(sagas[0].text("saga"), saga);
   EXPECT_EQ(sagas[0].list("steps").at(0).text("name"), "step 1");
+}
+
+TEST_F(Recovering, ListsNoSagaOfAnEarlierRestore) {
+  TestSqlite stock;
+  stock.commit(cluster_.new_preparation());
+  stock.record({TestCluster::foreign_preparation(cluster_.id()).xid, "-0_1", 1}, "step", "committed");
+  cluster_.commit({cluster_.new_preparation()});  // gives the backup a time
+  std::filesystem::remove_all(backup_);
+  ASSERT_EQ(run_with({"backup", "save", backup_}, {}).exit, Exit::ok);
+  const std::string saga = cluster_.begin();
+  stock.record({saga, "-0_1", 1}, "step", "committed");
+  restore();
+
+  EXPECT_THAT(run_with({"recover", "list"}, {stock.url()}).out,
+              ::testing::AllOf(HasSubstr("Saga " + saga), HasSubstr("Lost sagas: at least 1."),
+                               HasSubstr("Every saga that started between"),
+                               HasSubstr("Do not act on this list yet")));
 }
 
 TEST_F(Recovering, StepsOfOtherClustersDisplaceNoLostSaga) {
@@ -169,17 +233,17 @@ TEST_F(Recovering, NewerRowsDisplaceNoProofOfACommit) {
   fill(stock, cluster_.id(), "tcc");
   restore();
   const CliResult forced =
-      run_with({"recover", "force-outcome", prepared.xid, "--rollback", "--reason", "test"}, {stock.url()});
+      recover({"force-outcome", prepared.xid, "--rollback", "--without-proof"}, {stock.url()});
   EXPECT_THAT(forced.err, HasSubstr("because branch b has committed"));
 }
 
-TEST_F(Recovering, ReportsAGapWithoutAnyTransactionInDoubt) {
+TEST_F(Recovering, ReportsATruncatedListOfSteps) {
   TestSqlite stock;
   stock.commit(cluster_.new_preparation());
   fill(stock, cluster_.id(), "step");
   restore();
   const CliResult listed = run_with({"recover", "list"}, {stock.url()});
-  EXPECT_THAT(listed.err, HasSubstr("the evidence is incomplete"));
+  EXPECT_THAT(listed.err, HasSubstr("the list of saga steps is incomplete"));
   EXPECT_EQ(listed.exit, Exit::degraded);
 }
 
@@ -192,19 +256,6 @@ TEST_F(Recovering, IdentifiesASuspendedSaga) {
   restore();
   EXPECT_THAT(run_with_all({"recover", "list"}).out,
               HasSubstr("  Key: o-1\n  Label: order=4711\n  Waits for the signal approval."));
-}
-
-TEST(InDoubtTransaction, OperatorChoosesBetweenTwoPreparationsUnlessOneHasCommitted) {
-  const preparation first{"x", "a", 1};
-  const preparation second{"x", "a", 2};
-  InDoubt transaction{.branches = {{first, "prepared", "db"}, {second, "prepared", "db"}}};
-  EXPECT_THROW((void)transaction.preparations_to_commit({}), CommandFailed);
-  EXPECT_THAT(transaction.preparations_to_commit({second}), ElementsAre(second));
-  transaction.branches[1].state = "cancelled";
-  EXPECT_EQ(transaction.commit_evidence(), "");
-  transaction.branches[1].state = "committed";
-  EXPECT_THAT(transaction.preparations_to_commit({}), ElementsAre(second));
-  EXPECT_EQ(transaction.commit_evidence(), "branch a has committed");
 }
 
 }  // namespace

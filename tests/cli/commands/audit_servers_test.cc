@@ -44,7 +44,7 @@ class ServerAudit : public DatabaseServersTest {
   TestCluster cluster_;  // not shared, because the audit reads its history
 };
 
-TEST_F(ServerAudit, RollsBackOnlyOrphansOfLostCluster) {
+TEST_F(ServerAudit, ListsOnlyTheBranchesOfVow) {
   preparation postgres_orphan = TestCluster::foreign_preparation(77);
   preparation mysql_orphan = TestCluster::foreign_preparation(77);
   preparation other_cluster = TestCluster::foreign_preparation(78);
@@ -63,12 +63,6 @@ TEST_F(ServerAudit, RollsBackOnlyOrphansOfLostCluster) {
                                 Not(HasSubstr("mine"))));
   EXPECT_EQ(postgres_prepared_names().size(), 4u) << "listing must not roll back";
   EXPECT_EQ(mysql_prepared_count(), 2u);
-
-  const CliResult ended = run_cli({"doctor", "--orphans", "--cluster-id", "77", "--reason", "lost"});
-  EXPECT_EQ(ended.exit, Exit::ok) << ended.out << ended.err;
-  EXPECT_THAT(postgres_prepared_names(), ElementsAre(other_cluster.name(), in_flight.name(), "vow.mine"));
-  EXPECT_EQ(mysql_prepared_count(), 1u);
-  EXPECT_EQ(query_postgres("select count(*) from purchase"), "0");
 
   query_postgres("rollback prepared 'vow.mine'");
   query_mysql("XA ROLLBACK 'vow.mine'");

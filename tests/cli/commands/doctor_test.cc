@@ -144,11 +144,7 @@ TEST_F(SqliteDoctor, DoesNotEchoInvalidUrl) {
   EXPECT_THAT(run_vow({"doctor"}).err, HasSubstr("no database specified"));
 }
 
-TEST_F(SqliteDoctor, ValidatesRollbackFlags) {
-  EXPECT_THAT(run_cli({"--orphans", "--cluster-id", "7"}).err, HasSubstr("without a reason"));
-  EXPECT_THAT(run_cli({"--orphans", "--cluster-id", "x", "--reason", "r"}).err,
-              HasSubstr("invalid cluster ID 'x'"));
-  EXPECT_THAT(run_cli({"--cluster-id", "7", "--reason", "r"}).err, HasSubstr("requires --orphans"));
+TEST_F(SqliteDoctor, RejectsFixWithOrphans) {
   EXPECT_THAT(run_cli({"--orphans", "--fix"}).err, HasSubstr("mutually exclusive"));
 }
 

@@ -84,13 +84,8 @@ TEST_F(SeveralClusters, BranchesAreAttributedToTheirCluster) {
   EXPECT_THAT(run_cli({"doctor", "--orphans", "--cluster", "b"}).out, HasSubstr(id.name()));
   EXPECT_THAT(run_cli({"doctor", "--orphans", "--cluster", "a"}).out,
               HasSubstr("No prepared branches found."));
-
-  const std::vector<std::string> roll_back{"doctor",   "--orphans", "--cluster-id", std::to_string(b_.id()),
-                                           "--reason", "x"};
-  EXPECT_THAT(run_cli(roll_back).err, HasSubstr("that cluster is running"));
-  std::vector<std::string> narrowed = roll_back;
-  narrowed.insert(narrowed.end(), {"--cluster", "a"});
-  EXPECT_THAT(run_cli(narrowed).err, HasSubstr("--cluster excludes"));
+  EXPECT_THAT(run_cli({"doctor", "--orphans", "--offline", "--cluster", "a"}).err,
+              HasSubstr("--cluster excludes"));
 }
 
 TEST_F(SeveralClusters, BranchIsNoOrphanWhileAClusterIsUnreachable) {
@@ -103,9 +98,6 @@ TEST_F(SeveralClusters, BranchIsNoOrphanWhileAClusterIsUnreachable) {
   EXPECT_EQ(listed.exit, Exit::degraded);
   EXPECT_THAT(listed.out, AllOf(ContainsRegex("\nb +unknown +unknown\n"), HasSubstr("outcome not queried")));
   EXPECT_EQ(run_cli({"audit", "--grace-period", "10ms", "--endpoints", without_b_}).exit, Exit::degraded);
-  EXPECT_THAT(
-      run_cli({"doctor", "--orphans", "--cluster-id", "77", "--reason", "x", "--endpoints", without_b_}).err,
-      HasSubstr("may be that one"));
   EXPECT_EQ(stock_.query("SELECT count(*) FROM vow_branch WHERE state = 'prepared'"), "1");
 }
 

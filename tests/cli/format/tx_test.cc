@@ -59,7 +59,8 @@ TEST(Describe, FormatsFailingTransaction) {
             "b1      payments-db  prepared  3         2.0s      connection refused  99\n"
             "\n"
             "The branch is retried automatically. To retry immediately: vow tx retry xid0 --reason ...\n"
-            "If it can never succeed, finish it manually in its database, then run:\n"
+            "If it can never succeed, commit it manually in its database. Once it is no longer prepared "
+            "there, run:\n"
             "  vow tx resolve xid0 b1 --committed --reason ...\n");
 }
 
@@ -109,6 +110,14 @@ TEST(Describe, ExplainsTheReason) {
 TEST(Describe, SuggestsResolvingWithDecidedOutcome) {
   EXPECT_THAT(render({.state = "rolling_back", .branches = failing_branch}), HasSubstr("b1 --rolled-back"));
   EXPECT_THAT(render({.state = "open", .branches = failing_branch}), Not(HasSubstr("vow tx resolve")));
+}
+
+TEST(Describe, SuggestsNoCommandForABranchThatOnlyRecoveryKnows) {
+  const std::string text = render(
+      {.state = "rolled_back", .branches = R"({"branch":"b1","nonce":99,"resource":"db","state":"prepared",
+                                       "attempts":0,"last_error":"permission denied","next_attempt_in_ms":0})"});
+  EXPECT_THAT(text, AllOf(HasSubstr("permission denied"), HasSubstr("in each recovery scan"),
+                          Not(HasSubstr("vow tx"))));
 }
 
 TEST(Describe, ShowsForcedBranches) {

@@ -1,4 +1,4 @@
-// `vow doctor --orphans` attributes branches to clusters and rolls back only those of a lost cluster.
+// `vow doctor --orphans` attributes branches to clusters and finishes none of them.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -70,60 +70,11 @@ TEST_F(Orphans, ListingLeavesForeignBranchesPrepared) {
   EXPECT_TRUE(is_prepared(foreign));
 }
 
-TEST_F(Orphans, RollsBackExpiredBranchesOfLostCluster) {
-  const preparation young = TestCluster::foreign_preparation(77, 0);
-  stock_.prepare(young);
-  const CliResult too_early = run_cli({"--cluster-id", "77", "--reason", "lost"});
-  EXPECT_EQ(too_early.exit, Exit::error);
-  EXPECT_THAT(too_early.out, HasSubstr("skipped: the deadline has not passed"));
-  EXPECT_TRUE(is_prepared(young));
-
-  const preparation old = TestCluster::foreign_preparation(77);
-  stock_.run("UPDATE vow_branch SET xid = '" + old.xid + "'");
-  EXPECT_EQ(run_cli({"--cluster-id", "78", "--reason", "lost"}).exit, Exit::ok)
-      << "that cluster has no branches";
-  EXPECT_TRUE(is_prepared(old));
-  const CliResult result = run_cli({"--cluster-id", "77", "--reason", "lost in the fire"});
-  EXPECT_EQ(result.exit, Exit::ok) << result.out << result.err;
-  EXPECT_THAT(result.out, HasSubstr("rolled back"));
-  EXPECT_THAT(result.err,
-              AllOf(HasSubstr("cluster 77"), HasSubstr(operator_identity()), HasSubstr("lost in the fire")));
-  EXPECT_FALSE(is_prepared(old));
-  stock_.run("INSERT INTO item VALUES (9)");  // writes are no longer blocked
-}
-
-TEST_F(Orphans, RejectsRollbackForRunningCluster) {
-  const preparation own = cluster_.new_preparation();
-  stock_.prepare(own);
-  const CliResult result = run_cli({"--cluster-id", std::to_string(cluster_.id()), "--reason", "mistaken"});
-  EXPECT_EQ(result.exit, Exit::error);
-  EXPECT_THAT(result.err, AllOf(HasSubstr("that cluster is running"), HasSubstr("VOW-4006")));
-  EXPECT_TRUE(is_prepared(own));
-}
-
-TEST_F(Orphans, RequiresOfflineFlagIfUnreachable) {
-  const preparation foreign = TestCluster::foreign_preparation(77);
-  const preparation young = TestCluster::foreign_preparation(77, 0);
-  stock_.prepare(young);
-  stock_.run("UPDATE vow_branch SET xid = '" + foreign.xid + "'");
-  const CliResult rejected =
-      run_cli({"--cluster-id", "77", "--reason", "lost", "--endpoints", "127.0.0.1:1"});
-  EXPECT_EQ(rejected.exit, Exit::error);
-  EXPECT_THAT(rejected.err, HasSubstr("--offline"));
-  EXPECT_TRUE(is_prepared(foreign));
-  EXPECT_EQ(run_cli({"--cluster-id", "77", "--reason", "lost", "--offline"}).exit, Exit::ok);
-  EXPECT_FALSE(is_prepared(foreign));
-}
-
-TEST_F(Orphans, SkipsTccBranches) {
-  stock_.prepare(cluster_.new_preparation());
-  stock_.run("DELETE FROM vow_branch");
-  const preparation foreign = TestCluster::foreign_preparation(77);
-  stock_.record({foreign.xid, "-a", 3}, "tcc", "prepared");
-  const CliResult result = run_cli({"--cluster-id", "77", "--reason", "lost"});
-  EXPECT_EQ(result.exit, Exit::error);
-  EXPECT_THAT(result.out, HasSubstr("skipped: only the application can cancel it (tcc)"));
-  EXPECT_TRUE(is_prepared(foreign));
+TEST_F(Orphans, OfflineListingShowsTheClusterId) {
+  stock_.prepare(TestCluster::foreign_preparation(77, 0));
+  const CliResult result = run_cli({"--offline", "--endpoints", "127.0.0.1:1"});
+  EXPECT_EQ(result.exit, Exit::ok) << result.err;
+  EXPECT_THAT(result.out, ContainsRegex(" 77 [^\n]*outcome not queried"));
 }
 
 TEST_F(Orphans, AreListedAsJson) {
@@ -135,7 +86,6 @@ TEST_F(Orphans, AreListedAsJson) {
   EXPECT_EQ(entry.text("name"), own.name());
   EXPECT_EQ(entry.text("outcome"), "open");
   EXPECT_FALSE(entry.boolean("orphaned"));
-  EXPECT_FALSE(entry.boolean("rolled_back"));
 }
 
 }  // namespace

@@ -1,12 +1,9 @@
 // Mapping of coordinator verdicts to outcomes.
 #include "coordinator/cli/inspect/outcome_query.h"
 
-#include <atomic>
-
 #include <gtest/gtest.h>
 
 #include "tests/cli/cluster_fixture.h"
-#include "tests/common/rpc/served.h"
 
 namespace vow::cli {
 namespace {
@@ -38,34 +35,22 @@ Outcome expected_outcome(txn::Verdict verdict) {
 }
 
 TEST(OutcomeQuerier, MapsOnlyFinalVerdictsToFinalOutcomes) {
-  rpc::TestServer served;
-  std::atomic<txn::Verdict> verdict{txn::Verdict::committed};
-  served.coordinator.on_outcome = [&](const auto&, const auto&, auto) {
-    return txn::Response{verdict.load()};
-  };
-  served.start();
-  OutcomeQuerier querier({{"127.0.0.1", served.port}}, {}, std::chrono::milliseconds(1));
   for (int number = 1; number < 100; ++number) {
-    verdict = static_cast<txn::Verdict>(number);
     // name() returns "unknown" for values that are not verdicts.
-    if (name(verdict.load()) == "unknown" && verdict != txn::Verdict::unknown) continue;
-    if (verdict == txn::Verdict::denied) {
-      EXPECT_THROW((void)querier.outcomes({TestCluster::foreign_preparation(7)}), CommandFailed);
-      continue;
-    }
-    const std::vector<Outcome> outcomes = querier.outcomes({TestCluster::foreign_preparation(7)});
-    EXPECT_EQ(outcomes.at(0), expected_outcome(verdict)) << name(verdict.load());
+    const auto verdict = static_cast<txn::Verdict>(number);
+    if (name(verdict) == "unknown" && verdict != txn::Verdict::unknown) continue;
+
+    wire::TransactionResponse response;
+    response.verdict = static_cast<wire::Verdict::type>(number);
+    EXPECT_EQ(to_outcome(response), expected_outcome(verdict)) << name(verdict);
   }
 }
 
 TEST(OutcomeQuerier, RecognizesCompactedCommit) {
-  rpc::TestServer served;
-  served.coordinator.on_outcome = [&](const auto&, const auto&, auto) {
-    return txn::Response{txn::Verdict::forgotten, txn::Reason::decision_compacted};
-  };
-  served.start();
-  OutcomeQuerier querier({{"127.0.0.1", served.port}}, {}, std::chrono::milliseconds(1));
-  EXPECT_EQ(querier.outcomes({TestCluster::foreign_preparation(7)}).at(0), Outcome::transaction_committed);
+  wire::TransactionResponse response;
+  response.verdict = wire::Verdict::forgotten;
+  response.reason = wire::Reason::decision_compacted;
+  EXPECT_EQ(to_outcome(response), Outcome::transaction_committed);
 }
 
 }  // namespace

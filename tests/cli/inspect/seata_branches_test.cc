@@ -9,7 +9,6 @@
 #include "participant-sdk/cpp/databases/sql/seata.h"
 #include "tests/cli/database_fixture.h"
 #include "tests/cli/json_view.h"
-#include "tests/support/eventually.h"
 
 namespace vow::cli {
 namespace {
@@ -46,7 +45,7 @@ class SeataBranches : public DatabaseServersTest {
   }
 
   CliResult run_cli(std::vector<std::string> words) {
-    words.insert(words.end(), {"--db", postgres_url(), "--db", mysql_url()});
+    words.insert(words.end(), {"--db", "jdbc:orders=" + postgres_url(), "--db", "jdbc:money=" + mysql_url()});
     return run_vow(words, {{"VOW_ENDPOINTS", seata_cluster_.address()}});
   }
   std::vector<std::string> violations() {
@@ -133,12 +132,12 @@ TEST_F(SeataBranches, TruncatedReadOfUndoRecordsIsInconclusive) {
 
   query_postgres(fmt::format("insert into undo_log select 'x', 1, 0, now() from generate_series(1, {})",
                              max_listed_branches));
-  for (const CliResult& result :
-       {run_cli({"recover", "list"}), run_cli({"doctor", "--orphans"}), run_cli({"audit"})}) {
+  for (const CliResult& result : {run_cli({"doctor", "--orphans"}), run_cli({"audit"})}) {
     EXPECT_EQ(result.exit, Exit::degraded) << result.out;
     EXPECT_THAT(result.err, HasSubstr("prepared rows of undo_log were read"));
   }
-  EXPECT_THAT(run_cli({"recover", "finish", "--reason", "test"}).err, HasSubstr("rows that were not read"));
+  EXPECT_THAT(run_cli({"recover", "finish", "--all-resources", "--reason", "test"}).err,
+              HasSubstr("prepared rows of undo_log were read"));
 }
 
 TEST_F(SeataBranches, AuditOfOneClusterSpendsNoRowsOnOthers) {
@@ -159,18 +158,6 @@ TEST_F(SeataBranches, AuditOfOneClusterSpendsNoRowsOnOthers) {
                        "--max-rows", "1", "--grace-period", "10ms"})
                   .out,
               HasSubstr("finished branches 4."));
-}
-
-TEST_F(SeataBranches, DoctorRollsBackTheXaBranchesOfALostCluster) {
-  const std::string lost = TestCluster::foreign_preparation(77).xid;
-  prepare_postgres_xa(lost, "21");
-  prepare_mysql_xa(lost, "22");
-  // MariaDB hands the branch over only once it has noticed the closed connection.
-  EXPECT_TRUE(eventually([&] {
-    return run_cli({"doctor", "--orphans", "--cluster-id", "77", "--reason", "lost"}).exit == Exit::ok;
-  }));
-  EXPECT_THAT(postgres_prepared_names(), IsEmpty());
-  EXPECT_EQ(mysql_prepared_count(), 0u);
 }
 
 TEST_F(SeataBranches, OnlyADecidedOrphanGetsAStatement) {
@@ -220,22 +207,27 @@ TEST_F(SeataBranches, RecoverResolvesFrozenAndLostTransactions) {
 
   EXPECT_THAT(run_vow({"status"}, {{"VOW_ENDPOINTS", seata_cluster_.address()}}).out,
               HasSubstr("2 registered transactions were open in the restored backup"));
-  std::vector<std::string> conclusions;
-  for (const Json& item : Json::parse(run_cli({"recover", "list", "-o", "json"}).out).list("transactions"))
-    conclusions.push_back(item.text("xid") + " " + item.text("conclusion"));
-  EXPECT_THAT(conclusions,
-              UnorderedElementsAre(frozen + " no_proof", proven + " commit", lost + " rollback"));
-
-  const auto resolve = [&](const std::string& transaction, const char* outcome) {
-    return run_cli({"recover", "force-outcome", transaction, outcome, "--reason", "test"});
+  const auto recover = [&](std::vector<std::string> words) {
+    words.insert(words.begin(), "recover");
+    words.insert(words.end(), {"--all-resources", "--participants-restarted", "--reason", "test"});
+    return run_cli(words);
   };
-  const std::vector<std::string> finish{"recover", "finish", "--holders-stopped", "--reason", "test"};
-  EXPECT_THAT(resolve(proven, "--rollback").err, HasSubstr("branch 1 has committed"));
-  EXPECT_THAT(resolve(lost, "--commit").err, HasSubstr("branch 2 has rolled back"));
-  EXPECT_EQ(resolve(proven, "--commit").exit, Exit::ok);
-  EXPECT_EQ(resolve(lost, "--rollback").exit, Exit::ok);
+  EXPECT_THAT(recover({"force-outcome", proven, "--rollback"}).err, HasSubstr("branch 1 has committed"));
+  EXPECT_THAT(recover({"force-outcome", lost, "--commit"}).err, HasSubstr("branch 2 has rolled back"));
+
+  const CliResult applied = recover({"resolve", "--apply", "--timeout", "1s", "--json"});
+  EXPECT_EQ(applied.exit, Exit::degraded) << applied.err;
+  std::vector<std::string> plans;
+  for (const Json& item : Json::parse(applied.out).list("transactions"))
+    plans.push_back(item.text("xid") + " " + item.text("plan"));
+  EXPECT_THAT(plans, UnorderedElementsAre(frozen + " in_doubt", proven + " commit", lost + " rollback"));
+
+  const std::vector<std::string> finish{"recover",           "finish",   "--all-resources",
+                                        "--holders-stopped", "--reason", "test"};
   EXPECT_THAT(run_cli(finish).err, HasSubstr("still in doubt: 1"));
-  EXPECT_EQ(resolve(frozen, "--rollback").exit, Exit::ok);
+  EXPECT_THAT(recover({"force-outcome", frozen, "--rollback"}).err,
+              HasSubstr("can commit without leaving a row"));
+  EXPECT_EQ(recover({"force-outcome", frozen, "--rollback", "--without-proof"}).exit, Exit::ok);
   EXPECT_THAT(run_cli(finish).err, HasSubstr(lost + "-3 must roll back"));
   query_postgres("delete from undo_log");
   EXPECT_EQ(run_cli(finish).exit, Exit::ok);

@@ -70,6 +70,15 @@ TEST_F(OutboxCommand, ListsBlockedMessagesFirstAndDropsOne) {
   expect_lists_and_drops(stock.url(), [&](const std::string& statement) { stock.run(statement); });
 }
 
+TEST_F(OutboxCommand, KeepsAMessageThatOnlyWaitsForItsTransaction) {
+  TestSqlite stock;
+  stock.run(std::string(sql::outbox_schema.sqlite));
+  stock.run(insertion("valid", "'waiting for the branches of transaction x'"));
+
+  EXPECT_THAT(drop(stock.url(), "valid").err, HasSubstr("VOW-4046"));
+  EXPECT_THAT(listed_ids(stock.url()), ElementsAre("valid"));
+}
+
 TEST_F(OutboxCommand, DropDoesNotWaitForAPreparedRowOnInnodb) {
   query_mysql(std::string(sql::outbox_schema.mysql));
   const std::string branch_name = mysql::xa_name(TestCluster::foreign_preparation(5, 0));

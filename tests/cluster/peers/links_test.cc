@@ -266,6 +266,29 @@ TEST(PeerLinks, NotifiesRemovedMemberEvenAtTheAddressOfAnotherNode) {
   EXPECT_TRUE(removed.links->is_removed());
 }
 
+TEST(PeerLinks, RemovedMemberSendsNothingToOtherOldMembers) {
+  PeerHost removed({.id = a});
+  PeerHost old_member({.id = b});
+  PeerHost restored({.id = c});
+  old_member.listen();
+  restored.listen();
+  removed.links->set_peers({{b, old_member.address()}, {c, restored.address()}});
+  ASSERT_TRUE(removed.wait_connected(b));
+  ASSERT_TRUE(removed.wait_connected(c));
+
+  restored.links->set_removed({a, b});
+  removed.links->send(heartbeat(a, c, 1));
+  ASSERT_TRUE(removed.wait([&] { return removed.links->is_removed(); }));
+
+  // One loop writes messages and connects, so a queued message would be written before this new link is up.
+  removed.links->send(heartbeat(a, b, 2));
+  PeerHost later({.id = NodeId(99)});
+  later.listen();
+  removed.links->set_peers({{b, old_member.address()}, {NodeId(99), later.address()}});
+  ASSERT_TRUE(removed.wait_connected(NodeId(99)));
+  EXPECT_EQ(removed.stats(b).messages_sent, 0U);
+}
+
 // Queues 40 chunks, small enough to fit in the kernel's buffer. While the peer is blocked, only the in-flight
 // limit is sent however long the loop runs, and a later heartbeat overtakes the rest.
 TEST(PeerLinks, SnapshotChunksDoNotDelayHeartbeats) {

@@ -94,6 +94,59 @@ TEST_F(ReconcileTest, ReportsAFailedRollbackOfAnEarlierTerm) {
   EXPECT_EQ(metric("vow_recovery_stuck_branches"), 0);
 }
 
+TEST_F(ReconcileTest, ShowsTheErrorOfABranchThatOnlyAScanKnows) {
+  const txn::Xid oldest = begin_with_votes(), younger = begin_with_votes(), finished = begin_with_votes();
+  node.restart();
+  node.run_until_leader();
+  scan({prepared(oldest, "a", "permission denied"), prepared(younger, "b", "another error")});
+
+  const TransactionInfo info = coordinator().status().show(oldest).value();
+  ASSERT_EQ(info.branches.size(), 1u);
+  EXPECT_EQ(info.branches[0].resource, "orders-db");
+  EXPECT_EQ(info.branches[0].last_error, "permission denied");
+  EXPECT_THAT(info.blocked_on, ::testing::HasSubstr("branch a of orders-db"));
+  EXPECT_THAT(coordinator().status().show(younger)->branches.at(0).last_error,
+              ::testing::ContainsRegex("older branch .*permission denied"));
+  EXPECT_THAT(coordinator().status().show(finished)->branches, ::testing::IsEmpty());
+
+  scan({});
+  EXPECT_THAT(coordinator().status().show(oldest)->branches, ::testing::IsEmpty());
+}
+
+TEST_F(ReconcileTest, BranchIsStillPreparedOnlyWhileItsScanIsCurrent) {
+  const txn::Xid xid = begin_with_votes();
+  commit(xid);
+  node.turn();
+  const auto branch = [&](std::size_t index) { return coordinator().status().show(xid)->branches.at(index); };
+
+  scan({prepared(xid, "a", "permission denied")});
+  EXPECT_TRUE(branch(0).still_prepared);
+  EXPECT_FALSE(branch(1).still_prepared);
+
+  node.advance(20'000);
+  EXPECT_FALSE(branch(0).still_prepared);
+  EXPECT_EQ(branch(0).last_error, "permission denied");
+}
+
+TEST_F(ReconcileTest, DoesNotBlameTheParticipantForAPendingDecision) {
+  const txn::Xid xid = begin_with_votes();
+  node.advance(29'000);
+  node.set_disk_available(false);
+  commit(xid);
+  node.advance(12'000);
+  scan({prepared(xid, "a")});
+  const std::vector<wire::Finding> stalled = findings();
+  EXPECT_EQ(stalled.at(0).kind, "disk_stalled");
+  EXPECT_EQ(std::ranges::count(stalled, "branch_stuck", &wire::Finding::kind), 0);
+
+  // The report outlives the stall until the next scan.
+  node.set_disk_available(true);
+  const std::vector<wire::Finding> resumed = findings();
+  const auto stuck = std::ranges::find(resumed, "branch_stuck", &wire::Finding::kind);
+  ASSERT_NE(stuck, resumed.end());
+  EXPECT_THAT(stuck->remedy, ::testing::HasSubstr("its service is not at fault"));
+}
+
 TEST_F(ReconcileTest, ReportsAnExpiredBranchOfAnUnknownCluster) {
   txn::Xid xid = begin();
   xid.cluster_id = 99;
@@ -102,6 +155,7 @@ TEST_F(ReconcileTest, ReportsAnExpiredBranchOfAnUnknownCluster) {
   const wire::Finding finding = findings().at(0);
   EXPECT_EQ(finding.kind, "branch_needs_operator");
   EXPECT_THAT(finding.message, ::testing::HasSubstr("unknown cluster 99"));
+  EXPECT_THAT(finding.remedy, ::testing::StartsWith("Do not finish the branch manually"));
   EXPECT_EQ(metric("vow_recovery_operator_branches", "wrong_cluster"), 1);
 }
 

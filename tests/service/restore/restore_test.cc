@@ -35,6 +35,25 @@ class RestoreTest : public SagaServiceTest {
     node.restore(copy, parameters);
     node.run_until_leader();
   }
+  void restore_empty() {
+    machine::Restore parameters;
+    parameters.timestamp_ms = node.now().wall_ms;
+    parameters.incarnation = 4;
+    node.restore_empty(parameters);
+    node.run_until_leader();
+  }
+  bool force(const txn::Xid& xid, bool commits) {
+    wire::ForceOutcomeRequest request;
+    request.xid = to_string(xid);
+    request.committed = commits;
+    request.reason = "no evidence";
+
+    bool is_forced = false;
+    coordinator().restore().force_outcome(
+        request, [&](const Result<void, Error>& result) { is_forced = result.ok(); });
+    node.turn();
+    return is_forced;
+  }
   // The second query follows the confirmation of the leadership.
   txn::Response query(const txn::Xid& xid) {
     (void)coordinator().transactions().outcome(xid, preparation("a"), txn::CallerRole::involved);
@@ -151,16 +170,6 @@ TEST_F(RestoreTest, ForcesOnlyLostOutcomes) {
   const storage::MemoryLogStore copy = backup();
   const txn::Xid xid = commit_one();
   restore(copy);
-  const auto force = [&](const txn::Xid& target, bool commits) {
-    wire::ForceOutcomeRequest request;
-    request.xid = to_string(target);
-    request.committed = commits;
-    bool is_forced = false;
-    coordinator().restore().force_outcome(
-        request, [&](const Result<void, Error>& result) { is_forced = result.ok(); });
-    node.turn();
-    return is_forced;
-  };
   EXPECT_FALSE(force(kept, false));
   EXPECT_FALSE(force(begin_with_votes(), true));
   EXPECT_TRUE(force(xid, false));
@@ -169,6 +178,92 @@ TEST_F(RestoreTest, ForcesOnlyLostOutcomes) {
   restart();
   EXPECT_EQ(query(xid), (txn::Response{Verdict::rolled_back, txn::Reason::forced}));
   EXPECT_EQ(coordinator().status().show(xid)->reason, "forced");
+}
+
+TEST_F(RestoreTest, EmptyStateLosesTheHistoryOfEveryTerm) {
+  const txn::Xid committed = commit_one();
+  restore_empty();
+
+  // The lost cluster may have been restored itself, so its terms can be on either side of the new one.
+  const auto own_term = static_cast<std::uint32_t>(coordinator().leader_state()->term().value());
+  std::vector<txn::Xid> xids;
+  for (const std::uint32_t term : {committed.term, own_term - 1, own_term, own_term + 1, own_term + 5'000}) {
+    for (const std::uint32_t kind : {0u, txn::Xid::registered_bit}) {
+      txn::Xid& xid = xids.emplace_back(committed);
+      xid.term = term;
+      xid.session |= kind;
+      xid.epoch ^= 0x800000;  // the test's nodes draw the same epochs after each start
+    }
+  }
+  for (const txn::Xid& xid : xids) {
+    EXPECT_EQ(query(xid), lost) << to_string(xid);
+    EXPECT_EQ(coordinator().status().show(xid).value().reason, "history_lost");
+  }
+
+  // The operator takes a week, in which the horizon passes the deadlines and the leader changes.
+  node.jump_wall_clock(7 * day_ms);
+  restart();
+  const txn::AdvanceTime advance{.timestamp_ms = node.now().wall_ms, .horizon_ms = node.now().wall_ms};
+  node.node().submit(Payload(machine::encode(advance)), [](const auto&) {});
+  node.turn();
+  ASSERT_TRUE(coordinator().machine().decisions().is_beyond_horizon(committed));
+
+  for (const txn::Xid& xid : xids) {
+    EXPECT_EQ(query(xid), lost) << to_string(xid);
+    EXPECT_TRUE(force(xid, false)) << to_string(xid);
+    EXPECT_EQ(query(xid), (txn::Response{Verdict::rolled_back, txn::Reason::forced}));
+  }
+}
+
+TEST_F(RestoreTest, EmptyStateServesTheClientsOfTheLostCluster) {
+  const OpenSessionResponse earlier = *coordinator().sessions().open_session({"test", {}});
+  restore_empty();
+
+  const auto reopened = open_session_after(earlier);
+  ASSERT_TRUE(reopened.ok());
+  EXPECT_EQ(reopened->cluster_id, earlier.cluster_id);
+  EXPECT_GT(reopened->term, Term(40 * 4'096)) << "the lost cluster may have been restored many times";
+  EXPECT_TRUE(coordinator().sessions().reconcile({})->keep_rows);
+  EXPECT_EQ(query(commit_one()).verdict, Verdict::committed);
+}
+
+TEST_F(RestoreTest, EmptyStateGrantsTokensAboveThoseOfManyRestores) {
+  const auto after_forty_restores = number((node.now().wall_ms + 40 * 7 * day_ms) * 1'000);
+  restore_empty();
+
+  EXPECT_EQ(lock_token(), 0);
+  ASSERT_EQ(finish_recovery(true), "done");
+  EXPECT_GT(lock_token(), after_forty_restores);
+}
+
+TEST_F(RestoreTest, ListsForcedOutcomesInPages) {
+  const std::vector<txn::Xid> xids{commit_one(), commit_one(), commit_one()};
+  restore_empty();
+  for (const txn::Xid& xid : xids) ASSERT_TRUE(force(xid, xid == xids[1]));
+
+  wire::ListForcedOutcomesRequest request;
+  request.limit = 2;
+  const auto first = coordinator().restore().list_forced_outcomes(request);
+  ASSERT_EQ(first.outcomes.size(), 2u);
+  EXPECT_EQ(first.outcomes[0].xid, to_string(xids[0]));
+  EXPECT_FALSE(first.outcomes[0].committed);
+  EXPECT_EQ(first.outcomes[0].reason, "no evidence");
+  EXPECT_TRUE(first.outcomes[1].committed);
+
+  request.__set_after(first.next_cursor);
+  const auto second = coordinator().restore().list_forced_outcomes(request);
+  ASSERT_EQ(second.outcomes.size(), 1u);
+  EXPECT_EQ(second.outcomes[0].xid, to_string(xids[2]));
+  EXPECT_FALSE(second.__isset.next_cursor);
+}
+
+TEST_F(RestoreTest, NamesTheServedResourcesWithoutSagaSteps) {
+  open_session({{"stock"}, {"eu/orders"}, {"hotels/book"}, {"saga:trip"}});
+  ReconcileRequest request;
+  request.scan.resource = "eu/orders";
+  ASSERT_TRUE(coordinator().sessions().reconcile(request).ok());
+
+  EXPECT_THAT(coordinator().restore().show_recovery({}).served_resources, ElementsAre("eu/orders", "stock"));
 }
 
 TEST_F(RestoreTest, GrantsNoLockUntilTheLongestLeaseHasExpired) {

@@ -14,6 +14,8 @@ using ::testing::StartsWith;
 
 class StatusTest : public NodeCoordinatorTest {
  protected:
+  using NodeCoordinatorTest::NodeCoordinatorTest;
+
   void await(const std::string& after, std::int32_t wait_ms) {
     wire::StatusRequest request;
     request.after = after;
@@ -107,6 +109,74 @@ TEST_F(StatusTest, ReportsRollbackRateAndLongTransaction) {
   for (int i = 0; i < 12; ++i) roll_back(begin());
   EXPECT_THAT(findings_after(2'000), ElementsAre(HasSubstr("than committed: 12 versus 0")));
   EXPECT_THAT(findings_after(30'000), ElementsAre(StartsWith("A transaction has been open for 32")));
+}
+
+class BackupStatusTest : public StatusTest {
+ protected:
+  BackupStatusTest() : StatusTest(monitoring_options()) {}
+  static CoordinatorOptions monitoring_options() {
+    CoordinatorOptions result = options();
+    result.max_backup_age_ms = 30'000;
+    return result;
+  }
+
+  void record_backup() {
+    coordinator().restore().record_backup(
+        {}, [](const Result<void, Error>& result) { EXPECT_TRUE(result.ok()); });
+    node.turn();
+  }
+  double gauge(std::string_view name) {
+    const std::vector<Metric> metrics = coordinator().status().metrics();
+    const auto found = std::ranges::find(metrics, name, &Metric::name);
+    return found == metrics.end() ? -1 : found->value;
+  }
+};
+
+TEST_F(BackupStatusTest, ReportsAnOverdueBackupAcrossLeaderChanges) {
+  EXPECT_THAT(findings_after(1'000), ElementsAre(StartsWith("The cluster has never been backed up")));
+  EXPECT_EQ(gauge("vow_backup_max_age_seconds"), 30);
+  EXPECT_GT(gauge("vow_backup_age_seconds"), 30);
+
+  record_backup();
+  EXPECT_THAT(findings_after(20'000), IsEmpty());
+  EXPECT_NEAR(gauge("vow_backup_age_seconds"), 20, 0.1);
+
+  node.restart();
+  node.run_until_leader();
+  EXPECT_THAT(findings_after(1'000), IsEmpty());
+  EXPECT_THAT(findings_after(10'000), ElementsAre(StartsWith("The latest backup is 3")));
+
+  record_backup();
+  EXPECT_THAT(findings_after(2'000), IsEmpty());
+}
+
+TEST_F(BackupStatusTest, CountsFromARestore) {
+  record_backup();
+  record_backup();  // stores the commit index of the first
+  node.advance(60'000);
+  machine::Restore restore;
+  restore.timestamp_ms = node.now().wall_ms;
+  restore.incarnation = 4;
+  node.restore(node.log(), restore);
+  node.run_until_leader();
+
+  EXPECT_LT(gauge("vow_backup_age_seconds"), 5);
+  EXPECT_THAT(findings_after(31'000),
+              Contains(StartsWith("The cluster has not been backed up since its restore")));
+}
+
+TEST_F(BackupStatusTest, WrongClockDoesNotHideAnOverdueBackup) {
+  constexpr std::int64_t year_ms = 365 * 86'400'000LL;
+  node.jump_wall_clock(year_ms);
+  node.restart();
+  node.run_until_leader();
+  record_backup();
+  node.advance(txn::Epochs::interval_ms + 1'000);
+
+  node.jump_wall_clock(-year_ms);
+  node.restart();
+  node.run_until_leader();
+  EXPECT_THAT(findings_after(31'000), Contains(StartsWith("The latest backup is 3")));
 }
 
 TEST_F(StatusTest, LimitsFindings) {

@@ -77,7 +77,9 @@ void Restorer::schedule_disaster() {
   world_.clock.after(jitter(random_, 20 * second), [this] {
     if (settling_) return;
     // Reading a disk may advance the checkers beyond the cluster, so the cluster must not continue afterwards.
-    if (!backups_.empty()) {
+    if (world_.options.loses_backups && random_.chance(0.6)) {
+      restore_empty();
+    } else if (!backups_.empty()) {
       const bool is_latest = (random_.chance(0.5) && save_from_disk()) || random_.chance(0.5);
       restore(is_latest ? backups_.back() : backups_[random_.below(backups_.size())]);
     }
@@ -86,7 +88,6 @@ void Restorer::schedule_disaster() {
 }
 
 void Restorer::restore(const Backup& backup) {
-  world_.record_event(++restores_ == 1 ? Rare::restored : Rare::restored_twice);
   world_.trace.line("the cluster is lost, and restored from {}", raft::describe(backup.position));
   services::Replica replica;
   auto loader = replica.begin_load();
@@ -94,6 +95,23 @@ void Restorer::restore(const Backup& backup) {
     VOW_CHECK(loader->add_chunk(chunk), "the backup is malformed");
   replica.adopt(std::move(loader));
   replica.applied_to(backup.position);
+
+  const bool predates_a_restore = restores_ > 0 && replica.machine().restore_info().restored_ms == 0;
+  restore(replica, backup.checkpoint, predates_a_restore);
+}
+
+void Restorer::restore_empty() {
+  world_.trace.line("the cluster and its backups are lost, and an empty state is restored");
+  backups_.clear();
+
+  services::Replica replica(configuration_.decisions);
+  replica.substitute_for_backup(configuration_.cluster_id, MachineClock(world_, 0).now().wall_ms, {});
+  restore(replica, {}, /*may_lack_tokens=*/false);
+}
+
+void Restorer::restore(services::Replica& replica, const OutcomeChecker::Checkpoint& checkpoint,
+                       bool may_lack_tokens) {
+  world_.record_event(++restores_ == 1 ? Rare::restored : Rare::restored_twice);
 
   // Two restores of one backup may reuse terms, and thus session numbers, which only a new connection makes safe.
   const bool may_reuse_terms = restores_ > 1 && random_.chance(0.5);
@@ -104,12 +122,11 @@ void Restorer::restore(const Backup& backup) {
       MachineClock(world_, 0).now().wall_ms - (restores_ == 1 && random_.chance(0.5) ? day_ms : 0);
   restore.incarnation = may_reuse_terms ? 1'000 + (1u << 20) : restores_ * 1'000;
   restore.node = cluster_.next_id();
-  const bool predates_a_restore = restores_ > 1 && replica.machine().restore_info().restored_ms == 0;
-  restore.min_token = has_wrong_clocks || predates_a_restore ? checkers_.locks.counter() : 0;
+  restore.min_token = has_wrong_clocks || may_lack_tokens ? checkers_.locks.counter() : 0;
   replica.restore_from_backup(restore);
 
   cluster_.restore(replica, replica.machine().applied());
-  checkers_.outcomes.restored(backup.checkpoint, replica.machine());
+  checkers_.outcomes.restored(checkpoint, replica.machine());
   checkers_.outcomes.sagas().restored(replica);
   checkers_.effects.restored(intact_sagas(replica.machine(), checkers_.outcomes.sagas()));
   checkers_.locks.restored(replica.machine());

@@ -1,5 +1,6 @@
 // A simulated admin who takes backups, destroys the cluster at a random time, restores it from a backup or from the disk
-// of a random member, and follows the restore runbook. This happens up to twice in a run.
+// of a random member, and follows the restore runbook. This happens up to twice in a run. If the backups are lost
+// too, the admin restores an empty state.
 #pragma once
 
 #include <functional>
@@ -25,12 +26,19 @@ class Restorer {
     AccessChecker& access;
     EffectChecker& effects;
   };
+  // The facts about the cluster that the admin knows without a backup.
+  struct Configuration {
+    std::uint32_t cluster_id = 0;
+    txn::DecisionOptions decisions;
+  };
   Restorer(const Scenario::Context& context, ProgramFactory& programs, Checkers checkers,
-           std::vector<Client*> clients, std::vector<Database*> databases, Random random)
+           Configuration configuration, std::vector<Client*> clients, std::vector<Database*> databases,
+           Random random)
       : world_(context.world),
         cluster_(context.cluster),
         programs_(programs),
         checkers_(checkers),
+        configuration_(configuration),
         clients_(std::move(clients)),
         databases_(std::move(databases)),
         random_(random) {}
@@ -54,6 +62,11 @@ class Restorer {
   bool save_from_disk();
   void schedule_disaster();
   void restore(const Backup& backup);
+  void restore_empty();
+  // Replaces the cluster with one that starts from the replica. `may_lack_tokens` states that the lost history may have
+  // higher fencing tokens than the restore assumes.
+  void restore(services::Replica& replica, const OutcomeChecker::Checkpoint& checkpoint,
+               bool may_lack_tokens);
 
   void schedule_recovery();
   void recover(services::NodeCoordinator& leader);
@@ -63,6 +76,7 @@ class Restorer {
   Cluster& cluster_;
   ProgramFactory& programs_;
   const Checkers checkers_;
+  const Configuration configuration_;
   const std::vector<Client*> clients_;
   const std::vector<Database*> databases_;
   Random random_;

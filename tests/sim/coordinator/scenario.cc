@@ -114,7 +114,8 @@ void CoordinatorScenario::start(const Context& context) {
   watcher_->start();
   restorer_ = std::make_unique<Restorer>(
       context, *this, Restorer::Checkers{checker_, lock_checker_, access_checker_, saga_workload_.effects()},
-      victims.processes, databases, random.fork());
+      Restorer::Configuration{identity.cluster_id, options_.decisions}, victims.processes, databases,
+      random.fork());
   restorer_->on_restored([this](services::Replica& state) {
     if (registered_) registered_->restored(state);
     if (holds_) holds_->checker().restored();

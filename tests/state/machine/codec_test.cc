@@ -61,7 +61,7 @@ TEST(RecordFormat, IsStable) {
     sum = checksum(encode(command), sum);
   }
   for (const std::string& chunk : snapshot_chunks(machine)) sum = checksum(chunk, sum);
-  EXPECT_EQ(sum, 11015081845913171018u);
+  EXPECT_EQ(sum, 14294499988642830113u);
 }
 
 TEST(RecordFormat, NewReaderAcceptsOldRecord) {

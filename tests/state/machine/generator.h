@@ -21,8 +21,8 @@ class Generator {
 
   [[nodiscard]] Bootstrap bootstrap() const { return cluster_; }
   Restore restore() {
-    return {now_ms_, between(1, 1'000),   make<NodeId>(),     make<std::string>(),
-            0,       make<std::string>(), make<std::string>()};
+    return {now_ms_, between(1, 1'000),   make<NodeId>(),      make<std::string>(),
+            0,       make<std::string>(), make<std::string>(), {make<std::string>()}};
   }
   // Returns the log position at which to apply the latest command.
   [[nodiscard]] storage::LogPosition position() const { return {Index(1), Term(term_)}; }

@@ -42,7 +42,8 @@ VOW_REFLECT(txn::BeginEpoch, timestamp_ms, term, epoch)
 VOW_REFLECT(txn::TermEpochs, term, first, count, truncated)
 VOW_REFLECT(txn::ForceOutcome, timestamp_ms, xid, committed, preparations, operator_name, reason)
 VOW_REFLECT(FinishRecovery, timestamp_ms)
-VOW_REFLECT(RestoreInfo, restored_ms, backup_ms, operator_name, reason, is_recovering)
+VOW_REFLECT(RestoreInfo, restored_ms, backup_ms, operator_name, reason, is_recovering, resources)
+VOW_REFLECT(RecordBackup, timestamp_ms)
 VOW_REFLECT(txn::TimeReset, term, time_ms, previous_horizon_ms)
 VOW_REFLECT(txn::Decisions::Header, cluster_id, incarnations, grace_period_ms, horizon_ms, time_ms,
             finished_count, resources, forced, time_resets, epochs, forced_outcomes)
@@ -98,7 +99,7 @@ VOW_REFLECT(registered::Force, timestamp_ms, xid, branch_id, committed, operator
 VOW_REFLECT(registered::Conclusion, time_ms, reason, message, forced)
 VOW_REFLECT(registered::Finished, xid, committed, principal, application, branch_ids, preparations,
             conclusion, finish_order)
-VOW_REFLECT(access::Grant, principal, roles, serves, uses)
+VOW_REFLECT(access::Grant, principal, roles, serves, uses, is_managed)
 VOW_REFLECT(access::RemoveGrant, principal)
 VOW_REFLECT(access::Token, id, principal, hash, created_ms, expiry_ms)
 VOW_REFLECT(access::RevokeToken, id)

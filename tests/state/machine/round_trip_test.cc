@@ -45,6 +45,7 @@ std::multiset<std::string> print_state(Machine& machine, Printer& printer) {
   std::ranges::sort(state.decisions.header.resources);
   lines.insert(printer.print(state.decisions.header));
   lines.insert(printer.print(state.restore_info));
+  lines.insert(printer.field("last backup", state.last_backup_ms));
   lines.insert(printer.field("members", state.members));
   lines.insert(printer.print(state.roster));
   lines.insert(printer.field("lock counter", state.locks.counter));

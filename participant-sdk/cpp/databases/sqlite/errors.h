@@ -56,7 +56,7 @@ inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> begun_too_late{
     "raise run_options::timeout, or check for clock skew between the database and the coordinator", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::error, 1> branch_missing{
     "VOW-5258", "{} has no record of {name}: either it was committed and its row has expired, or it was prepared in a different file",
-    "check that the file was not replaced or restored from a backup, then resolve the branch with `vow tx resolve`", sdk::unknown_outcome};
+    "check that this is the right file; if it has lost the branch, apply the missing changes before you run `vow tx resolve`", sdk::unknown_outcome};
 inline constexpr sdk::ErrorTemplate<vow::error, 3> cannot_commit{
     "VOW-5259", "{name} cannot be committed in {}: the branch is recorded as {}, {}",
     "this is a bug; keep the file and report it", sdk::unknown_outcome};
