@@ -312,9 +312,12 @@ class Cluster:
     def addresses(self, key):
         return ",".join(node.address(key) for node in self.nodes)
 
+    def command(self, *arguments):
+        """Returns a command line that addresses the cluster."""
+        return [VOW, *arguments, "--endpoints", self.addresses("http.listen"), *self._credentials]
+
     def vow(self, *arguments, **options):
-        """Runs the command line against the cluster."""
-        return output_of(VOW, *arguments, "--endpoints", self.addresses("http.listen"), *self._credentials, **options)
+        return output_of(*self.command(*arguments), **options)
 
     def wait_until_healthy(self):
         wait_until("all members are healthy", lambda: self.vow("cluster", "status"))

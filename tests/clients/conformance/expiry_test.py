@@ -253,19 +253,21 @@ class Expiry(ConformanceTest):
         output_of(VOW, "backup", "restore", f"--from={backup}", "--reason=test", *node.flags)
         node.process.start()
         cluster.leader()
-        evidence = {}  # by database URL
+        evidence = {}  # by database
+        resources = []
 
         def in_recovery_mode(name):
             bank = self.new_bank(f".{name}", cluster)
             first, second = bank.add(self.sdk, name), bank.add(self.sdk, name)
             kept = [kind(first.database, before_restore) for kind in self.kinds_of_rows(first.database)]
-            evidence[first.database.url] = kept
+            evidence[first.database] = kept
+            resources.extend(f"--db={program.name}={program.database.url}" for program in (first, second))
             self.assert_outcome(bank.transfer(first.modes[0], [first, second]).run(), "committed")
             await_whole_scan(first.database, 0)
             self.assertEqual([rows.count() for rows in kept], [1] * len(kept))
 
         self.in_parallel(in_recovery_mode)
-        cluster.vow("recover", "finish", "--holders-stopped", "--reason=test", *(f"--db={url}" for url in evidence))
+        cluster.vow("recover", "finish", "--holders-stopped", "--all-resources", "--reason=test", *resources)
         for kept in evidence.values():
             for rows in kept:
                 rows.await_deletion()

@@ -106,7 +106,10 @@ class Bank:
         """Stops the programs, and rolls back the branches on their servers, which would fail all later checks."""
         self.sandbox.close()
         for database in self._databases():
-            for name in re.findall(r"vow\.[\w.-]+", " ".join(database.server.prepared_branches())):
+            prepared = []
+            with contextlib.suppress(OSError):  # A failed test stops its replicated servers.
+                prepared = database.server.prepared_branches()
+            for name in re.findall(r"vow\.[\w.-]+", " ".join(prepared)):
                 with contextlib.suppress(OSError):  # PostgreSQL also lists the branches of other databases.
                     finish_manually(database, "ROLLBACK", name)
 
