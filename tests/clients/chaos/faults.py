@@ -4,6 +4,7 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from chaos.disaster.complications import COMPLICATIONS
 from chaos.system import describe
 from processes import wait_until
 from replication import FAILOVERS, MEMBERS, Pair
@@ -48,6 +49,14 @@ class PipelineFault(Fault):
 
     def targets(self, system, options):
         return {"the pipeline": system.pipeline}
+
+
+class DisasterFault(Fault):
+    def applies_to(self, options):
+        return options.workload == "disaster"
+
+    def targets(self, system, options):
+        return {f"the cluster ({complication.name})": complication for complication in COMPLICATIONS}
 
 
 @dataclass(frozen=True)
@@ -107,6 +116,10 @@ def kill_broker(system, pipeline, chooser):
     pipeline.kafka.wait_until_ready()
 
 
+def lose_cluster(has_backup, system, complication, chooser):
+    system.strike(has_backup, complication, chooser)
+
+
 def restart_database(system, pair, chooser):
     pair.crash_and_restart()
 
@@ -159,6 +172,8 @@ FAULTS = (
     PipelineFault("relay_kill", kill_relay),
     PipelineFault("relay_pause", pause_relay),
     PipelineFault("broker_kill", kill_broker),
+    DisasterFault("data_loss", functools.partial(lose_cluster, True)),
+    DisasterFault("total_loss", functools.partial(lose_cluster, False)),
     DatabaseFault("restart", restart_database),
     *(failover(kind, fail_over, kind) for kind in FAILOVERS),
     failover("double_failover", fail_over_with_leader),

@@ -3,9 +3,10 @@ import argparse
 import math
 import random
 
-from chaos.faults import FAULTS
+from chaos.faults import FAULTS, DisasterFault
 from chaos.frameworks import FRAMEWORKS
 from chaos.workloads import WORKLOADS
+from chaos.workloads.disaster import MIN_SERVICES
 from chaos.workloads.languages import LANGUAGE_FAULTS
 from chaos.workloads.messages import MESSAGE_FAULTS
 from chaos.workloads.snapshots import SNAPSHOT_FAULTS
@@ -58,6 +59,13 @@ def check_snapshots(parser, options):
         parser.error(f"the guarantee of snapshots excludes the failover {min(unsupported)}")
 
 
+def check_disaster(parser, options):
+    if len(options.sdks) * len(options.databases) < MIN_SERVICES:
+        parser.error(f"the workload disaster needs at least {MIN_SERVICES} combinations of an SDK and a database")
+    if not all(isinstance(fault, DisasterFault) for fault in options.faults):
+        parser.error("the workload disaster has only the faults data_loss and total_loss")
+
+
 def parse_options():
     parser = argparse.ArgumentParser(prog="./dev chaos", usage="see ./dev help chaos", add_help=False)
     parser.add_argument("workload", choices=WORKLOADS)
@@ -103,4 +111,6 @@ def parse_options():
         check_messages(parser, options)
     if options.workload == "snapshots":
         check_snapshots(parser, options)
+    if options.workload == "disaster":
+        check_disaster(parser, options)
     return options

@@ -4,9 +4,9 @@ from concurrent.futures import ThreadPoolExecutor
 from chaos.memory_limit import MemoryLimit
 from chaos.patroni import Patroni
 from replication import Pair
-from servers import Cluster, Mysql, Postgres, Sqlite
+from servers import Cluster, Mariadb, Mysql, Postgres, Sqlite
 
-SINGLE_SERVERS = {"postgres": Postgres, "mysql": Mysql}
+SINGLE_SERVERS = {"postgres": Postgres, "mysql": Mysql, "mariadb": Mariadb}
 
 
 class System:
@@ -23,6 +23,7 @@ class System:
         self.sandbox = sandbox
         self.services = []
         self.pipeline = None  # the relays and the broker of the workload `messages`
+        self.strike = None  # the function with which the workload `disaster` destroys and restores the cluster
         self.memory_limit = MemoryLimit(sandbox, options.memory_limit << 20) if options.memory_limit else None
         launcher = self.memory_limit.launcher if self.memory_limit else lambda name: ()
         with ThreadPoolExecutor() as pool:

@@ -7,6 +7,7 @@
 #                     languages: transfers through Java with Seata's client, C++, Go and Python, from each initiator
 #                     messages: transfers that publish messages, which two relays deliver to Kafka and over HTTP
 #                     snapshots: transfers in all SDKs and Seata XA, which the SDKs' snapshots and `vow dump` must see whole
+#                     disaster: transfers while all coordinator data is lost, and then restored by the runbook's commands
 #                     amplify: requests that are expensive to serve, with checks of memory and CPU time
 #   --seconds S       inject faults, or send batches, for this long (default: 120)
 #   --batches LIST    instead, send only these batches of amplify, such as 3,7-9
@@ -18,7 +19,8 @@
 #   --seed N          repeat the order of faults and operations, but not their timing (default: random)
 #   --faults LIST     worker_kill, service_kill, service_pause, leader_kill, relay_kill, relay_pause, broker_kill, restart,
 #                     and the database failovers: crash, switchover, silent, frozen, read_only, renamed, double_failover,
-#                     cancelled_waits, killed_waits, crashed_waits
+#                     cancelled_waits, killed_waits, crashed_waits;
+#                     for disaster only: data_loss, total_loss (without a backup)
 #   --sdks LIST       cpp, python, go
 #   --databases LIST  postgres, mysql, mariadb, sqlite, patroni (PostgreSQL under Patroni, behind HAProxy)
 #   --callers N       the number of concurrent callers (default: 6)
@@ -33,6 +35,7 @@
 # and each of its commits publishes at least 40 messages. Only it has relays and a broker, and it lacks the fault renamed.
 # snapshots runs on postgres and mysql at a rate of 20, always includes Java, and has the faults service_kill, service_pause,
 # leader_kill and restart.
+# disaster runs at a rate of 20, needs at least four services, and has only its own two faults, in equal numbers.
 # amplify uses no SDKs or databases, has 2 callers at a rate of 40, and injects no faults unless it is given
 # --faults leader_kill.
 # VOW_BINARY, VOW_CPP_BANK and VOW_ASIO_BANK name binaries to use instead of building them. The last line is JSON with the

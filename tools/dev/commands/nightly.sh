@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# ./dev nightly [release|heavy|console|clients|chaos|frameworks|languages|messages|snapshots|amplify|patroni|openapi|tracing|package|asan|tsan|headers|plain|tidy|newest|arm64|bench]...
+# ./dev nightly [release|heavy|console|clients|chaos|frameworks|languages|messages|snapshots|disaster|amplify|patroni|openapi|tracing|package|asan|tsan|headers|plain|tidy|newest|arm64|bench]...
 # Runs the checks that are too slow for every change: the named ones, or all of them.
 #
 #   release     the test suite with the optimized GCC build, which is shipped
@@ -11,6 +11,7 @@
 #   languages   5,000 transactions through Java, C++, Go and Python, under at least 100 faults
 #   messages    100,000 messages through Kafka and HTTP, under at least 100 faults
 #   snapshots   2,000 snapshots and 20 restored dumps, under kills of services, leaders and databases
+#   disaster    10 losses of all coordinator data under load, half of them without a backup
 #   amplify     20 minutes of requests that are expensive to serve, with a random seed
 #   patroni     12 failovers of PostgreSQL under Patroni, behind HAProxy
 #   openapi     a node accepts the requests that Schemathesis generates from the OpenAPI document
@@ -43,6 +44,7 @@ nightly_frameworks() { ./dev chaos frameworks --commits 10000 --kills 100; }
 nightly_languages() { ./dev chaos languages --commits 5000 --injections 100 --rate 20 --max-pause 25; }
 nightly_messages() { ./dev chaos messages --commits 2500 --injections 100; }
 nightly_snapshots() { ./dev chaos snapshots --snapshots 2000; }
+nightly_disaster() { ./dev chaos disaster --injections 10; }
 nightly_amplify() { ./dev chaos amplify --seconds 1200; }
 nightly_patroni() { ./dev chaos bank --databases patroni --faults crash,switchover,frozen,double_failover --failovers 12; }
 nightly_openapi() { ./dev openapi-test; }
@@ -57,14 +59,15 @@ nightly_newest() { (check_newest); } # a subshell contains its exports and its e
 nightly_arm64() { (check_arm64); }
 nightly_bench() { ./dev bench --json build/benchmarks.json; }
 
-select_checks "release heavy console clients chaos frameworks languages messages snapshots amplify patroni openapi tracing package asan tsan headers plain tidy newest arm64 bench" "$@"
+select_checks "release heavy console clients chaos frameworks languages messages snapshots disaster amplify patroni openapi tracing package asan tsan headers plain tidy newest arm64 bench" "$@"
 
 # Install first, so that sudo does not prompt hours later.
 declare -A package_lists=([clients]="test java go python" [package]=package-test [tracing]="trace-test go" [headers]=lint_headers
   [asan]="test sanitizers" [tsan]="test sanitizers" [tidy]=lint_tidy [newest]=nightly_newest [arm64]=nightly_arm64
   [openapi]="openapi-test python" [amplify]=build [chaos]="chaos go python" [patroni]="chaos chaos_patroni go python"
   [console]=console-test [frameworks]="chaos chaos_frameworks go python" [bench]="bench bench_compare bench_locks java go python"
-  [languages]="chaos java go python" [messages]="chaos java go python" [snapshots]="chaos chaos_snapshots java go python")
+  [languages]="chaos java go python" [messages]="chaos java go python" [snapshots]="chaos chaos_snapshots java go python"
+  [disaster]="chaos go python")
 for check in "${checks[@]}"; do
   read -ra lists <<<"${package_lists[$check]:-test}"
   need_packages_of "${lists[@]}"

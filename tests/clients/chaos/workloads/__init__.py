@@ -1,10 +1,11 @@
 """The workloads by name. ../README.md describes their interface."""
 from chaos.workloads.amplify import Amplify
 from chaos.workloads.bank import Bank
+from chaos.workloads.disaster import Disaster
 from chaos.workloads.frameworks import Frameworks
 from chaos.workloads.languages import Languages
 from chaos.workloads.messages import Messages
 from chaos.workloads.snapshots import Snapshots
 
 WORKLOADS = {"bank": Bank, "frameworks": Frameworks, "languages": Languages, "messages": Messages,
-             "snapshots": Snapshots, "amplify": Amplify}
+             "snapshots": Snapshots, "disaster": Disaster, "amplify": Amplify}

@@ -17,12 +17,13 @@ HOT_ACCOUNTS = 4
 class Bank:
     defaults = {}
     has_standbys = True
+    saga_share = 0.2
     drive = staticmethod(inject_faults)
 
     def __init__(self, sandbox, options):
         # A short pause of a service outlasts this session timeout.
         self.system = system = System(sandbox, options, ["--sessions.timeout=3s"], self.has_standbys)
-        self._environment = system.cluster.admit_services()
+        self._environment = self._admit(system.cluster)
         self._services = system.services
         self._transfers = []
         self._failing = set()  # the transfers that the application fails on purpose
@@ -42,7 +43,7 @@ class Bank:
         account = choose_account(chooser)
         fails = chooser.random() < 0.1
 
-        if chooser.random() < 0.2:
+        if chooser.random() < self.saga_share:
             transfer = Transfer(services, ["saga"] * len(services), account)
             kind = chooser.choice(("saga", "saga_as_code"))
             send = functools.partial(run_saga, is_code=kind == "saga_as_code")
@@ -51,6 +52,10 @@ class Bank:
             kind = kind_of(transfer.modes)
             send = functools.partial(run_transaction, timeout_ms=choose_timeout_ms(transfer, chooser))
         return Operation(kind, services, transfer.modes, functools.partial(self._run, send, transfer, fails))
+
+    def _admit(self, cluster):
+        """Returns the environment with the credentials of the services."""
+        return cluster.admit_services()
 
     def _place(self, sdks, servers):
         """Returns the SDK and the server of each service."""
