@@ -23,7 +23,8 @@ import (
 )
 
 const schema = `CREATE TABLE IF NOT EXISTS purchase(id VARCHAR(64) PRIMARY KEY, customer VARCHAR(64) NOT NULL,
-	item VARCHAR(64) NOT NULL, quantity BIGINT NOT NULL, amount BIGINT NOT NULL, courier VARCHAR(64))`
+	item VARCHAR(64) NOT NULL, quantity BIGINT NOT NULL, amount BIGINT NOT NULL,
+	deliver_to TEXT NOT NULL, courier VARCHAR(64))`
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

@@ -61,8 +61,8 @@ func (s *service) place(ctx context.Context, request orderRequest) (order, error
 
 	o.Amount = invoice.Amount
 	_, err := s.db.Exec(ctx,
-		"INSERT INTO purchase(id, customer, item, quantity, amount) VALUES ($1, $2, $3, $4, $5)",
-		o.ID, o.Customer, o.Item, o.Quantity, o.Amount)
+		"INSERT INTO purchase(id, customer, item, quantity, amount, deliver_to) VALUES ($1, $2, $3, $4, $5, $6)",
+		o.ID, o.Customer, o.Item, o.Quantity, o.Amount, request.DeliverTo)
 	if err != nil || request.DeliverTo == "" {
 		return o, err
 	}

@@ -34,7 +34,8 @@ using Poco::Net::HTTPResponse;
 
 constexpr const char* schema =
     "CREATE TABLE IF NOT EXISTS purchase(id VARCHAR(64) PRIMARY KEY, customer VARCHAR(64) NOT NULL, "
-    "item VARCHAR(64) NOT NULL, quantity BIGINT NOT NULL, amount BIGINT NOT NULL, courier VARCHAR(64))";
+    "item VARCHAR(64) NOT NULL, quantity BIGINT NOT NULL, amount BIGINT NOT NULL, "
+    "deliver_to TEXT NOT NULL, courier VARCHAR(64))";
 
 // Returns the definition of the delivery saga. `couriers` is the base URL of the couriers service.
 std::string delivery_saga(const std::string& couriers) {
@@ -181,9 +182,10 @@ class Orders {
     charge.set("amount", order.amount);
     (void)payments_.post(tx, "/charges", charge);
 
+    // The address shows which orders need a delivery, in case a restore of the cluster loses their sagas.
     purchases_.enlist(tx)->execute(
-        "INSERT INTO purchase(id, customer, item, quantity, amount) VALUES (?, ?, ?, ?, ?)",
-        {order.id, order.customer, order.item, order.quantity, order.amount});
+        "INSERT INTO purchase(id, customer, item, quantity, amount, deliver_to) VALUES (?, ?, ?, ?, ?, ?)",
+        {order.id, order.customer, order.item, order.quantity, order.amount, order.deliver_to});
 
     if (!order.deliver_to.empty()) {
       Poco::JSON::Object delivery;
