@@ -3,8 +3,9 @@
 #   docker build -f docker/Dockerfile -t vow .
 #   docker build -f docker/Dockerfile --target shop -t vow-shop .
 
-# The base of both images: runtime libraries and an unprivileged user that owns only the data directory. Saga steps
-# over HTTPS need ca-certificates, the health check needs curl, and setup/certificates needs openssl.
+# The base of both images: runtime libraries and an unprivileged user. Saga steps over HTTPS need ca-certificates, the
+# health check needs curl, and setup/certificates needs openssl. A new volume inherits the owner of its mount point, so
+# the user owns the data directory, and the directories for backups and for the record of the cluster's ID.
 FROM debian:bookworm-slim AS runtime
 RUN apt-get update \
  && apt-get install -y --no-install-recommends \
@@ -12,7 +13,8 @@ RUN apt-get update \
       libgoogle-glog0v6 libprometheus-cpp-core1.0 libtomlplusplus3 libpqxx-6.4 libmariadb3 librdkafka1 \
       ca-certificates curl openssl \
  && rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/cache/debconf/* /var/log/* /usr/share/doc /usr/share/locale \
- && useradd --system --uid 7400 --home-dir /var/lib/vow --create-home --shell /usr/sbin/nologin vow
+ && useradd --system --uid 7400 --home-dir /var/lib/vow --create-home --shell /usr/sbin/nologin vow \
+ && install --directory --owner vow --group vow /backups /cluster
 COPY docker/healthy /usr/local/bin/healthy
 USER vow
 WORKDIR /var/lib/vow

@@ -1,12 +1,13 @@
 # A three-node cluster, the shop of examples/order-payment on MariaDB, PostgreSQL and SQLite, its relay, and monitoring.
 #
-#   ./dev image && docker compose -p vow -f docker/compose.yaml up -d
+#   ./dev image && docker compose -p vow -f docker/compose.yaml up -d --wait
 #   docker compose -p vow -f docker/compose.yaml run --rm cli status
 #   docker compose -p vow -f docker/compose.yaml run --rm audit
 #   docker compose -p vow -f docker/compose.yaml down            add --volumes to delete the data
 #
 # The cluster uses TLS and roles. The first start creates the certificates, and each container mounts only its own at
-# /etc/vow/tls. docker/README.md lists the variables. All ports are published on 127.0.0.1 only.
+# /etc/vow/tls. All ports are published on 127.0.0.1 only. The file needs Compose 2 or later. docker/README.md lists the
+# variables, and has the steps to restore a lost cluster.
 
 x-logging: &logging
   driver: json-file
@@ -34,6 +35,9 @@ x-coordinator: &coordinator
 
 x-bootstrap: &bootstrap
   VOW_CLUSTER_INITIAL: coordinator-1:7401,coordinator-2:7401,coordinator-3:7401
+  VOW_CLUSTER_BOOTSTRAP: manual  # only the job `init` creates a cluster
+  VOW_NODE_DATA: /var/lib/vow/data  # a subdirectory, which a restore can replace atomically
+  VOW_BACKUP_MAX_AGE: ${BACKUP_MAX_AGE:-1h}
   VOW_TLS_CA_FILE: /etc/vow/tls/ca.crt
   VOW_TLS_CERT_FILE: /etc/vow/tls/tls.crt
   VOW_TLS_KEY_FILE: /etc/vow/tls/tls.key
@@ -45,7 +49,7 @@ x-service: &service
   <<: *unprivileged
   image: ${SHOP_IMAGE:-vow-shop}
   depends_on: &once-prepared
-    grants: {condition: service_completed_successfully}
+    init: {condition: service_completed_successfully}
     prepare: {condition: service_completed_successfully}
   healthcheck:
     test: [CMD, healthy, "7500", /health]
@@ -63,6 +67,12 @@ x-client: &client
 x-passwords: &passwords
   PGPASSWORD: ${SHOP_PASSWORD:-shop}
   VOW_DB_PASSWORD: ${SHOP_PASSWORD:-shop}
+
+x-databases: &databases
+  VOW_DB: >-
+    payments-db=postgresql://shop@postgres/payments
+    inventory-db=mysql://shop@mariadb/inventory
+    orders-db=sqlite:/orders/orders.db
 
 # One-off commands. Those in the profile `tools` run on demand, and the others at each `up`.
 x-tool: &tool
@@ -96,7 +106,7 @@ services:
 
   coordinator-1:
     <<: *coordinator
-    environment:
+    environment: &first-node
       <<: *bootstrap
       VOW_NODE_NAME: coordinator-1
       VOW_CLIENT_ADVERTISE: coordinator-1:7400
@@ -127,15 +137,75 @@ services:
     volumes: ["coordinator-3:/var/lib/vow", "coordinator-3-tls:/etc/vow/tls:ro"]
     ports: ["127.0.0.1:${COORDINATOR_3_PORT:-7482}:7480"]
 
-  grants:
+  # Creates the cluster at the first start, and applies the grants. If it fails, `logs init` gives the remedy.
+  init:
     <<: *tool
-    entrypoint: [bash, /setup/grants]
-    environment: *client
-    volumes: ["./setup:/setup:ro", "admin-tls:/etc/vow/tls:ro"]
+    entrypoint: [bash, /setup/init]
+    environment:
+      <<: [*client, *passwords, *databases]
+    volumes:
+      - ./setup:/setup:ro
+      - admin-tls:/etc/vow/tls:ro
+      - cluster-id:/cluster
+      - ${BACKUP_VOLUME:-backups}:/backups:ro
+      - orders:/orders
     depends_on:
-      coordinator-1: {condition: service_healthy}
-      coordinator-2: {condition: service_healthy}
-      coordinator-3: {condition: service_healthy}
+      coordinator-1: {condition: service_started}
+      coordinator-2: {condition: service_started}
+      coordinator-3: {condition: service_started}
+      prepare: {condition: service_completed_successfully}
+
+  backup:
+    <<: *unprivileged
+    image: ${VOW_IMAGE:-vow}
+    entrypoint: [bash, /setup/backup]
+    environment:
+      <<: *client
+      BACKUP_INTERVAL: ${BACKUP_INTERVAL:-15m}
+      BACKUP_KEEP: ${BACKUP_KEEP:-48}
+    volumes:
+      - ./setup:/setup:ro
+      - admin-tls:/etc/vow/tls:ro
+      - cluster-id:/cluster:ro
+      - ${BACKUP_VOLUME:-backups}:/backups
+    depends_on:
+      init: {condition: service_completed_successfully}
+    healthcheck:
+      test: [CMD, test, -e, /tmp/healthy]
+      interval: 2s
+      timeout: 3s
+      retries: 5
+      start_period: 30s
+
+  # Restores a lost cluster while the stack is down.
+  restore:
+    <<: *tool
+    profiles: [tools]
+    entrypoint: [bash, /setup/restore]
+    environment: *first-node
+    volumes:
+      - ./setup:/setup:ro
+      - cluster-id:/cluster
+      - ${BACKUP_VOLUME:-backups}:/backups:ro
+      - coordinator-1:/var/lib/vow
+      - coordinator-1:/nodes/coordinator-1
+      - coordinator-2:/nodes/coordinator-2
+      - coordinator-3:/nodes/coordinator-3
+
+  # `vow recover` as the admin, with all databases of the shop, and with the nodes' volumes for --history.
+  recover:
+    <<: *tool
+    profiles: [tools]
+    entrypoint: [vow, recover]
+    command: [status]
+    environment:
+      <<: [*client, *passwords, *databases]
+    volumes:
+      - admin-tls:/etc/vow/tls:ro
+      - orders:/orders
+      - coordinator-1:/nodes/coordinator-1
+      - coordinator-2:/nodes/coordinator-2
+      - coordinator-3:/nodes/coordinator-3
 
   # The command line with the admin's certificate. It has no dependencies, so it also runs if the cluster is unhealthy.
   cli:
@@ -263,8 +333,7 @@ services:
     command: [audit]
     volumes: ["orders:/orders", "audit-tls:/etc/vow/tls:ro"]
     environment:
-      <<: [*client, *passwords]
-      VOW_DB: postgresql://shop@postgres/payments mysql://shop@mariadb/inventory sqlite:/orders/orders.db
+      <<: [*client, *passwords, *databases]
 
   prometheus:
     image: ${PROMETHEUS_IMAGE:-prom/prometheus:v2.53.0}
@@ -305,6 +374,8 @@ volumes:
   coordinator-1:
   coordinator-2:
   coordinator-3:
+  cluster-id:
+  backups:
   postgres:
   mariadb:
   couriers:

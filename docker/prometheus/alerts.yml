@@ -299,6 +299,16 @@ groups:
           summary: The recovery after a restore is unfinished, so locks or sagas are blocked
           runbook: docs/operations.md#vowrecoverymode
 
+      - alert: VowBackupOverdue
+        # The minimum ignores a node that lags, and has not yet applied the record of the last backup.
+        expr: min by (cluster) (vow_backup_age_seconds) > min by (cluster) (vow_backup_max_age_seconds > 0)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: No backup has succeeded within backup.max_age
+          description: A restore would lose all sagas, grants and decisions since the last backup.
+          runbook: docs/operations.md#vowbackupoverdue
+
       - alert: VowCertificateExpiring
         expr: time() > vow_tls_renewal_timestamp_seconds
         for: 5m

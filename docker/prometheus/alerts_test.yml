@@ -373,6 +373,26 @@ tests:
         exp_samples: [{labels: '{alertname="VowRecoveryMode"}', value: 1}]
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 11m, exp_samples: []}
 
+  - name: the backups of one cluster are overdue after 5 minutes, and succeed again after 15
+    interval: 15s
+    input_series:
+      - {series: 'vow_is_leader{cluster="failing",instance="a"}', values: "1x70"}
+      - {series: 'vow_backup_age_seconds{cluster="failing",instance="a"}', values: "3300+15x59 0+15x10"}
+      - {series: 'vow_backup_max_age_seconds{cluster="failing",instance="a"}', values: "3600x70"}
+      - {series: 'vow_backup_age_seconds{cluster="unmonitored",instance="a"}', values: "90000+15x70"}
+      - {series: 'vow_backup_max_age_seconds{cluster="unmonitored",instance="a"}', values: "0x70"}
+      # Node b is partitioned, and does not learn of the backups.
+      - {series: 'vow_backup_age_seconds{cluster="healthy",instance="a"}', values: "0+15x70"}
+      - {series: 'vow_backup_age_seconds{cluster="healthy",instance="b"}', values: "90000+15x70"}
+      - {series: 'vow_backup_max_age_seconds{cluster="healthy",instance="a"}', values: "3600x70"}
+      - {series: 'vow_backup_max_age_seconds{cluster="healthy",instance="b"}', values: "3600x70"}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 9m, exp_samples: []}
+      - expr: count by (alertname, cluster) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples: [{labels: '{alertname="VowBackupOverdue", cluster="failing"}', value: 1}]
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 16m, exp_samples: []}
+
   - name: a certificate is due for renewal, and is replaced after 15 minutes
     interval: 15s
     input_series:

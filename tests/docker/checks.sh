@@ -19,3 +19,11 @@ within() { # SECONDS COMMAND...
     sleep "${poll_interval:-0.2}"
   done
 }
+
+# Prints the shell blocks below a heading of a Markdown page.
+shell_blocks() { # PAGE HEADING
+  awk -v heading="$2" '
+    /^```/ { inside = !inside; is_shell = $0 == "```sh"; next }
+    !inside && sub(/^#+ /, "") { is_wanted = $0 == heading }
+    is_wanted && is_shell' "$1"
+}

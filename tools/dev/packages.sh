@@ -13,10 +13,11 @@ packages_of() { # COMMAND
   )
   # Tests start private database servers.
   local databases=(postgresql mariadb-server sqlite3)
-  local docker=(docker.io) drogon=()
-  # Debian 13 moved Docker's client to a package of its own, and added Drogon.
+  local docker=(docker.io) compose=() drogon=()
+  # Debian 13 moved Docker's client to a package of its own, and added Compose 2 and Drogon.
   if [ "$(os_release ID)" = debian ] && [ "$(os_release VERSION_ID)" != 12 ]; then
     docker+=(docker-cli)
+    compose=(docker-compose)
     # libdrogon-dev does not depend on the packages that its CMake configuration requires.
     drogon=(libdrogon-dev libjsoncpp-dev uuid-dev libmariadb-dev-compat libbrotli-dev libhiredis-dev libyaml-cpp-dev)
   fi
@@ -25,7 +26,7 @@ packages_of() { # COMMAND
     image | release-test) echo "${docker[@]}" ;;
     release) ;; # each part installs its own tools
     release_packages) echo "${build[@]}" debhelper ;;
-    compose-test) echo "${docker[@]}" docker-compose curl sqlite3 ;;
+    compose-test) echo "${docker[@]}" "${compose[@]}" curl sqlite3 ;;
     k8s-test) echo jq ;;
     # The README's example creates its databases with sqlite3.
     install) echo "${build[@]}" sqlite3 make ;;

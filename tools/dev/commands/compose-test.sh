@@ -1,15 +1,22 @@
 # shellcheck shell=bash
 # ./dev compose-test
-# Tests docker/compose.yaml: checks its access control, places orders during crashes, and audits the result.
+# Tests docker/compose.yaml: checks its access control, places orders during crashes, and restores a lost cluster.
 #
 # Builds the images vow and vow-shop first. Images that cannot be pulled are replaced by temporary ones built from Debian
 # packages. Containers, networks and volumes have unique names and are removed afterwards.
+#
+# The file needs Compose 2. Debian 12 has only 1.29, so there it is installed from conda-forge in build/compose, which
+# needs micromamba.
 
 [ $# -eq 0 ] || usage_error "compose-test takes no arguments"
-has_tools() {
-  command -v docker && command -v curl && command -v sqlite3 && { command -v docker-compose || docker compose version; }
-}
-has_tools >/dev/null 2>&1 || need_packages_of compose-test
+has_compose() { docker compose version >/dev/null 2>&1; }
+has_tools() { command -v curl && command -v sqlite3 && has_compose; }
+has_tools >/dev/null || need_packages_of compose-test
+if ! has_compose; then
+  need_conda_environment "$PWD/build/compose" docker-compose=2.26.1 # the version of Debian 13
+  PATH=$PWD/build/compose/bin:$PATH
+fi
+
 (source tools/dev/commands/image.sh) || exit
 tests/docker/compose_test || die "the Compose test failed; see the output above"
-report_success "the Compose test passed" "docker compose -p vow -f docker/compose.yaml up -d"
+report_success "the Compose test passed" "read docker/README.md"
