@@ -4,11 +4,19 @@
 voters: 3
 # The number of standbys, which replicate the state but do not vote.
 standbys: 0
-# Stops all nodes and backups, and keeps the volumes. A restore requires it.
+# Stops all nodes and backups, and keeps the volumes.
 stopped: false
 
+# Permits the creation of a new cluster until this time, such as "2030-01-31T18:00:00Z". It may be at most a day ahead. Set it
+# once, for the first installation, and never compute it in a pipeline that runs again.
+initializeBefore: ""
+
+# The rights of the clients by principal; see docs/security/access-control.md. Removing an entry revokes the grant.
+#   cert:orders: {roles: [initiator, participant], serves: [orders-db], uses: [payments-db]}
+grants: {}
+
 # Each release is one cluster. If it is added to others, this is the ID of their home cluster; 0 means this cluster.
-# It takes effect only at `vow cluster init`.
+# It takes effect only when the cluster is initialized.
 home: 0
 # The consoles of other clusters by cluster ID, such as {"3054198966": "https://vow-a.example.com"}.
 consoles: {}
@@ -24,7 +32,7 @@ image:
 # the TLS files. A change restarts the nodes one at a time.
 config:
   cluster:
-    # With `auto`, empty volumes form a new cluster without `vow cluster init`. Use it only for development.
+    # With `auto`, empty volumes always form a new cluster, even after a disaster. Use it only for development.
     bootstrap: manual
   log:
     format: json
@@ -103,16 +111,30 @@ upgradeHook:
 # A pod with the command line and the admin's certificate: kubectl exec deploy/FULLNAME-admin -- vow status
 adminPod:
   enabled: true
+  # Access to the participants' databases for `vow recover resolve` and `vow audit`, such as VOW_DB and its passwords.
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
 
+# The claim also records the cluster's ID, so it exists even if backups are disabled. Each release needs its own.
 backup:
-  enabled: false
+  enabled: true
   schedule: "*/15 * * * *"
+  maxAge: 1h  # an older backup raises a finding and an alert; keep it above the interval of the schedule
   suspend: false
   keep: 96  # the number of backups
   existingClaim: ""  # by default, the chart creates a claim, which survives `helm uninstall`
   size: 20Gi
   storageClass: ""
   accessMode: ReadWriteOnce
+
+# Replaces the state of a cluster that has lost its majority. Follow the section Restore of README.md.
+restore:
+  # The source: `latest`, the name of a backup file, or `empty` if there is no backup. No node runs while it is set.
+  from: ""
+  reason: ""  # required, for the audit log
+  clusterId: 0  # required with `empty`
+  minToken: 0  # makes all later fencing tokens higher than this
 
 # `vow relay`, which delivers the messages that services publish.
 relay:
@@ -136,7 +158,7 @@ relay:
   nodeSelector: {}
   tolerations: []
 
-# Settings of the admin pod, the upgrade hook and the backup Job.
+# Settings of the admin pod, the hooks, and the setup and backup Jobs.
 tools:
   resources:
     requests: {cpu: 10m, memory: 64Mi}

@@ -6,10 +6,7 @@ node_selector=app.kubernetes.io/instance=vow,app.kubernetes.io/component=node
 # Executes the shell blocks below a heading of a page, and ends the test if a command fails. The output is in runbook.txt.
 runbook() { # PAGE HEADING
   local commands status
-  commands=$(awk -v heading="$2" '
-    /^```/ { inside = !inside; is_shell = $0 == "```sh"; next }
-    !inside && sub(/^#+ /, "") { is_wanted = $0 == heading }
-    is_wanted && is_shell' "$root/$1")
+  commands=$(shell_blocks "$root/$1" "$2")
   [ -n "$commands" ] || die "$1 has no commands below the heading '$2'"
   log "run     $1: $2"
   # A subshell in a condition would ignore -e.
@@ -24,7 +21,7 @@ runbook() { # PAGE HEADING
 # The runbooks create certificates with a local `vow`. This function runs the image's binary instead.
 vow() { kubectl exec certificates -- vow "$@" && kubectl exec certificates -- tar -c certs | tar -x; }
 helm() {
-  if [ "$1 $2" = "install vow" ]; then command helm "$@" "${extra_values[@]}"; else command helm "$@"; fi
+  if [[ "$1 $2" =~ ^(install|template)\ vow$ ]]; then command helm "$@" "${extra_values[@]}"; else command helm "$@"; fi
 }
 upgrade() { helm upgrade vow docker/helm/vow --reuse-values "$@" >>commands.txt 2>&1 || die "helm upgrade $*: $(tail -n 5 commands.txt)"; }
 admin() { kubectl exec deploy/vow-admin -- "$@"; }
@@ -48,14 +45,18 @@ start_pod() { # NAME IMAGE SECRET COMMAND...
   kubectl wait "pod/$1" --for=condition=Ready --timeout=5m >/dev/null || die "the pod $1 did not start; can the cluster run $2?"
 }
 
-# Switches to a new namespace in a private copy of the user's configuration.
-create_namespace() {
-  local name=vow-test-$RANDOM
+# Makes kubectl and Helm use a private copy of the user's configuration.
+copy_kubeconfig() {
   kubectl get --raw /readyz >/dev/null || die "kubectl reaches no cluster"
   kubectl config view --minify --flatten >kubeconfig
   chmod 600 kubeconfig
   export KUBECONFIG=$work/kubeconfig
   unset HELM_NAMESPACE HELM_KUBECONTEXT
+}
+
+# Switches to a new namespace.
+create_namespace() {
+  local name=vow-test-$RANDOM
   kubectl create namespace $name >/dev/null
   namespace=$name
   kubectl config set-context --current --namespace $name >/dev/null
@@ -64,19 +65,34 @@ create_namespace() {
   log "namespace $name"
 }
 
-install_vow() {
+delete_namespace() {
+  log "deleting the namespace $namespace"
+  kubectl delete namespace "$namespace" --timeout=5m >/dev/null || true
+  namespace=''
+}
+
+# Creates a namespace, the certificates and values.yaml.
+prepare_installation() { # BACKUP_VALUES
+  create_namespace
   start_pod certificates "$VOW_IMAGE" none sleep infinity
   runbook docs/runbooks/install.md "Create the certificates"
-  cat >values.yaml <<END
+  cat docker/helm/shop/vow-values.yaml - >values.yaml <<END
 image: {repository: "${VOW_IMAGE%:*}", tag: "${VOW_IMAGE##*:}"}
-config: {sagas: {allowed_hosts: "couriers:7500"}}
 resources: {requests: {cpu: 50m, memory: 512Mi}, limits: {memory: 512Mi}}
 spread: {nodes: preferred}
-backup: {enabled: true, suspend: true}
+backup: $1
 shareProcessNamespace: true  # the first process of a container cannot be suspended from within
+adminPod:
+  extraEnv:
+    - {name: VOW_DB, value: "payments-db=postgresql://shop@postgres/payments inventory-db=mysql://shop@mariadb/inventory"}
+    - {name: PGPASSWORD, value: shop}
+    - {name: VOW_DB_PASSWORD, value: shop}
 END
-  runbook docs/runbooks/install.md "Install the chart"
+  runbook docs/runbooks/install.md "Write the values"
 }
+
+job_log() { kubectl logs --selector "app.kubernetes.io/instance=vow,app.kubernetes.io/component=$1" --tail=-1; } # COMPONENT
+has_grant() { prints "$1 " admin vow grant list; } # PRINCIPAL
 
 save_diagnostics() {
   local pod
@@ -127,6 +143,11 @@ has_started() { [ "$(kubectl get pod "$1" --output 'jsonpath={.status.containerS
 await_start() { # POD...
   local pod
   for pod in "$@"; do within 300 has_started "$pod" || die "$pod did not start"; done
+}
+
+are_voters_empty() {
+  local pod
+  for pod in vow-{0,1,2}; do prints 'has no cluster' readiness_of "$pod" || return; done
 }
 
 # Destroys nodes without a shutdown while branches are prepared, and waits for their empty successors.

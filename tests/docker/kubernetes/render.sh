@@ -17,13 +17,37 @@ config = tomllib.loads(sys.stdin.read())
 print(json.dumps([config["listen"], config["databases"]["payments-db"]["url"], config["services"], config["routes"]], sort_keys=True))'
 }
 
+job_names() { render "$@" 2>/dev/null | grep -E '^  name: vow-(setup|pre|restore)-'; } # HELM_FLAG...
+in_hours() { date --utc --date "$1 hours" +%FT%TZ; }
+
+test_rendering_of_jobs() {
+  local restore=(--set 'restore.from=empty,restore.reason=test' --set-json restore.clusterId=3054198966)
+  check "the chart passes during a restore" lints docker/helm/vow "${restore[@]}"
+  check "the same values name the same Jobs" cmp <(job_names) <(job_names)
+  check "another number of voters renames every Job" fails grep -xFf <(job_names) <(job_names --set voters=5)
+  check "a grant renames the setup Job" fails cmp <(job_names) <(job_names --set 'grants.cert:a.roles={viewer}')
+  check "initializeBefore may be 23 hours ahead" renders setup initialize_before= --set "initializeBefore=$(in_hours 23)"
+  check "it may not be 25 hours ahead" prints 'at most a day ahead' render --set "initializeBefore=$(in_hours 25)"
+
+  check "a restore stops the nodes" renders statefulsets 'replicas: 0' "${restore[@]}"
+  check "it runs no setup Job" fails prints vow-setup job_names "${restore[@]}"
+  check "the cluster's ID keeps its digits" renders restore "cluster_id='3054198966'" "${restore[@]}"
+  check "the reason is quoted" renders restore "reason='Ann'\\''s'" "${restore[@]}" --set "restore.reason=Ann's"
+  check "an empty restore needs the ID" is_invalid restore.from=empty,restore.reason=test
+
+  check "the age of backups is monitored" renders configmap 'backup.max_age = "1h"'
+  check "disabled backups are not" fails renders configmap max_age --set backup.enabled=false
+}
+
 test_rendering() {
   local assignment
   local managed=(--set tls.certManager.enabled=true) monitored=(--set metrics.serviceMonitor.enabled=true)
   check "the chart passes helm lint" lints docker/helm/vow
   check "the chart passes with all options" lints docker/helm/vow "${managed[@]}" "${monitored[@]}" \
-    --set metrics.prometheusRule.enabled=true,backup.enabled=true,standbys=2
+    --set metrics.prometheusRule.enabled=true,standbys=2 --values docker/helm/shop/vow-values.yaml
   check "the shop passes helm lint" lints docker/helm/shop
+
+  test_rendering_of_jobs
 
   check "cert-manager issues a wildcard for the nodes" \
     renders certificates "'*.vow-peers.prod.svc.cluster.local'" "${managed[@]}"
@@ -58,7 +82,7 @@ test_rendering() {
   local seata=(--set 'seata.enabled=true,seata.allow={10.0.0.0/8,fd00::/8},seata.accessKeysSecret=keys')
   local restricted=(--set 'seata.from[0].podSelector.matchLabels.app=orders')
   check "the chart passes with Seata's listener" lints docker/helm/vow "${seata[@]}" "${restricted[@]}"
-  check "that listener is off by default" fails prints seata render --set backup.enabled=true
+  check "that listener is off by default" fails prints seata render
   check "it admits only the given networks" renders configmap 'seata.allow = "10.0.0.0/8,fd00::/8"' "${seata[@]}"
   check "each node advertises its own metadata address" renders statefulsets VOW_SEATA_METADATA_ADVERTISE "${seata[@]}"
   check "the Service has its port" renders services 'port: 8091' "${seata[@]}"
@@ -78,7 +102,8 @@ test_rendering() {
   for assignment in voters=2 voter=3 resources.limits.memory=256Mi spread.zones=always config.cluster.initial=a:7401 \
     config.peer.advertise=a:7401 backup.keep=0 seata.enabled=true config.seata.listen=a:8091 home=-1 \
     config.cluster.home=7 consoles.b=https://b consoles.7=javascript:x config.http.consoles=x config.http.listen=a:1 \
-    relay.enabled=true relay.config.listen=a:1; do
-    check "the schema rejects $assignment" is_invalid $assignment
+    relay.enabled=true relay.config.listen=a:1 initializeBefore=tomorrow restore.from=latest 'grants.a.roles={viewer}' \
+    'grants.cert:a.roles={root}' config.backup.max_age=1h; do
+    check "the schema rejects $assignment" is_invalid "$assignment"
   done
 }

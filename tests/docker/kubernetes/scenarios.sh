@@ -1,14 +1,20 @@
 # shellcheck shell=bash disable=SC2154  # k8s_test sets the variables
-# The scenarios. Except for the first and the last, each starts and ends with three healthy voters under load.
+# The scenarios of routine operation. Each starts and ends with three healthy voters under load.
 
-scenario_init() {
-  local before pod
-  await_start vow-{0,1,2}
-  before=$(pod_states)
-  log "waiting $init_delay s before vow cluster init"
-  sleep "$init_delay"
-  check "no pod has restarted" are_unchanged "$before"
-  for pod in vow-{0,1,2}; do check "$pod is waiting for the command" prints 'vow cluster init' readiness_of "$pod"; done
+scenario_grants() {
+  check "the installation has taken a backup" prints 'No problems found' admin vow status
+  admin vow grant set token:manual --role viewer >/dev/null
+
+  upgrade --set-json 'grants.token:reports={"roles": ["viewer"]}' --wait --wait-for-jobs
+  check "an upgrade sets a grant" has_grant token:reports
+  helm get values vow --output json | jq 'del(.grants["token:reports"])' >fewer-grants.json
+  helm upgrade vow docker/helm/vow --values fewer-grants.json --wait --wait-for-jobs >>commands.txt 2>&1
+  check "an upgrade revokes a removed grant" fails has_grant token:reports
+  check "a manual grant is unchanged" has_grant token:manual
+
+  check "a cluster with a leader is not restored" prints 'has a leader' \
+    helm upgrade vow docker/helm/vow --reuse-values --set restore.from=latest,restore.reason=mistake
+  orders_continue "after the upgrades"
 }
 
 evict() { # POD
@@ -53,11 +59,19 @@ scenario_scale() {
   check_books
 }
 
+# Prints a copy of a node's pod that has an empty volume and does not belong to the StatefulSet.
+empty_node_pod() { # POD NEW_NAME
+  kubectl get pod "$1" --output json | jq --arg name "$2" '{apiVersion, kind, spec, metadata: {name: $name, labels: .metadata.labels}}
+    | del(.spec.nodeName, .metadata.labels["vow/role"])
+    | (.spec.volumes[] | select(.name == "data")) = {name: "data", emptyDir: {}}'
+}
+
 scenario_join() {
-  upgrade --set standbys=1 --no-hooks
-  await_start vow-standby-0
-  check "a node at an undeclared address is rejected" within 120 prints VOW-1011 readiness_of vow-standby-0
-  check "a member logs the rejection" within 30 has_logged 'rejected the request of node .* at vow-standby-0'
+  empty_node_pod vow-2 stranger | jq '.spec.hostname = "stranger"' | kubectl create --filename - >/dev/null
+  await_start stranger
+  check "a node at an undeclared address is rejected" within 120 prints VOW-1011 readiness_of stranger
+  check "a member logs the rejection" within 30 has_logged 'rejected the request of node .* at stranger'
+  kubectl delete pod stranger >/dev/null
   admin curl "${as_admin[@]}" "https://$(host_of vow-0):7401/" >/dev/null 2>&1 || true
   check "the peer port rejects and logs a client certificate" within 30 has_logged 'tls_handshake.*does not belong to a node'
   check "the members are unchanged" has_voters 3
@@ -89,52 +103,6 @@ scenario_flood() {
   check_books
 }
 
-# Acts as the operator: commits a transaction if any database has committed a branch, and otherwise rolls it back.
-resolve_branches_in_doubt() {
-  local xids xid outcome service
-  # A process that received a commit could still apply it after the search.
-  kubectl rollout restart deploy/{orders,payments,inventory} >/dev/null
-  for service in orders payments inventory; do kubectl rollout status "deploy/$service" --timeout=5m >/dev/null; done
-  tools vow recover list --output json >in-doubt.json 2>>commands.txt || true # the status is 2 if it lists anything
-  xids=$(jq --raw-output '.transactions[].xid' in-doubt.json | grep .) || die "vow recover list shows no transaction"
-  committed_branches >committed.txt
-  for xid in $xids; do
-    if grep -q "$xid" committed.txt; then outcome=commit; else outcome=rollback; fi
-    tools vow recover force-outcome "$xid" "--$outcome" --reason "searched the databases" >>commands.txt 2>&1 ||
-      die "vow recover force-outcome: $(tail -n 5 commands.txt)"
-    log "        resolved $xid: $outcome"
-  done
-}
-finish_recovery() { tools vow recover finish --holders-stopped --reason "all branches are resolved" >>commands.txt 2>&1; }
-
-scenario_restore() {
-  local page=docker/helm/vow/README.md cluster_id prepared backup
-  cluster_id=$(cluster .cluster_id)
-  runbook $page "Take a backup now"
-  backup=$(grep -oE 'vow-[^ /]+\.backup' runbook.txt) || die "the backup Job printed no file name"
-  orders_continue "after the backup"
-  destroy_volumes vow-{0,1,2}
-  # shellcheck disable=SC2034  # check_books reads it
-  is_history_lost=true
-  prepared=$(prepared_branches)
-
-  runbook $page "Stop all nodes"
-  runbook $page "List the backups"
-  check "the backup is listed" grep -qF "$backup" runbook.txt
-  runbook $page "Restore the first node"
-  runbook $page "Start the cluster"
-  check "the cluster has three voters again" within 60 has_voters 3
-  check "the cluster has kept its id" cluster_is ".cluster_id == $cluster_id"
-  log "waiting 45 s for the participants' recovery"
-  sleep 45
-  check "the branches in doubt stay prepared" are_still_prepared "$prepared"
-
-  resolve_branches_in_doubt
-  check "vow recover finish succeeds" within 180 finish_recovery
-  orders_continue "after the recovery" 60
-  check_books
-}
-
 has_one_leader_per_term() { # LOG
   sed -nE 's/.*"node ([0-9]+)[^"]* is the leader of term ([0-9]+).*/\2 \1/p' "$1" | sort -u >leaders.txt
   [ -s leaders.txt ] && [ -z "$(cut -d ' ' -f 1 leaders.txt | uniq -d)" ]
@@ -151,10 +119,8 @@ scenario_partition() {
   admin vow cluster transfer-leadership vow-2 --reason test >/dev/null 2>&1 || true # it may be the leader already
   check "vow-2 is the leader" within 30 cluster_is ".leader == \"$old\""
 
-  kubectl get pod vow-2 --output json | jq '{apiVersion, kind, spec, metadata: {name: "replacement", labels: .metadata.labels}}
-    | del(.spec.nodeName, .metadata.labels["vow/role"])
-    | (.spec.volumes[] | select(.name == "data")) = {name: "data", emptyDir: {}}
-    | (.spec.containers[0].env[] | select(.name == "VOW_NODE_NAME")) = {name: "VOW_NODE_NAME", value: "vow-2"}' >replacement.json
+  empty_node_pod vow-2 replacement |
+    jq '(.spec.containers[0].env[] | select(.name == "VOW_NODE_NAME")) = {name: "VOW_NODE_NAME", value: "vow-2"}' >replacement.json
   signal_nodes STOP vow-2
   kubectl label pod vow-2 app.kubernetes.io/component- >/dev/null
   kubectl create --filename replacement.json >/dev/null
@@ -173,31 +139,4 @@ scenario_partition() {
   replace_volume vow-2
   runbook docs/runbooks/replace-a-volume.md "Wait for the replacement"
   check_books
-}
-
-scenario_lose_volumes() {
-  local cluster_id prepared pod before service
-  cluster_id=$(cluster .cluster_id)
-  destroy_volumes vow-1 vow-2
-  prepared=$(prepared_branches)
-  check "the survivor recommends a restore" within 120 prints VOW-1017 readiness_of vow-0
-  log "waiting 45 s for a bootstrap or a rollback that must not happen"
-  sleep 45
-  for pod in vow-{0,1,2}; do check "$pod is unready" is_unready "$pod"; done
-  check "the branches stay prepared" are_still_prepared "$prepared"
-  pod=vow-0 runbook docker/helm/vow/README.md "Take a backup of a surviving node"
-
-  destroy_volumes vow-0
-  for pod in vow-{0,1,2}; do
-    check "$pod waits for vow cluster init" within 120 prints 'vow cluster init' readiness_of "$pod"
-  done
-  before=$(placed)
-  runbook docs/runbooks/install.md "Initialize the cluster"
-  check "the new cluster has another id" cluster_is ".cluster_id != $cluster_id"
-  kubectl exec --stdin deploy/vow-admin -- bash <docker/setup/grants >/dev/null
-  for service in orders payments inventory; do
-    check "$service rejects the new cluster" within 120 prints VOW-1018 kubectl logs "deploy/$service"
-  done
-  check "no order is placed" test "$(placed)" = "$before"
-  check "the branches stay prepared" are_still_prepared "$prepared"
 }

@@ -11,12 +11,15 @@ install_shop() {
   echo "images: {vow: '$VOW_IMAGE', shop: '$SHOP_IMAGE', postgres: '$POSTGRES_IMAGE', mariadb: '$MARIADB_IMAGE'}" >shop-values.yaml
   runbook $page "Create the credentials"
   runbook $page "Install the shop"
-  runbook $page "Start the relay"
   runbook $page "Place an order"
   check "a saga reserves a courier" within 60 prints '"courier"' tools curl --silent http://orders:7500/orders/o-1
-  check "the relay delivers the payment's message" within 60 prints '"ada"' tools curl --silent http://couriers:7500/receipts
   start_pod load "$VOW_IMAGE" none bash -c "$(<"$root/tests/docker/kubernetes/load")" load $customers $initial_stock $initial_balance
   orders_continue "after the installation" 60
+}
+
+start_relay() {
+  runbook docker/helm/shop/README.md "Start the relay"
+  check "the relay delivers the payment's message" within 60 prints '"ada"' tools curl --silent http://couriers:7500/receipts
 }
 
 tools() { kubectl exec deploy/shop-tools -- "$@"; }
@@ -35,13 +38,6 @@ orders_continue() { check "orders are placed $1" within "${2:-30}" has_placed $(
 prepared_branches() { { in_postgres 'SELECT gid FROM pg_prepared_xacts' && in_mariadb 'XA RECOVER' | cut -f 4; } | sort; }
 has_prepared_branches() { [ -n "$(prepared_branches)" ]; }
 are_still_prepared() { [ -n "$1" ] && ! grep -vxFf <(prepared_branches) <<<"$1"; } # BRANCHES
-
-# Prints the xids of the branches that the databases show as committed.
-committed_branches() {
-  in_postgres 'SELECT xid FROM vow_xa WHERE nonce <> 0'
-  in_mariadb 'SELECT xid FROM vow_xa WHERE nonce <> 0'
-  in_sqlite "SELECT xid FROM vow_branch WHERE state = 'committed'"
-}
 
 are_customers_paused() { (($(kubectl exec load -- ls | grep -c '^paused-') == customers)); }
 audit() { tools vow audit >audit.txt 2>&1 || { cat audit.txt && false; }; }

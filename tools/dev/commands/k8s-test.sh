@@ -4,16 +4,16 @@
 #
 # Scenarios, which run in this order; the default is all except soak:
 #   render          lint and render the charts; needs no cluster
-#   init            delay `vow cluster init`
+#   templates       install with `helm template | kubectl apply`, destroy all volumes, and restore without a backup
+#   grants          set and revoke grants with upgrades; this and the following scenarios follow `helm install --atomic`
 #   scale           scale up and down, replace a volume, evict a pod, and reuse retained volumes
 #   join            join from an undeclared address and with a client certificate, then add a standby
 #   flood           flood nodes that have 512 MiB each
 #   restore         destroy all volumes, restore an older backup, and resolve the branches in doubt
 #   partition       upgrade, replace a leader that is cut off, and let it return
 #   soak            kill pods at random, and check that memory, open files and disk use level off
-#   lose-volumes    delete two volumes, then all, and initialize a new cluster
+#   lose-volumes    delete two volumes, then all, repeat the installation, and create a new cluster deliberately
 #
-#   --init-delay SECONDS    the delay in the scenario init (default 300)
 #   --flood-time SECONDS    the duration of the flood (default 300)
 #   --soak-time SECONDS     the duration of the soak (default 1800); below 1200, growth is not checked
 #   --seed NUMBER           the seed that selects the pods to kill (default random)

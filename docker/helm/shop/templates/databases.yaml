@@ -10,7 +10,7 @@ kind: ConfigMap
 metadata:
   name: mariadb
 data:
-  # Lets the SDK detect read-only branches and skip preparing them (VOW-5139).
+  # Lets the SDK detect read-only branches and skip preparing them (VOW-5139), and `vow recover resolve` see old sessions.
   rights.sql: GRANT PROCESS ON *.* TO 'shop'@'%';
 {{- range $name, $port := dict "postgres" 5432 "mariadb" 3306 }}
 ---
@@ -36,8 +36,7 @@ data:
 {{ include "shop.deployment" (list . 999 "mariadb") }}
       containers:
         - {{ include "shop.container" (list . "mariadb") | indent 10 | trim }}
-          # After a restore of the cluster, the binary log shows which branches have committed.
-          args: [mariadbd, --log-bin=binlog, --sync-binlog=1, --skip-name-resolve]
+          args: [mariadbd, --skip-name-resolve]
           env:
             - {name: MARIADB_DATABASE, value: inventory}
             - {name: MARIADB_USER, value: shop}

@@ -12,7 +12,10 @@
           command: [sleep, infinity]
           env:
             - name: VOW_DB
-              value: postgresql://shop@postgres/payments mysql://shop@mariadb/inventory sqlite:/orders/orders.db
+              value: >-
+                payments-db=postgresql://shop@postgres/payments
+                inventory-db=mysql://shop@mariadb/inventory
+                orders-db=sqlite:/orders/orders.db
             - {{ include "shop.password" "PGPASSWORD" }}
             - {{ include "shop.password" "VOW_DB_PASSWORD" }}
             {{- include "shop.clientEnv" . | nindent 12 }}

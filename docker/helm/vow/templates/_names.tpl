@@ -58,11 +58,6 @@ labels:
 {{- concat $hosts (list (include "vow.domain" .)) .Values.tls.extraHosts | join "," -}}
 {{- end -}}
 
-{{- define "vow.membersCommand" -}}
-vow cluster members set --voters {{ include "vow.addresses" (list . "" .Values.voters 7401) }}
-{{- if .Values.standbys }} --standbys {{ include "vow.addresses" (list . "-standby" .Values.standbys 7401) }}{{ end }}
-{{- end -}}
-
 {{- define "vow.nodeSecret" -}}
 {{ .Values.tls.nodeSecret | default (printf "%s-node-tls" (include "vow.fullname" .)) }}
 {{- end -}}

@@ -90,17 +90,20 @@ volumeMounts:
 {{- end }}
 {{- end -}}
 
-{{/* A container that runs the command line as the admin, without its command. Takes (list ROOT ENDPOINTS). */}}
+{{/* A container that runs the command line as the admin, without its command. Takes (list ROOT ENDPOINTS EXTRA_ENV). */}}
 {{- define "vow.adminContainer" -}}
 {{- $ := first . -}}
 {{ include "vow.container" $ }}
 resources: {{- toYaml $.Values.tools.resources | nindent 2 }}
 workingDir: /tmp
 env:
-  - {name: VOW_ENDPOINTS, value: {{ last . | quote }}}
+  - {name: VOW_ENDPOINTS, value: {{ index . 1 | quote }}}
   - {name: VOW_CA_FILE, value: /etc/vow/tls/ca.crt}
   - {name: VOW_CERT_FILE, value: /etc/vow/tls/tls.crt}
   - {name: VOW_KEY_FILE, value: /etc/vow/tls/tls.key}
+  {{- with last . }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
 volumeMounts:
   - {name: tls, mountPath: /etc/vow/tls, readOnly: true}
   - {name: tmp, mountPath: /tmp}
@@ -114,18 +117,25 @@ volumeMounts:
   emptyDir: {}
 {{- end -}}
 
-{{/* Defines the shell function has_nodes, which succeeds if any node has a pod. Exits if DNS does not work. */}}
-{{- define "vow.hasNodesFunction" -}}
-has_nodes() {
-  # getent does not distinguish a timeout from a name that does not exist.
-  for _ in 1 2 3 4 5; do
-    getent hosts {{ include "vow.domain" . }}. >/dev/null && return
-    sleep 1
-  done
-  getent hosts kubernetes.default.svc.{{ .Values.clusterDomain }}. >/dev/null && return 1
-  echo "Cannot resolve names in {{ .Values.clusterDomain }}. Check the cluster's DNS and the value clusterDomain." >&2
-  exit 1
-}
+{{- define "vow.dataClaimSpec" -}}
+accessModes: [ReadWriteOnce]
+{{- with .Values.persistence.storageClass }}
+storageClassName: {{ . | quote }}
+{{- end }}
+resources:
+  requests: {storage: {{ .Values.persistence.size }}}
+{{- end -}}
+
+{{/* Annotations that keep Helm, Argo CD and Flux from deleting an object. */}}
+{{- define "vow.keepAnnotations" -}}
+helm.sh/resource-policy: keep
+argocd.argoproj.io/sync-options: Prune=false,Delete=false
+kustomize.toolkit.fluxcd.io/prune: disabled
+{{- end -}}
+
+{{/* Returns a nonempty string if no node may run. */}}
+{{- define "vow.isStopped" -}}
+{{ if or .Values.stopped .Values.restore.from }}true{{ end }}
 {{- end -}}
 
 {{/* Takes (list KEY_PREFIX SETTINGS), and returns TOML with dotted keys. toToml would write 4 as 4.0. */}}
@@ -155,6 +165,7 @@ has_nodes() {
 {{- range $id, $url := .Values.consoles }}{{ $consoles = append $consoles (print $id "=" $url) }}{{ end -}}
 {{- with $consoles }}{{ $_ := set $http "consoles" (join "," .) }}{{ end -}}
 {{- with int64 .Values.home }}{{ $config = mergeOverwrite $config (dict "cluster" (dict "home" .)) }}{{ end -}}
+{{- if .Values.backup.enabled }}{{ $config = mergeOverwrite $config (dict "backup" (dict "max_age" .Values.backup.maxAge)) }}{{ end -}}
 {{- if .Values.seata.enabled -}}
 {{- $seata := dict "listen" "0.0.0.0:8091" "metadata_listen" "0.0.0.0:7091" "tls" .Values.seata.tls -}}
 {{- with .Values.seata.allow }}{{ $_ := set $seata "allow" (join "," .) }}{{ end -}}

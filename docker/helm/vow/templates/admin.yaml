@@ -19,7 +19,13 @@ spec:
           command: [sleep, infinity]
           {{- /* The pods' own names also reach unready nodes. At most three are listed, so that scaling keeps this pod. */}}
           {{- $endpoints := include "vow.addresses" (list . "" (min .Values.voters 3) 7480) }}
-          {{- include "vow.adminContainer" (list . $endpoints) | nindent 10 }}
+          {{- include "vow.adminContainer" (list . $endpoints .Values.adminPod.extraEnv) | nindent 10 }}
+            {{- with .Values.adminPod.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
       volumes:
         {{- include "vow.adminVolumes" (list . false) | nindent 8 }}
+        {{- with .Values.adminPod.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
 {{- end }}

@@ -1,11 +1,11 @@
-{{- if .Values.backup.enabled }}
 {{- if not .Values.backup.existingClaim }}
+# This claim also exists without backups, because it records the cluster's ID.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   {{- include "vow.metadata" (list . "-backups" "backup") | nindent 2 }}
   annotations:
-    helm.sh/resource-policy: keep
+    {{- include "vow.keepAnnotations" . | nindent 4 }}
 spec:
   accessModes: [{{ .Values.backup.accessMode }}]
   {{- with .Values.backup.storageClass }}
@@ -13,15 +13,16 @@ spec:
   {{- end }}
   resources:
     requests: {storage: {{ .Values.backup.size }}}
----
 {{- end }}
+{{- if .Values.backup.enabled }}
+---
 apiVersion: batch/v1
 kind: CronJob
 metadata:
   {{- include "vow.metadata" (list . "-backup" "backup") | nindent 2 }}
 spec:
   schedule: {{ .Values.backup.schedule | quote }}
-  suspend: {{ or .Values.backup.suspend .Values.stopped }}
+  suspend: {{ or .Values.backup.suspend (not (empty (include "vow.isStopped" .))) }}
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
@@ -45,10 +46,9 @@ spec:
                   vow backup save /backups --local --endpoints "$SURVIVOR.{{ include "vow.domain" . }}" || [ $? = 2 ]
               {{- /* The Service leads to nodes that have caught up. Without a leader, only the pods' own names work. */}}
               {{- $endpoints := print (include "vow.fullname" .) "," (include "vow.addresses" (list . "" .Values.voters 7480)) }}
-              {{- include "vow.adminContainer" (list . $endpoints) | nindent 14 }}
+              {{- include "vow.adminContainer" (list . $endpoints (list)) | nindent 14 }}
                 - {name: backups, mountPath: /backups}
           volumes:
             {{- include "vow.adminVolumes" (list . false) | nindent 12 }}
-            - name: backups
-              persistentVolumeClaim: {claimName: {{ include "vow.backupClaim" . }}}
+            {{- include "vow.backupVolume" . | nindent 12 }}
 {{- end }}

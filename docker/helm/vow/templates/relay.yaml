@@ -14,7 +14,8 @@ kind: Deployment
 metadata:
   {{- include "vow.metadata" (list . "-relay" "relay") | nindent 2 }}
 spec:
-  replicas: {{ int .Values.relay.replicas }}
+  # A restore requires that all holders of locks restart.
+  replicas: {{ ternary (int .Values.relay.replicas) 0 (empty .Values.restore.from) }}
   selector:
     matchLabels:
       {{- include "vow.selector" (list . "relay") | nindent 6 }}

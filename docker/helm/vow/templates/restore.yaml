@@ -1,53 +1,66 @@
-{{- if .Values.backup.enabled }}
+{{- define "vow.restoreSpec" -}}
 {{- $pod := printf "%s-0" (include "vow.fullname" .) }}
-# The template of the restore Job, which an admin creates from it; see README.md. It is never scheduled.
-apiVersion: batch/v1
-kind: CronJob
+{{- $variables := dict
+  "from" .Values.restore.from
+  "reason" .Values.restore.reason
+  "cluster_id" (int64 .Values.restore.clusterId | default "")
+  "min_token" (int64 .Values.restore.minToken | default "") -}}
+backoffLimit: 0
+activeDeadlineSeconds: 3600
+{{ include "vow.jobSpec" (list . "restore" .Values) }}
+    containers:
+      - name: restore
+        {{- include "vow.script" (list . "restore" $variables) | nindent 8 }}
+        {{- include "vow.nodeContainer" (list . $pod) | nindent 8 }}
+          - {name: backups, mountPath: /backups, readOnly: true}
+    volumes:
+      {{- include "vow.nodeVolumes" . | nindent 6 }}
+      {{- include "vow.backupVolume" . | nindent 6 }}
+      - name: data
+        persistentVolumeClaim: {claimName: data-{{ $pod }}}
+{{- end -}}
+
+{{- /* After a restore, the other nodes must start empty. With their data, they would be a majority of the old cluster. */}}
+{{- if not (include "vow.isStopped" .) }}
+{{- $isRestored := false }}
+{{- range (lookup "batch/v1" "Job" .Release.Namespace "").items }}
+{{- $labels := .metadata.labels | default dict }}
+{{- if and (eq (get $labels "app.kubernetes.io/instance") $.Release.Name) (eq (get $labels "app.kubernetes.io/component") "restore") }}
+{{- $isRestored = or $isRestored (dig "status" "succeeded" 0 .) }}
+{{- end }}
+{{- end }}
+{{- if $isRestored }}
+{{- range $index := untilStep 1 (int .Values.voters) 1 }}
+{{- $name := printf "data-%s-%d" (include "vow.fullname" $) $index }}
+{{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $name }}
+{{- fail (printf "the claim %s is from before the restore; delete the claims of all nodes but the first, as \"Start the cluster\" in the chart's README describes" $name) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- if .Values.restore.from }}
+{{- $claimName := printf "data-%s-0" (include "vow.fullname" .) }}
+{{- $claim := lookup "v1" "PersistentVolumeClaim" .Release.Namespace $claimName }}
+{{- if dig "metadata" "deletionTimestamp" "" $claim }}
+{{- fail (printf "the claim %s is being deleted; delete the pods that use it, and repeat the command" $claimName) }}
+{{- end }}
+{{- if not $claim }}
+# A stopped StatefulSet does not replace a deleted claim. This one has no labels and must never be pruned, because the
+# StatefulSet takes it over.
+apiVersion: v1
+kind: PersistentVolumeClaim
 metadata:
-  {{- include "vow.metadata" (list . "-restore" "restore") | nindent 2 }}
+  name: {{ $claimName }}
+  namespace: {{ .Release.Namespace | quote }}
+  annotations:
+    {{- include "vow.keepAnnotations" . | nindent 4 }}
 spec:
-  schedule: "0 0 31 2 *"
-  suspend: true
-  jobTemplate:
-    spec:
-      backoffLimit: 0
-      template:
-        metadata:
-          labels:
-            {{- include "vow.labels" (list . "restore") | nindent 12 }}
-        spec:
-          {{- include "vow.pod" (list . .Values) | nindent 10 }}
-          restartPolicy: Never
-          containers:
-            - name: restore
-              command:
-                - bash
-                - -euc
-                - |
-                  if [ -z "${BACKUP:-}" ] || [ -z "${REASON:-}" ]; then
-                    echo "Set REASON, and set BACKUP to one of these files:"
-                    ls -l /backups
-                    exit 1
-                  fi
-                  {{- include "vow.hasNodesFunction" . | nindent 18 }}
-                  # DNS may still list pods that have just stopped.
-                  while has_nodes; do
-                    ((SECONDS < 90)) || { echo "Nodes are still running. Set stopped=true first."; exit 1; }
-                    sleep 2
-                  done
-                  data=$VOW_NODE_DATA
-                  time=$(date --utc +%Y%m%dT%H%M%SZ)
-                  cd /backups
-                  VOW_NODE_DATA=$data.restored-$time vow backup restore --from "$BACKUP" --reason "$REASON" ${FLAGS:-}
-                  [ ! -e "$data" ] || mv --verbose "$data" "$data.replaced-$time"
-                  mv "$data.restored-$time" "$data"
-                  sync "$(dirname "$data")"
-              {{- include "vow.nodeContainer" (list . $pod) | nindent 14 }}
-                - {name: backups, mountPath: /backups, readOnly: true}
-          volumes:
-            {{- include "vow.nodeVolumes" . | nindent 12 }}
-            - name: data
-              persistentVolumeClaim: {claimName: data-{{ $pod }}}
-            - name: backups
-              persistentVolumeClaim: {claimName: {{ include "vow.backupClaim" . }}}
+  {{- include "vow.dataClaimSpec" . | nindent 2 }}
+---
+{{- end }}
+{{- $spec := include "vow.restoreSpec" . }}
+{{ include "vow.jobHeader" (list . "restore" "restore" $spec) }}
+spec:
+  {{- $spec | nindent 2 }}
 {{- end }}

@@ -17,7 +17,7 @@ kind: StatefulSet
 metadata:
   {{- include "vow.metadata" (list $ $set.suffix "node") | nindent 2 }}
 spec:
-  replicas: {{ ternary 0 (int $set.count) $.Values.stopped }}
+  replicas: {{ ternary 0 (int $set.count) (not (empty (include "vow.isStopped" $))) }}
   serviceName: {{ include "vow.fullname" $ }}-peers
   # No node is ready without a majority, so starting the pods in order would deadlock.
   podManagementPolicy: Parallel
@@ -79,11 +79,6 @@ spec:
       metadata:
         name: data
       spec:
-        accessModes: [ReadWriteOnce]
-        {{- with $.Values.persistence.storageClass }}
-        storageClassName: {{ . | quote }}
-        {{- end }}
-        resources:
-          requests: {storage: {{ $.Values.persistence.size }}}
+        {{- include "vow.dataClaimSpec" $ | nindent 8 }}
 {{- end }}
 {{- end }}
