@@ -24,7 +24,7 @@ PeerLinks::~PeerLinks() {
 }
 
 void PeerLinks::send(node::PeerMessage message) {
-  // A restore removes all old members at once. If they still voted for each other, they would go on deciding
+  // A restore removes every old member. If those members still voted for each other, they would keep deciding
   // transactions beside the restored cluster.
   if (is_removed_) return;
 
