@@ -22,7 +22,7 @@ VOLUME /var/lib/vow
 STOPSIGNAL SIGTERM
 
 # The coordinator without its binary, which comes from the stage `build` or, in `./dev release`, from the Debian package.
-# It is configured with VOW_* variables; see docs/configuration.md.
+# It is configured with VOW_* variables; see docs/reference/configuration.md.
 FROM runtime AS coordinator
 ENV VOW_NODE_DATA=/var/lib/vow \
     VOW_CLIENT_LISTEN=0.0.0.0:7400 \

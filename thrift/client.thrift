@@ -5,7 +5,7 @@
 // are matched by seqid. HTTP offers the calls annotated with `http`, as JSON with the same field names. Fields
 // named in the path are read from the path, and the other fields of a GET from the query string.
 //
-// Annotations apply to both protocols and are the source of docs/openapi.json:
+// Annotations apply to both protocols and are the source of docs/reference/openapi.json:
 //
 //   min, max     range of a number, or of a string's length in bytes; for a list, of each element.
 //                Numbers are never negative
@@ -15,7 +15,7 @@
 //   as_string    the number is a string in JSON because it may exceed 2^53
 //   json         the string contains JSON, which HTTP embeds unquoted. The value is "true" for any JSON, or
 //                names a schema in saga_schemas.py
-//   role         required: the roles of which the caller needs one (docs/security/access-control.md), or
+//   role         required: the roles of which the caller needs one (docs/operate/security/access-control.md), or
 //                "authenticated" for any principal, or "public" for any caller
 //   idempotent   the call is safe to retry after a timeout
 //   leader_only  other nodes reject the call with not_leader, or with not_ready if they know no leader.
@@ -210,7 +210,7 @@ struct Enlistment {
 
 /** Saga that starts if and only if its transaction commits. */
 struct NewSaga {
-  /** Definition (docs/guide/sagas.md), or a JSON string with the name of a saga as code. */
+  /** Definition (docs/develop/sagas.md), or a JSON string with the name of a saga as code. */
   1: string saga (json = "SagaDefinition", max = "262144"),
   /** Value of $.input in the steps. Overrides the input in the definition. */
   2: optional string input (json = "true", max = "65536"),
@@ -1056,7 +1056,7 @@ struct EndSagaRequest {
 
 /** Request to start a saga outside a transaction. */
 struct StartSagaRequest {
-  /** Definition (docs/guide/sagas.md), or a JSON string with the name of a saga as code. */
+  /** Definition (docs/develop/sagas.md), or a JSON string with the name of a saga as code. */
   1: string saga (json = "SagaDefinition", max = "262144"),
   /** Value of $.input in the steps. Overrides the input in the definition. */
   2: optional string input (json = "true", max = "65536"),
@@ -1655,7 +1655,7 @@ struct RevokeLockRequest {
 
 /** Problem that needs an operator's attention. */
 struct Finding {
-  /** Machine-readable type; see docs/operations.md. */
+  /** Machine-readable type; see docs/operate/console.md. */
   1: string kind,
   /** True if no transaction can commit, or one is stuck while holding locks. */
   2: bool critical,

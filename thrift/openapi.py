@@ -9,7 +9,7 @@ from saga_schemas import SAGA_SCHEMAS
 DESCRIPTION = (
     "HTTP API of the Vow transaction coordinator, generated from thrift/client.thrift. "
     "The server counts the length of a string in bytes of UTF-8. "
-    "docs/http-api.md lists the other rules that the schemas cannot express."
+    "docs/reference/http-api.md lists the other rules that the schemas cannot express."
 )
 ERROR = (
     "The request failed: 400 invalid, 401 unauthenticated, 403 forbidden, 404 not_found, 409 conflict, 410 no_session, "

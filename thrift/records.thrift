@@ -1,5 +1,5 @@
 // The records that a coordinator stores: replicated commands, the state in snapshots, and history entries.
-// They are encoded with Thrift's compact protocol. docs/formats/{commands,state,history}.md describe the framing.
+// They are encoded with Thrift's compact protocol. docs/internals/formats/{commands,state,history}.md describe the framing.
 //
 // Encoding
 // - Fields are written in the order of their ids. A field that is neither required nor optional is omitted if it
@@ -13,7 +13,7 @@
 // - A new field is not required, and its absence means the previous behavior. New readers then accept old
 //   records, and old readers accept new records that do not use the field.
 // - A new command, field or enum value in a command or snapshot needs a new cluster version
-//   (docs/formats/commands.md). Note the version in its comment. The leader must not use it before an operator has
+//   (docs/internals/formats/commands.md). Note the version in its comment. The leader must not use it before an operator has
 //   finalized that version (raft::Configuration::version).
 //
 // records.py turns each struct into a function that takes the fields in the order of their ids;

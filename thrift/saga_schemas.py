@@ -1,7 +1,7 @@
 """JSON schemas of the saga language, for the OpenAPI document.
 
 coordinator/state/saga/parser defines the language. These schemas describe its members and their types;
-docs/http-api.md lists the rules that they cannot express.
+docs/reference/http-api.md lists the rules that they cannot express.
 """
 
 IDENTIFIER = "[0-9A-Za-z_-]{1,64}"

@@ -1,4 +1,4 @@
-// The rule by which principals share a limit (docs/security/quotas.md).
+// The rule by which principals share a limit (docs/operate/security/quotas.md).
 #pragma once
 
 #include <algorithm>

@@ -196,7 +196,7 @@ def render(catalog):
     """Returns the contents of every generated file, by its path from the repository root."""
     files = {
         "coordinator/cli/errors/explanations.cc": cpp_explanations(catalog),
-        "docs/errors.md": markdown(catalog),
+        "docs/reference/errors.md": markdown(catalog),
         "participant-sdk/cpp/support/error_catalog.h": cpp_core(catalog),
         "participant-sdk/cpp/databases/mysql/server_errors.cc": cpp_mysql_errors(catalog),
         "participant-sdk/go/catalog.go": go(catalog),

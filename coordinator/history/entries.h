@@ -1,4 +1,4 @@
-// The entries of the history and their encoding (docs/formats/history.md).
+// The entries of the history and their encoding (docs/internals/formats/history.md).
 //
 // Commits are the most frequent entries, so they are stored as the command bytes from the log, without
 // re-encoding.

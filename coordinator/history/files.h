@@ -1,4 +1,4 @@
-// An append-only series of files that contain blocks of entries (docs/formats/history.md). The oldest files
+// An append-only series of files that contain blocks of entries (docs/internals/formats/history.md). The oldest files
 // are removed when the series exceeds its size or age limit.
 //
 // Writes are not synced. A power loss may lose the tail, and checksums detect a torn block.

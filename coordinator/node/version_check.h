@@ -1,4 +1,4 @@
-// Rejects replicated data of a cluster version that this binary does not support (docs/compatibility.md).
+// Rejects replicated data of a cluster version that this binary does not support (docs/reference/compatibility.md).
 //
 // Every record of a version follows the configuration that announces the version, so it is sufficient to
 // check the configurations in snapshots and log entries.

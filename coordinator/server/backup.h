@@ -1,4 +1,4 @@
-// Reads a backup and restores it to an empty data directory (docs/runbooks/restore.md).
+// Reads a backup and restores it to an empty data directory (docs/operate/runbooks/restore.md).
 //
 // The source is a snapshot file from `vow backup save`, or the data directory of a stopped member or
 // standby. All of them may lack committed entries, so they are treated alike. So is the empty state that

@@ -17,7 +17,7 @@ namespace {
 constexpr std::size_t max_secret_bytes = 16u << 10;
 
 // These describe the content, state a precondition, or identify a request for tracing. None selects a
-// resource, a method or a user. docs/guide/saga-definitions.md lists them.
+// resource, a method or a user. docs/reference/saga-definitions.md lists them.
 constexpr std::string_view standard_request_headers[] = {
     "accept", "accept-language", "content-type", "if-match",         "if-none-match", "if-unmodified-since",
     "prefer", "traceparent",     "tracestate",   "x-correlation-id", "x-request-id"};

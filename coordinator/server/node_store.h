@@ -1,9 +1,9 @@
 // A node's data directory:
 //
 //   node         the node's identity (identity.h)
-//   log/         the Raft log (docs/formats/log.md)
-//   snapshots/   snapshots of the replicated state (docs/formats/snapshot.md)
-//   history/     finished transactions and sagas (docs/formats/history.md); safe to delete
+//   log/         the Raft log (docs/internals/formats/log.md)
+//   snapshots/   snapshots of the replicated state (docs/internals/formats/snapshot.md)
+//   history/     finished transactions and sagas (docs/internals/formats/history.md); safe to delete
 //
 // Each directory is locked, so only one process can use it at a time.
 #pragma once

@@ -1,5 +1,5 @@
 // The validated configuration of `vow serve`. config_keys.cc defines the default, bounds and description of
-// each field, and docs/configuration.md is generated from it.
+// each field, and docs/reference/configuration.md is generated from it.
 #pragma once
 
 #include <cstdint>

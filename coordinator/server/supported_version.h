@@ -1,4 +1,4 @@
-// The highest cluster version that this binary supports (docs/compatibility.md).
+// The highest cluster version that this binary supports (docs/reference/compatibility.md).
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-# Alerting rules for Vow. docs/operations.md has a runbook section for each alert.
+# Alerting rules for Vow. docs/operate/alerts.md has a runbook section for each alert.
 #
 # critical: transactions cannot commit or cannot finish. warning: the cluster is slow, or at risk unless an operator acts.
 # The scrape configuration sets the label `cluster`. Every rule keeps it, so one cluster never hides another's problem.
@@ -15,7 +15,7 @@ groups:
         annotations:
           summary: The cluster has no leader; transactions cannot begin or commit
           description: A majority of nodes must be up and connected. Prepared branches stay prepared until then.
-          runbook: docs/operations.md#vownoleader
+          runbook: docs/operate/alerts.md#vownoleader
 
       - alert: VowDecisionsStalled
         expr: >-
@@ -25,7 +25,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} transactions are waiting for a decision, and none is being committed"
-          runbook: docs/operations.md#vowdecisionsstalled
+          runbook: docs/operate/alerts.md#vowdecisionsstalled
 
       - alert: VowNodeDown
         expr: up{job="vow"} == 0
@@ -34,7 +34,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is down"
           description: The cluster stays available while a majority is up. Another failure may cost it the quorum.
-          runbook: docs/operations.md#vownodedown
+          runbook: docs/operate/alerts.md#vownodedown
 
       - alert: VowNodeNotReady
         expr: vow_check_ok == 0
@@ -43,7 +43,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is failing the readiness check '{{ $labels.check }}'"
           description: See GET /readyz?verbose on that node.
-          runbook: docs/operations.md#vownodenotready
+          runbook: docs/operate/alerts.md#vownodenotready
 
       - alert: VowNodeUnresponsive
         expr: vow_loop_responsive == 0
@@ -51,7 +51,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is running, but its event loop is unresponsive"
-          runbook: docs/operations.md#vownodeunresponsive
+          runbook: docs/operate/alerts.md#vownodeunresponsive
 
       - alert: VowNodeLagging
         expr: max by (cluster) (vow_commit_index offset 30s) - on (cluster) group_right () vow_applied_index > 10000
@@ -59,7 +59,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is {{ $value }} entries behind"
-          runbook: docs/operations.md#vownodelagging
+          runbook: docs/operate/alerts.md#vownodelagging
 
       - alert: VowMembershipPending
         expr: max by (cluster) (vow_membership_pending) > 0
@@ -67,7 +67,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The members differ from the declared ones
-          runbook: docs/operations.md#vowmembershippending
+          runbook: docs/operate/alerts.md#vowmembershippending
 
       - alert: VowFrequentLeaderChanges
         expr: sum by (cluster) (increase(vow_terms_led_total[15m])) > 3.5
@@ -75,7 +75,7 @@ groups:
         annotations:
           summary: The leader changed {{ $value | printf "%.0f" }} times in 15 minutes
           description: Each change rolls back the open transactions and pauses commits for about a second.
-          runbook: docs/operations.md#vowfrequentleaderchanges
+          runbook: docs/operate/alerts.md#vowfrequentleaderchanges
 
       - alert: VowResourceUnserved
         expr: >-
@@ -86,7 +86,7 @@ groups:
         annotations:
           summary: "No process serves {{ $labels.resource }}; {{ $value }} commands are pending"
           description: Its rows stay locked until a process serves it.
-          runbook: docs/operations.md#vowresourceunserved
+          runbook: docs/operate/alerts.md#vowresourceunserved
 
       - alert: VowBranchesStuck
         expr: max by (cluster, resource) (vow_resource_oldest_seconds) > 60
@@ -94,7 +94,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "A branch on {{ $labels.resource }} has been unfinished for {{ $value | printf \"%.0f\" }} s"
-          runbook: docs/operations.md#vowbranchesstuck
+          runbook: docs/operate/alerts.md#vowbranchesstuck
 
       - alert: VowResourceFailing
         expr: max by (cluster, resource) (vow_resource_failing) > 0
@@ -102,7 +102,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} commands for {{ $labels.resource }} failed and are being retried"
-          runbook: docs/operations.md#vowresourcefailing
+          runbook: docs/operate/alerts.md#vowresourcefailing
 
       # max_over_time bridges the time that a new leader needs to receive the scans.
       - alert: VowPreparedBranchesStuck
@@ -114,7 +114,7 @@ groups:
         annotations:
           summary: "Recovery has not finished {{ $value }} prepared branches in {{ $labels.resource }}"
           description: Their rows stay locked. `vow status` shows the oldest branch and the database's error.
-          runbook: docs/operations.md#vowpreparedbranchesstuck
+          runbook: docs/operate/alerts.md#vowpreparedbranchesstuck
 
       - alert: VowBranchNeedsOperator
         expr: max by (cluster, resource, reason) (max_over_time(vow_recovery_operator_branches[1m])) > 0
@@ -123,7 +123,7 @@ groups:
         annotations:
           summary: "{{ $value }} prepared branches in {{ $labels.resource }} need an operator: {{ $labels.reason }}"
           description: The cluster cannot determine their outcome, and their rows stay locked.
-          runbook: docs/operations.md#vowbranchneedsoperator
+          runbook: docs/operate/alerts.md#vowbranchneedsoperator
 
       - alert: VowRegisteredBranchNeedsOperator
         expr: >-
@@ -133,14 +133,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} branches of Seata's clients need an operator: {{ $labels.kind }}"
-          runbook: docs/operations.md#vowregisteredbranchneedsoperator
+          runbook: docs/operate/alerts.md#vowregisteredbranchneedsoperator
 
       - alert: VowXaBranchUnconfirmed
         expr: sum by (cluster) (increase(vow_branches_unconfirmed_total[1h])) > 0
         labels: {severity: warning}
         annotations:
           summary: XA branches were finished without a confirmation from their database
-          runbook: docs/operations.md#vowxabranchunconfirmed
+          runbook: docs/operate/alerts.md#vowxabranchunconfirmed
 
       - alert: VowRowLockConflicts
         expr: sum by (cluster) (rate(vow_row_lock_conflicts_total[5m])) > 10
@@ -148,7 +148,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value | printf \"%.0f\" }} requests for global row locks are rejected per second"
-          runbook: docs/operations.md#vowrowlockconflicts
+          runbook: docs/operate/alerts.md#vowrowlockconflicts
 
       - alert: VowStuckBranchesUnreported
         expr: >-
@@ -158,7 +158,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.resource }} had stuck branches, and no process reports on it any more"
-          runbook: docs/operations.md#vowstuckbranchesunreported
+          runbook: docs/operate/alerts.md#vowstuckbranchesunreported
 
       - alert: VowRecoveryFailing
         expr: max by (cluster, resource) (max_over_time(vow_recovery_failing[1m])) > 0
@@ -166,7 +166,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The scans for prepared branches in {{ $labels.resource }} are failing or have stopped"
-          runbook: docs/operations.md#vowrecoveryfailing
+          runbook: docs/operate/alerts.md#vowrecoveryfailing
 
       - alert: VowDatabaseFailing
         expr: max by (cluster, resource) (max_over_time(vow_database_failing[1m])) > 0
@@ -174,7 +174,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The database of {{ $labels.resource }} cannot commit, or its barrier table has changed"
-          runbook: docs/operations.md#vowdatabasefailing
+          runbook: docs/operate/alerts.md#vowdatabasefailing
 
       - alert: VowRelayMissing
         expr: max by (cluster, resource) (vow_outbox_oldest_seconds >= 15 and vow_outbox_has_relay == 0)
@@ -182,7 +182,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Messages are waiting in {{ $labels.resource }}, and no relay runs"
-          runbook: docs/operations.md#vowrelaymissing
+          runbook: docs/operate/alerts.md#vowrelaymissing
 
       - alert: VowMessagesBlocked
         expr: max by (cluster, resource) (vow_outbox_blocked) > 0
@@ -190,7 +190,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The relay of {{ $labels.resource }} holds {{ $value }} keys or topics"
-          runbook: docs/operations.md#vowmessagesblocked
+          runbook: docs/operate/alerts.md#vowmessagesblocked
 
       - alert: VowMessagesDelayed
         expr: >-
@@ -200,7 +200,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The oldest message in {{ $labels.resource }} has waited {{ $value | printf \"%.0f\" }} s"
-          runbook: docs/operations.md#vowmessagesdelayed
+          runbook: docs/operate/alerts.md#vowmessagesdelayed
 
       - alert: VowLongLockWait
         expr: max by (cluster) (vow_locks_oldest_wait_seconds) > 300
@@ -208,7 +208,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A request has waited {{ $value | printf \"%.0f\" }} s for a named lock"
-          runbook: docs/operations.md#vowlonglockwait
+          runbook: docs/operate/alerts.md#vowlonglockwait
 
       - alert: VowLeasesExpiring
         expr: sum by (cluster) (increase(vow_leases_expired_total[15m])) > 2.5
@@ -216,7 +216,7 @@ groups:
         annotations:
           summary: "{{ $value | printf \"%.0f\" }} leases with locks expired in 15 minutes"
           description: Their holders crashed, paused or were partitioned, and their locks passed to other processes.
-          runbook: docs/operations.md#vowleasesexpiring
+          runbook: docs/operate/alerts.md#vowleasesexpiring
 
       - alert: VowLockDeadlocks
         expr: sum by (cluster) (rate(vow_lock_deadlocks_total[5m])) > 0
@@ -224,7 +224,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Requests for named locks keep being rejected because of deadlocks
-          runbook: docs/operations.md#vowlockdeadlocks
+          runbook: docs/operate/alerts.md#vowlockdeadlocks
 
       - alert: VowCompensationFailing
         expr: max by (cluster) (vow_saga_steps_failing{phase="compensate"}) > 0
@@ -233,7 +233,7 @@ groups:
         annotations:
           summary: "{{ $value }} saga compensations failed and are being retried"
           description: The effects of these steps remain until compensation succeeds.
-          runbook: docs/operations.md#vowcompensationfailing
+          runbook: docs/operate/alerts.md#vowcompensationfailing
 
       - alert: VowSagasStalled
         expr: max by (cluster, cause) (vow_sagas_stalled) > 0
@@ -241,7 +241,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} sagas cannot advance: {{ $labels.cause }}"
-          runbook: docs/operations.md#vowsagasstalled
+          runbook: docs/operate/alerts.md#vowsagasstalled
 
       - alert: VowOverloaded
         expr: rate(vow_overloaded_total[5m]) > 0
@@ -249,7 +249,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Requests are being rejected: {{ $labels.limit }} was reached"
-          runbook: docs/operations.md#vowoverloaded
+          runbook: docs/operate/alerts.md#vowoverloaded
 
       - alert: VowStateQuotaFilling
         expr: max by (cluster) (vow_state_bytes / vow_state_quota_bytes) > 0.7
@@ -257,7 +257,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The state uses {{ $value | humanizePercentage }} of its quota; new work is rejected from 90%"
-          runbook: docs/operations.md#vowstatequotafilling
+          runbook: docs/operate/alerts.md#vowstatequotafilling
 
       - alert: VowMemoryNearBudget
         expr: process_resident_memory_bytes / vow_memory_budget_bytes > 0.9
@@ -265,7 +265,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory budget"
-          runbook: docs/operations.md#vowmemorynearbudget
+          runbook: docs/operate/alerts.md#vowmemorynearbudget
 
       - alert: VowHighDecisionLatency
         expr: histogram_quantile(0.9, sum by (cluster, le) (rate(vow_decision_duration_seconds_bucket[5m]))) > 0.25
@@ -273,7 +273,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The p90 decision latency is {{ $value | printf \"%.2f\" }} s"
-          runbook: docs/operations.md#vowhighdecisionlatency
+          runbook: docs/operate/alerts.md#vowhighdecisionlatency
 
       - alert: VowTooManyOpenTransactions
         expr: max by (cluster) (vow_limit_used_ratio{limit="budget.open"}) > 0.4
@@ -281,7 +281,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Open transactions use {{ $value | humanizePercentage }} of their limit"
-          runbook: docs/operations.md#vowtoomanyopentransactions
+          runbook: docs/operate/alerts.md#vowtoomanyopentransactions
 
       - alert: VowHttpConnectionsDropped
         expr: sum by (cluster, instance, reason) (increase(vow_http_connections_dropped_total[5m])) > 0
@@ -289,7 +289,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is dropping HTTP connections: {{ $labels.reason }}"
-          runbook: docs/operations.md#vowhttpconnectionsdropped
+          runbook: docs/operate/alerts.md#vowhttpconnectionsdropped
 
       - alert: VowRecoveryMode
         expr: max by (cluster) (vow_recovery_mode) > 0 or max by (cluster) (vow_sagas_suspended) > 0
@@ -297,7 +297,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The recovery after a restore is unfinished, so locks or sagas are blocked
-          runbook: docs/operations.md#vowrecoverymode
+          runbook: docs/operate/alerts.md#vowrecoverymode
 
       - alert: VowBackupOverdue
         # The minimum ignores a node that lags, and has not yet applied the record of the last backup.
@@ -307,7 +307,7 @@ groups:
         annotations:
           summary: No backup has succeeded within backup.max_age
           description: A restore would lose all sagas, grants and decisions since the last backup.
-          runbook: docs/operations.md#vowbackupoverdue
+          runbook: docs/operate/alerts.md#vowbackupoverdue
 
       - alert: VowCertificateExpiring
         expr: time() > vow_tls_renewal_timestamp_seconds
@@ -315,4 +315,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} is about to expire"
-          runbook: docs/operations.md#vowcertificateexpiring
+          runbook: docs/operate/alerts.md#vowcertificateexpiring

@@ -180,7 +180,7 @@ tests:
             exp_annotations:
               summary: The cluster has no leader; transactions cannot begin or commit
               description: A majority of nodes must be up and connected. Prepared branches stay prepared until then.
-              runbook: docs/operations.md#vownoleader
+              runbook: docs/operate/alerts.md#vownoleader
 
   - name: the leader's disk hangs
     interval: 15s
@@ -412,7 +412,7 @@ tests:
           - exp_labels: {severity: warning, instance: a, certificate: node}
             exp_annotations:
               summary: The node certificate of a is about to expire
-              runbook: docs/operations.md#vowcertificateexpiring
+              runbook: docs/operate/alerts.md#vowcertificateexpiring
       - {alertname: VowCertificateExpiring, eval_time: 16m, exp_alerts: []}
 
   - name: a changed row blocks a rollback for 25 minutes, and an XA branch is given up after 30

@@ -79,7 +79,7 @@ func (r *Resource) transact(ctx context.Context, pool Pool, id branchID, body fu
 	}()
 
 	// If body fails after it has found its row finished, commit before returning its error. find has updated
-	// that row, so the commit waits until the standbys have it (proof by update, docs/participant-sql.md).
+	// that row, so the commit waits until the standbys have it (proof by update, docs/internals/participant-sql.md).
 	// Otherwise a failover could lose the row after the caller has acted on the error.
 	bodyErr := body(l)
 	if bodyErr != nil && !l.hasOnlyProof {
@@ -217,7 +217,7 @@ func (l *local) find(ctx context.Context) (barrier, error) {
 	row := barrier{nonce: uint64(number(columns[0])), kind: columns[1], action: columns[2], state: columns[3]}
 
 	// Update a finished row, because the primary can show a commit that its standbys lack. The commit of this
-	// transaction then waits until they have the row (proof by update, docs/participant-sql.md).
+	// transaction then waits until they have the row (proof by update, docs/internals/participant-sql.md).
 	if l.server != nil && isFinished(row.state) {
 		err := l.conn.execAll(ctx, fmt.Sprintf(
 			"update %s set created_at = created_at + 1 where xid = '%s' and branch = '%s'",

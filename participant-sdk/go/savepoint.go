@@ -12,7 +12,7 @@ import (
 // Tx is a transaction that the application has begun through its driver. Only driver adapters use this type.
 //
 // Inside a distributed transaction or a step, a Tx has no connection of its own. Its commit and rollback are
-// operations on one savepoint, as docs/participant-sql.md specifies under "The application's connection".
+// operations on one savepoint, as docs/internals/participant-sql.md specifies under "The application's connection".
 type Tx struct {
 	ctx       context.Context // of its begin
 	access    *Access         // nil outside a distributed transaction

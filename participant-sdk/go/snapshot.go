@@ -1,6 +1,6 @@
 package vow
 
-// This file implements docs/participant-snapshots.md.
+// This file implements docs/internals/participant-snapshots.md.
 
 import (
 	"cmp"

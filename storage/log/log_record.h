@@ -1,4 +1,4 @@
-// Encoding of the two record types in the log database. See docs/formats/log.md.
+// Encoding of the two record types in the log database. See docs/internals/formats/log.md.
 //
 // Entries are stored in runs. A run is one row of consecutive entries that were appended together, keyed by
 // the last index. One row per batch is much faster than one row per entry.

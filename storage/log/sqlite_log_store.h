@@ -12,7 +12,7 @@
 // Before it writes anything, open() verifies the WAL (wal_scan.h), the database structure, the identity, the
 // commit count (commit_witness.h) and the whole checksum chain, in that order. Closing writes nothing.
 //
-// See docs/formats/log.md for the layout and its rationale.
+// See docs/internals/formats/log.md for the layout and its rationale.
 #pragma once
 
 #include <memory>

@@ -1,4 +1,4 @@
-// A SnapshotStore that keeps snapshots as files on a Disk. See docs/formats/snapshot.md for the format and
+// A SnapshotStore that keeps snapshots as files on a Disk. See docs/internals/formats/snapshot.md for the format and
 // snapshot_names.h for the file names.
 //
 //   Installation step                 State after a crash

@@ -1,4 +1,4 @@
-// Encoding of snapshot files, as specified in docs/formats/snapshot.md.
+// Encoding of snapshot files, as specified in docs/internals/formats/snapshot.md.
 #pragma once
 
 #include <cstdint>

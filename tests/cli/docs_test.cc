@@ -59,12 +59,12 @@ void expect_generated_section(const std::string& path, const std::string& genera
 }
 
 TEST(Docs, ConfigurationReferenceIsCurrent) {
-  expect_generated_section("docs/configuration.md", configuration_reference());
+  expect_generated_section("docs/reference/configuration.md", configuration_reference());
 }
 
 TEST(Docs, ExampleConfigurationIsValid) {
   std::stringstream content;
-  content << std::ifstream("docs/configuration.md").rdbuf();
+  content << std::ifstream("docs/reference/configuration.md").rdbuf();
   const std::string page = content.str();
   const std::size_t begin = page.find('\n', page.find("```toml"));
   const config::ParsedSettings example =

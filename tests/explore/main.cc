@@ -1,4 +1,4 @@
-// vow_explore: a model checker for the transaction code (docs/exploration.md). The last line of output is a
+// vow_explore: a model checker for the transaction code (docs/internals/exploration.md). The last line of output is a
 // JSON object.
 #include <atomic>
 #include <cstdio>

@@ -1,4 +1,4 @@
-// A cluster with TLS and access control, set up with the command line as in docs/security.
+// A cluster with TLS and access control, set up with the command line as in docs/operate/security.
 #include <atomic>
 #include <filesystem>
 #include <fstream>

@@ -96,7 +96,7 @@ TEST_F(BulkConfirmationTest, SplitsBatchLargerThanLogEntry) {
 }
 
 TEST_F(BulkConfirmationTest, CompactionOutpacesPeakCommitRate) {
-  // Peak transactions per second on one node, from docs/performance.md.
+  // Peak transactions per second on one node, from docs/concepts/performance.md.
   constexpr std::size_t decisions_per_tick = 154'000 / 20;
   finish_all(1);
   const auto decision_count = [&] { return coordinator().machine().decisions().size(); };

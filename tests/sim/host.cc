@@ -152,7 +152,7 @@ bool Host::matches_expected_log(const LogImage& found) {
 }
 
 // After a power loss, a flipped bit in the last commits is indistinguishable from a torn write
-// (docs/formats/log.md). Other nodes have the missing entries; the simulated operator replaces this one.
+// (docs/internals/formats/log.md). Other nodes have the missing entries; the simulated operator replaces this one.
 bool Host::has_undetectable_loss(const LogImage& found) const {
   const LogImage& expected = expected_.durable;
   if (!tainted_ || last_crash_ != Crash::power || found == expected) return false;

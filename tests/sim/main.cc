@@ -1,4 +1,4 @@
-// vow_sim: see arguments.cc for the options and docs/simulator.md for an overview.
+// vow_sim: see arguments.cc for the options and docs/internals/simulator.md for an overview.
 #include <chrono>
 #include <cstdio>
 #include <fstream>

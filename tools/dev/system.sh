@@ -2,7 +2,7 @@
 # Checks whether ./dev supports this system, and obtains root privileges. This file must run in macOS's bash 3.2.
 
 os_release_file=/etc/os-release
-container_remedy="Use Debian 12 or 13, for example with the dev container in .devcontainer; see docs/install.md."
+container_remedy="Use Debian 12 or 13, for example with the dev container in .devcontainer; see docs/get-started/install.md."
 
 os_release() { # KEY
   [ ! -r "$os_release_file" ] || sed -n "s/^$1=//p" "$os_release_file" | tr -d "\"'"

@@ -1,5 +1,5 @@
 // The audit log: one line of JSON for each admin action and each request that access control rejects
-// (docs/security/access-control.md).
+// (docs/operate/security/access-control.md).
 #pragma once
 
 #include <cstddef>

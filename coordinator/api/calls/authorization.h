@@ -1,4 +1,4 @@
-// The rules that depend on names and owners (docs/security/access-control.md). The caller's role is already
+// The rules that depend on names and owners (docs/operate/security/access-control.md). The caller's role is already
 // checked.
 //
 // authorize() runs on the leader's loop immediately before the handler, and only if authentication is

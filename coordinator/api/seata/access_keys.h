@@ -1,4 +1,4 @@
-// The access keys with which Seata initiators sign their registration (docs/security/seata.md).
+// The access keys with which Seata initiators sign their registration (docs/operate/security/seata.md).
 #pragma once
 
 #include <cstdint>

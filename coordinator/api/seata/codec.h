@@ -1,4 +1,4 @@
-// Seata's wire format, version 1 (docs/formats/seata.md). The code is pure.
+// Seata's wire format, version 1 (docs/internals/formats/seata.md). The code is pure.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// The wire values that depend on a client's language and version (docs/formats/seata.md). The code is pure.
+// The wire values that depend on a client's language and version (docs/internals/formats/seata.md). The code is pure.
 #pragma once
 
 #include "coordinator/api/seata/codec.h"

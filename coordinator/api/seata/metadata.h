@@ -1,4 +1,4 @@
-// The HTTP port that Seata clients with the `raft` registry query for the leader (docs/formats/seata.md).
+// The HTTP port that Seata clients with the `raft` registry query for the leader (docs/internals/formats/seata.md).
 #pragma once
 
 #include <cstdint>

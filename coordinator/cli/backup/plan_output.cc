@@ -52,7 +52,7 @@ const char* next_recovery_step(const RecoveryPlan& plan, bool has_unfinished, bo
   }
   if (in_doubt > 0) {
     return "The databases cannot decide the remaining transactions. See \"Transactions that stay in doubt\" "
-           "in docs/runbooks/restore.md.";
+           "in docs/operate/runbooks/restore.md.";
   }
   if (has_unfinished) return "Repeat this command once those branches have finished.";
   if (!plan.conflicts.empty()) return "Repair the conflicts, and then run `vow recover finish`.";
@@ -128,7 +128,7 @@ std::string describe_unfinished(const UnfinishedBranch& unfinished) {
 
 std::string unfinished_remedy(const UnfinishedBranch& unfinished) {
   return is_seata_branch(unfinished.branch.id)
-             ? "Start its service, or finish the branch manually (docs/runbooks/seata.md)."
+             ? "Start its service, or finish the branch manually (docs/operate/runbooks/seata.md)."
              : "Start its participant; if that is running, see `vow status`.";
 }
 

@@ -37,7 +37,7 @@ std::string describe_recovery_steps(const wire::RecoveryInfo& info) {
 
   return fmt::format(
       "\nThe cluster is in recovery mode: new transactions commit, but no lock is granted.\n"
-      "Next (docs/runbooks/restore.md):\n"
+      "Next (docs/operate/runbooks/restore.md):\n"
       "  1. Make sure that the old members never start again. {}\n"
       "  2. Restart all participant processes. A paused one may still hold a commit command.\n"
       "  3. Set VOW_DB to RESOURCE=URL for every resource, including those whose services are down.\n"
@@ -183,7 +183,7 @@ struct RecoveryListing {
         "  Skip the steps that have completed since (`vow saga skip`) before you resume or abort it, because "
         "the cluster does not know of them. Only steps with rows are shown, so check the services for HTTP "
         "and transactional steps. A saga that is written as code may have added steps "
-        "(docs/runbooks/restore.md).\n\n";
+        "(docs/operate/runbooks/restore.md).\n\n";
     sagas.add(json_object({{"saga", saga.saga}, {"state", std::string("suspended")}, {"steps", steps}}));
   }
 

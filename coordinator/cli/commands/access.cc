@@ -147,7 +147,7 @@ using DeclaredGrants = std::map<std::string, wire::SetGrantRequest>;
 
 CommandFailed invalid_grants_error(const std::string& file, const std::string& cause) {
   return CommandFailed({"cannot apply the grants", file, sanitize(cause),
-                        "Nothing was changed. See docs/security/access-control.md for the format.",
+                        "Nothing was changed. See docs/operate/security/access-control.md for the format.",
                         "VOW-4005"});
 }
 

@@ -270,7 +270,7 @@ void add_saga_starts(CLI::App& group, Context& context) {
   const auto add_command = subcommand_adder(group, context, flags);
 
   CLI::App* start =
-      add_command("start", "Start a saga (see docs/guide/sagas.md)",
+      add_command("start", "Start a saga (see docs/develop/sagas.md)",
                   "vow saga start trip.json --key t-17 --input '{\"city\": \"Oslo\"}'", start_saga);
   start
       ->add_option("saga", flags->saga,

@@ -159,7 +159,7 @@ std::string saga_remedy(const wire::SagaInfo& saga, const std::string& id) {
   if (saga.suspended) {
     return "\nThe saga was restored from a backup, and may have run further steps since. After `vow recover "
            "finish`,\nskip those steps before you resume it, or they may run twice. See "
-           "docs/runbooks/restore.md.\n";
+           "docs/operate/runbooks/restore.md.\n";
   }
   if (saga.paused) {
     return fmt::format("\nThe saga is paused. To resume it: vow saga resume {} --reason ...\n", id);

@@ -61,7 +61,7 @@ std::optional<Violation> check_prepared(const DatabaseSnapshot& snapshot, const 
   if (is_seata_branch(branch.id)) {
     violation.remedy =
         "see `vow tx show`; if the transaction has finished, finish the branch manually "
-        "(docs/runbooks/seata.md)";
+        "(docs/operate/runbooks/seata.md)";
   }
   if (outcome == Outcome::committed && committed.contains(branch.id.xid)) {
     violation.kind = Violation::Kind::partial_commit;

@@ -93,7 +93,7 @@ std::string status_text(const PreparedBranchInfo& orphan) {
       return orphan.is_orphaned ? owner + ": orphaned (VOW-2010)" : owner;
     case Outcome::transaction_committed:
       if (is_seata_branch(orphan.branch.id)) {
-        return "transaction committed, but the branch may be withdrawn (docs/runbooks/seata.md)";
+        return "transaction committed, but the branch may be withdrawn (docs/operate/runbooks/seata.md)";
       }
       return "transaction committed, but its list of branches was compacted (VOW-2113)";
     case Outcome::history_lost:

@@ -18,7 +18,7 @@
 namespace vow::cli {
 namespace {
 
-constexpr const char* see_relay_guide = "See docs/guide/relay.md.";
+constexpr const char* see_relay_guide = "See docs/operate/relay.md.";
 
 // The settings of one table, such as [kafka.main].
 struct SettingsTable {

@@ -1,4 +1,4 @@
-// The configuration of `vow relay`; see docs/guide/relay.md. It holds the locations of secrets, never the
+// The configuration of `vow relay`; see docs/operate/relay.md. It holds the locations of secrets, never the
 // secrets.
 #pragma once
 

@@ -78,14 +78,14 @@ DiscoveryStep Discovery::bootstrap() const {
   if (!occupied_standbys_.empty()) {
     return KeepPolling{
         fmt::format("the standby {} to be empty; if it holds a cluster, restore from it "
-                    "(docs/runbooks/lose-the-majority.md)",
+                    "(docs/operate/runbooks/lose-the-majority.md)",
                     *occupied_standbys_.begin())};
   }
   if (mode_ == BootstrapMode::manual) {
     return KeepPolling{
         "`vow cluster init`, because cluster.bootstrap is manual. Run it only for a new installation; if "
         "these nodes have lost a cluster, use `vow backup restore`, with --empty if there is no backup "
-        "(docs/runbooks/restore.md)"};
+        "(docs/operate/runbooks/restore.md)"};
   }
   return InitCluster{.cluster = new_cluster()};
 }

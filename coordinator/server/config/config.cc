@@ -40,7 +40,7 @@ Diagnostic unknown_key(const RawSetting& setting) {
   std::vector<std::string> names;
   for (const Key& key : config_keys()) names.emplace_back(key.name);
   return {fmt::format("unknown setting {}", setting.key), setting.origin, "",
-          fmt::format("Did you mean {}? See docs/configuration.md.", nearest(setting.key, names)),
+          fmt::format("Did you mean {}? See docs/reference/configuration.md.", nearest(setting.key, names)),
           "VOW-1002"};
 }
 

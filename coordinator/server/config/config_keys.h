@@ -1,4 +1,4 @@
-// The table of settings. Flags, environment variables, file keys, validation, help and docs/configuration.md
+// The table of settings. Flags, environment variables, file keys, validation, help and docs/reference/configuration.md
 // are all derived from it.
 //
 // A key `client.listen` is the flag `--client.listen`, the variable `VOW_CLIENT_LISTEN`, and in the file

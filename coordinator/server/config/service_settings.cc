@@ -110,7 +110,7 @@ std::optional<Diagnostic> assign_service_setting(const RawSetting& setting, Serv
         "a service has a name of up to 64 letters, digits, '-' or '_', and the settings url, ca_file, "
         "cert_file, key_file, max_concurrent_requests, allowed_headers, header_files.HEADER, "
         "header_env.HEADER and headers.HEADER",
-        "See docs/guide/services.md.", "VOW-1002"};
+        "See docs/operate/http-services.md.", "VOW-1002"};
   }
 
   server::ServiceConfig& service = configs[std::string(parts[1])];
@@ -118,7 +118,7 @@ std::optional<Diagnostic> assign_service_setting(const RawSetting& setting, Serv
                                          : assign_service_field(service, field, setting.value);
   if (!expected) return std::nullopt;
   return Diagnostic{fmt::format("invalid setting {}", setting.key), setting.origin, "expected " + *expected,
-                    "See docs/guide/services.md.", "VOW-1003"};
+                    "See docs/operate/http-services.md.", "VOW-1003"};
 }
 
 std::vector<Diagnostic> check_services(const ServiceConfigs& configs) {

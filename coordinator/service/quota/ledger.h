@@ -1,4 +1,4 @@
-// The usage of all limits of a leader, and the rules of admission (docs/security/quotas.md).
+// The usage of all limits of a leader, and the rules of admission (docs/operate/security/quotas.md).
 //
 //    usage of the state quota
 //    below 90 %   an account may add work while it uses less than remains free, so the heaviest is rejected

@@ -36,7 +36,7 @@ void diagnose_readiness(const StatusService& service, Findings& findings) {
                   "The cluster has no leader, so transactions cannot commit.",
                   "An election takes a few seconds. If this persists, start the nodes that are down: a "
                   "majority must be up, have free disk space, and be able to reach each other. If the data "
-                  "of a majority is lost, follow docs/runbooks/lose-the-majority.md.")
+                  "of a majority is lost, follow docs/operate/runbooks/lose-the-majority.md.")
           .__set_error(check.detail);
       continue;
     }
@@ -62,7 +62,7 @@ void diagnose_certificates(const StatusService& service, Findings& findings) {
                 fmt::format("The {} certificate of {} {}. An expired certificate prevents new connections.",
                             certificate.kind, node_label(service, service.node().self()), when),
                 "Replace the files; the node reloads them without a restart. See "
-                "docs/security/rotating-certificates.md.");
+                "docs/operate/security/rotating-certificates.md.");
   }
 }
 
@@ -181,11 +181,11 @@ void diagnose_version(const StatusService& service, Findings& findings) {
   const auto is_upgraded = [&](const raft::FollowerStatus& member) { return member.version == supported; };
   if (!std::ranges::all_of(raft.status().followers, is_upgraded)) return;
 
-  add_finding(
-      findings, "upgrade_not_finalized", Severity::warning,
-      fmt::format("All members support cluster version {}, but the cluster still has version {}.", supported,
-                  raft.configuration().version),
-      "When you no longer need to roll back, run `vow cluster finalize`. See docs/runbooks/upgrade.md.");
+  add_finding(findings, "upgrade_not_finalized", Severity::warning,
+              fmt::format("All members support cluster version {}, but the cluster still has version {}.",
+                          supported, raft.configuration().version),
+              "When you no longer need to roll back, run `vow cluster finalize`. See "
+              "docs/operate/runbooks/upgrade.md.");
 }
 
 // Ignores small differences, which the physical memory of equal machines also has.
@@ -323,7 +323,8 @@ void diagnose_restore(const machine::Machine& state, Findings& findings) {
         findings, "sagas_suspended", Severity::warning,
         fmt::format("{} suspended by a restore.", pluralize(number(suspended), "saga is", "sagas are")),
         "After `vow recover finish`, run `vow recover list` to compare each saga with its databases. Skip "
-        "its completed steps before you resume it, or they may run twice. See docs/runbooks/restore.md.");
+        "its completed steps before you resume it, or they may run twice. See "
+        "docs/operate/runbooks/restore.md.");
   }
 }
 

@@ -1,4 +1,4 @@
-// Detects problems that need an operator and suggests a remedy for each. docs/operations.md lists them.
+// Detects problems that need an operator and suggests a remedy for each. docs/operate/console.md lists them.
 #pragma once
 
 #include <cstdint>

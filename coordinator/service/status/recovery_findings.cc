@@ -24,7 +24,7 @@ std::string operator_remedy(const Ruling& ruling) {
   }
   if (ruling.outcome.reason == txn::Reason::history_lost) {
     return "Do not finish the branch manually: its transaction may have committed in other databases. "
-           "`vow recover resolve` finds the outcome; follow docs/runbooks/restore.md.";
+           "`vow recover resolve` finds the outcome; follow docs/operate/runbooks/restore.md.";
   }
   return fmt::format(
       "Vow will not finish the branch, and its rows stay locked. List such branches with "
@@ -106,10 +106,10 @@ wire::Finding failing_scan_finding(const std::string& resource, const ScanReport
 
 // This is only a warning, because the other processes of the resource may be healthy.
 void add_failing_writes(const std::string& resource, const ScanReport& report, Findings& findings) {
-  wire::Finding& finding =
-      add_finding(findings, "database_failing", Severity::warning,
-                  fmt::format("{} cannot commit in {}.", report.writes.process, resource),
-                  "Check the database and its synchronous standby. See docs/runbooks/database-failover.md.");
+  wire::Finding& finding = add_finding(
+      findings, "database_failing", Severity::warning,
+      fmt::format("{} cannot commit in {}.", report.writes.process, resource),
+      "Check the database and its synchronous standby. See docs/operate/runbooks/database-failover.md.");
   finding.__set_error(report.writes.error);
   finding.__set_resource(resource);
 }

@@ -1,4 +1,4 @@
-// Findings about registered transactions. docs/runbooks/seata.md has the full procedures.
+// Findings about registered transactions. docs/operate/runbooks/seata.md has the full procedures.
 #include <map>
 
 #include <fmt/format.h>
@@ -38,7 +38,7 @@ Advice advise_blocked(const BranchProblem& problem, const registered::Branch* br
           fmt::format(
               "The rows stay locked. Set the row to its image after the branch in undo_log, then run {}. Or "
               "undo the branch and delete its row of undo_log in one database transaction, and run {}. See "
-              "docs/runbooks/seata.md.",
+              "docs/operate/runbooks/seata.md.",
               retry, resolve)};
 }
 
@@ -100,7 +100,7 @@ void add_denied_rollback_finding(const DeniedRollback& denied, Findings& finding
       fmt::format(
           "Check the outcome with `vow tx show {}`. If that service belongs to the transaction, add one "
           "of its resources to the initiator's grant with `vow grant set --uses`. See "
-          "docs/runbooks/seata.md.",
+          "docs/operate/runbooks/seata.md.",
           xid));
   finding.__set_xid(xid);
 }
@@ -122,7 +122,7 @@ void diagnose_registered(const StatusService& status, Findings& findings) {
         fmt::format("{} open in the restored backup. Their rows stay locked until an admin decides them.",
                     pluralize(number(count), "registered transaction was", "registered transactions were")),
         "Run `vow recover resolve` with all databases. For those that it leaves in doubt, find the outcome "
-        "as docs/runbooks/seata.md describes before you run `vow recover force-outcome`.");
+        "as docs/operate/runbooks/seata.md describes before you run `vow recover force-outcome`.");
   }
 
   const std::optional<DeniedRollback>& denied = status.leader_state()->access().denied_rollback();

@@ -1,5 +1,5 @@
 // Admits what a commit request adds to its transaction: sagas, the output of a saga step, resource names and
-// a committed bit (docs/security/quotas.md). The table of open transactions admits the transaction itself.
+// a committed bit (docs/operate/security/quotas.md). The table of open transactions admits the transaction itself.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// The commands that change the replicated state, and their encoding (docs/formats/commands.md).
+// The commands that change the replicated state, and their encoding (docs/internals/formats/commands.md).
 #pragma once
 
 #include <cstdint>
@@ -38,7 +38,7 @@ struct Bootstrap {
   bool operator==(const Bootstrap&) const = default;
 };
 
-// The role of this cluster among several (docs/scaling-out.md). As a command, it replaces the previous value,
+// The role of this cluster among several (docs/operate/scaling-out.md). As a command, it replaces the previous value,
 // but it can change the home only before the first epoch, when no client has had a session yet.
 struct Placement {
   std::uint32_t home_cluster_id = 0;  // 0 if this cluster is its own home

@@ -1,4 +1,4 @@
-// Writes the replicated state to a snapshot in chunks, and reads it back (docs/formats/state.md).
+// Writes the replicated state to a snapshot in chunks, and reads it back (docs/internals/formats/state.md).
 //
 // The writer reads a frozen view on another thread while the machine keeps applying commands. Freezing costs
 // the event loop one pointer per page of decisions.

@@ -11,7 +11,7 @@ stopped: false
 # once, for the first installation, and never compute it in a pipeline that runs again.
 initializeBefore: ""
 
-# The rights of the clients by principal; see docs/security/access-control.md. Removing an entry revokes the grant.
+# The rights of the clients by principal; see docs/operate/security/access-control.md. Removing an entry revokes the grant.
 #   cert:orders: {roles: [initiator, participant], serves: [orders-db], uses: [payments-db]}
 grants: {}
 
@@ -28,7 +28,7 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []  # names of Secrets
 
-# Settings of `vow serve`, by section; see docs/configuration.md. The chart sets the addresses, the data directory and
+# Settings of `vow serve`, by section; see docs/reference/configuration.md. The chart sets the addresses, the data directory and
 # the TLS files. A change restarts the nodes one at a time.
 config:
   cluster:
@@ -140,7 +140,7 @@ restore:
 relay:
   enabled: false
   replicas: 2  # for each database, one is active
-  # The relay's configuration file: `databases`, `services`, `kafka` and `routes`; see docs/guide/relay.md. The chart sets
+  # The relay's configuration file: `databases`, `services`, `kafka` and `routes`; see docs/operate/relay.md. The chart sets
   # `listen`. A change restarts the pods.
   config:
     log:

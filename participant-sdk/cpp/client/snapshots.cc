@@ -1,4 +1,4 @@
-// Implements client::snapshot() as docs/participant-snapshots.md specifies it.
+// Implements client::snapshot() as docs/internals/participant-snapshots.md specifies it.
 #include <algorithm>
 #include <deque>
 #include <set>

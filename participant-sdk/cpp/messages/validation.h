@@ -1,4 +1,4 @@
-// The rules for valid messages, and the stored form of their headers (docs/participant-messages.md). Each
+// The rules for valid messages, and the stored form of their headers (docs/internals/participant-messages.md). Each
 // check returns the reason why its arguments are invalid, or an empty string.
 #pragma once
 

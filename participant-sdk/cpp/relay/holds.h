@@ -1,4 +1,4 @@
-// Decides which topics and keys of one sink a poll leaves out, and when they are retried (docs/relay.md). It
+// Decides which topics and keys of one sink a poll leaves out, and when they are retried (docs/internals/relay.md). It
 // performs no I/O and reads no clock.
 //
 // A hold covers all rows of its key or topic, so it can delay messages but never reorder them. The relay

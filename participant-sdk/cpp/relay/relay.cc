@@ -1,4 +1,4 @@
-// The life cycle of a relay (docs/relay.md):
+// The life cycle of a relay (docs/internals/relay.md):
 //
 //                tables exist                 lock granted, token raised
 //    connecting ──────────────▶ standing by ─────────────────────────────▶ active

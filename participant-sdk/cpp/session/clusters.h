@@ -1,4 +1,4 @@
-// The sessions with all configured clusters, and the choice among them (docs/scaling-out.md).
+// The sessions with all configured clusters, and the choice among them (docs/operate/scaling-out.md).
 //
 // A cluster is *identified* once its first session has revealed its id. Until all clusters are identified or
 // rejected, an xid with an unknown id may belong to one of them, and is never treated as foreign. With one

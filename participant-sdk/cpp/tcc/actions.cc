@@ -195,7 +195,7 @@ void Actions::commit(const preparation& id) {
     if (is_missing) return;
 
     // If an earlier attempt has committed the row, succeed. find() has updated it, so transact() returns only
-    // once the standbys have it (proof by update, docs/participant-sql.md).
+    // once the standbys have it (proof by update, docs/internals/participant-sql.md).
     const bool matches = found->id == id;
     if (matches && found->state == state::committed) return;
     if (!matches || found->state != state::prepared) {

@@ -96,7 +96,7 @@ std::string Actions::execute_in_database(const ActionDefinition& action, const S
 
     // Record the refusal in a new transaction, or another attempt could still take effect. If an earlier
     // attempt has left a row, its result applies instead. Return or throw that result only after the commit,
-    // because a failover could otherwise lose the row (proof by update, docs/participant-sql.md).
+    // because a failover could otherwise lose the row (proof by update, docs/internals/participant-sql.md).
     std::optional<record::row> earlier;
     store_->transact(request.id, [&](void*, record::rows& table) {
       const bool is_added =

@@ -1,5 +1,5 @@
 // The parts of a transaction that only a registered one uses: its begin, and the safeguards after a failure.
-// docs/participant-protocol.md specifies them.
+// docs/internals/participant-protocol.md specifies them.
 #include <algorithm>
 #include <utility>
 

@@ -1,5 +1,5 @@
 // The parts of a transaction that only a called service uses: shared branches, and the response to a failure.
-// docs/participant-protocol.md specifies both.
+// docs/internals/participant-protocol.md specifies both.
 #include <algorithm>
 #include <utility>
 

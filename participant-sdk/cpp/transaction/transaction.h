@@ -154,7 +154,7 @@ class Transaction {
   // retryable rolled_back if the cause is transient.
   [[nodiscard]] std::exception_ptr rollback_after(std::exception_ptr thrown);
   // Same as rollback_after(), for a served request. Lets the caller continue after an expected error, and
-  // prefers an error that the handler has caught to the handler's own (docs/participant-protocol.md).
+  // prefers an error that the handler has caught to the handler's own (docs/internals/participant-protocol.md).
   [[nodiscard]] std::exception_ptr fail_request(std::exception_ptr thrown);
   // Rolls back without throwing for failed branches, which are rolled back when their connection closes or
   // their deadline passes.

@@ -1,4 +1,4 @@
-"""The start of the client under real servers, with the hooks that docs/guide/python-processes.md shows."""
+"""The start of the client under real servers, with the hooks that docs/develop/python/processes.md shows."""
 
 import asyncio
 import json
@@ -16,7 +16,7 @@ from processes import ROOT, free_port, wait_until
 import vow
 from vow.asgi import VowMiddleware
 
-GUIDE = (ROOT / "docs/guide/python-processes.md").read_text()
+GUIDE = (ROOT / "docs/develop/python/processes.md").read_text()
 SHOP = """
 import asyncio, os
 import vow

@@ -74,7 +74,7 @@ def gunicorn(request, bank, node, tmp_path):
     """The URL of a service whose configuration is that of the guide, or else the default."""
     (tmp_path / "service.py").write_text(SERVICE)
     if request.param == "guide":
-        guide = (ROOT / "docs/guide/python-seata.md").read_text()
+        guide = (ROOT / "docs/develop/python/seata.md").read_text()
         (tmp_path / "gunicorn.conf.py").write_text(re.search(r"# gunicorn.conf.py\n(.*?)```", guide, re.S)[1])
 
     address = f"127.0.0.1:{free_port()}"

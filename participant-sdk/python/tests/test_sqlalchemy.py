@@ -436,7 +436,7 @@ def test_calls_share_a_branch_and_an_expected_error_reverts_only_its_own(shop):
 
 @drivers("postgresql+psycopg")
 def test_adapter_of_the_guide(shop):
-    guide = (ROOT / "docs/guide/python-databases.md").read_text()
+    guide = (ROOT / "docs/develop/python/databases.md").read_text()
     example = re.findall("```python\n(.*?)```", guide, re.S)[-1].replace("dbname=orders", shop.server.url(shop.name))
     names = {"client": shop.client}
     exec(example, names)

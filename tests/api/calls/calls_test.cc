@@ -75,12 +75,12 @@ TEST(Interface, LimitsMatchInternalTypes) {
 
 // After an intended change, run with VOW_REWRITE_DOCS=1 to regenerate the file.
 TEST(Interface, OpenApiDocumentIsCurrent) {
-  const std::string path = "docs/openapi.json";
+  const std::string path = "docs/reference/openapi.json";
   if (std::getenv("VOW_REWRITE_DOCS") != nullptr) std::ofstream(path) << openapi;
   std::stringstream page;
   page << std::ifstream(path).rdbuf();
   EXPECT_TRUE(page.str() == openapi)
-      << "docs/openapi.json is out of date; regenerate it with VOW_REWRITE_DOCS=1";
+      << "docs/reference/openapi.json is out of date; regenerate it with VOW_REWRITE_DOCS=1";
 }
 
 std::string result_of(const std::shared_ptr<Call>& call, bool on_leader = true) {

@@ -5,7 +5,7 @@ import schemathesis
 
 MAX_WAIT_MS = 10
 
-# The errors of the rules that a schema cannot express, in the order of docs/http-api.md.
+# The errors of the rules that a schema cannot express, in the order of docs/reference/http-api.md.
 RULES = [
     # Encoding
     r"expected JSON of \d+ to \d+ bytes",

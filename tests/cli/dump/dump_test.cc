@@ -158,7 +158,7 @@ TEST_F(Dumps, RestoreTheDatabasesAsOfTheHold) {
   EXPECT_EQ(query_postgres("select sum(amount) from purchase"), "110");
   EXPECT_EQ(stock_.query("SELECT count(*) FROM vow_branch WHERE state = 'prepared'"), "1");
 
-  // Restore as in docs/runbooks/dump.md.
+  // Restore as in docs/operate/runbooks/dump.md.
   const std::string orders = postgres_.url(postgres_.new_database());
   ASSERT_TRUE(shell(fmt::format("pg_restore --single-transaction --dbname={} dump/orders-db.dump", orders)));
   ASSERT_TRUE(shell(fmt::format("psql -XAt {} -c 'select sum(amount) from purchase' >rows", orders)));

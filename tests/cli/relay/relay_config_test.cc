@@ -51,7 +51,7 @@ topics = "order-*"
 
 TEST_F(RelayConfigFile, AcceptsTheExampleOfTheGuide) {
   std::stringstream content;
-  content << std::ifstream("docs/guide/relay.md").rdbuf();
+  content << std::ifstream("docs/operate/relay.md").rdbuf();
   const std::string page = content.str();
   const std::size_t begin = page.find('\n', page.find("```toml"));
   const std::string example = page.substr(begin, page.find("```", begin) - begin);

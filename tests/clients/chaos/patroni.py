@@ -1,4 +1,4 @@
-"""PostgreSQL under Patroni, behind HAProxy. docs/runbooks/database-failover.md quotes these settings."""
+"""PostgreSQL under Patroni, behind HAProxy. docs/operate/runbooks/database-failover.md quotes these settings."""
 import json
 import signal
 

@@ -63,9 +63,9 @@ class GoSdk(unittest.TestCase):
         self.assertEqual([snippet for snippet in snippets if snippet not in examples], [])
 
     def test_guide_snippets_are_tested(self):
-        for page, source in (("go.md", "guide_test.go"), ("go-seata.md", "registered_test.go")):
+        for page, source in (("README.md", "guide_test.go"), ("seata.md", "registered_test.go")):
             examples = (SDK / "integration" / source).read_text()
-            snippets = code_blocks(ROOT / "docs/guide" / page, "go")
+            snippets = code_blocks(ROOT / "docs/develop/go" / page, "go")
             self.assertTrue(snippets)
             self.assertEqual([snippet for snippet in snippets if snippet not in examples], [])
 

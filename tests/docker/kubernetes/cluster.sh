@@ -75,7 +75,7 @@ delete_namespace() {
 prepare_installation() { # BACKUP_VALUES
   create_namespace
   start_pod certificates "$VOW_IMAGE" none sleep infinity
-  runbook docs/runbooks/install.md "Create the certificates"
+  runbook docs/operate/runbooks/install.md "Create the certificates"
   cat docker/helm/shop/vow-values.yaml - >values.yaml <<END
 image: {repository: "${VOW_IMAGE%:*}", tag: "${VOW_IMAGE##*:}"}
 resources: {requests: {cpu: 50m, memory: 512Mi}, limits: {memory: 512Mi}}
@@ -88,7 +88,7 @@ adminPod:
     - {name: PGPASSWORD, value: shop}
     - {name: VOW_DB_PASSWORD, value: shop}
 END
-  runbook docs/runbooks/install.md "Write the values"
+  runbook docs/operate/runbooks/install.md "Write the values"
 }
 
 job_log() { kubectl logs --selector "app.kubernetes.io/instance=vow,app.kubernetes.io/component=$1" --tail=-1; } # COMPONENT
@@ -161,5 +161,5 @@ destroy_volumes() { # POD...
 }
 
 replace_volume() { # POD
-  pod=$1 runbook docs/runbooks/replace-a-volume.md "Delete the volume and the pod"
+  pod=$1 runbook docs/operate/runbooks/replace-a-volume.md "Delete the volume and the pod"
 }

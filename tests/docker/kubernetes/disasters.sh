@@ -1,8 +1,8 @@
 # shellcheck shell=bash disable=SC2154  # k8s_test sets the variables
 # The scenarios that destroy the volumes of all nodes.
 
-chart_page=docker/helm/vow/README.md
-install_page=docs/runbooks/install.md
+chart_page=docs/operate/kubernetes.md
+install_page=docs/operate/runbooks/install.md
 
 # Follows the shop's steps after a restore. The branches must have stayed prepared until then.
 recover_shop() { # CLUSTER_ID PREPARED_BRANCHES

@@ -23,16 +23,16 @@ evict() { # POD
 }
 
 scenario_scale() {
-  local page=docs/runbooks/scale.md before old pod
+  local page=docs/operate/runbooks/scale.md before old pod
   before=$(pod_states)
   runbook $page "Add voters"
   check "the cluster has five voters" within 60 has_voters 5
   check "scaling restarted no node" are_unchanged "$before"
 
   old=$(id_of vow-1)
-  runbook docs/runbooks/replace-a-volume.md "Check the majority"
+  runbook docs/operate/runbooks/replace-a-volume.md "Check the majority"
   replace_volume vow-1
-  runbook docs/runbooks/replace-a-volume.md "Wait for the replacement"
+  runbook docs/operate/runbooks/replace-a-volume.md "Wait for the replacement"
   check "a new node has replaced vow-1" within 60 is_replaced "$old" 5
   orders_continue "after the replacement"
 
@@ -52,7 +52,7 @@ scenario_scale() {
   check "the removed nodes have not rejoined" has_voters 3
   replace_volume vow-3
   replace_volume vow-4
-  runbook docs/runbooks/replace-a-volume.md "Wait for the replacement"
+  runbook docs/operate/runbooks/replace-a-volume.md "Wait for the replacement"
   check "both join with empty volumes" within 60 has_voters 5
   runbook $page "Remove voters"
   runbook $page "Delete the volumes of removed voters"
@@ -76,9 +76,9 @@ scenario_join() {
   check "the peer port rejects and logs a client certificate" within 30 has_logged 'tls_handshake.*does not belong to a node'
   check "the members are unchanged" has_voters 3
 
-  runbook docs/runbooks/scale.md "Add a standby"
+  runbook docs/operate/runbooks/scale.md "Add a standby"
   check "the declared standby does not vote" cluster_is 'any(.members[]; .name == "vow-standby-0" and .role == "learner")'
-  runbook docs/runbooks/scale.md "Remove a standby"
+  runbook docs/operate/runbooks/scale.md "Remove a standby"
   check "the standby is removed" has_voters 3
 }
 
@@ -137,6 +137,6 @@ scenario_partition() {
 
   kubectl delete pod replacement >/dev/null
   replace_volume vow-2
-  runbook docs/runbooks/replace-a-volume.md "Wait for the replacement"
+  runbook docs/operate/runbooks/replace-a-volume.md "Wait for the replacement"
   check_books
 }

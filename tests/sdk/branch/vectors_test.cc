@@ -322,9 +322,9 @@ void expect_tables_on_page(const std::string& path, const std::vector<const sql:
 }
 
 TEST(Specification, ShowsTheSdksTables) {
-  expect_tables_on_page("docs/participant-sql.md",
+  expect_tables_on_page("docs/internals/participant-sql.md",
                         {&sql::branch_schema, &sql::fence_schema, &sql::marker_schema, &sql::expiry_schema});
-  expect_tables_on_page("docs/participant-messages.md", {&sql::outbox_schema, &sql::inbox_schema});
+  expect_tables_on_page("docs/internals/participant-messages.md", {&sql::outbox_schema, &sql::inbox_schema});
 }
 
 }  // namespace

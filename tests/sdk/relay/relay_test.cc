@@ -1,4 +1,4 @@
-// Fixed schedules for the relay's rules (docs/relay.md) that apply to every database.
+// Fixed schedules for the relay's rules (docs/internals/relay.md) that apply to every database.
 #include <stdexcept>
 #include <thread>
 

@@ -1,4 +1,4 @@
-// Fixed schedules for the relay's rules (docs/relay.md) that need concurrent writers or a particular server.
+// Fixed schedules for the relay's rules (docs/internals/relay.md) that need concurrent writers or a particular server.
 #include <algorithm>
 #include <future>
 

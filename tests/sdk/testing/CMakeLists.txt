@@ -4,7 +4,7 @@ vow_test(sdk_testing IN sdk
   DEPENDS sdk_testing
   LABELS asan tsan)
 
-# The example in docs/testing.md, built like an application's test.
+# The example in docs/develop/testing.md, built like an application's test.
 vow_test(sdk_testing_example IN sdk
   SOURCES example_test.cc
   DEPENDS sdk_testing sdk_sqlite

@@ -1,4 +1,4 @@
-// Checks that docs/testing.md shows the example that is compiled and run here.
+// Checks that docs/develop/testing.md shows the example that is compiled and run here.
 #include <fstream>
 #include <sstream>
 
@@ -17,8 +17,8 @@ std::string read_file(const std::string& path) {
 TEST(Docs, ContainExampleVerbatim) {
   const std::string example = read_file("tests/sdk/testing/example_test.cc");
   ASSERT_FALSE(example.empty());
-  EXPECT_NE(read_file("docs/testing.md").find("```cpp\n" + example + "```\n"), std::string::npos)
-      << "docs/testing.md should show tests/sdk/testing/example_test.cc";
+  EXPECT_NE(read_file("docs/develop/testing.md").find("```cpp\n" + example + "```\n"), std::string::npos)
+      << "docs/develop/testing.md should show tests/sdk/testing/example_test.cc";
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// Allowed networks, access keys, certificates and the ownership of transactions (docs/security/seata.md).
+// Allowed networks, access keys, certificates and the ownership of transactions (docs/operate/security/seata.md).
 #include "tests/server/seata/cluster.h"
 #include "tests/support/certificates.h"
 

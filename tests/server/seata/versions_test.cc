@@ -1,4 +1,4 @@
-// The responses that depend on a client's language and version (docs/formats/seata.md).
+// The responses that depend on a client's language and version (docs/internals/formats/seata.md).
 #include "tests/server/seata/cluster.h"
 
 namespace vow::seata_client {

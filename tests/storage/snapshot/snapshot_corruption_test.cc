@@ -161,7 +161,7 @@ TEST_F(SnapshotCorruption, CorruptPartialFileIsRetransmitted) {
   }
 }
 
-// The example in docs/formats/snapshot.md.
+// The example in docs/internals/formats/snapshot.md.
 TEST(SnapshotFormat, MatchesDocumentation) {
   const PeerFile file = peer_file(SampleSnapshot{{Index(258), Term(3)}, "m", {"ab"}});
   std::string hex;

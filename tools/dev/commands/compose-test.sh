@@ -19,4 +19,4 @@ fi
 
 (source tools/dev/commands/image.sh) || exit
 tests/docker/compose_test || die "the Compose test failed; see the output above"
-report_success "the Compose test passed" "read docker/README.md"
+report_success "the Compose test passed" "read docs/operate/containers.md"

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # ./dev generate
-# Regenerates the SDKs' error tables, the data of `vow explain` and docs/errors.md from common/errors.
+# Regenerates the SDKs' error tables, the data of `vow explain` and docs/reference/errors.md from common/errors.
 
 [ $# -eq 0 ] || usage_error "./dev generate takes no arguments"
 need_packages_of generate

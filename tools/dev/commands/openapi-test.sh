@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # ./dev openapi-test [--examples N] [--seed S]
-# Checks that a node accepts the requests that docs/openapi.json allows, and that its responses match the document.
+# Checks that a node accepts the requests that docs/reference/openapi.json allows, and that its responses match the document.
 #
 #   --examples N  the number of random requests for each call, besides the boundary values; 100 by default
 #   --seed S      repeat the run that printed this seed
@@ -28,6 +28,6 @@ requirements=$PWD/tests/api/openapi/requirements.txt
 need_python_packages "$requirements" --requirement "$requirements"
 build dev vow || die "cannot build vow; see the errors above"
 
-tests/api/openapi/run build/dev/coordinator/cli/vow "$python_venv/bin/schemathesis" docs/openapi.json "${options[@]}" ||
+tests/api/openapi/run build/dev/coordinator/cli/vow "$python_venv/bin/schemathesis" docs/reference/openapi.json "${options[@]}" ||
   die "the node and the OpenAPI document disagree; see the requests above"
-report_success "the node agrees with the OpenAPI document" "read docs/http-api.md"
+report_success "the node agrees with the OpenAPI document" "read docs/reference/http-api.md"

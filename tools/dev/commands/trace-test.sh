@@ -24,4 +24,4 @@ run_logged "configuring the shop" "$work/shop.log" cmake -G Ninja -S examples/or
 cmake --build "$work/shop" --parallel "$(build_jobs)" --target shop-orders shop-inventory shop-payments ||
   die "cannot build the shop; see the errors above"
 python3 -B tests/tracing/collector_test.py --verbose || die "the tracing tests failed; the logs are in build/tracing/run"
-report_success "the tracing tests passed" "read docs/tracing.md"
+report_success "the tracing tests passed" "read docs/develop/tracing.md"

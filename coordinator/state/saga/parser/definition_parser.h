@@ -1,4 +1,4 @@
-// Parses a saga definition from JSON. docs/guide/saga-definitions.md describes every member.
+// Parses a saga definition from JSON. docs/reference/saga-definitions.md describes every member.
 //
 //   { "name": "trip", "timeout": "72h", "input": {"city": "Oslo"},
 //     "steps": [

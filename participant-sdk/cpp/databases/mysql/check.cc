@@ -137,7 +137,7 @@ void check_replication(const Settings& variables, const ServerVersion& version,
     findings.push_back(
         {severity::info, "VOW-5146",
          "a failover of MariaDB can lose prepared transactions, even with semi-synchronous replication",
-         "prefer a restart to a failover; see docs/runbooks/database-failover.md"});
+         "prefer a restart to a failover; see docs/operate/runbooks/database-failover.md"});
   }
 }
 

@@ -1,4 +1,4 @@
-// The relay's statements for MariaDB and MySQL (docs/relay.md).
+// The relay's statements for MariaDB and MySQL (docs/internals/relay.md).
 #include "participant-sdk/cpp/databases/sql/outbox.h"
 
 #include <utility>

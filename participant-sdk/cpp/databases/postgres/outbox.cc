@@ -1,4 +1,4 @@
-// The relay's statements for PostgreSQL (docs/relay.md).
+// The relay's statements for PostgreSQL (docs/internals/relay.md).
 #include "participant-sdk/cpp/databases/sql/outbox.h"
 
 #include <algorithm>

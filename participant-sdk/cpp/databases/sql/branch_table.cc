@@ -77,7 +77,7 @@ std::optional<record::row> RecordRows::find(const preparation& id) {
   const auto& cells = found.rows[0];
 
   // Update a finished row, because the primary can show a commit that its standbys lack. The commit of this
-  // transaction then waits until they have the row (proof by update, docs/participant-sql.md).
+  // transaction then waits until they have the row (proof by update, docs/internals/participant-sql.md).
   if (cells[2] == "committed" || cells[2] == "cancelled") {
     run_(fmt::format("update {} set created_at = created_at + 1 where {}", table_, key_condition(id)));
     has_written_ = true;
@@ -181,7 +181,7 @@ bool Store::has_committed_branch(const std::string& xid) {
   if (!is_one_phase || !has_standbys()) return true;
 
   // The row is the only record of a one-phase commit, and the primary can show it while its standbys lack it.
-  // This transaction commits only once they have it (proof by update, docs/participant-sql.md).
+  // This transaction commits only once they have it (proof by update, docs/internals/participant-sql.md).
   const preparation id{xid, text(cells[0]), static_cast<std::uint64_t>(number(cells[1]))};
   bool is_committed = false;
   transact(id, [&](void*, record::rows& table) {

@@ -1,4 +1,4 @@
-// The parts of sql::Store that use vow_xa and vow_expiry. docs/participant-sql.md specifies the statements.
+// The parts of sql::Store that use vow_xa and vow_expiry. docs/internals/participant-sql.md specifies the statements.
 #include <algorithm>
 
 #include <fmt/format.h>
@@ -56,7 +56,7 @@ void Store::confirm_missing(const preparation& id, bool is_commit, const RunFunc
   if (is_below_expiry_bound(id)) return;
 
   // Update the marker instead of reading it, because a failover could lose a marker that only the primary has
-  // (proof by update, docs/participant-sql.md). The probe waits for a marker that is still prepared. If there
+  // (proof by update, docs/internals/participant-sql.md). The probe waits for a marker that is still prepared. If there
   // is none, it inserts a row that keeps the branch from ever committing.
   const query_result probed = run_replicated(
       fmt::format(fmt::runtime(dialect_.probe), table(marker_schema), marker_key(resource_, id)));

@@ -1,4 +1,4 @@
-// The parts of sql::Store that scan vow_outbox and vow_inbox. docs/participant-messages.md specifies the
+// The parts of sql::Store that scan vow_outbox and vow_inbox. docs/internals/participant-messages.md specifies the
 // statements.
 #include <algorithm>
 

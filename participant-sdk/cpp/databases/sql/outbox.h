@@ -1,4 +1,4 @@
-// The relay's statements on vow_outbox and vow_fence (docs/relay.md). Each adapter derives its own class.
+// The relay's statements on vow_outbox and vow_fence (docs/internals/relay.md). Each adapter derives its own class.
 //
 // Every statement is autocommitted, so a paused relay holds no lock in the database.
 #pragma once

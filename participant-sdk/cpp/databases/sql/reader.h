@@ -1,4 +1,4 @@
-// The connection of a snapshot to a database server (docs/participant-snapshots.md).
+// The connection of a snapshot to a database server (docs/internals/participant-snapshots.md).
 //
 // A reader keeps no connection. Each attempt opens its own, so it finds the current primary, and no session
 // state passes from one snapshot to the next. A failed attempt rolls back by closing that connection.

@@ -17,7 +17,7 @@
 /// - **Hooks** are for effects outside the database. `prepare` runs when the commit begins. Then either
 ///   `commit` or `rollback` is retried until it succeeds, and may run again after that, so make both
 ///   idempotent by branch_info::id(). `rollback` runs whenever `prepare` may have started, even if it failed.
-/// - **Saga steps** (docs/guide/sagas.md) are called by the coordinator, outside the caller's transaction. A
+/// - **Saga steps** (docs/develop/sagas.md) are called by the coordinator, outside the caller's transaction. A
 ///   step stores its JSON output in `payload`. If the saga is aborted, the compensation receives that output
 ///   in `payload`. A step may use one database, several or none; see resource.h.
 ///

@@ -1,6 +1,6 @@
 /// @file
 /// Transactions as asynchronous operations of Asio. The body blocks a thread of the client, and the caller
-/// awaits the whole transaction. See docs/guide/event-loops.md.
+/// awaits the whole transaction. See docs/develop/cpp/event-loops.md.
 ///
 /// @code
 /// const auto place_order = [&](vow::tx& tx) { return insert_order(orders.enlist(tx), price_cents); };

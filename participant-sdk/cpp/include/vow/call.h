@@ -7,7 +7,7 @@
 /// @endverbatim
 ///
 /// A request also carries the xid in `TX_XID`, which is the only header that Seata's clients read and send
-/// (docs/services.md).
+/// (docs/develop/calling-services.md).
 #pragma once
 
 #include <cstdint>

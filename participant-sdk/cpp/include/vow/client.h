@@ -67,7 +67,7 @@ struct pool_options {
 /// Options for connecting to the coordinator and for the client's background work.
 struct VOW_EXPORT client_options {
   /// Addresses ("host:port") of cluster members. The client discovers the leader through any of them. For
-  /// several clusters (docs/scaling-out.md), each element names one:
+  /// several clusters (docs/operate/scaling-out.md), each element names one:
   /// `{"a=a0:7400,a1:7400", "b=b0:7400,b1:7400"}`.
   ///
   /// If this is empty, the environment configures the connection. The client then uses VOW_ENDPOINTS
@@ -152,7 +152,7 @@ struct run_options {
   /// Applies to serve() only. Lets a request succeed although it has neither used a resource nor called a
   /// service. Otherwise it fails with VOW-5066, because its work has probably bypassed the transaction.
   bool allow_unused = false;
-  /// Begins a registered transaction, which services with a Seata client can join (docs/services.md). Its begin
+  /// Begins a registered transaction, which services with a Seata client can join (docs/develop/calling-services.md). Its begin
   /// and each of its votes cost a replicated record. It runs on the home cluster, has no labels, and supports
   /// neither tx::start_saga(), tx::lock() nor `share`.
   bool registered = false;
@@ -246,7 +246,7 @@ class VOW_EXPORT client {
   /// Executes run() on a thread of client_options::run_pool, then calls `callback` there once, with null on
   /// success or the exception on failure. If the pool's queue is full, calls `callback` with unavailable
   /// before returning. `callback` must not throw, and the resources that `body` uses must exist until it has
-  /// been called. See docs/guide/event-loops.md, and asio.h for coroutines.
+  /// been called. See docs/develop/cpp/event-loops.md, and asio.h for coroutines.
   void run_async(std::string name, blocking_function<tx&> body,
                  blocking_function<std::exception_ptr> callback, run_options options = run_options{});
 

@@ -10,7 +10,7 @@
 /// @endcode
 ///
 /// A process holds its locks under a lease that the client renews in the background. If the process is
-/// partitioned or paused for longer than the lease's TTL, it loses its locks. See docs/guide/locks.md.
+/// partitioned or paused for longer than the lease's TTL, it loses its locks. See docs/develop/named-locks.md.
 #pragma once
 
 #include <chrono>

@@ -88,7 +88,7 @@ class VOW_EXPORT rows {
   /// lock timeout for a concurrent insert of the same branch.
   [[nodiscard]] virtual bool add(const row& entry) = 0;
   /// Locks and returns the row of a branch, or returns nullopt if there is none. A finished row is known to
-  /// be replicated only once this transaction has committed (proof by update, docs/participant-sql.md).
+  /// be replicated only once this transaction has committed (proof by update, docs/internals/participant-sql.md).
   [[nodiscard]] virtual std::optional<row> find(const preparation& id) = 0;
   /// Sets the state and payload of a row that this transaction has found or added.
   virtual void update(const preparation& id, state new_state, std::string_view payload) = 0;

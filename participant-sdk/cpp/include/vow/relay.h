@@ -6,7 +6,7 @@
 /// vow::relay relay(orders, {{.topics = "order-*", .sink = vow::make_sink("mailer", send_mail)}});
 /// @endcode
 ///
-/// See docs/guide/messages.md.
+/// See docs/develop/messages.md.
 #pragma once
 
 #include <chrono>

@@ -114,7 +114,7 @@ class VOW_EXPORT resource {
   // compensation, confirm or cancel in this database. They throw misuse for an invalid argument, and in a
   // try, a hook or a read-only branch. After any exception, that work cannot commit. The first call creates
   // the tables if necessary. Like any insert, they may change the connection's last insert ID. See
-  // docs/guide/messages.md.
+  // docs/develop/messages.md.
 
   /// Publishes a message, which a relay (relay.h) delivers at least once if the work commits, and otherwise
   /// never. Returns its ID. To receive the messages of a topic and key in commit order, publish after writing

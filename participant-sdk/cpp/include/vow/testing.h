@@ -10,7 +10,7 @@
 /// cluster.settle();                                // recovers the orphaned branches
 /// @endcode
 ///
-/// The kit runs the production coordinator with an in-memory log. See docs/testing.md.
+/// The kit runs the production coordinator with an in-memory log. See docs/develop/testing.md.
 #pragma once
 
 #include <chrono>

@@ -1,5 +1,5 @@
 /// @file
-/// The interface through which the SDK reports spans to the application's tracing library (docs/tracing.md).
+/// The interface through which the SDK reports spans to the application's tracing library (docs/develop/tracing.md).
 /// vow/opentelemetry.h implements it for opentelemetry-cpp.
 ///
 /// The SDK ignores exceptions from these functions. It calls them while transactions hold locks, so they must

@@ -48,7 +48,7 @@ class VOW_EXPORT tx {
   void after_rollback(blocking_function<> callback);
 
   /// Starts a saga if and only if this transaction commits, and returns the saga's id for
-  /// client::wait_for_saga(). `saga` is a JSON definition (docs/guide/sagas.md), or the name of a saga as
+  /// client::wait_for_saga(). `saga` is a JSON definition (docs/develop/sagas.md), or the name of a saga as
   /// code. `input` is JSON; if it is empty, the definition's input applies. Of `options`, only the labels,
   /// the timeout and `home` apply.
   /// Only the initiator of a native transaction may call this.

@@ -1,4 +1,4 @@
-"""The arguments of publish() and once(), and their validation. docs/participant-messages.md has the rules."""
+"""The arguments of publish() and once(), and their validation. docs/internals/participant-messages.md has the rules."""
 
 from __future__ import annotations
 

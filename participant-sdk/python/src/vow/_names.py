@@ -1,4 +1,4 @@
-"""Xids, branch names and headers, as specified in docs/participant-protocol.md."""
+"""Xids, branch names and headers, as specified in docs/internals/participant-protocol.md."""
 
 from __future__ import annotations
 

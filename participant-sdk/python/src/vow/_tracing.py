@@ -1,4 +1,4 @@
-"""The spans of docs/tracing.md. A failing tracer never affects an outcome, so its exceptions are ignored."""
+"""The spans of docs/develop/tracing.md. A failing tracer never affects an outcome, so its exceptions are ignored."""
 
 from __future__ import annotations
 

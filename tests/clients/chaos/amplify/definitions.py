@@ -1,4 +1,4 @@
-"""Generates JSON values and saga definitions from the grammar in docs/guide/saga-definitions.md."""
+"""Generates JSON values and saga definitions from the grammar in docs/reference/saga-definitions.md."""
 from chaos.amplify.encoding import Items, Json
 from chaos.amplify.shape import ALWAYS, OFTEN
 

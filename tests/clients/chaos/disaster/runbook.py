@@ -1,4 +1,4 @@
-"""The commands of docs/runbooks/restore.md. runbook.log records each with its output."""
+"""The commands of docs/operate/runbooks/restore.md. runbook.log records each with its output."""
 import json
 import shutil
 import subprocess

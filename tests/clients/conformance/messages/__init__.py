@@ -1,1 +1,1 @@
-"""`publish`, `once` and their scans, without a relay. See docs/participant-messages.md."""
+"""`publish`, `once` and their scans, without a relay. See docs/internals/participant-messages.md."""

@@ -1,1 +1,1 @@
-"""Snapshots across databases, as docs/participant-snapshots.md specifies them."""
+"""Snapshots across databases, as docs/internals/participant-snapshots.md specifies them."""

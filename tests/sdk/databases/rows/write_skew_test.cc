@@ -1,4 +1,4 @@
-// Tests the write skew of docs/guide/isolation.md and its remedies, in PostgreSQL at SERIALIZABLE.
+// Tests the write skew of docs/concepts/isolation.md and its remedies, in PostgreSQL at SERIALIZABLE.
 #include <chrono>
 #include <cstdint>
 #include <functional>

@@ -1,4 +1,4 @@
-// The relay's statements for SQLite (docs/relay.md). They run on the process's one connection, between
+// The relay's statements for SQLite (docs/internals/relay.md). They run on the process's one connection, between
 // branches.
 #pragma once
 

@@ -98,7 +98,7 @@ class Handle:
 
 
 class Link(ABC, Generic[C]):
-    """A connection with the statements of docs/participant-sql.md.
+    """A connection with the statements of docs/internals/participant-sql.md.
 
     A subclass for each database has the statements, and its subclasses execute them with a driver. All methods block,
     also with an asynchronous driver. Those that set up the connection, or begin, check or end a transaction, raise

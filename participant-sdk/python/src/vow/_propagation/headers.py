@@ -53,7 +53,7 @@ def wsgi_has_context(environ: Mapping[str, Any]) -> bool:
         log.warning(
             "a Java client has sent a request without a transaction; if it uses Seata, %s may have dropped the header "
             "TX_XID because of its underscore, and the request commits alone; make the client send TX-XID, or see "
-            "'Servers that drop TX_XID' in docs/guide/python-seata.md",
+            "'Servers that drop TX_XID' in docs/develop/python/seata.md",
             environ["SERVER_SOFTWARE"],
         )
     return False

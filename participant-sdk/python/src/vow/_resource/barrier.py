@@ -1,6 +1,6 @@
 """The table vow_branch, whose rows make tcc actions and saga steps take effect once.
 
-A row changes in the same local transaction as the work that it records. docs/participant-sql.md has the transitions.
+A row changes in the same local transaction as the work that it records. docs/internals/participant-sql.md has the transitions.
 """
 
 from __future__ import annotations
@@ -91,7 +91,7 @@ class Rows:
             return None
 
         # Update a finished row, because the primary can show a commit that its standbys lack. The commit of
-        # this transaction then waits until they have the row (proof by update, docs/participant-sql.md).
+        # this transaction then waits until they have the row (proof by update, docs/internals/participant-sql.md).
         row = Row(*rows[0])
         if row.state in _FINISHED and self._sql.IS_SERVER:
             work.write(f"update {self._table} set created_at = created_at + 1 where {key}")
@@ -320,7 +320,7 @@ def finish_action(resource: Resource[Any], preparation: Preparation, action: str
             return
 
     # Keep these checks outside the block, where raising would roll back. find() has updated a finished row,
-    # and only the local commit shows that the standbys have it (proof by update, docs/participant-sql.md).
+    # and only the local commit shows that the standbys have it (proof by update, docs/internals/participant-sql.md).
     # Otherwise a failover could lose the row after the coordinator has acted on the error.
     if state == final_state:
         return  # an earlier attempt has finished the branch

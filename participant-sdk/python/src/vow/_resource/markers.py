@@ -51,7 +51,7 @@ class Markers:
                 return
 
             # Probe the marker instead of reading it, because a failover could lose a marker that only the
-            # primary has (proof by update, docs/participant-sql.md).
+            # primary has (proof by update, docs/internals/participant-sql.md).
             link.set_timeout(REQUEST_TIMEOUT)
             nonce = link.probe(self._table, marker_key(preparation, self._name))
         except link.DRIVER_ERROR as error:

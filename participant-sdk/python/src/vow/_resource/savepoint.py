@@ -1,7 +1,7 @@
 """The savepoint on which the sessions of the application commit and roll back.
 
 The sessions of one transaction share a connection. A session that has written or failed since the savepoint was set is
-its owner, and only the owner can move it or return to it. docs/participant-sql.md has the rules.
+its owner, and only the owner can move it or return to it. docs/internals/participant-sql.md has the rules.
 """
 
 from __future__ import annotations

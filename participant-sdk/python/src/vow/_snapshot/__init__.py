@@ -1,4 +1,4 @@
-"""Consistent snapshots across databases, as specified in docs/participant-snapshots.md."""
+"""Consistent snapshots across databases, as specified in docs/internals/participant-snapshots.md."""
 
 from .reader import DriverReader, Names, Reader, Reading, Retry
 from .scope import Snapshot, SnapshotScope
