@@ -1,0 +1,1 @@
+void send_mail(const std::string& address, const std::string& idempotency_key);

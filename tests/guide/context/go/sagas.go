@@ -1,0 +1,5 @@
+package fragments
+
+import "context"
+
+var sendMail func(ctx context.Context, address, idempotencyKey string) error

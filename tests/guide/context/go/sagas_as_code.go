@@ -1,0 +1,3 @@
+package fragments
+
+import "math/rand/v2"

@@ -1,0 +1,5 @@
+package fragments
+
+import "vow.invalid/vow/vowpgx"
+
+var orders *vowpgx.Pool

@@ -1,0 +1,3 @@
+import vow.postgres
+
+orders: vow.postgres.Postgres
