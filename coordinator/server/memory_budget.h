@@ -1,4 +1,4 @@
-// Divides `memory.budget` among everything that holds memory (docs/operate/deployment.md, "Memory").
+// Divides `memory.budget` among everything that holds memory (docs/operate/memory.md).
 //
 //    1/3   the state quota
 //    1/3   the second copy of the state, while a snapshot is written or installed

@@ -1,4 +1,4 @@
-# README.md explains how these values work together, and values.schema.json validates them.
+# docs/operate/kubernetes.md explains how these values work together, and values.schema.json validates them.
 
 # The number of voters: 1, 3, 5 or 7. Change it with `helm upgrade`, not with `kubectl scale`.
 voters: 3
@@ -128,7 +128,7 @@ backup:
   storageClass: ""
   accessMode: ReadWriteOnce
 
-# Replaces the state of a cluster that has lost its majority. Follow the section Restore of README.md.
+# Replaces the state of a cluster that has lost its majority. Follow the section Restore of docs/operate/kubernetes.md.
 restore:
   # The source: `latest`, the name of a backup file, or `empty` if there is no backup. No node runs while it is set.
   from: ""

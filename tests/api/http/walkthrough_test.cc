@@ -1,4 +1,4 @@
-// Runs the curl example in coordinator/api/http/README.md.
+// Runs the curl example in docs/reference/http-api.md.
 #include <array>
 #include <cstdio>
 #include <fstream>
@@ -14,14 +14,14 @@ namespace {
 
 using txn::Verdict;
 
-std::string readme_script() {
-  std::ifstream file("coordinator/api/http/README.md");
+std::string documented_script() {
+  std::ifstream file("docs/reference/http-api.md");
   std::ostringstream text;
   text << file.rdbuf();
-  const std::string readme = text.str();
+  const std::string page = text.str();
   const std::string begin = "```sh\n";
-  const auto from = readme.find(begin) + begin.size();
-  return readme.substr(from, readme.find("```", from) - from);
+  const auto from = page.find(begin) + begin.size();
+  return page.substr(from, page.find("```", from) - from);
 }
 
 struct ShellResult {
@@ -80,10 +80,10 @@ void script_transaction(FakeCoordinator& coordinator) {
   };
 }
 
-TEST(Walkthrough, ReadmeExampleCommits) {
+TEST(Walkthrough, DocumentedExampleCommits) {
   TestServer server;
   server.run_on_loop(script_transaction);
-  const ShellResult result = run_shell(readme_script(), server.port());
+  const ShellResult result = run_shell(documented_script(), server.port());
   const std::string xid = to_string(FakeCoordinator::some_xid());
   EXPECT_EQ(result.status, 0) << result.output;
   EXPECT_EQ(result.output,
@@ -110,7 +110,7 @@ TEST(Walkthrough, FailsIfACommandFails) {
           services::Error{.code = services::Error::Code::not_ready, .message = "no leader", .leader = {}}};
     };
   });
-  const ShellResult result = run_shell("set -o pipefail\n" + readme_script(), server.port());
+  const ShellResult result = run_shell("set -o pipefail\n" + documented_script(), server.port());
   EXPECT_NE(result.status, 0);
 }
 

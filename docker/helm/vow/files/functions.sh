@@ -73,7 +73,7 @@ explain_restore() {
   else
     echo "It has no backup. Restore it with the values restore.from=empty, restore.clusterId=$(recorded_cluster) and restore.reason=TEXT."
   fi
-  echo "The section Restore of the chart's README has the steps. Do not run \`vow cluster init\`: a new cluster cannot finish"
+  echo "The section Restore of docs/operate/kubernetes.md has the steps. Do not run \`vow cluster init\`: a new cluster cannot finish"
   echo "the prepared branches. If no database has such branches and the old cluster is no longer needed, uninstall the release,"
   echo "delete its claims, including $backup_claim, and install it again."
 }

@@ -6,7 +6,7 @@ exit_if_voters_are_empty() {
   $requires_cluster || exit 0
   fail "The upgrade was not started, because all voters are empty. No cluster was created." \
     "If the cluster has lost its volumes, restore it with the values restore.from=latest and restore.reason=TEXT." \
-    "The section Restore of the chart's README has the steps, also for a cluster without a backup." \
+    "The section Restore of docs/operate/kubernetes.md has the steps, also for a cluster without a backup." \
     "Only if this release never had a cluster, uninstall it, and install it with initializeBefore set to a time within the next day."
 }
 
@@ -17,7 +17,7 @@ require_health() {
     exit_if_voters_are_empty
     ((SECONDS < 50)) || fail "$health" \
       "The upgrade was not started, because restarting a voter could cost the cluster its quorum." \
-      "Repair the cluster, or set upgradeHook.requireHealthy=false. If the majority is lost, see the section Restore of the chart's README."
+      "Repair the cluster, or set upgradeHook.requireHealthy=false. If the majority is lost, see the section Restore of docs/operate/kubernetes.md."
     sleep 2
   done
 }

@@ -21,7 +21,7 @@ select_cluster() {
   matches_record "$cluster_id" ||
     fail "Nothing was changed: restore.clusterId is $cluster_id, but the claim $backup_claim belongs to cluster $(recorded_cluster)." \
       "If that cluster has taken the place of the lost one, do not restore it." \
-      "Follow \"Replace a cluster that was created by mistake\" in the chart's README."
+      "Follow \"Replace a cluster that was created by mistake\" in docs/operate/kubernetes.md."
 }
 
 # Prints the intact source with the most recent state. The newest file may be from a node that was behind.
@@ -83,4 +83,4 @@ await_stopped_nodes
 select_cluster
 select_source
 restore
-echo "Continue with \"Start the cluster\" in the section Restore of the chart's README."
+echo "Continue with \"Start the cluster\" in the section Restore of docs/operate/kubernetes.md."

@@ -19,7 +19,7 @@ require_first_installation() {
 
   if [ -z "$initialize_before" ] || (($(date +%s) >= $(date --date "$initialize_before" +%s))); then
     fail "No cluster was created: all voters are empty, and this is an upgrade, or initializeBefore is not set or has passed." \
-      "If a cluster has lost its volumes, restore it. The section Restore of the chart's README has the steps." \
+      "If a cluster has lost its volumes, restore it. The section Restore of docs/operate/kubernetes.md has the steps." \
       "Only if this release never had a cluster, uninstall it, and install it with initializeBefore set to a time within the next day."
   fi
 }
@@ -58,7 +58,7 @@ record_cluster() {
   sync /backups
 }
 
-apply_grants() { vow access apply - --reason "$reason" <<<"$grants"; }
+apply_grants() { vow grant apply - --reason "$reason" <<<"$grants"; }
 
 await_cluster
 record_cluster

@@ -33,7 +33,7 @@ activeDeadlineSeconds: 3600
 {{- range $index := untilStep 1 (int .Values.voters) 1 }}
 {{- $name := printf "data-%s-%d" (include "vow.fullname" $) $index }}
 {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $name }}
-{{- fail (printf "the claim %s is from before the restore; delete the claims of all nodes but the first, as \"Start the cluster\" in the chart's README describes" $name) }}
+{{- fail (printf "the claim %s is from before the restore; delete the claims of all nodes but the first, as \"Start the cluster\" in docs/operate/kubernetes.md describes" $name) }}
 {{- end }}
 {{- end }}
 {{- end }}
