@@ -1,6 +1,6 @@
 package integration
 
-// docs/develop/go/README.md shows the declarations of this file; tests/clients/go_sdk checks that they are equal.
+// docs/develop/go/gin.md shows some declarations of this file; tests/clients/go_sdk checks that they are equal.
 
 import (
 	"context"

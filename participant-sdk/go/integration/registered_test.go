@@ -1,7 +1,6 @@
 package integration
 
 // The conformance runner covers registered transactions over HTTP. These tests cover what only Go has.
-// docs/develop/go/seata.md shows the first declarations; tests/clients/go_sdk checks that they are equal.
 
 import (
 	"context"

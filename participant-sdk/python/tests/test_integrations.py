@@ -2,7 +2,6 @@ import os
 import re
 import subprocess
 import sys
-from pathlib import Path
 
 import httpx
 import pytest
@@ -10,7 +9,7 @@ from opentelemetry import trace
 from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
-from processes import free_port, wait_until
+from processes import ROOT, wait_until
 
 import vow
 from vow import wsgi
@@ -59,9 +58,11 @@ def test_spans_form_one_tree(bank):
 
 
 def test_readme(node, postgres):
-    first, service, *others = re.findall(
-        "```python\n(.*?)```", (Path(__file__).parents[1] / "README.md").read_text(), re.S
-    )
+    def examples(page):
+        return re.findall("```python\n(.*?)```", (ROOT / page).read_text(), re.S)
+
+    [first] = examples("participant-sdk/python/README.md")
+    [with_asyncio] = [example for example in examples("docs/develop/python/README.md") if "asyncio.run" in example]
     assert len(first.splitlines()) <= 25
     for name in ("east", "west"):
         postgres.create(name)
@@ -75,12 +76,4 @@ def test_readme(node, postgres):
         return result.stdout.decode(), balances
 
     assert run(first) == ("transferred\n", [70, 130])
-    port = free_port()
-    serve = f"""
-import threading, time, uvicorn
-server = uvicorn.Server(uvicorn.Config(app, port={port}, log_level="error"))
-threading.Thread(target=server.run, daemon=True).start()
-while not server.started: time.sleep(0.01)
-"""
-    program = "\n".join([first, service, serve, *others]).replace(":8000", f":{port}")
-    assert run(program) == ("transferred\ncompleted alice\n", [1, 180])
+    assert run(first + with_asyncio) == ("transferred\n", [38, 162])
