@@ -5,8 +5,8 @@ import (
 	"strconv"
 )
 
-// Tracer connects the SDK to a tracing library. The README has an implementation for OpenTelemetry. The SDK
-// ignores panics of a tracer, so that they cannot change an outcome.
+// Tracer connects the SDK to a tracing library. docs/develop/tracing.md has an implementation for
+// OpenTelemetry. The SDK ignores panics of a tracer, so that they cannot change an outcome.
 type Tracer interface {
 	// Start begins a span, and returns a context that contains it. The parent is the W3C traceparent value,
 	// or the span in ctx if that is empty or malformed. The SDK calls end once.

@@ -1,4 +1,4 @@
-"""The pytest fixture, as docs/develop/python/testing.md shows it."""
+"""The pytest fixture, as docs/develop/testing.md shows it."""
 
 import asyncio
 import os
@@ -55,8 +55,8 @@ def cluster():
 def test_guide(postgres, tmp_path):
     postgres.create("fixture")
     postgres.query("fixture", "create table orders (item text); create table audit (item text)")
-    guide = (ROOT / "docs/develop/python/testing.md").read_text()
-    files = dict(re.findall(r"```python\n# (\S+)\n(.*?)```", guide, re.S), **{"shop.py": SHOP})
+    guide = (ROOT / "docs/develop/testing.md").read_text()
+    files = dict(re.findall(r"`(\S+\.py)`:\n\n```python\n(.*?)```", guide, re.S), **{"shop.py": SHOP})
     files["test_orders.py"] += ESCAPING_TEST
     for name, text in files.items():
         (tmp_path / name).write_text(text)

@@ -1,0 +1,3 @@
+import vow
+
+transaction: vow.Transaction
