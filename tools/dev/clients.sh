@@ -24,6 +24,7 @@ run_client_suites() { # ARGUMENT...
 # Returns whether a test in `selected_tests` matches, so that a filtered run builds only the programs that it needs.
 selects() { grep -qE "$1" <<<"$selected_tests"; } # REGEX
 selects_sdk() { selects "^(mixed|messages)\.|^conformance\.[a-z_.]+\.(\w+$1|AllLanguages)\."; } # NAME_IN_SDKS_PY
+selects_guide() { selects "^guide\.examples_test\.$1\."; } # LANGUAGE
 selects_kafka() { [ "$1" != quick ] && selects '^messages\.kafka_test\.'; } # dev|quick
 
 build_go_program() {
@@ -62,7 +63,9 @@ test_clients() { # dev|quick FILTER
   # Install first, so that sudo does not prompt after a long build.
   if selects_sdk Python || selects '^python_sdk\.'; then need_packages_of python; fi
   if selects_sdk Go || selects '^go_sdk\.'; then need_packages_of go; fi
-  if selects '^(seata|mixed)\.' || selects_kafka "$1"; then need_packages_of java; fi
+  if selects '^(seata|mixed)\.' || selects_guide Java || selects_kafka "$1"; then need_packages_of java; fi
+  if selects_guide Python; then need_python_sdk test; fi
+  if selects_guide Go; then need_go; fi
 
   required_step "build vow" build release vow || return 0
   if selects '^(conformance|mixed|messages|\w+_sdk)\.'; then build_sdk_programs || return 0; fi

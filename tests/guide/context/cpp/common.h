@@ -1,4 +1,4 @@
-// Declarations that the code snippets in docs/guide assume.
+// Declarations that the C++ fragments of all pages may use.
 #include <chrono>
 #include <functional>
 #include <memory>
