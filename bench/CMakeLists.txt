@@ -48,9 +48,6 @@ target_link_libraries(bench_scale_out PRIVATE vow_bench_processes vow_sdk)
 add_executable(vow_bench_tcc_load compare/tcc_load.cc)
 target_link_libraries(vow_bench_tcc_load PRIVATE vow_sdk fmt::fmt)
 
-add_executable(bench_delivery delivery.cc)
-target_link_libraries(bench_delivery PRIVATE vow_delivery)
-
 # Row contention.
 foreach(name rows deadlocks)
   add_executable(bench_${name} ${name}.cc)
