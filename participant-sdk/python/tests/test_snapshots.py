@@ -169,7 +169,16 @@ def test_tasks_share_the_snapshot(shop):
             pass
         async with scope:
             shop.server.query(shop.name, CREDIT)
-            return await asyncio.gather(read_total(), read_total(), read_total())
+            totals = await asyncio.gather(read_total(), read_total(), read_total())
+
+            # Leave the block while one task runs a statement and another waits for its turn.
+            running, waiting = asyncio.create_task(read_total()), asyncio.create_task(read_total())
+            await asyncio.sleep(0)
+
+        with pytest.raises(vow.Misuse, match="through a snapshot that has ended"):
+            await waiting
+        await asyncio.gather(running, return_exceptions=True)
+        return totals
 
     assert shop.wait(report()) == [200] * 3
 
