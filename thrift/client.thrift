@@ -102,7 +102,6 @@ enum Reason {
   unknown_destination = 27,
   registered_transaction = 28,
   too_many_open = 30,
-  // 31 was too_many_marks
   too_many_undelivered = 32,
   too_many_resources = 33,
   backlog_full = 34,
@@ -1183,6 +1182,8 @@ struct ManageSagaRequest {
   6: string reason (min = "1", max = "1024"),
   /** For skip: marks the step as compensated instead of completed. Required for an aborted saga. */
   7: bool compensated = false,
+  /** For abort: confirms that no pivot committed after the backup. Required for a suspended saga that may have a pivot. */
+  8: bool pivot_not_committed = false,
 }
 
 /** Type of a history entry. */
@@ -1893,7 +1894,7 @@ struct GrantInfo {
   3: list<string> serves,
   /** Resources, sagas, saga steps, URLs of HTTP steps and locks that the principal may use as well. */
   4: list<string> uses,
-  /** True if `vow access apply` manages the grant, and removes it once its file no longer has the principal. */
+  /** True if `vow grant apply` manages the grant, and removes it once its file no longer has the principal. */
   5: bool managed = false,
 }
 
@@ -1910,7 +1911,7 @@ struct SetGrantRequest {
   5: string operator_name = "" (max = "128"),
   /** Justification, for the audit log. */
   6: string reason = "" (max = "1024"),
-  /** Marks the grant as managed by `vow access apply`. The mark does not affect the rights. */
+  /** Marks the grant as managed by `vow grant apply`. The mark does not affect the rights. */
   7: bool managed = false,
 }
 
@@ -2259,13 +2260,13 @@ service Coordinator {
 
   /** Takes a snapshot of the applied state. Any member can do so, even without a leader. */
   SnapshotInfo save_snapshot(1: SaveSnapshotRequest request) throws (1: Error error)
-    (http = "POST /v1/snapshots", role = "admin", idempotent = "true", prefer_leader = "true", expensive = "true"),
+    (http = "POST /v1/backup/snapshots", role = "admin", idempotent = "true", prefer_leader = "true", expensive = "true"),
   /** Returns a part of a snapshot file. The error `not_found` means that the node no longer has the snapshot. */
   SnapshotData read_snapshot(1: ReadSnapshotRequest request) throws (1: Error error)
-    (http = "GET /v1/snapshots/{snapshot}", role = "admin", expensive = "true"),
+    (http = "GET /v1/backup/snapshots/{snapshot}", role = "admin", expensive = "true"),
   /** Records that a backup was saved just now, which resets the age that `backup.max_age` limits. */
   Empty record_backup(1: RecordBackupRequest request) throws (1: Error error)
-    (http = "POST /v1/backups", role = "admin", idempotent = "true", leader_only = "true"),
+    (http = "POST /v1/backup/record", role = "admin", idempotent = "true", leader_only = "true"),
   /** Returns the latest restore and the progress of the recovery. */
   RecoveryInfo show_recovery(1: Empty request) throws (1: Error error)
     (http = "GET /v1/recovery", role = "viewer", leader_only = "true"),

@@ -581,7 +581,7 @@ struct Grant {
   /** Both hold names, and prefixes followed by "*". */
   3: list<string> serves,
   4: list<string> uses,
-  /** The grant comes from the file of `vow access apply`. */
+  /** The grant comes from the file of `vow grant apply`. */
   5: bool managed,
 }
 

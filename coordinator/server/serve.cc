@@ -71,15 +71,11 @@ void print_welcome(const NodeProcess& node, bool has_tls, LogFormat format) {
       "  {protocol:8} {http}\n"
       "  console  {scheme}://{http}/\n"
       "Try, in another terminal{variables}:\n"
-      "  vow cluster status --endpoints {http}\n"
-      "  curl -s {curl} {scheme}://{http}/v1/{call}\n"
+      "  vow status --endpoints {http}\n"
       "  vow tx list --endpoints {http}\n",
       fmt::arg("clients", node.client_address()), fmt::arg("http", node.http_address()),
       fmt::arg("protocol", has_tls ? "HTTPS" : "HTTP"), fmt::arg("scheme", has_tls ? "https" : "http"),
-      fmt::arg("variables", has_tls ? " with VOW_CA_FILE, VOW_CERT_FILE and VOW_KEY_FILE set" : ""),
-      fmt::arg("curl", has_tls ? R"(--cacert "$VOW_CA_FILE" --cert "$VOW_CERT_FILE" --key "$VOW_KEY_FILE")"
-                               : "-X POST"),
-      fmt::arg("call", has_tls ? "caller" : R"(transactions -d '{"timeout_s": 60}')"));
+      fmt::arg("variables", has_tls ? " with VOW_CA_FILE, VOW_CERT_FILE and VOW_KEY_FILE set" : ""));
 
   if (format == LogFormat::json) {
     log(LogLevel::info, text);

@@ -5,7 +5,7 @@ package vow
 var (
 	errInDoubt = define(2008, ErrOutcomeUnknown, permanent, Unknown,
 		"the outcome of '%v' is unknown: timed out waiting for the coordinator (%v)",
-		"do not retry; call Client.WaitOutcome to get the outcome once a coordinator is reachable")
+		"do not retry; call Client.WaitForOutcome to get the outcome once a coordinator is reachable")
 	errNoCoordinator = define(5001, ErrUnavailable, retryable, RolledBack,
 		"cannot begin '%v': timed out waiting for the cluster's leader (%v)",
 		"check that the cluster is running (`vow cluster status`) and that Config.Endpoints or VOW_ENDPOINTS lists its members")
@@ -62,7 +62,7 @@ var (
 		"raise RunOptions.Timeout, or check for clock skew between the database and the coordinator")
 	errCannotCommit = define(5016, nil, permanent, Unknown,
 		"%v cannot be committed: %v",
-		"check that this is the right database; if it has lost the branch, apply the missing changes before you run `vow tx resolve`")
+		"check that this is the right database; if it has lost the branch, apply the missing changes before you run `vow tx force-branch`")
 	errCannotRollBack = define(5017, nil, permanent, Unknown,
 		"%v cannot be rolled back: it is committed",
 		"this should never happen; preserve the database and report a bug")
@@ -101,7 +101,7 @@ var (
 		"store large data in a database and pass a key")
 	errSagaInDoubt = define(5035, ErrOutcomeUnknown, permanent, Unknown,
 		"the saga's state is unknown: %v",
-		"query it with Client.WaitSaga or `vow saga show`")
+		"query it with Client.WaitForSaga or `vow saga show`")
 	errSagaStartInDoubt = define(5035, ErrOutcomeUnknown, permanent, Unknown,
 		"the saga with the key '%v' may or may not have started: %v",
 		"find it with `vow saga list --key`, and do not start it again with another key")
@@ -266,7 +266,7 @@ var (
 		"this database is now inconsistent with the other participants; find out who finished the branch manually, and repair the data")
 	errBranchLost = define(5223, nil, permanent, Committed,
 		"the transaction of %v is committed, but this database has neither the branch nor its marker",
-		"check that this is the right database; if a failover, a restore or a manual rollback has lost the branch, apply the missing changes before you run `vow tx resolve`")
+		"check that this is the right database; if a failover, a restore or a manual rollback has lost the branch, apply the missing changes before you run `vow tx force-branch`")
 	errPgQueryFailed = define(5224, nil, retryable, RolledBack,
 		"%v in PostgreSQL failed: %v",
 		"Vow retries automatically; see the server's message")

@@ -338,9 +338,9 @@ func (t *transaction) finishAndReport(ctx context.Context, b *branch, action str
 	return nil
 }
 
-// WaitOutcome waits until a transaction has committed or rolled back, or ctx ends. Call it with [Error.XID]
+// WaitForOutcome waits until a transaction has committed or rolled back, or ctx ends. Call it with [Error.XID]
 // after [ErrOutcomeUnknown]. The result is [Unknown] exactly if the error is not nil.
-func (c *Client) WaitOutcome(ctx context.Context, xid string) (Outcome, error) {
+func (c *Client) WaitForOutcome(ctx context.Context, xid string) (Outcome, error) {
 	v, err := c.decide(ctx, outcomeRequest(xid))
 	switch {
 	case err != nil:

@@ -193,7 +193,7 @@ func (v verdict) asError(name string, outcome Outcome) *Error {
 		}
 		t.class = ErrOutcomeUnknown
 		t.message = "the outcome of '%v' is unknown: the last response was %v"
-		t.remedy = "do not retry; call Client.WaitOutcome to get the outcome; "
+		t.remedy = "do not retry; call Client.WaitForOutcome to get the outcome; "
 	}
 
 	t.remedy += fmt.Sprintf("see `vow explain VOW-%d`", t.code)

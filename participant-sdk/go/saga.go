@@ -14,7 +14,7 @@ import (
 const (
 	maxSagaPartBytes       = 512 << 10
 	maxSagasPerTransaction = 16
-	maxSagaPoll            = 10 * time.Second // for which the leader holds one request of WaitSaga
+	maxSagaPoll            = 10 * time.Second // for which the leader holds one request of WaitForSaga
 )
 
 // SagaOptions configures the start of a saga.
@@ -151,9 +151,9 @@ func (c *Client) callSaga(ctx context.Context, r request, response any) (inDoubt
 	return false, errSagaUnavailable.with(err)
 }
 
-// WaitSaga waits until a saga has finished. If ctx ends first, it returns the latest status and the context's
+// WaitForSaga waits until a saga has finished. If ctx ends first, it returns the latest status and the context's
 // error, or [ErrOutcomeUnknown] if the coordinator has not responded.
-func (c *Client) WaitSaga(ctx context.Context, id string) (SagaStatus, error) {
+func (c *Client) WaitForSaga(ctx context.Context, id string) (SagaStatus, error) {
 	var last SagaStatus
 	var wait time.Duration // the first request does not wait, so that there is a status when ctx ends
 
@@ -191,13 +191,13 @@ const (
 	SignalSagaFinished SignalResult = "saga_finished"
 )
 
-// Signal sends a signal to a saga. It is not part of a transaction in ctx.
-func (c *Client) Signal(ctx context.Context, id, signal string, body any) (SignalResult, error) {
+// SignalSaga sends a signal to a saga. It is not part of a transaction in ctx.
+func (c *Client) SignalSaga(ctx context.Context, id, signal string, body any) (SignalResult, error) {
 	return c.signal(ctx, "/v1/sagas/"+url.PathEscape(id)+"/signals/"+url.PathEscape(signal), object{}, body)
 }
 
-// SignalByKey is like [Client.Signal], for the saga with this name and [SagaOptions.Key].
-func (c *Client) SignalByKey(ctx context.Context, name, key, signal string, body any) (SignalResult, error) {
+// SignalSagaByKey is like [Client.SignalSaga], for the saga with this name and [SagaOptions.Key].
+func (c *Client) SignalSagaByKey(ctx context.Context, name, key, signal string, body any) (SignalResult, error) {
 	return c.signal(ctx, "/v1/signals", object{"saga_name": name, "key": key, "signal": signal}, body)
 }
 

@@ -251,7 +251,7 @@ type WaitOptions struct {
 	Default any           // the body after the timeout; if it is nil, the saga aborts instead
 }
 
-// WaitFor waits for a signal from [Client.Signal], and yields its body.
+// WaitFor waits for a signal from [Client.SignalSaga], and yields its body.
 func (s *Saga) WaitFor(signal string, options WaitOptions, output any) error {
 	wait := waitJSON{signal, Duration(options.Timeout), options.Default}
 	return s.take(stepJSON{Name: signal, WaitFor: &wait}, output)

@@ -25,8 +25,8 @@ type Problem struct {
 	Status    int    `json:"status"`
 	Title     string `json:"title"`
 	Detail    string `json:"detail"`
-	Code      string `json:"code"`
-	Remedy    string `json:"remedy"`
+	Code      string `json:"code,omitempty"`
+	Remedy    string `json:"remedy,omitempty"`
 	Retryable bool   `json:"retryable"` // the caller should retry in a new transaction
 }
 

@@ -165,7 +165,7 @@ func TestSagaSteps(t *testing.T) {
 
 // inGo replaces the identifiers of the C++ SDK in a text.
 var inGo = strings.NewReplacer(
-	"client::wait()", "Client.WaitOutcome",
+	"client::wait_for_outcome()", "Client.WaitForOutcome",
 	"options::ignored_findings", "DBOptions.IgnoredFindings",
 	"options::max_connections", "DBOptions.MaxConns",
 	"options::allow_non_durable", "DBOptions.AllowNonDurable",

@@ -26,7 +26,7 @@ TEST(CommandLine, EverySubcommandHasHelpWithExample) {
                                                           {"tx", "watch"},
                                                           {"tx", "retry"},
                                                           {"tx", "rollback"},
-                                                          {"tx", "resolve"},
+                                                          {"tx", "force-branch"},
                                                           {"saga", "abort"},
                                                           {"saga", "signal"},
                                                           {"search"},
@@ -62,7 +62,7 @@ TEST(CommandLine, EverySubcommandHasHelpWithExample) {
 
 TEST(CommandLine, HelpListsSubcommands) {
   EXPECT_THAT(run_vow({"--help"}).out, AllOf(HasSubstr("participants"), HasSubstr("Exit status: 0 ok")));
-  EXPECT_THAT(run_vow({"tx", "--help"}).out, HasSubstr("resolve"));
+  EXPECT_THAT(run_vow({"tx", "--help"}).out, HasSubstr("force-branch"));
 }
 
 TEST(CommandLine, SuggestsCorrectionForTypo) {

@@ -94,7 +94,8 @@ int main(int, char** arguments) {
     buy(tx, west, 2);
     return tx.xid();
   });
-  expect(client.wait(xid, std::chrono::seconds(10)) == vow::outcome::committed, "the purchase is committed");
+  expect(client.wait_for_outcome(xid, std::chrono::seconds(10)) == vow::outcome::committed,
+         "the purchase is committed");
   expect(east_db.quantity() == 9 && west_db.quantity() == 8, "both databases are updated");
 
 #ifdef SHOP_HAS_OWN_LIBRARIES

@@ -91,6 +91,7 @@ int main(int, char** arguments) {
     deposit(abandoned, 5);
     return tx.xid();
   });
-  expect(client.wait(xid, std::chrono::seconds(30)) == vow::outcome::committed, "the transfer is committed");
+  expect(client.wait_for_outcome(xid, std::chrono::seconds(30)) == vow::outcome::committed,
+         "the transfer is committed");
   std::puts(xid.c_str());
 }

@@ -11,6 +11,8 @@
 #include <vow/client.h>
 #include <vow/sqlite.h>
 
+#include "coordinator/cli/inspect/outcome_query.h"
+#include "tests/cli/cluster_fixture.h"
 #include "tests/cli/terminal.h"
 #include "tests/support/eventually.h"
 #include "tests/support/in_process_cluster.h"
@@ -143,6 +145,21 @@ TEST_F(SecureCluster, TokenWorksOnEachNewConnectionUntilItIsRevoked) {
   await_all_nodes(holder, cli::Exit::error);
 }
 
+TEST_F(SecureCluster, DeniedOutcomeQueryIsAnErrorAndNoOutcome) {
+  administer(0, {"grant", "set", "cert:orders", "--role", "viewer"});
+  const auto credentials =
+      rpc::Credentials::load({certs_ + "/ca.crt", certs_ + "/orders.crt", certs_ + "/orders.key"}, "");
+  ASSERT_TRUE(credentials.ok());
+  cli::OutcomeQuerier querier({{"127.0.0.1", cluster_->leader_port()}}, *credentials);
+
+  const preparation branch = cli::TestCluster::foreign_preparation(querier.cluster_id() + 1);
+  EXPECT_EQ(querier.outcomes({branch}).at(0), cli::Outcome::wrong_cluster);
+
+  administer(0, {"grant", "remove", "cert:orders"});
+  EXPECT_THAT([&] { (void)querier.outcomes({branch}); },
+              ::testing::ThrowsMessage<cli::CommandFailed>(HasSubstr("Use credentials with any role")));
+}
+
 TEST_F(SecureCluster, GrantListShowsConfiguredAdminsAndOpenHostPatterns) {
   EXPECT_THAT(administer(0, {"grant", "list"}), ::testing::ContainsRegex("cert:admin +admin .auth.admins"));
 
@@ -160,7 +177,7 @@ TEST_F(SecureCluster, ApplyChangesOnlyTheGrantsOfItsFiles) {
   const std::string file = directory_.path() + "/grants.json";
   const auto apply = [&](const std::string& grants) {
     std::ofstream(file) << R"({"grants": {)" << grants << "}}";
-    return administer(0, {"access", "apply", file, "--reason", "test"});
+    return administer(0, {"grant", "apply", file, "--reason", "test"});
   };
   const std::string orders =
       R"("cert:orders": {"roles": ["initiator", "participant"], "serves": ["orders-db"]})";
@@ -176,7 +193,7 @@ TEST_F(SecureCluster, ApplyChangesOnlyTheGrantsOfItsFiles) {
   // A manual change neither survives the next run nor protects a grant from its removal.
   for (const char* principal : {"cert:orders", "cert:relay"}) {
     EXPECT_THAT(run_at(0, as("admin"), {"grant", "add", principal, "--uses", "stock-db"}).err,
-                HasSubstr("`vow access apply` reverts"));
+                HasSubstr("`vow grant apply` reverts"));
   }
   cluster_->start(cluster_->stop_leader());
   EXPECT_THAT(apply(orders), HasSubstr("Removed the grant of cert:relay"));
@@ -185,13 +202,13 @@ TEST_F(SecureCluster, ApplyChangesOnlyTheGrantsOfItsFiles) {
                                ::testing::Not(HasSubstr("stock-db"))));
 
   std::ofstream(file) << R"({"grants": {}})";
-  EXPECT_THAT(administer(0, {"access", "apply", file, "--output", "json"}), HasSubstr(R"("cert:orders")"));
+  EXPECT_THAT(administer(0, {"grant", "apply", file, "--output", "json"}), HasSubstr(R"("cert:orders")"));
 }
 
 TEST_F(SecureCluster, ApplyChangesNothingIfTheFileIsInvalid) {
   const std::string file = directory_.path() + "/grants.json";
   std::ofstream(file) << R"({"grants": {"cert:orders": {"roles": ["viewer"]}}})";
-  administer(0, {"access", "apply", file});
+  administer(0, {"grant", "apply", file});
   const std::string before = administer(0, {"grant", "list"});
 
   const std::string valid_start = R"({"grants": {"cert:a": {"roles": ["viewer"]}, )";
@@ -205,7 +222,7 @@ TEST_F(SecureCluster, ApplyChangesNothingIfTheFileIsInvalid) {
   };
   for (const auto& [text, cause] : cases) {
     std::ofstream(file) << text;
-    const cli::CliResult result = run_at(0, as("admin"), {"access", "apply", file});
+    const cli::CliResult result = run_at(0, as("admin"), {"grant", "apply", file});
     EXPECT_EQ(result.exit, cli::Exit::error) << text;
     EXPECT_THAT(result.err, HasSubstr(cause));
     EXPECT_EQ(administer(0, {"grant", "list"}), before);

@@ -1,6 +1,7 @@
 // Handlers for the calls in thrift/client.thrift. A handler is named after its call and runs on the loop with
 // a validated request. It returns the response or passes it to `done` later. Its first parameter, or its
 // class, selects the service that it receives. It may declare a `const RequestContext&` after the request.
+#include <algorithm>
 #include <cctype>
 
 #include "common/base/endpoint.h"
@@ -223,6 +224,14 @@ bool awaits_recovery(Coordinator& coordinator, const sagas::SagaId& id) {
   return saga && saga->suspended && coordinator.restore().show_recovery({}).recovering;
 }
 
+// Returns true for a restored saga that may have passed its pivot in the lost history, which only an operator
+// can rule out. A saga as code may have added its pivot there.
+bool may_have_lost_pivot(Coordinator& coordinator, const sagas::SagaId& id) {
+  const auto saga = coordinator.status().show(id);
+  if (!saga || !saga->suspended) return false;
+  return saga->is_code || std::ranges::any_of(saga->steps, &wire::StepInfo::pivot);
+}
+
 void manage_saga(Coordinator& coordinator, const wire::ManageSagaRequest& request, Callback<void> done) {
   if (awaits_recovery(coordinator, to_saga_id(request.saga))) {
     return done(
@@ -230,6 +239,15 @@ void manage_saga(Coordinator& coordinator, const wire::ManageSagaRequest& reques
                "the saga was restored, and its steps may have transactions that are still in doubt, so a "
                "step could run twice; run `vow recover resolve` and `vow recover finish`, and then inspect "
                "the saga again"));
+  }
+
+  const bool is_unconfirmed_abort = request.action == wire::SagaAction::abort && !request.pivot_not_committed;
+  if (is_unconfirmed_abort && may_have_lost_pivot(coordinator, to_saga_id(request.saga))) {
+    return done(reject(
+        Code::invalid,
+        "the saga was restored, and its pivot may have committed after the backup; check that with "
+        "`vow recover list` and in the pivot's service. If it has, skip the completed steps and resume "
+        "the saga. If not, run `vow saga abort --pivot-not-committed`"));
   }
 
   AdminApi& service = coordinator.admin();

@@ -56,7 +56,7 @@ void from_thrift(Protocol& from, T& to, net::Allowance& allowance) {
   } else if constexpr (is_list<T>) {
     // Charge the list before allocating it. Its elements can be far larger in memory than on the wire, so a
     // small request could otherwise allocate without a bound.
-    using Element = typename T::value_type;
+    using Element = T::value_type;
     const std::uint32_t size = read_list_size(from);
     const bool fits = allowance.charge(size * sizeof(Element));
 

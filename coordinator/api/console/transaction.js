@@ -46,16 +46,16 @@ function availableActions(tx) {
     command: ["tx", "retry", tx.xid],
     path: `${path}/retry`,
   };
-  const resolve = ({ branch, resource }) => ({
-    title: `Resolve ${resource}`,
+  const force = ({ branch, resource }) => ({
+    title: `Force ${resource}`,
     description: `Marks branch ${branch} in ${resource} as manually ${commits(tx) ? "committed" : "rolled back"} and stops retrying. It does not change the database. Use it only if the branch is no longer prepared there, and the data matches that outcome.`,
-    command: ["tx", "resolve", tx.xid, branch],
+    command: ["tx", "force-branch", tx.xid, branch],
     flags: [commits(tx) ? "--committed" : "--rolled-back"],
     path: `${path}/branches/${branch}/force`,
     body: { committed: commits(tx) },
     isFinal: true,
   });
-  return [retry, tx.branches.filter(holdsWork).map(resolve)];
+  return [retry, tx.branches.filter(holdsWork).map(force)];
 }
 
 // Returns a search for the attempts of the same run(), unless the transaction can have none. Each retry has a

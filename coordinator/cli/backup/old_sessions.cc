@@ -101,7 +101,8 @@ BusySessions list_mysql_sessions(ParticipantDatabase& database) {
   for (const auto& row : committing.rows) {
     const std::string id = sql::text(row.at(0));
     const std::string statement = sql::text(row.at(1));
-    sessions[id + " " + statement] = describe_mysql_session(id, "`" + statement + "`");
+    sessions[fmt::format("{} {}", id, statement)] =
+        describe_mysql_session(id, fmt::format("`{}`", statement));
   }
   return sessions;
 }

@@ -311,15 +311,13 @@ void add_outcome_flags(CLI::App& subcommand, ResolveFlags& flags) {
       ->option_text("BRANCH");
 }
 
-void add_apply_flags(CLI::App& subcommand, ResolveFlags& flags, Context& context) {
+void add_apply_flags(CLI::App& subcommand, ResolveFlags& flags) {
   subcommand.add_flag("--apply", flags.apply,
                       "Force the planned outcomes permanently, and wait until their branches have finished");
   subcommand
       .add_option("--timeout", flags.timeout,
                   "How long to wait for the participants, and at most for a database (default: 60s)")
       ->option_text("DURATION");
-  subcommand.add_flag_callback(
-      "--json", [&context] { context.format = Format::json; }, "Same as --output json");
 }
 
 }  // namespace
@@ -348,7 +346,7 @@ void add_resolving_commands(CLI::App& group, Context& context) {
     add_search_flags(*as_admin_action(subcommand, context), *flags);
   }
   for (CLI::App* subcommand : {resolve, force_outcome}) add_deciding_flags(*subcommand, *flags);
-  add_apply_flags(*resolve, *flags, context);
+  add_apply_flags(*resolve, *flags);
   add_outcome_flags(*force_outcome, *flags);
   finish->add_flag(
       "--holders-stopped", flags->holders_stopped,

@@ -60,6 +60,14 @@ std::string remedy_for(wire::ErrorCode::type code) {
   }
 }
 
+std::string remedy_for_rejection(const wire::Error& error) {
+  // An empty node that waits for `vow cluster init` or for a restore names the runbook.
+  const bool awaits_operator =
+      error.code == wire::ErrorCode::not_ready && error.message.find("/runbooks/") != std::string::npos;
+  return awaits_operator ? "The request had no effect. The node serves no requests until you have done that."
+                         : remedy_for(error.code);
+}
+
 CommandFailed outcome_unknown(const std::string& error_prefix, const std::string& node,
                               const std::string& cause) {
   return CommandFailed({error_prefix, node, cause, remedy_for(wire::ErrorCode::unknown), "VOW-4003"},
@@ -80,7 +88,7 @@ CommandFailed rejection(const std::string& error_prefix, const std::string& node
   const std::string catalog_code = entry == nullptr ? "VOW-4004" : std::string(entry->code);
   const std::string& cause = api_error->message.empty() ? code : api_error->message;
   const Exit exit = api_error->code == wire::ErrorCode::unknown ? Exit::unknown : Exit::error;
-  return CommandFailed({error_prefix, node, cause, remedy_for(api_error->code), catalog_code}, exit);
+  return CommandFailed({error_prefix, node, cause, remedy_for_rejection(*api_error), catalog_code}, exit);
 }
 
 // Returns the error for a request that reached no node. Each failure has an address and a cause.

@@ -54,7 +54,7 @@ struct Context {
   // Returns one context for each cluster in the endpoints, or only for `cluster` if that is set.
   [[nodiscard]] std::vector<Context> clusters() const;
 
-  // Throws CommandFailed unless --reason is given. `action` names the admin action: "resolve a branch".
+  // Throws CommandFailed unless --reason is given. `action` names the admin action: "force a branch".
   void require_reason(const std::string& action) const;
   // Returns a request that carries the operator's name and reason.
   template <class Request>

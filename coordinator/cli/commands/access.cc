@@ -1,4 +1,4 @@
-// vow access, vow grant, vow token and vow whoami
+// vow grant, vow token and vow whoami
 #include <algorithm>
 #include <fstream>
 #include <iostream>
@@ -70,7 +70,7 @@ void warn_if_managed(const Context& context, const wire::GrantInfo& grant) {
   if (!grant.managed) return;
 
   context.report(
-      {.message = fmt::format("the next `vow access apply` reverts this change of {}", grant.principal),
+      {.message = fmt::format("the next `vow grant apply` reverts this change of {}", grant.principal),
        .remedy = "Make the same change in its file, or in the value `grants` of the Helm chart."});
 }
 
@@ -337,16 +337,6 @@ void add_rights_flags(CLI::App& subcommand, AccessFlags& flags) {
   add_list("--uses", flags.uses, "Resources, sagas, steps, URLs and locks that it uses; * ends a prefix");
 }
 
-void add_access_commands(CLI::App& app, Context& context, const std::shared_ptr<AccessFlags>& flags) {
-  CLI::App* const group = add_group(app, "access", "Manage the rights of principals with a file");
-  const auto add_command = subcommand_adder(*group, context, flags);
-
-  CLI::App* const apply_command =
-      add_command("apply", "Set the grants of a file, and remove those that only an earlier file had",
-                  "vow access apply grants.json --reason 'release 42'", apply_grants);
-  with_access_target(apply_command, context, *flags, "file", "JSON file, or - for standard input");
-}
-
 void add_grant_commands(CLI::App& app, Context& context, const std::shared_ptr<AccessFlags>& flags) {
   CLI::App* const group = add_group(app, "grant", "Manage the rights of principals");
   const auto add_command = subcommand_adder(*group, context, flags);
@@ -367,6 +357,11 @@ void add_grant_commands(CLI::App& app, Context& context, const std::shared_ptr<A
   CLI::App* const remove_command =
       add_command("remove", "Remove all rights of a principal", "vow grant remove cert:orders", remove_grant);
   with_access_target(remove_command, context, *flags, "principal", principal_help);
+
+  CLI::App* const apply_command =
+      add_command("apply", "Set the grants of a file, and remove those that only an earlier file had",
+                  "vow grant apply grants.json --reason 'release 42'", apply_grants);
+  with_access_target(apply_command, context, *flags, "file", "JSON file, or - for standard input");
 
   add_command("list", "List the grants", "vow grant list", list_grants);
 }
@@ -391,7 +386,6 @@ void add_token_commands(CLI::App& app, Context& context, const std::shared_ptr<A
 
 void add_access_control(CLI::App& app, Context& context) {
   const auto flags = std::make_shared<AccessFlags>();
-  add_access_commands(app, context, flags);
   add_grant_commands(app, context, flags);
   add_token_commands(app, context, flags);
 

@@ -26,6 +26,7 @@ struct SagaFlags {
   std::string output;
   bool compensated = false;
   bool new_key = false;
+  bool pivot_not_committed = false;
   std::int32_t limit = 100;
 };
 
@@ -65,6 +66,7 @@ Exit run_admin_action(const Context& context, const SagaFlags& flags, const std:
   if (!flags.step.empty()) request.__set_step(flags.step);
   if (!flags.output.empty()) request.__set_output(checked_json("--step-output", flags.output));
   request.compensated = flags.compensated;
+  request.pivot_not_committed = flags.pivot_not_committed;
 
   const auto [id, owner] = resolve_saga_id(context, flags.saga, IdUse::admin_action);
   request.saga = id;
@@ -117,8 +119,12 @@ void add_sagas(CLI::App& app, Context& context) {
                                                  "after the pivot; verify first that it had no effect");
   retry_command->add_option("--step", flags->step, "Rejected step, if there are several")->needs(new_key);
 
-  add_action("abort", wire::SagaAction::abort,
-             "Abort a saga that has not reached its pivot and compensate its steps", "Saga aborted.");
+  CLI::App* abort_command =
+      add_action("abort", wire::SagaAction::abort,
+                 "Abort a saga that has not reached its pivot and compensate its steps", "Saga aborted.");
+  abort_command->add_flag("--pivot-not-committed", flags->pivot_not_committed,
+                          "Confirm that the pivot of a restored saga did not commit after the backup");
+
   add_action("force", wire::SagaAction::force,
              "Terminate a saga without compensation; the effects of its steps remain", "Saga terminated.");
 

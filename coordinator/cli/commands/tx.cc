@@ -1,4 +1,4 @@
-// vow tx list|show|watch|retry|rollback|resolve
+// vow tx list|show|watch|retry|rollback|force-branch
 #include "coordinator/cli/format/tx.h"
 
 #include <chrono>
@@ -183,22 +183,22 @@ Exit roll_back(const Context& context, const TransactionFlags& flags) {
   return Exit::ok;
 }
 
-Exit resolve_branch(const Context& context, const TransactionFlags& flags) {
+Exit force_branch(const Context& context, const TransactionFlags& flags) {
   if (flags.committed == flags.rolled_back) {
-    throw CommandFailed({"cannot resolve a branch without an outcome", "",
+    throw CommandFailed({"cannot force a branch without an outcome", "",
                          "exactly one of --committed and --rolled-back must be given",
                          "Check the branch's database first; this command only records the outcome.",
                          "VOW-4005"});
   }
 
-  auto request = context.admin_request<wire::ForceBranchRequest>("resolve a branch");
+  auto request = context.admin_request<wire::ForceBranchRequest>("force a branch");
   const auto [xid, owner] = resolve_xid(context, flags.xid, IdUse::admin_action);
   request.xid = xid;
   request.branch = flags.branch;
   request.committed = flags.committed;
 
   const std::string error_prefix =
-      fmt::format("cannot resolve branch {} of transaction {}", flags.branch, request.xid);
+      fmt::format("cannot force branch {} of transaction {}", flags.branch, request.xid);
   const auto reply = owner.client().call(error_prefix, calls::force_branch, request);
   context.print(reply.json,
                 fmt::format("Branch {} of {} is recorded as {}, forced by {}.\n", flags.branch, request.xid,
@@ -246,17 +246,18 @@ void add_transactions(CLI::App& app, Context& context) {
       "vow tx rollback 0p3k2e00001g8002nq4v6s1f00g000001000000a --reason 'client hangs'", roll_back));
   as_admin_action(rollback_command, context);
 
-  CLI::App* resolve_command = with_xid(add_command(
-      "resolve", "Record the outcome of a branch that is lost, or that you have finished in its database",
-      "vow tx resolve 0p3k2e00001g8002nq4v6s1f00g000001000000a 2 --committed --reason 'applied manually'",
-      resolve_branch));
-  resolve_command->add_option("branch", flags->branch, "Branch name or ID, as shown by `vow tx show`")
+  CLI::App* force_command = with_xid(add_command(
+      "force-branch",
+      "Record the outcome of a branch that is lost, or that you have finished in its database",
+      "vow tx force-branch 0p3k2e00001g8002nq4v6s1f00g000001000000a 2 --committed --reason 'applied'",
+      force_branch));
+  force_command->add_option("branch", flags->branch, "Branch name or ID, as shown by `vow tx show`")
       ->required()
       ->option_text("BRANCH");
-  resolve_command->add_flag("--committed", flags->committed, "The branch's changes are in the database");
-  resolve_command->add_flag("--rolled-back", flags->rolled_back,
-                            "The branch's changes are not in the database");
-  as_admin_action(resolve_command, context);
+  force_command->add_flag("--committed", flags->committed, "The branch's changes are in the database");
+  force_command->add_flag("--rolled-back", flags->rolled_back,
+                          "The branch's changes are not in the database");
+  as_admin_action(force_command, context);
 }
 
 }  // namespace vow::cli

@@ -113,7 +113,7 @@ std::string transaction_remedy(const wire::TransactionInfo& transaction, const s
     return fmt::format(
         "{3}\nThe branch is retried automatically. To retry immediately: vow tx retry {0} --reason ...\n"
         "If it can never succeed, {4} manually in its database. Once it is no longer prepared there, run:\n"
-        "  vow tx resolve {0} {1} {2} --reason ...\n",
+        "  vow tx force-branch {0} {1} {2} --reason ...\n",
         xid, branch.branch, committed ? "--committed" : "--rolled-back", changed_row,
         committed ? "commit it" : "roll it back");
   }

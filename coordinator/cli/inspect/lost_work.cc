@@ -374,7 +374,9 @@ LostWorkFinder::Locations LostWorkFinder::conclude_located() {
   for (const auto& [resource, database] : located) {
     if (result_.resources.contains(resource)) continue;
     result_.unchecked.push_back(
-        fmt::format("any work of {}; if there was some in this period, check the name", resource));
+        fmt::format("any work of {}, of which the history has none in this period; that is normal if it was "
+                    "idle or a restore has discarded the history, and otherwise the name may be wrong",
+                    resource));
   }
   return located;
 }

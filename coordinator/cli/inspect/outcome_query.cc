@@ -9,6 +9,7 @@
 #include "common/rpc/channel.h"
 #include "common/rpc/client.h"
 #include "common/types/verdict.h"
+#include "coordinator/cli/client/addresses.h"
 #include "coordinator/cli/errors/catalog.h"
 #include "coordinator/cli/format/table.h"
 
@@ -26,6 +27,16 @@ CommandFailed access_denied(const Endpoint& node, const std::string& cause, std:
   return CommandFailed({"cannot query transaction outcomes", to_string(node), sanitize(cause),
                         "Use credentials with any role, such as viewer. The grant needs no names.",
                         std::move(code)});
+}
+
+// Returns the client address that the leader advertises, unless it is unknown or is the contacted endpoint.
+std::optional<Endpoint> advertised_leader(const wire::ClusterInfo& cluster, const Endpoint& contacted) {
+  const auto leader = std::ranges::find(cluster.members, cluster.leader, &wire::MemberInfo::node);
+  if (leader == cluster.members.end()) return std::nullopt;
+
+  const auto address = parse_advertised(leader->client, contacted.host);
+  if (!address || to_string(*address) == to_string(contacted)) return std::nullopt;
+  return *address;
 }
 
 }  // namespace
@@ -78,43 +89,47 @@ OutcomeQuerier::OutcomeQuerier(std::vector<Endpoint> endpoints, rpc::Credentials
   find_leader(Clock::now() + timeout_);
 }
 
-bool OutcomeQuerier::try_leader(const Endpoint& endpoint, std::string& hint) {
+std::optional<wire::ClusterInfo> OutcomeQuerier::show_cluster(const Endpoint& endpoint) {
   net::EventLoop loop;
   rpc::Channel channel(loop, credentials_.channel_to(endpoint));
-  rpc::Client client(channel);
+  const auto cluster = rpc::Client(channel).show_cluster({}, call_timeout);
+  if (cluster) return *cluster;
 
-  const auto cluster = client.show_cluster({}, call_timeout);
-  if (!cluster) {
-    last_error_ = fmt::format("{}: {}", to_string(endpoint), sanitize(cluster.error().message()));
-    const wire::Error* const rejection = cluster.error().server_error();
-    if (rejection == nullptr) return false;
-    if (rejection->code == wire::ErrorCode::unauthenticated ||
-        rejection->code == wire::ErrorCode::forbidden) {
-      throw access_denied(endpoint, rejection->message,
-                          std::string(find_explanation(to_string(rejection->code))->code));
-    }
+  last_error_ = fmt::format("{}: {}", to_string(endpoint), sanitize(cluster.error().message()));
+  const wire::Error* const rejection = cluster.error().server_error();
+  if (rejection == nullptr) return std::nullopt;
+  if (rejection->code == wire::ErrorCode::unauthenticated || rejection->code == wire::ErrorCode::forbidden) {
+    throw access_denied(endpoint, rejection->message,
+                        std::string(find_explanation(to_string(rejection->code))->code));
+  }
+  return std::nullopt;
+}
+
+bool OutcomeQuerier::find_leader_through(const Endpoint& endpoint) {
+  const auto cluster = show_cluster(endpoint);
+  if (!cluster) return false;
+  if (!cluster->is_leader) last_error_ = fmt::format("{}: this node is not the leader", to_string(endpoint));
+
+  // Prefer the leader's own address even if the leader has responded. The endpoint may be a load balancer, which
+  // passes the next connection to a follower. A forwarded port, however, may be the only way to the leader.
+  const std::optional<Endpoint> advertised = advertised_leader(*cluster, endpoint);
+  const auto other = advertised ? show_cluster(*advertised) : std::nullopt;
+  if (advertised && other && other->is_leader && other->cluster_id == cluster->cluster_id) {
+    leader_ = *advertised;
+  } else if (cluster->is_leader) {
+    leader_ = endpoint;
+  } else {
     return false;
   }
 
-  if (!cluster->is_leader) {
-    last_error_ = fmt::format("{}: this node is not the leader", to_string(endpoint));
-    const auto leader = std::ranges::find(cluster->members, cluster->leader, &wire::MemberInfo::node);
-    if (leader != cluster->members.end()) hint = leader->client;
-    return false;
-  }
-
-  leader_ = endpoint;
   cluster_id_ = static_cast<std::uint32_t>(cluster->cluster_id);
   return true;
 }
 
 void OutcomeQuerier::find_leader(Clock::time_point deadline) {
   while (true) {
-    for (const Endpoint& item : endpoints_) {
-      std::string hint;
-      if (try_leader(item, hint)) return;
-      const auto hinted = parse_endpoint(hint);
-      if (hinted && try_leader(*hinted, hint)) return;
+    for (const Endpoint& endpoint : endpoints_) {
+      if (find_leader_through(endpoint)) return;
     }
     if (Clock::now() >= deadline) break;
     std::this_thread::sleep_for(retry_interval);

@@ -6,6 +6,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -47,9 +48,10 @@ class OutcomeQuerier {
 
  private:
   void find_leader(std::chrono::steady_clock::time_point deadline);
-  // Returns true and sets `leader_` if the node is the leader. Otherwise sets `hint` to the leader that the
-  // node names.
-  [[nodiscard]] bool try_leader(const Endpoint& endpoint, std::string& hint);
+  // Returns true and sets `leader_` if the node at the endpoint is the leader, or names a reachable one.
+  [[nodiscard]] bool find_leader_through(const Endpoint& endpoint);
+  // Returns a node's view of the cluster, or sets `last_error_`.
+  [[nodiscard]] std::optional<wire::ClusterInfo> show_cluster(const Endpoint& endpoint);
   [[nodiscard]] std::vector<Outcome> query_batch(const std::vector<preparation>& batch);
   [[nodiscard]] CommandFailed unavailable_error() const;
 

@@ -225,8 +225,6 @@ void add_outbox(CLI::App& app, Context& context) {
       ->add_option("--limit", flags->limit, "Maximum number of messages for each database (default: 100)")
       ->check(CLI::Range(1, 10'000))
       ->option_text("COUNT");
-  list_command->add_flag_callback(
-      "--json", [&context] { context.format = Format::json; }, "Same as --output json");
 
   CLI::App* drop_command = add_command(
       "drop", "Discard a message, so that the later ones of its key are delivered",

@@ -62,7 +62,7 @@ void diagnose_certificates(const StatusService& service, Findings& findings) {
                 fmt::format("The {} certificate of {} {}. An expired certificate prevents new connections.",
                             certificate.kind, node_label(service, service.node().self()), when),
                 "Replace the files; the node reloads them without a restart. See "
-                "docs/operate/security/rotating-certificates.md.");
+                "docs/operate/security/credentials.md.");
   }
 }
 
@@ -400,6 +400,14 @@ wire::Finding& add_finding(Findings& findings, std::string kind, Severity severi
   return finding;
 }
 
+std::string database_remedy(std::string_view error) {
+  if (error.find("VOW-5263") == std::string_view::npos) {
+    return "Fix the database, which may be down, or the service's access to it. Vow retries automatically.";
+  }
+  return "SQLite admits one writer at a time, so a long branch or another writer may be the only cause. Vow "
+         "retries automatically. If the problem persists, end that work, or fix the SQLite error.";
+}
+
 std::string phase_two_remedy(std::string_view error) {
   for (const std::string_view code : {"VOW-5016", "VOW-5017", "VOW-5222", "VOW-5223"}) {
     if (error.find(code) == std::string_view::npos) continue;
@@ -409,8 +417,7 @@ std::string phase_two_remedy(std::string_view error) {
         code);
   }
 
-  return "Fix its database, or the service's access to it. Vow retries automatically, and the affected rows "
-         "stay locked until it succeeds.";
+  return database_remedy(error) + " The affected rows stay locked until a retry succeeds.";
 }
 
 std::string pluralize(std::int64_t count, std::string_view singular, std::string_view plural) {

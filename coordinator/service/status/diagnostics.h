@@ -32,6 +32,8 @@ enum class Severity : std::uint8_t { warning, critical };
 
 wire::Finding& add_finding(Findings& findings, std::string kind, Severity severity, std::string message,
                            std::string remedy);
+// Returns the remedy for an error that a participant has reported about its database.
+[[nodiscard]] std::string database_remedy(std::string_view error);
 // Returns the remedy for a branch that fails to commit or roll back with this error.
 [[nodiscard]] std::string phase_two_remedy(std::string_view error);
 // Returns the sentence that follows the remedy of a finding whose scan is overdue.

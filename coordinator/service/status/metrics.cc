@@ -350,7 +350,7 @@ void StatusService::add_leader_metrics(std::vector<Metric>& result) const {
     }
   }
 
-  result.push_back(gauge("vow_waiting_calls", "Number of calls waiting for a transaction's outcome",
+  result.push_back(gauge("vow_calls_waiting", "Number of calls waiting for a transaction's outcome",
                          transactions.waiter_count()));
   add_delivery_metrics(result);
 }

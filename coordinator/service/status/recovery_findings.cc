@@ -95,10 +95,9 @@ wire::Finding failing_scan_finding(const std::string& resource, const ScanReport
                                   humanize_duration(now_ms - report.scanned_at_ms));
     finding.remedy = "A process that hangs may hold the recovery lock in the database. Restart it.";
   } else {
-    finding.message = fmt::format(
-        "Scans of {} are failing: its database may be down, and prepared branches may go unnoticed.",
-        resource);
-    finding.remedy = "Fix the database, or the service's access to it. Vow retries automatically.";
+    finding.message =
+        fmt::format("Scans of {} are failing, so prepared branches may go unnoticed.", resource);
+    finding.remedy = database_remedy(report.error);
     finding.__set_error(report.error);
   }
   return finding;

@@ -46,7 +46,7 @@ Advice advise_blocked(const BranchProblem& problem, const registered::Branch* br
 // finished.
 Advice advise(const BranchProblem& problem, const registered::Branch* branch) {
   const std::string resolve =
-      fmt::format("`vow tx resolve {} {} {} --reason ...`", to_string(problem.xid), problem.branch_id,
+      fmt::format("`vow tx force-branch {} {} {} --reason ...`", to_string(problem.xid), problem.branch_id,
                   problem.is_commit ? "--committed" : "--rolled-back");
 
   switch (problem.kind) {

@@ -28,7 +28,7 @@ struct Grant {
   Roles roles = 0;
   std::vector<std::string> serves{};
   std::vector<std::string> uses{};
-  bool is_managed = false;  // by `vow access apply`; does not affect the rights
+  bool is_managed = false;  // by `vow grant apply`; does not affect the rights
 
   // Returns `roles` and the roles that they imply: an admin is an operator, and an operator is a viewer.
   [[nodiscard]] Roles effective_roles() const;

@@ -121,8 +121,8 @@ client::~client() {
   }
 }
 
-vow::outcome client::wait(const std::string& xid, std::chrono::milliseconds timeout,
-                          const std::stop_token& stop) {
+vow::outcome client::wait_for_outcome(const std::string& xid, std::chrono::milliseconds timeout,
+                                      const std::stop_token& stop) {
   return core_->outcomes().wait(xid, core_->clock().now() + timeout, stop);
 }
 
@@ -250,7 +250,7 @@ void client::rollback(tx& txn) {
 }
 
 void client::run_async(std::string name, blocking_function<tx&> body,
-                       blocking_function<std::exception_ptr> callback, run_options options) {
+                       const blocking_function<std::exception_ptr>& callback, run_options options) {
   core_->throw_if_forked();
   options.traceparent = sdk::choose_parent(core_->tracer(), options.traceparent);
 
@@ -265,7 +265,7 @@ void client::run_async(std::string name, blocking_function<tx&> body,
 }
 
 void client::serve_async_erased(std::string name, headers request, std::function<std::string(tx&)> body,
-                                std::function<void(std::exception_ptr, reply)> callback,
+                                const std::function<void(std::exception_ptr, reply)>& callback,
                                 run_options options) {
   core_->throw_if_forked();
   if (tracer* const source = core_->tracer()) {

@@ -14,7 +14,7 @@ class OutcomeResolver {
 
   // Remembers a one-phase commit to which the database did not respond.
   void add_in_doubt(const preparation& id, const std::string& resource);
-  // Implements client::wait().
+  // Implements client::wait_for_outcome().
   [[nodiscard]] outcome wait(const std::string& xid, Instant until, const std::stop_token& stop);
   // Waits briefly for the winner of a deadlock to finish. A victim that restarted immediately would block it
   // again.

@@ -129,8 +129,8 @@ bool Holds::place(const BatchRow& item, const Table& retried, Counts& counts, In
 }
 
 std::optional<Holds::Scope> Holds::choose_scope(const BatchRow& item, const Table& retried, Counts& counts) {
-  const Scope key{item.row.topic, item.row.key};
-  const Scope topic{item.row.topic, std::nullopt};
+  Scope key{item.row.topic, item.row.key};
+  Scope topic{item.row.topic, std::nullopt};
 
   if (item.state == RowState::deferred) {
     // An outstanding retry keeps its hold, and with it the error.

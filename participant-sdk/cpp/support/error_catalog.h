@@ -10,7 +10,7 @@ namespace vow::sdk {
 
 inline constexpr sdk::ErrorTemplate<vow::outcome_unknown, 2> in_doubt{
     "VOW-2008", "the outcome of '{}' is unknown: timed out waiting for the coordinator ({})",
-    "do not retry; call client::wait() to get the outcome once a coordinator is reachable", sdk::unknown_outcome};
+    "do not retry; call client::wait_for_outcome() to get the outcome once a coordinator is reachable", sdk::unknown_outcome};
 inline constexpr sdk::ErrorTemplate<vow::rolled_back, 2> cluster_not_configured{
     "VOW-2010", "cannot serve '{}': the transaction belongs to cluster {}, which this client does not use",
     "add that cluster to client_options::endpoints or VOW_ENDPOINTS of this service", sdk::may_retry};
@@ -76,7 +76,7 @@ inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> database_deadline_passe
     "raise run_options::timeout, or check for clock skew between the database and the coordinator", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::error, 1> cannot_commit{
     "VOW-5016", "{name} cannot be committed: {}",
-    "check that this is the right database; if it has lost the branch, apply the missing changes before you run `vow tx resolve`", sdk::unknown_outcome};
+    "check that this is the right database; if it has lost the branch, apply the missing changes before you run `vow tx force-branch`", sdk::unknown_outcome};
 inline constexpr sdk::ErrorTemplate<vow::error, 0> cannot_roll_back{
     "VOW-5017", "{name} cannot be rolled back: it is committed",
     "this should never happen; preserve the database and report a bug", sdk::unknown_outcome};
@@ -238,7 +238,7 @@ inline constexpr sdk::ErrorTemplate<vow::error, 0> branch_committed_manually{
     "this database is now inconsistent with the other participants; find out who finished the branch manually, and repair the data", sdk::unknown_outcome};
 inline constexpr sdk::ErrorTemplate<vow::error, 0> branch_lost{
     "VOW-5223", "the transaction of {name} is committed, but this database has neither the branch nor its marker",
-    "check that this is the right database; if a failover, a restore or a manual rollback has lost the branch, apply the missing changes before you run `vow tx resolve`", sdk::committed_outcome};
+    "check that this is the right database; if a failover, a restore or a manual rollback has lost the branch, apply the missing changes before you run `vow tx force-branch`", sdk::committed_outcome};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 0> invalid_branch_name{
     "VOW-5245", "invalid prepared branch name \"{name}\"",
     "use the preparation from the transaction unchanged", {}};

@@ -84,8 +84,8 @@ error::details verdict_details(const wire::TransactionResponse& response, const 
   }
   return {.code = code,
           .message = fmt::format("the outcome of '{}' is unknown: the last response was {}", name, cause),
-          .remedy =
-              fmt::format("do not retry; call client::wait() to get the outcome; see `vow explain {}`", code),
+          .remedy = fmt::format(
+              "do not retry; call client::wait_for_outcome() to get the outcome; see `vow explain {}`", code),
           .xid = xid,
           .retryable = false,
           .outcome = result};

@@ -1,6 +1,6 @@
 package integration
 
-// The SDK's README shows the declarations of this file; tests/clients/go_sdk checks that they are equal.
+// docs/develop/go/README.md shows some declarations of this file; tests/clients/go_sdk checks that they are equal.
 
 import (
 	"context"
@@ -162,10 +162,10 @@ func purchase(ctx context.Context, client *vow.Client, order string, approved bo
 	if err != nil {
 		return saga, err
 	}
-	if _, err := client.Signal(ctx, saga.ID, "approval", approved); err != nil {
+	if _, err := client.SignalSaga(ctx, saga.ID, "approval", approved); err != nil {
 		return saga, err
 	}
-	return client.WaitSaga(ctx, saga.ID)
+	return client.WaitForSaga(ctx, saga.ID)
 }
 
 func Example_saga() {

@@ -142,7 +142,7 @@ func TestGORMInASagaStep(t *testing.T) {
 			ctx, cancel := context.WithTimeout(background, time.Minute)
 			defer cancel()
 			saga := vow.Must(s.client.StartSaga(ctx, s.name, refuse, vow.SagaOptions{}))
-			return vow.Must(s.client.WaitSaga(ctx, saga.ID)).State
+			return vow.Must(s.client.WaitForSaga(ctx, saga.ID)).State
 		}
 		expect(t, "the state", run(true), "compensated")
 		s.expectOrders(t)

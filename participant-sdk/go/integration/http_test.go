@@ -199,7 +199,7 @@ func TestEndUserMustNotRetryAnUnknownOutcome(t *testing.T) {
 	s := startService(t, vow.Config{})
 	ctx, cancel := context.WithCancel(background)
 	cancel()
-	_, err := s.WaitOutcome(ctx, "any")
+	_, err := s.WaitForOutcome(ctx, "any")
 	expectError(t, err, vow.ErrOutcomeUnknown)
 	w := httptest.NewRecorder()
 	vow.WriteError(w, httptest.NewRequest("POST", "/", nil), err)

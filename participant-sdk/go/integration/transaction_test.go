@@ -64,7 +64,7 @@ func TestUnknownOutcomeIsNeitherRetriedNorRolledBack(t *testing.T) {
 	})
 	expectError(t, err, vow.ErrOutcomeUnknown)
 	expect(t, "the number of attempts", attempts, 1)
-	expect(t, "the outcome", vow.Must(s.WaitOutcome(ctx, expectCode(t, err, "VOW-2008").XID)), vow.Committed)
+	expect(t, "the outcome", vow.Must(s.WaitForOutcome(ctx, expectCode(t, err, "VOW-2008").XID)), vow.Committed)
 	waitUntil(t, "the branch is finished", func() bool { return s.prepared() == 0 })
 	s.expectBalance(t, 90)
 }
@@ -119,7 +119,7 @@ func TestPanicInAStepIsRetried(t *testing.T) {
 		}}), nil)
 	steps := []any{map[string]any{"name": "withdraw", "call": s.name + "/withdraw", "pivot": true}}
 	saga := vow.Must(s.StartSaga(background, map[string]any{"name": "panic", "steps": steps}, nil, vow.SagaOptions{}))
-	expect(t, "the state", vow.Must(s.WaitSaga(background, saga.ID)).State, "completed")
+	expect(t, "the state", vow.Must(s.WaitForSaga(background, saga.ID)).State, "completed")
 	expect(t, "the number of attempts", attempts.Load(), 2)
 	s.expectBalance(t, 90)
 }
@@ -140,7 +140,7 @@ func TestPlainStepIsCompensatedWithTheSameKey(t *testing.T) {
 		panic("bug")
 	}), nil)
 	saga := vow.Must(s.StartSaga(background, s.name, nil, vow.SagaOptions{}))
-	expect(t, "the state", vow.Must(s.WaitSaga(background, saga.ID)).State, "compensated")
+	expect(t, "the state", vow.Must(s.WaitForSaga(background, saga.ID)).State, "compensated")
 	expect(t, "the equality of the keys", <-compensated, true)
 }
 

@@ -227,7 +227,7 @@ class RegisteredTransactions(ClusterTestCase):
         page.open(self.node, f"transactions/{xid}")
         page.expect_text("Transaction checkout rolling back", "AT\torders\taccount:7 (1 row)")
         page.inspect("registered-transaction")
-        page.run_action("Resolve")
+        page.run_action("Force")
         self.expect_recovery()
 
 
@@ -330,7 +330,7 @@ class UntrustedInput(ClusterTestCase):
         page.run_action("Abort")
         page.expect_text("All executed steps were compensated.")
         page.open(self.node, f"transactions/{xid}")
-        page.run_action("Resolve", reason="<b>manually")
+        page.run_action("Force", reason="<b>manually")
         page.expect_text("marked as committed\tada\t<b>manually")
 
     def test_commands_quote_names(self):

@@ -156,7 +156,7 @@ class TokenLogin(LoginTestCase):
             self.assertNotIn("Action", self.page.text("main"))
             self.assertNotIn("…", self.page.text("button"))
         cluster.request("grants", {"principal": "token:vera", "roles": ["operator"]})
-        self.page.expect_text("Resolve db…", selector="button")
+        self.page.expect_text("Force db…", selector="button")
         cluster.request("grants/remove", {"principal": "token:vera"})
         self.expect_login_form("The console requires the role viewer, which token:vera does not have")
 

@@ -132,6 +132,53 @@ TEST_F(Backups, OnlyABackupFromTheLeaderCountsAsRecent) {
   EXPECT_EQ(run_at(address, {"status"}).exit, Exit::ok);
 }
 
+TEST_F(Backups, BackupWithoutAQuorumIsUsableButNotRecorded) {
+  vow::testing::InProcessCluster cluster(3, directory_.path());
+  const std::string address = cluster.addresses()[0];
+  ASSERT_TRUE(eventually([&] { return run_at(address, {"cluster", "status"}).exit == Exit::ok; }));
+  cluster.stop(1);
+  cluster.stop(2);
+
+  const CliResult saved = run_at(address, {"backup", "save", path("backup")});
+  EXPECT_EQ(saved.exit, Exit::degraded);
+  EXPECT_THAT(saved.err, HasSubstr("VOW-4048"));
+  EXPECT_EQ(run_vow({"backup", "verify", path("backup")}).exit, Exit::ok);
+}
+
+TEST_F(Backups, AbortOfARestoredSagaWithAPivotNeedsAConfirmation) {
+  TestCluster cluster;
+  const auto start = [&](const std::string& name, const std::string& is_pivot) {
+    std::ofstream(path(name))
+        << R"({"name": "order", "steps": [{"name": "approval", "wait_for": "approval"},)"
+        << R"({"name": "ship", "call": "depot/ship", "pivot": )" << is_pivot << "}]}";
+    const CliResult started = run_at(cluster.address(), {"saga", "start", path(name), "--output", "json"});
+    EXPECT_EQ(started.exit, Exit::ok) << started.err;
+    return Json::parse(started.out).text("saga");
+  };
+  const std::string with_pivot = start("with.json", "true");
+  const std::string without_pivot = start("without.json", "false");
+
+  // Restore both sagas, and leave recovery mode.
+  ASSERT_EQ(run_at(cluster.address(), {"backup", "save", path("backup")}).exit, Exit::ok);
+  cluster.replace_data([&](const std::string& data, const std::string& peer) {
+    EXPECT_EQ(restore(path("backup"), data, {"--peer.listen", peer}).exit, Exit::ok);
+  });
+  ASSERT_TRUE(eventually([&] { return !run_at(cluster.address(), {"recover", "status"}).out.empty(); }));
+  wire::FinishRecoveryRequest finish;
+  finish.holders_stopped = true;
+  finish.operator_name = finish.reason = "test";
+  const Client admin(Client::Options{*parse_node_addresses(cluster.address())});
+  (void)admin.call("cannot finish the recovery", calls::finish_recovery, finish);
+
+  const auto abort_saga = [&](std::vector<std::string> arguments) {
+    arguments.insert(arguments.begin(), {"saga", "abort", "--reason", "test"});
+    return run_at(cluster.address(), arguments);
+  };
+  EXPECT_THAT(abort_saga({with_pivot}).err, HasSubstr("its pivot may have committed after the backup"));
+  EXPECT_EQ(abort_saga({with_pivot, "--pivot-not-committed"}).exit, Exit::ok);
+  EXPECT_EQ(abort_saga({without_pivot}).exit, Exit::ok);
+}
+
 TEST_F(Backups, RejectsUnusableBackupsBeforeWriting) {
   ASSERT_EQ(run_at(shared_cluster().address(), {"backup", "save", path("backup")}).exit, Exit::ok);
   const std::string intact = read_file(path("backup"));

@@ -83,6 +83,20 @@ TEST(Client, SkipsNodeThatCannotReachLeader) {
   EXPECT_EQ(failed.diagnostic().code, "VOW-3001");
 }
 
+TEST(Client, AdvisesNoRetryWhileANodeWaitsForAnOperator) {
+  ScriptedNode empty;
+  const auto remedy_after = [&](const std::string& message) {
+    empty.set_response("GET", read_path, R"({"code":"not_ready","message":")" + message + R"("})", 503);
+    const CommandFailed failed = expect_failure(
+        [&] { return make_client(empty.address()).call("cannot query", calls::show_versions); });
+    return failed.diagnostic().remedy;
+  };
+
+  EXPECT_THAT(remedy_after("node 1 is starting"), HasSubstr("Retry"));
+  EXPECT_THAT(remedy_after("waiting for `vow cluster init` (docs/operate/runbooks/restore.md)"),
+              ::testing::Not(HasSubstr("Retry")));
+}
+
 TEST(Client, SkipsNodeThatIsNotReady) {
   ScriptedNode starting;
   ScriptedNode node;

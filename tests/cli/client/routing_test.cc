@@ -65,7 +65,7 @@ TEST_F(TwoClusters, IdsLeadToTheirCluster) {
   for (const auto& [id, name] : {std::pair(xid_a_, "a"), std::pair(xid_b_, "b")}) {
     EXPECT_EQ(recipients({"tx", "retry", id, "--reason", "x"}, down_), name);
     EXPECT_EQ(recipients({"tx", "retry", id.substr(36), "--reason", "x"}), name);
-    EXPECT_EQ(recipients({"tx", "resolve", id, "1", "--committed", "--reason", "x"}), name);
+    EXPECT_EQ(recipients({"tx", "force-branch", id, "1", "--committed", "--reason", "x"}), name);
     EXPECT_EQ(recipients({"saga", "pause", id + ".1", "--reason", "x"}), name);
     EXPECT_EQ(recipients({"saga", "signal", id, "paid"}), name);
     EXPECT_THAT(run_cli({"tx", "show", id}).out, HasSubstr(id));

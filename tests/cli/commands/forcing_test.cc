@@ -83,7 +83,7 @@ TEST_F(Forcing, ShowsWhyABranchWithoutAVoteCannotRollBack) {
   start_service_with_another_role();
 
   EXPECT_THAT(show_with(branch.xid, "permission denied"),
-              AllOf(HasSubstr("Blocked on: branch a of unserved"), Not(HasSubstr("vow tx resolve"))));
+              AllOf(HasSubstr("Blocked on: branch a of unserved"), Not(HasSubstr("vow tx force-branch"))));
 }
 
 TEST_F(Forcing, ResolveRejectsABranchWhileItIsPrepared) {
@@ -96,7 +96,8 @@ TEST_F(Forcing, ResolveRejectsABranchWhileItIsPrepared) {
   };
   ASSERT_TRUE(eventually(is_reported, interval));
 
-  const std::vector<std::string> resolve{"tx", "resolve", branch.xid, "a", "--committed", "--reason", "test"};
+  const std::vector<std::string> resolve{"tx",          "force-branch", branch.xid, "a",
+                                         "--committed", "--reason",     "test"};
   EXPECT_THAT(run(resolve).err, HasSubstr("branch a is still prepared in unserved"));
 
   // The branch is lost now, so only an operator can end the retries.

@@ -135,7 +135,7 @@ TEST_F(Subcommands, AdminActionsRequireReason) {
                                                       {"tx", "rollback", xid},
                                                       {"saga", "abort", xid},
                                                       {"lock", "revoke", "a"},
-                                                      {"tx", "resolve", xid, "b", "--committed"},
+                                                      {"tx", "force-branch", xid, "b", "--committed"},
                                                       {"cluster", "transfer-leadership", "7"},
                                                       {"cluster", "add", "7", "--peer", "a:1"},
                                                       {"tx", "retry", xid, "--reason", "  "}};
@@ -159,16 +159,16 @@ TEST_F(Subcommands, RetrySendsOperatorAndReason) {
 
 TEST_F(Subcommands, ResolveSendsBranchOutcome) {
   node_.set_response("POST", path + "/branches/b-1/force", "{}");
-  EXPECT_EQ(run_cli({"tx", "resolve", xid, "b-1", "--rolled-back", "--reason", "lost"}).exit, Exit::ok);
+  EXPECT_EQ(run_cli({"tx", "force-branch", xid, "b-1", "--rolled-back", "--reason", "lost"}).exit, Exit::ok);
   EXPECT_FALSE(Json::parse(node_.changes().at(0).body).boolean("committed"));
-  EXPECT_EQ(run_cli({"tx", "resolve", xid, "b-1", "--committed", "--reason", "booked"}).exit, Exit::ok);
+  EXPECT_EQ(run_cli({"tx", "force-branch", xid, "b-1", "--committed", "--reason", "booked"}).exit, Exit::ok);
   EXPECT_TRUE(Json::parse(node_.changes().at(1).body).boolean("committed"));
 }
 
 TEST_F(Subcommands, ResolveRequiresExactlyOneOutcome) {
   for (const std::vector<std::string>& outcome :
        {std::vector<std::string>{}, {"--committed", "--rolled-back"}}) {
-    std::vector<std::string> arguments{"tx", "resolve", xid, "b-1", "--reason", "x"};
+    std::vector<std::string> arguments{"tx", "force-branch", xid, "b-1", "--reason", "x"};
     arguments.insert(arguments.end(), outcome.begin(), outcome.end());
     EXPECT_THAT(run_cli(arguments).err, HasSubstr("exactly one of --committed and --rolled-back"));
   }

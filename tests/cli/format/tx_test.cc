@@ -61,7 +61,7 @@ TEST(Describe, FormatsFailingTransaction) {
             "The branch is retried automatically. To retry immediately: vow tx retry xid0 --reason ...\n"
             "If it can never succeed, commit it manually in its database. Once it is no longer prepared "
             "there, run:\n"
-            "  vow tx resolve xid0 b1 --committed --reason ...\n");
+            "  vow tx force-branch xid0 b1 --committed --reason ...\n");
 }
 
 TEST(Describe, ShowsRowsAndErrorsOfRegisteredBranches) {
@@ -109,7 +109,7 @@ TEST(Describe, ExplainsTheReason) {
 
 TEST(Describe, SuggestsResolvingWithDecidedOutcome) {
   EXPECT_THAT(render({.state = "rolling_back", .branches = failing_branch}), HasSubstr("b1 --rolled-back"));
-  EXPECT_THAT(render({.state = "open", .branches = failing_branch}), Not(HasSubstr("vow tx resolve")));
+  EXPECT_THAT(render({.state = "open", .branches = failing_branch}), Not(HasSubstr("vow tx force-branch")));
 }
 
 TEST(Describe, SuggestsNoCommandForABranchThatOnlyRecoveryKnows) {

@@ -215,7 +215,7 @@ TEST_F(SeataBranches, RecoverResolvesFrozenAndLostTransactions) {
   EXPECT_THAT(recover({"force-outcome", proven, "--rollback"}).err, HasSubstr("branch 1 has committed"));
   EXPECT_THAT(recover({"force-outcome", lost, "--commit"}).err, HasSubstr("branch 2 has rolled back"));
 
-  const CliResult applied = recover({"resolve", "--apply", "--timeout", "1s", "--json"});
+  const CliResult applied = recover({"resolve", "--apply", "--timeout", "1s", "--output=json"});
   EXPECT_EQ(applied.exit, Exit::degraded) << applied.err;
   std::vector<std::string> plans;
   for (const Json& item : Json::parse(applied.out).list("transactions"))

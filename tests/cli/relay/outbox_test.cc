@@ -25,7 +25,7 @@ class OutboxCommand : public DatabaseServersTest {
   }
   static std::vector<std::string> listed_ids(const std::string& url, const std::string& limit = "100") {
     const Json printed =
-        Json::parse(run_vow({"outbox", "list", "--db", url, "--json", "--limit", limit}).out);
+        Json::parse(run_vow({"outbox", "list", "--db", url, "--output=json", "--limit", limit}).out);
     std::vector<std::string> ids;
     for (const Json& entry : printed.list("databases").at(0).list("messages"))
       ids.push_back(entry.text("id"));

@@ -119,7 +119,7 @@ class RecoveryCpp(ConformanceTest):
         return result
 
     def resolve(self, *arguments, exit_code=0):
-        arguments = ("recover", "resolve", "--apply", "--reason=test", "--json", *arguments)
+        arguments = ("recover", "resolve", "--apply", "--reason=test", "--output=json", *arguments)
         return json.loads(self.run_vow(*arguments, exit_code=exit_code).stdout)
 
     def finish(self, *arguments, exit_code=0):
@@ -157,7 +157,7 @@ class RecoveryCpp(ConformanceTest):
 
         # The work of the restored cluster is no part of the plan.
         recent = Transaction(self.bank, "tcc", account=2)
-        plan = json.loads(self.run_vow("recover", "resolve", "--json", *CONFIRMED, exit_code=0).stdout)
+        plan = json.loads(self.run_vow("recover", "resolve", "--output=json", *CONFIRMED, exit_code=0).stdout)
         self.assertEqual({found["xid"]: found["plan"] for found in plan["transactions"]},
                          {partial.xid: "commit", unapplied.xid: "rollback"})
         self.assertIn("still in doubt: 2", self.finish("--all-resources", exit_code=FAILED))

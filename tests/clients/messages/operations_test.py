@@ -51,7 +51,7 @@ class Operations(MessagesTest):
         self.assertEqual(relay.metric("held_keys"), 1)
         self.assert_other_key_is_not_delayed(service, receiver)
 
-        [listing] = json.loads(vow_outbox(service, "list", "--json"))["databases"]
+        [listing] = json.loads(vow_outbox(service, "list", "--output=json"))["databases"]
         [listed] = [message for message in listing["messages"] if message.get("error")]
         self.assertEqual((listed["id"], listed["topic"], listed["key"]), (poison.id, "order-placed", "42"))
         self.assertIn("422", vow_outbox(service, "list"))

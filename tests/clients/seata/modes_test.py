@@ -126,7 +126,7 @@ class Modes(SeataTest):
         for branch in self.cluster.get(f"/v1/transactions/{xid}")["branches"]:
             if branch["protocol"] == "xa":
                 self.assertTrue(branch["last_error"])
-                self.cluster.vow("tx", "resolve", xid, branch["branch"], "--rolled-back", "--reason", "not prepared")
+                self.cluster.vow("tx", "force-branch", xid, branch["branch"], "--rolled-back", "--reason", "not prepared")
 
     def test_failed_xa_branches_roll_back(self):
         session = self.begin_with_failed_xa_branches()

@@ -31,7 +31,7 @@ class Outage(SeataTest):
             finding = self.wait_for_finding(session.xid)
             self.assertEqual(finding["kind"], "xa_branch_unknown")
             branch = self.cluster.get(f"/v1/transactions/{session.xid}")["branches"][0]["branch"]
-            self.cluster.vow("tx", "resolve", session.xid, branch, "--committed", "--reason", "it is no longer prepared")
+            self.cluster.vow("tx", "force-branch", session.xid, branch, "--committed", "--reason", "it is no longer prepared")
         self.assert_debited(10, self.xa_mysql)
 
     def test_rows_are_released_while_a_tcc_service_is_down(self):

@@ -100,7 +100,7 @@ TEST_F(ShareTest, RejectsCallAfterRollback) {
   const std::string xid = txn.xid();
   const headers late = txn.call().headers();
   shop_.rollback(txn);
-  ASSERT_EQ(shop_.wait(xid, 30s), outcome::rolled_back);
+  ASSERT_EQ(shop_.wait_for_outcome(xid, 30s), outcome::rolled_back);
   EXPECT_THROW((void)pay(payments_, accounts_, late), rolled_back);
   expect_balance(0);
 }

@@ -176,7 +176,7 @@ TEST_F(OneClient, KeepsBranchesPreparedWhileOutcomeIsUnknown) {
   order_store_.set_fault_hook({});
   cluster_.start(stopped);
   EXPECT_TRUE(eventually([&] { return stock_store_.prepared() + order_store_.prepared() == 0; }));
-  EXPECT_EQ(client_.wait(result.error().xid(), 5s), outcome::rolled_back);
+  EXPECT_EQ(client_.wait_for_outcome(result.error().xid(), 5s), outcome::rolled_back);
   expect_moved(0);
 }
 
@@ -185,7 +185,7 @@ TEST_F(OneClient, RollsBackPreparedBranchWithoutVote) {
   client_.run("look", [&](tx& txn) { xid = txn.xid(); });
   stock_store_.prepare(preparation{xid, "b", 1}.name(), {{"thing", 1'000}});
   EXPECT_TRUE(eventually([&] { return stock_store_.prepared() == 0; }));
-  EXPECT_EQ(client_.wait(xid, 5s), outcome::rolled_back);
+  EXPECT_EQ(client_.wait_for_outcome(xid, 5s), outcome::rolled_back);
   expect_moved(0);
 }
 
@@ -256,7 +256,7 @@ TEST_F(OneClient, WaitReturnsOutcome) {
     committed = txn.xid();
     move(stock_, orders_, txn);
   });
-  EXPECT_EQ(client_.wait(committed, 5s), outcome::committed);
+  EXPECT_EQ(client_.wait_for_outcome(committed, 5s), outcome::committed);
 }
 
 // The coordinator presumes that an unknown transaction is rolled back. A transaction whose xid the
@@ -266,7 +266,7 @@ TEST_F(OneClient, NeverMisreportsOnePhaseCommit) {
   client observer(options("elsewhere"));
   client_.run("take", [&](tx& txn) { stock_.enlist(txn).add("thing", -1); });
   ASSERT_NE(stock_store_.last_one_phase_xid(), "") << "one-phase commit was not used";
-  EXPECT_EQ(observer.wait(stock_store_.last_one_phase_xid(), 50ms), outcome::unknown);
+  EXPECT_EQ(observer.wait_for_outcome(stock_store_.last_one_phase_xid(), 50ms), outcome::unknown);
 
   stock_store_.set_last_one_phase_xid("");
   std::string xid;
@@ -275,7 +275,7 @@ TEST_F(OneClient, NeverMisreportsOnePhaseCommit) {
     stock_.enlist(txn).add("thing", -1);
   });
   EXPECT_EQ(stock_store_.last_one_phase_xid(), "");
-  EXPECT_EQ(observer.wait(xid, 5s), outcome::committed);
+  EXPECT_EQ(observer.wait_for_outcome(xid, 5s), outcome::committed);
 }
 
 TEST_F(OneClient, RejectsWorkAfterDeadline) {

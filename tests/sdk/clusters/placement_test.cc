@@ -139,7 +139,7 @@ TEST_F(PlacementTest, StoppingOneClusterUnderLoadAffectsOnlyItsTransactions) {
   EXPECT_EQ(stock.stock("abandoned"), 0);
   int committed_in_doubt = 0;
   for (const error& failure : failures_) {
-    const outcome result = bank.app.wait(failure.xid(), 20s);
+    const outcome result = bank.app.wait_for_outcome(failure.xid(), 20s);
     EXPECT_NE(result, outcome::unknown) << failure.what();
     committed_in_doubt += result == outcome::committed ? 1 : 0;
   }

@@ -398,7 +398,7 @@ TEST_F(ServeTest, FailedServiceLeavesNestedRollbackToInitiator) {
   };
   tx txn = shop_.begin("order", {.timeout = 5min});
   EXPECT_THROW((void)payments_.serve("pay", txn.call().headers(), book_and_fail), std::logic_error);
-  EXPECT_EQ(shop_.wait(txn.xid(), 100ms), outcome::unknown);
+  EXPECT_EQ(shop_.wait_for_outcome(txn.xid(), 100ms), outcome::unknown);
   EXPECT_EQ(ledger_store.prepared(), 1u);
   shop_.rollback(txn);
   EXPECT_TRUE(eventually([&] { return ledger_store.prepared() == 0; }));

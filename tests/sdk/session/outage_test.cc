@@ -135,7 +135,7 @@ TEST_F(OutageTest, CallsResumeOrReportTruthfullyAfterOutage) {
   EXPECT_TRUE(codes.contains("VOW-5001")) << "no call reported the outage";
   int committed_in_doubt = 0;
   for (const std::string& xid : in_doubt) {
-    const outcome resolved = client_.wait(xid, 30s);
+    const outcome resolved = client_.wait_for_outcome(xid, 30s);
     EXPECT_NE(resolved, outcome::unknown) << xid;
     committed_in_doubt += resolved == outcome::committed ? 1 : 0;
   }

@@ -143,7 +143,7 @@ TEST_F(NetworkTest, ResendsLostRollback) {
 TEST_F(NetworkTest, RetriesOutcomeQueryAfterLostResponse) {
   take();
   cluster_.drop_response(request::outcome);
-  EXPECT_EQ(client_.wait(last_xid_, 5s), outcome::committed);
+  EXPECT_EQ(client_.wait_for_outcome(last_xid_, 5s), outcome::committed);
   expect_lost();
   EXPECT_EQ(cluster_.pending_faults(), 0u);
 }

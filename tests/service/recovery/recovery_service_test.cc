@@ -170,6 +170,13 @@ TEST_F(ReconcileTest, ReportsAServedResourceThatNeverScans) {
   EXPECT_THAT(all[0].message, ::testing::StartsWith("No process has scanned orders-db"));
 }
 
+TEST_F(ReconcileTest, DoesNotBlameABusySqliteDatabase) {
+  scan({}, "VOW-5263: a branch of this process is active in it");
+  EXPECT_THAT(findings().at(0).remedy, ::testing::StartsWith("SQLite admits one writer"));
+  scan({}, "connection refused");
+  EXPECT_THAT(findings().at(0).remedy, ::testing::StartsWith("Fix the database"));
+}
+
 TEST_F(ReconcileTest, ReportsFailingAndMissingScans) {
   scan({}, "connection refused");
   EXPECT_EQ(findings().at(0).error, "connection refused");

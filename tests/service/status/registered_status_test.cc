@@ -159,7 +159,7 @@ TEST_F(RegisteredStatusTest, ReportsAMissingParticipantAndThenAChangedRow) {
   ASSERT_THAT(finding_kinds(), ElementsAre("!branch_blocked"));
   const wire::Finding finding = latest.findings[0];
   EXPECT_THAT(finding.message, AllOf(HasSubstr("Branch 7 in shop"), HasSubstr("(account:1) was changed")));
-  EXPECT_THAT(finding.remedy, HasSubstr("vow tx resolve " + to_string(xid) + " 7 --rolled-back"));
+  EXPECT_THAT(finding.remedy, HasSubstr("vow tx force-branch " + to_string(xid) + " 7 --rolled-back"));
   EXPECT_EQ(finding.error, "the client failed");
   EXPECT_EQ(metric_value("vow_registered_problems", "branch_blocked"), 1);
 

@@ -41,6 +41,6 @@ inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> deadline_passed{
     "raise run_options::timeout, or check for clock skew between the database and the coordinator", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::outcome_unknown, 1> one_phase_in_doubt{
     "VOW-5273", "COMMIT of branch {branch} failed, and its outcome could not be determined in time: {}",
-    "do not retry; call client::wait() in this process to get the outcome once the database is reachable", sdk::unknown_outcome};
+    "do not retry; call client::wait_for_outcome() in this process to get the outcome once the database is reachable", sdk::unknown_outcome};
 
 }  // namespace vow::mysql::failures

@@ -56,7 +56,7 @@ inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> begun_too_late{
     "raise run_options::timeout, or check for clock skew between the database and the coordinator", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::error, 1> branch_missing{
     "VOW-5258", "{} has no record of {name}: either it was committed and its row has expired, or it was prepared in a different file",
-    "check that this is the right file; if it has lost the branch, apply the missing changes before you run `vow tx resolve`", sdk::unknown_outcome};
+    "check that this is the right file; if it has lost the branch, apply the missing changes before you run `vow tx force-branch`", sdk::unknown_outcome};
 inline constexpr sdk::ErrorTemplate<vow::error, 3> cannot_commit{
     "VOW-5259", "{name} cannot be committed in {}: the branch is recorded as {}, {}",
     "this is a bug; keep the file and report it", sdk::unknown_outcome};
@@ -89,6 +89,6 @@ inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> committed_too_late{
     "raise run_options::timeout, or check for clock skew between the database and the coordinator", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::outcome_unknown, 1> one_phase_in_doubt{
     "VOW-5269", "COMMIT of branch {branch} failed, and its outcome could not be determined in time: {}",
-    "do not retry; call client::wait() in this process to get the outcome once the database is reachable", sdk::unknown_outcome};
+    "do not retry; call client::wait_for_outcome() in this process to get the outcome once the database is reachable", sdk::unknown_outcome};
 
 }  // namespace vow::sqlite::failures

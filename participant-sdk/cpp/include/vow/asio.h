@@ -176,6 +176,7 @@ struct initiate_serve {
 /// With `use_awaitable`, the operation therefore returns and throws like client::run().
 template <blocking<tx&> Body, class Token>
 auto async_run(client& owner, std::string name, run_options options, Body body, Token&& token) {
+  // NOLINTNEXTLINE(readability-redundant-typename): Clang before version 16 needs it
   using signature = typename detail::run_signature<detail::result_of<Body>>::type;
   return detail::net::async_initiate<Token, signature>(detail::initiate_run(), token, &owner, std::move(name),
                                                        std::move(options), std::move(body));

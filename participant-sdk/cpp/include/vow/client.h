@@ -248,7 +248,7 @@ class VOW_EXPORT client {
   /// before returning. `callback` must not throw, and the resources that `body` uses must exist until it has
   /// been called. See docs/develop/cpp/event-loops.md, and asio.h for coroutines.
   void run_async(std::string name, blocking_function<tx&> body,
-                 blocking_function<std::exception_ptr> callback, run_options options = run_options{});
+                 const blocking_function<std::exception_ptr>& callback, run_options options = run_options{});
 
   /// Defines a saga as code (see saga.h), whose `function` this process then runs on client threads. `name`
   /// consists of 1 to 64 letters, digits, '-' and '_'. The function's return completes the saga. Its
@@ -333,15 +333,15 @@ class VOW_EXPORT client {
   /// and the reply on success, or with the exception on failure. The rules of run_async() apply.
   template <blocking<tx&> Body>
   void serve_async(std::string name, headers request, Body body,
-                   blocking_function<std::exception_ptr, reply> callback,
+                   const blocking_function<std::exception_ptr, reply>& callback,
                    run_options options = run_options{}) {
-    serve_async_erased(std::move(name), std::move(request), returning_string(std::move(body)),
-                       std::move(callback), std::move(options));
+    serve_async_erased(std::move(name), std::move(request), returning_string(std::move(body)), callback,
+                       std::move(options));
   }
 
   /// Waits for the final outcome of a transaction. Returns `unknown` after `timeout`.
-  [[nodiscard]] vow::outcome wait(const std::string& xid, std::chrono::milliseconds timeout,
-                                  const std::stop_token& stop = {});
+  [[nodiscard]] vow::outcome wait_for_outcome(const std::string& xid, std::chrono::milliseconds timeout,
+                                              const std::stop_token& stop = {});
 
   /// @private
   [[nodiscard]] const std::shared_ptr<sdk::ClientCore>& core() const { return core_; }
@@ -365,7 +365,8 @@ class VOW_EXPORT client {
   [[nodiscard]] reply serve_erased(std::string_view name, const headers& request,
                                    const std::function<std::string(tx&)>& body, const run_options& options);
   void serve_async_erased(std::string name, headers request, std::function<std::string(tx&)> body,
-                          std::function<void(std::exception_ptr, reply)> callback, run_options options);
+                          const std::function<void(std::exception_ptr, reply)>& callback,
+                          run_options options);
 
   std::shared_ptr<sdk::ClientCore> core_;
 };

@@ -6,7 +6,7 @@
 /// error                any other failure; outcome() gives the transaction's outcome
 /// ├─ rolled_back       the transaction is definitely rolled back
 /// │  └─ conflict       another transaction changed a row that this one depends on
-/// ├─ outcome_unknown   the transaction may have committed; call client::wait(xid) before retrying
+/// ├─ outcome_unknown   the transaction may have committed; call client::wait_for_outcome(xid) before retrying
 /// ├─ unavailable       no coordinator or thread is available, and the transaction has not begun
 /// └─ misuse            a bug or misconfiguration in the application
 /// @endverbatim
@@ -28,7 +28,7 @@ enum class outcome : std::uint8_t {
   committed,
   /// All participants have rolled back or will roll back. This outcome is final.
   rolled_back,
-  /// This process does not know the outcome yet. Call client::wait() to get it.
+  /// This process does not know the outcome yet. Call client::wait_for_outcome() to get it.
   unknown,
 };
 /// Returns the name of the outcome.
@@ -79,7 +79,7 @@ class VOW_EXPORT conflict : public rolled_back {
   using rolled_back::rolled_back;
 };
 
-/// The transaction may or may not have committed. Call client::wait(xid()) to get the outcome.
+/// The transaction may or may not have committed. Call client::wait_for_outcome(xid()) to get the outcome.
 class VOW_EXPORT outcome_unknown : public error {
   using error::error;
 };

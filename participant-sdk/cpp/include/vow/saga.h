@@ -15,7 +15,7 @@
 /// defines the saga runs the function again from the start, and the recorded steps return their outputs. The
 /// function must therefore be deterministic, and must have no effects except through its steps. Use
 /// saga::record() for the time or a random number. A saga can have 200 steps, including values, sleeps and
-/// waits. Its input and its steps, without their outputs, can have 256 KiB in total. See docs/develop/sagas.md.
+/// waits. Its input and its steps, without their outputs, can have 256 KiB in total. See docs/develop/sagas-as-code.md.
 #pragma once
 
 #include <chrono>

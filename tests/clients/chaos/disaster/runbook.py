@@ -125,7 +125,7 @@ class Runbook:
         return [f"--db={service.name}={service.database.url}" for service in services]
 
     def _resolve_arguments(self, flags, omitted=None):
-        return ["recover", "resolve", "--json", *flags, *self._databases(omitted)]
+        return ["recover", "resolve", "--output=json", *flags, *self._databases(omitted)]
 
     def _vow(self, *arguments, exit_codes=(0,)):
         return self._run(self._cluster.command(*arguments), exit_codes)
