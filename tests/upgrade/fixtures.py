@@ -4,7 +4,8 @@
     tests/upgrade/fixtures.py create VOW
     tests/upgrade/fixtures.py check VOW
 
-A fixture contains only state that never expires, so that the check passes on any date.
+A fixture has each kind of state twice: in a snapshot, and in the log after it. The check reads only state that never
+expires, so that it passes on any date.
 """
 import contextlib
 import json
@@ -21,7 +22,8 @@ from servers import output_of, request
 
 FIXTURES = Path(__file__).resolve().parent / "fixtures"
 ADMIN = {"operator_name": "fixture", "reason": "create a fixture"}
-STEPS = [{"name": "amount", "value": 42}, {"name": "approval", "wait_for": "approval"}]
+STEPS = [{"name": "amount", "value": 42}, {"name": "delay", "sleep": "1ms"}, {"name": "early", "wait_for": "early"},
+         {"name": "approval", "wait_for": "approval"}]
 
 
 @contextlib.contextmanager
@@ -34,9 +36,9 @@ def serve(vow, data):
                        f"--peer.listen=127.0.0.1:{free_port()}", "--sagas.allowed_hosts=127.0.0.1"],
                       log, kill_signal=signal.SIGTERM)
 
-    def call(path, body=None):
-        response, text = request(port, "GET" if body is None else "POST", f"/v1/{path}",
-                                 None if body is None else json.dumps(body))
+    def call(path, body=None, method=None):
+        method = method or ("GET" if body is None else "POST")
+        response, text = request(port, method, f"/v1/{path}", None if body is None else json.dumps(body))
         if response.status != 200:
             raise OSError(f"{path} failed with status {response.status}: {text}")
         return json.loads(text)
@@ -52,28 +54,102 @@ def serve(vow, data):
         process.kill()
 
 
-def add_state(address, call, name):
-    """Adds one item of each kind, and returns their IDs. No participant runs, so all work stays unfinished."""
+def commit(call, *resources):
+    """Commits a transaction with a branch on each resource, and returns its xid."""
     xid = call("transactions", {"timeout_s": 60})["xid"]
-    call(f"transactions/{xid}/votes", {"branch": "a", "nonce": 7, "resource": "stock", "vote_kind": "prepared"})
-    call(f"transactions/{xid}/commit", {"preparations": [{"branch": "a", "nonce": 7}]})
+    preparations = [{"branch": resource, "nonce": 7} for resource in resources]
+    for preparation in preparations:
+        call(f"transactions/{xid}/votes", {**preparation, "resource": preparation["branch"], "vote_kind": "prepared"})
+    assert call(f"transactions/{xid}/commit", {"preparations": preparations})["verdict"] == "committed"
+    return xid
 
-    registered = call("registered", {"timeout_ms": 60_000, "name": name})["xid"]
-    call(f"registered/{registered}/branches", {"branch_id": "1", "protocol": "xa", "resource": "orders"})
-    call(f"registered/{registered}/conclude", {"commit": True})
 
+def add_transactions(call):
+    """Adds a finished transaction, and one that has a forced branch and an unfinished one."""
+    session = call("sessions", {"process": "fixture", "resources": [{"resource": "served"}]})["session"]
+    commit(call, "served")
+    [command] = call(f"sessions/{session}/poll", {})["commands"]
+    report = {key: command[key] for key in ("xid", "preparation", "action")}
+    call(f"sessions/{session}/reports", {"reports": [{**report, "completed": True}]})
+    call(f"sessions/{session}", {}, "DELETE")
+
+    xid = commit(call, "stock", "lost")
+    call(f"transactions/{xid}/branches/lost/force", {"committed": True, **ADMIN})
+    return {"xid": xid}
+
+
+def add_registered_transactions(call, name):
+    """Adds a commit with a forced branch, and a rollback that keeps a row locked."""
+    committed = call("registered", {"timeout_ms": 60_000, "name": name})["xid"]
+    for branch in ("1", "2"):
+        call(f"registered/{committed}/branches", {"branch_id": branch, "protocol": "xa", "resource": "orders"})
+    call(f"registered/{committed}/branches/1", {"data": "updated"})
+    call(f"registered/{committed}/conclude", {"commit": True})
+    call(f"transactions/{committed}/branches/2/force", {"committed": True, **ADMIN})
+
+    rolled_back = call("registered", {"timeout_ms": 60_000, "name": name})["xid"]
+    row = {"rows": name.ljust(16), "row_summary": f"row-{name}"}  # a row's hash has 16 bytes
+    call(f"registered/{rolled_back}/branches", {"branch_id": "1", "protocol": "at", "resource": "orders", **row})
+    call(f"registered/{rolled_back}/conclude", {"commit": False})
+    return {"registered": committed, "rolled_back": rolled_back}
+
+
+def add_sagas(address, call, name):
+    """Adds a saga that waits for a signal, one that is being compensated, and a finished one as code."""
     # The deadline of a saga does not apply after its pivot. Any successful request can serve as one.
     pivot = {"name": "charge", "pivot": True, "http": {"url": f"http://{address}/v1/caller", "method": "GET"}}
     saga = call("sagas", {"saga": {"name": "approval", "steps": [pivot, *STEPS]}, "key": name})["saga"]
-    wait_until("the saga waits for its signal", lambda: call(f"sagas/{saga}")["steps"][1]["state"] == "completed")
-    finished = call("sagas", {"saga": {"name": f"finished-{name}", "steps": STEPS[:1]}})["saga"]
-    wait_until("the history has the saga", lambda: finished in json.dumps(call("history")))
+    call(f"sagas/{saga}/signals/early", {"body": "received"})
+    wait_until("the saga waits for approval", lambda: call(f"sagas/{saga}")["steps"][-1]["state"] == "awaiting_signal")
 
-    lease = call("leases", {"process": "fixture", "ttl_ms": 600_000})["lease"]
+    aborted = call("sagas", {"saga": {"name": "trip", "steps": [{"name": "hotel", "call": "hotels/book"}]}})["saga"]
+    call(f"sagas/{aborted}/actions", {"action": "abort", **ADMIN})
+
+    finished = call("sagas", {"saga": f"finished-{name}"})["saga"]
+    call(f"sagas/{finished}/steps", {"index": 0, "step": STEPS[0], "wait_ms": 10_000})
+    call(f"sagas/{finished}/end", {"steps": 1, "result": "done"})
+    wait_until("the history has the saga", lambda: finished in json.dumps(call("history")))
+    return {"saga": saga, "aborted": aborted, "finished": finished}
+
+
+def add_locks(call, name):
+    """Adds a held lock. Others are released or revoked, or end with their lease."""
+    def open_lease():
+        return call("leases", {"process": "fixture", "ttl_ms": 600_000})["lease"]
+
+    lease = open_lease()
     token = call(f"leases/{lease}/locks/1", {"name": f"lock-{name}"})["token"]
-    call("grants", {"principal": f"cert:{name}", "roles": ["viewer"], **ADMIN})
+    call(f"leases/{lease}/locks/2", {"name": "removed"})
+    call(f"leases/{lease}/locks/2", {}, "DELETE")
+
+    closed = open_lease()
+    call(f"leases/{closed}/locks/1", {"name": "removed"})
+    call("locks/revoke", {"name": "removed", **ADMIN})
+    call(f"leases/{closed}", {}, "DELETE")
+    return {"token": token}
+
+
+def add_access(call, name):
+    """Adds a grant and a token, and removes one more of each."""
+    for principal in (f"cert:{name}", "cert:removed"):
+        call("grants", {"principal": principal, "roles": ["viewer"], "managed": True, **ADMIN})
+    call("grants/remove", {"principal": "cert:removed", **ADMIN})
+
     call("tokens", {"name": f"token-{name}", **ADMIN})
-    return {"name": name, "xid": xid, "registered": registered, "saga": saga, "finished": finished, "token": token}
+    removed = call("tokens", {"name": "removed", **ADMIN})["token"]["id"]
+    call(f"tokens/{removed}", ADMIN, "DELETE")
+
+
+def add_state(address, call, name, lost):
+    """Adds each kind of state, and returns the IDs. `lost` is a transaction from before the restore."""
+    call(f"transactions/{lost}/force-outcome", {"committed": False, **ADMIN})
+    call("backup/record", ADMIN)
+    call("cluster/activate", ADMIN)
+    add_access(call, name)
+    items = {"name": name, "lost": lost, **add_transactions(call), **add_registered_transactions(call, name),
+             **add_sagas(address, call, name), **add_locks(call, name)}
+    call("cluster/drain", ADMIN)
+    return items
 
 
 def anonymous(member):
@@ -83,10 +159,19 @@ def anonymous(member):
 
 
 def create(vow, directory):
+    # The fixture's cluster replaces a lost one, so that it has the records of a recovery.
+    with serve(vow, directory / "lost") as (_, call):
+        lost = [commit(call, "stock") for _ in range(2)]
+        cluster_id = call("cluster")["cluster_id"]
+    output_of(vow, "backup", "restore", "--empty", "--cluster-id", str(cluster_id), "--node.data", directory / "data",
+              "--reason", ADMIN["reason"])
+
     with serve(vow, directory / "data") as (address, call):
-        in_snapshot = add_state(address, call, "in-snapshot")
+        call("recovery/finish", {"holders_stopped": True, **ADMIN})
+        in_snapshot = add_state(address, call, "in-snapshot", lost[0])
         output_of(vow, "backup", "save", directory / "backup", "--endpoints", address)
-        in_log = add_state(address, call, "in-log")
+        in_log = add_state(address, call, "in-log", lost[1])
+
     (directory / "contents.json").write_text(json.dumps([in_snapshot, in_log], indent=2))
     path = FIXTURES / f"{json.loads(output_of(vow, 'version', '-o', 'json'))['version']}.tar.xz"
     with tarfile.open(path, "x:xz") as archive:
@@ -103,11 +188,17 @@ def expect(call, path, *texts):
 
 def check_state(call, items):
     name = items["name"]
-    expect(call, f"transactions/{items['xid']}", '"committing"', '"stock"')
-    expect(call, f"transactions/{items['registered']}", '"committing"', '"orders"')
-    expect(call, f"sagas/{items['saga']}", '"running"', '"completed"', '"output": 42')
-    expect(call, "grants", f'"cert:{name}"')
+    expect(call, f"transactions/{items['xid']}", '"committing"', '"stock"', ADMIN["reason"])
+    expect(call, f"transactions/{items['registered']}", '"committing"', '"orders"', ADMIN["reason"])
+    expect(call, f"transactions/{items['rolled_back']}", '"rolling_back"', f"row-{name}")
+    expect(call, f"sagas/{items['saga']}", '"running"', '"completed"', '"output": 42', '"received"')
+    expect(call, f"sagas/{items['aborted']}", '"compensating"', ADMIN["reason"])
+    expect(call, "recovery/forced-outcomes", items["lost"])
+    expect(call, "cluster", '"drained": true')
+    expect(call, "grants", f'"cert:{name}"', '"managed": true')
     expect(call, "tokens", f"token-{name}")
+    for path in ("grants", "tokens", "locks"):
+        assert "removed" not in json.dumps(call(path)), f"{path} has a removed entry"
     call("signals", {"saga_name": "approval", "key": name, "signal": "approval"})  # finds the saga by its key
 
 
@@ -115,6 +206,8 @@ def check(vow, fixture, directory):
     output_of("tar", "-xf", fixture, "-C", directory)
     in_snapshot, in_log = json.loads((directory / "contents.json").read_text())
     with serve(vow, directory / "data") as (_, call):
+        expect(call, "recovery", '"recovering": false', ADMIN["reason"])
+        wait_until("the status has the time of the backup", lambda: call("status")["last_backup_ms"] > 0)
         for items in (in_snapshot, in_log):
             check_state(call, items)
             expect(call, "locks", f"lock-{items['name']}", str(items["token"]))
