@@ -29,7 +29,7 @@ INDENT = "    "
 LIST_ITEM = re.compile(r" *([-*]|\d+\.) +")
 TAB_LABEL = re.compile(r"\*\*(Python|Go|Java|C\+\+)\*\*")
 CALLOUT = re.compile(r"( *)> \[!(NOTE|TIP|WARNING)\]")
-FILE_NAME = re.compile(r"^`([^`\s]+)`:\n\n(```\w+)$", re.MULTILINE)
+FILE_NAME = re.compile(r"(?<=\n\n)`([^`\s]+)`:\n\n(```\w+)$", re.MULTILINE)
 # Remedies are also printed in terminals, so they name pages by their paths.
 PAGE_IN_REMEDY = re.compile(r"(?<= )docs/[\w/-]+\.md(#[\w-]+)?")
 PICTURE = re.compile(r'<picture>\s*<source [^>]*srcset="(.+?)">\s*<img alt="(.+?)" src="(.+?)">\s*</picture>')
@@ -138,16 +138,27 @@ class GitHubTree(Treeprocessor, Extension):
         taken = set()
         for element in list(tree.iter()):
             if re.fullmatch(r"h\d", element.tag):
-                title = html.unescape(strip_tags(render_inner_html(element, self.md)))
-                element.set("id", unique_slug(title, taken))
+                element.set("id", unique_slug(self.text_of(element), taken))
+            elif element.tag == "table":
+                self.adapt_table(element)
             elif element.tag == "a":
                 self.resolve(element, "href")
             elif element.tag == "img":
                 self.resolve(element, "src")
 
+    def text_of(self, element):
+        return html.unescape(strip_tags(render_inner_html(element, self.md)))
+
+    def adapt_table(self, table):
+        # site.css shows the column's name in each cell of a wide table on a phone.
+        columns = [self.text_of(header) for header in table.iter("th")]
+        for row in table.iterfind("tbody/tr"):
+            for column, cell in zip(columns, row):
+                cell.set("data-column", column)
+
         # GitHub needs `\|` for a pipe in a table, even in code.
-        for code in tree.iterfind(".//td//code"):
-            code.text = type(code.text)(code.text.replace("\\|", "|"))
+        for code in table.iter("code"):
+            code.text = code.text.replace("\\|", "|")
 
     def resolve(self, link, attribute):
         """Points the link at its target on the site. If the target is only in the repository, names its path instead."""

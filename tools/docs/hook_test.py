@@ -71,6 +71,9 @@ class HookTest(unittest.TestCase):
         self.assertIn('<span class="filename">shop.py</span>', html)
         self.assertIn("<p>Inside.</p></div></div></div><p>Outside.</p>", html)
 
+    def test_end_of_a_sentence_is_no_title(self):
+        self.assertIn("<code>shop.py</code>:</p>", render("Add this to\n`shop.py`:\n\n```text\ncode\n```"))
+
     def test_callout_becomes_an_admonition(self):
         html = render("> [!WARNING]\n> Inside.\n\nOutside.")
 
@@ -114,8 +117,8 @@ class HookTest(unittest.TestCase):
 
         self.assertEqual(re.findall(r'src="(.*?)"', html), ["light.png#only-light", "dark.png#only-dark"])
 
-    def test_pipe_in_a_table_loses_its_backslash(self):
-        self.assertIn("<code>a|b</code>", render("| Flag |\n|---|\n| `a\\|b` |"))
+    def test_cell_names_its_column_and_may_hold_a_pipe(self):
+        self.assertIn('<td data-column="Flag"><code>a|b</code>', render("| Flag |\n|---|\n| `a\\|b` |"))
 
     def test_mistakes_fail_the_build(self):
         self.assert_build_fails("docs/missing.md, which does not exist", "[Page](missing.md)")
