@@ -13,7 +13,7 @@ set_tests_properties(guide PROPERTIES LABELS slow COST 50)
 # The README runs the demo, which needs the example.
 if(VOW_BUILD_EXAMPLES)
   add_test(NAME readme
-    COMMAND tests/guide/readme_test ${PROJECT_BINARY_DIR} g++
+    COMMAND tests/guide/readme_test ${PROJECT_BINARY_DIR}
     WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
   set_tests_properties(readme PROPERTIES LABELS slow COST 50)
 endif()
