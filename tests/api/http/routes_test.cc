@@ -122,7 +122,8 @@ const std::map<std::string, Example>& examples() {
       {"GET /v1/sagas/{saga}", {"/v1/sagas/" + xid + ".1", ""}},
       {"POST /v1/sagas/{saga}/actions",
        {"/v1/sagas/" + xid + "/actions",
-        R"({"action":"skip","step":"a","output":{"b":null},"compensated":false,)" + audit_fields + "}"}},
+        R"({"action":"skip","step":"a","output":{"b":null},"compensated":false,"pivot_not_committed":true,)" +
+            audit_fields + "}"}},
       {"POST /v1/leases", {"/v1/leases", R"({"process":"p","ttl_ms":500})"}},
       {"POST /v1/leases/{lease}/renew", {"/v1/leases/1/renew", ""}},
       {"DELETE /v1/leases/{lease}", {"/v1/leases/1", ""}},

@@ -157,7 +157,7 @@ TEST_F(Subcommands, RetrySendsOperatorAndReason) {
   EXPECT_THAT(operator_identity(), ::testing::MatchesRegex("[^@]+@[^@]+"));
 }
 
-TEST_F(Subcommands, ResolveSendsBranchOutcome) {
+TEST_F(Subcommands, ForceBranchSendsBranchOutcome) {
   node_.set_response("POST", path + "/branches/b-1/force", "{}");
   EXPECT_EQ(run_cli({"tx", "force-branch", xid, "b-1", "--rolled-back", "--reason", "lost"}).exit, Exit::ok);
   EXPECT_FALSE(Json::parse(node_.changes().at(0).body).boolean("committed"));
@@ -165,7 +165,7 @@ TEST_F(Subcommands, ResolveSendsBranchOutcome) {
   EXPECT_TRUE(Json::parse(node_.changes().at(1).body).boolean("committed"));
 }
 
-TEST_F(Subcommands, ResolveRequiresExactlyOneOutcome) {
+TEST_F(Subcommands, ForceBranchRequiresExactlyOneOutcome) {
   for (const std::vector<std::string>& outcome :
        {std::vector<std::string>{}, {"--committed", "--rolled-back"}}) {
     std::vector<std::string> arguments{"tx", "force-branch", xid, "b-1", "--reason", "x"};

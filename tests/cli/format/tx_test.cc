@@ -76,8 +76,8 @@ TEST(Describe, ShowsRowsAndErrorsOfRegisteredBranches) {
                       "42      at    orders       prepared  1         2.0s      jdbc:postgresql://db/shop\n\n"
                       "Branch 42 locks 2 rows: account:1,2\n"
                       "Branch 42 failed: dirty row\n"));
-  EXPECT_THAT(text,
-              AllOf(HasSubstr("vow explain branch_blocked"), HasSubstr("resolve xid0 42 --rolled-back")));
+  EXPECT_THAT(
+      text, AllOf(HasSubstr("vow explain branch_blocked"), HasSubstr("force-branch xid0 42 --rolled-back")));
 }
 
 TEST(Describe, DescribesEveryState) {
