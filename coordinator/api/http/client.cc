@@ -9,6 +9,7 @@
 #include <curl/curl.h>
 #include <fmt/format.h>
 #include <pthread.h>
+#include <unistd.h>
 
 #include "common/base/check.h"
 
@@ -26,6 +27,21 @@ using Handle = std::unique_ptr<CURL, Deleter<&curl_easy_cleanup>>;
 using Handles = std::unique_ptr<CURLM, Deleter<&curl_multi_cleanup>>;
 using Url = std::unique_ptr<CURLU, Deleter<&curl_url_cleanup>>;
 using HeaderList = std::unique_ptr<curl_slist, Deleter<&curl_slist_free_all>>;
+
+// Returns the file with the system's certificate authorities, or null. libcurl knows only the path of the
+// distribution that has built it, and the release archive also runs on others.
+const char* find_system_authorities() {
+  static const char* const built_in = curl_version_info(CURLVERSION_NOW)->cainfo;
+  for (const char* const path : {built_in, "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
+                                 "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"}) {
+    if (path != nullptr && ::access(path, R_OK) == 0) return path;
+  }
+  return nullptr;
+}
+
+void use_system_authorities(CURL* handle) {
+  if (const char* const path = find_system_authorities()) curl_easy_setopt(handle, CURLOPT_CAINFO, path);
+}
 
 void use_certificates(CURL* handle, const tls::Pem& pem) {
   for (const auto& [option, contents] :
@@ -195,6 +211,7 @@ void set_connection(CURL* handle, Transfer& transfer) {
   curl_easy_setopt(handle, CURLOPT_PREREQDATA, &transfer);
 
   curl_easy_setopt(handle, CURLOPT_SSLVERSION, static_cast<long>(CURL_SSLVERSION_TLSv1_2));
+  if (!request.url.starts_with("http://")) use_system_authorities(handle);
   if (transfer.options->tls) {
     use_certificates(handle, transfer.options->tls->current()->pem);
   } else if (request.certificates) {
@@ -222,6 +239,9 @@ Client::ClientResponse take_response(Transfer& transfer) {
 const char* failure_cause(const Transfer& transfer, CURLcode result) {
   if (!transfer.error.empty()) return transfer.error.c_str();
   if (exceeds_limits(transfer)) return "the response's headers, trailers or chunk extensions are too large";
+  if (result == CURLE_SSL_CACERT_BADFILE && find_system_authorities() == nullptr) {
+    return "this system trusts no certificate authority; install the package ca-certificates";
+  }
   return transfer.error_buffer[0] == 0 ? curl_easy_strerror(result) : transfer.error_buffer;
 }
 
