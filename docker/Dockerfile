@@ -6,11 +6,11 @@
 # The base of both images: runtime libraries and an unprivileged user. Saga steps over HTTPS need ca-certificates, the
 # health check needs curl, and setup/certificates needs openssl. A new volume inherits the owner of its mount point, so
 # the user owns the data directory, and the directories for backups and for the record of the cluster's ID.
-FROM debian:bookworm-slim AS runtime
+FROM debian:trixie-slim AS runtime
 RUN apt-get update \
  && apt-get install -y --no-install-recommends \
-      libpoconet80 libpocojson80 libpocofoundation80 libsqlite3-0 libxxhash0 libfmt9 libevent-2.1-7 libssl3 libcurl4 \
-      libgoogle-glog0v6 libprometheus-cpp-core1.0 libtomlplusplus3 libpqxx-6.4 libmariadb3 librdkafka1 \
+      libpoconet100 libpocojson100 libpocofoundation100 libsqlite3-0 libxxhash0 libfmt10 libevent-2.1-7t64 libssl3t64 \
+      libcurl4t64 libgoogle-glog0v6t64 libprometheus-cpp-core1.0 libtomlplusplus3t64 libpqxx-7.10 libmariadb3 librdkafka1 \
       ca-certificates curl openssl \
  && rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/cache/debconf/* /var/log/* /usr/share/doc /usr/share/locale \
  && useradd --system --uid 7400 --home-dir /var/lib/vow --create-home --shell /usr/sbin/nologin vow \
@@ -21,20 +21,8 @@ WORKDIR /var/lib/vow
 VOLUME /var/lib/vow
 STOPSIGNAL SIGTERM
 
-# The coordinator without its binary, which comes from the stage `build` or, in `./dev release`, from the Debian package.
-# It is configured with VOW_* variables; see docs/reference/configuration.md.
-FROM runtime AS coordinator
-ENV VOW_NODE_DATA=/var/lib/vow \
-    VOW_CLIENT_LISTEN=0.0.0.0:7400 \
-    VOW_PEER_LISTEN=0.0.0.0:7401 \
-    VOW_HTTP_LISTEN=0.0.0.0:7480
-EXPOSE 7400 7401 7480
-HEALTHCHECK --interval=5s --timeout=3s --start-period=20s CMD ["healthy", "7480", "/livez"]
-ENTRYPOINT ["vow"]
-CMD ["serve"]
-
-# This stage follows `coordinator`, because Docker without BuildKit builds all stages that precede its target.
-FROM debian:bookworm-slim AS build
+# `./dev release` also makes the packages for Debian 13 from this stage. Only the C++ sources invalidate it; see .dockerignore.
+FROM debian:trixie-slim AS build
 RUN apt-get update \
  && apt-get install -y --no-install-recommends \
       g++ cmake ninja-build pkg-config python3 \
@@ -42,17 +30,20 @@ RUN apt-get update \
       thrift-compiler libthrift-dev libboost-dev libevent-dev libssl-dev zlib1g-dev \
       libpoco-dev libcurl4-openssl-dev prometheus-cpp-dev libgoogle-glog-dev libcli11-dev \
       libtomlplusplus-dev libpqxx-dev libmariadb-dev librdkafka-dev
-COPY CMakeLists.txt CMakePresets.json /src/
-COPY cmake /src/cmake
-COPY thrift /src/thrift
-COPY common /src/common
-COPY storage /src/storage
-COPY participant-sdk/cpp /src/participant-sdk/cpp
-COPY coordinator /src/coordinator
-COPY examples /src/examples
-RUN cmake -S /src -B /build --preset release -DVOW_BUILD_TESTS=OFF -DVOW_BUILD_EXAMPLES=ON \
- && cmake --build /build --target vow shop-orders shop-payments shop-inventory \
- && mkdir /out && cp /build/coordinator/cli/vow /build/examples/order-payment/shop-* /out/ && strip /out/*
+WORKDIR /vow-source
+COPY CMakeLists.txt CMakePresets.json ./
+COPY cmake cmake
+COPY thrift thrift
+COPY common common
+COPY storage storage
+COPY participant-sdk/cpp participant-sdk/cpp
+COPY coordinator coordinator
+COPY examples examples
+RUN cmake --preset release -DVOW_BUILD_TESTS=OFF -DVOW_BUILD_EXAMPLES=ON \
+ && cmake --build --preset release --parallel "$(nproc)" --target vow shop-orders shop-payments shop-inventory \
+ && mkdir /out \
+ && cp build/release/coordinator/cli/vow build/release/examples/order-payment/shop-* /out/ \
+ && strip /out/*
 
 # The example's services. The command selects orders, payments, inventory or couriers; couriers needs Python.
 FROM runtime AS shop
@@ -68,5 +59,15 @@ EXPOSE 7500
 HEALTHCHECK --interval=5s --timeout=3s --start-period=20s CMD ["healthy", "7500", "/health"]
 CMD ["shop-orders"]
 
-FROM coordinator AS vow
+# The coordinator. It is configured with VOW_* variables; see docs/reference/configuration.md.
+FROM runtime AS vow
 COPY --from=build /out/vow /usr/local/bin/vow
+RUN vow version
+ENV VOW_NODE_DATA=/var/lib/vow \
+    VOW_CLIENT_LISTEN=0.0.0.0:7400 \
+    VOW_PEER_LISTEN=0.0.0.0:7401 \
+    VOW_HTTP_LISTEN=0.0.0.0:7480
+EXPOSE 7400 7401 7480
+HEALTHCHECK --interval=5s --timeout=3s --start-period=20s CMD ["healthy", "7480", "/livez"]
+ENTRYPOINT ["vow"]
+CMD ["serve"]

@@ -8,8 +8,11 @@ permissions:
   contents: read
 
 jobs:
-  packages:
-    runs-on: ubuntu-24.04
+  debian12:
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
     timeout-minutes: 120
     container:
       image: debian:12
@@ -20,19 +23,44 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - run: ./dev release packages
+      - run: ./dev release archive debian12
       - run: ./dev test
       - run: ./dev test --simulation
       - uses: actions/upload-artifact@v4
         with:
-          name: packages
-          path: build/dist/*.deb
+          name: debian12-${{ matrix.runner }}
+          path: build/dist
 
   # Runs outside a container, because it uses Docker.
-  release:
-    needs: packages
+  complete:
+    needs: debian12
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2 # for Helm, if the runner lacks it
+        with:
+          init-shell: none
+      - uses: actions/download-artifact@v4
+        with:
+          name: debian12-${{ matrix.runner }}
+          path: build/dist
+      - run: ./dev release debian13 image chart sdks
+      - run: ./dev release-test
+      - uses: actions/upload-artifact@v4
+        with:
+          name: complete-${{ matrix.runner }}
+          path: build/dist
+
+  draft:
+    needs: complete
     runs-on: ubuntu-24.04
-    timeout-minutes: 30
+    timeout-minutes: 15
     permissions:
       contents: write
     steps:
@@ -41,10 +69,16 @@ jobs:
           persist-credentials: false
       - uses: actions/download-artifact@v4
         with:
-          name: packages
-          path: build/dist
-      - run: ./dev release image chart wheel
-      - run: ./dev release-test
+          pattern: complete-*
+          path: build/artifacts
+      - name: Merge the files of both architectures
+        run: |
+          mkdir build/dist
+          for directory in build/artifacts/*; do cp "$directory"/* build/dist; done
+          cd build/dist
+          rm SHA256SUMS
+          sha256sum -- * >../SHA256SUMS
+          mv ../SHA256SUMS .
       - name: Create a draft release
         env:
           GH_TOKEN: ${{ github.token }}

@@ -25,9 +25,10 @@ packages_of() { # COMMAND
     build | sim | cluster | openapi-test | trace-test) echo "${build[@]}" ;;
     image | release-test) echo "${docker[@]}" ;;
     release) ;; # each part installs its own tools
-    release_packages) echo "${build[@]}" debhelper ;;
+    release_archive) echo "${build[@]}" patchelf ;;
+    release_debian12) echo "${build[@]}" debhelper ;;
     compose-test) echo "${docker[@]}" "${compose[@]}" curl sqlite3 ;;
-    k8s-test) echo jq ;;
+    k8s-test) echo jq patchelf ;;
     # The README's example creates its databases with sqlite3.
     install) echo "${build[@]}" sqlite3 make ;;
     demo) echo "${build[@]}" sqlite3 ;;

@@ -91,9 +91,11 @@ scenario_flood() {
   kubectl create secret generic flood-tls --from-file=certs/ca.crt --from-file=tls.crt=certs/flood.crt \
     --from-file=tls.key=certs/flood.key >/dev/null
   admin vow grant set cert:flood --role initiator,participant,viewer --serves 'bench-memory*' --uses 'flood,bench-memory*' >/dev/null
-  start_pod flood "$VOW_IMAGE" flood-tls bash -c "until [ -x bench ]; do sleep 1; done
-    exec ./bench --seconds $flood_time --endpoints $(host_of vow-0):7400,$(host_of vow-1):7400,$(host_of vow-2):7400"
-  kubectl exec --stdin flood -- bash -c 'cat >bench.new && chmod +x bench.new && mv bench.new bench' <"$FLOOD_BINARY"
+  start_pod flood "$VOW_IMAGE" flood-tls bash -c "until [ -e copied ]; do sleep 1; done
+    exec bin/${FLOOD_BINARY##*/} --seconds $flood_time --endpoints $(host_of vow-0):7400,$(host_of vow-1):7400,$(host_of vow-2):7400"
+  # The image may be of a later Debian release than this machine, so the program brings its libraries.
+  "$root/tools/release/bundle" "$FLOOD_BINARY" flood-bundle
+  tar --create --directory flood-bundle bin lib | kubectl exec --stdin flood -- bash -c 'tar --extract && touch copied'
   log "flooding for $flood_time s"
   check "the flood ends" within $((flood_time + 600)) has_ended flood
   log "        $(kubectl logs flood --tail=1)"

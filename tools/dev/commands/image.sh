@@ -11,6 +11,6 @@ for image in vow shop; do
   [ $image = vow ] || name=vow-$image
   info "image $name"
   docker build --network host -f docker/Dockerfile --target "$image" -t "$name" . >&2 || die "cannot build the image $name"
-  echo "$name: $((($(size_of "$name") - $(size_of debian:bookworm-slim)) / 1000000)) MB on top of the base image"
+  echo "$name: $((($(size_of "$name") - $(size_of debian:trixie-slim)) / 1000000)) MB on top of the base image"
 done
 report_success "built the images vow and vow-shop" "docker run --rm vow version"

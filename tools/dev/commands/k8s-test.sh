@@ -21,10 +21,10 @@
 #   --keep                  keep the namespace
 #
 # The test needs kubectl and Helm. It creates and deletes its own namespace. The cluster must be able to run the images in
-# the variables VOW_IMAGE, SHOP_IMAGE, POSTGRES_IMAGE and MARIADB_IMAGE; see tests/docs/operate/containers.md. The flood builds
+# the variables VOW_IMAGE, SHOP_IMAGE, POSTGRES_IMAGE and MARIADB_IMAGE; see tests/docker/README.md. The flood builds
 # bench_memory and copies it into a pod, unless FLOOD_BINARY names that binary.
 
-command -v jq >/dev/null || need_packages_of k8s-test
+{ command -v jq && command -v patchelf; } >/dev/null || need_packages_of k8s-test
 if [ -z "${FLOOD_BINARY:-}" ] && [[ ${1:--} == -* || " $* " == *" flood "* ]]; then
   build release bench_memory || die "cannot build bench_memory; see the errors above"
 fi

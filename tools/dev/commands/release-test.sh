@@ -1,23 +1,87 @@
 # shellcheck shell=bash
-# ./dev release-test
-# Tests the files that `./dev release` has built, in a bare Debian 12 container.
+# ./dev release-test [quick-start|archive|packages|image]... [--debian 12|13]
+# Tests the files that `./dev release` has built, in containers of Debian 12 and 13.
 #
-# Installs the packages and the wheel, runs lintian and the README's first program, and upgrades, removes and purges a
-# running node. The container needs the capabilities SYS_ADMIN and NET_ADMIN, because it runs systemd.
+#   quick-start   follow the Python quick start on a bare system without a compiler, within five minutes
+#   archive       resolve names, call HTTPS steps, and check MySQL and PostgreSQL with the archive
+#   packages      follow the C++ quick start, run lintian, and upgrade, remove and purge a running node
+#   image         start a node in the image
+#
+#   --debian RELEASE   test only on this release
+#
+# The container for the packages needs the capabilities SYS_ADMIN and NET_ADMIN, because it runs systemd.
 
-[ $# -eq 0 ] || usage_error "release-test takes no arguments"
-for pattern in SHA256SUMS 'vow_*.deb' 'libvow-dev_*.deb' 'vow-image-*.tar.gz' '*.tgz' '*.whl'; do
-  compgen -G "build/dist/$pattern" >/dev/null || die "build/dist has no $pattern; run './dev release' first"
+declare -A code_names=([12]=bookworm [13]=trixie)
+tests=() releases=(12 13)
+while [ $# -gt 0 ]; do
+  case $1 in
+    quick-start | archive | packages | image) tests+=("$1") ;;
+    --debian)
+      [[ ${2:-} == 1[23] ]] || usage_error "--debian needs 12 or 13"
+      releases=("$2")
+      shift
+      ;;
+    *) usage_error "unknown test '$1'; choose from: quick-start archive packages image" ;;
+  esac
+  shift
 done
+((${#tests[@]} > 0)) || tests=(image quick-start archive packages)
+
+need_files() { # PATTERN...
+  local pattern
+  for pattern in "$@"; do
+    compgen -G "build/dist/$pattern" >/dev/null || die "build/dist has no $pattern; run './dev release' first"
+  done
+}
+
+# pip trusts the host's certificate authorities, because a proxy may stand between this network and its index.
+run_in() { # IMAGE SCRIPT DOCKER_OPTION...
+  docker run --rm --init --volume "$PWD:/src:ro" --volume /etc/ssl/certs/ca-certificates.crt:/host.crt:ro \
+    --env PIP_CERT=/host.crt "${@:3}" "$1" "/src/tests/release/$2"
+}
+
+test_quick_start() { # RELEASE
+  need_files 'vow-*-linux-*.tar.gz' 'vow_server-*.whl' 'vow-*.whl'
+  run_in "debian:${code_names[$1]}-slim" quick_start_test --network host
+}
+
+test_archive() { # RELEASE
+  need_files 'vow-*-linux-*.tar.gz'
+  run_logged "building the test's image" build/release-test.log docker build --network host --file tests/release/Dockerfile \
+    --build-arg release="${code_names[$1]}" --tag "vow-release-test:$1" tools/dev || return
+  run_in "vow-release-test:$1" archive_test --network none
+}
+
+test_packages() { # RELEASE
+  need_files {vow,libvow-dev}"_*+deb$1_*.deb"
+  run_in "debian:${code_names[$1]}-slim" packages_test --network host --tmpfs /run \
+    --cap-add SYS_ADMIN --cap-add NET_ADMIN --security-opt apparmor=unconfined
+}
+
+test_image() {
+  local image
+  need_files "vow-image-*-$(uname -m).tar.gz"
+  image=$(docker load --quiet --input build/dist/vow-image-*-"$(uname -m)".tar.gz | sed 's/^Loaded image: //')
+  run_logged "starting a node in $image" build/release-test.log docker run --rm --network none --entrypoint timeout "$image" 60 \
+    sh -c 'vow serve --insecure & until vow status; do sleep 0.2; done'
+}
+
+failed=()
+run_test() { # DESCRIPTION COMMAND...
+  info "testing: $1"
+  "${@:2}" || failed+=("'$1'")
+}
+
+need_files SHA256SUMS
 need_docker
 (cd build/dist && sha256sum --quiet --check SHA256SUMS) || die "the checksums in build/dist do not match"
 
-image=$(docker load --quiet --input build/dist/vow-image-*.tar.gz | sed 's/^Loaded image: //')
-docker run --rm --network none --entrypoint timeout "$image" 60 sh -c \
-  'vow serve --insecure & until vow status; do sleep 0.2; done' >build/release-test.log 2>&1 ||
-  die "the node in the image $image did not become healthy; see build/release-test.log"
-
-docker run --rm --network host --cap-add SYS_ADMIN --cap-add NET_ADMIN --security-opt apparmor=unconfined \
-  --tmpfs /run --volume "$PWD:/src:ro" debian:bookworm-slim /src/tests/release/in_container ||
-  die "the release test failed; see the output above"
+for test in "${tests[@]}"; do
+  if [ "$test" = image ]; then
+    run_test image test_image
+    continue
+  fi
+  for release in "${releases[@]}"; do run_test "$test on Debian $release" "test_${test//-/_}" "$release"; done
+done
+((${#failed[@]} == 0)) || die "these tests failed: ${failed[*]}; see the output above"
 report_success "the release test passed"

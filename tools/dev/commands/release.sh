@@ -1,11 +1,16 @@
 # shellcheck shell=bash
-# ./dev release [packages|image|chart|wheel]...
+# ./dev release [archive|debian12|debian13|image|chart|sdks]...
 # Builds the named parts of a release, or all of them, into build/dist.
 #
-#   packages  the Debian packages vow and libvow-dev; build them on Debian 12
-#   image     the container image as an archive, from the package vow in build/dist; needs Docker
-#   chart     the Helm chart; needs Helm, or micromamba to install it
-#   wheel     the Python SDK
+#   archive    the relocatable server, as an archive and as a wheel; needs Debian 12
+#   debian12   the packages vow and libvow-dev for Debian 12; needs Debian 12
+#   debian13   the same for Debian 13; needs Docker
+#   image      the container image as an archive; needs Docker
+#   chart      the Helm chart; needs Helm, or micromamba to install it
+#   sdks       the wheel of the Python SDK, and the source of the Go SDK
+#
+# The files are for this machine's architecture. Vow is compiled twice: in build/release for the first two parts, and in
+# Docker for the next two. VOW_BINARY names the binary for the archive, instead of building it.
 #
 # First checks that the version is the same everywhere. SHA256SUMS covers all files in build/dist. Without arguments, that
 # directory is emptied first.
@@ -13,9 +18,12 @@
 # shellcheck source=tools/dev/languages.sh
 source tools/dev/languages.sh
 
+all_parts=(archive debian12 debian13 image chart sdks)
 dist=$PWD/build/dist
 work=$PWD/build/packaging
 version=$(sed -n 's/^project(Vow VERSION \([0-9.]*\) .*/\1/p' CMakeLists.txt)
+# The date of all packaged files.
+epoch=$(git log -1 --format=%ct 2>/dev/null || date +%s)
 
 expect_version() { # PLACE FOUND
   [ "$2" = "$version" ] || die "$1 has the version '$2', but CMakeLists.txt has $version; make them agree"
@@ -37,80 +45,113 @@ check_versions() {
   done
 }
 
-check_binaries() { # DIRECTORY_OF_PACKAGE_ROOTS
-  local headers property
-  headers=$(readelf --wide --dynamic --program-headers "$1/vow/usr/bin/vow")
-  for property in 'Flags:.* PIE' GNU_RELRO BIND_NOW 'GNU_STACK.* RW '; do
-    grep -q "$property" <<<"$headers" || die "vow is not hardened: readelf does not show '$property'"
-  done
-  for property in __stack_chk_fail __memcpy_chk; do
-    grep -q "$property" "$1/vow/usr/bin/vow" || die "vow is not hardened: it does not use $property"
-  done
-  ! grep -E 'RPATH|RUNPATH' <<<"$headers" || die "vow has a library search path"
-  ! LC_ALL=C grep -rlP "(?<![\w./-])\Q$PWD\E/" "$1"/{vow,libvow-dev} || die "these files contain the build path"
+# Packs a directory of $work. The archive depends only on the names and the contents of its files.
+pack() { # DIRECTORY ARCHIVE
+  tar --create --directory "$work" --sort name --mtime "@$epoch" --owner 0 --group 0 --numeric-owner --mode u=rwX,go=rX "$1" |
+    gzip --no-name >"$dist/$2"
 }
 
-release_packages() {
-  local date
-  need_packages_of release_packages
+build_in_docker() { # STAGE TAG
+  run_logged "building $2" "$work/docker.log" \
+    docker build --network host --file docker/Dockerfile --target "$1" --tag "$2" . || exit 1
+}
+
+release_archive() {
+  local tree=$work/vow-$version
+  [ -n "${VOW_BINARY:-}" ] || build release vow || die "the build failed; see the errors above"
+
+  rm -rf "$tree"
+  tools/release/bundle "${VOW_BINARY:-build/release/coordinator/cli/vow}" "$tree"
+  tools/release/check-hardening "$tree/bin/vow"
+  cp LICENSE CHANGELOG.md "$tree/share/doc/vow"
+
+  pack "vow-$version" "vow-$version-linux-$(uname -m).tar.gz"
+  SOURCE_DATE_EPOCH=$epoch tools/release/server-wheel "$tree" "$version" "$dist"
+}
+
+release_debian12() {
   build release installed || die "the build failed; see the errors above"
-  rm -rf "$work/source" "$work"/*.deb build/release/install_manifest*.txt
-  cp -r tools/release "$work/source"
-  cp CHANGELOG.md "$work/source/NEWS"
-  # The files in the packages get this date too.
-  date=$(git log -1 --format=%cD 2>/dev/null || date --rfc-email)
-  printf 'vow (%s) stable; urgency=medium\n\n  * Release %s; NEWS.gz lists the changes.\n\n -- %s  %s\n' \
-    "$version" "$version" "$(sed -n 's/^Maintainer: //p' tools/release/debian/control)" "$date" \
-    >"$work/source/debian/changelog"
-  run_logged "packaging" "$work/packages.log" \
-    env --chdir "$work/source" VOW_BUILD="$PWD/build/release" DEB_RULES_REQUIRES_ROOT=no debian/rules binary || exit 1
-  check_binaries "$work/source/debian"
-  mv "$work"/*.deb "$dist"
+  run_logged "packaging" "$work/debian12.log" \
+    env SOURCE_DATE_EPOCH="$epoch" tools/release/debian-packages build/release "$dist" || exit 1
 }
 
-# Adds the package's binary to the Dockerfile's stage `coordinator`, so that the server is compiled only once.
+# Continues the build of the image. The packages leave the container through a pipe, so that root does not own them.
+package_in_docker() {
+  docker run --rm --network host --env SOURCE_DATE_EPOCH="$epoch" --volume "$PWD:/repository:ro" vow-build sh -ec '
+    exec 3>&1 >&2
+    apt-get update
+    apt-get install --yes --no-install-recommends debhelper
+    cmake --build --preset release --parallel "$(nproc)" --target installed
+    mkdir /packages
+    /repository/tools/release/debian-packages build/release /packages
+    cd /packages
+    tar --create *.deb >&3' | tar --extract --directory "$dist"
+}
+
+release_debian13() {
+  build_in_docker build vow-build
+  run_logged "packaging" "$work/debian13.log" package_in_docker || exit 1
+}
+
 release_image() {
-  local package
-  package=$dist/vow_${version}_$(dpkg --print-architecture).deb
-  [ -f "$package" ] || die "the image needs $package; run './dev release packages' first"
-  rm -rf "$work/image"
-  dpkg-deb --extract "$package" "$work/image"
-  printf 'FROM vow-base:%s\nCOPY usr/bin/vow /usr/local/bin/vow\n' "$version" >"$work/image/Dockerfile"
-  run_logged "building the base image" "$work/image.log" \
-    docker build --network host -f docker/Dockerfile --target coordinator -t "vow-base:$version" . || exit 1
-  run_logged "building the image" "$work/image.log" docker build -t "vow:$version" "$work/image" || exit 1
-  docker run --rm --network none "vow:$version" version >&2 || die "vow does not run in the image; build it on Debian 12"
-  docker save "vow:$version" | gzip --no-name >"$dist/vow-image-$version.tar.gz"
+  build_in_docker vow "vow:$version"
+  docker save "vow:$version" | gzip --no-name >"$dist/vow-image-$version-$(uname -m).tar.gz"
 }
 
 release_chart() { helm package docker/helm/vow --destination "$dist" >&2; }
 
-release_wheel() {
+release_sdks() {
+  local go=$work/vow-go-$version
   # shellcheck disable=SC2119 # no extras
   need_python_sdk
   run_logged "building the wheel" "$work/wheel.log" \
-    "$python_venv/bin/pip" wheel --no-deps --wheel-dir "$dist" participant-sdk/python/ || exit 1
+    env SOURCE_DATE_EPOCH="$epoch" "$python_venv/bin/pip" wheel --no-deps --wheel-dir "$dist" participant-sdk/python/ || exit 1
+
+  # The tests need the rest of the repository.
+  rm -rf "$go"
+  cp -r participant-sdk/go "$go"
+  cp LICENSE "$go"
+  rm -r "$go/integration"
+  find "$go" -name '*_test.go' -delete
+  pack "vow-go-$version" "vow-go-$version.tar.gz"
 }
 
-parts=${*:-packages image chart wheel}
-for part in $parts; do
-  declare -F "release_$part" >/dev/null || usage_error "unknown part '$part'; choose from: packages image chart wheel"
-done
-check_versions
-# Report missing tools before the long build.
-[[ $parts != *image* ]] || need_docker
-[[ $parts != *wheel* ]] || need_packages_of python # now, so that sudo does not prompt after a long build
-if [[ $parts == *chart* ]] && ! command -v helm >/dev/null; then
+need_helm() {
+  ! command -v helm >/dev/null || return 0
   need_conda_environment "$PWD/build/helm" kubernetes-helm=4
   PATH=$PWD/build/helm/bin:$PATH
-fi
+}
+
+# The archive needs the glibc of the system that has built it, or a later one.
+need_debian12() { # PART
+  [ "$(os_release ID):$(os_release VERSION_ID)" = debian:12 ] ||
+    die "the part '$1' must be built on Debian 12; use a container, or name only the other parts"
+  need_packages_of "release_$1"
+}
+
+need_tools_of() { # PART
+  case $1 in
+    archive | debian12) need_debian12 "$1" ;;
+    debian13 | image) need_docker ;;
+    chart) need_helm ;;
+    sdks) need_packages_of python ;;
+  esac
+}
+
+parts=("${all_parts[@]}")
+[ $# -eq 0 ] || parts=("$@")
+for part in "${parts[@]}"; do
+  [[ " ${all_parts[*]} " == *" $part "* ]] || usage_error "unknown part '$part'; choose from: ${all_parts[*]}"
+done
+check_versions
+# Report missing tools, and let sudo prompt, before the long builds.
+for part in "${parts[@]}"; do need_tools_of "$part"; done
 
 [ $# -gt 0 ] || rm -rf "$dist"
 mkdir -p "$dist" "$work"
-find "$dist" -type f ! -name "*[-_]${version}[-_.]*" -delete
-for part in packages image chart wheel; do
-  [[ $parts == *$part* ]] || continue
-  info "building the $part"
+find "$dist" -type f ! -name "*[-_]${version}[-_.+]*" -delete
+for part in "${parts[@]}"; do
+  info "building the part '$part'"
   "release_$part"
 done
 chmod 644 "$dist"/*

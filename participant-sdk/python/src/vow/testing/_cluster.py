@@ -8,6 +8,7 @@ import os
 import shutil
 import socket
 import subprocess
+import sysconfig
 import tempfile
 import time
 from collections.abc import Collection, Iterator
@@ -23,7 +24,8 @@ _START_TIMEOUT = 60
 
 def _find_binary() -> str:
     name = os.environ.get("VOW_BINARY", "vow")
-    if path := shutil.which(name):
+    # The server's wheel installs the program beside the interpreter, which is in PATH only after an activation.
+    if path := shutil.which(name, path=sysconfig.get_path("scripts")) or shutil.which(name):
         return os.path.abspath(path)
     raise misuse(f"cannot find the program '{name}'", "install Vow, or set VOW_BINARY to the path of `vow`")
 
