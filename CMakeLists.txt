@@ -1,7 +1,7 @@
 cmake_minimum_required(VERSION 3.25)
 project(Vow VERSION 0.1.0 LANGUAGES C CXX)
 
-# A project that embeds Vow gets only the participant SDK by default; see docs/get-started/install.md.
+# A project that embeds Vow gets only the participant SDK by default; see docs/develop/cpp/linking.md.
 include(CMakeDependentOption)
 option(VOW_BUILD_COORDINATOR "Build the coordinator" ${PROJECT_IS_TOP_LEVEL})
 cmake_dependent_option(VOW_BUILD_TESTS "Build tests and benchmarks" ${PROJECT_IS_TOP_LEVEL} VOW_BUILD_COORDINATOR OFF)

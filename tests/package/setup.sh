@@ -11,13 +11,13 @@ source "$root/tests/lint/ccache.sh"
 here=$root/tests/package
 export CXX=$compiler
 
-# Prints the code block in this language from a section of docs/get-started/install.md.
+# Prints the code block in this language from a section of docs/develop/cpp/linking.md.
 documented_block() { # HEADING LANGUAGE
   awk -v heading="## $1" -v fence='```'"$2" '
     /^## / { within = $0 == heading }
     /^```$/ { inside = 0 }
     inside { print }
-    within && $0 == fence { inside = 1 }' "$root/docs/get-started/install.md"
+    within && $0 == fence { inside = 1 }' "$root/docs/develop/cpp/linking.md"
 }
 
 build_consumer() { # DIRECTORY [CMAKE_ARGUMENT...]
