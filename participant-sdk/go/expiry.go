@@ -13,6 +13,7 @@ import (
 const (
 	expiryBatchRows  = 500
 	oldestBatchRows  = 1000
+	minRetention     = time.Minute
 	inboxRetention   = 14 * 24 * time.Hour
 	maxExpiryBatches = 20
 	maxTerm          = 1<<28 - 1
@@ -62,7 +63,7 @@ func (r *Resource) hasExpired(ctx context.Context, conn *connection, xid string)
 // rows.
 func (s *scanner) deleteExpired(ctx context.Context, cluster uint64, finishedBefore int64,
 ) (hasBacklog bool, _ error) {
-	cutoff, err := s.timeAgo(ctx, s.dialect.text().retention)
+	cutoff, err := s.timeAgo(ctx, cmp.Or(s.options.Retention, s.dialect.text().retention))
 	if err != nil {
 		return false, err
 	}

@@ -24,6 +24,10 @@ type DBOptions struct {
 	// LockTimeout limits each wait for a lock in a transaction or step, which ends the deadlocks that span
 	// several databases; 2 s by default. MySQL rounds it up to seconds.
 	LockTimeout time.Duration
+	// Retention is the time for which the rows of vow_branch and vow_xa stay after their branch has finished and
+	// its deadline has passed; 1 h by default, and 24 h on SQLite. The rows reject late duplicates, so it must
+	// exceed the longest pause of a process.
+	Retention time.Duration
 	// LogUnmarked logs a write whose context belongs to neither a request nor a transaction, instead of
 	// rejecting it with VOW-5070. Such a write commits by itself, so use this only to find them.
 	LogUnmarked bool
@@ -213,6 +217,8 @@ func (r *Resource) checkOptions() error {
 		return errBadOptions.with("the driver of "+r.name+" is unknown", "set DBOptions.Dialect")
 	case r.options.LockTimeout < time.Millisecond:
 		return errBadOptions.with("the lock timeout of "+r.name+" is below 1 ms", "raise DBOptions.LockTimeout")
+	case r.options.Retention != 0 && r.options.Retention < minRetention:
+		return errBadOptions.with("the retention of "+r.name+" is below 60 s", "raise DBOptions.Retention")
 	case r.options.SnapshotsOnly:
 		return nil // the name may be a JDBC URL, which the coordinator checks
 	}

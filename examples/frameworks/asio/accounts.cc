@@ -1,5 +1,6 @@
 #include "accounts.h"
 
+#include <Poco/Environment.h>
 #include <Poco/URI.h>
 #include <vow/mysql.h>
 #include <vow/postgres.h>
@@ -7,10 +8,15 @@
 namespace bank {
 namespace {
 
+std::chrono::seconds retention() {
+  return std::chrono::seconds(std::stoi(Poco::Environment::get("RETENTION_SECONDS", "3600")));
+}
+
 class PostgresAccounts final : public Accounts {
  public:
   PostgresAccounts(vow::client& client, const std::string& name, const std::string& url)
-      : resource_(client, name, [url] { return std::make_unique<pqxx::connection>(url); }) {}
+      : resource_(client, name, [url] { return std::make_unique<pqxx::connection>(url); },
+                  {.retention = retention()}) {}
 
   bool deposit(vow::tx& tx, const Credit& credit) override {
     const pqxx::result updated =
@@ -55,7 +61,7 @@ class PostgresAccounts final : public Accounts {
 class MysqlAccounts final : public Accounts {
  public:
   MysqlAccounts(vow::client& client, const std::string& name, const vow::mysql::parameters& parameters)
-      : resource_(client, name, vow::mysql::connect_to(parameters)) {}
+      : resource_(client, name, vow::mysql::connect_to(parameters), {.retention = retention()}) {}
 
   bool deposit(vow::tx& tx, const Credit& credit) override {
     const auto updated = vow::mysql::execute(

@@ -15,7 +15,8 @@ import vow.sqlalchemy
 from database import Account, Entry, engine, request_session
 
 client = vow.Client()
-vow.sqlalchemy.enlist(client, os.environ["BANK_NAME"], engine)
+retention = int(os.environ.get("RETENTION_SECONDS", "3600"))
+vow.sqlalchemy.enlist(client, os.environ["BANK_NAME"], engine, retention=retention)
 
 app = FastAPI()
 app.add_middleware(

@@ -87,7 +87,11 @@ func openDatabase(client *vow.Client, name, address string) (*gorm.DB, error) {
 	if err != nil {
 		return nil, err
 	}
-	pool := sql.OpenDB(vowsql.Connector(client, name, connector))
+	retention, err := time.ParseDuration(cmp.Or(os.Getenv("RETENTION_SECONDS"), "3600") + "s")
+	if err != nil {
+		return nil, fmt.Errorf("RETENTION_SECONDS: %w", err)
+	}
+	pool := sql.OpenDB(vowsql.ConnectorWith(client, name, connector, vow.DBOptions{Retention: retention}))
 
 	dialector := postgres.New(postgres.Config{Conn: pool})
 	if driver == "mysql" {

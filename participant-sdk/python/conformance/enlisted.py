@@ -55,11 +55,11 @@ class Engine:
 class Enlisted(Engine):
     """The database, which also serves as its own connection and cursor."""
 
-    def __init__(self, client: vow.Client, name: str, url: str, driver: str) -> None:
+    def __init__(self, client: vow.Client, name: str, url: str, driver: str, **options: Any) -> None:
         from vow.sqlalchemy import enlist
 
         super().__init__(client, url, driver)
-        self._database = enlist(client, name, self._original)
+        self._database = enlist(client, name, self._original, **options)
         self.check = self._database.check
         self.fence = self._database.fence
 

@@ -53,13 +53,17 @@ def run_saga(saga: vow.Saga, elements: list[Json]) -> list[object]:
 
 def open_database(client: vow.Client, name: str, url: str) -> SQLite | MySQL | Postgres | Enlisted:
     """Opens the database. The program's arguments, if any, are the drivers of an engine for PostgreSQL and MySQL."""
+    options: dict[str, Any] = {}
+    if retention_ms := os.environ.get("BANK_RETENTION_MS"):
+        options["retention"] = int(retention_ms) / 1000
+
     if url.startswith("sqlite:"):
-        return SQLite(client, name, url.removeprefix("sqlite:"))
+        return SQLite(client, name, url.removeprefix("sqlite:"), **options)
 
     is_mysql = url.startswith("mysql:")
     if drivers := sys.argv[1:]:
-        return Enlisted(client, name, url, drivers[is_mysql])
-    return MySQL(client, name, url) if is_mysql else Postgres(client, name, url)
+        return Enlisted(client, name, url, drivers[is_mysql], **options)
+    return MySQL(client, name, url, **options) if is_mysql else Postgres(client, name, url, **options)
 
 
 class Bank:

@@ -3,12 +3,13 @@
 import os
 import signal
 import socket
+import ssl
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from conftest import CREDIT, balance, databases, fork
-from processes import wait_until
+from processes import free_port, wait_until
 
 import vow
 from vow.mysql import MySQL
@@ -37,6 +38,21 @@ def test_handshake_with_a_frozen_server_times_out(client, mariadb):
         finally:
             mariadb.process.signal(signal.SIGCONT)
     assert (error.code, error.retryable) == ("VOW-5230", True)
+
+
+def test_attempts_to_connect_to_mysql_share_a_tls_context(client, monkeypatch):
+    database = MySQL(client, "absent", f"mysql://root@127.0.0.1:{free_port()}/absent")
+    with pytest.raises(vow.Error, match="connecting"):
+        database.check()
+
+    monkeypatch.setattr(ssl, "create_default_context", lambda **_: pytest.fail("the certificates were loaded again"))
+    with pytest.raises(vow.Error, match="connecting"):
+        database.check()
+
+
+def test_retention_has_a_minimum(client):
+    with pytest.raises(vow.Misuse, match="retention of short is below 60 s"):
+        MySQL(client, "short", "mysql://root@127.0.0.1/short", retention=59)
 
 
 def test_socket_detects_a_silent_host(bank):

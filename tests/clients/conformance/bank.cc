@@ -406,19 +406,31 @@ vow::client_options client_options() {
   return options;
 }
 
+template <class Options>
+Options database_options() {
+  Options options;
+  if (Environment::has("BANK_RETENTION_MS"))
+    options.retention = milliseconds(std::stoi(Environment::get("BANK_RETENTION_MS")));
+  return options;
+}
+
 std::unique_ptr<Bank> open_bank(vow::client& client) {
   const std::string name = Environment::get("BANK_NAME");
   const std::string address = Environment::get("BANK_DATABASE");
   const Poco::URI url(address);
-  if (url.getScheme() == "sqlite")
-    return std::make_unique<Bank>(client,
-                                  std::make_unique<vow::sqlite::resource>(client, name, url.getPath()));
-  if (url.getScheme() == "postgresql") {
+  if (url.getScheme() == "sqlite") {
+    const auto options = database_options<vow::sqlite::options>();
     return std::make_unique<Bank>(
-        client, std::make_unique<vow::postgres::resource>(client, name, connect_to_postgres(address)));
+        client, std::make_unique<vow::sqlite::resource>(client, name, url.getPath(), options));
   }
-  return std::make_unique<Bank>(client,
-                                std::make_unique<vow::mysql::resource>(client, name, connect_to_mysql(url)));
+  if (url.getScheme() == "postgresql") {
+    const auto options = database_options<vow::postgres::options>();
+    return std::make_unique<Bank>(client, std::make_unique<vow::postgres::resource>(
+                                              client, name, connect_to_postgres(address), options));
+  }
+  const auto options = database_options<vow::mysql::options>();
+  return std::make_unique<Bank>(
+      client, std::make_unique<vow::mysql::resource>(client, name, connect_to_mysql(url), options));
 }
 
 struct Application {

@@ -119,6 +119,19 @@ class Expiry(ConformanceTest):
 
         self.on_new_databases(scenario, self.sdk.xa_servers)
 
+    def test_retention_is_configurable(self):
+        def scenario(name):
+            bank = self.new_bank(f".{name}")
+            database = bank.add(self.sdk, name, {"BANK_RETENTION_MS": str(HOUR_MS // 2)}).database
+            own, now_ms = bank.cluster.get("/v1/cluster")["cluster_id"], int(time.time() * 1000)
+
+            for kind in self.kinds_of_rows(database):
+                staying = kind(database, xid(own), deadline=now_ms - HOUR_MS // 4)
+                kind(database, xid(own, begin_ms=2), deadline=now_ms - HOUR_MS * 3 // 4).await_deletion()
+                self.assertEqual(staying.count(), 1)
+
+        self.in_parallel(scenario, ("postgres", "sqlite"))
+
     def test_rows_stay_from_finished_before_on(self):
         def scenario(bank, database, own):
             [program] = bank.programs

@@ -27,6 +27,7 @@ DATABASES = {
     "default": {
         "ENGINE": f"vow.django.{_database.scheme}",  # vow.django.postgresql or vow.django.mysql
         "VOW_RESOURCE": os.environ["BANK_NAME"],
+        "VOW_OPTIONS": {"retention": int(os.environ.get("RETENTION_SECONDS", "3600"))},
         "HOST": _database.hostname,
         "PORT": _database.port,
         "USER": _database.username,

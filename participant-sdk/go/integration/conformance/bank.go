@@ -121,12 +121,17 @@ func driverOf(address *url.URL) (driver, dsn string) {
 }
 
 func (b *bank) connect(ctx context.Context, name string, address *url.URL) error {
+	var options vow.DBOptions
+	if os.Getenv("BANK_RETENTION_MS") != "" {
+		options.Retention = milliseconds("BANK_RETENTION_MS")
+	}
+
 	driver, dsn := driverOf(address)
 	if driver == "" {
-		pool := vowpgx.Wrap(b.client, name, newPool(ctx, dsn))
+		pool := vowpgx.WrapWith(b.client, name, newPool(ctx, dsn), options)
 		b.resource, b.exec = pool.Resource, withoutResult(pool.Exec)
 	} else {
-		connector := vowsql.Connector(b.client, name, vow.Must(vowsql.FromDSN(driver, dsn)))
+		connector := vowsql.ConnectorWith(b.client, name, vow.Must(vowsql.FromDSN(driver, dsn)), options)
 		b.resource, b.exec = connector.Resource, withoutResult(sql.OpenDB(connector).ExecContext)
 	}
 	return b.resource.Ready(ctx)
@@ -351,14 +356,14 @@ func (b *bank) start(ctx context.Context, r request) (object, error) {
 }
 
 func (b *bank) signal(ctx context.Context, r request) (object, error) {
-	result, err := b.client.Signal(ctx, r.ID, r.Signal, r.Body)
+	result, err := b.client.SignalSaga(ctx, r.ID, r.Signal, r.Body)
 	return object{"result": result}, err
 }
 
 func (b *bank) wait(ctx context.Context, r request) (object, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.TimeoutMs*time.Millisecond)
 	defer cancel()
-	status, err := b.client.WaitSaga(ctx, r.ID)
+	status, err := b.client.WaitForSaga(ctx, r.ID)
 	if err == context.DeadlineExceeded {
 		err = nil // the saga is still running
 	}

@@ -36,6 +36,7 @@ func main() {
 
 	b, err := openBank(context.Background(), client, os.Getenv("BANK_NAME"), os.Getenv("BANK_DATABASE"))
 	if err != nil {
+		log.Print("the bank has not started: ", err)
 		handle("/run", func(context.Context, request) (object, error) { return nil, err })
 	} else {
 		for path, options := range routes {

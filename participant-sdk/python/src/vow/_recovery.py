@@ -188,7 +188,7 @@ class Recovery:
         database = self._database
         sql = database.link_type
         now_ms = int(database.query("reading the clock", f"select {sql.NOW} limit 1")[0][0])
-        cutoff = now_ms - sql.RETENTION_MS
+        cutoff = now_ms - database.retention_ms
 
         has_backlog = self._expire_rows(0, cutoff)  # One-phase commits belong to no cluster.
 

@@ -136,8 +136,9 @@ def reject_unenlisted(database: str, remedy: str) -> NoReturn:
 class EnlistedDatabase(Database[None]):
     """A database whose connections belong to the application. The constructor does not connect.
 
-    `lock_timeout` limits the wait for a row lock in a transaction, in seconds. `allow_non_durable` accepts a PostgreSQL
-    server without fsync, for tests. `ignored_findings` lists error codes of MySQL settings to accept.
+    `lock_timeout` limits the wait for a row lock in a transaction, in seconds. `retention` is the time for which the
+    rows of finished branches reject late duplicates, also in seconds. `allow_non_durable` accepts a PostgreSQL server
+    without fsync, for tests. `ignored_findings` lists error codes of MySQL settings to accept.
     """
 
     def __init__(
@@ -147,6 +148,7 @@ class EnlistedDatabase(Database[None]):
         adapter: Adapter,
         *,
         lock_timeout: float = 2,
+        retention: float = 3600,
         allow_non_durable: bool = False,
         ignored_findings: Collection[str] = (),
     ) -> None:
@@ -155,7 +157,14 @@ class EnlistedDatabase(Database[None]):
         suspend = adapter.suspend if source.link_type.IS_ASYNC else None
 
         resource = Resource(
-            client, name, source.link_type, source.connect, borrow=source.borrow, unwrap=adapter.unwrap, suspend=suspend
+            client,
+            name,
+            source.link_type,
+            source.connect,
+            retention=retention,
+            borrow=source.borrow,
+            unwrap=adapter.unwrap,
+            suspend=suspend,
         )
         super().__init__(resource)
 

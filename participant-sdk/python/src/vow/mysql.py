@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Collection
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, ClassVar
 from urllib.parse import unquote, urlsplit
 
 import pymysql
@@ -25,6 +25,23 @@ else:
     Connection = pymysql.Connection
 
 
+class _Connection(Connection):
+    """A connection that shares PyMySQL's default TLS context, which verifies nothing and never changes.
+
+    PyMySQL would load the system's certificates for each attempt to connect, which takes 50 ms and 1 MB.
+    """
+
+    _default_context: ClassVar[object] = None
+
+    def _create_ssl_ctx(self, settings: object) -> object:
+        create = super()._create_ssl_ctx  # type: ignore[misc]
+        if settings:
+            return create(settings)
+        if _Connection._default_context is None:
+            _Connection._default_context = create(settings)
+        return _Connection._default_context
+
+
 def _arguments(name: Names, url: str, options: dict[str, Any]) -> dict[str, Any]:
     """Returns the arguments of pymysql.connect()."""
     parts = urlsplit(url)
@@ -41,7 +58,7 @@ def _connect(options: dict[str, Any], link_options: LinkOptions) -> PyMySQLLink:
     # PyMySQL's connect_timeout does not cover the handshake, for which a frozen server would keep it waiting.
     timeout = options.get("connect_timeout", REQUEST_TIMEOUT)
     try:
-        connection = Connection(**{**options, "connect_timeout": timeout, "read_timeout": timeout})
+        connection = _Connection(**{**options, "connect_timeout": timeout, "read_timeout": timeout})
     except pymysql.MySQLError as error:
         raise PyMySQLLink.connect_error(error) from error
 
@@ -65,12 +82,14 @@ class MySQL(DriverDatabase[Connection]):
         max_connections: int = 16,
         pool_timeout: float = 5,
         lock_timeout: float = 2,
+        retention: float = 3600,
         ignored_findings: Collection[str] = (),
         **options: Any,
     ) -> None:
         link_options = LinkOptions(lock_timeout, ignored_findings=ignored_findings)
         connect = functools.partial(_connect, _arguments(name, url, options), link_options)
-        super().__init__(Resource(client, name, PyMySQLLink, connect, max_connections, pool_timeout))
+        resource = Resource(client, name, PyMySQLLink, connect, max_connections, pool_timeout, retention=retention)
+        super().__init__(resource)
 
 
 class Reader(DriverReader[Connection]):

@@ -48,13 +48,15 @@ class Postgres(DriverDatabase[Connection]):
         max_connections: int = 16,
         pool_timeout: float = 5,
         lock_timeout: float = 2,
+        retention: float = 3600,
         isolation: Isolation | None = None,
         allow_non_durable: bool = False,
         **options: Any,
     ) -> None:
         link_options = LinkOptions(lock_timeout, isolation, allow_non_durable)
         connect = functools.partial(_connect, conninfo, options, link_options)
-        super().__init__(Resource(client, name, PsycopgLink, connect, max_connections, pool_timeout))
+        resource = Resource(client, name, PsycopgLink, connect, max_connections, pool_timeout, retention=retention)
+        super().__init__(resource)
 
 
 class Reader(DriverReader[Connection]):

@@ -67,6 +67,7 @@ def enlist(
     engine: Engine | AsyncEngine,
     *,
     lock_timeout: float = 2,
+    retention: float = 3600,
     allow_non_durable: bool = False,
     ignored_findings: Collection[str] = (),
 ) -> EnlistedEngine:
@@ -85,6 +86,7 @@ def enlist(
         name,
         engine,
         lock_timeout=lock_timeout,
+        retention=retention,
         allow_non_durable=allow_non_durable,
         ignored_findings=ignored_findings,
     )

@@ -84,7 +84,6 @@ class _Link(Link[sqlite3.Connection]):
     )
     DELETE_BATCH = "DELETE FROM {table} WHERE rowid IN (SELECT rowid FROM {rows})"
     IS_SERVER = False
-    RETENTION_MS = 24 * 3_600_000
 
     def __init__(self, path: str, lock_timeout: float, read_only: bool = False) -> None:
         self._path = path
@@ -198,9 +197,10 @@ class SQLite(DriverDatabase[sqlite3.Connection]):
         *,
         pool_timeout: float = 5,
         lock_timeout: float = 2,
+        retention: float = 24 * 3600,
     ) -> None:
         connect = functools.partial(_Link, os.path.abspath(path), lock_timeout)
-        super().__init__(Resource(client, name, _Link, connect, 1, pool_timeout))
+        super().__init__(Resource(client, name, _Link, connect, 1, pool_timeout, retention=retention))
 
         self._forking: list[Link[sqlite3.Connection]] = []
         if hasattr(os, "register_at_fork"):

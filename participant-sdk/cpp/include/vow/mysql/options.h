@@ -50,7 +50,7 @@ struct options {
   /// connection.
   bool reset_session = false;
   /// Codes of `vow doctor` errors to ignore at startup, for example {"VOW-5132"}.
-  std::vector<std::string> ignored_findings;
+  std::vector<std::string> ignored_findings{};
   /// Opens separate connections, with the same database and user, for phase two, recovery and deadlock
   /// detection. It must not borrow them from the application's pool. See adapt().
   sql::connect_function phase_two_connect{};

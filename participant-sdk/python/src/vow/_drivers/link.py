@@ -119,7 +119,6 @@ class Link(ABC, Generic[C]):
     )
     DELETE_BATCH: ClassVar[str] = "delete from {rows}"
     IS_SERVER: ClassVar[bool] = True
-    RETENTION_MS: ClassVar[int] = 3_600_000
     run: Runner  # of an asynchronous driver: runs a coroutine on the connection's event loop
     loop: AbstractEventLoop | None = None  # that loop, if it is the application's
     cursor_source: Any  # of a borrowed connection: the object from which its library creates cursors

@@ -1,6 +1,7 @@
 """The table vow_branch, whose rows make tcc actions and saga steps take effect once.
 
-A row changes in the same local transaction as the work that it records. docs/internals/participant-sql.md has the transitions.
+A row changes in the same local transaction as the work that it records.
+docs/internals/participant-sql.md has the transitions.
 """
 
 from __future__ import annotations

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from .._client import Client
 
 T = TypeVar("T")
+_MIN_RETENTION = 60
 _ASYNC_THREADS = 64
 _SQLITE_TABLES = ("vow_branch", "vow_fence", "vow_inbox")
 
@@ -56,12 +57,17 @@ class Resource(Generic[C]):
         max_connections: int = 16,
         pool_timeout: float = 5,
         *,
+        retention: float,
         borrow: Borrow[C] | None = None,
         unwrap: Callable[[BaseException], BaseException] = lambda error: error,
         suspend: Suspend | None = None,
     ) -> None:
+        if retention < _MIN_RETENTION:
+            raise misuse(f"the retention of {name} is below {_MIN_RETENTION} s", "raise the option retention")
+
         self.client = client
         self.name = checked_name("resource", name)
+        self.retention_ms = int(retention * 1000)
         self.link_type = link_type
         self.connect = connect
         self.pool_timeout = pool_timeout
