@@ -101,8 +101,7 @@ services::CoordinatorOptions coordinator_options(const ServeConfig& config,
   options.leader.max_heap_bytes = shares.heap;
   options.leader.max_state_bytes = shares.state;
   options.max_pending_bytes = shares.calls;
-  // The recent lists always fill their share, and the history on disk serves older entries.
-  options.max_recent_bytes = std::min<std::size_t>(shares.recent, 32u << 20);
+  options.max_recent_bytes = config.history.recent_bytes;
 
   options.leader.transactions = transaction_options(config);
   options.leader.registered = registered_options(config);

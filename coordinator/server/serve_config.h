@@ -130,6 +130,7 @@ struct ServeConfig {
   struct History {
     std::uint64_t max_bytes = 0;  // 0 disables the history
     std::uint64_t retention_ms = 0;
+    std::uint64_t recent_bytes = 0;
   } history;
   struct Backup {
     std::uint64_t max_age_ms = 0;  // 0 disables the monitoring

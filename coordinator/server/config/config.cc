@@ -163,7 +163,7 @@ void apply_memory_budget(EffectiveConfig& effective, std::vector<Diagnostic>& er
   const bool has_seata = effective.config.seata.listen.is_set();
   shares = server::divide_memory(budget, has_seata);
 
-  // Lower each setting to what its share can hold. The snapshot threshold is rounded down to whole MiB.
+  // Lower each setting to what its share can hold. Sizes are rounded down to whole MiB.
   namespace item = server::item_bytes;
   for (const auto& [name, max] :
        {std::pair("client.max_connections", shares.client_connections / item::connection),
@@ -172,6 +172,7 @@ void apply_memory_budget(EffectiveConfig& effective, std::vector<Diagnostic>& er
                   has_seata ? shares.seata_connections / item::seata_connection : SIZE_MAX),
         std::pair("sessions.max_sessions", shares.sessions / item::session),
         std::pair("transactions.max_resources", shares.resources / item::resource),
+        std::pair("history.recent_bytes", shares.recent >> 20 << 20),
         std::pair("raft.snapshot_bytes", shares.log / 4 >> 20 << 20)}) {
     const Key& key = *find_key(name);
     std::uint64_t& value = *std::get<std::uint64_t*>(key.target(effective.config));

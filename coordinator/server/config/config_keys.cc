@@ -233,6 +233,9 @@ const Key keys[] = {
      [](C& c) -> Target { return &c.history.max_bytes; }, 0, 1024 * gib},
     {"history.retention", Kind::duration, "720h", "Retention period of history entries",
      [](C& c) -> Target { return &c.history.retention_ms; }, minute, 100'000 * hour},
+    {"history.recent_bytes", Kind::size, "32MiB",
+     "Memory for the lists of recently finished transactions and sagas; memory.budget may lower it",
+     [](C& c) -> Target { return &c.history.recent_bytes; }, 4 * mib, gib},
 
     {"backup.max_age", Kind::duration, "0s",
      "Time without a successful `vow backup save` after which the cluster reports a finding; 0s disables it",
