@@ -1,5 +1,8 @@
 """One run: start the system, inject faults under load, let it settle, check it, and report."""
+import collections
+import datetime
 import json
+import os
 import resource
 import signal
 import sys
@@ -7,10 +10,12 @@ import textwrap
 import traceback
 
 from chaos.checkers import wait_until_settled
+from chaos.growth import growth
 from chaos.history import History
 from chaos.load import Load
 from chaos.options import parse_options
-from chaos.plot import Plot
+from chaos.plot import Plot, plot_sizes
+from chaos.sampler import Sampler
 from chaos.workloads import WORKLOADS
 from servers import Sandbox
 
@@ -21,8 +26,10 @@ def run(system, workload, history, options):
     """Returns the messages of each checker."""
     load = Load(workload, history, options)
     try:
-        workload.drive(system, history, options)
+        with Sampler(system, history):
+            workload.drive(system, history, options)
     finally:
+        history.seconds = history.now()
         load.stop()
 
     history.report("waiting for the last responses")
@@ -31,12 +38,15 @@ def run(system, workload, history, options):
     wait_until_settled(workload.checkers, system, history, options)
 
     history.report("checking")
-    return {checker.__name__: list(checker(system, history, options)) for checker in workload.checkers}
+    checkers = (*workload.checkers, growth) if options.short_retentions else workload.checkers
+    return {checker.__name__: list(checker(system, history, options)) for checker in checkers}
 
 
 def summarize(workload, history, violations, options):
-    return {"workload": options.workload, "seed": options.seed, "operations": len(history.operations),
-            **history.outcomes(), "faults": len(history.injections), **workload.statistics(history),
+    return {"workload": options.workload, "seed": options.seed, "seconds": round(history.seconds),
+            "operations": len(history.operations), **history.outcomes(), "faults": len(history.injections),
+            "faults_by_kind": collections.Counter(sorted(injection.name for injection in history.injections)),
+            **workload.statistics(history),
             "violations": sum(map(len, violations.values()))}
 
 
@@ -45,12 +55,23 @@ def report(history, violations, summary, directory):
         print(f"{checker:14}{f'FAILED ({len(messages)})' if messages else 'ok'}")
         for message in messages[:PRINTED_PER_CHECKER]:
             print("   ", textwrap.shorten(message, 400))
+    if "growth" not in violations:
+        print(f"{'growth':14}not judged")
 
     title = "{workload}, seed {seed}: {operations} operations, {faults} faults, {violations} violations"
     (directory / "plot.svg").write_text(Plot(history).svg(title.format(**summary)))
     (directory / "violations.json").write_text(json.dumps(violations, indent=2))
-    print(f"The logs, plot.svg and violations.json are in {directory}")
+    (directory / "sizes.svg").write_text(plot_sizes(history.samples, history.seconds))
+    print(f"The logs, plot.svg, sizes.svg and violations.json are in {directory}")
     print(json.dumps(summary))
+
+
+def save_results(path, summary, history):
+    """Writes the input of report.py."""
+    results = {"date": datetime.date.today().isoformat(), "cores": os.cpu_count(), "summary": summary,
+               "samples": history.samples}
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(json.dumps(results))
 
 
 def main():
@@ -62,6 +83,9 @@ def main():
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the data directories are removed
     _, max_files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max_files, max_files))  # Frozen connections stay open until the end.
+
+    if options.results:
+        options.results.unlink(missing_ok=True)  # A run that crashes must not leave the results of an earlier one.
 
     print(f"Starting {options.workload} with --seed {options.seed}", flush=True)
     with Sandbox(f"chaos/{options.workload}-{options.seed}") as sandbox:
@@ -75,6 +99,8 @@ def main():
 
     summary = summarize(workload, history, violations, options)
     report(history, violations, summary, sandbox.logs)
+    if options.results:
+        save_results(options.results, summary, history)
     return 1 if summary["violations"] else 0
 
 

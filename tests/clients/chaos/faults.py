@@ -89,11 +89,22 @@ def pause_service(system, service, chooser):
 
 
 def kill_leader(system, cluster, chooser):
+    if system.spared_node and cluster.leader() is system.spared_node:
+        depose(system.spared_node, cluster)
+
     leader = cluster.leader().process
     leader.kill()
     time.sleep(chooser.uniform(0, 1))
     leader.start()
     cluster.wait_until_healthy()
+
+
+def depose(leader, cluster):
+    """Stops the leader until the other nodes have elected a successor, and waits until it has learned of that."""
+    others = [node for node in cluster.nodes if node is not leader]
+    with leader.process.paused():
+        wait_until("another leader is elected", lambda: any(node.is_leader() for node in others))
+    wait_until(f"{leader.name} has stepped down", lambda: cluster.leader() is not leader)
 
 
 def kill_relay(system, pipeline, chooser):
@@ -130,6 +141,8 @@ def fail_over(kind, system, pair, chooser):
         for service in system.services_on(pair):
             service.kill()
             service.deploy()
+        if system.pipeline:
+            system.pipeline.redeploy_relays()
 
 
 def fail_over_with_leader(system, pair, chooser):
@@ -181,3 +194,8 @@ FAULTS = (
     failover("killed_waits", lose_unreplicated_writes, functools.partial(interrupt_waits, kill=True)),
     failover("crashed_waits", lose_unreplicated_writes, Pair.crash_and_restart),
 )
+
+
+def one_round(repeats, without=()):
+    """Returns the faults other than those in `without`, each once, or as often as `repeats` says."""
+    return [fault for fault in FAULTS if fault.name not in without for _ in range(repeats.get(fault.name, 1))]

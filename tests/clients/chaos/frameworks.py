@@ -79,13 +79,16 @@ class Database:
     def url(self):
         return self.server.url(self._name)
 
+    def query(self, sql):
+        return self.server.query(self._name, sql)
+
     def balances(self):
-        values = [int(value) for value in self.server.query(self._name, "SELECT id, balance_cents FROM account")]
+        values = [int(value) for value in self.query("SELECT id, balance_cents FROM account")]
         return dict(zip(values[::2], values[1::2]))
 
     def entries(self):
         """Returns the transfer, the account and the amount of each entry."""
-        values = self.server.query(self._name, "SELECT transfer, account_id, amount_cents FROM entry")
+        values = self.query("SELECT transfer, account_id, amount_cents FROM entry")
         return list(zip(values[::3], map(int, values[1::3]), map(int, values[2::3])))
 
     def reservations(self):
@@ -102,6 +105,9 @@ class Servers:
 
     def is_running(self):
         return all(member.is_running() for member in self.members)
+
+    def resident_bytes(self):
+        return sum(member.resident_bytes() for member in self.members)
 
     def kill(self):
         self._signal(signal.SIGKILL)
@@ -134,8 +140,8 @@ class Service:
         self._sandbox = sandbox
         self._environment = {}
 
-    def configure(self, cluster, credentials, peers):
-        self._environment = inherited_environment() | credentials | {
+    def configure(self, cluster, environment, peers):
+        self._environment = inherited_environment() | environment | {
             "VOW_ENDPOINTS": cluster.addresses(self.sdk.listener),
             # Without cached bytecode, each restart of a worker compiles its whole framework.
             "PYTHONPYCACHEPREFIX": str(BUILD / "cache/bytecode"),

@@ -44,6 +44,8 @@ class History:
         self.operations = []  # in the order of their ends
         self.injections = []
         self.broken_roles = set()  # the pairs of a service and a mode that have not committed after the last fault
+        self.samples = {}  # by quantity and owner: pairs of a time and a size
+        self.seconds = 0  # the time for which faults were injected
 
     def now(self):
         return time.monotonic() - self._origin

@@ -50,15 +50,11 @@ def observe_recovery(system, history, injection):
 
 
 def is_complete(history, options):
-    if history.outcomes()["committed"] < options.commits:
-        return False
-    if options.injections:
-        return len(history.injections) >= options.injections
-    if options.kills:
-        return len(history.kills()) >= options.kills
-    if options.failovers:
-        return len(history.failovers()) >= options.failovers
-    return history.now() >= options.seconds
+    return (history.now() >= options.seconds
+            and len(history.injections) >= options.injections
+            and len(history.kills()) >= options.kills
+            and len(history.failovers()) >= options.failovers
+            and history.outcomes()["committed"] >= options.commits)
 
 
 def inject_faults(system, history, options, after_recovery=lambda: True):

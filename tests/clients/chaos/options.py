@@ -2,15 +2,16 @@
 import argparse
 import math
 import random
+from pathlib import Path
 
 from chaos.faults import FAULTS, DisasterFault
 from chaos.frameworks import FRAMEWORKS
 from chaos.workloads import WORKLOADS
 from chaos.workloads.disaster import MIN_SERVICES
-from chaos.workloads.languages import LANGUAGE_FAULTS
-from chaos.workloads.messages import MESSAGE_FAULTS
-from chaos.workloads.snapshots import SNAPSHOT_FAULTS
+from chaos.workloads.languages import BEYOND_SEATA
 from conformance.sdks import DATABASES, SDKS
+
+DEFAULT_SECONDS = 120
 
 
 def add_list(parser, flag, choices, default=None):
@@ -41,42 +42,37 @@ def check_frameworks(parser, options):
 def check_languages(parser, options):
     if not set(options.databases) <= {"postgres", "mysql"}:
         parser.error("the workload languages runs only on postgres and mysql")
-    if unsupported := {fault.name for fault in options.faults} - set(LANGUAGE_FAULTS):
+    if unsupported := {fault.name for fault in options.faults} & set(BEYOND_SEATA):
         parser.error(f"the Java bank of the workload languages does not recover from the fault {min(unsupported)}")
 
 
 def check_messages(parser, options):
     if not set(options.databases) <= {"postgres", "mysql", "mariadb"}:
         parser.error("the workload messages runs only on postgres, mysql and mariadb")
-    if unsupported := {fault.name for fault in options.faults} - set(MESSAGE_FAULTS):
-        parser.error(f"the workload messages does not have the fault {min(unsupported)}")
 
 
 def check_snapshots(parser, options):
     if not set(options.databases) <= {"postgres", "mysql"}:
         parser.error("the workload snapshots runs only on postgres and mysql")
-    if unsupported := {fault.name for fault in options.faults} - set(SNAPSHOT_FAULTS):
+    if unsupported := {fault.name for fault in options.faults if fault.promotes}:
         parser.error(f"the guarantee of snapshots excludes the failover {min(unsupported)}")
 
 
 def check_disaster(parser, options):
     if len(options.sdks) * len(options.databases) < MIN_SERVICES:
         parser.error(f"the workload disaster needs at least {MIN_SERVICES} combinations of an SDK and a database")
-    if not all(isinstance(fault, DisasterFault) for fault in options.faults):
-        parser.error("the workload disaster has only the faults data_loss and total_loss")
+    if not any(isinstance(fault, DisasterFault) for fault in options.faults):
+        parser.error("the workload disaster needs the fault data_loss or total_loss")
 
 
 def parse_options():
     parser = argparse.ArgumentParser(prog="./dev chaos", usage="see ./dev help chaos", add_help=False)
     parser.add_argument("workload", choices=WORKLOADS)
     length = parser.add_mutually_exclusive_group()
-    length.add_argument("--seconds", type=float, default=120)
-    length.add_argument("--injections", type=int)
-    length.add_argument("--failovers", type=int)
-    length.add_argument("--kills", type=int)
+    length.add_argument("--seconds", type=float)
     length.add_argument("--batches", type=parse_numbers)
-    parser.add_argument("--commits", type=int, default=0)
-    parser.add_argument("--snapshots", type=int, default=0)
+    for minimum in ("--injections", "--failovers", "--kills", "--commits", "--snapshots"):
+        parser.add_argument(minimum, type=int, default=0)
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
     add_list(parser, "--faults", {fault.name: fault for fault in FAULTS})
     add_list(parser, "--sdks", {sdk.name.lower(): sdk for sdk in SDKS})
@@ -85,13 +81,19 @@ def parse_options():
     parser.add_argument("--rate", type=float, default=math.inf)
     parser.add_argument("--max-pause", type=float, default=10)
     parser.add_argument("--memory-limit", type=int)
+    parser.add_argument("--short-retentions", action="store_true")
+    parser.add_argument("--results", type=Path)
     parser.add_argument("--unsafe", action="store_true")
     parser.add_argument("--print-needs", action="store_true")  # tells ./dev what to build
     parser.set_defaults(**WORKLOADS[parser.parse_args().workload].defaults)
     options = parser.parse_args()
 
+    if options.seconds is None:
+        options.seconds = 0 if options.injections or options.failovers or options.kills else DEFAULT_SECONDS
     if options.batches and options.workload != "amplify":
         parser.error("only the workload amplify has batches")
+    if options.short_retentions and options.workload == "amplify":
+        parser.error("the workload amplify has its own retentions, and its own bounds for memory")
     if options.snapshots and options.workload != "snapshots":
         parser.error("only the workload snapshots takes snapshots")
     requested = options.faults

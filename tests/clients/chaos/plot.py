@@ -1,9 +1,11 @@
-"""Draws the throughput and the faults of a run as SVG."""
+"""Draws runs as SVG: their throughput with the faults, and their sampled sizes."""
 import collections
 import html
 import itertools
 import math
+from dataclasses import dataclass
 
+from chaos.growth import MIB, is_table
 from chaos.history import OUTCOMES
 
 WIDTH, HEIGHT = 1200, 560
@@ -11,6 +13,32 @@ LEFT, RIGHT, TOP, BOTTOM = 60, 1170, 220, 510
 MAX_POINTS, MAX_LABELS = 400, 60
 COLORS = {"committed": "#1565c0", "rolled_back": "#ef6c00", "unknown": "#8e24aa", "fault": "#f6c9c9",
           "until commits resume": "#fdf0c2"}
+
+# Three panels in a row are still legible at the width of a phone.
+COLUMNS, PANEL_WIDTH, PANEL_HEIGHT, GAP = 3, 140, 46, 14
+ROW_HEIGHT = PANEL_HEIGHT + 46
+COLUMN_COLORS = ("#1565c0", "#00796b", "#c2560c")
+PAGE, PANEL, INK, MUTED = "#ffffff", "#f1f4f8", "#1b212b", "#596373"
+DARK_COLORS = {PAGE: "#161b22", PANEL: "#232a35", INK: "#e4e8ee", MUTED: "#a8b2c1",
+               **dict(zip(COLUMN_COLORS, ("#8fb4ff", "#74d39c", "#ffb074")))}
+
+
+def document(width, height, elements):
+    """The picture has its own background, so that it is legible whatever the theme of its page."""
+    return "\n".join([
+        f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}" '
+        'font-family="sans-serif" font-size="12">',
+        f'<rect width="{width}" height="{height}" rx="8" fill="{PAGE}"/>', *elements, "</svg>\n"])
+
+
+def dark_theme():
+    rules = (f'[{name}="{light}"]{{{name}:{dark}}}' for light, dark in DARK_COLORS.items() for name in ("fill", "stroke"))
+    return f"<style>@media (prefers-color-scheme: dark){{{''.join(rules)}}}</style>"
+
+
+def polyline(points, color, width=1.5, attributes=""):
+    coordinates = " ".join(f"{x:.1f},{y:.1f}" for x, y in points)
+    return f'<polyline points="{coordinates}" fill="none" stroke="{color}" stroke-width="{width}" {attributes}/>'
 
 
 def text(x, y, content, attributes=""):
@@ -40,11 +68,8 @@ class Plot:
         self._max_rate = 1.05 * max(self._counts.values(), default=1) / self._interval
 
     def svg(self, title):
-        return "\n".join([
-            f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {HEIGHT}" font-family="sans-serif" '
-            'font-size="12">',
-            box(0, 0, WIDTH, HEIGHT, "white"), text(LEFT, 26, title, 'font-size="16"'),
-            *self._legend(), *self._faults(), *self._axes(), *self._rates(), "</svg>\n"])
+        return document(WIDTH, HEIGHT, [text(LEFT, 26, title, 'font-size="16"'), *self._legend(), *self._faults(),
+                                        *self._axes(), *self._rates()])
 
     def _x(self, seconds):
         return LEFT + (RIGHT - LEFT) * seconds / self._seconds
@@ -81,5 +106,62 @@ class Plot:
             points = []
             for number in range(int(self._seconds / self._interval)):
                 seconds, rate = (number + 0.5) * self._interval, self._counts[outcome, number] / self._interval
-                points.append(f"{self._x(seconds):.1f},{self._y(rate):.1f}")
-            yield f'<polyline points="{" ".join(points)}" fill="none" stroke="{COLORS[outcome]}" stroke-width="1.5"/>'
+                points.append((self._x(seconds), self._y(rate)))
+            yield polyline(points, COLORS[outcome])
+
+
+@dataclass
+class Panel:
+    """Series of one quantity, on an axis from zero to their peak. The first series stands out."""
+
+    series: list  # each with pairs of a time and a size
+    is_bytes: bool
+
+    def draw(self, left, top, seconds, color):
+        peak = max((size for points in self.series for _, size in points), default=None)
+        if peak is None:
+            return
+
+        if not self.is_bytes:
+            label = f"{peak:,} rows"
+        else:
+            label = f"{peak / MIB:,.{0 if peak >= 10 * MIB else 1}f} MiB"
+        yield text(left, top - 4, label, f'font-size="13" fill="{MUTED}"')
+        yield f'<rect x="{left}" y="{top}" width="{PANEL_WIDTH}" height="{PANEL_HEIGHT}" fill="{PANEL}"/>'
+
+        for number, points in enumerate(self.series):
+            scaled = [(left + PANEL_WIDTH * time / seconds, top + PANEL_HEIGHT * (1 - size / max(peak, 1)))
+                      for time, size in points]
+            yield polyline(scaled, color) if number == 0 else polyline(scaled, color, 1, 'opacity="0.35"')
+
+
+@dataclass
+class Row:
+    title: str
+    seconds: float
+    panels: list
+
+
+def plot_rows(rows, headings=()):
+    """Returns a picture with a row of panels for each of `rows`, and a heading above each column."""
+    lefts = [GAP + column * (PANEL_WIDTH + GAP) for column in range(COLUMNS + 1)]
+    elements = [text(left, 24, heading, f'font-size="15" font-weight="bold" fill="{color}"')
+                for left, heading, color in zip(lefts, headings, COLUMN_COLORS)]
+
+    top = 34 if headings else 8
+    for row in rows:
+        elements.append(text(GAP, top + 18, row.title, f'font-size="15" fill="{INK}"'))
+        for left, panel, color in zip(lefts, row.panels, COLUMN_COLORS):
+            elements.extend(panel.draw(left, top + 40, row.seconds, color))
+        top += ROW_HEIGHT
+    return document(lefts[-1], top + 8, [dark_theme(), *elements])
+
+
+def plot_sizes(samples, seconds):
+    """Returns a picture with a panel for each quantity of one run, and a line for each owner."""
+    rows = []
+    for start in range(0, len(samples), COLUMNS):
+        quantities = list(samples)[start:start + COLUMNS]
+        panels = [Panel(list(samples[quantity].values()), not is_table(quantity)) for quantity in quantities]
+        rows.append(Row(", ".join(quantities), seconds, panels))
+    return plot_rows(rows)

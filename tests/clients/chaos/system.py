@@ -1,6 +1,7 @@
 """The system under test."""
 from concurrent.futures import ThreadPoolExecutor
 
+from chaos import retentions
 from chaos.memory_limit import MemoryLimit
 from chaos.patroni import Patroni
 from replication import Pair
@@ -25,11 +26,18 @@ class System:
         self.pipeline = None  # the relays and the broker of the workload `messages`
         self.strike = None  # the function with which the workload `disaster` destroys and restores the cluster
         self.memory_limit = MemoryLimit(sandbox, options.memory_limit << 20) if options.memory_limit else None
+        if options.short_retentions:
+            node_flags = [*retentions.NODE_FLAGS, *node_flags]
+        self.service_environment = retentions.ENVIRONMENT if options.short_retentions else {}
+
         launcher = self.memory_limit.launcher if self.memory_limit else lambda name: ()
         with ThreadPoolExecutor() as pool:
             starting = pool.map(start_server, options.databases)
             self.cluster = Cluster(sandbox, flags=node_flags, secure=True, launcher=launcher)
             self.servers = dict(zip(options.databases, starting))
+
+        # A restart would hide a leak, so the faults leave this node running.
+        self.spared_node = self.cluster.nodes[0] if options.short_retentions else None
 
     def services_on(self, server):
         return [service for service in self.services if service.database.server is server]

@@ -35,6 +35,15 @@ class Relay:
 
     def __init__(self, sandbox, cluster, databases, *routes, environment=()):
         self.port = free_port()
+        self.file = sandbox.directory() / "relay.toml"
+        self.configure(databases, *routes)
+
+        variables = inherited_environment() | {"VOW_ENDPOINTS": cluster.addresses("client.listen"), **dict(environment)}
+        self.process = sandbox.spawn(f"relay-{self.port}", [VOW, "relay", "--config", self.file], environment=variables)
+        self.process.wait_for_port(self.port)
+
+    def configure(self, databases, *routes):
+        """Writes the configuration for the next start."""
         configuration = {"listen": f"127.0.0.1:{self.port}", "routes": [], "databases": {
             name: settings if isinstance(settings, dict) else {"url": settings} for name, settings in databases.items()}}
         for part in routes:
@@ -42,11 +51,7 @@ class Relay:
             for table in part.keys() - {"routes"}:
                 configuration.setdefault(table, {}).update(part[table])
 
-        self.file = sandbox.directory() / "relay.toml"
         self.file.write_text("".join(f"{key} = {toml(value)}\n" for key, value in configuration.items()))
-        variables = inherited_environment() | {"VOW_ENDPOINTS": cluster.addresses("client.listen"), **dict(environment)}
-        self.process = sandbox.spawn(f"relay-{self.port}", [VOW, "relay", "--config", self.file], environment=variables)
-        self.process.wait_for_port(self.port)
 
     def start(self):
         self.process.start()

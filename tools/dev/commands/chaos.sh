@@ -9,13 +9,14 @@
 #                     snapshots: transfers in all SDKs and Seata XA, which the SDKs' snapshots and `vow dump` must see whole
 #                     disaster: transfers while all coordinator data is lost, and then restored by the runbook's commands
 #                     amplify: requests that are expensive to serve, with checks of memory and CPU time
-#   --seconds S       inject faults, or send batches, for this long (default: 120)
+#   --seconds S       inject faults, or send batches, for this long (default: 120, or 0 with --injections,
+#                     --failovers or --kills)
 #   --batches LIST    instead, send only these batches of amplify, such as 3,7-9
-#   --injections N    instead, inject this many faults
-#   --failovers N     instead, inject faults until the databases have failed over this many times in total
-#   --kills N         instead, inject faults until this many processes other than databases have been killed
-#   --commits N       in any case, inject faults until this many operations have committed
-#   --snapshots N     in any case, inject faults until this many snapshots, and a dump for every 100, have succeeded
+#   --injections N    inject at least this many faults
+#   --failovers N     inject faults until the databases have failed over this many times in total
+#   --kills N         inject faults until this many processes other than databases have been killed
+#   --commits N       inject faults until this many operations have committed
+#   --snapshots N     inject faults until this many snapshots, and a dump for every 100, have succeeded
 #   --seed N          repeat the order of faults and operations, but not their timing (default: random)
 #   --faults LIST     worker_kill, service_kill, service_pause, leader_kill, relay_kill, relay_pause, broker_kill, restart,
 #                     and the database failovers: crash, switchover, silent, frozen, read_only, renamed, double_failover,
@@ -27,17 +28,22 @@
 #   --rate N          the most operations per second, of all callers together (default: no limit)
 #   --max-pause S     the time after a promotion within which commits must resume (default: 10)
 #   --memory-limit N  limit each node to this many MiB with a cgroup, as a container does; needs root
+#   --short-retentions
+#                     shorten the retentions to minutes, and require that memory and tables level off; needs 600 seconds
+#   --results FILE    save the counts and the samples for `./dev chaos report`
 #   --unsafe          also inject the failovers in which MariaDB may lose acknowledged writes
 #
-# A list is separated by commas, and its default is everything but patroni. frameworks runs on postgres and mysql, by
-# default under the first four faults. languages runs on the same two, always includes Java, and has the faults service_kill,
-# service_pause, leader_kill, restart, crash and switchover. messages runs on postgres, mysql and mariadb at a rate of 10,
-# and each of its commits publishes at least 40 messages. Only it has relays and a broker, and it lacks the fault renamed.
-# snapshots runs on postgres and mysql at a rate of 20, always includes Java, and has the faults service_kill, service_pause,
-# leader_kill and restart.
-# disaster runs at a rate of 20, needs at least four services, and has only its own two faults, in equal numbers.
-# amplify uses no SDKs or databases, has 2 callers at a rate of 40, and injects no faults unless it is given
-# --faults leader_kill.
+# A run lasts until it has reached every given minimum. A list is separated by commas. By default, a workload gets every
+# fault that its guarantee covers, and every database but patroni, with these exceptions:
+#   frameworks  postgres and mysql
+#   languages   postgres and mysql; always includes Java
+#   messages    postgres, mysql and mariadb, at a rate of 10; each commit publishes at least 40 messages
+#   snapshots   postgres and mysql, at a rate of 20; always includes Java
+#   disaster    a rate of 20; needs at least four services
+#   amplify     no SDKs or databases, and 2 callers at a rate of 40; no faults unless it is given --faults leader_kill
+#
+# `./dev chaos report` writes the results of the chaos checks of `./dev nightly` into docs/concepts/fault-testing.md.
+#
 # VOW_BINARY, VOW_CPP_BANK and VOW_ASIO_BANK name binaries to use instead of building them. The last line is JSON with the
 # numbers of `operations`, `faults` and `violations`, and the statistics of the workload.
 # tests/clients/chaos/README.md describes the faults and the checks.
@@ -48,6 +54,8 @@ source tools/dev/mysql.sh
 source tools/dev/clients.sh
 
 need_packages_of build
+if [ "$*" = report ]; then exec env PYTHONPATH="$PWD/tests/clients" python3 -B -m chaos.report; fi
+
 harness=(env PYTHONPATH="$PWD/tests/clients" python3 -B -m chaos "$@")
 needed=$("${harness[@]}" --print-needs)
 needs() { [[ " $needed " == *" $1 "* ]]; } # WORKLOAD_OR_SDK_OR_DATABASE

@@ -6,14 +6,14 @@
 #   heavy       the tests labelled `full`: all ways to link the installed SDK, and the complete crash matrix
 #   console     the web console in Chromium
 #   clients     all tests of clients in other languages
-#   chaos       20 minutes of kills and database failovers under load, with a random seed
-#   frameworks  10,000 transactions through Django, FastAPI, GORM and Asio, under at least 100 kills
-#   languages   5,000 transactions through Java, C++, Go and Python, under at least 100 faults
-#   messages    100,000 messages through Kafka and HTTP, under at least 100 faults
-#   snapshots   2,000 snapshots and 20 restored dumps, under kills of services, leaders and databases
-#   disaster    10 losses of all coordinator data under load, half of them without a backup
-#   amplify     20 minutes of requests that are expensive to serve, with a random seed
-#   patroni     12 failovers of PostgreSQL under Patroni, behind HAProxy
+#   chaos       25 minutes of transfers in every SDK and database, under kills and database failovers
+#   frameworks  15 minutes and 10,000 transactions through Django, FastAPI, GORM and Asio, under at least 100 kills
+#   languages   15 minutes and 5,000 transactions through Java, C++, Go and Python, under at least 100 faults
+#   messages    15 minutes and 100,000 messages through Kafka and HTTP, under at least 100 faults
+#   snapshots   12 minutes, 2,000 snapshots and 20 restored dumps, under kills of services, leaders and databases
+#   disaster    12 minutes and 10 losses of all coordinator data, half of them without a backup, among the other faults
+#   amplify     15 minutes of requests that are expensive to serve, with kills of the leader
+#   patroni     12 minutes and 12 failovers of PostgreSQL under Patroni, behind HAProxy
 #   openapi     a node accepts the requests that Schemathesis generates from the OpenAPI document
 #   package     the installed SDK with gRPC, and beside a newer fmt and Thrift
 #   tracing     the traces of the example shop, with an OpenTelemetry Collector
@@ -26,7 +26,8 @@
 #   arm64       the product builds with Debian's cross-compiler, and passes the same test under qemu-user
 #   bench       all benchmarks; the results are written to build/benchmarks.json
 #
-# A failed check does not stop the others. A table at the end shows each result and duration.
+# The checks from chaos to patroni inject faults for two hours together, with random seeds. `./dev chaos report` publishes
+# their results. A failed check does not stop the others. A table at the end shows each result and duration.
 
 # shellcheck source=tools/dev/steps.sh
 source tools/dev/steps.sh
@@ -35,18 +36,22 @@ source tools/dev/platforms.sh
 
 export VOW_WERROR=ON
 
+run_chaos() { ./dev chaos "${@:3}" --seconds $(($2 * 60)) --results "build/chaos/$1.json"; } # NAME MINUTES ARGUMENT...
+
 nightly_release() { ./dev test --release; }
 nightly_heavy() { ./dev test --heavy; }
 nightly_console() { ./dev console-test; }
 nightly_clients() { ./dev test --clients; }
-nightly_chaos() { ./dev chaos bank --seconds 1200; }
-nightly_frameworks() { ./dev chaos frameworks --commits 10000 --kills 100; }
-nightly_languages() { ./dev chaos languages --commits 5000 --injections 100 --rate 20 --max-pause 25; }
-nightly_messages() { ./dev chaos messages --commits 2500 --injections 100; }
-nightly_snapshots() { ./dev chaos snapshots --snapshots 2000; }
-nightly_disaster() { ./dev chaos disaster --injections 10; }
-nightly_amplify() { ./dev chaos amplify --seconds 1200; }
-nightly_patroni() { ./dev chaos bank --databases patroni --faults crash,switchover,frozen,double_failover --failovers 12; }
+nightly_chaos() { run_chaos bank 25 bank --short-retentions; }
+nightly_frameworks() { run_chaos frameworks 15 frameworks --short-retentions --commits 10000 --kills 100; }
+nightly_languages() {
+  run_chaos languages 15 languages --short-retentions --commits 5000 --injections 100 --rate 20 --max-pause 25
+}
+nightly_messages() { run_chaos messages 15 messages --short-retentions --commits 2500 --injections 100; }
+nightly_snapshots() { run_chaos snapshots 12 snapshots --short-retentions --snapshots 2000; }
+nightly_disaster() { run_chaos disaster 12 disaster --short-retentions --injections 24; } # one round of faults
+nightly_amplify() { run_chaos amplify 15 amplify --faults leader_kill; }
+nightly_patroni() { run_chaos patroni 12 bank --short-retentions --databases patroni --failovers 12 --rate 20; }
 nightly_openapi() { ./dev openapi-test; }
 nightly_package() { ./dev package-test; }
 nightly_tracing() { ./dev trace-test; }

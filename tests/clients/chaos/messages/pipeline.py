@@ -4,6 +4,7 @@ import json
 import random
 import time
 
+from chaos import retentions
 from chaos.messages.deliveries import Stream
 from chaos.messages.publishing import topic_of
 from chaos.nemesis import STALL_SECONDS
@@ -23,8 +24,9 @@ END = b"end"
 class Pipeline:
     """Each relay process serves the databases of all services, so each database has an active and a standby relay."""
 
-    def __init__(self, sandbox, cluster, services, environment):
+    def __init__(self, sandbox, cluster, services, environment, backdates_inbox):
         self._services = services
+        self._backdates_inbox = backdates_inbox
         self._topics = [topic_of("kafka", service) for service in services]
         # The next service consumes a service's HTTP messages.
         self._consumers = {topic_of("http", service): consumer
@@ -40,9 +42,15 @@ class Pipeline:
         receiver = sandbox.enter_context(Receiver(self._consume))
         self.http_messages = receiver.requests
 
-        databases = {service.name: service.database.url for service in services}
-        routes = kafka_route(self.kafka.addresses(), "kafka.*"), http_route(receiver, "http.*")
-        self.relays = [Relay(sandbox, cluster, databases, *routes, environment=environment) for _ in range(2)]
+        self._routes = kafka_route(self.kafka.addresses(), "kafka.*"), http_route(receiver, "http.*")
+        self.relays = [Relay(sandbox, cluster, self._urls(), *self._routes, environment=environment) for _ in range(2)]
+
+    def redeploy_relays(self):
+        """Restarts each relay with the databases' current URLs."""
+        for relay in self.relays:
+            self.kill(relay)
+            relay.configure(self._urls(), *self._routes)
+            relay.start()
 
     def busiest_relay(self):
         """Returns the relay that is active for most databases, once all of them deliver."""
@@ -73,10 +81,16 @@ class Pipeline:
                 arrived[Stream(message.topic, message.key)].append(message.payload.decode())
         return dict(arrived)
 
+    def _urls(self):
+        return {service.name: service.database.url for service in self._services}
+
     def _consume(self, message):
         """Applies the effect of an HTTP message, and returns the status."""
         statements = [f"-- once {json.dumps({'consumer': 'chaos', 'id': message.id})}",
                       f"INSERT INTO consumed VALUES ('{message.payload.decode()}')"]
+        if self._backdates_inbox:
+            statements.append(retentions.backdate_inbox("chaos", message.id))
+
         try:
             response = self._consumers[message.topic].post("/local", sql=statements)
         except OSError:

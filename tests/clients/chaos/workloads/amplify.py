@@ -48,6 +48,7 @@ class Amplify:
             *NODE_FLAGS, f"--services={SERVICE_NAME}.url=http://127.0.0.1:{service_port}",
             f"--services={SERVICE_NAME}.allowed_headers={headers}", f"--sagas.allowed_headers={headers}"])
         self._cluster = cluster = self.system.cluster
+        self.system.spared_node = cluster.nodes[0]
         for name, roles in ROLES.items():
             cluster.admit_certificate(name, roles, "*")
         cluster.admit_certificate(BYSTANDER, ROLES["service"], f"{BYSTANDER}-*")
@@ -99,9 +100,12 @@ class Amplify:
                 monitor.begin_period()
             self._ask("attack", self._ports(), options.seed, number)
             self._check_snapshot()
-            if fault:
+
+            # A kill would hide whether the leader releases its memory, so half of the batches have none.
+            chooser = random.Random(f"{options.seed} fault {number}")
+            if fault and chooser.random() < 0.5:
                 usages += self._check_peaks()
-                self._inject(*fault, history, random.Random(f"{options.seed} fault {number}"))
+                self._inject(*fault, history, chooser)
 
             self._ask("end_work", self._ports())
             self._check_release()
@@ -208,7 +212,7 @@ class Amplify:
                         f"iterations up to {max(usage.iteration_seconds[1] for usage in usages)} s")
         history.report(summary)
 
-        replay = f"--seed {options.seed} --batches {number}"
+        replay = f"--seed {options.seed} --batches {number}" + (" --faults leader_kill" if options.faults else "")
         lines = [*(f"VIOLATION: {message}" for _, message in self._found), *details,
                  f"to replay: ./dev chaos amplify {replay}"]
         text = "".join(f"           {line}\n" for line in lines)

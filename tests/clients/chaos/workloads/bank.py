@@ -23,8 +23,9 @@ class Bank:
     def __init__(self, sandbox, options):
         # A short pause of a service outlasts this session timeout.
         self.system = system = System(sandbox, options, ["--sessions.timeout=3s"], self.has_standbys)
-        self._environment = self._admit(system.cluster)
+        self._environment = self._admit(system.cluster) | system.service_environment
         self._services = system.services
+        self._has_short_retentions = options.short_retentions
         self._transfers = []
         self._failing = set()  # the transfers that the application fails on purpose
         self.checkers = (self.transfers, self.total, *CHECKERS)
@@ -46,7 +47,7 @@ class Bank:
         if chooser.random() < self.saga_share:
             transfer = Transfer(services, ["saga"] * len(services), account)
             kind = chooser.choice(("saga", "saga_as_code"))
-            send = functools.partial(run_saga, is_code=kind == "saga_as_code")
+            send = functools.partial(self._run_saga, is_code=kind == "saga_as_code")
         else:
             transfer = Transfer(services, [chooser.choice(service.modes) for service in services], account)
             kind = kind_of(transfer.modes)
@@ -73,6 +74,21 @@ class Bank:
 
         send(transfer, fails)
         return transfer.outcome
+
+    def _run_saga(self, transfer, fails, is_code):
+        starter = transfer.programs[0]
+        saga, saga_input = (starter.name, transfer.steps(fails)) if is_code else (transfer.definition(fails), None)
+        # A chosen idempotency key stays for a day, and one that the SDK generates for ten minutes.
+        key = "" if self._has_short_retentions else transfer.id
+
+        try:
+            transfer.response = starter.post("/start", saga=saga, input=saga_input, key=key)
+            if "id" in transfer.response:
+                transfer.wait(starter, transfer.response["id"])
+            else:
+                transfer.outcome = transfer.response["outcome"]
+        except OSError as error:  # If the starter has died, the outcome stays unknown.
+            assert not isinstance(error, TimeoutError), "the starter never responded"
 
     def transfers(self, system, history, options):
         """Checks that each transfer is whole or absent, as its caller was told, and that no effect is repeated."""
@@ -116,16 +132,3 @@ def choose_timeout_ms(transfer, chooser):
 
 def run_transaction(transfer, fails, timeout_ms):
     transfer.run(transfer.work() | ({"fail": True} if fails else {}), timeout_ms)
-
-
-def run_saga(transfer, fails, is_code):
-    starter = transfer.programs[0]
-    saga, saga_input = (starter.name, transfer.steps(fails)) if is_code else (transfer.definition(fails), None)
-    try:
-        transfer.response = starter.post("/start", saga=saga, input=saga_input, key=transfer.id)
-        if "id" in transfer.response:
-            transfer.wait(starter, transfer.response["id"])
-        else:
-            transfer.outcome = transfer.response["outcome"]
-    except OSError as error:  # If the starter has died, the outcome stays unknown.
-        assert not isinstance(error, TimeoutError), "the starter never responded"

@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from chaos.disaster.runbook import APPLY, CONFIRMATIONS, Runbook, destroy, grant_access
 from chaos.disaster.staging import committed_branches, stage_commit
-from chaos.faults import FAULTS, DisasterFault
+from chaos.faults import one_round
 from chaos.nemesis import shuffled_rounds
 from chaos.system import describe
 from chaos.workloads.bank import Bank
@@ -15,12 +15,13 @@ from servers import VOW, output_of
 
 # An initiator, the victim of the partial commit, and the two victims of the commit that reaches no database.
 MIN_SERVICES = 4
+# The faults that occur more than once in a round.
+REPEATS = {"data_loss": 5, "total_loss": 5}
 XID = re.compile(r"\b[0-9a-v]{40}\b")
 
 
 class Disaster(Bank):
-    defaults = {"rate": 20, "faults": [fault for fault in FAULTS if isinstance(fault, DisasterFault)]}
-    has_standbys = False
+    defaults = {"rate": 20, "faults": one_round(REPEATS)}
     saga_share = 0  # A restored saga needs an operator who knows the application.
 
     def __init__(self, sandbox, options):
@@ -146,7 +147,8 @@ class Disaster(Bank):
 
     def statistics(self, history):
         names = ("disasters", "without_backup", "partial_commits", "unapplied_commits", "resolver_kills")
-        return {**{name: int(self._counts[name]) for name in names},
+        return {**super().statistics(history),
+                **{name: int(self._counts[name]) for name in names},
                 "forced_commits": len(self._forced_commits),
                 "forced_rollbacks": len(self._listed),
                 "listed": len(self._listed_transfers()),

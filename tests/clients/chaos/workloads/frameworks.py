@@ -7,7 +7,7 @@ import re
 from dataclasses import dataclass
 
 from chaos.checkers import CHECKERS
-from chaos.faults import FAULTS
+from chaos.faults import one_round
 from chaos.frameworks import ACCOUNTS, BALANCE_CENTS, FRAMEWORKS, Proxy, Service
 from chaos.history import Operation
 from chaos.nemesis import inject_faults
@@ -18,7 +18,8 @@ from servers import request
 
 HOT_ACCOUNTS = 4
 MISSING_ACCOUNT = 0
-DEFAULT_FAULTS = ("worker_kill", "service_kill", "service_pause", "leader_kill")
+# The faults that occur more than once in a round. There are 32 workers to kill.
+REPEATS = {"worker_kill": 14, "service_kill": 6, "leader_kill": 4}
 # No fault explains these errors. The last one means that a response has lost its branches.
 UNEXPECTED_CODES = {error.code for error in ERRORS if error.error_class == "misuse"} | {"VOW-5009"}
 
@@ -84,7 +85,7 @@ class Transfer:
 
 
 class Frameworks:
-    defaults = {"databases": ["postgres", "mysql"], "faults": [fault for fault in FAULTS if fault.name in DEFAULT_FAULTS]}
+    defaults = {"databases": ["postgres", "mysql"], "faults": one_round(REPEATS)}
     drive = staticmethod(inject_faults)
 
     def __init__(self, sandbox, options):
@@ -99,9 +100,9 @@ class Frameworks:
                         for framework in FRAMEWORKS if framework.sdk in options.sdks]
         system.services.extend(itertools.chain(*self._groups))
 
-        credentials = system.cluster.admit_services()
+        environment = system.cluster.admit_services() | system.service_environment
         for service in system.services:
-            service.configure(system.cluster, credentials, system.services)
+            service.configure(system.cluster, environment, system.services)
             service.deploy()
         self._proxy = Proxy(sandbox, system.services)
 

@@ -4,28 +4,40 @@ import functools
 import random
 from concurrent.futures import ThreadPoolExecutor
 
-from chaos.faults import FAULTS
+from chaos.faults import one_round
 from chaos.history import Operation
 from chaos.system import describe
 from chaos.workloads.bank import Bank, add_accounts, choose_account
 from conformance.transfers import Transfer
 from mixed.java import JAVA, TIMEOUT_MS, JavaDatabase, JavaProgram
 
-# The number of each fault in a round. There are eight services to kill, but only one leader.
-LANGUAGE_FAULTS = {"service_kill": 3, "service_pause": 1, "leader_kill": 1, "restart": 1, "crash": 1, "switchover": 1}
+# There are eight services to kill, but only one leader.
+REPEATS = {"service_kill": 6, "service_pause": 2, "leader_kill": 2}
+# These failovers need the adapters of Vow's SDKs, which the Java bank lacks. ../README.md has the reasons.
+BEYOND_SEATA = ("read_only", "renamed", "cancelled_waits", "killed_waits", "crashed_waits")
+# Without it, a JDBC driver waits forever for a primary that is frozen or silent. The drivers differ in their units.
+SOCKET_TIMEOUTS = {"postgres": "&socketTimeout=5", "mysql": "&socketTimeout=5000"}
 # A request on a lost connection blocks its thread until it times out. Short timeouts leave time for more faults.
 CLIENT_SETTINGS = {"transport.rpcTmRequestTimeout": 3000, "transport.rpcRmRequestTimeout": 3000}
 
 
+class DatabaseWithTimeout(JavaDatabase):
+    @property
+    def jdbc_url(self):
+        return super().jdbc_url + SOCKET_TIMEOUTS[self.server.name]
+
+
 class Languages(Bank):
-    defaults = {"databases": ["postgres", "mysql"],
-                "faults": [fault for fault in FAULTS for _ in range(LANGUAGE_FAULTS.get(fault.name, 0))]}
+    defaults = {"databases": ["postgres", "mysql"], "faults": one_round(REPEATS, without=BEYOND_SEATA)}
 
     def __init__(self, sandbox, options):
         super().__init__(sandbox, options)
         self.checkers = (*self.checkers, self.undo_records, row_locks)
-        self._java_services = start_java_services(self.system)
+        self._java_services = start_java_services(self.system, DatabaseWithTimeout)
         self._services.extend(self._java_services)
+
+        for pair in self.system.servers.values():
+            pair.double_failovers = [kind for kind in pair.double_failovers if kind not in BEYOND_SEATA]
 
     def next_operation(self, chooser):
         account = choose_account(chooser)
@@ -67,10 +79,10 @@ class Languages(Bank):
             "kills_by_target": collections.Counter(sorted(injection.target for injection in history.kills()))}
 
 
-def start_java_services(system):
+def start_java_services(system, database_type=JavaDatabase):
     """Returns one Java bank for each server."""
     def start(server):
-        database = JavaDatabase(server)
+        database = database_type(server)
         add_accounts(database)
         return JavaProgram(system.sandbox, system.cluster, database, CLIENT_SETTINGS)
 

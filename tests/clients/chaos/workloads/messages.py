@@ -1,22 +1,19 @@
 """The transfers of `bank`, whose branches publish messages, with relays to Kafka and to an HTTP consumer."""
-import collections
 import contextlib
 import functools
 
 from chaos.checkers import outboxes
-from chaos.faults import FAULTS
+from chaos.faults import one_round
 from chaos.history import Operation
 from chaos.messages import deliveries
 from chaos.messages.pipeline import Pipeline
 from chaos.messages.publishing import PublishingTransfer, create_tables, published_messages
 from chaos.messages.visibility import Visibility
 from chaos.nemesis import STALL_SECONDS
-from chaos.workloads.bank import Bank, choose_account, kind_of, run_saga, run_transaction
+from chaos.workloads.bank import Bank, choose_account, kind_of, run_transaction
 
-# The number of each fault in a round. `renamed` is absent, because the relays keep their configuration.
-MESSAGE_FAULTS = {"relay_kill": 8, "relay_pause": 4, "broker_kill": 1, "service_kill": 8, "service_pause": 1,
-                  "leader_kill": 4, "restart": 1, "crash": 1, "switchover": 1, "silent": 1, "frozen": 1, "read_only": 1,
-                  "double_failover": 1, "cancelled_waits": 1, "killed_waits": 1, "crashed_waits": 1}
+# The faults that occur more than once in a round.
+REPEATS = {"relay_kill": 8, "relay_pause": 4, "service_kill": 8, "leader_kill": 4}
 # More transfers than in `bank` compete for the hot accounts. The timeout is short, because a dead initiator blocks one.
 HOT_SHARE = 0.3
 TIMEOUT_MS = 5000
@@ -24,8 +21,7 @@ MAX_RELAY_MIB = 128
 
 
 class Messages(Bank):
-    defaults = {"databases": ["postgres", "mysql", "mariadb"], "rate": 10,
-                "faults": [fault for fault in FAULTS for _ in range(MESSAGE_FAULTS.get(fault.name, 0))]}
+    defaults = {"databases": ["postgres", "mysql", "mariadb"], "rate": 10, "faults": one_round(REPEATS)}
 
     def __init__(self, sandbox, options):
         super().__init__(sandbox, options)
@@ -36,7 +32,8 @@ class Messages(Bank):
 
         for service in self._services:
             create_tables(service.database)
-        self._pipeline = Pipeline(sandbox, self.system.cluster, self._services, self._environment)
+        self._pipeline = Pipeline(sandbox, self.system.cluster, self._services, self._environment,
+                                  options.short_retentions)
         self.system.pipeline = self._pipeline
 
         visibility = Visibility(self._by_id, self._pipeline.kafka_messages, self._pipeline.http_messages)
@@ -46,7 +43,7 @@ class Messages(Bank):
         services = self._choose_participants(chooser)
         if chooser.random() < 0.1:
             kind, modes = "saga", ["saga"] * len(services)
-            send = functools.partial(run_saga, is_code=False)
+            send = functools.partial(self._run_saga, is_code=False)
         else:
             modes = [chooser.choice(service.modes) for service in services]
             kind = kind_of(modes)
@@ -107,7 +104,6 @@ class Messages(Bank):
         published, arrived = self._published or {}, self._arrived or {}
         counts = {sink: count(select(sink, published)) for sink in ("kafka", "http")}
         return super().statistics(history) | {
-            "faults_by_kind": collections.Counter(sorted(injection.name for injection in history.injections)),
             "messages": count(published),
             "messages_by_sink": counts,
             "duplicates_by_sink": {sink: count_duplicates(select(sink, arrived)) for sink in counts},

@@ -7,7 +7,7 @@ import random
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-from chaos.faults import FAULTS
+from chaos.faults import FAULTS, one_round
 from chaos.history import Operation
 from chaos.nemesis import STALL_SECONDS, inject_faults
 from chaos.snapshots.dumps import Dumps
@@ -22,8 +22,9 @@ from conformance.transfers import Transfer
 from mixed.java import JAVA, TIMEOUT_MS
 from processes import wait_until
 
-# The number of each fault in a round. The guarantee of snapshots excludes database failovers.
-SNAPSHOT_FAULTS = {"service_kill": 2, "service_pause": 1, "leader_kill": 2, "restart": 1}
+REPEATS = {"service_kill": 2, "leader_kill": 2}
+# The guarantee of snapshots excludes these.
+FAILOVERS = [fault.name for fault in FAULTS if fault.promotes]
 SNAPSHOTS_PER_DUMP = 100
 # Each reader takes a number of snapshots between two faults. It grows with --snapshots, so that outages do not prolong the run.
 MIN_SNAPSHOTS_PER_FAULT = 3
@@ -31,8 +32,7 @@ MAX_FAULTS = 50
 
 
 class Snapshots(Bank):
-    defaults = {"databases": ["postgres", "mysql"], "rate": 20,
-                "faults": [fault for fault in FAULTS for _ in range(SNAPSHOT_FAULTS.get(fault.name, 0))]}
+    defaults = {"databases": ["postgres", "mysql"], "rate": 20, "faults": one_round(REPEATS, without=FAILOVERS)}
     has_standbys = False
 
     def __init__(self, sandbox, options):
@@ -154,8 +154,7 @@ class Snapshots(Bank):
 
     def statistics(self, history):
         readers, dumps = self._readers, self._dumps
-        return {"faults_by_kind": collections.Counter(sorted(injection.name for injection in history.injections)),
-                "snapshots": readers.total(),
+        return {"snapshots": readers.total(),
                 "snapshots_by_sdk": {reader.sdk.name.lower(): count for reader, count in readers.counts.items()},
                 "failed_snapshots": collections.Counter(sorted(failure.cause for failure in readers.failures)),
                 "dumps": len(dumps.complete),
