@@ -35,19 +35,9 @@ extern Pool pool;
 void keep_draft(const std::string& id, const std::string& text);
 void send_draft(const std::string& id);
 void drop_draft(const std::string& id);
-void remember(const std::string& xid);
 vow::headers post(const std::string& path, const vow::headers& with);
 
-extern vow::postgres::resource checking;
-extern vow::postgres::resource savings;
-struct Account {
-  int balance;
-  int version;
-};
-Account read_account(pqxx::dbtransaction& db, const std::string& owner);
-
 extern asio::io_context loop;
-extern const int price_cents;
 asio::awaitable<vow::headers> async_post(std::string path, vow::headers with);
 void post_to_loop(std::function<void()> task);
 void respond(const std::exception_ptr& failure);
