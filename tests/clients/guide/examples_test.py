@@ -7,6 +7,7 @@ import unittest
 from processes import ROOT
 
 GUIDE = ROOT / "tests/guide"
+QUICK = "VOW_QUICK" in os.environ
 
 
 class Examples:
@@ -16,8 +17,8 @@ class Examples:
         command = [sys.executable, GUIDE / "follow.py", "--language", self.language, *arguments]
         return subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
 
-    def check(self, part):
-        result = self.follow("--only", part)
+    def check(self, part, *pages):
+        result = self.follow("--only", part, *pages)
         if result.returncode != 0:
             self.fail(result.stdout)
 
@@ -43,11 +44,15 @@ class Go(Examples, unittest.TestCase):
     language = "go"
     mistakes = ("a command failed", "NoSuchMethod")
 
+    def test_examples(self):
+        # Linking the programs of all pages takes too long for a quick run.
+        self.check("examples", *([ROOT / "docs/get-started/go.md"] if QUICK else []))
+
 
 class Java(Examples, unittest.TestCase):
     language = "java"
     mistakes = ("not excerpts",)
 
-    @unittest.skipIf("VOW_QUICK" in os.environ, "nightly")
+    @unittest.skipIf(QUICK, "nightly")
     def test_examples(self):
         super().test_examples()
