@@ -280,7 +280,7 @@ TEST_F(Serve, ConfigValidateStartsNothing) {
 TEST(Completion, ListsSubcommandsAndFlags) {
   const std::string script = run_vow({"completion", "bash"}).out;
   EXPECT_THAT(script,
-              AllOf(HasSubstr("'tx') words='list show watch retry rollback resolve"),
+              AllOf(HasSubstr("'tx') words='list show watch retry rollback force-branch"),
                     HasSubstr("'outbox') words='list drop"), HasSubstr("'relay') words='"),
                     HasSubstr("'cluster add') words='"), HasSubstr("complete -o default -F _vow vow")));
   EXPECT_THAT(run_vow({"completion", "zsh"}).out, StartsWith("#compdef vow\n"));
