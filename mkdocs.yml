@@ -69,6 +69,7 @@ nav:
       - develop/README.md
       - develop/transactions.md
       - develop/calling-services.md
+      - develop/seata-services.md
       - develop/failure-handling.md
       - develop/tcc.md
       - develop/row-locks.md
@@ -137,16 +138,18 @@ nav:
           - repository/SECURITY.md
       - Runbooks:
           - operate/runbooks/README.md
-          - operate/runbooks/install.md
-          - operate/runbooks/scale.md
+          - operate/runbooks/stuck-transaction.md
           - operate/runbooks/upgrade.md
-          - operate/runbooks/replace-a-volume.md
           - operate/runbooks/lose-the-majority.md
           - operate/runbooks/restore.md
           - operate/runbooks/dump.md
           - operate/runbooks/database-failover.md
           - operate/runbooks/change-a-schema.md
           - operate/runbooks/seata.md
+          - On Kubernetes:
+              - operate/runbooks/install.md
+              - operate/runbooks/scale.md
+              - operate/runbooks/replace-a-volume.md
       - operate/irreversible-actions.md
   - Reference:
       - reference/README.md

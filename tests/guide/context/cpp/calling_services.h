@@ -1,7 +1,7 @@
 #include <vow/poco.h>
 
 extern vow::tx tx;
-extern Poco::Net::HTTPClientSession coupons, inventory;
-extern const Poco::Net::HTTPRequest redeem, reserve;
+extern Poco::Net::HTTPClientSession coupons;
+extern const Poco::Net::HTTPRequest redeem;
 extern Poco::Net::HTTPServerRequest& request;
 extern Poco::Net::HTTPServerResponse& response;

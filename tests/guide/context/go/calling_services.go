@@ -9,14 +9,14 @@ import (
 )
 
 var (
-	services         *http.Client
-	mux              *http.ServeMux
-	createOrder      http.Handler
-	trusted          func(*http.Request) bool
-	address, secret  string
-	credentials      grpc.DialOption
-	send             func(context.Context, map[string]string) (string, error)
-	requestHeader    func(string) string
-	isTrusted        func() bool
-	reserve, buyLamp func(context.Context) error
+	services        *http.Client
+	mux             *http.ServeMux
+	createOrder     http.Handler
+	trusted         func(*http.Request) bool
+	address, secret string
+	credentials     grpc.DialOption
+	send            func(context.Context, map[string]string) (string, error)
+	requestHeader   func(string) string
+	isTrusted       func() bool
+	reserve         func(context.Context) error
 )

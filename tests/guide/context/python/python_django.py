@@ -11,4 +11,5 @@ DATABASES: dict[str, dict[str, str]]
 MIDDLEWARE: list[str]
 Account: Any
 Invoice: Any
+Item: Any
 Order: Any

@@ -1,0 +1,4 @@
+#include <vow/poco.h>
+
+extern Poco::Net::HTTPClientSession inventory;
+extern const Poco::Net::HTTPRequest reserve;

@@ -1,0 +1,5 @@
+package fragments
+
+import "context"
+
+var buyLamp func(context.Context) error

@@ -1,0 +1,1 @@
+from vow.httpx import Transport
