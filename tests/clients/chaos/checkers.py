@@ -3,6 +3,7 @@ import collections
 import contextlib
 import re
 
+from chaos import retentions
 from chaos.nemesis import STALL_SECONDS
 from chaos.system import describe
 from processes import wait_until
@@ -58,8 +59,9 @@ def alarms(system, history, options):
 
 
 def audit(system, history, options):
+    databases = [f"--db={service.name}={service.database.url}" for service in system.services]
     try:
-        system.cluster.vow("audit", *(f"--db={service.name}={service.database.url}" for service in system.services))
+        system.cluster.vow("audit", *databases, *(retentions.AUDIT_FLAGS if options.short_retentions else ()))
     except OSError as error:
         yield str(error).partition(" failed: ")[2]
 

@@ -10,6 +10,9 @@ NODE_FLAGS = (
     "--raft.snapshot_entries=2000", "--raft.trailing_entries=500",
 )
 
+# A restart can leave a gap in a node's history, and the other nodes fill it only while they retain their own.
+AUDIT_FLAGS = ("--since=100s",)
+
 # For the conformance programs, and for the banks of examples/frameworks.
 ENVIRONMENT = {"BANK_RETENTION_MS": str(SECONDS * 1000), "RETENTION_SECONDS": str(SECONDS)}
 
