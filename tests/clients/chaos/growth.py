@@ -41,25 +41,28 @@ def find_growth(samples, seconds, saga_times=()):
 
     for quantity, series in samples.items():
         allowance = ALLOWED_ROWS if is_table(quantity) else ALLOWED_BYTES[quantity]
-        if quantity in NODE_BYTES:
-            allowance += key_bytes
-        for owner, points in series.items():
-            if problem := judge(quantity, points, seconds, allowance):
-                yield f"{quantity} of {owner} {problem}"
+        yield from judge(quantity, series, seconds, allowance + (key_bytes if quantity in NODE_BYTES else 0))
 
 
-def judge(quantity, points, seconds, allowance):
-    early = [value for time, value in points if time <= seconds / 2]
-    late = [value for time, value in points if time >= seconds * 3 / 4]
-    if min(len(early), len(late)) < MIN_SAMPLED_SHARE * seconds / 4 / INTERVAL_SECONDS:
-        return "has too few samples to judge"
+def judge(quantity, series, seconds, allowance):
+    peaks, levels = {}, {}
+    for owner, points in series.items():
+        early = [size for time, size in points if time <= seconds / 2]
+        late = [size for time, size in points if time >= seconds * 3 / 4]
+        if min(len(early), len(late)) < MIN_SAMPLED_SHARE * seconds / 4 / INTERVAL_SECONDS:
+            yield f"{quantity} of {owner} has too few samples to judge"
+            continue
 
-    # The 90th percentile is the peak, because the backlog of one outage could otherwise hide any growth.
-    peak = statistics.quantiles(early, n=10, method="inclusive")[-1]
-    level = statistics.median(late)
-    if level > (1 + TOLERANCE) * peak + allowance:
-        return f"has grown from {amount(quantity, peak)} in the first half to {amount(quantity, level)} in the last quarter"
-    return None
+        # The 90th percentile is the peak, because the backlog of one outage could otherwise hide any growth.
+        peaks[owner] = statistics.quantiles(early, n=10, method="inclusive")[-1]
+        levels[owner] = statistics.median(late)
+
+    for owner, level in levels.items():
+        # The nodes share one peak, because restarts may have kept some of them from reaching theirs.
+        peak = max(peaks.values()) if quantity in NODE_BYTES else peaks[owner]
+        if level > (1 + TOLERANCE) * peak + allowance:
+            yield (f"{quantity} of {owner} has grown from {amount(quantity, peak)} in the first half "
+                   f"to {amount(quantity, level)} in the last quarter")
 
 
 def is_table(quantity):

@@ -37,6 +37,12 @@ class Level(unittest.TestCase):
 
         self.assertEqual(check(size_at, "node_memory"), [])
 
+    def test_node_that_reaches_the_level_of_another_late(self):
+        times = range(INTERVAL_SECONDS, SECONDS + 1, INTERVAL_SECONDS)
+        heaps = {"spared": [(time, 12 * MIB) for time in times],
+                 "restarted": [(time, (4 if time <= SECONDS / 2 else 12) * MIB) for time in times]}
+        self.assertEqual(list(find_growth({"heap": heaps, "vow_xa": {}}, SECONDS)), [])
+
     def test_backlog_of_a_late_outage(self):
         self.assertEqual(check(lambda time: 5000 if time > SECONDS - 75 else 10, "vow_outbox"), [])
 

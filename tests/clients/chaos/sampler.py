@@ -6,6 +6,9 @@ import subprocess
 import threading
 
 from chaos.system import describe
+from conformance.program import Program
+from conformance.sdks import GO
+from mixed.java import JAVA
 
 INTERVAL_SECONDS = 10
 # A fault makes a sample fail. Its series then lacks that point.
@@ -55,7 +58,7 @@ def node_sizes(node):
 
 
 def service_sizes(service):
-    if service.sdk.name == "Java":  # It has neither code nor tables of Vow.
+    if service.sdk is JAVA:  # It has neither code nor tables of Vow.
         return
 
     database = service.database
@@ -64,7 +67,10 @@ def service_sizes(service):
     if tables:
         counts = database.query(";".join(f"SELECT count(*) FROM {table}" for table in tables))
         yield from zip(tables, map(int, counts))
-    yield "service_memory", service.process.resident_bytes()
+
+    # Go's conformance program runs under the race detector, whose own memory keeps growing.
+    if not (service.sdk is GO and isinstance(service, Program)):
+        yield "service_memory", service.process.resident_bytes()
 
 
 def relay_sizes(relay):

@@ -1,7 +1,8 @@
 """Variants of two shared checkers for a workload with Seata's XA branches.
 
 If a fault loses the confirmation of such a branch, or kills its process before the prepare, the database does not know the
-branch, and Vow retries it for 12 hours. The checkers `prepared` and `transfers` show that it has nevertheless finished.
+branch. Vow retries it for `seata.xa_retry_window`, and then records it as unconfirmed. The checkers `prepared` and `transfers`
+show that it has nevertheless finished.
 """
 from chaos import checkers
 
@@ -29,4 +30,4 @@ def awaits_only_unknown_branches(transaction):
 
 def findings(system, history, options):
     return (message for message in checkers.findings(system, history, options)
-            if not message.startswith("xa_branch_unknown:"))
+            if not message.startswith(("xa_branch_unknown:", "branch_unconfirmed:")))
