@@ -23,6 +23,8 @@ REPOSITORY = "repository/"
 DOXYGEN_OUTPUT = "build/doxygen"
 DOXYGEN_MAIN_PAGE = "reference/cpp-sdk.md"
 ERRORS_PAGE = "reference/errors.md"
+# Pages for contributors, which the search ranks below those for users.
+INTERNAL_PAGES = ("internals/", "protocol.md", "ARCHITECTURE.md", REPOSITORY + "tests/")
 THEME_FILES = {"assets/site.css": "tools/docs/site.css", "assets/icon.svg": "coordinator/api/console/icon.svg"}
 INDENT = "    "
 
@@ -212,6 +214,9 @@ def on_files(files, config):
 def on_page_markdown(markdown, page, config, files):
     github_tree.files = files
     github_tree.page = page.file.src_uri
+    if page.file.src_uri.startswith(INTERNAL_PAGES):
+        page.meta["search"] = {"boost": 0.2}
+
     if page.file.src_uri == DOXYGEN_MAIN_PAGE:
         markdown = markdown.replace("\n", "\n\n[Browse the API reference](cpp/index.html){ .md-button }\n", 1)
     elif page.file.src_uri == ERRORS_PAGE:
