@@ -116,6 +116,7 @@ nav:
       - Deploy:
           - operate/deployment.md
           - operate/containers.md
+          - operate/runbooks/install.md
           - operate/kubernetes.md
           - operate/memory.md
           - operate/membership.md
@@ -147,7 +148,6 @@ nav:
           - operate/runbooks/change-a-schema.md
           - operate/runbooks/seata.md
           - On Kubernetes:
-              - operate/runbooks/install.md
               - operate/runbooks/scale.md
               - operate/runbooks/replace-a-volume.md
       - operate/irreversible-actions.md
