@@ -251,7 +251,9 @@ void add_transactions(CLI::App& app, Context& context) {
       "Record the outcome of a branch that is lost, or that you have finished in its database",
       "vow tx force-branch 0p3k2e00001g8002nq4v6s1f00g000001000000a 2 --committed --reason 'applied'",
       force_branch));
-  force_command->add_option("branch", flags->branch, "Branch name or ID, as shown by `vow tx show`")
+  force_command
+      ->add_option("branch", flags->branch,
+                   "Branch name or ID, as shown by `vow tx show`; put -- before the xid if it starts with -")
       ->required()
       ->option_text("BRANCH");
   force_command->add_flag("--committed", flags->committed, "The branch's changes are in the database");

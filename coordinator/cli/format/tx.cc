@@ -93,6 +93,17 @@ std::string format_forced_branches(const wire::TransactionInfo& transaction, std
   return text;
 }
 
+// Returns the command that records the outcome of a branch.
+std::string force_command(const std::string& xid, const std::string& branch, bool committed) {
+  const char* const outcome = committed ? "--committed" : "--rolled-back";
+
+  // The name of a `tcc` or `hooks` branch starts with a hyphen, and would be parsed as a flag.
+  if (branch.starts_with('-')) {
+    return fmt::format("vow tx force-branch {} --reason ... -- {} {}", outcome, xid, branch);
+  }
+  return fmt::format("vow tx force-branch {} {} {} --reason ...", xid, branch, outcome);
+}
+
 // Returns recovery instructions if a branch of a decided transaction is failing.
 std::string transaction_remedy(const wire::TransactionInfo& transaction, const std::string& xid) {
   const std::string state = transaction.state;
@@ -111,11 +122,11 @@ std::string transaction_remedy(const wire::TransactionInfo& transaction, const s
             ? "\nIf a row was changed outside the transaction, repair it first (vow explain branch_blocked)."
             : "";
     return fmt::format(
-        "{3}\nThe branch is retried automatically. To retry immediately: vow tx retry {0} --reason ...\n"
-        "If it can never succeed, {4} manually in its database. Once it is no longer prepared there, run:\n"
-        "  vow tx force-branch {0} {1} {2} --reason ...\n",
-        xid, branch.branch, committed ? "--committed" : "--rolled-back", changed_row,
-        committed ? "commit it" : "roll it back");
+        "{1}\nThe branch is retried automatically. To retry immediately: vow tx retry {0} --reason ...\n"
+        "If it can never succeed, {2} manually in its database. Once it is no longer prepared there, run:\n"
+        "  {3}\n",
+        xid, changed_row, committed ? "commit it" : "roll it back",
+        force_command(xid, branch.branch, committed));
   }
   return {};
 }

@@ -165,6 +165,12 @@ TEST_F(Subcommands, ForceBranchSendsBranchOutcome) {
   EXPECT_TRUE(Json::parse(node_.changes().at(1).body).boolean("committed"));
 }
 
+TEST_F(Subcommands, ForceBranchAcceptsNameThatStartsWithHyphen) {
+  node_.set_response("POST", path + "/branches/-b1/force", "{}");
+  EXPECT_EQ(run_cli({"tx", "force-branch", "--committed", "--reason", "x", "--", xid, "-b1"}).exit, Exit::ok);
+  EXPECT_THAT(node_.changes(), SizeIs(1));
+}
+
 TEST_F(Subcommands, ForceBranchRequiresExactlyOneOutcome) {
   for (const std::vector<std::string>& outcome :
        {std::vector<std::string>{}, {"--committed", "--rolled-back"}}) {

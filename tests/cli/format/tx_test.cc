@@ -107,6 +107,13 @@ TEST(Describe, ExplainsTheReason) {
               HasSubstr("of_a_later_version"));
 }
 
+TEST(Describe, SeparatesBranchThatStartsWithHyphenFromFlags) {
+  std::string tcc_branch = failing_branch;
+  tcc_branch.replace(tcc_branch.find("b1"), 2, "-b1");
+  EXPECT_THAT(render({.state = "committing", .branches = tcc_branch}),
+              HasSubstr("vow tx force-branch --committed --reason ... -- xid0 -b1\n"));
+}
+
 TEST(Describe, SuggestsResolvingWithDecidedOutcome) {
   EXPECT_THAT(render({.state = "rolling_back", .branches = failing_branch}), HasSubstr("b1 --rolled-back"));
   EXPECT_THAT(render({.state = "open", .branches = failing_branch}), Not(HasSubstr("vow tx force-branch")));
