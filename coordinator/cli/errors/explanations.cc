@@ -328,7 +328,7 @@ constexpr Explanation all_explanations[] = {
      "Convert the tables with ALTER TABLE ... ENGINE=InnoDB, or make sure that nothing writes them during a dump."},
     {"VOW-5001", "no coordinator", "The transaction could not begin, because no leader was found in time.",
      "The cluster is down, has no quorum or is unreachable, or the endpoints are wrong.",
-     "Check `vow cluster status`, and that client_options::endpoints or VOW_ENDPOINTS lists the members. Run the transaction again only if its initiator received this error with the outcome `rolled_back`. If it is reported from phase two, recovery or a saga step, do not: Vow retries automatically."},
+     "Check `vow cluster status`, and that VOW_ENDPOINTS or the client's option for the endpoints lists the members. Run the transaction again only if its initiator received this error with the outcome `rolled_back`. If it is reported from phase two, recovery or a saga step, do not: Vow retries automatically."},
     {"VOW-5002", "stopped", "The transaction did not begin, because its stop token was triggered.",
      "The application is shutting down or cancelled the operation.",
      "No action is needed. The transaction had no effect."},

@@ -20,6 +20,9 @@ constexpr BackoffOptions discovery_backoff{.first_ms = 50, .cap_ms = 1'000};
 // The backoff while a caller waits for a connection, in the rounds that cover an election.
 constexpr auto urgent_discovery_backoff = 100ms;
 constexpr std::uint32_t max_urgent_rounds = 30;
+// While there is no session, the client logs warnings. The first delay outlasts an ordinary election.
+constexpr auto first_warning_delay = 2s;
+constexpr auto warning_interval = 10s;
 constexpr std::string_view superseded_message =
     "this node belongs to the cluster from before a restore, and must be stopped permanently";
 constexpr auto poll_wait = 20'000ms;
@@ -283,6 +286,7 @@ void CoordinatorSession::publish(const std::shared_ptr<Connection>& connection) 
 
 // Returns null on shutdown.
 std::shared_ptr<Connection> CoordinatorSession::find_leader() {
+  Instant warn_at = clock_.now() + first_warning_delay;
   for (std::uint32_t round = 1;; ++round) {
     std::vector<std::string> candidates;
     {
@@ -317,6 +321,12 @@ std::shared_ptr<Connection> CoordinatorSession::find_leader() {
       }
     }
 
+    if (clock_.now() >= warn_at) {
+      warn_at = clock_.now() + warning_interval;
+      const std::lock_guard lock(mutex_);
+      const bool is_logged = !denial_.empty() || !wrong_cluster_.empty();
+      if (!is_logged) runtime_.log(log_level::warning, "cannot reach the cluster's leader: " + last_error_);
+    }
     back_off(round);
   }
 }

@@ -56,6 +56,20 @@ class OutageTest : public ClusterFixture {
   FakeResource orders_{client_, "orders-db", order_store_};
 };
 
+TEST(Outage, ClientWarnsWhileNoCoordinatorResponds) {
+  std::atomic<bool> has_warned = false;
+  client_options options;
+  options.endpoints = {"127.0.0.1:1"};
+  options.log = [&](log_level level, std::string_view line) {
+    if (level == log_level::warning && line.starts_with("cannot reach the cluster's leader: 127.0.0.1:1")) {
+      has_warned = true;
+    }
+  };
+
+  const client waiting(options);
+  EXPECT_TRUE(eventually([&] { return has_warned.load(); }));
+}
+
 TEST_F(OutageTest, ThreadsShareFewConnections) {
   move();
   std::atomic<int> peak{0};
