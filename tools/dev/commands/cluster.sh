@@ -108,6 +108,7 @@ wait_until_ready() {
     sleep 0.2
   done
   [ ! -t 2 ] || printf '\r\e[K' >&2
+  for_each_node must_run # a majority suffices for the status
 }
 
 start() { # NODES, or empty
