@@ -152,7 +152,7 @@ struct run_options {
   /// Applies to serve() only. Lets a request succeed although it has neither used a resource nor called a
   /// service. Otherwise it fails with VOW-5066, because its work has probably bypassed the transaction.
   bool allow_unused = false;
-  /// Begins a registered transaction, which services with a Seata client can join (docs/develop/calling-services.md). Its begin
+  /// Begins a registered transaction, which services with a Seata client can join (docs/develop/seata-services.md). Its begin
   /// and each of its votes cost a replicated record. It runs on the home cluster, has no labels, and supports
   /// neither tx::start_saga(), tx::lock() nor `share`.
   bool registered = false;
