@@ -6,6 +6,7 @@ import functools
 import itertools
 import os
 import re
+import signal
 import threading
 import uuid
 
@@ -738,3 +739,17 @@ def test_pool_that_shares_a_connection_is_rejected():
 def test_unsupported_driver_is_rejected():
     with pytest.raises(vow.Misuse, match=r"sqlite\+pysqlite.*use psycopg"):
         enlist(vow.Client(), "file", create_engine("sqlite://"))
+
+
+@drivers("mysql+aiomysql")
+def test_deadline_ends_the_handshake_with_a_frozen_server(shop):
+    shop.database.check()
+    shop.server.process.signal(signal.SIGSTOP)
+    try:
+        with pytest.raises(vow.Error, match="did not respond in time, or the pool"):
+            shop.run(lambda: shop.add(1, 10), timeout=2, max_attempts=1)
+    finally:
+        shop.server.process.signal(signal.SIGCONT)
+
+    shop.run(lambda: shop.add(1, 10))
+    assert shop.balances()[0] == 110

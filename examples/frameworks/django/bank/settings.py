@@ -33,6 +33,7 @@ DATABASES = {
         "USER": _database.username,
         "PASSWORD": _database.password or "",
         "NAME": _database.path.lstrip("/"),
+        "OPTIONS": {"connect_timeout": 5},  # Otherwise a request could wait forever for a frozen server.
         "CONN_MAX_AGE": 600,
         "ATOMIC_REQUESTS": True,
     }

@@ -470,7 +470,7 @@ class _Source:
             if not self.link_type.IS_ASYNC:
                 return self.link_type(self._adapter.connect(), self._options)
 
-            link = self.link_type(_own_loop.run(_awaited(self._adapter.connect)), self._options)
+            link = self.link_type(_own_loop.run(_connected(self._adapter.connect, REQUEST_TIMEOUT)), self._options)
             link.run = _own_loop.run
             return link
 
@@ -478,8 +478,11 @@ class _Source:
         loop = self._select_loop() if self.link_type.IS_ASYNC else None
         run: Runner | None = functools.partial(run_on, loop, self._adapter.suspend) if loop else None
 
+        attempt = CURRENT.get()
+        timeout = max(attempt.time_left, REQUEST_TIMEOUT) if attempt else None
+
         with without_transaction(), self._connecting():
-            loan: Loan = run(_awaited(self._adapter.borrow)) if run else self._adapter.borrow()  # type: ignore[assignment]
+            loan: Loan = run(_connected(self._adapter.borrow, timeout)) if run else self._adapter.borrow()  # type: ignore[assignment]
             give_back = functools.partial(self._give_back, loan, loop)
 
             options = dataclasses.replace(self._options, isolation=loan.isolation) if loan.isolation else self._options
@@ -523,6 +526,14 @@ class _Source:
             if isinstance(cause, kinds):
                 raise self.link_type.connect_error(cause) from error
             raise
+
+
+async def _connected(connect: Callable[[], Any], timeout: float | None) -> Any:
+    """Limits the wait for a connection, because a driver may wait forever for the handshake of a frozen server."""
+    try:
+        return await asyncio.wait_for(connect(), timeout)
+    except asyncio.TimeoutError as error:
+        raise TimeoutError("the server did not respond in time, or the pool had no free connection") from error
 
 
 async def _awaited(function: Callable[[], Any]) -> Any:
