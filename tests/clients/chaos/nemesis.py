@@ -57,7 +57,7 @@ def is_complete(history, options):
             and history.outcomes()["committed"] >= options.commits)
 
 
-def inject_faults(system, history, options, after_recovery=lambda: True):
+def inject_faults(system, history, options, after_recovery=lambda: True, is_allowed=lambda fault: True):
     """Returns when the run is complete, or a service has stalled. `after_recovery` returns false to prolong the run."""
     working = wait_for_commits(history, system.services)
     broken = [describe(service) for service in system.services if service not in working]
@@ -66,6 +66,9 @@ def inject_faults(system, history, options, after_recovery=lambda: True):
     chooser = random.Random(f"{options.seed} faults")
     for fault, description, target in schedule(system, options):
         time.sleep(chooser.uniform(0.3, 1.5))
+        if not is_allowed(fault):
+            continue
+
         history.report(f"{fault.name} of {description}")
 
         start = history.now()

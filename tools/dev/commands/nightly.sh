@@ -43,7 +43,7 @@ nightly_heavy() { ./dev test --heavy; }
 nightly_console() { ./dev console-test; }
 nightly_clients() { ./dev test --clients; }
 nightly_chaos() { run_chaos bank 25 bank --short-retentions; }
-nightly_frameworks() { run_chaos frameworks 15 frameworks --short-retentions --commits 10000 --kills 100; }
+nightly_frameworks() { run_chaos frameworks 15 frameworks --short-retentions --commits 10000 --kills 100 --max-pause 25; }
 nightly_languages() {
   run_chaos languages 15 languages --short-retentions --commits 5000 --injections 100 --rate 20 --max-pause 25
 }

@@ -4,7 +4,7 @@ import functools
 import itertools
 import json
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from chaos.checkers import CHECKERS
 from chaos.faults import one_round
@@ -40,6 +40,7 @@ class Transfer:
     credits: list
     status: int = None  # stays None without a response
     body: str = ""
+    operation: Operation = field(default=None, repr=False)
 
     def __str__(self):
         names = ", ".join(credit.service.name for credit in self.credits)
@@ -127,7 +128,8 @@ class Frameworks:
         kind = "create_then_get" if transfer.opened_accounts() else "deposits"
         modes = ["initiator", *("shared" if credit.opens else "xa" for credit in credits)]
         run = functools.partial(self._run, transfer, chooser.choice(initiator.ports))
-        return Operation(kind, [initiator, *(credit.service for credit in credits)], modes, run)
+        transfer.operation = Operation(kind, [initiator, *(credit.service for credit in credits)], modes, run)
+        return transfer.operation
 
     def _run(self, transfer, port):
         self._transfers.append(transfer)
@@ -177,7 +179,7 @@ class Frameworks:
     def errors(self, system, history, options):
         """Checks that every other failure has a code, and that neither it nor its cause blames the application."""
         for transfer in self._transfers:
-            if transfer.status in (None, 201, 402, 422):
+            if transfer.status in (None, 201, 402, 422) or may_have_lost_expected_error(transfer, history):
                 continue
             if not transfer.code or UNEXPECTED_CODES.intersection(re.findall(r"VOW-\d+", transfer.body)):
                 yield f"unexpected failure of {transfer}"
@@ -188,3 +190,16 @@ class Frameworks:
                 "accounts_read_back": sum(len(transfer.opened_accounts()) for transfer in committed),
                 "proxy_retries": self._proxy.retried_requests(),
                 "errors_by_code": collections.Counter(sorted(filter(None, (each.code for each in self._transfers))))}
+
+
+def may_have_lost_expected_error(transfer, history):
+    """Returns whether a database fault explains the application's own error page.
+
+    If a bank loses its shared branch just after its handler has chosen a 404, the caller cannot continue, and gets an
+    error that is not retryable.
+    """
+    servers = {credit.service.database.server.name for credit in transfer.credits if credit.opens}
+    start, end = transfer.operation.start, transfer.operation.end
+    return transfer.status == 500 and not transfer.code and any(
+        injection.target in servers and injection.start <= end and start <= injection.end + injection.pause
+        for injection in history.injections)

@@ -29,6 +29,8 @@ SNAPSHOTS_PER_DUMP = 100
 # Each reader takes a number of snapshots between two faults. It grows with --snapshots, so that outages do not prolong the run.
 MIN_SNAPSHOTS_PER_FAULT = 3
 MAX_FAULTS = 50
+# With short retentions, periods with and without kills of the leader alternate.
+LEADER_KILL_SECONDS, CALM_SECONDS = 80, 130
 
 
 class Snapshots(Bank):
@@ -72,7 +74,8 @@ class Snapshots(Bank):
         with ThreadPoolExecutor(len(tasks)) as pool:
             loops = [pool.submit(self._repeat, task) for task in tasks]
             try:
-                inject_faults(system, history, options, functools.partial(self._await_reads, history, options))
+                inject_faults(system, history, options, functools.partial(self._await_reads, history, options),
+                              functools.partial(is_allowed, history, options))
             finally:
                 self._is_over.set()
                 self._seconds = history.now()
@@ -162,6 +165,12 @@ class Snapshots(Bank):
                 "plain_reads": readers.plain_reads,
                 "plain_read_errors": readers.plain_errors,
                 **self._pauses.statistics(self._seconds)}
+
+
+def is_allowed(history, options, fault):
+    """Lets a leader last long enough to give up the unknown Seata branches, which hold back the expiry of rows."""
+    is_calm = options.short_retentions and history.now() % (LEADER_KILL_SECONDS + CALM_SECONDS) >= LEADER_KILL_SECONDS
+    return not (is_calm and fault.name == "leader_kill")
 
 
 def share_branches(work):
