@@ -6,7 +6,7 @@ NODE_FLAGS = (
     "--transactions.grace_period=10s",
     "--seata.xa_retry_window=60s",
     # A file of the history is deleted whole. It is closed at a sixteenth of `max_bytes`.
-    "--history.retention=2m", "--history.max_bytes=2MiB", "--history.recent_bytes=4MiB",
+    "--history.retention=2m", "--history.max_bytes=8MiB", "--history.recent_bytes=4MiB",
     "--raft.snapshot_entries=2000", "--raft.trailing_entries=500",
 )
 
