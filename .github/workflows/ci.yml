@@ -50,6 +50,15 @@ jobs:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04
     timeout-minutes: 360
+    # The checks of ./dev nightly are grouped, because together they exceed the time limit of a job.
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - {group: tests, checks: release heavy console clients openapi tracing package}
+          - {group: chaos, checks: chaos frameworks languages messages snapshots disaster amplify patroni}
+          - {group: builds, checks: asan tsan headers plain tidy newest arm64}
+          - {group: bench, checks: bench}
     container:
       image: debian:12
       options: --init --shm-size 4g --security-opt seccomp=unconfined
@@ -62,13 +71,13 @@ jobs:
           path: |
             /ccache
             /root/.m2
-          key: ccache-nightly-${{ github.sha }}
-          restore-keys: ccache-nightly-
+          key: ccache-nightly-${{ matrix.group }}-${{ github.sha }}
+          restore-keys: ccache-nightly-${{ matrix.group }}-
       - uses: mamba-org/setup-micromamba@v2 # for Go, and for the newest compiler and libraries
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - run: ./dev nightly
+      - run: ./dev nightly ${{ matrix.checks }}
       - uses: actions/upload-artifact@v4
         if: ${{ !cancelled() }}
         with:

@@ -64,6 +64,7 @@ nightly_newest() { (check_newest); } # a subshell contains its exports and its e
 nightly_arm64() { (check_arm64); }
 nightly_bench() { ./dev bench --json build/benchmarks.json; }
 
+# Add a new check to a group in .github/workflows/ci.yml too.
 select_checks "release heavy console clients chaos frameworks languages messages snapshots disaster amplify patroni openapi tracing package asan tsan headers plain tidy newest arm64 bench" "$@"
 
 # Install first, so that sudo does not prompt hours later.
