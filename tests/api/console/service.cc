@@ -93,7 +93,7 @@ class Shop {
     orders_.enlist(*open_).exec(update_sql + row);
     stock_.enlist(*open_).exec(update_sql + row);
     call_ = open_->call();
-    return open_->xid() + " " + call_->headers().begin()->second;
+    return open_->xid() + " " + call_->headers().at(std::string(context_header));
   }
   void commit(const std::string& bank_branches) {
     call_->complete({{std::string(branches_header), bank_branches}});
