@@ -7,6 +7,7 @@ import itertools
 import re
 import socket
 import threading
+import time
 from dataclasses import dataclass
 
 
@@ -81,6 +82,7 @@ class Network:
         self.trap = None
         self.filter = None  # maps (channel, connection, data, is_request) to the data that is passed on
         self.request_rewrites = {}
+        self.accept_seconds = 0  # for each connection to the coordinator, which waits for the earlier ones
         self.received = bytearray()  # all data from the coordinator
         self._addresses = {}
         self._listeners = []
@@ -125,7 +127,10 @@ class Network:
     def _accept(self, listener, channel, ports):
         with listener, contextlib.suppress(OSError):
             for port in itertools.cycle(ports):
-                threading.Thread(target=self._serve, args=(listener.accept()[0], channel, port), daemon=True).start()
+                client, _ = listener.accept()
+                if channel == "coordinator":
+                    time.sleep(self.accept_seconds)
+                threading.Thread(target=self._serve, args=(client, channel, port), daemon=True).start()
 
     def _serve(self, client, channel, port):
         self._connections[client] = channel

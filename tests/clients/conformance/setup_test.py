@@ -1,11 +1,13 @@
 """TLS and tokens, and the errors of a wrong setup, which are the same in every SDK."""
 import functools
 import json
+import time
+from concurrent.futures import ThreadPoolExecutor
 
 from conformance.fixture import VECTORS, ConformanceTest, for_each_sdk, servers
 from conformance.program import Database
 from conformance.sdks import DATABASES
-from processes import free_port, suite_scope
+from processes import free_port, suite_scope, wait_until
 from servers import VOW, Cluster, Postgres, Sandbox, output_of, request
 
 
@@ -53,6 +55,35 @@ class Setup(ConformanceTest):
                 bank.check()
 
         self.in_parallel(scenario)
+
+    def test_session_survives_burst_while_handshakes_are_slow(self):
+        cluster, environment = secure_cluster()
+        program = self.new_bank(cluster=cluster).add(self.sdk, "sqlite", environment)
+
+        def sessions():
+            return [item["session"] for item in cluster.get("/v1/sessions")["sessions"]
+                    if item["polling"] and program.name in json.dumps(item["resources"])]
+
+        def delay(channel, connection, data, is_request):
+            if channel == "coordinator" and is_request:
+                time.sleep(0.05)  # so that the requests overlap
+            return data
+
+        def start_saga(number):
+            saga = {"name": "burst", "steps": [{"name": "one", "value": 1}]}
+            return program.post("/start", saga=saga, input=None, key=f"{program.name}-{number}")
+
+        self.assertIn("id", start_saga(0))
+        before = wait_until("the program has a session", sessions)
+
+        # One connection for each request would take three call timeouts.
+        program.network.accept_seconds = 0.15
+        program.network.filter = delay
+        with ThreadPoolExecutor(40) as pool:
+            responses = list(pool.map(start_saga, range(1, 41)))
+
+        self.assertEqual([response for response in responses if "id" not in response], [])
+        self.assertEqual(wait_until("the program has a session", sessions), before)
 
     def test_wrong_token(self):
         cluster, environment = secure_cluster()

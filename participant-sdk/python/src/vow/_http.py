@@ -7,6 +7,7 @@ import json
 import re
 import socket
 import ssl
+import threading
 import time
 from collections import deque
 from typing import Any, NamedTuple
@@ -22,6 +23,7 @@ _RECEIVE_BYTES = 65536
 _MAX_HEAD_BYTES = 65536
 _MAX_IDLE_CONNECTIONS = 64
 _MAX_IDLE_SECONDS = 20
+_MAX_CONNECTING = 2
 REJECTIONS = {"invalid", "not_found", "conflict", "wrong_cluster"}  # a retry cannot succeed
 _ERROR_CODES = {"not_leader", "not_ready", "overloaded", "no_session", *REJECTIONS}
 
@@ -74,6 +76,9 @@ class Channel:
         self._poll: socket.socket | None = None
         self._closed = False
 
+        self._connecting = 0
+        self._changed = threading.Condition()  # a connection is idle, or `_connecting` has decreased
+
     def request(
         self, method: str, path: str, body: object, timeout: float, *, header: str = "", is_poll: bool = False
     ) -> Reply:
@@ -110,7 +115,7 @@ class Channel:
             return Reply("lost", {"message": f"{self.endpoint}: {error}"})
         finally:
             if is_reusable:
-                self._idle.append((connection, time.monotonic()))
+                self._release(connection)
             else:
                 connection.close()
 
@@ -127,15 +132,51 @@ class Channel:
 
     def _connection(self, timeout: float) -> socket.socket:
         """Returns an idle connection, or opens one."""
+        connection = self._take_idle() or self._wait_or_connect(timeout)
+        if connection.gettimeout() != timeout:
+            connection.settimeout(timeout)
+        return connection
+
+    def _take_idle(self) -> socket.socket | None:
         with contextlib.suppress(IndexError):
             while True:
                 connection, last_used = self._idle.pop()
                 if time.monotonic() - last_used < _MAX_IDLE_SECONDS:
-                    if connection.gettimeout() != timeout:
-                        connection.settimeout(timeout)
                     return connection
                 connection.close()
+        return None
 
+    def _release(self, connection: socket.socket) -> None:
+        self._idle.append((connection, time.monotonic()))
+
+        # Threads wait only while others connect.
+        if self._connecting:
+            with self._changed:
+                self._changed.notify()
+
+    def _wait_or_connect(self, timeout: float) -> socket.socket:
+        """Opens a connection, unless one becomes idle while other threads are connecting.
+
+        After a leader change, all threads of all processes need a connection at once. Without a limit, their TLS
+        handshakes would time out in the node's queue, which replaces the sessions and starts the same burst again.
+        """
+        deadline = time.monotonic() + timeout
+        with self._changed:
+            while self._connecting >= _MAX_CONNECTING:
+                if connection := self._take_idle():
+                    return connection
+                if not self._changed.wait(deadline - time.monotonic()):
+                    raise TimeoutError("timed out waiting for a connection")
+            self._connecting += 1
+
+        try:
+            return self._take_idle() or self._connect(max(deadline - time.monotonic(), 0.001))
+        finally:
+            with self._changed:
+                self._connecting -= 1
+                self._changed.notify_all()
+
+    def _connect(self, timeout: float) -> socket.socket:
         host, _, port = self.endpoint.rpartition(":")
         host = host.strip("[]")
         connection = socket.create_connection((host, int(port)), timeout)
