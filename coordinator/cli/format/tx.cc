@@ -86,7 +86,7 @@ std::string format_branches(const wire::TransactionInfo& transaction, bool color
 std::string format_forced_branches(const wire::TransactionInfo& transaction, std::int64_t now_ms) {
   std::string text;
   for (const wire::ForcedBranchInfo& forced : transaction.forced) {
-    text += fmt::format("\nBranch {} was resolved by {} as {} {}: {}\n", sanitize(forced.branch),
+    text += fmt::format("\nBranch {} was forced by {} as {} {}: {}\n", sanitize(forced.branch),
                         sanitize(forced.operator_name), forced.committed ? "committed" : "rolled back",
                         ago(forced.at_ms, now_ms), sanitize(forced.reason));
   }

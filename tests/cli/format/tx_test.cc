@@ -133,7 +133,7 @@ TEST(Describe, ShowsForcedBranches) {
           {.state = "committed",
            .forced =
                R"({"branch":"b1","committed":false,"at_ms":12000,"operator_name":"ann@ops","reason":"disk lost"})"}),
-      HasSubstr("Branch b1 was resolved by ann@ops as rolled back 10s ago: disk lost\n"));
+      HasSubstr("Branch b1 was forced by ann@ops as rolled back 10s ago: disk lost\n"));
 }
 
 TEST(Describe, ToleratesClockSkew) {
