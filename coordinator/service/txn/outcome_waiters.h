@@ -8,6 +8,7 @@
 
 #include "common/base/slot_map.h"
 #include "coordinator/service/types/requests.h"
+#include "coordinator/state/txn/open_transactions.h"
 
 namespace vow::services {
 
