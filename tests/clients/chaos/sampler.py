@@ -11,7 +11,8 @@ from conformance.sdks import GO
 from mixed.java import JAVA
 
 INTERVAL_SECONDS = 10
-# A fault makes a sample fail. Its series then lacks that point.
+# A fault makes a sample fail. It is retried soon, because a database may be available for only a few seconds between faults.
+RETRY_SECONDS = 1
 OUTAGES = (OSError, sqlite3.Error, subprocess.TimeoutExpired)
 LIST_TABLES = {"postgres": "SELECT tablename FROM pg_tables",
                "sqlite": "SELECT name FROM sqlite_master WHERE type = 'table'"}
@@ -33,19 +34,29 @@ class Sampler:
         self._thread.join()
 
     def _run(self):
-        while not self._is_over.wait(INTERVAL_SECONDS):
-            now = round(self._history.now())
-            for node in self._system.cluster.nodes:
-                self._record(now, node.name, node_sizes(node))
-            for service in self._system.services:
-                self._record(now, describe(service), service_sizes(service))
-            for number, relay in enumerate(self._system.pipeline.relays if self._system.pipeline else ()):
-                self._record(now, f"relay-{number}", relay_sizes(relay))
+        sampled_at = {}
+        while not self._is_over.wait(RETRY_SECONDS):
+            for owner, sizes in self._sources():
+                now = round(self._history.now())
+                if now < sampled_at.get(owner, 0) + INTERVAL_SECONDS:
+                    continue
+
+                with contextlib.suppress(*OUTAGES):
+                    self._record(now, owner, dict(sizes))
+                    sampled_at[owner] = now
+
+    def _sources(self):
+        """Yields each owner with a generator of its sizes, which measures nothing until it is read."""
+        for node in self._system.cluster.nodes:
+            yield node.name, node_sizes(node)
+        for service in self._system.services:
+            yield describe(service), service_sizes(service)
+        for number, relay in enumerate(self._system.pipeline.relays if self._system.pipeline else ()):
+            yield f"relay-{number}", relay_sizes(relay)
 
     def _record(self, now, owner, sizes):
-        with contextlib.suppress(*OUTAGES):
-            for quantity, value in sizes:
-                self._history.samples.setdefault(quantity, {}).setdefault(owner, []).append((now, value))
+        for quantity, value in sizes.items():
+            self._history.samples.setdefault(quantity, {}).setdefault(owner, []).append((now, value))
 
 
 def node_sizes(node):
