@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/types/labels.h"
+#include "coordinator/service/types/page.h"
 #include "coordinator/state/machine/codec.h"
 #include "coordinator/state/saga/saga_table.h"
 

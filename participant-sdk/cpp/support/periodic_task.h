@@ -27,11 +27,11 @@ class PeriodicTask {
   static void run(const std::stop_token& stop, std::chrono::milliseconds interval,
                   const std::function<void()>& task) {
     std::mutex mutex;
-    std::condition_variable_any stopped;
+    std::condition_variable_any timer;
     while (!stop.stop_requested()) {
       task();
       std::unique_lock lock(mutex);
-      stopped.wait_for(lock, stop, interval, [] { return false; });
+      timer.wait_for(lock, stop, interval, [] { return false; });
     }
   }
 
