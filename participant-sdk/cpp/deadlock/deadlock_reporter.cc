@@ -157,8 +157,8 @@ DeadlockReporter::Waits DeadlockReporter::collect_waits(const Trackers& trackers
   });
   for (const auto& [resource, sessions] : queries) results_[resource].next_query_at = Instant::max();
   lock.unlock();
-  for (auto& [resource, sessions] : queries) {
-    tasks_.post([this, resource = resource, sessions = std::move(sessions)] {
+  for (auto& query : queries) {
+    tasks_.post([this, resource = query.first, sessions = std::move(query.second)] {
       QueryResult result = query_blocked(resource, sessions);
       const std::lock_guard results_lock(mutex_);
       results_[resource] = std::move(result);

@@ -155,7 +155,7 @@ void Participant::repeat_enlistments() {
   for (auto& [attempt, branch_state] : branches_) {
     if (branch_state.stage != Stage::enlisted) continue;
     branch_state.stage = Stage::enlisting;
-    after(0, [this, attempt = attempt] { enlist_with_retry(attempt); });
+    after(0, [this, attempt] { enlist_with_retry(attempt); });
   }
 }
 
