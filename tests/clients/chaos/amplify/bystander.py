@@ -8,6 +8,7 @@ from chaos.amplify.participants import serve_commands
 from servers import client_context
 
 BYSTANDER = "bystander"  # the name of the principal, and the prefix of its resources
+COMMIT_TIMEOUT_SECONDS = 30
 RESOURCES = (f"{BYSTANDER}-orders", f"{BYSTANDER}-payments")
 
 
@@ -24,7 +25,7 @@ class Bystander:
 
     def commit(self):
         """Commits a transaction with two branches, without any retry. Raises an error if it cannot."""
-        return self._run(self._commit()).result(timeout=30)
+        return self._run(self._commit()).result(timeout=COMMIT_TIMEOUT_SECONDS)
 
     def stop(self):
         self._participant.cancel()
@@ -36,8 +37,10 @@ class Bystander:
         leader = await asyncio.to_thread(self._cluster.leader)
         previous = self._connection
         self._connection = await ThriftConnection.open(self._interface, leader.ports, self._tls)
+
+        # If the same node leads again, commits may be in progress on the previous connection.
         if previous:
-            previous.close()
+            self._loop.call_later(COMMIT_TIMEOUT_SECONDS, previous.close)
 
     async def _commit(self):
         connection = self._connection

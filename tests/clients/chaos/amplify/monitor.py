@@ -83,13 +83,13 @@ class Monitor:
         self.sample()
 
     def forgive_fault(self):
-        """Begins a period that includes the recovery from a fault, but not the fault's election."""
+        """Removes the fault's elections from the period. The memory and the loop of the recovery still count."""
         earlier = list(self._samples)
         last = self.sample()
         with self._lock:
             has_restarted = any(each.iterations[math.inf] > last.iterations[math.inf] for each in earlier)
             iterations = dict.fromkeys(last.iterations, 0) if has_restarted else earlier[0].iterations
-            self._samples = [dataclasses.replace(last, iterations=iterations), last]
+            self._samples[0] = dataclasses.replace(earlier[0], term=last.term, iterations=iterations)
 
     def usage(self):
         samples = list(self._samples)

@@ -131,6 +131,9 @@ class Amplify:
 
     def _inject(self, fault, description, target, history, chooser):
         """Makes a new leader take over, and a restarted node recover, with the batch's work unfinished."""
+        for monitor in self._monitors:
+            monitor.begin_period()
+
         start = history.now()
         fault.inject(self.system, target, chooser)
         wait_until("the bystander commits again", self._is_committing)
