@@ -114,6 +114,7 @@ class Network:
     def heal(self):
         self.trap, self.request_rewrites, self._is_partitioned = None, {}, False
         self.filter = None
+        self.accept_seconds = 0
 
     def close(self):
         shut_down(*self._listeners, *self._connections.copy())

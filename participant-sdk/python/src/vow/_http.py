@@ -157,7 +157,7 @@ class Channel:
     def _wait_or_connect(self, timeout: float) -> socket.socket:
         """Opens a connection, unless one becomes idle while other threads are connecting.
 
-        After a leader change, all threads of all processes need a connection at once. Without a limit, their TLS
+        After a leader change, all threads of all processes would connect concurrently. Without a limit, their TLS
         handshakes would time out in the node's queue, which replaces the sessions and starts the same burst again.
         """
         deadline = time.monotonic() + timeout
