@@ -23,6 +23,7 @@ ROW_HASHES = {"pattern": r"^([\x00-\x7f]{16})*$"}
 FIELD_RULES = {
     ("RegisterBranchRequest", "rows"): ROW_HASHES,
     ("QueryRowsRequest", "rows"): ROW_HASHES,
+    ("AcquireHoldRequest", "resources"): {"minItems": 1},
     ("SetMembersRequest", "voters"): {"minItems": 1, "uniqueItems": True},
     ("SetMembersRequest", "standbys"): {"uniqueItems": True},
 }
