@@ -8,7 +8,7 @@ source tools/dev/unpack.sh
 check_newest() {
   local prefix=$PWD/build/newest/environment
   need_conda_environment "$prefix" gxx cmake ninja pkg-config 'fmt>=12' 'libthrift>=0.22' thrift-compiler 'libpqxx>=8' \
-    'glog>=0.7' poco libboost-headers libevent openssl zlib xxhash libsqlite libcurl prometheus-cpp cli11 tomlplusplus \
+    'glog>=0.7' poco libboost-devel libevent openssl zlib xxhash libsqlite libcurl prometheus-cpp cli11 tomlplusplus \
     mariadb-connector-c librdkafka postgresql
 
   # A library that the environment lacks must not be taken from the host.

@@ -1,6 +1,7 @@
 #include "coordinator/cli/format/cluster.h"
 
 #include <algorithm>
+#include <cstdint>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
