@@ -162,7 +162,7 @@ TEST_F(AsioTest, MovesHandlerBodyAndResultToTheHandlersStrand) {
   start();
   const auto strand = net::make_strand(loop_);
   std::string events;
-  const auto record_destruction = [&](int* value) {
+  const auto record_destruction = [&](const int* value) {
     events += strand.running_in_this_thread() ? "destroyed " : "destroyed elsewhere ";
     delete value;
   };
