@@ -52,6 +52,13 @@ std::vector<InjectedBug> simulator_bugs() {
   return selected;
 }
 
+std::uint64_t first_seed_for(const InjectedBug& bug) {
+  // This bug may need more than max_seeds. If the schedules change, find another seed with `./dev sim --inject`.
+  if (std::string_view(bug.name) == "rows_expire_before_decision") return 30'513'592'864'552;
+
+  return bug.detector == InjectedBug::Detector::lost_backups ? first_seed_without_backups : 1'000'000;
+}
+
 // Returns the offset of the seed that last detected a rarely triggered bug. The search starts there and wraps
 // around, so a stale offset only costs time; the test then prints a better one.
 std::uint64_t seed_offset(std::string_view bug) {
@@ -89,8 +96,7 @@ TEST_P(InjectedBugTest, IsDetected) {
   bugs::active = GetParam().name;
   std::uint64_t tried = 0;
   bool caught = false;
-  const bool needs_lost_backups = GetParam().detector == InjectedBug::Detector::lost_backups;
-  const std::uint64_t first = needs_lost_backups ? first_seed_without_backups : 1'000'000;
+  const std::uint64_t first = first_seed_for(GetParam());
   std::vector<Job> jobs = jobs_for(GetParam(), first);
   const std::uint64_t start = first + seed_offset(GetParam().name);
   std::rotate(jobs.begin(), std::ranges::lower_bound(jobs, start, {}, &Job::seed), jobs.end());

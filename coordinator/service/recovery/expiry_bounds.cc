@@ -16,14 +16,17 @@ void ExpiryBounds::Bounds::hold_back(const std::string& resource, const txn::Xid
   if (xid.deadline_ms() < of(resource)) earlier[resource] = xid.deadline_ms();
 }
 
-void ExpiryBounds::advance(const txn::Decisions& decisions, const registered::Table& transactions,
-                           std::uint64_t clock_ms) {
-  if (slot_ == 0) {
+void ExpiryBounds::advance(const txn::OpenTransactions& open, const txn::Decisions& decisions,
+                           const registered::Table& transactions, std::uint64_t clock_ms) {
+  if (page_ == 0 && slot_ == 0) {
     if (clock_ms < next_pass_ms_) return;
     next_pass_ms_ = clock_ms + pass_interval_ms;
     // The replicated time is ahead of the clock while a time reset is in flight.
     partial_.time_ms = std::min(decisions.time_ms(), clock_ms);
   }
+
+  // Visit the decisions in flight first, so that one that is applied during the pass is seen at least once.
+  if (slot_ == 0 && !visit(open)) return;
 
   const std::size_t slots = std::max(decisions.slots(), transactions.slots());
   const std::size_t end = std::min(slots, slot_ + slots_per_call);
@@ -34,7 +37,19 @@ void ExpiryBounds::advance(const txn::Decisions& decisions, const registered::Ta
   if (slot_ < slots) return;
 
   complete_ = std::exchange(partial_, {});
+  page_ = 0;
   slot_ = 0;
+}
+
+bool ExpiryBounds::visit(const txn::OpenTransactions& open) {
+  if (open.count(txn::State::deciding) == 0 || VOW_INJECTED_BUG(rows_expire_before_decision)) return true;
+
+  open.for_each_in_page(page_, [this](const txn::Xid& xid, const txn::Transaction& transaction) {
+    if (transaction.state != txn::State::deciding) return;
+    for (const txn::OpenBranch& branch : transaction.branches) partial_.hold_back(branch.resource, xid);
+  });
+  ++page_;
+  return page_ >= open.page_count();
 }
 
 void ExpiryBounds::visit(const txn::Decisions& decisions) {

@@ -2,9 +2,11 @@
 // earlier deadline. Participants keep the rows from that time on, because a repeated commit and an operator
 // need them as evidence. Pure.
 //
-// A background pass over the replicated state keeps this work off the commit path. A pass starts from the
-// replicated time. Decisions and registrations precede their deadline, so those that are applied during or
-// after the pass have a later deadline, even if this leader has been deposed.
+// A background pass keeps this work off the commit path. A pass starts from the replicated time. Decisions
+// and registrations precede their deadline, so those that are made during or after the pass have a later
+// deadline, even if this leader has been deposed. An earlier decision may not be in the replicated state yet,
+// because later records overtake one that waits for a hold or for capacity in the log. The pass therefore
+// also visits the leader's open transactions.
 #pragma once
 
 #include <cstddef>
@@ -14,6 +16,7 @@
 
 #include "coordinator/state/registered/table.h"
 #include "coordinator/state/txn/decisions.h"
+#include "coordinator/state/txn/open_transactions.h"
 
 namespace vow::services {
 
@@ -23,8 +26,8 @@ class ExpiryBounds {
   static constexpr std::uint64_t pass_interval_ms = 1'000;
 
   // Continues the current pass, or starts one if it is due.
-  void advance(const txn::Decisions& decisions, const registered::Table& transactions,
-               std::uint64_t clock_ms);
+  void advance(const txn::OpenTransactions& open, const txn::Decisions& decisions,
+               const registered::Table& transactions, std::uint64_t clock_ms);
   // Returns the result of the last complete pass, or 0 before the first.
   [[nodiscard]] std::uint64_t finished_before(const std::string& resource) const {
     return complete_.of(resource);
@@ -39,12 +42,16 @@ class ExpiryBounds {
     void hold_back(const std::string& resource, const txn::Xid& xid);
   };
 
+  // Visits the next page. Returns true if no decision in flight is left to visit.
+  bool visit(const txn::OpenTransactions& open);
   void visit(const txn::Decisions& decisions);
   void visit(const registered::Table& transactions);
 
   Bounds complete_;
   Bounds partial_;
-  std::size_t slot_ = 0;  // the next one to visit in both tables; 0 between passes
+  // The positions to visit next. Both are 0 between passes.
+  std::size_t page_ = 0;  // of the open transactions
+  std::size_t slot_ = 0;  // of both replicated tables
   std::uint64_t next_pass_ms_ = 0;
 };
 

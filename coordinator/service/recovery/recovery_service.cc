@@ -52,7 +52,8 @@ wire::ReconcileResponse RecoveryService::reconcile(const ReconcileRequest& reque
 }
 
 void RecoveryService::tick() {
-  expiry_bounds_.advance(leader_.machine.decisions(), leader_.machine.registered(), leader_.clock_ms());
+  expiry_bounds_.advance(transactions_.open(), leader_.machine.decisions(), leader_.machine.registered(),
+                         leader_.clock_ms());
 
   const std::uint64_t now_ms = leader_.monotonic_ms();
   if (now_ms < next_sweep_ms_) return;

@@ -29,6 +29,7 @@ class TxnRouter final : public TxnApi {
   void completions(const wire::CompletionRequest& request, Callback<wire::CompletionResponse> done) override;
   void force_branch(const wire::ForceBranchRequest& request, Callback<void> done) override;
 
+  [[nodiscard]] const txn::OpenTransactions& open() const { return native_.open(); }
   // Returns the outcome for an observer. Unlike a participant's query, this never causes a rollback.
   [[nodiscard]] txn::Response peek_outcome(const txn::Xid& xid);
   // Return the resource of a branch or of a command, or null. See AccessApi.

@@ -107,6 +107,32 @@ TEST_F(HoldTest, PausesTheDecisionThatTheLastVoteOfASharedBranchCauses) {
   EXPECT_EQ(outcome(xid), Verdict::committed);
 }
 
+TEST_F(HoldTest, QueuedDecisionKeepsItsRowsBeyondItsDeadline) {
+  const auto finished_before = [&](const char* resource) {
+    ReconcileRequest request;
+    request.scan.resource = resource;
+    return static_cast<std::uint64_t>(coordinator().sessions().reconcile(request)->finished_before);
+  };
+
+  // Fill the first page of the table, so that the pass takes several ticks.
+  for (int i = 0; i < 300; ++i) (void)begin_with_votes();
+  const txn::Xid paused = begin_with_votes();
+  node.advance(29'900);
+  const auto hold = acquire({"a"}, {.limit_ms = 1'500});
+  commit(paused);
+
+  // Another commit overtakes the queued one, and advances the replicated time beyond its deadline.
+  node.advance(200);
+  commit_on("other");
+  node.advance(1'100);
+  ASSERT_GT(finished_before("other"), paused.deadline_ms());
+  EXPECT_EQ(finished_before("a"), paused.deadline_ms());
+  EXPECT_EQ(finished_before("b"), paused.deadline_ms());
+
+  EXPECT_TRUE(release(hold)->intact);
+  EXPECT_EQ(outcome(paused), Verdict::committed);
+}
+
 TEST_F(HoldTest, StuckBranchFailsTheRequestWithoutAPauseAndDelaysNoOtherHold) {
   const txn::Xid stuck = begin_with_votes();
   commit(stuck);

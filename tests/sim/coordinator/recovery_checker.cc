@@ -50,6 +50,20 @@ void check_expiry_bound(NodeId node, const txn::Decisions& decisions, const std:
   }
 }
 
+void check_expiry_bound(NodeId node, const txn::OpenTransactions& open, const std::string& resource,
+                        std::uint64_t finished_before) {
+  const auto check = [&](const txn::Xid& xid, const txn::Transaction& transaction) {
+    if (transaction.state != txn::State::deciding || xid.deadline_ms() >= finished_before) return;
+
+    for (const txn::OpenBranch& branch : transaction.branches) {
+      if (!branch.has_work() || branch.resource != resource) continue;
+      throw Violation("the rows of a decision in flight are kept",
+                      fmt::format("node {} let {} expire in {}", node.value(), to_string(xid), resource));
+    }
+  };
+  for (std::size_t page = 0; page < open.page_count(); ++page) open.for_each_in_page(page, check);
+}
+
 }  // namespace
 
 wire::ReconcileResponse reconcile_and_check(OutcomeChecker& checker, NodeId node,
@@ -65,8 +79,10 @@ wire::ReconcileResponse reconcile_and_check(OutcomeChecker& checker, NodeId node
   }
   const std::size_t before = reported_as_stuck(leader, scan.resource);
   wire::ReconcileResponse response = *leader.sessions().reconcile(request);
-  check_expiry_bound(node, leader.machine().decisions(), scan.resource,
-                     static_cast<std::uint64_t>(response.finished_before));
+
+  const auto finished_before = static_cast<std::uint64_t>(response.finished_before);
+  check_expiry_bound(node, leader.machine().decisions(), scan.resource, finished_before);
+  check_expiry_bound(node, leader.leader_state()->transactions().open(), scan.resource, finished_before);
 
   std::size_t failing = 0;
   for (std::size_t i = 0; i < keys.size(); ++i) {
