@@ -79,7 +79,7 @@ class statement {
     check(::mysql_stmt_execute(get()));
 
     sql::query_result output;
-    if (::mysql_stmt_field_count(get()) == 0) {
+    if (!has_result_set()) {
       output.affected_rows = ::mysql_stmt_affected_rows(get());
       output.last_insert_id = ::mysql_stmt_insert_id(get());
     } else {
@@ -103,6 +103,7 @@ class statement {
   };
 
   [[nodiscard]] MYSQL_STMT* get() const { return handle_.get(); }
+  [[nodiscard]] bool has_result_set() const { return ::mysql_stmt_field_count(get()) != 0; }
   void check(int status) const {
     if (status != 0) throw_error(get(), describe(sql_));
   }
@@ -160,11 +161,13 @@ class statement {
   void skip_further_results() const {
     constexpr int no_more_results = -1;
     for (;;) {
-      check(::mysql_stmt_free_result(get()));
+      // Recent versions of MariaDB's driver report an error if there is no result set to free.
+      if (has_result_set()) check(::mysql_stmt_free_result(get()));
+
       const int status = ::mysql_stmt_next_result(get());
       if (status == no_more_results) return;
       check(status);
-      if (::mysql_stmt_field_count(get()) != 0) check(::mysql_stmt_store_result(get()));
+      if (has_result_set()) check(::mysql_stmt_store_result(get()));
     }
   }
 
