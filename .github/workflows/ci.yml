@@ -84,3 +84,18 @@ jobs:
           name: benchmarks
           path: build/benchmarks.json
           if-no-files-found: ignore
+
+  # The container image uses this release's libraries, which behave differently in places.
+  debian13:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      image: debian:13
+      options: --init --shm-size 4g
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: ./dev demo
+      - run: ./dev test
