@@ -164,9 +164,11 @@ TEST_F(Dumps, RestoreTheDatabasesAsOfTheHold) {
   ASSERT_TRUE(shell(fmt::format("psql -XAt {} -c 'select sum(amount) from purchase' >rows", orders)));
   EXPECT_EQ(contents("rows"), "10\n");
 
-  const char* const mysql_shell = vow::testing::MysqlServer::is_mariadb() ? "mariadb" : "mysql";
-  const std::string money = fmt::format("{} --no-defaults -N --socket={} --user=root {}", mysql_shell,
-                                        mysql_.socket(), mysql_.new_database());
+  // Since 11.4, MariaDB's shell requires TLS by default, which the test's server does not offer.
+  const char* const mysql_shell =
+      vow::testing::MysqlServer::is_mariadb() ? "mariadb --no-defaults --skip-ssl" : "mysql --no-defaults";
+  const std::string money =
+      fmt::format("{} -N --socket={} --user=root {}", mysql_shell, mysql_.socket(), mysql_.new_database());
   ASSERT_TRUE(shell(money + " <dump/money-db.sql"));
   ASSERT_TRUE(shell(money + " -e 'SELECT sum(balance) FROM account; CALL count_accounts(); SHOW TRIGGERS; "
                             "SHOW EVENTS' >rows"));
