@@ -42,7 +42,7 @@ class MixedTest : public ClusterFixture {
     query_stock("INSERT INTO shelf (quantity) VALUES (" + std::to_string(initial_quantity) + ")");
   }
 
-  std::string query_money(const std::string& sql) {
+  std::string query_money(const std::string& sql, int column = 0) {
     const std::unique_ptr<MYSQL, void (*)(MYSQL*)> server(money_.connect(places_.money_database),
                                                           mysql_close);
     EXPECT_EQ(mysql_query(server.get(), sql.c_str()), 0) << mysql_error(server.get());
@@ -50,7 +50,7 @@ class MixedTest : public ClusterFixture {
                                                                 mysql_free_result);
     if (!rows) return {};
     MYSQL_ROW row = mysql_fetch_row(rows.get());
-    return row == nullptr || row[0] == nullptr ? "" : row[0];
+    return row == nullptr || row[column] == nullptr ? "" : row[column];
   }
   std::string query_stock(const std::string& sql) {
     sqlite3* file = nullptr;
@@ -71,13 +71,29 @@ class MixedTest : public ClusterFixture {
     return pqxx::nontransaction(orders).exec(sql)[0][0].c_str();
   }
 
-  // Returns true if no database has a prepared branch.
-  bool is_quiescent() {
+  // Succeeds if no database has a prepared branch, and otherwise names one.
+  ::testing::AssertionResult is_quiescent() {
+    const std::string in_orders =
+        query_orders("select min(gid || ' in ' || database) from pg_prepared_xacts");
+    if (!in_orders.empty()) return ::testing::AssertionFailure() << "PostgreSQL has " << in_orders;
+
+    const std::string in_money = query_money("XA RECOVER", /*column=*/3);
+    if (!in_money.empty()) return ::testing::AssertionFailure() << "MariaDB has " << in_money;
+
     const bool was_used = query_stock("SELECT count(*) FROM sqlite_schema WHERE name = 'vow_branch'") == "1";
-    return query_orders("select count(*) from pg_prepared_xacts") == "0" &&
-           query_money("XA RECOVER").empty() &&
-           (!was_used || query_stock("SELECT count(*) FROM vow_branch WHERE state = 'prepared'") == "0");
+    if (was_used && query_stock("SELECT count(*) FROM vow_branch WHERE state = 'prepared'") != "0")
+      return ::testing::AssertionFailure() << "SQLite has a prepared branch";
+    return ::testing::AssertionSuccess();
   }
+  ::testing::AssertionResult becomes_quiescent() {
+    ::testing::AssertionResult result = ::testing::AssertionFailure();
+    eventually([&] {
+      result = is_quiescent();
+      return static_cast<bool>(result);
+    });
+    return result;
+  }
+
   // Returns the number of purchases, or -1 if the databases disagree.
   int purchases() {
     const int orders = std::stoi(query_orders("select count(*) from purchase"));
@@ -200,7 +216,7 @@ TEST_F(MixedTest, ConcurrentPurchasesAreAtomic) {
     });
   }
   for (std::thread& thread : threads) thread.join();
-  EXPECT_TRUE(eventually([&] { return is_quiescent(); }));
+  EXPECT_TRUE(becomes_quiescent());
   EXPECT_EQ(purchases(), bought);
   EXPECT_GT(bought, 10);
 }
@@ -256,7 +272,7 @@ TEST_F(MixedTest, RecoversBranchesOfKilledProcess) {
     known += buyer.kill();
   }
   const Shop next(places_);
-  EXPECT_TRUE(eventually([&] { return is_quiescent(); }));
+  EXPECT_TRUE(becomes_quiescent());
   const int total = purchases();
   EXPECT_GE(total, known) << "an acknowledged purchase is lost";
   EXPECT_LE(total, known + 8) << "each kill leaves at most one unacknowledged purchase";
@@ -288,6 +304,11 @@ TEST_F(MixedTest, SagasAreAtomicAcrossCrashes) {
     return found;
   };
   EXPECT_TRUE(eventually([&] { return !run("running") && !run("compensating"); }));
+
+  // A killed attempt may have left a branch that no saga waits for. The next test shares the servers, but its
+  // cluster could not resolve that branch.
+  EXPECT_TRUE(becomes_quiescent());
+
   const std::string by_saga = "from (select saga from effect group by saga having ";
   const std::string done = by_saga + "sum(n) = 1 order by saga) t";
   query_money("set global group_concat_max_len = 100000000");
@@ -334,7 +355,7 @@ TEST_F(MixedTest, SurvivesDatabaseCrashes) {
   wait_for_more();
   stopping = true;
   buyer.join();
-  EXPECT_TRUE(eventually([&] { return is_quiescent(); }));
+  EXPECT_TRUE(becomes_quiescent());
   const int total = purchases();
   EXPECT_GE(total, bought);
   EXPECT_LE(total, bought + unknown);
