@@ -286,11 +286,14 @@ class Bank {
                                    .retry = retry,
                                    .outcome_timeout = timeout,
                                    .registered = request.optValue("registered", false)};
+    const auto work = request.getObject("work");
+    const bool is_single_branch = work->size() == 1 && work->has("xa");
+
     std::string xid;
     client_.run("transfer", options, [&](vow::tx& tx) {
-      xid = tx.xid();
+      if (!is_single_branch) xid = tx.xid();  // Asking for the xid rules out a one-phase commit.
       Sessions sticky;
-      perform(tx, *request.getObject("work"), sticky);
+      perform(tx, *work, sticky);
     });
     return to_json({{"outcome", "committed"}, {"xid", xid}});
   }
