@@ -8,6 +8,7 @@ import multiprocessing
 import os
 import re
 import sys
+import textwrap
 import time
 import unittest
 from concurrent.futures import ProcessPoolExecutor
@@ -32,13 +33,17 @@ def suite_of(test):
 
 
 class Result(unittest.TestResult):
-    """Prints one whole line for each test, so that the lines of parallel suites do not mix."""
+    """Prints the result of each test in one write, so that the lines of parallel suites do not mix."""
     passed = 0
+
+    def reports(self):
+        return [f"FAILED {test}\n{trace}" for test, trace in self.errors + self.failures]
 
     def startTest(self, test):
         super().startTest(test)
         self._start = time.monotonic()
         self._status = "FAILED"
+        self._earlier_reports = self.reports()
 
     def addSuccess(self, test):
         self.passed += 1
@@ -49,8 +54,13 @@ class Result(unittest.TestResult):
 
     def stopTest(self, test):
         super().stopTest(test)
-        if self._status != "skipped":
-            print(f"{self._status:6} {time.monotonic() - self._start:5.1f} s  {test.id()}\n", end="", flush=True)
+        if self._status == "skipped":
+            return
+
+        # The summary repeats the reports, but it may be hours away.
+        line = f"{self._status:6} {time.monotonic() - self._start:5.1f} s  {test.id()}\n"
+        reports = [report for report in self.reports() if report not in self._earlier_reports]
+        print(line + textwrap.indent("".join(reports), "    "), end="", flush=True)
 
 
 def run_suite(name, pattern):
@@ -58,7 +68,7 @@ def run_suite(name, pattern):
     result = Result()
     with suite_scope:
         unittest.TestSuite(test for test in selected_tests(pattern) if suite_of(test) == name).run(result)
-    return result.passed, [f"FAILED {test}\n{trace}" for test, trace in result.errors + result.failures]
+    return result.passed, result.reports()
 
 
 def run_suites(names, pattern, jobs):
