@@ -7,6 +7,13 @@ from typing import Any
 
 import vow
 
+# PgBouncer before 1.21 loses prepared statements, and the runner recognizes a statement only by its text.
+ASYNCPG_ARGUMENTS = {
+    "statement_cache_size": 0,
+    "prepared_statement_cache_size": 0,
+    "prepared_statement_name_func": lambda: "",
+}
+
 
 class Engine:
     """A blocking or asynchronous engine, for callers on threads."""
@@ -20,7 +27,8 @@ class Engine:
         parsed = make_url(url)
         parsed = parsed.set(drivername=f"{parsed.drivername}+{driver}")
         is_async = parsed.get_dialect().is_async
-        engine = create_async_engine(parsed) if is_async else create_engine(parsed)
+        arguments = ASYNCPG_ARGUMENTS if driver == "asyncpg" else {}
+        engine = create_async_engine(parsed, connect_args=arguments) if is_async else create_engine(parsed)
 
         self._run: Callable[[Any], Any] = lambda function: (
             client.loop.run(greenlet_spawn(function)) if is_async else function()
