@@ -295,7 +295,7 @@ TEST(Server, SendsSingleResponseOfAnySize) {
     return net::frame_header_bytes + net::load_u32(reinterpret_cast<const std::uint8_t*>(response.data()));
   };
   while (response.size() < net::frame_header_bytes || response.size() < size()) {
-    const auto more = client.receive();
+    const auto more = client.receive(60s);  // encoding takes seconds of CPU time under ThreadSanitizer
     ASSERT_TRUE(more) << "closed after " << response.size() << " bytes";
     ASSERT_FALSE(more->empty()) << "no more after " << response.size() << " bytes";
     response += *more;
