@@ -154,8 +154,8 @@ TEST_P(RelayOnServer, UsesNoOtherServerThanThatOfItsClaim) {
   EXPECT_EQ(rows(), "1");
 }
 
-TEST_P(RelayOnServer, HoldsAMessageThatTheServerCannotReturn) {
-  if (GetParam() != Product::mariadb) GTEST_SKIP() << "only MariaDB and MySQL limit the size of a value";
+TEST_P(RelayOnServer, NeverTruncatesAMessageAtThePacketLimit) {
+  if (GetParam() != Product::mariadb) GTEST_SKIP() << "only MariaDB and MySQL have this limit";
   create_tables();
   query_(insert("a", "a1"));
   query_("update vow_outbox set payload = repeat('x', 300000)");
@@ -165,8 +165,13 @@ TEST_P(RelayOnServer, HoldsAMessageThatTheServerCannotReturn) {
   query_("set global max_allowed_packet = 524288");
 
   start();
-  EXPECT_TRUE(holds("a1", "max_allowed_packet"));
-  EXPECT_TRUE(sink_->messages().empty());
+  if (query_("select version() like '%MariaDB%'") == "1") {
+    EXPECT_TRUE(holds("a1", "max_allowed_packet"));
+    EXPECT_TRUE(sink_->messages().empty());
+  } else {
+    // MySQL does not apply the limit to the result of HEX().
+    EXPECT_TRUE(receives(std::string(300'000, 'x')));
+  }
 }
 
 class RelayOnPostgres : public RelayOnServer {
