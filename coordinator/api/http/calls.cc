@@ -96,9 +96,16 @@ DeferredResponse defer(const RouteContext& context, const std::shared_ptr<Exchan
   };
 
   const auto on_complete = [exchange, end] {
+    // Encode before the next expensive call may start, so that the loop serves other calls in the meantime.
+    try {
+      if (!exchange->response) exchange->response = response_to(*exchange->call);
+    } catch (...) {
+      end();
+      throw;
+    }
+
     end();
-    if (exchange->response) return *std::move(exchange->response);
-    return response_to(*exchange->call);
+    return *std::move(exchange->response);
   };
   const auto on_abort = [exchange, end](AbortReason reason) {
     end();
