@@ -229,9 +229,10 @@ struct Handler::Shared {
   void post_responses(const std::shared_ptr<Shared>& self) {
     for (std::size_t i = 0; i < per_io.size(); ++i) {
       if (completed[i].empty()) continue;
-      const auto batch = std::make_shared<std::vector<CallPtr>>(std::exchange(completed[i], {}));
+      auto batch = std::make_shared<std::vector<CallPtr>>(std::exchange(completed[i], {}));
       completed[i].reserve(batch->size());
-      ios[i]->post([self, i, batch] {
+      // The loop keeps no reference, because freeing many large calls would stall it.
+      ios[i]->post([self, i, batch = std::move(batch)] {
         for (const CallPtr& call : *batch) self->respond(i, call);
         self->post_burst(*self->ios[i]);
       });

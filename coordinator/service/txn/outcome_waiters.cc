@@ -27,15 +27,22 @@ std::vector<OutcomeCallback> OutcomeWaiters::take(const txn::Xid& xid, Predicate
   WaiterList* const found = waiters_.find(xid);
   if (found == nullptr) return {};
 
-  // Move the matching waiters to the end of the list, and take their callbacks.
+  // One transaction can have as many waiters as fit in the call budget, so move each of them only once.
   std::vector<Waiter>& list = found->waiters;
-  const auto first_match =
-      std::stable_partition(list.begin(), list.end(), [&](const Waiter& w) { return !predicate(w); });
   std::vector<OutcomeCallback> taken;
-  for (auto it = first_match; it != list.end(); ++it) taken.push_back(std::move(it->done));
+  taken.reserve(static_cast<std::size_t>(std::ranges::count_if(list, predicate)));
+  auto kept_end = list.begin();
+  for (auto it = list.begin(); it != list.end(); ++it) {
+    if (predicate(*it)) {
+      taken.push_back(std::move(it->done));
+      continue;
+    }
+    if (kept_end != it) *kept_end = std::move(*it);
+    ++kept_end;
+  }
 
   size_ -= taken.size();
-  list.erase(first_match, list.end());
+  list.erase(kept_end, list.end());
   if (list.capacity() > 2 * list.size() + 4) list.shrink_to_fit();
   if (list.empty()) waiters_.erase(xid);
   return taken;
