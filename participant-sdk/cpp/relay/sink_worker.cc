@@ -47,7 +47,7 @@ void reject_as_invalid(BatchRow& item, const std::string& reason) {
 }
 
 Result<message, std::string> to_message(const sql::OutboxRow& row, sql::OutboxContent content) {
-  // MySQL returns null instead of a value that is too large, with only a warning.
+  // MariaDB returns null instead of a value that is too large, with only a warning.
   const bool lacks_headers = row.header_bytes > 0 && content.headers.empty();
   if (content.payload.size() != row.payload_bytes || lacks_headers) {
     return Failure{std::string(
