@@ -87,7 +87,7 @@ Participant::Participant(std::uint16_t port, std::size_t branches, std::vector<s
 
 Participant::~Participant() {
   stopping_ = true;
-  while (!idle_) std::this_thread::sleep_for(std::chrono::milliseconds(1));
+  while (!idle_ || reports_in_flight_ > 0) std::this_thread::sleep_for(std::chrono::milliseconds(1));
 }
 
 void Participant::poll() {
@@ -119,8 +119,10 @@ void Participant::report(const wire::PollResponse& polled) {
     reports[i].completed = true;
   }
   confirmed_.fetch_add(reports.size(), std::memory_order_relaxed);
-  client_.report(request, call_timeout, [](const rpc::CallResult<wire::Empty>& reported) {
+  ++reports_in_flight_;
+  client_.report(request, call_timeout, [this](const rpc::CallResult<wire::Empty>& reported) {
     if (!reported) fatal("a report failed: " + reported.error().message());
+    --reports_in_flight_;
   });
 }
 

@@ -47,6 +47,7 @@ class Participant {
   rpc::Client client_;
   wire::OpenSessionResponse opened_;
   std::atomic<std::uint64_t> confirmed_{0};
+  std::atomic<std::size_t> reports_in_flight_{0};
   std::atomic<bool> stopping_{false};
   std::atomic<bool> idle_{false};
 };
