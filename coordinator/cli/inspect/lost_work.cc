@@ -11,6 +11,7 @@
 
 #include "common/types/xid.h"
 #include "coordinator/cli/client/history_query.h"
+#include "coordinator/cli/client/progress_line.h"
 #include "coordinator/cli/format/time.h"
 #include "coordinator/state/saga/saga_table.h"
 #include "participant-sdk/cpp/databases/sql/branch_table.h"
@@ -188,9 +189,15 @@ void LostWorkFinder::check_cluster(const Context& cluster) {
     }
   });
 
-  for (const char* state : {"committed", "completed", "compensated"}) {
-    read_history(client, state, [&](const Page& page) { check_page(page); });
-  }
+  ProgressLine progress(cluster);
+  std::int64_t checked = 0;
+  const auto check = [&](const Page& page) {
+    check_page(page);
+    checked += std::ssize(page.transactions) + std::ssize(page.sagas);
+    if (checked <= history_page_size) return;  // a short audit prints only its result
+    progress.show(fmt::format("Looking for lost work: {} commits and sagas checked", checked));
+  };
+  for (const char* state : {"committed", "completed", "compensated"}) read_history(client, state, check);
 }
 
 void LostWorkFinder::read_history(const Client& client, const char* state,

@@ -115,6 +115,7 @@ TEST_F(ServerAudit, ADatabaseThatHasLostEverythingNeedsItsResourceName) {
   const CliResult unnamed = run_cli({"audit"});
   EXPECT_EQ(unnamed.exit, Exit::degraded);
   EXPECT_THAT(unnamed.out, AllOf(HasSubstr("pass --db RESOURCE=URL"), Not(HasSubstr("passed"))));
+  EXPECT_THAT(unnamed.err, HasSubstr("2100 commits and sagas checked"));
 
   const CliResult named = run_cli({"audit", "-o", "json", "--db", "unserved=" + postgres_url()});
   EXPECT_EQ(Json::parse(named.out).list("violations").size(), commits);
