@@ -34,7 +34,11 @@ RegisteredService::RegisteredService(const RegisteredOptions& options, LeaderCon
       transactions_(transactions),
       proposals_(leader),
       phase_two_(options, transactions.options().open.max_resources, leader,
-                 [this](const txn::Xid& xid) { notify(xid, /*is_final=*/true); }) {}
+                 [this](const txn::Xid& xid) { notify(xid, /*is_final=*/true); }),
+      waiters_([this](const txn::Xid& xid) {
+        const txn::Response response = outcome(xid);
+        return response.verdict == txn::Verdict::open ? txn::Response{txn::Verdict::unknown} : response;
+      }) {}
 
 // Consecutive numbers keep the bitmap of the commits dense.
 txn::Xid RegisteredService::next_xid(std::uint32_t timeout_s) {
@@ -128,7 +132,10 @@ bool RegisteredService::awaits_commit(const txn::Xid& xid) const {
 
 Result<wire::RegisteredStatus, Error> RegisteredService::to_status(const txn::Xid& xid,
                                                                    const txn::Response& response) {
-  if (response.verdict == txn::Verdict::unknown) return leadership_lost();
+  if (response.verdict == txn::Verdict::unknown) {
+    return reject(Code::unknown,
+                  "the wait ended or leadership was lost before the outcome was known; repeat the request");
+  }
   if (response.verdict == txn::Verdict::not_leader) {
     return reject(Code::not_ready,
                   "the transaction is from a later term than this leader; retry the request");
@@ -327,11 +334,7 @@ void RegisteredService::tick() {
     try_register(std::move(request));
   }
 
-  waiters_.tick(leader_.monotonic_ms(), [this](const txn::Xid& xid) {
-    const txn::Response response = outcome(xid);
-    return response.verdict == txn::Verdict::open ? txn::Response{txn::Verdict::unknown} : response;
-  });
-
+  waiters_.tick(leader_.monotonic_ms());
   phase_two_.tick();
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <string_view>
 #include <utility>
 
 namespace vow::services {
@@ -9,12 +10,34 @@ namespace {
 
 constexpr std::uint64_t no_deadline = std::numeric_limits<std::uint64_t>::max();
 
+std::string_view principal_of(const OutcomeCallback& done) {
+  const RequestContext* const context = done.context();
+  if (context == nullptr || !context->caller) return {};
+  return context->caller->principal;
+}
+
 }  // namespace
 
 void OutcomeWaiters::add(const txn::Xid& xid, Until until, std::optional<std::uint64_t> deadline_ms,
                          OutcomeCallback done) {
-  waiters_[xid].waiters.push_back({until, deadline_ms.value_or(no_deadline), std::move(done)});
-  ++size_;
+  std::vector<Waiter>& list = waiters_[xid].waiters;
+  const std::string_view principal = principal_of(done);
+  const auto is_own = [&](const Waiter& other) { return principal_of(other.done) == principal; };
+
+  Waiter waiter{until, deadline_ms.value_or(no_deadline), std::move(done)};
+  if (std::cmp_less(std::ranges::count_if(list, is_own), max_per_transaction)) {
+    list.push_back(std::move(waiter));
+    ++size_;
+    ++added_since_tick_;
+    return;
+  }
+
+  // A client that repeats a request has given up on the earlier ones.
+  const auto oldest = std::ranges::find_if(list, is_own);
+  const OutcomeCallback replaced = std::move(oldest->done);
+  list.erase(oldest);
+  list.push_back(std::move(waiter));
+  replaced(on_timeout_(xid));
 }
 
 bool OutcomeWaiters::is_satisfied(Until until, const txn::OutcomeEvent& event) {
@@ -27,22 +50,14 @@ std::vector<OutcomeCallback> OutcomeWaiters::take(const txn::Xid& xid, Predicate
   WaiterList* const found = waiters_.find(xid);
   if (found == nullptr) return {};
 
-  // One transaction can have as many waiters as fit in the call budget, so move each of them only once.
+  // Move the matching waiters to the end of the list, and take their callbacks.
   std::vector<Waiter>& list = found->waiters;
+  const auto first_match = std::stable_partition(list.begin(), list.end(), std::not_fn(predicate));
   std::vector<OutcomeCallback> taken;
-  taken.reserve(static_cast<std::size_t>(std::ranges::count_if(list, predicate)));
-  auto kept_end = list.begin();
-  for (auto it = list.begin(); it != list.end(); ++it) {
-    if (predicate(*it)) {
-      taken.push_back(std::move(it->done));
-      continue;
-    }
-    if (kept_end != it) *kept_end = std::move(*it);
-    ++kept_end;
-  }
+  for (auto it = first_match; it != list.end(); ++it) taken.push_back(std::move(it->done));
 
   size_ -= taken.size();
-  list.erase(kept_end, list.end());
+  list.erase(first_match, list.end());
   if (list.capacity() > 2 * list.size() + 4) list.shrink_to_fit();
   if (list.empty()) waiters_.erase(xid);
   return taken;
@@ -56,20 +71,26 @@ void OutcomeWaiters::on_outcome(const txn::OutcomeEvent& event) {
   for (const OutcomeCallback& done : callbacks) done(event.response);
 }
 
-void OutcomeWaiters::tick(std::uint64_t now_ms, const Lookup& lookup) {
+void OutcomeWaiters::tick(std::uint64_t now_ms) {
+  // Waits must be able to end faster than they begin, or abandoned ones would fill the call budget.
+  const std::size_t max_ended = max_waits_ended_per_tick + added_since_tick_;
+  added_since_tick_ = 0;
   if (size_ == 0) return;
 
   const auto is_over = [&](const Waiter& waiter) {
     return waiter.expires_ms <= now_ms || waiter.done.is_cancelled();
   };
   std::vector<txn::Xid> due;
+  std::size_t ended = 0;
   waiters_.for_each([&](const txn::Xid& xid, const WaiterList& list) {
-    if (due.size() < max_waits_ended_per_tick && std::ranges::any_of(list.waiters, is_over))
-      due.push_back(xid);
+    if (ended >= max_ended) return;
+    const auto count = static_cast<std::size_t>(std::ranges::count_if(list.waiters, is_over));
+    if (count > 0) due.push_back(xid);
+    ended += count;
   });
 
   for (const txn::Xid& xid : due) {
-    const txn::Response response = lookup(xid);
+    const txn::Response response = on_timeout_(xid);
     for (const OutcomeCallback& done : take(xid, is_over)) done(response);
   }
 }

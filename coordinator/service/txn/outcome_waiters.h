@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "common/base/slot_map.h"
@@ -20,14 +21,22 @@ class OutcomeWaiters {
     finished,   // all branches have finished, whatever the outcome
   };
 
+  // Returns the response for a wait that ends before the outcome arrives.
+  using Lookup = std::function<txn::Response(const txn::Xid&)>;
+
+  // The waiters of one principal for one transaction, which bounds the work of an outcome. There are several
+  // only if a client repeats its request.
+  static constexpr std::size_t max_per_transaction = 16;
+
+  explicit OutcomeWaiters(Lookup on_timeout) : on_timeout_(std::move(on_timeout)) {}
+
   // Adds a waiter. `deadline_ms` uses the same clock as tick(). Without it, the call waits until leadership
-  // ends.
+  // ends. If the caller's principal exceeds max_per_transaction, its oldest waiter times out now.
   void add(const txn::Xid& xid, Until until, std::optional<std::uint64_t> deadline_ms, OutcomeCallback done);
   // Completes the waiters that this event satisfies.
   void on_outcome(const txn::OutcomeEvent& event);
-  // Completes expired and cancelled waiters with the result of `lookup`.
-  using Lookup = std::function<txn::Response(const txn::Xid&)>;
-  void tick(std::uint64_t now_ms, const Lookup& lookup);
+  // Completes expired and cancelled waiters. If there are very many, some are left to later ticks.
+  void tick(std::uint64_t now_ms);
   // Completes all waiters with the result of `lookup`.
   void shutdown(const Lookup& lookup);
 
@@ -51,8 +60,10 @@ class OutcomeWaiters {
   [[nodiscard]] std::vector<OutcomeCallback> take(const txn::Xid& xid, Predicate predicate);
   [[nodiscard]] static bool is_satisfied(Until until, const txn::OutcomeEvent& event);
 
+  const Lookup on_timeout_;
   SlotMap<txn::Xid, WaiterList> waiters_;
   std::size_t size_ = 0;
+  std::size_t added_since_tick_ = 0;
 };
 
 }  // namespace vow::services

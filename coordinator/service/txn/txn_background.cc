@@ -105,7 +105,7 @@ void TxnService::tick() {
     return leader_.delivery.has_session(leader_.local_session(branch.session)) ||
            leader_.delivery.instance_count(branch.resource) > 0;
   });
-  waiters_.tick(leader_.monotonic_ms(), [this](const txn::Xid& xid) { return peek_outcome(xid); });
+  waiters_.tick(leader_.monotonic_ms());
 
   const bool is_due =
       !finished_.empty() && leader_.monotonic_ms() >= finished_since_ms_ + options_.finish_batch_delay_ms;

@@ -37,7 +37,8 @@ TxnService::TxnService(const TxnServiceOptions& options, LeaderContext& leader)
     : options_(options),
       leader_(leader),
       recent_(leader.local.recent_transactions),
-      table_(options.open, leader.term, leader.machine.decisions()) {
+      table_(options.open, leader.term, leader.machine.decisions()),
+      waiters_([this](const txn::Xid& xid) { return peek_outcome(xid); }) {
   table_.set_quotas(leader.ledger);
   leader.ledger.attach({.machine = &leader.machine,
                         .delivery = &leader.delivery,

@@ -1,7 +1,5 @@
 #include "coordinator/service/txn/outcome_waiters.h"
 
-#include <chrono>
-
 #include <gtest/gtest.h>
 
 namespace vow::services {
@@ -19,6 +17,14 @@ class WaitersTest : public ::testing::Test {
     waiters.add(xid, until, until_ms,
                 [this](const txn::Response& response) { responses.push_back(response); });
   }
+  // Adds ten waiters to each of many transactions.
+  void wait_for_many(std::size_t count, std::uint64_t until_ms) {
+    for (std::size_t i = 0; i < count; ++i) {
+      txn::Xid other = xid;
+      other.begin_ms += i / 10;
+      waiters.add(other, OutcomeWaiters::Until::committed, until_ms, [](const txn::Response&) {});
+    }
+  }
   void settle(Verdict verdict, bool finished, std::uint32_t unfinished = 0) {
     waiters.on_outcome({xid, {verdict, txn::Reason::none, unfinished}, finished, {}});
   }
@@ -28,7 +34,7 @@ class WaitersTest : public ::testing::Test {
     return all;
   }
 
-  OutcomeWaiters waiters;
+  OutcomeWaiters waiters{[](const txn::Xid&) { return pending; }};
   std::vector<txn::Response> responses;
 };
 
@@ -65,32 +71,63 @@ TEST_F(WaitersTest, RollbackWaiterWaitsForBranches) {
 TEST_F(WaitersTest, TimesOut) {
   wait(OutcomeWaiters::Until::committed, 1'000);
   wait(OutcomeWaiters::Until::committed, 2'000);
-  waiters.tick(999, [](const txn::Xid&) { return pending; });
+  waiters.tick(999);
   EXPECT_TRUE(responses.empty());
-  waiters.tick(1'100, [](const txn::Xid&) { return pending; });
+  waiters.tick(1'100);
   EXPECT_EQ(verdicts(), std::vector{Verdict::pending});
   EXPECT_EQ(waiters.size(), 1u);
 }
 
-// The waiters of a transaction are scanned once per tick. One scan per expiring waiter would take minutes.
-TEST_F(WaitersTest, ScalesToManyWaitersOfOneTransaction) {
-  constexpr std::size_t count = 100'000;
-  for (std::size_t i = 0; i < count; ++i) wait(OutcomeWaiters::Until::committed, 1'000);
-  for (std::size_t i = 0; i < count; ++i) wait(OutcomeWaiters::Until::committed, 9'000);
-  const auto start = std::chrono::steady_clock::now();
-  waiters.tick(1'100, [](const txn::Xid&) { return pending; });
-  EXPECT_EQ(responses.size(), count);
-  EXPECT_LT(std::chrono::steady_clock::now() - start, std::chrono::seconds(5));
-  waiters.tick(9'100, [](const txn::Xid&) { return pending; });
+TEST_F(WaitersTest, ExcessWaiterEndsOldestWait) {
+  std::optional<Verdict> oldest;
+  waiters.add(xid, OutcomeWaiters::Until::decided, std::nullopt,
+              [&](const txn::Response& response) { oldest = response.verdict; });
+  for (std::size_t i = 1; i < OutcomeWaiters::max_per_transaction; ++i) wait(OutcomeWaiters::Until::decided);
+  EXPECT_FALSE(oldest);
+
+  wait(OutcomeWaiters::Until::decided);
+  EXPECT_EQ(oldest, Verdict::pending);
+
+  settle(Verdict::committed, true);
+  EXPECT_EQ(verdicts(), std::vector(OutcomeWaiters::max_per_transaction, Verdict::committed));
+  EXPECT_EQ(waiters.size(), 0u);
+}
+
+TEST_F(WaitersTest, PrincipalCannotEndWaitOfAnother) {
+  const RequestContext owner{.caller = std::make_shared<Caller>(Caller{.principal = "cert:orders"})};
+  const RequestContext other{.caller = std::make_shared<Caller>(Caller{.principal = "cert:stock"})};
+  waiters.add(xid, OutcomeWaiters::Until::decided, std::nullopt,
+              with_context(&owner, [this](const txn::Response& response) { responses.push_back(response); }));
+  for (std::size_t i = 0; i < 2 * OutcomeWaiters::max_per_transaction; ++i)
+    waiters.add(xid, OutcomeWaiters::Until::decided, std::nullopt, with_context(&other, [](const auto&) {}));
+  EXPECT_EQ(waiters.size(), 1 + OutcomeWaiters::max_per_transaction);
+
+  settle(Verdict::committed, true);
+  EXPECT_EQ(verdicts(), std::vector{Verdict::committed});
+}
+
+TEST_F(WaitersTest, SpreadsManyTimeoutsOverTicks) {
+  wait_for_many(3 * max_waits_ended_per_tick, 1'000);
+  waiters.tick(0);
+
+  for (const std::size_t ticks_left : {2, 1, 0}) {
+    waiters.tick(1'000);
+    EXPECT_EQ(waiters.size(), ticks_left * max_waits_ended_per_tick);
+  }
+}
+
+TEST_F(WaitersTest, EndsWaitsAsFastAsTheyBegin) {
+  wait_for_many(3 * max_waits_ended_per_tick, 1'000);
+  waiters.tick(1'000);
   EXPECT_EQ(waiters.size(), 0u);
 }
 
 TEST_F(WaitersTest, EachWaiterHasOwnDeadline) {
   for (const std::uint64_t until_ms : {3'000, 1'000, 2'000}) wait(OutcomeWaiters::Until::committed, until_ms);
   for (const std::size_t count : {1, 2, 3}) {
-    waiters.tick(count * 1'000 - 1, [](const txn::Xid&) { return pending; });
+    waiters.tick(count * 1'000 - 1);
     EXPECT_EQ(responses.size(), count - 1);
-    waiters.tick(count * 1'000 + 50, [](const txn::Xid&) { return pending; });
+    waiters.tick(count * 1'000 + 50);
     EXPECT_EQ(responses.size(), count);
   }
 }
@@ -109,7 +146,7 @@ TEST_F(WaitersTest, ShutdownCompletesAllWaiters) {
   wait(OutcomeWaiters::Until::finished, 5'000);
   waiters.shutdown([](const txn::Xid&) { return txn::Response{Verdict::unknown}; });
   EXPECT_EQ(verdicts(), (std::vector{Verdict::unknown, Verdict::unknown}));
-  waiters.tick(10'000, [](const txn::Xid&) { return pending; });
+  waiters.tick(10'000);
   EXPECT_EQ(responses.size(), 2u);
 }
 
