@@ -57,6 +57,8 @@ class Delivery : public DeliveryState {
   // Shortens the session's timeout because the connection of its last poll has closed: a live process polls
   // again promptly. Has no effect if the session has since moved to another connection.
   void on_disconnect(txn::SessionNumber number, std::uint64_t connection_id, std::uint64_t now_ms);
+  // Returns true if the session's last poll is known to have come from another connection.
+  [[nodiscard]] bool uses_other_connection(txn::SessionNumber number, std::uint64_t connection_id) const;
   // Registers a poll, whose result appears in the output exactly once. A second poll of a session completes
   // the first without commands.
   void poll(const PollRequest& poll, PollToken token, std::uint64_t now_ms);

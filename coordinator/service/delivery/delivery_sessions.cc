@@ -157,6 +157,11 @@ void Delivery::on_disconnect(txn::SessionNumber number, std::uint64_t connection
   schedule(*session);
 }
 
+bool Delivery::uses_other_connection(txn::SessionNumber number, std::uint64_t connection_id) const {
+  const Session* const session = sessions_.find(number);
+  return session != nullptr && session->connection_id != 0 && session->connection_id != connection_id;
+}
+
 std::uint64_t Delivery::expires_at_ms(const Session& session) const {
   return session.last_heartbeat_ms +
          (session.is_disconnected ? options_.disconnect_timeout_ms : options_.session_timeout_ms);

@@ -164,7 +164,12 @@ void SessionService::poll(const PollRequest& poll, PollCallback done) {
   PollRequest local_poll = poll;
   local_poll.session = leader_.local_session(poll.session);
 
+  // A poll of a closed connection can still be queued when its client has reconnected. It must not take the
+  // session back, or the session would count as disconnected.
   const bool may_wait = !done.is_cancelled();
+  if (!may_wait && leader_.delivery.uses_other_connection(local_poll.session, poll.connection_id))
+    return done(make_response({}));
+
   polls_.emplace_hint(polls_.end(), last_poll_,
                       Poll{local_poll.session, std::move(done), may_wait, poll.drained});
   leader_.delivery.poll(local_poll, last_poll_, leader_.monotonic_ms());

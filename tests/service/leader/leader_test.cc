@@ -93,6 +93,21 @@ TEST_F(NodeCoordinatorTest, SessionExpiresSoonAfterDisconnect) {
   EXPECT_TRUE(coordinator().status().list_sessions().empty());
 }
 
+TEST_F(NodeCoordinatorTest, LatePollOfClosedConnectionDoesNotTakeSessionBack) {
+  const auto session = open_session({{"a", 1}});
+  coordinator().sessions().poll({.session = session, .connection_id = 77}, [](const auto&) {});
+
+  cancel_calls();
+  bool has_response = false;
+  coordinator().sessions().poll({.session = session, .connection_id = 76},
+                                cancellable([&](const auto&) { has_response = true; }));
+  coordinator().sessions().on_disconnect(session, 76);
+  node.advance(2'000);
+
+  EXPECT_TRUE(has_response);
+  EXPECT_EQ(coordinator().status().list_sessions().size(), 1u);
+}
+
 TEST_F(NodeCoordinatorTest, PendingDecisionIsUnknownAfterStepDown) {
   const txn::Xid xid = begin_with_votes();
   node.set_disk_available(false);
