@@ -1,19 +1,16 @@
 #include "coordinator/node/runner.h"
 
 #include <algorithm>
-#include <ctime>
 
 #include <pthread.h>
 
 namespace vow::node {
 namespace {
 
-// Slices are checked after every request and command. This clock takes a few nanoseconds to read, and has a
-// resolution of a few milliseconds.
+// The coarse clock is cheaper to read, but on most kernels it advances in steps that are longer than a slice.
 std::uint64_t slice_clock_ms() {
-  timespec now{};
-  clock_gettime(CLOCK_MONOTONIC_COARSE, &now);
-  return static_cast<std::uint64_t>(now.tv_sec) * 1'000 + static_cast<std::uint64_t>(now.tv_nsec) / 1'000'000;
+  const auto now = std::chrono::steady_clock::now().time_since_epoch();
+  return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(now).count());
 }
 
 }  // namespace
@@ -42,18 +39,18 @@ bool Runner::post(Task task) {
   if (pending_requests_ >= options_.max_requests) return false;
 
   ++pending_requests_;
-  return post_steps("", [this, task = std::move(task)] {
+  return post_steps({}, [this, task = std::move(task)] {
     --pending_requests_;
     task(*node_);
     return TaskProgress();
   });
 }
 
-bool Runner::post_steps(std::string client, TaskQueue::Step task) {
+bool Runner::post_steps(TaskOrigin origin, TaskQueue::Step task) {
   {
     const std::lock_guard lock(mutex_);
     if (closing_ || stopped_) return false;
-    inputs_.tasks.emplace_back(std::move(client), std::move(task));
+    inputs_.tasks.emplace_back(std::move(origin), std::move(task));
   }
   wake_.notify_one();
   return true;
@@ -127,7 +124,7 @@ bool Runner::run_iteration(Inputs& inputs) {
   inputs.messages.clear();
 
   // Run the clients' tasks for one slice.
-  for (auto& [client, task] : inputs.tasks) tasks_.push(client, std::move(task));
+  for (auto& [origin, task] : inputs.tasks) tasks_.push(origin, std::move(task));
   inputs.tasks.clear();
   tasks_.run(/*is_throttled=*/node_->is_behind());
 

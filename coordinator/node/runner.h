@@ -29,7 +29,7 @@ class Runner {
   struct Options {
     std::chrono::milliseconds tick{100};
     std::size_t max_requests = 65'536;  // for post() and for deliver()
-    std::uint64_t slice_ms = 5;
+    std::uint64_t slice_ms = 2;
   };
   // The loop's calls into the node. Layers built on top of the node replace them.
   struct Hooks {
@@ -59,9 +59,9 @@ class Runner {
 
   // Schedules `task` on the loop. Returns false and drops the task if the queue is full or the loop stopped.
   [[nodiscard]] bool post(Task task);
-  // Schedules a task of `client`, after its earlier ones. The caller must bound the number of these tasks.
+  // Schedules a task of `origin`, after its earlier ones. The caller must bound the number of these tasks.
   // Returns false and drops the task if the loop stopped.
-  [[nodiscard]] bool post_steps(std::string client, TaskQueue::Step task);
+  [[nodiscard]] bool post_steps(TaskOrigin origin, TaskQueue::Step task);
   // Queues peer messages. Returns false and drops them if their queue is full or the loop stopped.
   [[nodiscard]] bool deliver(std::vector<PeerMessage> messages);
   // Queues a disk event. Never fails, because their number is inherently bounded.
@@ -75,7 +75,7 @@ class Runner {
   struct Inputs {
     std::vector<DiskEvent> events;
     std::vector<PeerMessage> messages;
-    std::vector<std::pair<std::string, TaskQueue::Step>> tasks;  // with their clients
+    std::vector<std::pair<TaskOrigin, TaskQueue::Step>> tasks;
 
     [[nodiscard]] bool empty() const { return events.empty() && messages.empty() && tasks.empty(); }
   };

@@ -5,8 +5,12 @@
 
 namespace vow::node {
 
-void TaskQueue::push(const std::string& client, Step task) {
-  clients_[client].tasks.push_back(std::move(task));
+void TaskQueue::push(const TaskOrigin& origin, Step task) {
+  Client& client = clients_[origin.client];
+  const auto [connection, is_new] = client.tasks.try_emplace(origin.connection);
+  if (is_new) client.rotation.push_back(connection);
+
+  connection->second.push_back(std::move(task));
   ++size_;
 }
 
@@ -32,17 +36,31 @@ void TaskQueue::run_turn(Client& client, bool is_throttled) {
   if (!is_throttled) client.debt_bytes = 0;
 
   while (!client.tasks.empty() && client.debt_bytes < throttled_turn_bytes) {
-    const TaskProgress progress = client.tasks.front()();
+    const TaskProgress progress = run_step(client);
     if (is_throttled) client.debt_bytes += progress.request_bytes;
-    if (progress.is_finished) {
-      client.tasks.pop_front();
-      --size_;
-    }
     if (now_ms_() >= end_ms) break;
   }
 
   // The remaining debt of a large request makes the client skip turns.
   client.debt_bytes -= std::min(client.debt_bytes, throttled_turn_bytes);
+}
+
+TaskProgress TaskQueue::run_step(Client& client) {
+  const auto connection = client.rotation.front();
+  std::list<Step>& tasks = connection->second;
+  const TaskProgress progress = tasks.front()();
+  if (progress.is_finished) {
+    tasks.pop_front();
+    --size_;
+  }
+
+  if (tasks.empty()) {
+    client.rotation.pop_front();
+    client.tasks.erase(connection);
+  } else {
+    client.rotation.splice(client.rotation.end(), client.rotation, client.rotation.begin());
+  }
+  return progress;
 }
 
 }  // namespace vow::node

@@ -55,11 +55,11 @@ class Loop {
   // Schedules `task` on the loop, in FIFO order. Returns false, and never runs the task, if the queue is full
   // or the loop has stopped.
   [[nodiscard]] virtual bool post(std::function<void(Coordinator&)> task) = 0;
-  // Schedules a client's task, whose steps run after those of the client's earlier tasks. The caller must
+  // Schedules a client's task, whose steps run after the earlier tasks of the same origin. The caller must
   // bound the number of these tasks, as the CallBudget does for calls. Returns false as post() does.
   // By default, a loop runs all steps together.
   using Step = std::function<node::TaskProgress(Coordinator&)>;
-  [[nodiscard]] virtual bool post_steps(const std::string& /*client*/, Step step) {
+  [[nodiscard]] virtual bool post_steps(const node::TaskOrigin& /*origin*/, Step step) {
     return post([step = std::move(step)](Coordinator& coordinator) {
       while (!step(coordinator).is_finished) continue;
     });

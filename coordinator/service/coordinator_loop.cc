@@ -44,8 +44,8 @@ bool CoordinatorLoop::post(std::function<void(Coordinator&)> task) {
   return runner_.post([this, task = std::move(task)](node::Node&) { task(coordinator_); });
 }
 
-bool CoordinatorLoop::post_steps(const std::string& client, Step step) {
-  return runner_.post_steps(client, [this, step = std::move(step)] { return step(coordinator_); });
+bool CoordinatorLoop::post_steps(const node::TaskOrigin& origin, Step step) {
+  return runner_.post_steps(origin, [this, step = std::move(step)] { return step(coordinator_); });
 }
 
 }  // namespace vow::services

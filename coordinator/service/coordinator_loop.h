@@ -25,7 +25,7 @@ class CoordinatorLoop final : public Loop {
   void stop() { runner_.stop(); }
 
   [[nodiscard]] bool post(std::function<void(Coordinator&)> task) override;
-  [[nodiscard]] bool post_steps(const std::string& client, Step step) override;
+  [[nodiscard]] bool post_steps(const node::TaskOrigin& origin, Step step) override;
   void on_iteration_end(std::function<void()> hook) override { hooks_.push_back(std::move(hook)); }
   // Forwards a disk event to the node.
   void report(node::DiskEvent event) { runner_.report(std::move(event)); }

@@ -148,6 +148,29 @@ void abandon_waits(const Target& target) {
   }
 }
 
+// Abandons as many waits, but stays within the limit of each transaction.
+void abandon_waits_of_many_transactions(const Target& target) {
+  Caller owner(target);
+  XidGenerator xids(owner.opened);
+  std::vector<std::vector<wire::CommitRequest>> batches(13);
+  for (std::vector<wire::CommitRequest>& commits : batches) {
+    std::vector<wire::Vote> votes(1'000);
+    for (wire::Vote& vote : votes) {
+      wire::CommitRequest& commit = commits.emplace_back();
+      prepare_unserved(xids.next(60), vote, commit);
+      commit.wait_finished_ms = 3'600'000;
+    }
+    (void)owner.client.votes(votes, call_timeout);
+  }
+
+  while (!target.stopping) {
+    Caller caller(target);
+    for (std::size_t i = 0; i < 200; ++i)
+      caller.client.commits(batches[i % batches.size()], call_timeout, [](const auto&) {});
+    (void)caller.client.ping({}, 1s);
+  }
+}
+
 // Pipelines requests for a large response.
 void list_many_locks(const Target& target) {
   Caller caller(target);
@@ -298,6 +321,7 @@ constexpr Attack without_tls[] = {
     {"1,000 incomplete HTTP requests", send_partial_http},
     {"continuous list requests", flood_list_requests, 4},
     {"abandoned hour-long waits", abandon_waits},
+    {"abandoned waits of 13,000 transactions", abandon_waits_of_many_transactions},
     {"pipelined lists of 10,000 lock requests", list_many_locks},
 };
 
@@ -308,6 +332,7 @@ constexpr Attack with_tls[] = {
     {"strangers: incomplete large requests", send_partial_requests<&Target::stranger>},
     {"incomplete large requests", send_partial_requests<&Target::principal>},
     {"abandoned hour-long waits", abandon_waits},
+    {"abandoned waits of 13,000 transactions", abandon_waits_of_many_transactions},
     {"pipelined lists of 10,000 lock requests", list_many_locks},
     {"day-long commits, unserved resource", commit_long_lived, 2},
     {"twelve history searchers", search_continuously, 12},

@@ -133,5 +133,5 @@ int main(int argc, char** argv) {
   return vow::bench::run(
       {argc,
        argv,
-       {{"seconds", "120"}, {"max-p99-ms", "100"}, {"max-memory-mb", "512"}, {"dir", "."}, {"only", ""}}});
+       {{"seconds", "130"}, {"max-p99-ms", "100"}, {"max-memory-mb", "512"}, {"dir", "."}, {"only", ""}}});
 }

@@ -11,8 +11,8 @@ namespace {
 class TaskQueueTest : public ::testing::Test {
  protected:
   // Adds a task whose steps each take a millisecond, and record their label.
-  void push(const std::string& client, char label, int steps, std::size_t request_bytes = 0) {
-    queue.push(client, [this, label, steps, request_bytes]() mutable {
+  void push(const TaskOrigin& origin, char label, int steps, std::size_t request_bytes = 0) {
+    queue.push(origin, [this, label, steps, request_bytes]() mutable {
       ++now_ms;
       executed += label;
       --steps;
@@ -31,9 +31,9 @@ class TaskQueueTest : public ::testing::Test {
   TaskQueue queue{5, [this] { return now_ms; }};
 };
 
-TEST_F(TaskQueueTest, YieldsWithinTaskAndKeepsOrderOfClient) {
-  push("client", 'a', 7);
-  push("client", 'b', 2);
+TEST_F(TaskQueueTest, YieldsWithinTaskAndKeepsOrderOfConnection) {
+  push({"client"}, 'a', 7);
+  push({"client"}, 'b', 2);
   EXPECT_EQ(run(), "aaaaa");
   EXPECT_FALSE(queue.empty());
   EXPECT_EQ(run(), "aabb");
@@ -41,27 +41,41 @@ TEST_F(TaskQueueTest, YieldsWithinTaskAndKeepsOrderOfClient) {
 }
 
 TEST_F(TaskQueueTest, BacklogDelaysAnotherClientByOneSlice) {
-  push("attacker", 'a', 1'000);
-  push("victim", 'v', 2);
+  push({"attacker"}, 'a', 1'000);
+  push({"victim"}, 'v', 2);
   EXPECT_EQ(run(), "aaaaa");
   EXPECT_EQ(run(), "vvaaaaa");
 }
 
+TEST_F(TaskQueueTest, BacklogDelaysAnotherConnectionByOneStep) {
+  push({"proxy", 1}, 'a', 1'000);
+  push({"proxy", 2}, 'v', 1);
+  push({"proxy", 2}, 'w', 1);
+  EXPECT_EQ(run(), "avawa");
+}
+
+TEST_F(TaskQueueTest, ConnectionsShareTurnOfTheirClient) {
+  for (std::uint64_t connection = 0; connection < 100; ++connection) push({"attacker", connection}, 'a', 10);
+  push({"victim"}, 'v', 5);
+  EXPECT_EQ(run(), "aaaaa");
+  EXPECT_EQ(run(), "vvvvv");
+}
+
 TEST_F(TaskQueueTest, EveryTurnHasWholeSlice) {
-  push("attacker", 'a', 4);
-  push("victim", 'v', 9);
+  push({"attacker"}, 'a', 4);
+  push({"victim"}, 'v', 9);
   EXPECT_EQ(run(), "aaaavvvvv");
 }
 
 TEST_F(TaskQueueTest, LargeRequestSkipsTurnsWhileApplyingIsBehind) {
   constexpr std::size_t three_turns = 3 * TaskQueue::throttled_turn_bytes;
-  push("attacker", 'a', 1, three_turns);
+  push({"attacker"}, 'a', 1, three_turns);
   EXPECT_EQ(run(/*is_throttled=*/true), "a");
 
   // The debt outlasts the client's tasks.
-  push("attacker", 'a', 4, three_turns);
+  push({"attacker"}, 'a', 4, three_turns);
   for (const char* expected : {"v", "v", "va"}) {
-    push("victim", 'v', 1, 1'000);
+    push({"victim"}, 'v', 1, 1'000);
     std::string labels = run(/*is_throttled=*/true);
     std::ranges::sort(labels, std::greater());
     EXPECT_EQ(labels, expected);

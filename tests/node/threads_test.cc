@@ -176,7 +176,7 @@ TEST_F(Threads, EndlessBacklogOfClientDoesNotStopReplication) {
     if (std::chrono::steady_clock::now() >= deadline) *has_ended = true;
     return TaskProgress{.is_finished = *has_ended};
   };
-  ASSERT_TRUE(leader().runner().post_steps("attacker", endless));
+  ASSERT_TRUE(leader().runner().post_steps({"attacker"}, endless));
 
   EXPECT_EQ(submit("a command").response, "1");
   EXPECT_FALSE(has_ended->exchange(true));

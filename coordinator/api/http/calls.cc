@@ -150,7 +150,7 @@ RouteResult submit_exchange(const RouteContext& context, const std::shared_ptr<E
     }
     return node::TaskProgress{.request_bytes = bytes};
   };
-  const bool is_posted = context.loop.post_steps(call->context.client(), step);
+  const bool is_posted = context.loop.post_steps({call->context.client()}, step);
   if (is_posted) return defer(context, exchange, timeout);
   return error_response(Code::overloaded,
                         "too many pending requests; this request was not executed, retry later");

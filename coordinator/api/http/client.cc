@@ -446,7 +446,7 @@ class Client::Worker {
       ++next;
       return node::TaskProgress{.is_finished = next == batch->size()};
     };
-    if (!loop_->post_steps("HTTP responses", step)) completed_ = std::move(*batch);
+    if (!loop_->post_steps({"HTTP responses"}, step)) completed_ = std::move(*batch);
   }
 
   const Options options_;

@@ -28,11 +28,6 @@ constexpr std::size_t max_shown_method_bytes = 64;
 // encrypt them.
 constexpr std::size_t expensive_bytes_per_ms = 64u << 10;
 
-std::uint64_t connection_key(const CallId& id) {
-  return (std::uint64_t{id.io} + 1) << 56 | std::uint64_t{id.connection} << 32 |
-         (id.generation & 0xffff'ffff);
-}
-
 // Adapter that provides the read() required by MessageReader.
 struct Incoming {
   const api::Entry& entry;
@@ -95,7 +90,7 @@ struct ConnectionState {
   }
 
   void track_poll(services::PollRequest& poll) {
-    poll.connection_id = connection_key(id);
+    poll.connection_id = api::connection_key(id);
     if (std::find(polled.begin(), polled.end(), poll.session) != polled.end()) return;
     if (polled.size() == max_sessions_per_connection) polled.erase(polled.begin());
     polled.push_back(poll.session);
@@ -324,15 +319,15 @@ void Handler::on_close(net::Io& io, const CallId& connection) {
   state.mapped().cancellation.request_stop();
   if (state.mapped().polled.empty()) return;
 
-  on_batch_end(io);  // earlier polls must be ahead in the client's queue
+  on_batch_end(io);  // earlier polls must be ahead in the connection's queue
   const auto cut_off = [tracked = state.mapped().polled,
-                        key = connection_key(connection)](auto& coordinator) {
+                        key = api::connection_key(connection)](auto& coordinator) {
     if (!coordinator.is_leader()) return node::TaskProgress();
     for (const txn::SessionNumber session : tracked) coordinator.sessions().on_disconnect(session, key);
     return node::TaskProgress();
   };
   const services::RequestContext origin{.caller = state.mapped().identity.caller};
-  (void)loop_.post_steps(origin.client(), cut_off);
+  (void)loop_.post_steps({origin.client(), api::connection_key(connection)}, cut_off);
 }
 
 void Handler::on_batch_end(net::Io& io) { shared_->post_burst(io); }

@@ -86,23 +86,31 @@ TEST(Batch, DensestValidRequestsFitAllowance) {
 
 struct SteppedLoop final : services::Loop {
   bool post(std::function<void(services::Coordinator&)>) override { return false; }
-  bool post_steps(const std::string& client, Step step) override {
-    return tasks.emplace(client, std::move(step)).second;
+  bool post_steps(const node::TaskOrigin& origin, Step step) override {
+    origins.push_back(origin);
+    tasks.push_back(std::move(step));
+    return true;
   }
   void on_iteration_end(std::function<void()>) override {}
 
-  std::map<std::string, Step> tasks;
+  std::vector<node::TaskOrigin> origins;
+  std::vector<Step> tasks;
 };
 
-TEST(Batch, BurstExecutesOneRequestInEachStepForEachClient) {
+TEST(Batch, BurstExecutesOneRequestInEachStepForEachConnection) {
+  std::vector<std::shared_ptr<services::Caller>> callers;  // by connection
+  for (const char* address : {"a:1", "b:1", "a:2"})
+    callers.push_back(std::make_shared<services::Caller>(services::Caller{.address = address}));
+
   std::vector<std::shared_ptr<Call>> burst;
-  for (const char* address : {"a:1", "b:1", "a:2"}) {
+  for (const std::uint32_t connection : {0u, 0u, 1u, 2u}) {
     CommitBatch batch(3);
     batch.add(minimal_commit());
     batch.add(minimal_commit());
     batch.add({});  // invalid, so it takes no step
     burst.push_back(batch.decode());
-    burst.back()->context.caller = std::make_shared<services::Caller>(services::Caller{.address = address});
+    burst.back()->id.connection = connection;
+    burst.back()->context.caller = callers[connection];
   }
 
   SteppedLoop loop;
@@ -111,14 +119,17 @@ TEST(Batch, BurstExecutesOneRequestInEachStepForEachClient) {
     return [&completed, address = call->context.caller->address] { completed.push_back(address); };
   };
   EXPECT_TRUE(post_burst(loop, std::move(burst), make_callback).empty());
-  ASSERT_EQ(loop.tasks.size(), 2u);
+  ASSERT_EQ(loop.tasks.size(), 3u);
+  EXPECT_NE(loop.origins[0].client, loop.origins[1].client);
+  EXPECT_EQ(loop.origins[0].client, loop.origins[2].client);
+  EXPECT_NE(loop.origins[0].connection, loop.origins[2].connection);
 
   http::FakeCoordinator coordinator;
   for (std::size_t step = 1; step <= 4; ++step) {
-    EXPECT_EQ(loop.tasks.at("a")(coordinator).is_finished, step == 4);
+    EXPECT_EQ(loop.tasks[0](coordinator).is_finished, step == 4);
     EXPECT_EQ(completed.size(), step / 2);
   }
-  EXPECT_THAT(completed, ::testing::ElementsAre("a:1", "a:2"));
+  EXPECT_THAT(completed, ::testing::ElementsAre("a:1", "a:1"));
 }
 
 }  // namespace
