@@ -27,12 +27,16 @@ TEST_F(CancellationTest, CancelledCommitStillCommits) {
 
 TEST_F(CancellationTest, FreesWaitsForBranches) {
   const txn::Xid committed = begin_with_votes();
+  commit(committed);
+  node.advance(100);
+  responses.clear();
+
   for (int i = 0; i < 20'000; ++i)
     coordinator().transactions().commit({committed, {preparation("a"), preparation("b")}, 3'600'000},
                                         record_outcome());
   coordinator().transactions().rollback({begin_with_votes(), 3'600'000}, record_outcome());
   node.advance(100);
-  ASSERT_TRUE(responses.empty());
+  ASSERT_EQ(responses.size(), 20'000 - OutcomeWaiters::max_per_transaction) << "only the newest commits wait";
   cancel_calls();
   EXPECT_EQ(std::ranges::count(responses, Verdict::committed, &txn::Response::verdict), 20'000);
   EXPECT_EQ(std::ranges::count(responses, Verdict::rolled_back, &txn::Response::verdict), 1);
