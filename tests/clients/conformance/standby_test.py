@@ -82,7 +82,8 @@ class Standby(ConformanceTest):
             transfer = self.bank.transfer(mode)
             with self.subTest(mode=mode), primary().cancelling_waits():
                 self.assert_outcome(transfer.run(asynchronous_work(transfer), SHORT_TIMEOUT_MS), "rolled_back")
-                self.assertTrue(primary().cancellations)
+                # The outcome can arrive before the query that cancelled the wait has returned.
+                wait_until("a wait has been cancelled", lambda: primary().cancellations)
             self.bank.check()
 
     def test_single_database_does_not_report_a_commit(self):
