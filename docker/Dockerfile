@@ -38,11 +38,14 @@ COPY common common
 COPY storage storage
 COPY participant-sdk/cpp participant-sdk/cpp
 COPY coordinator coordinator
+COPY testkit testkit
+COPY agent agent
+COPY cli cli
 COPY examples examples
 RUN cmake --preset release -DVOW_BUILD_TESTS=OFF -DVOW_BUILD_EXAMPLES=ON \
  && cmake --build --preset release --parallel "$(nproc)" --target vow shop-orders shop-payments shop-inventory \
  && mkdir /out \
- && cp build/release/coordinator/cli/vow build/release/examples/order-payment/shop-* /out/ \
+ && cp build/release/cli/vow build/release/examples/order-payment/shop-* /out/ \
  && strip /out/*
 
 # The example's services. The command selects orders, payments, inventory or couriers; couriers needs Python.

@@ -90,7 +90,7 @@ def cpp_explanations(catalog):
         body.append(f"     {quote(entry.remedy)}}},")
     body += ["};", "", "std::span<const Explanation> explanations() { return all_explanations; }"]
 
-    return cpp_file("vow::cli", [quote("coordinator/cli/errors/catalog.h")], body, is_header=False)
+    return cpp_file("vow::cli", [quote("cli/errors/catalog.h")], body, is_header=False)
 
 
 def go_format(text):
@@ -195,7 +195,7 @@ def markdown(catalog):
 def render(catalog):
     """Returns the contents of every generated file, by its path from the repository root."""
     files = {
-        "coordinator/cli/errors/explanations.cc": cpp_explanations(catalog),
+        "cli/errors/explanations.cc": cpp_explanations(catalog),
         "docs/reference/errors.md": markdown(catalog),
         "participant-sdk/cpp/support/error_catalog.h": cpp_core(catalog),
         "participant-sdk/cpp/databases/mysql/server_errors.cc": cpp_mysql_errors(catalog),

@@ -15,26 +15,26 @@ vow_test(cli IN cli
     scripted_node.cc
     errors/catalog_test.cc
     errors/did_you_mean_test.cc
-    inspect/audit_rules_test.cc
-    inspect/database_url_test.cc
-    inspect/perf_report_test.cc
+    databases/audit_rules_test.cc
+    databases/database_url_test.cc
+    databases/perf_report_test.cc
     client/routing_test.cc
-    relay/relay_config_test.cc
-    backup/plan_test.cc
+    ../agent/relay_config_test.cc
+    recovery/plan_test.cc
   DEPENDS cli service test_support
   LABELS asan)
 
 # Tests against an in-process cluster.
 vow_test(cli_cluster IN cli
-  SOURCES backup/backup_test.cc client/endpoints_test.cc commands/audit_test.cc commands/check_test.cc commands/history_test.cc
-    commands/saga_cluster_test.cc inspect/orphans_test.cc inspect/outcome_query_test.cc commands/several_clusters_test.cc
-    relay/http_sink_test.cc
+  SOURCES recovery/backup_test.cc client/endpoints_test.cc commands/audit_test.cc commands/check_test.cc commands/history_test.cc
+    commands/saga_cluster_test.cc databases/orphans_test.cc databases/outcome_query_test.cc commands/several_clusters_test.cc
+    ../agent/http_sink_test.cc
   DEPENDS cli in_process_cluster rest_service)
 
 # Tests against real database servers.
 vow_test(cli_servers IN cli
-  SOURCES backup/recover_test.cc commands/audit_servers_test.cc commands/forcing_test.cc commands/doctor_servers_test.cc inspect/seata_branches_test.cc
-    relay/outbox_test.cc dump/dump_test.cc
+  SOURCES recovery/recover_test.cc commands/audit_servers_test.cc commands/forcing_test.cc commands/doctor_servers_test.cc databases/seata_branches_test.cc
+    commands/outbox_test.cc databases/dump_test.cc
   DEPENDS cli in_process_cluster postgres_server mysql_server
   RUNS VOW_BUYER=buyer VOW_BINARY=vow
   LABELS slow

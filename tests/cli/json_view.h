@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/cli/format/json.h"
+#include "cli/format/json.h"
 
 namespace vow::cli {
 

@@ -11,7 +11,7 @@ vow_built=$(realpath "$1")
 source "$(dirname "$(realpath "${BASH_SOURCE[0]}")")/../lint/expect.sh"
 
 cp -r "$root/dev" "$root/tools" .
-mkdir -p build/release/coordinator/cli
-cp "$vow_built" build/release/coordinator/cli/vow
+mkdir -p build/release/cli
+cp "$vow_built" build/release/cli/vow
 printf 'build() { :; }\nneed_packages_of() { :; }\n' >>tools/dev/presets.sh
 trap './dev cluster stop >stopped 2>&1 || true; rm -rf "$work_dir"' EXIT

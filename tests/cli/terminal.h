@@ -5,8 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/cli/command_line.h"
 #include "coordinator/server/serve_config.h"
+
+#include "cli/command_line.h"
 
 namespace vow::cli {
 

@@ -7,7 +7,7 @@
 #include <mutex>
 #include <vector>
 
-#include "participant-sdk/cpp/testing/reserved_port.h"
+#include "testkit/reserved_port.h"
 
 namespace vow::testing {
 

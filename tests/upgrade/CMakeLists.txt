@@ -6,7 +6,7 @@ endif()
 # The mangled names of node::Node::submit() and machine::decode(). The link fails if a signature changes.
 set(submit _ZN3vow4node4Node6submitENS_7PayloadESt8functionIFvRKNS0_13CommandResultEEE)
 set(decode _ZN3vow7machine6decodeESt17basic_string_viewIcSt11char_traitsIcEE)
-vow_test_program(vow_next SOURCES next_release.cc ${PROJECT_SOURCE_DIR}/coordinator/cli/main.cc
+vow_test_program(vow_next SOURCES next_release.cc ${PROJECT_SOURCE_DIR}/cli/main.cc
   PRECOMPILED services
   DEPENDS cli server)
 target_compile_definitions(vow_next PRIVATE VOW_SUBMIT="${submit}" VOW_DECODE="${decode}")

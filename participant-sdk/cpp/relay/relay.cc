@@ -18,11 +18,11 @@
 
 #include <fmt/format.h>
 
+#include "common/base/scope_exit.h"
 #include "participant-sdk/cpp/lock/locks.h"
 #include "participant-sdk/cpp/messages/validation.h"
 #include "participant-sdk/cpp/relay/sink_worker.h"
 #include "participant-sdk/cpp/support/errors.h"
-#include "participant-sdk/cpp/support/scope_exit.h"
 
 #include "vow/client.h"
 #include "vow/database.h"

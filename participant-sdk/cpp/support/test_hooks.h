@@ -1,4 +1,4 @@
-// The interfaces through which the test kit (participant-sdk/cpp/testing) controls a client. In production
+// The interfaces through which the test kit (testkit) controls a client. In production
 // the probe is null, and each hook costs one pointer check.
 #pragma once
 

@@ -15,7 +15,7 @@ import urllib.error
 import urllib.request
 
 BUILD = os.environ.get("VOW_BUILD_DIR", "build/dev")
-VOW = os.path.abspath(f"{BUILD}/coordinator/cli/vow")
+VOW = os.path.abspath(f"{BUILD}/cli/vow")
 SERVICE = f"{BUILD}/tests/api/console/console_service"
 
 

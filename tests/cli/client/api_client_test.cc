@@ -1,12 +1,13 @@
 // Endpoint failover and at-most-once delivery of mutating requests.
-#include "coordinator/cli/client/api_client.h"
+#include "cli/client/api_client.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "coordinator/cli/client/addresses.h"
 #include "tests/cli/scripted_node.h"
 #include "tests/support/free_ports.h"
+
+#include "cli/client/addresses.h"
 
 namespace vow::cli {
 namespace {

@@ -1,5 +1,5 @@
 // Every reason and error code has a catalog entry.
-#include "coordinator/cli/errors/catalog.h"
+#include "cli/errors/catalog.h"
 
 #include <string>
 

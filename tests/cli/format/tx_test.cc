@@ -1,13 +1,14 @@
 // Output of `vow tx show`.
-#include "coordinator/cli/format/tx.h"
+#include "cli/format/tx.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "coordinator/api/calls/json.h"
-#include "coordinator/cli/format/json.h"
-#include "coordinator/cli/format/table.h"
 #include "coordinator/state/txn/open_transactions.h"
+
+#include "cli/format/json.h"
+#include "cli/format/table.h"
 
 namespace vow::cli {
 namespace {

@@ -2,8 +2,8 @@
 #include <algorithm>
 #include <future>
 
+#include "common/base/scope_exit.h"
 #include "participant-sdk/cpp/databases/postgres/server.h"
-#include "participant-sdk/cpp/support/scope_exit.h"
 #include "tests/sdk/relay/fixture.h"
 
 namespace vow::relay_test {

@@ -11,7 +11,7 @@
 
 cluster_dir=.cluster
 list=$cluster_dir/nodes # one line per node: its number and its client, peer and HTTP ports
-vow=build/release/coordinator/cli/vow
+vow=build/release/cli/vow
 
 # Succeeds if a socket listens on the port at 127.0.0.1 or the wildcard address, over IPv4 or IPv6.
 is_port_in_use() { # PORT

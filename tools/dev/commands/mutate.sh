@@ -31,7 +31,7 @@ source tools/dev/mutation.sh
 
 if ((${#files[@]} == 0)); then
   since=${since:-HEAD~1}
-  mapfile -t files < <(git diff --name-only --diff-filter=d "$since" -- 'common/*.cc' 'coordinator/*.cc' 'storage/*.cc' 'participant-sdk/*.cc' 'participant-sdk/*.h')
+  mapfile -t files < <(git diff --name-only --diff-filter=d "$since" -- {agent,cli,common,coordinator,storage,testkit}'/*.cc' 'participant-sdk/*.cc' 'participant-sdk/*.h')
   ((${#files[@]} > 0)) || die "no product source has changed since $since; name files, or pass another commit to --since"
 fi
 for file in "${files[@]}"; do

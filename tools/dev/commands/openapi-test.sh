@@ -28,6 +28,6 @@ requirements=$PWD/tests/api/openapi/requirements.txt
 need_python_packages "$requirements" --requirement "$requirements"
 build dev vow || die "cannot build vow; see the errors above"
 
-tests/api/openapi/run build/dev/coordinator/cli/vow "$python_venv/bin/schemathesis" docs/reference/openapi.json "${options[@]}" ||
+tests/api/openapi/run build/dev/cli/vow "$python_venv/bin/schemathesis" docs/reference/openapi.json "${options[@]}" ||
   die "the node and the OpenAPI document disagree; see the requests above"
 report_success "the node agrees with the OpenAPI document" "read docs/reference/http-api.md"

@@ -61,7 +61,7 @@ release_archive() {
   [ -n "${VOW_BINARY:-}" ] || build release vow || die "the build failed; see the errors above"
 
   rm -rf "$tree"
-  tools/release/bundle "${VOW_BINARY:-build/release/coordinator/cli/vow}" "$tree"
+  tools/release/bundle "${VOW_BINARY:-build/release/cli/vow}" "$tree"
   tools/release/check-hardening "$tree/bin/vow"
   cp LICENSE CHANGELOG.md "$tree/share/doc/vow"
 

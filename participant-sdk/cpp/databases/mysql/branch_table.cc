@@ -2,11 +2,11 @@
 
 #include <utility>
 
+#include "common/base/scope_exit.h"
 #include "participant-sdk/cpp/databases/mysql/error_mapping.h"
 #include "participant-sdk/cpp/databases/mysql/server.h"
 #include "participant-sdk/cpp/databases/sql/schema.h"
 #include "participant-sdk/cpp/databases/sql/values.h"
-#include "participant-sdk/cpp/support/scope_exit.h"
 
 #include "vow/action.h"
 

@@ -17,9 +17,9 @@
 
 #include <fmt/format.h>
 
+#include "common/base/scope_exit.h"
 #include "participant-sdk/cpp/databases/mysql/names.h"
 #include "participant-sdk/cpp/databases/mysql/server.h"
-#include "participant-sdk/cpp/support/scope_exit.h"
 
 namespace vow::mysql {
 namespace {

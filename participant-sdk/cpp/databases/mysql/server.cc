@@ -6,11 +6,11 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "common/base/scope_exit.h"
 #include "participant-sdk/cpp/databases/mysql/check.h"
 #include "participant-sdk/cpp/databases/mysql/names.h"
 #include "participant-sdk/cpp/databases/mysql/xa_branch.h"
 #include "participant-sdk/cpp/databases/sql/values.h"
-#include "participant-sdk/cpp/support/scope_exit.h"
 
 namespace vow::mysql {
 namespace {

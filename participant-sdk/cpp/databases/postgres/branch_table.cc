@@ -4,10 +4,10 @@
 
 #include <fmt/format.h>
 
+#include "common/base/scope_exit.h"
 #include "participant-sdk/cpp/databases/postgres/server.h"
 #include "participant-sdk/cpp/databases/sql/schema.h"
 #include "participant-sdk/cpp/databases/sql/values.h"
-#include "participant-sdk/cpp/support/scope_exit.h"
 
 namespace vow::postgres {
 namespace {

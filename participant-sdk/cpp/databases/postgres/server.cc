@@ -6,10 +6,10 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "common/base/scope_exit.h"
 #include "participant-sdk/cpp/databases/postgres/check.h"
 #include "participant-sdk/cpp/databases/postgres/xa_branch.h"
 #include "participant-sdk/cpp/databases/sql/values.h"
-#include "participant-sdk/cpp/support/scope_exit.h"
 
 namespace vow::postgres {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "participant-sdk/cpp/support/scope_exit.h"
+#include "common/base/scope_exit.h"
 
 namespace vow::sql {
 namespace {

@@ -21,11 +21,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/scope_exit.h"
 #include "participant-sdk/cpp/databases/sqlite/api.h"
 #include "participant-sdk/cpp/databases/sqlite/connection_queue.h"
 #include "participant-sdk/cpp/databases/sqlite/tables.h"
 #include "participant-sdk/cpp/databases/sqlite/write_set.h"
-#include "participant-sdk/cpp/support/scope_exit.h"
 
 #include "vow/doctor.h"
 #include "vow/sqlite/options.h"

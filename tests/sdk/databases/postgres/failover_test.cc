@@ -2,7 +2,7 @@
 #include <atomic>
 #include <csignal>
 
-#include "participant-sdk/cpp/support/scope_exit.h"
+#include "common/base/scope_exit.h"
 #include "tests/sdk/databases/postgres/fixture.h"
 
 namespace vow::postgres {

@@ -1,6 +1,6 @@
 // Tests the adapter through PgBouncer in transaction mode.
+#include "common/base/scope_exit.h"
 #include "participant-sdk/cpp/databases/postgres/check.h"
-#include "participant-sdk/cpp/support/scope_exit.h"
 #include "tests/sdk/databases/postgres/fixture.h"
 
 namespace vow::postgres {

@@ -7,10 +7,10 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "common/base/scope_exit.h"
 #include "participant-sdk/cpp/databases/sqlite/errors.h"
 #include "participant-sdk/cpp/databases/sqlite/xa/foreign_keys.h"
 #include "participant-sdk/cpp/databases/sqlite/xa/row_images.h"
-#include "participant-sdk/cpp/support/scope_exit.h"
 
 namespace vow::sqlite {
 

@@ -1,0 +1,302 @@
+#include "agent/relay_config.h"
+
+#include <algorithm>
+#include <fstream>
+#include <sstream>
+#include <utility>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "common/base/strings.h"
+#include "common/errors/did_you_mean.h"
+#include "coordinator/server/config/config_keys.h"
+#include "coordinator/server/named_service.h"
+#include "coordinator/state/saga/parser/definition_parser.h"
+#include "participant-sdk/cpp/messages/validation.h"
+
+namespace vow::cli {
+namespace {
+
+constexpr const char* see_relay_guide = "See docs/operate/relay.md.";
+
+// The settings of one table, such as [kafka.main].
+struct SettingsTable {
+  std::string prefix;  // of its keys: "kafka.main."
+  std::string origin;  // of its first setting
+  std::map<std::string, config::RawSetting> fields{};
+
+  [[nodiscard]] bool has(const std::string& field) const { return fields.contains(field); }
+  // Returns an empty string if the field is not set.
+  [[nodiscard]] std::string value(const std::string& field) const {
+    return has(field) ? fields.at(field).value : "";
+  }
+  [[nodiscard]] std::string name() const { return prefix.substr(0, prefix.size() - 1); }
+};
+
+// Returns true if `pattern` matches every topic that `other` matches.
+bool covers_topics(std::string_view pattern, std::string_view other) {
+  if (!pattern.ends_with('*')) return pattern == other;
+  return other.starts_with(pattern.substr(0, pattern.size() - 1));
+}
+
+bool is_topic_pattern(std::string_view pattern) {
+  if (pattern == "*") return true;
+  if (pattern.ends_with('*')) pattern.remove_suffix(1);
+  return sdk::check_topic(pattern).empty();
+}
+
+// Collects the configuration and its errors. No error quotes a value that might be a misplaced secret.
+class RelayConfigReader {
+ public:
+  void read(const std::vector<config::RawSetting>& settings) {
+    SettingsTable general;
+    std::vector<SettingsTable> databases, clusters, routes;
+    for (const config::RawSetting& setting : settings) {
+      const std::string& key = setting.key;
+      const auto depth = std::ranges::count(key, '.');
+
+      // The name of a resource may contain dots.
+      if (config::is_service_key(key)) {
+        if (auto problem = config::assign_service_setting(setting, resolved.services))
+          errors.push_back(*problem);
+      } else if (key.starts_with("databases.") && depth >= 2) {
+        add_to_table(databases, setting);
+      } else if (key.starts_with("kafka.") && depth == 2) {
+        add_to_table(clusters, setting);
+      } else if (key.starts_with("routes[") && depth == 1) {
+        add_to_table(routes, setting);
+      } else {
+        general.fields[key] = setting;
+      }
+    }
+
+    read_general(general);
+    for (const SettingsTable& table : databases) read_database(table);
+    for (const SettingsTable& table : clusters) read_kafka(table);
+    for (Diagnostic& problem : config::check_services(resolved.services))
+      errors.push_back(std::move(problem));
+    for (const SettingsTable& table : routes) read_route(table);
+
+    if (databases.empty())
+      add_conflict({}, "no database is configured", "Add [databases.RESOURCE] with its url.");
+    if (routes.empty()) add_conflict({}, "no route is configured", "Add [[routes]] with topics and a sink.");
+  }
+
+  RelayConfig resolved;
+  std::vector<Diagnostic> errors;
+
+ private:
+  static void add_to_table(std::vector<SettingsTable>& tables, const config::RawSetting& setting) {
+    const std::string prefix = setting.key.substr(0, setting.key.rfind('.') + 1);
+    auto table = std::ranges::find(tables, prefix, &SettingsTable::prefix);
+    if (table == tables.end()) table = tables.insert(table, SettingsTable{prefix, setting.origin});
+    table->fields[setting.key.substr(prefix.size())] = setting;
+  }
+
+  void add_unknown(const config::RawSetting& setting, const std::string& suggestion) {
+    errors.push_back({"unknown setting " + setting.key, setting.origin, "",
+                      fmt::format("Did you mean {}? {}", suggestion, see_relay_guide), "VOW-1002"});
+  }
+  void add_invalid(const SettingsTable& table, const std::string& field, std::string cause) {
+    const config::RawSetting& setting = table.fields.at(field);
+    errors.push_back(
+        {"invalid setting " + setting.key, setting.origin, std::move(cause), see_relay_guide, "VOW-1003"});
+  }
+  void add_conflict(const std::string& origin, std::string text, std::string remedy) {
+    errors.push_back({std::move(text), origin, "", std::move(remedy), "VOW-1004"});
+  }
+
+  // Returns false if the table has an unknown field. Other errors would then only be its consequences.
+  bool check_fields(const SettingsTable& table, const std::vector<std::string>& known) {
+    const std::size_t earlier_errors = errors.size();
+    for (const auto& [field, setting] : table.fields) {
+      if (std::ranges::count(known, field) == 0) add_unknown(setting, nearest(field, known));
+    }
+    return errors.size() == earlier_errors;
+  }
+
+  void read_general(const SettingsTable& table) {
+    for (const auto& [key, setting] : table.fields) {
+      if (key == "listen") {
+        const auto address = parse_endpoint(setting.value);
+        if (!address) add_invalid(table, key, "expected HOST:PORT");
+        resolved.listen = address.value_or(Endpoint());
+      } else if (key == "log.level" || key == "log.format") {
+        const config::Key& definition = *config::find_key(key);
+        std::string* const target = key == "log.level" ? &resolved.log_level : &resolved.log_format;
+        if (!config::assign(definition, setting.value, target)) {
+          add_invalid(table, key, "expected " + config::allowed_values(definition));
+        }
+      } else if (key.starts_with("routes.")) {
+        add_unknown(setting, "[[routes]], with two brackets");
+      } else {
+        add_unknown(setting, nearest(key, {"listen", "log.level", "log.format", "databases.RESOURCE.url",
+                                           "services.NAME.url", "kafka.NAME.brokers", "[[routes]]"}));
+      }
+    }
+  }
+
+  void read_database(const SettingsTable& table) {
+    if (!check_fields(table, {"url", "password_file"})) return;
+    if (!table.has("url")) {
+      return add_conflict(table.origin, table.name() + " has no url",
+                          "Set it, as in postgresql://relay@db/orders.");
+    }
+
+    auto url = parse_database_url(table.value("url"));
+    if (!url) return add_invalid(table, "url", url.error());
+    if (url->kind == DatabaseUrl::Kind::sqlite) {
+      errors.push_back({"cannot relay the messages of an SQLite database", table.fields.at("url").origin,
+                        "the relay deletes rows, and two writing processes can corrupt the database",
+                        "Create a vow::relay in the C++ service that publishes them.", "VOW-5083"});
+      return;
+    }
+    if (url->redacted != table.value("url")) {
+      return add_invalid(table, "url", "expected a URL without a password; use password_file");
+    }
+
+    url->password_file = table.value("password_file");
+    const std::string name = table.name();
+    resolved.databases[name.substr(name.find('.') + 1)] = *std::move(url);
+  }
+
+  void read_kafka(const SettingsTable& table) {
+    const std::string name = table.name().substr(table.prefix.find('.') + 1);
+    const KafkaConfig& kafka = resolved.kafka[name] = {.brokers = table.value("brokers"),
+                                                       .tls = table.value("tls") == "true",
+                                                       .ca_file = table.value("ca_file"),
+                                                       .cert_file = table.value("cert_file"),
+                                                       .key_file = table.value("key_file"),
+                                                       .sasl_mechanism = table.value("sasl_mechanism"),
+                                                       .username = table.value("username"),
+                                                       .password_file = table.value("password_file")};
+    const bool has_known_fields = check_fields(table, {"brokers", "tls", "ca_file", "cert_file", "key_file",
+                                                       "sasl_mechanism", "username", "password_file"});
+    if (!has_known_fields) return;
+
+    if (table.has("brokers") && !parse_endpoints(kafka.brokers)) {
+      add_invalid(table, "brokers", "expected a list of HOST:PORT");
+    }
+    if (table.has("tls") && !kafka.tls && table.value("tls") != "false") {
+      add_invalid(table, "tls", "expected true or false");
+    }
+    const std::string& mechanism = kafka.sasl_mechanism;
+    if (!mechanism.empty() && mechanism != "PLAIN" && mechanism != "SCRAM-SHA-256" &&
+        mechanism != "SCRAM-SHA-512") {
+      add_invalid(table, "sasl_mechanism", "expected PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512");
+    }
+    check_kafka(table, kafka);
+  }
+
+  void check_kafka(const SettingsTable& table, const KafkaConfig& kafka) {
+    const auto add = [&](const char* problem, const char* remedy) {
+      add_conflict(table.origin, fmt::format("{} {}", table.name(), problem), remedy);
+    };
+
+    if (kafka.brokers.empty()) add("has no brokers", "List them, as in \"kafka-1:9092,kafka-2:9092\".");
+    if (kafka.cert_file.empty() != kafka.key_file.empty()) {
+      add("has an incomplete client certificate", "Set both cert_file and key_file.");
+    }
+    if (!kafka.tls && (!kafka.ca_file.empty() || !kafka.cert_file.empty())) {
+      add("has certificates, but does not use TLS", "Set tls = true.");
+    }
+
+    const bool lacks_sasl = kafka.sasl_mechanism.empty();
+    if (lacks_sasl != kafka.username.empty() || lacks_sasl != kafka.password_file.empty()) {
+      add("has incomplete SASL settings", "Set all of sasl_mechanism, username and password_file.");
+    }
+  }
+
+  void read_route(const SettingsTable& table) {
+    if (!check_fields(table, {"topics", "service", "path", "kafka", "saga", "saga_file"})) return;
+    const int sinks = table.has("service") + table.has("kafka") + table.has("saga") + table.has("saga_file");
+    if (!table.has("topics") || sinks != 1) {
+      return add_conflict(table.origin, table.name() + " needs topics and exactly one sink",
+                          "Set topics, and one of service, kafka, saga and saga_file.");
+    }
+    if (table.has("path") && !table.has("service")) {
+      return add_conflict(table.origin, table.name() + " has a path, but no service", "Remove the path.");
+    }
+
+    RouteConfig entry{.topics = read_topics(table),
+                      .service = table.value("service"),
+                      .path = table.value("path"),
+                      .kafka = table.value("kafka"),
+                      .saga = table.value("saga"),
+                      .saga_name = table.value("saga")};
+    if (table.has("service") && check_reference(table, "service", resolved.services))
+      check_path(table, entry);
+    if (table.has("kafka")) check_reference(table, "kafka", resolved.kafka);
+    if (table.has("saga") && !sagas::is_valid_name(entry.saga)) {
+      add_invalid(table, "saga", "expected the name of a saga as code; for a definition, use saga_file");
+    }
+    if (table.has("saga_file")) read_saga_file(table, entry);
+    resolved.routes.push_back(std::move(entry));
+  }
+
+  std::vector<std::string> read_topics(const SettingsTable& table) {
+    std::vector<std::string> patterns;
+    for (const std::string_view part : split_at(table.fields.at("topics").value, ',')) {
+      const std::string& pattern = patterns.emplace_back(trim_blanks(part));
+      if (!is_topic_pattern(pattern))
+        add_invalid(table, "topics", "expected a topic, or a prefix followed by *");
+
+      // A second route for a topic may look like a fan-out, but would receive nothing.
+      const auto hides_pattern = [&](const RouteConfig& earlier) {
+        return std::ranges::any_of(earlier.topics,
+                                   [&](const std::string& each) { return covers_topics(each, pattern); });
+      };
+      if (std::ranges::any_of(resolved.routes, hides_pattern)) {
+        add_conflict(table.origin, fmt::format("{} never applies to {}", table.name(), vow::quoted(pattern)),
+                     "Only the first route that matches a topic applies. Put the more specific one first.");
+      }
+    }
+    return patterns;
+  }
+
+  // Returns true if the field names an entry of `defined`.
+  template <class Config>
+  bool check_reference(const SettingsTable& table, const std::string& field,
+                       const std::map<std::string, Config>& defined) {
+    if (defined.contains(table.value(field))) return true;
+
+    std::vector<std::string> names;
+    for (const auto& entry : defined) names.push_back(entry.first);
+    add_invalid(table, field,
+                names.empty() ? fmt::format("the file defines no {}", field)
+                              : unknown_name_error(field, table.value(field), names));
+    return false;
+  }
+
+  void check_path(const SettingsTable& table, const RouteConfig& entry) {
+    const server::NamedService service(entry.service, resolved.services.at(entry.service));
+    if (service.url_for(entry.path)) return;
+    add_invalid(table, "path", "expected a path that begins with / and stays below the service's URL");
+  }
+
+  void read_saga_file(const SettingsTable& table, RouteConfig& entry) {
+    std::ifstream file(table.value("saga_file"));
+    std::ostringstream text;
+    text << file.rdbuf();
+    if (!file) return add_invalid(table, "saga_file", "the file cannot be read");
+
+    entry.saga = text.str();
+    const auto definition = sagas::parse_definition(entry.saga, std::nullopt, sagas::MissingInput::allow);
+    if (!definition)
+      return add_invalid(table, "saga_file", fmt::format("{}", fmt::join(definition.error(), "; ")));
+    entry.saga_name = definition->name;
+  }
+};
+
+}  // namespace
+
+Result<RelayConfig, std::vector<Diagnostic>> resolve_relay_config(
+    const std::vector<config::RawSetting>& settings) {
+  RelayConfigReader reader;
+  reader.read(settings);
+  if (!reader.errors.empty()) return Failure{std::move(reader.errors)};
+  return std::move(reader.resolved);
+}
+
+}  // namespace vow::cli

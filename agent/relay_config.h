@@ -1,0 +1,52 @@
+// The configuration of `vow relay`; see docs/operate/relay.md. It holds the locations of secrets, never the
+// secrets.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "common/base/endpoint.h"
+#include "common/base/result.h"
+#include "coordinator/server/config/service_settings.h"
+#include "participant-sdk/cpp/inspection/database_url.h"
+
+namespace vow::cli {
+
+struct KafkaConfig {
+  std::string brokers{};  // comma-separated
+  bool tls = false;
+  std::string ca_file{};  // empty selects the authorities of the system
+  std::string cert_file{};
+  std::string key_file{};
+  std::string sasl_mechanism{};
+  std::string username{};
+  std::string password_file{};
+};
+
+// Exactly one of `service`, `kafka` and `saga` is set.
+struct RouteConfig {
+  std::vector<std::string> topics{};  // each is a topic, or a prefix followed by *
+  std::string service{};
+  std::string path{};  // below the service's URL
+  std::string kafka{};
+  std::string saga{};  // the name of a saga as code, or a JSON definition
+  std::string saga_name{};
+};
+
+struct RelayConfig {
+  Endpoint listen{};  // unset if there is no HTTP server
+  std::string log_level = "info";
+  std::string log_format = "text";
+  std::map<std::string, DatabaseUrl> databases{};  // by resource
+  config::ServiceConfigs services{};
+  std::map<std::string, KafkaConfig> kafka{};
+  std::vector<RouteConfig> routes{};
+};
+
+// Returns the configuration, or all of its errors. Reads the files of saga definitions. A later setting
+// overrides an earlier one.
+[[nodiscard]] Result<RelayConfig, std::vector<Diagnostic>> resolve_relay_config(
+    const std::vector<config::RawSetting>& settings);
+
+}  // namespace vow::cli

@@ -1,0 +1,79 @@
+// vow participants
+#include <fmt/format.h>
+
+#include "common/base/units.h"
+
+#include "cli/commands/commands.h"
+#include "cli/commands/flags.h"
+#include "cli/format/table.h"
+
+namespace vow::cli {
+namespace {
+
+Table resources_table(const std::vector<wire::ResourceInfo>& resources) {
+  Table table({"RESOURCE", "INSTANCES", "BACKLOG", "FAILING", "OLDEST", "COMPLETED"},
+              "No resources found.\n");
+  for (const wire::ResourceInfo& resource : resources) {
+    table.row({resource.resource, std::to_string(resource.instances), std::to_string(resource.backlog),
+               std::to_string(resource.failing), humanize_duration(resource.oldest_ms),
+               std::to_string(resource.completed)});
+  }
+  return table;
+}
+
+Table sessions_table(const std::vector<wire::SessionInfo>& sessions) {
+  Table table({"SESSION", "PROCESS", "RESOURCES", "POLLING", "IDLE", "IN FLIGHT", "QUEUED"},
+              "No sessions found.\n");
+  for (const wire::SessionInfo& session : sessions) {
+    std::string names;
+    for (const wire::ServedResource& served : session.resources) {
+      names += (names.empty() ? "" : " ") + served.resource;
+    }
+    if (session.resources_omitted > 0) names += fmt::format(" and {} more", session.resources_omitted);
+    table.row({std::to_string(session.session), session.process, names, session.polling ? "yes" : "no",
+               humanize_duration(session.idle_ms), std::to_string(session.in_flight),
+               std::to_string(session.queued)});
+  }
+  return table;
+}
+
+std::string resource_warnings(const std::vector<wire::ResourceInfo>& resources) {
+  std::string warning_text;
+  for (const wire::ResourceInfo& resource : resources) {
+    const std::string name = sanitize(resource.resource);
+    if (resource.backlog > 0 && resource.instances == 0) {
+      warning_text +=
+          fmt::format("{} commands are queued for {}, but no process serves it.\n", resource.backlog, name);
+    }
+    if (resource.failing > 0) {
+      warning_text +=
+          fmt::format("{} commands for {} failed and are being retried. See `vow tx list --resource {}`.\n",
+                      resource.failing, name, name);
+    }
+  }
+  return warning_text;
+}
+
+Listing participants(const Context& context) {
+  const Client client = context.client();
+  const auto resources = client.call_leader("cannot show resources", calls::list_resources);
+  const auto sessions = client.call_leader("cannot show sessions", calls::list_sessions);
+
+  const std::string warning_text = resource_warnings(resources->resources);
+  JsonObject merged = *resources.json;
+  for (const auto& [key, value] : *sessions.json) merged.set(key, value);
+  return {.json = merged,
+          .tables = {resources_table(resources->resources), sessions_table(sessions->sessions)},
+          .notes = warning_text,
+          .exit = warning_text.empty() ? Exit::ok : Exit::degraded};
+}
+
+}  // namespace
+
+void add_participants(CLI::App& app, Context& context) {
+  add_subcommand(app, context, "participants",
+                 "List resources, their backlogs and sessions (exit 2 if delivery is failing)",
+                 "vow participants -o json", [&context] { return print_listing(context, participants); });
+}
+
+}  // namespace vow::cli

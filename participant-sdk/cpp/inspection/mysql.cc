@@ -1,0 +1,39 @@
+#include "vow/mysql.h"
+
+#include <memory>
+
+#include "participant-sdk/cpp/databases/mysql/server.h"
+#include "participant-sdk/cpp/inspection/participant_database.h"
+
+namespace vow::cli {
+namespace {
+
+void require_mysql_tls(MYSQL* conn, const DatabaseUrl& url) {
+  const my_bool enabled = 1;
+  ::mysql_options(conn, MYSQL_OPT_SSL_ENFORCE, &enabled);
+  ::mysql_options(conn, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &enabled);
+  if (!url.ca_file.empty()) ::mysql_options(conn, MYSQL_OPT_SSL_CA, url.ca_file.c_str());
+  if (!url.cert_file.empty()) ::mysql_options(conn, MYSQL_OPT_SSL_CERT, url.cert_file.c_str());
+  if (!url.key_file.empty()) ::mysql_options(conn, MYSQL_OPT_SSL_KEY, url.key_file.c_str());
+}
+
+MYSQL* connect_to_mysql(const DatabaseUrl& url) {
+  mysql::parameters params;
+  params.host = url.host;
+  params.port = url.port;
+  params.socket = url.socket;
+  params.user = url.user;
+  params.password = url.password_file.empty() ? url.password : read_password_file(url.password_file);
+  params.database = url.database;
+  if (url.tls) params.configure = [&url](MYSQL* conn) { require_mysql_tls(conn, url); };
+  return mysql::connect_to(params)();
+}
+
+}  // namespace
+
+ServerAccess mysql_database(const DatabaseUrl& url) {
+  const sql::connect_function connect = mysql::adapt([url] { return connect_to_mysql(url); });
+  return {std::make_unique<mysql::Server>(connect, mysql::options()), connect};
+}
+
+}  // namespace vow::cli

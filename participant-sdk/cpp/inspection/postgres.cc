@@ -1,0 +1,38 @@
+#include "vow/postgres.h"
+
+#include <memory>
+
+#include <pqxx/pqxx>
+
+#include "coordinator/state/saga/http_call.h"
+#include "participant-sdk/cpp/databases/postgres/server.h"
+#include "participant-sdk/cpp/inspection/participant_database.h"
+
+namespace vow::cli {
+namespace {
+
+std::unique_ptr<pqxx::connection> connect_to_postgres(const DatabaseUrl& url) {
+  std::string uri = url.connection_uri;
+  if (!url.password_file.empty()) {
+    uri = with_uri_parameter(uri, "password=" + sagas::percent_encode(read_password_file(url.password_file)));
+  }
+
+  try {
+    return std::make_unique<pqxx::connection>(uri);
+  } catch (const pqxx::broken_connection& failure) {
+    // libpq quotes a malformed URI, with its password.
+    std::string text = failure.what();
+    const std::size_t at = text.find(uri);
+    if (at == std::string::npos) throw;
+    throw pqxx::broken_connection(text.replace(at, uri.size(), url.redacted));
+  }
+}
+
+}  // namespace
+
+ServerAccess postgres_database(const DatabaseUrl& url) {
+  const sql::connect_function connect = postgres::adapt([url] { return connect_to_postgres(url); });
+  return {std::make_unique<postgres::Server>(connect, postgres::options()), connect};
+}
+
+}  // namespace vow::cli

@@ -1,0 +1,135 @@
+// SQLite files are inspected through read-only connections, which neither create files nor change the journal
+// mode.
+#include "vow/sqlite.h"
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "participant-sdk/cpp/databases/sql/values.h"
+#include "participant-sdk/cpp/databases/sqlite/adapter/check.h"
+#include "participant-sdk/cpp/databases/sqlite/branch_table.h"
+#include "participant-sdk/cpp/databases/sqlite/xa/guard_triggers.h"
+#include "participant-sdk/cpp/databases/sqlite/xa/phase_two.h"
+#include "participant-sdk/cpp/inspection/participant_database.h"
+
+namespace vow::cli {
+namespace {
+
+class Connection {
+ public:
+  Connection(const std::string& path, int flags) {
+    const int result = sqlite3_open_v2(path.c_str(), &handle_, flags, nullptr);
+    if (result == SQLITE_OK) {
+      sqlite3_busy_timeout(handle_, 2'000);
+      engine_.emplace(handle_);
+      return;
+    }
+
+    const std::string message = sqlite3_errmsg(handle_);
+    sqlite3_close(handle_);
+    throw error({.code = "VOW-5151",
+                 .message = "SQLite cannot open " + path + ": " + message,
+                 .remedy = "check the path, and that this user can read and write the file and its directory",
+                 .xid = {}});
+  }
+  ~Connection() {
+    engine_.reset();
+    sqlite3_close(handle_);
+  }
+  Connection(const Connection&) = delete;
+  Connection& operator=(const Connection&) = delete;
+  [[nodiscard]] sqlite::Engine& get() { return *engine_; }
+
+ private:
+  sqlite3* handle_ = nullptr;
+  std::optional<sqlite::Engine> engine_;
+};
+
+class SqliteDatabase final : public ParticipantDatabase {
+ public:
+  explicit SqliteDatabase(const DatabaseUrl& url) : ParticipantDatabase(url), path_(url.path) {}
+
+  std::vector<finding> examine() override { return sqlite::check(open_read_only().get()); }
+
+  void create_table(const sql::TableSchema& schema) override {
+    Connection connection(path_, SQLITE_OPEN_READWRITE);
+    sqlite::Transaction transaction(connection.get());
+    sqlite::run_script(connection.get(), std::string(schema.sqlite));
+    transaction.commit();
+  }
+
+  std::vector<PreparedBranch> prepared() override {
+    std::vector<PreparedBranch> branches;
+    for (auto& row : sqlite::records::list(open_read_only().get(), /*finished=*/false, max_listed_branches)) {
+      branches.push_back(
+          {std::move(row.id), row.kind, row.age, row.kind != "xa", row.state == record::state::attempting});
+    }
+    if (branches.size() >= max_listed_branches) truncated_tables_.emplace("vow_branch");
+    return branches;
+  }
+
+  std::vector<FinishedBranch> finished(const FinishedQuery& query) override {
+    const std::string condition =
+        sql::xid_condition(query) + (query.saga_steps ? " and kind = 'step'" : " and kind <> 'step'");
+    return to_finished(
+        sqlite::records::list(open_read_only().get(), /*finished=*/true, query.limit, condition));
+  }
+
+  bool has_table(const std::string& table) override {
+    return !query("select count(*) from " + table + " where 1 = 0").rows.empty();
+  }
+
+  sql::query_result query(const std::string& statement) override {
+    try {
+      return sqlite::query_all(open_read_only().get(), statement);
+    } catch (const sqlite::EngineError& cause) {
+      if (std::string_view(cause.what()).find("no such table") == std::string_view::npos) throw;
+      return {};
+    }
+  }
+
+  // Two writing processes can corrupt the database. The exclusive lock fails while another one has it open.
+  std::uint64_t execute(const std::string& statement) override {
+    Connection connection(path_, SQLITE_OPEN_READWRITE);
+    try {
+      sqlite::run_script(connection.get(), "PRAGMA locking_mode = EXCLUSIVE; " + statement);
+    } catch (const sqlite::EngineError& cause) {
+      if (!cause.is_busy()) throw;
+      throw error({.code = "VOW-5083",
+                   .message = "another process has the SQLite database open",
+                   .remedy = "stop the service, repeat this command, and start the service again",
+                   .xid = {}});
+    }
+    return static_cast<std::uint64_t>(
+        sql::number(sqlite::query_all(connection.get(), "SELECT changes()").rows.at(0).at(0)));
+  }
+
+  // Reports guard triggers that block all writes because their table was dropped.
+  std::vector<std::string> leaked_locks() override {
+    Connection connection = open_read_only();
+    sqlite::run_script(connection.get(), "BEGIN");  // so that both reads see the same state
+    const std::int64_t guards = sqlite::guards::count(connection.get());
+    if (guards == 0 || sqlite::records::table_exists(connection.get())) return {};
+    return {std::to_string(guards) +
+            " guard triggers (vow_guard_...) block all writes because table vow_branch is missing"};
+  }
+
+  // A file has no replicas, and only its service may write to it.
+  void confirm_primary(std::chrono::milliseconds /*timeout*/) override {}
+
+ private:
+  [[nodiscard]] Connection open_read_only() const { return Connection(path_, SQLITE_OPEN_READONLY); }
+
+  const std::string path_;
+};
+
+}  // namespace
+
+std::unique_ptr<ParticipantDatabase> sqlite_database(const DatabaseUrl& url) {
+  sqlite::bind_library(sqlite::linked);
+  return std::make_unique<SqliteDatabase>(url);
+}
+
+}  // namespace vow::cli

@@ -1,0 +1,143 @@
+// The configuration file of `vow relay`.
+#include "agent/relay_config.h"
+
+#include <fstream>
+#include <sstream>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "tests/cli/terminal.h"
+#include "tests/support/temporary_directory.h"
+
+namespace vow::cli {
+namespace {
+
+using ::testing::AllOf;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::Not;
+
+class RelayConfigFile : public ::testing::Test {
+ protected:
+  // Six valid lines. Further settings belong to the route.
+  static constexpr const char* valid_lines = R"([databases.orders-db]
+url = "postgresql://relay@db/orders"
+[services.billing]
+url = "http://billing:8080"
+[[routes]]
+topics = "order-*"
+)";
+
+  static Result<RelayConfig, std::vector<Diagnostic>> resolve(const std::string& text) {
+    return resolve_relay_config(config::parse_config_file(text, "relay.toml").settings);
+  }
+  static std::string errors_of(const std::string& text) {
+    const auto resolved = resolve(text);
+    if (resolved) return "";
+
+    std::string lines;
+    for (const Diagnostic& problem : resolved.error()) lines += to_string(problem) + "\n";
+    return lines;
+  }
+  std::string write_file(const std::string& file, const std::string& text) const {
+    const std::string path = directory_.path() + "/" + file;
+    std::ofstream(path) << text;
+    return path;
+  }
+
+  const vow::testing::TemporaryDirectory directory_;
+};
+
+TEST_F(RelayConfigFile, AcceptsTheExampleOfTheGuide) {
+  std::stringstream content;
+  content << std::ifstream("docs/operate/relay.md").rdbuf();
+  const std::string page = content.str();
+  const std::size_t begin = page.find('\n', page.find("```toml"));
+  const std::string example = page.substr(begin, page.find("```", begin) - begin);
+  ASSERT_EQ(errors_of(example), "");
+
+  const RelayConfig settings = *resolve(example);
+  EXPECT_EQ(settings.listen.port, 7490);
+  EXPECT_EQ(settings.databases.at("orders-db").password_file, "/run/secrets/orders-db");
+  ASSERT_EQ(settings.routes.size(), 3u);
+  EXPECT_EQ(settings.routes[0].path, "/events");
+  EXPECT_EQ(settings.routes[1].saga, "refund");
+  EXPECT_THAT(settings.routes[2].topics, ElementsAre("order-*", "stock-changed"));
+}
+
+TEST_F(RelayConfigFile, KeepsTheOrderOfMoreThanNineRoutes) {
+  std::string text = std::string(valid_lines) + "service = 'billing'\n";
+  for (int i = 1; i <= 11; ++i) text += "[[routes]]\nsaga = 'a'\ntopics = 't" + std::to_string(i) + "'\n";
+
+  const RelayConfig settings = *resolve(text);
+  for (std::size_t i = 1; i <= 11; ++i)
+    EXPECT_THAT(settings.routes.at(i).topics, ElementsAre("t" + std::to_string(i)));
+}
+
+TEST_F(RelayConfigFile, ReadsAndValidatesASagaDefinition) {
+  const std::string definition =
+      R"({"name": "ship", "steps": [{"name": "pack", "call": "stock/pack", "input": "$.input"}]})";
+  const auto with_file = [&](const std::string& text) {
+    return std::string(valid_lines) + "saga_file = '" + write_file("saga.json", text) + "'\n";
+  };
+
+  const RouteConfig entry = resolve(with_file(definition))->routes.at(0);
+  EXPECT_EQ(entry.saga, definition);
+  EXPECT_EQ(entry.saga_name, "ship");
+  EXPECT_THAT(errors_of(with_file(R"({"name": "ship", "stpes": []})")),
+              AllOf(HasSubstr("relay.toml:7"), HasSubstr("stpes")));
+}
+
+TEST_F(RelayConfigFile, ReportsEachMistakeWithItsLineAndNoSecret) {
+  struct Case {
+    std::string lines;
+    int line;
+    std::string expected;
+  };
+  const std::string sink_line = "service = 'billing'\n";
+  const std::string kafka_lines = "kafka = 'main'\n[kafka.main]\nbrokers = 'k:9092'\n";
+  const Case cases[] = {
+      {"servcie = 'billing'", 7, "Did you mean service?"},
+      {"service = 'biling'", 7, "did you mean \"billing\"?"},
+      {"kafka = 'main'", 7, "the file defines no kafka"},
+      {"", 6, "exactly one sink"},
+      {sink_line + "saga = 'ship'", 6, "exactly one sink"},
+      {sink_line + "path = '/../admin'", 8, "stays below the service's URL"},
+      {"saga = 'ship'\npath = '/events'", 6, "has a path, but no service"},
+      {"saga = 'ship.json'", 7, "use saga_file"},
+      {"saga_file = '/nonexistent'", 7, "cannot be read"},
+      {sink_line + "[[routes]]\ntopics = '*-paid'\nsaga = 'a'", 9, "a prefix followed by *"},
+      {sink_line + "[[routes]]\ntopics = 'order-paid'\nsaga = 'a'", 9, "never applies to \"order-paid\""},
+      {sink_line + "[log]\nlevle = 'info'", 9, "Did you mean log.level?"},
+      {sink_line + "[log]\nformat = 'xml'", 9, "invalid setting log.format"},
+      {sink_line + "[databases.b]\nurl = 'sqlite:b.db'", 9, "VOW-5083"},
+      {sink_line + "[databases.b]\nurl = 'mysql://relay:s3cret@db/b'", 9, "use password_file"},
+      {sink_line + "[databases.b]\nurl = 'postgresql://db/b?password=s3cret'", 9, "use password_file"},
+      {sink_line + "[databases.b]\npassword = 's3cret'", 9, "Did you mean password_file?"},
+      {sink_line + "[services.b.headers]\nauthorization = 's3cret'", 9, "header_files"},
+      {kafka_lines + "password = 's3cret'", 10, "Did you mean password_file?"},
+      {kafka_lines + "sasl_mechanism = 's3cret'", 10, "expected PLAIN"},
+      {kafka_lines + "username = 'relay'", 9, "incomplete SASL settings"},
+      {kafka_lines + "ca_file = 'ca.pem'", 9, "Set tls = true"},
+      {kafka_lines + "tls = 'yes'", 10, "expected true or false"}};
+
+  for (const Case& each : cases) {
+    EXPECT_THAT(errors_of(valid_lines + each.lines),
+                AllOf(HasSubstr("(relay.toml:" + std::to_string(each.line) + ")"), HasSubstr(each.expected),
+                      Not(HasSubstr("s3cret"))))
+        << each.lines;
+  }
+}
+
+TEST_F(RelayConfigFile, CommandReportsAllErrorsAndStartsNothing) {
+  const CliResult result =
+      run_vow({"relay", "--config", write_file("relay.toml", "lisen = '127.0.0.1:7490'\n")},
+              {{"VOW_LOG_LEVEL", "loud"}});
+  EXPECT_EQ(result.exit, Exit::error);
+  EXPECT_THAT(result.err, AllOf(HasSubstr("Did you mean listen?"), HasSubstr("(VOW_LOG_LEVEL)"),
+                                HasSubstr("no database is configured"), HasSubstr("no route is configured")));
+}
+
+}  // namespace
+}  // namespace vow::cli
