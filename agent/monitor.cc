@@ -14,9 +14,9 @@
 
 #include "coordinator/api/http/metrics.h"
 
-#include "cli/errors/error.h"
+#include "vow/error.h"
 
-namespace vow::cli {
+namespace vow::agent {
 namespace {
 
 constexpr int max_monitor_threads = 8;
@@ -115,8 +115,10 @@ Poco::Net::ServerSocket monitor_socket(const Endpoint& address) {
     listener.listen();
     return listener;
   } catch (const Poco::Exception& failure) {
-    throw CommandFailed({"cannot listen on " + to_string(address), "listen", failure.displayText(),
-                         "Choose another address, or stop the process that uses it.", "VOW-1010"});
+    throw error({.code = "VOW-1010",
+                 .message = fmt::format("cannot listen on {}: {}", to_string(address), failure.displayText()),
+                 .remedy = "Choose another address for `listen`, or stop the process that uses it.",
+                 .xid = {}});
   }
 }
 
@@ -145,4 +147,4 @@ RelayMonitor::~RelayMonitor() {
 
 std::string RelayMonitor::address() const { return server_->listener.address().toString(); }
 
-}  // namespace vow::cli
+}  // namespace vow::agent

@@ -10,13 +10,13 @@
 
 #include "vow/relay.h"
 
-namespace vow::cli {
+namespace vow::agent {
 
 using RelayStatuses = std::map<std::string, relay_status>;  // by resource
 
 class RelayMonitor {
  public:
-  // Calls `statuses` on the server's threads. Throws CommandFailed if it cannot listen.
+  // Calls `statuses` on the server's threads. Throws vow::error if it cannot listen.
   RelayMonitor(const Endpoint& address, std::function<RelayStatuses()> statuses);
   ~RelayMonitor();
 
@@ -27,4 +27,4 @@ class RelayMonitor {
   std::unique_ptr<Server> server_;
 };
 
-}  // namespace vow::cli
+}  // namespace vow::agent

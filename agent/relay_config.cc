@@ -13,9 +13,10 @@
 #include "coordinator/server/config/config_keys.h"
 #include "coordinator/server/named_service.h"
 #include "coordinator/state/saga/parser/definition_parser.h"
-#include "participant-sdk/cpp/messages/validation.h"
 
-namespace vow::cli {
+#include "vow/relay.h"
+
+namespace vow::agent {
 namespace {
 
 constexpr const char* see_relay_guide = "See docs/operate/relay.md.";
@@ -38,12 +39,6 @@ struct SettingsTable {
 bool covers_topics(std::string_view pattern, std::string_view other) {
   if (!pattern.ends_with('*')) return pattern == other;
   return other.starts_with(pattern.substr(0, pattern.size() - 1));
-}
-
-bool is_topic_pattern(std::string_view pattern) {
-  if (pattern == "*") return true;
-  if (pattern.ends_with('*')) pattern.remove_suffix(1);
-  return sdk::check_topic(pattern).empty();
 }
 
 // Collects the configuration and its errors. No error quotes a value that might be a misplaced secret.
@@ -239,7 +234,7 @@ class RelayConfigReader {
     std::vector<std::string> patterns;
     for (const std::string_view part : split_at(table.fields.at("topics").value, ',')) {
       const std::string& pattern = patterns.emplace_back(trim_blanks(part));
-      if (!is_topic_pattern(pattern))
+      if (!check_topic_pattern(pattern).empty())
         add_invalid(table, "topics", "expected a topic, or a prefix followed by *");
 
       // A second route for a topic may look like a fan-out, but would receive nothing.
@@ -299,4 +294,4 @@ Result<RelayConfig, std::vector<Diagnostic>> resolve_relay_config(
   return std::move(reader.resolved);
 }
 
-}  // namespace vow::cli
+}  // namespace vow::agent

@@ -11,7 +11,7 @@
 #include "coordinator/server/config/service_settings.h"
 #include "participant-sdk/cpp/inspection/database_url.h"
 
-namespace vow::cli {
+namespace vow::agent {
 
 struct KafkaConfig {
   std::string brokers{};  // comma-separated
@@ -49,4 +49,4 @@ struct RelayConfig {
 [[nodiscard]] Result<RelayConfig, std::vector<Diagnostic>> resolve_relay_config(
     const std::vector<config::RawSetting>& settings);
 
-}  // namespace vow::cli
+}  // namespace vow::agent

@@ -9,6 +9,8 @@
 
 #include <fmt/ranges.h>
 
+#include "common/base/strings.h"
+
 #include "cli/commands/commands.h"
 #include "cli/commands/flags.h"
 #include "cli/format/table.h"

@@ -9,6 +9,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "common/base/strings.h"
+
 #include "cli/client/routing.h"
 #include "cli/format/table.h"
 

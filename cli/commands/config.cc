@@ -3,6 +3,8 @@
 
 #include <fmt/format.h>
 
+#include "common/base/strings.h"
+
 #include "cli/commands/commands.h"
 #include "cli/commands/config_flags.h"
 #include "cli/format/table.h"

@@ -4,6 +4,8 @@
 
 #include <fmt/ostream.h>
 
+#include "common/base/strings.h"
+
 #include "cli/client/routing.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/flags.h"

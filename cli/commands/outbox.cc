@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "common/base/strings.h"
-#include "participant-sdk/cpp/databases/sql/values.h"
+#include "participant-sdk/cpp/inspection/participant_database.h"
 
 #include "cli/commands/commands.h"
 #include "cli/commands/flags.h"

@@ -1,6 +1,7 @@
 // vow participants
 #include <fmt/format.h>
 
+#include "common/base/strings.h"
 #include "common/base/units.h"
 
 #include "cli/commands/commands.h"

@@ -1,24 +1,19 @@
 // vow relay
-#include "vow/relay.h"
-
 #include <atomic>
 #include <chrono>
-#include <map>
 #include <memory>
 #include <optional>
 #include <thread>
-#include <tuple>
 
 #include <fmt/format.h>
 
 #include "common/base/strings.h"
-#include "coordinator/server/certificate_watcher.h"
 #include "coordinator/server/config/config_keys.h"
 #include "coordinator/server/fd_limits.h"
+#include "coordinator/server/logging/log.h"
 #include "coordinator/server/serve.h"
 
-#include "agent/monitor.h"
-#include "agent/sinks/sinks.h"
+#include "agent/agent.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/config_flags.h"
 #include "cli/databases/database_flags.h"
@@ -27,13 +22,7 @@
 namespace vow::cli {
 namespace {
 
-using NamedServices = std::map<std::string, std::shared_ptr<server::NamedService>>;
-using Relays = std::map<std::string, std::unique_ptr<relay>>;  // by resource
-
-// A standby takes over about this long after the active relay has died.
-constexpr std::chrono::seconds relay_lease_ttl{3};
-
-RelayConfig load_relay_config(const Context& context, const std::string& path) {
+agent::RelayConfig load_relay_config(const Context& context, const std::string& path) {
   config::ParsedSettings parsed = read_config_file(path);
   if (!parsed.errors.empty()) fail_with_all(context, parsed.errors);
 
@@ -43,13 +32,14 @@ RelayConfig load_relay_config(const Context& context, const std::string& path) {
     if (!value.empty()) parsed.settings.push_back({key, value, variable});
   }
 
-  auto resolved = resolve_relay_config(parsed.settings);
+  auto resolved = agent::resolve_relay_config(parsed.settings);
   if (!resolved) fail_with_all(context, resolved.error());
-  return *std::move(resolved);
-}
 
-void log_from_sdk(log_level level, std::string_view text) {
-  server::log(server::parse_log_level(vow::name(level)), std::string(text));
+  for (auto& [resource_name, url] : resolved->databases) {
+    if (url.kind == DatabaseUrl::Kind::mysql) url.password = context.variable("VOW_DB_PASSWORD");
+    limit_connect_time(context, url);
+  }
+  return *std::move(resolved);
 }
 
 // Returns the client ports of each cluster, in the form of client_options::endpoints.
@@ -97,81 +87,11 @@ client_options relay_client_options(const Context& context, std::vector<std::str
   options.endpoints = std::move(endpoints);
   options.cluster_id = static_cast<std::uint32_t>(*cluster_id);
   options.process = context.variable("VOW_PROCESS");
-  options.lease_ttl = relay_lease_ttl;
-  options.log = log_from_sdk;
-  options.tracer = make_message_tracer();
   return options;
 }
 
-// Returns routes with new sinks, because a sink belongs to one relay. Routes to the same destination share one.
-std::vector<route> make_routes(const RelayConfig& settings, const NamedServices& named_services,
-                               client& owner) {
-  std::map<std::tuple<std::string, std::string, std::string, std::string>, std::shared_ptr<sink>> sinks;
-  std::vector<route> routes;
-  for (const RouteConfig& entry : settings.routes) {
-    std::shared_ptr<sink>& target = sinks[{entry.service, entry.path, entry.kafka, entry.saga}];
-    if (!target && !entry.service.empty())
-      target = make_http_sink(named_services.at(entry.service), entry.path);
-    if (!target && !entry.kafka.empty())
-      target = make_kafka_sink(entry.kafka, settings.kafka.at(entry.kafka));
-    if (!target) target = make_saga_sink(owner, entry.saga_name, entry.saga);
-
-    for (const std::string& pattern : entry.topics) routes.push_back({pattern, target});
-  }
-  return routes;
-}
-
-// Returns an adapter that has not connected yet, so the relay also starts while its database is down.
-std::unique_ptr<database> outbox_adapter(const Context& context, DatabaseUrl url) {
-  if (url.kind == DatabaseUrl::Kind::mysql) {
-    url.password = context.variable("VOW_DB_PASSWORD");
-    return mysql_database(url).adapter;
-  }
-
-  limit_connect_time(context, url);
-  return postgres_database(url).adapter;
-}
-
-RelayStatuses statuses_of(const Relays& relays) {
-  RelayStatuses statuses;
-  for (const auto& [resource_name, running] : relays) statuses[resource_name] = running->status();
-  return statuses;
-}
-
-void relay_until_stopped(const Context& context, const RelayConfig& settings, const client_options& options,
-                         const std::atomic<bool>& stop_requested) {
-  NamedServices named_services;
-  std::vector<server::CertificateWatcher::Watched> watched;
-  for (const auto& [service_name, service] : settings.services) {
-    named_services[service_name] = std::make_shared<server::NamedService>(service_name, service);
-    watched.push_back(server::load_service(named_services[service_name], server::log));
-  }
-  const server::CertificateWatcher watcher(std::move(watched), server::log);
-
-  client owner(options);
-  Relays relays;
-  for (const auto& [resource_name, url] : settings.databases) {
-    server::log(server::LogLevel::info,
-                fmt::format("relaying the messages of {} from {}", resource_name, url.redacted));
-    relays[resource_name] = std::make_unique<relay>(owner, resource_name, outbox_adapter(context, url),
-                                                    make_routes(settings, named_services, owner));
-  }
-
-  std::optional<RelayMonitor> monitor;
-  if (settings.listen.is_set()) {
-    monitor.emplace(settings.listen, [&relays] { return statuses_of(relays); });
-    server::log(server::LogLevel::info, "serving /metrics, /livez and /readyz on " + monitor->address());
-  }
-
-  while (!stop_requested) {
-    server::log_suppressed_messages();
-    std::this_thread::sleep_for(std::chrono::milliseconds(50));
-  }
-  server::log(server::LogLevel::info, "shutting down: releasing the locks");
-}
-
 Exit run_relay(const Context& context, const std::string& config_path) {
-  const RelayConfig settings = load_relay_config(context, config_path);
+  const agent::RelayConfig settings = load_relay_config(context, config_path);
 
   const std::atomic<bool>& stop_requested = server::handle_stop_signals();
   const auto log_format = settings.log_format == "json" ? server::LogFormat::json : server::LogFormat::text;
@@ -180,8 +100,7 @@ Exit run_relay(const Context& context, const std::string& config_path) {
 
   try {
     if (auto endpoints = await_relay_endpoints(context, stop_requested)) {
-      relay_until_stopped(context, settings, relay_client_options(context, *std::move(endpoints)),
-                          stop_requested);
+      agent::run(settings, relay_client_options(context, *std::move(endpoints)), stop_requested);
     }
   } catch (const error& failure) {
     throw CommandFailed(

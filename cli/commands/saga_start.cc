@@ -11,6 +11,7 @@
 
 #include <fmt/format.h>
 
+#include "common/base/strings.h"
 #include "common/json/text.h"
 #include "common/types/generated_key.h"
 #include "coordinator/state/saga/parser/definition_parser.h"

@@ -4,6 +4,7 @@
 
 #include <fmt/ostream.h>
 
+#include "common/base/strings.h"
 #include "common/base/units.h"
 
 #include "cli/commands/commands.h"

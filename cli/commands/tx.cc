@@ -8,6 +8,8 @@
 
 #include <fmt/format.h>
 
+#include "common/base/strings.h"
+
 #include "cli/client/history_query.h"
 #include "cli/client/ids.h"
 #include "cli/client/search.h"

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "common/base/strings.h"
 #include "common/base/units.h"
 #include "common/types/xid.h"
 

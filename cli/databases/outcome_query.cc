@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "common/base/strings.h"
 #include "common/rpc/channel.h"
 #include "common/rpc/client.h"
 #include "common/types/verdict.h"

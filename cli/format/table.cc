@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "common/base/strings.h"
+
 namespace vow::cli {
 namespace {
 
@@ -12,12 +14,6 @@ std::size_t display_width(std::string_view text) {
 }
 
 }  // namespace
-
-std::string sanitize(std::string_view text) {
-  std::string clean(text);
-  std::ranges::replace_if(clean, [](unsigned char c) { return c < 0x20 || c == 0x7f; }, ' ');
-  return clean;
-}
 
 void Table::prepend_column(const std::string& header, const std::string& cell) {
   for (auto& row : rows_) row.insert(row.begin(), &row == &rows_.front() ? header : cell);

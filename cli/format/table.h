@@ -1,8 +1,7 @@
-// Column-aligned tables and sanitization of terminal output.
+// Column-aligned tables.
 #pragma once
 
 #include <string>
-#include <string_view>
 #include <vector>
 
 namespace vow::cli {
@@ -27,9 +26,5 @@ class Table {
   std::vector<std::vector<std::string>> rows_;
   std::string if_empty_;
 };
-
-// Replaces control characters with spaces, so that text from a participant cannot inject terminal escape
-// sequences.
-[[nodiscard]] std::string sanitize(std::string_view text);
 
 }  // namespace vow::cli

@@ -6,6 +6,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "common/base/strings.h"
+
 #include "cli/errors/catalog.h"
 #include "cli/format/table.h"
 #include "cli/format/time.h"

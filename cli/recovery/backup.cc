@@ -12,6 +12,7 @@
 #include <fmt/chrono.h>
 #include <unistd.h>
 
+#include "common/base/strings.h"
 #include "storage/disk/posix_file.h"
 
 #include "cli/commands/commands.h"

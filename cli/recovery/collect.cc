@@ -6,8 +6,7 @@
 
 #include "common/types/xid.h"
 #include "coordinator/state/txn/forced_outcomes.h"
-#include "participant-sdk/cpp/databases/sql/branch_table.h"
-#include "participant-sdk/cpp/databases/sql/values.h"
+#include "participant-sdk/cpp/inspection/participant_database.h"
 #include "participant-sdk/cpp/inspection/seata_branches.h"
 
 #include "cli/databases/restores.h"

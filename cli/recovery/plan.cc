@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "common/types/xid.h"
-#include "participant-sdk/cpp/databases/sql/branch_table.h"
+#include "participant-sdk/cpp/inspection/participant_database.h"
 #include "participant-sdk/cpp/inspection/seata_branches.h"
 
 namespace vow::cli {

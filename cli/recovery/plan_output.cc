@@ -5,6 +5,7 @@
 #include <Poco/JSON/Array.h>
 #include <fmt/format.h>
 
+#include "common/base/strings.h"
 #include "common/types/xid.h"
 #include "participant-sdk/cpp/inspection/seata_branches.h"
 

@@ -7,6 +7,7 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
+#include "common/base/strings.h"
 #include "coordinator/state/saga/records.h"
 
 #include "cli/commands/commands.h"

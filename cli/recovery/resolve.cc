@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "common/base/strings.h"
 #include "common/types/xid.h"
 
 #include "cli/commands/flags.h"

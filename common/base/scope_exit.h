@@ -3,7 +3,7 @@
 
 #include <utility>
 
-namespace vow::sdk {
+namespace vow {
 
 template <class Function>
 class ScopeExit {
@@ -16,4 +16,4 @@ class ScopeExit {
   Function function_;
 };
 
-}  // namespace vow::sdk
+}  // namespace vow

@@ -12,6 +12,13 @@ namespace vow {
 // Replaces every byte that is not valid UTF-8 with U+FFFD.
 [[nodiscard]] std::string sanitize_utf8(std::string_view text);
 
+// Replaces control characters with spaces, so that text from a participant cannot inject terminal escape
+// sequences.
+[[nodiscard]] std::string sanitize(std::string_view text);
+
+// Encodes every byte except for the unreserved characters of RFC 3986.
+[[nodiscard]] std::string percent_encode(std::string_view text);
+
 // Returns true if `text` has no control characters.
 [[nodiscard]] bool is_printable(std::string_view text);
 

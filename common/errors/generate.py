@@ -8,7 +8,7 @@ from catalog import CODE, CatalogError, load
 from outputs import render
 
 ROOT = Path(__file__).resolve().parents[2]
-SOURCE_DIRECTORIES = ("common", "coordinator", "participant-sdk", "storage", "thrift")
+SOURCE_DIRECTORIES = ("agent", "cli", "common", "coordinator", "participant-sdk", "storage", "testkit", "thrift")
 SOURCE_SUFFIXES = (".h", ".cc", ".go", ".py", ".js", ".thrift")
 # The codes of verdicts, reasons and API errors derive from enums, with which catalog_test.cc compares them.
 ENUM_PREFIXES = ("VOW-2", "VOW-3")

@@ -30,3 +30,7 @@ target_include_directories(vow_sdk PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}/include PR
 
 # The libraries that users link, and the modules that are compiled against their drivers.
 add_subdirectory(package)
+
+if(VOW_BUILD_COORDINATOR)
+  add_subdirectory(inspection)
+endif()

@@ -8,9 +8,9 @@
 
 #include "tests/support/rest_service.h"
 
-#include "agent/sinks/sinks.h"
+#include "agent/sinks.h"
 
-namespace vow::cli {
+namespace vow::agent {
 namespace {
 
 using ::testing::AllOf;
@@ -114,4 +114,4 @@ TEST_F(HttpMessages, FailureToConnectIsAnOutage) {
 }
 
 }  // namespace
-}  // namespace vow::cli
+}  // namespace vow::agent

@@ -13,6 +13,9 @@
 namespace vow::cli {
 namespace {
 
+using agent::RelayConfig;
+using agent::resolve_relay_config;
+using agent::RouteConfig;
 using ::testing::AllOf;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;

@@ -19,7 +19,6 @@ vow_test(cli IN cli
     databases/database_url_test.cc
     databases/perf_report_test.cc
     client/routing_test.cc
-    ../agent/relay_config_test.cc
     recovery/plan_test.cc
   DEPENDS cli service test_support
   LABELS asan)
@@ -28,7 +27,6 @@ vow_test(cli IN cli
 vow_test(cli_cluster IN cli
   SOURCES recovery/backup_test.cc client/endpoints_test.cc commands/audit_test.cc commands/check_test.cc commands/history_test.cc
     commands/saga_cluster_test.cc databases/orphans_test.cc databases/outcome_query_test.cc commands/several_clusters_test.cc
-    ../agent/http_sink_test.cc
   DEPENDS cli in_process_cluster rest_service)
 
 # Tests against real database servers.

@@ -7,6 +7,7 @@
 #include <fmt/ostream.h>
 #include <fmt/ranges.h>
 
+#include "common/base/strings.h"
 #include "participant-sdk/cpp/inspection/seata_branches.h"
 
 #include "cli/commands/commands.h"

@@ -11,8 +11,7 @@
 
 #include "common/types/xid.h"
 #include "coordinator/state/saga/saga_table.h"
-#include "participant-sdk/cpp/databases/sql/branch_table.h"
-#include "participant-sdk/cpp/databases/sql/values.h"
+#include "participant-sdk/cpp/inspection/participant_database.h"
 
 #include "cli/client/history_query.h"
 #include "cli/client/progress_line.h"

@@ -6,7 +6,8 @@
 #include <fmt/ostream.h>
 #include <fmt/ranges.h>
 
-#include "participant-sdk/cpp/databases/doctor/schema_check.h"
+#include "common/base/strings.h"
+#include "participant-sdk/cpp/inspection/participant_database.h"
 
 #include "cli/commands/commands.h"
 #include "cli/commands/flags.h"
@@ -46,8 +47,7 @@ void fix(ParticipantDatabase& database, DatabaseReport& report) {
   std::vector<finding> failures;
   for (const sql::TableSchema* schema : sql::table_schemas) {
     if (database.kind() == DatabaseUrl::Kind::sqlite && schema->sqlite.empty()) continue;
-    const auto missing = std::ranges::find_if(
-        report.findings, [&](const finding& item) { return sdk::reports_missing(item, *schema); });
+    const auto missing = std::ranges::find(report.findings, schema->name, &finding::missing_table);
     if (missing == report.findings.end()) {
       report.fixes.push_back(fmt::format("table {} already exists", schema->name));
       continue;

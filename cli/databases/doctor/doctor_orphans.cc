@@ -6,6 +6,7 @@
 #include <Poco/JSON/Array.h>
 #include <fmt/ostream.h>
 
+#include "common/base/strings.h"
 #include "participant-sdk/cpp/inspection/seata_branches.h"
 
 #include "cli/client/history_query.h"

@@ -19,9 +19,7 @@
 #include "common/types/xid.h"
 #include "coordinator/server/serve.h"
 #include "coordinator/service/types/routes.h"
-#include "participant-sdk/cpp/databases/sql/branch_table.h"
-#include "participant-sdk/cpp/databases/sql/values.h"
-#include "participant-sdk/cpp/support/error_catalog.h"
+#include "participant-sdk/cpp/inspection/participant_database.h"
 
 #include "cli/client/progress_line.h"
 #include "cli/commands/commands.h"
@@ -142,6 +140,11 @@ DatabaseDumps select_dumps(const Context& context, const DatabaseFlags& flags) {
   return dumps;
 }
 
+vow::misuse snapshot_rejected(const std::string& cause, const std::string& remedy) {
+  return vow::misuse(
+      {.code = "VOW-5088", .message = "cannot open a snapshot: " + cause, .remedy = remedy, .xid = {}});
+}
+
 // Throws if the database has a recent commit that the hold would not have paused.
 void require_all_writers(const NamedDatabase& target, std::uint32_t cluster_id) {
   std::vector<std::int64_t> scopes;
@@ -156,13 +159,13 @@ void require_all_writers(const NamedDatabase& target, std::uint32_t cluster_id) 
     if (!xid || xid->cluster_id == 0) continue;  // a one-phase commit
 
     if (xid->cluster_id == cluster_id) {
-      throw sdk::snapshot_rejected(
+      throw snapshot_rejected(
           fmt::format("transaction {} has written the database under a name that was left out", text),
           fmt::format(
               "Repeat the URL for each of its names. `vow tx show {}` lists the transaction's resources",
               text));
     }
-    throw sdk::snapshot_rejected(
+    throw snapshot_rejected(
         fmt::format(
             "cluster {} has written the database in the last minutes, but the endpoints lead to cluster {}",
             xid->cluster_id, cluster_id),
@@ -202,7 +205,7 @@ std::uint64_t dumped_bytes(const DatabaseDumps& dumps) {
 void write_dump_files(const Context& context, DatabaseDumps& dumps, const vow::snapshot& view,
                       std::stop_source& stopping) {
   std::vector<std::future<void>> running;
-  const sdk::ScopeExit stop_others([&] {
+  const ScopeExit stop_others([&] {
     if (!running.empty()) stopping.request_stop();  // the destructors of the futures wait
   });
 

@@ -9,8 +9,6 @@
 
 #include <fmt/format.h>
 
-#include "participant-sdk/cpp/databases/sql/session.h"
-#include "participant-sdk/cpp/databases/sql/values.h"
 #include "participant-sdk/cpp/inspection/participant_database.h"
 
 #include "cli/databases/dump/plan.h"
@@ -63,17 +61,16 @@ bool names_mariadb(const std::string& version) { return version.find("MariaDB") 
 
 // Returns the server's version and its tables without snapshots.
 DumpPlan examine_mysql_server(const sql::connect_function& connect) {
-  sql::Watchdog watchdog;
-  sql::Session session(watchdog.connect(connect), watchdog, sql::Role::control, std::chrono::milliseconds(0));
-  session.set_deadline(std::chrono::steady_clock::now() + std::chrono::minutes(1));  // for many tables
+  const ServerReply version = query_server(connect, "SELECT VERSION() LIMIT 1");
+  const ServerReply tables =
+      query_server(connect,
+                   "SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() "
+                   "AND engine <> 'InnoDB' ORDER BY table_name LIMIT 1000000",
+                   std::chrono::minutes(1));  // for many tables
 
   DumpPlan plan;
-  plan.server_version = sql::text(session.run("SELECT VERSION() LIMIT 1").rows.at(0).at(0));
-  const sql::query_result tables = session.run(
-      "SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND engine <> "
-      "'InnoDB' "
-      "ORDER BY table_name LIMIT 1000000");
-  for (const auto& row : tables.rows) plan.uncovered_tables.push_back(sql::text(row.at(0)));
+  plan.server_version = sql::text(version.result.rows.at(0).at(0));
+  for (const auto& row : tables.result.rows) plan.uncovered_tables.push_back(sql::text(row.at(0)));
   return plan;
 }
 

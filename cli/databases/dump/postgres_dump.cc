@@ -6,8 +6,6 @@
 #include <fmt/format.h>
 #include <pqxx/pqxx>
 
-#include "participant-sdk/cpp/databases/sql/session.h"
-#include "participant-sdk/cpp/databases/sql/values.h"
 #include "participant-sdk/cpp/inspection/participant_database.h"
 
 #include "cli/databases/dump/plan.h"
@@ -31,12 +29,12 @@ ToolCommand pg_dump_command(const DumpRequest& request) {
 
 // Returns the server's version. Throws if the connection leads to a pooler.
 std::string examine_postgres_server(const sql::connect_function& connect) {
-  sql::Watchdog watchdog;
-  sql::Session session(watchdog.connect(connect), watchdog, sql::Role::control, std::chrono::milliseconds(0));
-  const auto row = session.run("select current_setting('server_version'), pg_backend_pid()").rows.at(0);
+  const ServerReply reply =
+      query_server(connect, "select current_setting('server_version'), pg_backend_pid()");
+  const auto& row = reply.result.rows.at(0);
 
   // pg_dump clears the search_path of its session, which a pooler would then pass on to the application.
-  if (sql::number(row.at(1)) != session.driver().session_id()) {
+  if (sql::number(row.at(1)) != reply.session_id) {
     throw unusable_tool(
         "the URL leads to a pooler, whose connections pg_dump would leave with changed settings",
         "Connect directly to the server.");

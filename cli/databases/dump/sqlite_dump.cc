@@ -5,7 +5,7 @@
 
 #include <unistd.h>
 
-#include "participant-sdk/cpp/databases/sqlite/branch_table.h"
+#include "participant-sdk/cpp/inspection/participant_database.h"
 
 #include "cli/databases/dump/directory.h"
 #include "cli/databases/dump/plan.h"
@@ -23,6 +23,11 @@ vow::error sqlite_copy_failed(const std::string& path, int result) {
                      .xid = {}});
 }
 
+void run_on_sqlite_copy(sqlite3* copy, const DumpRequest& request, const char* statement) {
+  const int result = sqlite3_exec(copy, statement, nullptr, nullptr, nullptr);
+  if (result != SQLITE_OK) throw sqlite_copy_failed(request.path, result);
+}
+
 void copy_sqlite_pages(sqlite3* source, sqlite3* copy, const DumpRequest& request) {
   const std::unique_ptr<sqlite3_backup, int (*)(sqlite3_backup*)> copying(
       sqlite3_backup_init(copy, "main", source, "main"), sqlite3_backup_finish);
@@ -36,15 +41,6 @@ void copy_sqlite_pages(sqlite3* source, sqlite3* copy, const DumpRequest& reques
   if (result != SQLITE_DONE) throw sqlite_copy_failed(request.path, result);
 }
 
-// Rolls back a prepared xa branch, which is a row with its changes as the payload. Its transaction was undecided
-// during the hold, so the other dumps lack it, but recovery would commit it after a restore. The row is deleted
-// like a server's prepared branch, because a `cancelled` one would contradict a later commit in `vow audit`.
-void discard_prepared_sqlite_branch(sqlite3* copy) {
-  sqlite::Engine engine(copy);
-  if (!sqlite::records::table_exists(engine)) return;
-  sqlite::run_script(copy, "DELETE FROM main.vow_branch WHERE kind = 'xa' AND state = 'prepared'");
-}
-
 void write_sqlite_copy(sqlite3* source, const DumpRequest& request) {
   ::close(create_dump_file(request.path));
   sqlite3* opened = nullptr;
@@ -54,11 +50,13 @@ void write_sqlite_copy(sqlite3* source, const DumpRequest& request) {
 
   // The copy inherits WAL mode. Leave that mode, so that the dump is one file, which can be read from a read-only
   // volume. The exclusive lock avoids shared memory meanwhile, which network file systems lack.
-  sqlite::run_script(copy.get(), "PRAGMA locking_mode = EXCLUSIVE");
+  run_on_sqlite_copy(copy.get(), request, "PRAGMA locking_mode = EXCLUSIVE");
   copy_sqlite_pages(source, copy.get(), request);
-  sqlite::run_script(copy.get(), "PRAGMA journal_mode = DELETE");
+  run_on_sqlite_copy(copy.get(), request, "PRAGMA journal_mode = DELETE");
 
-  discard_prepared_sqlite_branch(copy.get());
+  // The transaction of a prepared branch was undecided during the hold, so the other dumps lack it, but recovery
+  // would commit it after a restore.
+  discard_prepared_branches(copy.get());
 }
 
 }  // namespace

@@ -25,8 +25,6 @@ inline constexpr std::uint64_t max_http_timeout_ms = 600'000;
 
 // Returns whether the path of a URL has a segment "." or "..", even for servers that first decode it twice.
 [[nodiscard]] bool climbs(std::string_view url);
-// Encodes every byte except for the unreserved characters of RFC 3986.
-[[nodiscard]] std::string percent_encode(std::string_view text);
 
 // Returns whether a value of the query or the headers has no placeholders, whatever it contains. A function
 // builds such values from untrusted text.

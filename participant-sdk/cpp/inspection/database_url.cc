@@ -9,7 +9,7 @@
 
 #include "common/base/strings.h"
 
-namespace vow::cli {
+namespace vow {
 namespace {
 
 constexpr const char* unknown_scheme_message =
@@ -200,4 +200,4 @@ std::string read_password_file(const std::string& path) {
   return password;
 }
 
-}  // namespace vow::cli
+}  // namespace vow

@@ -13,7 +13,7 @@
 
 #include "common/base/result.h"
 
-namespace vow::cli {
+namespace vow {
 
 struct DatabaseUrl {
   enum class Kind : std::uint8_t { postgres, mysql, sqlite };
@@ -52,4 +52,4 @@ struct PostgresLogin {
 // path, which may be a misplaced password.
 [[nodiscard]] std::string read_password_file(const std::string& path);
 
-}  // namespace vow::cli
+}  // namespace vow

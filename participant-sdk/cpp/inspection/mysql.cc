@@ -5,7 +5,7 @@
 #include "participant-sdk/cpp/databases/mysql/server.h"
 #include "participant-sdk/cpp/inspection/participant_database.h"
 
-namespace vow::cli {
+namespace vow {
 namespace {
 
 void require_mysql_tls(MYSQL* conn, const DatabaseUrl& url) {
@@ -36,4 +36,4 @@ ServerAccess mysql_database(const DatabaseUrl& url) {
   return {std::make_unique<mysql::Server>(connect, mysql::options()), connect};
 }
 
-}  // namespace vow::cli
+}  // namespace vow

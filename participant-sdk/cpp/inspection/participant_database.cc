@@ -12,7 +12,7 @@
 #include "participant-sdk/cpp/databases/sql/values.h"
 #include "participant-sdk/cpp/inspection/seata_branches.h"
 
-namespace vow::cli {
+namespace vow {
 namespace {
 
 // Returns the committed xa branches, newest first. A row with the nonce 0 is only the trace of a probe.
@@ -201,10 +201,18 @@ std::vector<FinishedBranch> look_up_finished(ParticipantDatabase& database,
   return branches;
 }
 
+ServerReply query_server(const sql::connect_function& connect, const std::string& statement,
+                         std::optional<std::chrono::milliseconds> timeout) {
+  sql::Watchdog watchdog;
+  sql::Session session(watchdog.connect(connect), watchdog, sql::Role::control, std::chrono::milliseconds(0));
+  if (timeout) session.set_deadline(std::chrono::steady_clock::now() + *timeout);
+  return {session.run(statement), session.driver().session_id()};
+}
+
 std::unique_ptr<ParticipantDatabase> participant_database(const DatabaseUrl& url) {
   if (url.kind == DatabaseUrl::Kind::sqlite) return sqlite_database(url);
   const bool is_postgres = url.kind == DatabaseUrl::Kind::postgres;
   return std::make_unique<ServerDatabase>(url, is_postgres ? postgres_database(url) : mysql_database(url));
 }
 
-}  // namespace vow::cli
+}  // namespace vow

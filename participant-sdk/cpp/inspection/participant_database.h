@@ -1,5 +1,5 @@
-// Interface to a participant's database for `vow doctor`, `vow audit`, `vow recover` and `vow outbox`. It needs no client or
-// coordinator session, and holds no locks between calls.
+// Interface to a participant's database for the command line and the agent. It needs no client or coordinator
+// session, and holds no locks between calls.
 #pragma once
 
 #include <chrono>
@@ -11,7 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "participant-sdk/cpp/databases/sql/schema.h"
+#include "participant-sdk/cpp/databases/sql/schema.h"  // IWYU pragma: export
+#include "participant-sdk/cpp/databases/sql/values.h"  // IWYU pragma: export
 #include "participant-sdk/cpp/inspection/database_url.h"
 
 #include "vow/branch.h"
@@ -19,7 +20,9 @@
 #include "vow/doctor.h"
 #include "vow/sql.h"
 
-namespace vow::cli {
+struct sqlite3;
+
+namespace vow {
 
 // A branch prepared by any client of Vow, including Seata's (seata_branches.h).
 struct PreparedBranch {
@@ -105,9 +108,21 @@ struct ServerAccess {
   sql::connect_function connect;
 };
 
+struct ServerReply {
+  sql::query_result result;
+  std::int64_t session_id = 0;  // as the driver knows it
+};
+// Runs a query on a new connection. Throws sql::failure if the server does not respond within the timeout,
+// which defaults to that of phase two.
+[[nodiscard]] ServerReply query_server(const sql::connect_function& connect, const std::string& statement,
+                                       std::optional<std::chrono::milliseconds> timeout = std::nullopt);
+
+// Deletes the prepared xa branches, with their changes, from a copy of a SQLite database.
+void discard_prepared_branches(sqlite3* copy);
+
 // Factories defined in separate files, so that each driver's headers are included only once.
 [[nodiscard]] ServerAccess postgres_database(const DatabaseUrl& url);
 [[nodiscard]] ServerAccess mysql_database(const DatabaseUrl& url);
 [[nodiscard]] std::unique_ptr<ParticipantDatabase> sqlite_database(const DatabaseUrl& url);
 
-}  // namespace vow::cli
+}  // namespace vow

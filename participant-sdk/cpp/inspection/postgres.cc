@@ -4,17 +4,17 @@
 
 #include <pqxx/pqxx>
 
-#include "coordinator/state/saga/http_call.h"
+#include "common/base/strings.h"
 #include "participant-sdk/cpp/databases/postgres/server.h"
 #include "participant-sdk/cpp/inspection/participant_database.h"
 
-namespace vow::cli {
+namespace vow {
 namespace {
 
 std::unique_ptr<pqxx::connection> connect_to_postgres(const DatabaseUrl& url) {
   std::string uri = url.connection_uri;
   if (!url.password_file.empty()) {
-    uri = with_uri_parameter(uri, "password=" + sagas::percent_encode(read_password_file(url.password_file)));
+    uri = with_uri_parameter(uri, "password=" + percent_encode(read_password_file(url.password_file)));
   }
 
   try {
@@ -35,4 +35,4 @@ ServerAccess postgres_database(const DatabaseUrl& url) {
   return {std::make_unique<postgres::Server>(connect, postgres::options()), connect};
 }
 
-}  // namespace vow::cli
+}  // namespace vow

@@ -8,7 +8,7 @@
 #include "participant-sdk/cpp/databases/sql/branch_table.h"
 #include "participant-sdk/cpp/databases/sql/seata.h"
 
-namespace vow::cli {
+namespace vow {
 namespace {
 
 struct SeataTable {
@@ -111,4 +111,4 @@ std::vector<FinishedBranch> finished_seata_branches(sql::connection& connection,
   return read_seata_rows(connection, kind, /*is_prepared=*/false, query);
 }
 
-}  // namespace vow::cli
+}  // namespace vow

@@ -21,7 +21,7 @@
 
 #include "vow/sql.h"
 
-namespace vow::cli {
+namespace vow {
 
 [[nodiscard]] inline bool is_seata_branch(const preparation& id) { return id.nonce == 0; }
 // Returns true for the name of a database that only Seata's clients use, and that has none of Vow's tables.
@@ -42,4 +42,4 @@ namespace vow::cli {
                                                                   DatabaseUrl::Kind kind,
                                                                   const FinishedQuery& query);
 
-}  // namespace vow::cli
+}  // namespace vow

@@ -14,7 +14,7 @@
 #include "participant-sdk/cpp/databases/sqlite/xa/phase_two.h"
 #include "participant-sdk/cpp/inspection/participant_database.h"
 
-namespace vow::cli {
+namespace vow {
 namespace {
 
 class Connection {
@@ -127,9 +127,18 @@ class SqliteDatabase final : public ParticipantDatabase {
 
 }  // namespace
 
+void discard_prepared_branches(sqlite3* copy) {
+  sqlite::Engine engine(copy);
+  if (!sqlite::records::table_exists(engine)) return;
+
+  // The rows are deleted like a server's prepared branches, because a `cancelled` one would contradict a later
+  // commit in `vow audit`.
+  sqlite::run_script(copy, "DELETE FROM main.vow_branch WHERE kind = 'xa' AND state = 'prepared'");
+}
+
 std::unique_ptr<ParticipantDatabase> sqlite_database(const DatabaseUrl& url) {
   sqlite::bind_library(sqlite::linked);
   return std::make_unique<SqliteDatabase>(url);
 }
 
-}  // namespace vow::cli
+}  // namespace vow

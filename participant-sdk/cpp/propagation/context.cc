@@ -39,7 +39,7 @@ std::optional<std::string_view> next_token(std::string_view& text, char delimite
 constexpr std::string_view unreserved = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_:/-";
 
 // Percent-encodes all bytes that are not in `unreserved`.
-std::string percent_encode(std::string_view name) {
+std::string encode_resource_name(std::string_view name) {
   std::string text;
   for (const char c : name) {
     if (unreserved.find(c) != std::string_view::npos) {
@@ -145,7 +145,7 @@ std::string encode(const Context& context) {
 
   text += fmt::format(".{}.", context.start_time_ms);
   for (std::size_t i = 0; i < std::min(context.held_resources.size(), max_resources); ++i) {
-    text += (i == 0 ? "" : ",") + percent_encode(context.held_resources[i]);
+    text += (i == 0 ? "" : ",") + encode_resource_name(context.held_resources[i]);
   }
   return text;
 }

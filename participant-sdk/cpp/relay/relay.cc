@@ -40,11 +40,7 @@ constexpr std::chrono::seconds relay_lock_wait{15};
 
 void validate_routes(const std::vector<route>& routes) {
   for (const route& item : routes) {
-    // A prefix is valid if a topic can begin with it.
-    std::string topic = item.topics;
-    if (topic.ends_with('*')) topic.back() = '_';
-
-    const std::string problem = item.sink ? check_topic(topic) : "it has no sink";
+    const std::string problem = item.sink ? check_topic_pattern(item.topics) : "it has no sink";
     if (problem.empty()) continue;
     throw bad_options(fmt::format("invalid route '{}': {}", item.topics, problem),
                       "give each route a sink, and a topic or a prefix followed by *");
@@ -326,6 +322,12 @@ relay_status Relay::status() const {
 }
 
 }  // namespace sdk
+
+std::string check_topic_pattern(std::string pattern) {
+  // A prefix is valid if a topic can begin with it.
+  if (pattern.ends_with('*')) pattern.back() = '_';
+  return sdk::check_topic(pattern);
+}
 
 std::shared_ptr<sink> make_sink(std::string name, std::function<void(const message&)> deliver) {
   return std::make_shared<sdk::FunctionSink>(std::move(name), std::move(deliver));

@@ -161,7 +161,7 @@ TEST_P(RelayOnServer, NeverTruncatesAMessageAtThePacketLimit) {
   query_("update vow_outbox set payload = repeat('x', 300000)");
 
   const std::string limit = query_("select @@global.max_allowed_packet");
-  const sdk::ScopeExit restore([&] { query_("set global max_allowed_packet = " + limit); });
+  const ScopeExit restore([&] { query_("set global max_allowed_packet = " + limit); });
   query_("set global max_allowed_packet = 524288");
 
   start();
@@ -234,7 +234,7 @@ TEST_P(RelayOnPostgres, SendsNothingThatTheStandbyLacks) {
   std::future<void> probing;
   std::atomic<bool> has_blocked{false};
   {
-    const sdk::ScopeExit restore([&] {
+    const ScopeExit restore([&] {
       has_blocked = true;
       set_standbys("");
     });

@@ -1,6 +1,7 @@
 // Tests the requests of HTTP steps, and the meaning of their responses.
 #include <fmt/ranges.h>
 
+#include "common/base/strings.h"
 #include "coordinator/service/saga/http_response.h"
 #include "coordinator/state/saga/http_call.h"
 #include "tests/service/saga/fixture.h"
@@ -90,8 +91,7 @@ TEST_F(HttpStepsTest, RejectionAfterUnknownAttemptIsCompensated) {
   respond({0, "timed out"});
   respond({402, R"({"reason": "no\r\nfunds: 5 €"})"});
   ASSERT_EQ(requests.size(), 3u);
-  EXPECT_EQ(last_call(),
-            "DELETE service://bank/charges/" + sagas::percent_encode(header(0, "idempotency-key")));
+  EXPECT_EQ(last_call(), "DELETE service://bank/charges/" + percent_encode(header(0, "idempotency-key")));
   EXPECT_THAT(header(2, "vow-abort-reason"), HasSubstr("no%0D%0Afunds: 5 %E2%82%AC"));
   EXPECT_EQ(header(2, "content-type"), "-") << "there is no body";
   EXPECT_EQ(requests[2].first.timeout_ms, 3'000u);

@@ -56,13 +56,13 @@ std::vector<finding> check_table(const TableInfo& table, const std::string& bran
   if (!table.exists && table.can_create) {
     return {{severity::info, code,
              fmt::format("there is no table {} yet; it is created on first use", schema.name),
-             "no action is needed; to create it now, " + fix}};
+             "no action is needed; to create it now, " + fix, std::string(schema.name)}};
   }
   if (!table.exists) {
     return {{severity::warning, code,
              fmt::format("there is no table {}, and this user cannot create it: {} fail", schema.name,
                          schema.needed_by),
-             "as the owner of the database, " + fix}};
+             "as the owner of the database, " + fix, std::string(schema.name)}};
   }
 
   const std::string missing = missing_columns(table);

@@ -24,10 +24,6 @@ struct TableInfo {
 // Returns at most one finding. `branch_code` is the database's code for findings about vow_branch. Findings
 // about the tables of fences and messages are never errors, because other work does not need them.
 [[nodiscard]] std::vector<finding> check_table(const TableInfo& table, const std::string& branch_code);
-// Returns true if the finding says that the table does not exist.
-[[nodiscard]] inline bool reports_missing(const finding& item, const sql::TableSchema& schema) {
-  return item.message.starts_with("there is no table " + std::string(schema.name));
-}
 
 // Reports tables that lack the version column, unless all do. `tables` has one row per application table: its
 // name and whether it has the column.

@@ -112,7 +112,7 @@ void RecordStore::detect_table() {
 void RecordStore::transact(const preparation& id, const transaction& work) {
   Server::Lease conn = begin_local(server_, id);
   bool is_committed = false;
-  const sdk::ScopeExit end([&] {
+  const ScopeExit end([&] {
     const bool is_clean = is_committed || rollback(*conn);
     if (is_clean) server_.recycle(std::move(conn));
   });

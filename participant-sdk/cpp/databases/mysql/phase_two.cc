@@ -87,7 +87,7 @@ bool Server::finish_on_mariadb(Session& conn, const preparation& id, bool is_com
     throw failures::attached_to_session(id, xa_statement(is_commit),
                                         "server session " + lock_holder(conn, lock));
   }
-  const sdk::ScopeExit unlock([&] { release_lock(conn, lock); });
+  const ScopeExit unlock([&] { release_lock(conn, lock); });
 
   wait_for_release(conn, id, released_);
   if (send_decision(conn, id, is_commit)) return true;

@@ -94,7 +94,7 @@ bool Server::try_run_exclusive(const std::function<void()>& task) {
     has_lock = acquire_lock(conn, lock, std::chrono::seconds(0));
     if (!has_lock) return;
 
-    const sdk::ScopeExit unlock([&] { release_lock(conn, lock); });
+    const ScopeExit unlock([&] { release_lock(conn, lock); });
     task();
   });
   return has_lock;

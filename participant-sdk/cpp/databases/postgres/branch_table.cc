@@ -110,7 +110,7 @@ void RecordStore::transact(const preparation& id, const transaction& work) {
   // it would then fail every retry.
   bool is_committed = false;
   bool must_close = false;
-  const sdk::ScopeExit end([&] {
+  const ScopeExit end([&] {
     if (must_close) return;
     const bool is_clean = is_committed || conn->try_rollback();
     if (is_clean) conn.release();

@@ -171,7 +171,7 @@ bool Server::try_run_exclusive(const std::function<void()>& task) {
     throw failures::query_failed("acquiring the recovery lock", cause.what());
   }
 
-  const sdk::ScopeExit unlock([&] {
+  const ScopeExit unlock([&] {
     if (conn->try_rollback()) conn.release();
   });
   if (has_lock) task();

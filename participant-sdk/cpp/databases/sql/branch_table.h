@@ -47,18 +47,12 @@ class RecordRows final : public record::rows {
   bool has_written_ = false;
 };
 
-// Returns a condition that matches the query's cluster and xids in any collation. A malformed xid matches no
-// row.
-[[nodiscard]] std::string xid_condition(const record::store::finished_query& query);
-
 // Implements Store::list() and list_finished() for the rows that match `condition`.
 [[nodiscard]] std::vector<record::store::row_summary> list_records(const RunFunction& run,
                                                                    const Dialect& syntax,
                                                                    std::string_view condition, bool finished,
                                                                    std::size_t limit);
 
-// Returns the first column of the primary keys of vow_xa and vow_expiry.
-[[nodiscard]] std::int64_t scope_of(std::uint32_t cluster_id, const std::string& resource);
 // Returns the SQL values of the primary key of a branch's marker.
 [[nodiscard]] std::string marker_key(const std::string& resource, const preparation& id);
 

@@ -3,8 +3,11 @@
 #pragma once
 
 #include <array>
+#include <cstdint>
+#include <string>
 #include <string_view>
 
+#include "vow/record.h"
 #include "vow/row.h"
 
 namespace vow::sql {
@@ -148,5 +151,12 @@ inline constexpr std::array table_schemas{&branch_schema, &fence_schema,  &marke
   if (operation == row_request::kind::publish) return outbox_schema;
   return operation == row_request::kind::once ? inbox_schema : fence_schema;
 }
+
+// Returns a condition that matches the query's cluster and xids in any collation. A malformed xid matches no
+// row.
+[[nodiscard]] std::string xid_condition(const record::store::finished_query& query);
+
+// Returns the first column of the primary keys of vow_xa and vow_expiry.
+[[nodiscard]] std::int64_t scope_of(std::uint32_t cluster_id, const std::string& resource);
 
 }  // namespace vow::sql

@@ -20,7 +20,7 @@ Session::Session(std::unique_ptr<connection> conn, Watchdog& watchdog, Role role
 
 query_result Session::run(const std::string& sql, std::string* notices) {
   if (!has_deadline_) socket_.set_deadline(std::chrono::steady_clock::now() + timeout_);
-  const sdk::ScopeExit disarm([&] {
+  const ScopeExit disarm([&] {
     if (!has_deadline_) clear_deadline();
   });
 

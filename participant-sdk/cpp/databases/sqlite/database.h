@@ -70,7 +70,7 @@ class Database {
   template <class Work>
   auto as_adapter(Work&& work) {
     const std::thread::id previous = adapter_thread_.exchange(std::this_thread::get_id());
-    const sdk::ScopeExit restore([&] { adapter_thread_ = previous; });
+    const ScopeExit restore([&] { adapter_thread_ = previous; });
     return work();
   }
   // Allows the application's statements for transaction `xid`. Records the keys that they modify in `writes`,

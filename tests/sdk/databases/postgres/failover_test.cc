@@ -93,7 +93,7 @@ TEST_F(FailoverOnPostgres, LeavesPrimaryThatBecomesReadOnly) {
 
   query("alter system set default_transaction_read_only = on");
   query("select pg_reload_conf()");
-  const sdk::ScopeExit restore([&] {
+  const ScopeExit restore([&] {
     query("alter system reset default_transaction_read_only");
     server_.restart(default_settings());
   });

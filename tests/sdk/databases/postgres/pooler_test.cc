@@ -99,7 +99,7 @@ TEST_F(ThroughPgBouncer, WaitsForStandbyDespiteAsynchronousBackends) {
   const preparation decided = preparation_of("decided");
   prepare(decided, 1, 10);
   block_commits();
-  const sdk::ScopeExit unblock([&] { set_standby(""); });
+  const ScopeExit unblock([&] { set_standby(""); });
   for (const char* setting : {"synchronous_commit = off", "client_min_messages = error"})
     query("set local synchronous_commit = off; alter database " + query("select current_database()") +
           " set " + setting);

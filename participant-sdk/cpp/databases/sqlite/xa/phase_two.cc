@@ -160,7 +160,7 @@ bool run_with_file_lock(const Database& db, const std::function<void()>& task) {
   const std::string path = db.path() + "-vow-recovery";
   const int file = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
   if (file == -1) throw failures::no_lock_file(path);
-  const sdk::ScopeExit closing([&] { ::close(file); });
+  const ScopeExit closing([&] { ::close(file); });
 
   if (::flock(file, LOCK_EX | LOCK_NB) != 0) return false;
   task();

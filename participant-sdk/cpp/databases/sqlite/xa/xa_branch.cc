@@ -66,7 +66,7 @@ void XaBranch::check_record(Engine& conn) const {
 
 // Runs `step`, and releases the connection even if it throws.
 void XaBranch::run_final_step(const std::function<void(Engine& conn)>& step) {
-  const sdk::ScopeExit cleanup([&] { transaction_.reset(); });
+  const ScopeExit cleanup([&] { transaction_.reset(); });
   try {
     db_.as_adapter([&] { step(transaction_->cached()); });
   } catch (const vow::error&) {

@@ -13,10 +13,10 @@
 
 #include <fmt/format.h>
 
-#include "agent/sinks/kafka_producer.h"
-#include "agent/sinks/sinks.h"
+#include "agent/kafka_producer.h"
+#include "agent/sinks.h"
 
-namespace vow::cli {
+namespace vow::agent {
 namespace {
 
 class KafkaSink final : public sink {
@@ -234,4 +234,4 @@ std::shared_ptr<sink> make_kafka_sink(std::string name, KafkaConfig settings) {
   return std::make_shared<KafkaSink>(std::move(name), std::move(settings));
 }
 
-}  // namespace vow::cli
+}  // namespace vow::agent

@@ -10,11 +10,11 @@
 #include "common/json/text.h"
 #include "coordinator/state/saga/definition.h"
 
-#include "agent/sinks/request_sink.h"
-#include "agent/sinks/sinks.h"
+#include "agent/request_sink.h"
+#include "agent/sinks.h"
 #include "vow/client.h"
 
-namespace vow::cli {
+namespace vow::agent {
 namespace {
 
 // The trace context of the message whose saga this thread starts.
@@ -113,4 +113,4 @@ std::shared_ptr<sink> make_saga_sink(client& owner, std::string name, std::strin
 
 std::shared_ptr<tracer> make_message_tracer() { return std::make_shared<MessageTracer>(); }
 
-}  // namespace vow::cli
+}  // namespace vow::agent

@@ -15,11 +15,10 @@
 #include "coordinator/server/logging/log.h"
 #include "coordinator/state/saga/http_call.h"
 
-#include "agent/sinks/request_sink.h"
-#include "agent/sinks/sinks.h"
-#include "cli/format/table.h"
+#include "agent/request_sink.h"
+#include "agent/sinks.h"
 
-namespace vow::cli {
+namespace vow::agent {
 namespace {
 
 std::string event_time(std::chrono::system_clock::time_point time) {
@@ -42,7 +41,7 @@ class HttpSink final : public RequestSink {
       throw std::runtime_error(
           "its secrets or certificates cannot be loaded: see the relay's log (VOW-1032)");
     }
-    event_source_ = "/vow/" + sagas::percent_encode(source.resource);
+    event_source_ = "/vow/" + percent_encode(source.resource);
     sender_.emplace(http::Client::Options{.thread_name = "vow-relay-http",
                                           .max_connections = max_requests_of(*service_)});
   }
@@ -84,9 +83,9 @@ class HttpSink final : public RequestSink {
   void abandon_requests() noexcept override { sender_.reset(); }
 
   Credentials::Headers event_headers(const message& item) {
-    const std::string key = sagas::percent_encode(item.key);
+    const std::string key = percent_encode(item.key);
     Credentials::Headers fields{{"ce-specversion", "1.0"},
-                                {"ce-id", sagas::percent_encode(item.id)},
+                                {"ce-id", percent_encode(item.id)},
                                 {"ce-type", item.topic},
                                 {"ce-source", event_source_},
                                 {"ce-subject", key},
@@ -146,4 +145,4 @@ std::shared_ptr<sink> make_http_sink(std::shared_ptr<const server::NamedService>
   return std::make_shared<HttpSink>(std::move(service), path);
 }
 
-}  // namespace vow::cli
+}  // namespace vow::agent

@@ -10,7 +10,7 @@
 #include "vow/relay.h"
 #include "vow/tracer.h"
 
-namespace vow::cli {
+namespace vow::agent {
 
 // Returns a sink that posts binary CloudEvents to a path that NamedService::url_for() accepts.
 [[nodiscard]] std::shared_ptr<sink> make_http_sink(std::shared_ptr<const server::NamedService> service,
@@ -25,4 +25,4 @@ namespace vow::cli {
 // Returns a tracer that records no spans, and makes each saga continue the trace of its message.
 [[nodiscard]] std::shared_ptr<tracer> make_message_tracer();
 
-}  // namespace vow::cli
+}  // namespace vow::agent

@@ -18,7 +18,7 @@
 
 #include "vow/relay.h"
 
-namespace vow::cli {
+namespace vow::agent {
 
 class RequestSink : public sink {
  public:
@@ -71,4 +71,4 @@ class RequestSink : public sink {
   std::string outage_;
 };
 
-}  // namespace vow::cli
+}  // namespace vow::agent

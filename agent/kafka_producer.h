@@ -17,7 +17,7 @@
 #include "agent/relay_config.h"
 #include "vow/relay.h"
 
-namespace vow::cli {
+namespace vow::agent {
 
 // The reason why a transaction has not committed.
 struct KafkaFailure {
@@ -75,4 +75,4 @@ class KafkaProducer {
   std::unique_ptr<rd_kafka_t, void (*)(rd_kafka_t*)> handle_{nullptr, rd_kafka_destroy};
 };
 
-}  // namespace vow::cli
+}  // namespace vow::agent

@@ -1,4 +1,4 @@
-#include "agent/sinks/kafka_producer.h"
+#include "agent/kafka_producer.h"
 
 #include <algorithm>
 #include <chrono>
@@ -9,7 +9,7 @@
 
 #include "coordinator/server/logging/log.h"
 
-namespace vow::cli {
+namespace vow::agent {
 namespace {
 
 using KafkaError = std::unique_ptr<rd_kafka_error_t, void (*)(rd_kafka_error_t*)>;
@@ -292,4 +292,4 @@ std::optional<KafkaFailure> KafkaProducer::commit(const std::vector<const messag
   return std::nullopt;
 }
 
-}  // namespace vow::cli
+}  // namespace vow::agent

@@ -1,10 +1,10 @@
-#include "agent/sinks/request_sink.h"
+#include "agent/request_sink.h"
 
 #include <algorithm>
 #include <chrono>
 #include <stdexcept>
 
-namespace vow::cli {
+namespace vow::agent {
 namespace {
 
 constexpr std::chrono::milliseconds max_send_time{100};
@@ -128,4 +128,4 @@ void RequestSink::close() noexcept {
   outage_.clear();
 }
 
-}  // namespace vow::cli
+}  // namespace vow::agent

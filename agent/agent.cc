@@ -1,0 +1,100 @@
+#include "agent/agent.h"
+
+#include <chrono>
+#include <map>
+#include <memory>
+#include <optional>
+#include <thread>
+#include <tuple>
+
+#include <fmt/format.h>
+
+#include "coordinator/server/certificate_watcher.h"
+#include "coordinator/server/logging/log.h"
+#include "participant-sdk/cpp/inspection/participant_database.h"
+
+#include "agent/monitor.h"
+#include "agent/sinks.h"
+#include "vow/relay.h"
+
+namespace vow::agent {
+namespace {
+
+using NamedServices = std::map<std::string, std::shared_ptr<server::NamedService>>;
+using Relays = std::map<std::string, std::unique_ptr<relay>>;  // by resource
+
+// A standby takes over about this long after the active relay has died.
+constexpr std::chrono::seconds relay_lease_ttl{3};
+
+void log_from_sdk(log_level level, std::string_view text) {
+  server::log(server::parse_log_level(vow::name(level)), std::string(text));
+}
+
+// Returns routes with new sinks, because a sink belongs to one relay. Routes to the same destination share one.
+std::vector<route> make_routes(const RelayConfig& settings, const NamedServices& named_services,
+                               client& owner) {
+  std::map<std::tuple<std::string, std::string, std::string, std::string>, std::shared_ptr<sink>> sinks;
+  std::vector<route> routes;
+  for (const RouteConfig& entry : settings.routes) {
+    std::shared_ptr<sink>& target = sinks[{entry.service, entry.path, entry.kafka, entry.saga}];
+    if (!target && !entry.service.empty())
+      target = make_http_sink(named_services.at(entry.service), entry.path);
+    if (!target && !entry.kafka.empty())
+      target = make_kafka_sink(entry.kafka, settings.kafka.at(entry.kafka));
+    if (!target) target = make_saga_sink(owner, entry.saga_name, entry.saga);
+
+    for (const std::string& pattern : entry.topics) routes.push_back({pattern, target});
+  }
+  return routes;
+}
+
+// Returns an adapter that has not connected yet, so the relay also starts while its database is down.
+std::unique_ptr<database> outbox_adapter(const DatabaseUrl& url) {
+  const bool is_mysql = url.kind == DatabaseUrl::Kind::mysql;
+  return is_mysql ? mysql_database(url).adapter : postgres_database(url).adapter;
+}
+
+RelayStatuses statuses_of(const Relays& relays) {
+  RelayStatuses statuses;
+  for (const auto& [resource_name, running] : relays) statuses[resource_name] = running->status();
+  return statuses;
+}
+
+}  // namespace
+
+void run(const RelayConfig& settings, client_options options, const std::atomic<bool>& stop_requested) {
+  NamedServices named_services;
+  std::vector<server::CertificateWatcher::Watched> watched;
+  for (const auto& [service_name, service] : settings.services) {
+    named_services[service_name] = std::make_shared<server::NamedService>(service_name, service);
+    watched.push_back(server::load_service(named_services[service_name], server::log));
+  }
+  const server::CertificateWatcher watcher(std::move(watched), server::log);
+
+  options.lease_ttl = relay_lease_ttl;
+  options.log = log_from_sdk;
+  options.tracer = make_message_tracer();
+  client owner(options);
+
+  Relays relays;
+  for (const auto& [resource_name, url] : settings.databases) {
+    server::log(server::LogLevel::info,
+                fmt::format("relaying the messages of {} from {}", resource_name, url.redacted));
+    relays[resource_name] = std::make_unique<relay>(owner, resource_name, outbox_adapter(url),
+                                                    make_routes(settings, named_services, owner));
+  }
+
+  std::optional<RelayMonitor> monitor;
+  if (settings.listen.is_set()) {
+    monitor.emplace(settings.listen, [&relays] { return statuses_of(relays); });
+    server::log(server::LogLevel::info, "serving /metrics, /livez and /readyz on " + monitor->address());
+  }
+
+  while (!stop_requested) {
+    server::log_suppressed_messages();
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+  }
+  server::log(server::LogLevel::info, "shutting down: releasing the locks");
+}
+
+}  // namespace vow::agent
