@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "common/base/slot_map.h"
+#include "common/containers/slot_map.h"
 #include "coordinator/service/types/requests.h"
 #include "coordinator/state/txn/open_transactions.h"
 

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "common/base/boxed.h"
-#include "common/base/slot_index.h"
+#include "common/containers/boxed.h"
+#include "common/containers/slot_index.h"
 #include "common/types/labels.h"
 #include "coordinator/state/registered/transaction.h"
 #include "coordinator/state/txn/open_transactions.h"

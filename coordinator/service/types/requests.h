@@ -10,9 +10,9 @@
 #include <utility>
 #include <vector>
 
-#include "common/base/boxed.h"
 #include "common/base/ids.h"
 #include "common/base/result.h"
+#include "common/containers/boxed.h"
 #include "common/types/labels.h"
 #include "common/types/verdict.h"
 #include "coordinator/service/types/page.h"

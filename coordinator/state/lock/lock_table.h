@@ -24,7 +24,7 @@
 #include <utility>
 #include <vector>
 
-#include "common/base/paged_array.h"
+#include "common/containers/paged_array.h"
 #include "coordinator/state/lock/records.h"
 #include "coordinator/state/lock/sequence_set.h"
 

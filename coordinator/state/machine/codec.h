@@ -21,8 +21,8 @@
 #include <thrift/protocol/TCompactProtocol.h>
 #include <thrift/transport/TBufferTransports.h>
 
-#include "common/base/boxed.h"
 #include "common/base/bytes.h"
+#include "common/containers/boxed.h"
 #include "common/types/branch.h"
 #include "common/types/xid.h"
 

@@ -9,7 +9,7 @@
 #include <optional>
 #include <utility>
 
-#include "common/base/slot_index.h"
+#include "common/containers/slot_index.h"
 #include "coordinator/state/registered/transaction.h"
 #include "coordinator/state/txn/decisions.h"
 #include "coordinator/state/txn/packed_array.h"

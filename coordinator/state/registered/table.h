@@ -29,7 +29,7 @@
 #include <string_view>
 #include <vector>
 
-#include "common/base/paged_array.h"
+#include "common/containers/paged_array.h"
 #include "coordinator/state/registered/finished_table.h"
 #include "coordinator/state/registered/transaction.h"
 #include "coordinator/state/txn/decisions.h"

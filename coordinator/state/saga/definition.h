@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "common/base/boxed.h"
+#include "common/containers/boxed.h"
 #include "common/types/labels.h"
 
 namespace vow::sagas {

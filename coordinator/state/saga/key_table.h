@@ -16,8 +16,8 @@
 #include <string_view>
 #include <vector>
 
-#include "common/base/paged_array.h"
-#include "common/base/slot_index.h"
+#include "common/containers/paged_array.h"
+#include "common/containers/slot_index.h"
 #include "coordinator/state/saga/records.h"
 
 namespace vow::sagas {

@@ -6,8 +6,8 @@
 #include <optional>
 #include <set>
 
-#include "common/base/paged_array.h"
-#include "common/base/slot_index.h"
+#include "common/containers/paged_array.h"
+#include "common/containers/slot_index.h"
 #include "coordinator/state/saga/records.h"
 
 namespace vow::sagas {

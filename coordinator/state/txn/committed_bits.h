@@ -10,7 +10,7 @@
 #include <unordered_map>
 
 #include "common/base/checksum.h"
-#include "common/base/paged_array.h"
+#include "common/containers/paged_array.h"
 #include "common/types/xid.h"
 
 namespace vow::txn {

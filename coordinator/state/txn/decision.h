@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "common/base/small_vector.h"
+#include "common/containers/small_vector.h"
 #include "common/types/branch.h"
 #include "common/types/xid.h"
 

@@ -10,7 +10,7 @@
 #include <string>
 #include <utility>
 
-#include "common/base/slot_index.h"
+#include "common/containers/slot_index.h"
 #include "coordinator/state/txn/decision.h"
 #include "coordinator/state/txn/packed_array.h"
 

@@ -24,7 +24,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "common/base/paged_array.h"
+#include "common/containers/paged_array.h"
 #include "coordinator/state/txn/committed_bits.h"
 #include "coordinator/state/txn/decision.h"
 #include "coordinator/state/txn/decision_table.h"

@@ -48,7 +48,7 @@
 #include <utility>
 #include <vector>
 
-#include "common/base/slot_map.h"
+#include "common/containers/slot_map.h"
 #include "common/types/verdict.h"
 #include "coordinator/state/txn/decisions.h"
 #include "coordinator/state/txn/messages.h"

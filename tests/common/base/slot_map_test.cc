@@ -1,5 +1,5 @@
 // Tests of SlotIndex and SlotMap.
-#include "common/base/slot_map.h"
+#include "common/containers/slot_map.h"
 
 #include <map>
 #include <string>

@@ -1,5 +1,5 @@
 // Tests of SmallVector.
-#include "common/base/small_vector.h"
+#include "common/containers/small_vector.h"
 
 #include <vector>
 

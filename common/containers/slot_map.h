@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "common/base/slot_index.h"
+#include "common/containers/slot_index.h"
 
 namespace vow {
 
