@@ -9,12 +9,12 @@
 
 #include <fmt/format.h>
 
+#include "agent/monitor.h"
+#include "agent/sinks.h"
 #include "coordinator/server/certificate_watcher.h"
 #include "coordinator/server/logging/log.h"
 #include "participant-sdk/cpp/inspection/participant_database.h"
 
-#include "agent/monitor.h"
-#include "agent/sinks.h"
 #include "vow/relay.h"
 
 namespace vow::agent {

@@ -4,6 +4,7 @@
 #include <atomic>
 
 #include "agent/relay_config.h"
+
 #include "vow/client.h"
 
 namespace vow::agent {

@@ -10,13 +10,12 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
+#include "agent/request_sink.h"
+#include "agent/sinks.h"
 #include "common/base/strings.h"
 #include "coordinator/api/http/client.h"
 #include "coordinator/server/logging/log.h"
 #include "coordinator/state/saga/http_call.h"
-
-#include "agent/request_sink.h"
-#include "agent/sinks.h"
 
 namespace vow::agent {
 namespace {

@@ -15,6 +15,7 @@
 #include <librdkafka/rdkafka.h>
 
 #include "agent/relay_config.h"
+
 #include "vow/relay.h"
 
 namespace vow::agent {

@@ -7,11 +7,11 @@
 
 #include <fmt/format.h>
 
+#include "agent/request_sink.h"
+#include "agent/sinks.h"
 #include "common/json/text.h"
 #include "coordinator/state/saga/definition.h"
 
-#include "agent/request_sink.h"
-#include "agent/sinks.h"
 #include "vow/client.h"
 
 namespace vow::agent {

@@ -4,9 +4,9 @@
 #include <memory>
 #include <string>
 
+#include "agent/relay_config.h"
 #include "coordinator/server/named_service.h"
 
-#include "agent/relay_config.h"
 #include "vow/relay.h"
 #include "vow/tracer.h"
 

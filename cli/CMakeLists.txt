@@ -16,7 +16,7 @@ vow_library(cli
     client/addresses.cc client/api_client.cc client/context.cc client/history_query.cc client/ids.cc client/listing.cc
     client/routing.cc client/search.cc commands/cluster_placement.cc commands/lock_run.cc
     databases/audit/audit_rules.cc databases/doctor/checklist.cc databases/outcome_query.cc databases/outcome_router.cc
-    databases/perf_probe.cc databases/perf_report.cc databases/restores.cc
+    databases/perf_probe.cc databases/perf_report.cc databases/audit/restores.cc
     databases/dump/directory.cc databases/dump/mysql_dump.cc databases/dump/postgres_dump.cc databases/dump/sqlite_dump.cc
     databases/dump/tool.cc
     errors/catalog.cc errors/error.cc errors/explanations.cc

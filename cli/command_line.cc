@@ -7,10 +7,9 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "common/base/strings.h"
-
 #include "cli/commands/config_flags.h"
 #include "cli/commands/flags.h"
+#include "common/base/strings.h"
 
 namespace vow::cli {
 namespace {

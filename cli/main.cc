@@ -4,11 +4,10 @@
 
 #include <unistd.h>
 
+#include "cli/command_line.h"
 #include "common/base/checksum.h"
 #include "coordinator/server/logging/log.h"
 #include "coordinator/server/serve.h"
-
-#include "cli/command_line.h"
 
 int main(int argc, char** argv) {
   std::random_device device;

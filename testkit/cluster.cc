@@ -6,9 +6,9 @@
 #include <fmt/ranges.h>
 
 #include "coordinator/service/saga/saga_view.h"
-
 #include "testkit/coordinator.h"
 #include "testkit/process.h"
+
 #include "vow/testing.h"
 
 namespace vow::testing {

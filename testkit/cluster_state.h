@@ -6,7 +6,6 @@
 #include <set>
 
 #include "participant-sdk/cpp/support/test_hooks.h"
-
 #include "testkit/faults.h"
 #include "testkit/timers.h"
 #include "testkit/virtual_clock.h"

@@ -11,7 +11,6 @@
 #include <string>
 
 #include "coordinator/service/node_coordinator.h"
-
 #include "testkit/reserved_port.h"
 #include "testkit/virtual_clock.h"
 

@@ -5,7 +5,6 @@
 #include <memory>
 
 #include "common/rpc/caller.h"
-
 #include "testkit/timers.h"
 
 namespace vow::testing {

@@ -11,12 +11,11 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "cli/client/addresses.h"
+#include "cli/errors/catalog.h"
 #include "common/json/text.h"
 #include "common/rpc/channel.h"
 #include "common/rpc/client.h"
-
-#include "cli/client/addresses.h"
-#include "cli/errors/catalog.h"
 
 namespace vow::cli {
 namespace {

@@ -10,13 +10,12 @@
 #include <utility>
 #include <vector>
 
+#include "cli/errors/error.h"
+#include "cli/format/json.h"
 #include "common/base/endpoint.h"
 #include "common/rpc/credentials.h"
 #include "coordinator/api/calls/json.h"
 #include "thrift/gen/client/calls.h"
-
-#include "cli/errors/error.h"
-#include "cli/format/json.h"
 
 namespace vow::cli {
 

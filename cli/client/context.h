@@ -7,10 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/server/config/config.h"
-
 #include "cli/client/api_client.h"
 #include "cli/errors/error.h"
+#include "coordinator/server/config/config.h"
 
 namespace vow {
 struct client_options;

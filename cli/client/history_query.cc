@@ -9,11 +9,10 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/history/search.h"
-
 #include "cli/format/cluster.h"
 #include "cli/format/time.h"
 #include "cli/format/tx.h"
+#include "coordinator/history/search.h"
 
 namespace vow::cli {
 namespace {

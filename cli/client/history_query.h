@@ -5,9 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "thrift/gen/client/client_types.h"
-
 #include "cli/client/context.h"
+#include "thrift/gen/client/client_types.h"
 
 namespace vow::cli {
 

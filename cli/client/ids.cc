@@ -6,12 +6,11 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "common/base/strings.h"
-
 #include "cli/client/history_query.h"
 #include "cli/client/routing.h"
 #include "cli/format/cluster.h"
 #include "cli/format/table.h"
+#include "common/base/strings.h"
 
 namespace vow::cli {
 namespace {

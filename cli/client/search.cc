@@ -3,9 +3,8 @@
 #include <algorithm>
 #include <set>
 
-#include "common/types/labels.h"
-
 #include "cli/client/history_query.h"
+#include "common/types/labels.h"
 
 namespace vow::cli {
 namespace {

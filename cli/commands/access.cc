@@ -9,12 +9,11 @@
 
 #include <fmt/ranges.h>
 
-#include "common/base/strings.h"
-
 #include "cli/commands/commands.h"
 #include "cli/commands/flags.h"
 #include "cli/format/table.h"
 #include "cli/format/time.h"
+#include "common/base/strings.h"
 
 namespace vow::cli {
 namespace {

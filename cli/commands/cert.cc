@@ -9,12 +9,11 @@
 #include <fmt/chrono.h>
 #include <unistd.h>
 
+#include "cli/commands/commands.h"
+#include "cli/commands/flags.h"
 #include "common/net/socket.h"
 #include "common/tls/certificate.h"
 #include "common/tls/context.h"
-
-#include "cli/commands/commands.h"
-#include "cli/commands/flags.h"
 
 namespace vow::cli {
 namespace {

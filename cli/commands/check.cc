@@ -4,13 +4,12 @@
 #include <Poco/JSON/Array.h>
 #include <fmt/ostream.h>
 
-#include "common/base/strings.h"
-#include "common/base/units.h"
-
 #include "cli/commands/commands.h"
 #include "cli/commands/flags.h"
 #include "cli/databases/perf_probe.h"
 #include "cli/format/table.h"
+#include "common/base/strings.h"
+#include "common/base/units.h"
 
 namespace vow::cli {
 namespace {

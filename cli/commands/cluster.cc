@@ -9,14 +9,13 @@
 #include <fmt/format.h>
 #include <fmt/ostream.h>
 
-#include "common/base/strings.h"
-
 #include "cli/client/ids.h"
 #include "cli/commands/cluster_placement.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/flags.h"
 #include "cli/errors/catalog.h"
 #include "cli/format/table.h"
+#include "common/base/strings.h"
 
 namespace vow::cli {
 namespace {

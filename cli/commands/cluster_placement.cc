@@ -9,10 +9,9 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "common/base/strings.h"
-
 #include "cli/client/routing.h"
 #include "cli/format/table.h"
+#include "common/base/strings.h"
 
 namespace vow::cli {
 namespace {

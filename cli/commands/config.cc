@@ -3,11 +3,10 @@
 
 #include <fmt/format.h>
 
-#include "common/base/strings.h"
-
 #include "cli/commands/commands.h"
 #include "cli/commands/config_flags.h"
 #include "cli/format/table.h"
+#include "common/base/strings.h"
 
 namespace vow::cli {
 namespace {

@@ -3,12 +3,11 @@
 
 #include <fmt/format.h>
 
-#include "common/errors/did_you_mean.h"
-
 #include "cli/commands/commands.h"
 #include "cli/commands/flags.h"
 #include "cli/errors/catalog.h"
 #include "cli/format/table.h"
+#include "common/errors/did_you_mean.h"
 
 namespace vow::cli {
 namespace {

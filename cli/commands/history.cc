@@ -4,8 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "common/types/labels.h"
-
 #include "cli/client/history_query.h"
 #include "cli/client/search.h"
 #include "cli/commands/commands.h"
@@ -13,6 +11,7 @@
 #include "cli/format/saga.h"
 #include "cli/format/table.h"
 #include "cli/format/time.h"
+#include "common/types/labels.h"
 
 namespace vow::cli {
 namespace {

@@ -4,14 +4,14 @@
 
 #include <fmt/ostream.h>
 
-#include "common/base/strings.h"
-
 #include "cli/client/routing.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/flags.h"
 #include "cli/commands/lock_run.h"
 #include "cli/format/table.h"
 #include "cli/format/time.h"
+#include "common/base/strings.h"
+
 #include "vow/client.h"
 
 namespace vow::cli {

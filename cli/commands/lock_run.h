@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
+#include "cli/errors/error.h"
 #include "coordinator/server/config/config.h"
 
-#include "cli/errors/error.h"
 #include "vow/lock.h"
 
 namespace vow::cli {

@@ -5,14 +5,13 @@
 
 #include <fmt/format.h>
 
-#include "common/base/strings.h"
-#include "participant-sdk/cpp/inspection/participant_database.h"
-
 #include "cli/commands/commands.h"
 #include "cli/commands/flags.h"
 #include "cli/databases/database_flags.h"
 #include "cli/format/table.h"
 #include "cli/format/time.h"
+#include "common/base/strings.h"
+#include "participant-sdk/cpp/inspection/participant_database.h"
 
 namespace vow::cli {
 namespace {

@@ -1,12 +1,11 @@
 // vow participants
 #include <fmt/format.h>
 
-#include "common/base/strings.h"
-#include "common/base/units.h"
-
 #include "cli/commands/commands.h"
 #include "cli/commands/flags.h"
 #include "cli/format/table.h"
+#include "common/base/strings.h"
+#include "common/base/units.h"
 
 namespace vow::cli {
 namespace {

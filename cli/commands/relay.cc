@@ -7,16 +7,16 @@
 
 #include <fmt/format.h>
 
+#include "agent/agent.h"
+#include "cli/commands/commands.h"
+#include "cli/commands/config_flags.h"
+#include "cli/databases/database_flags.h"
 #include "common/base/strings.h"
 #include "coordinator/server/config/config_keys.h"
 #include "coordinator/server/fd_limits.h"
 #include "coordinator/server/logging/log.h"
 #include "coordinator/server/serve.h"
 
-#include "agent/agent.h"
-#include "cli/commands/commands.h"
-#include "cli/commands/config_flags.h"
-#include "cli/databases/database_flags.h"
 #include "vow/client.h"
 
 namespace vow::cli {

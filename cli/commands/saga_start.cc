@@ -11,11 +11,6 @@
 
 #include <fmt/format.h>
 
-#include "common/base/strings.h"
-#include "common/json/text.h"
-#include "common/types/generated_key.h"
-#include "coordinator/state/saga/parser/definition_parser.h"
-
 #include "cli/client/ids.h"
 #include "cli/client/routing.h"
 #include "cli/commands/commands.h"
@@ -23,6 +18,10 @@
 #include "cli/format/saga.h"
 #include "cli/format/table.h"
 #include "cli/format/time.h"
+#include "common/base/strings.h"
+#include "common/json/text.h"
+#include "common/types/generated_key.h"
+#include "coordinator/state/saga/parser/definition_parser.h"
 
 namespace vow::cli {
 namespace {

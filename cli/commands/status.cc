@@ -4,13 +4,12 @@
 
 #include <fmt/ostream.h>
 
-#include "common/base/strings.h"
-#include "common/base/units.h"
-
 #include "cli/commands/commands.h"
 #include "cli/commands/flags.h"
 #include "cli/format/table.h"
 #include "cli/format/time.h"
+#include "common/base/strings.h"
+#include "common/base/units.h"
 
 namespace vow::cli {
 namespace {

@@ -8,8 +8,6 @@
 
 #include <fmt/format.h>
 
-#include "common/base/strings.h"
-
 #include "cli/client/history_query.h"
 #include "cli/client/ids.h"
 #include "cli/client/search.h"
@@ -18,6 +16,7 @@
 #include "cli/errors/catalog.h"
 #include "cli/format/table.h"
 #include "cli/format/time.h"
+#include "common/base/strings.h"
 
 namespace vow::cli {
 namespace {

@@ -1,10 +1,9 @@
 // vow version
 #include <fmt/format.h>
 
-#include "coordinator/server/supported_version.h"
-
 #include "cli/commands/commands.h"
 #include "cli/commands/flags.h"
+#include "coordinator/server/supported_version.h"
 
 namespace vow::cli {
 

@@ -7,11 +7,10 @@
 
 #include <fmt/format.h>
 
+#include "cli/format/table.h"
 #include "common/base/strings.h"
 #include "common/base/units.h"
 #include "common/types/xid.h"
-
-#include "cli/format/table.h"
 
 namespace vow::cli {
 namespace {

@@ -7,9 +7,8 @@
 
 #include <CLI/CLI.hpp>
 
-#include "participant-sdk/cpp/inspection/participant_database.h"
-
 #include "cli/client/context.h"
+#include "participant-sdk/cpp/inspection/participant_database.h"
 
 namespace vow::cli {
 

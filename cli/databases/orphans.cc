@@ -4,11 +4,10 @@
 
 #include <fmt/format.h>
 
+#include "cli/format/table.h"
 #include "common/types/verdict.h"
 #include "common/types/xid.h"
 #include "participant-sdk/cpp/inspection/seata_branches.h"
-
-#include "cli/format/table.h"
 
 namespace vow::cli {
 namespace {

@@ -9,10 +9,9 @@
 #include <string>
 #include <vector>
 
-#include "thrift/gen/client/client_types.h"
-
 #include "cli/databases/database_flags.h"
 #include "cli/databases/outcome_router.h"
+#include "thrift/gen/client/client_types.h"
 
 namespace vow::cli {
 

@@ -6,14 +6,13 @@
 
 #include <fmt/format.h>
 
+#include "cli/client/addresses.h"
+#include "cli/errors/catalog.h"
+#include "cli/format/table.h"
 #include "common/base/strings.h"
 #include "common/rpc/channel.h"
 #include "common/rpc/client.h"
 #include "common/types/verdict.h"
-
-#include "cli/client/addresses.h"
-#include "cli/errors/catalog.h"
-#include "cli/format/table.h"
 
 namespace vow::cli {
 namespace {

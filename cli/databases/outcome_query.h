@@ -10,11 +10,11 @@
 #include <string>
 #include <vector>
 
+#include "cli/errors/error.h"
 #include "common/base/endpoint.h"
 #include "common/rpc/credentials.h"
 #include "thrift/gen/client/client_types.h"
 
-#include "cli/errors/error.h"
 #include "vow/branch.h"
 
 namespace vow::cli {

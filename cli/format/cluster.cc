@@ -6,9 +6,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "common/base/strings.h"
-
 #include "cli/format/table.h"
+#include "common/base/strings.h"
 
 namespace vow::cli {
 namespace {

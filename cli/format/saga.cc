@@ -6,10 +6,9 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "common/base/strings.h"
-
 #include "cli/format/table.h"
 #include "cli/format/time.h"
+#include "common/base/strings.h"
 
 namespace vow::cli {
 namespace {

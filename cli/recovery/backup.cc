@@ -12,13 +12,12 @@
 #include <fmt/chrono.h>
 #include <unistd.h>
 
-#include "common/base/strings.h"
-#include "storage/disk/posix_file.h"
-
 #include "cli/commands/commands.h"
 #include "cli/commands/config_flags.h"
 #include "cli/format/table.h"
 #include "cli/format/time.h"
+#include "common/base/strings.h"
+#include "storage/disk/posix_file.h"
 
 namespace vow::cli {
 namespace {

@@ -4,14 +4,13 @@
 
 #include <fmt/format.h>
 
+#include "cli/databases/audit/restores.h"
+#include "cli/recovery/old_history.h"
+#include "cli/recovery/old_sessions.h"
 #include "common/types/xid.h"
 #include "coordinator/state/txn/forced_outcomes.h"
 #include "participant-sdk/cpp/inspection/participant_database.h"
 #include "participant-sdk/cpp/inspection/seata_branches.h"
-
-#include "cli/databases/restores.h"
-#include "cli/recovery/old_history.h"
-#include "cli/recovery/old_sessions.h"
 
 namespace vow::cli {
 namespace {

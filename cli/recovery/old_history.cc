@@ -5,13 +5,12 @@
 
 #include <fmt/format.h>
 
+#include "cli/errors/error.h"
 #include "common/types/verdict.h"
 #include "common/types/xid.h"
 #include "coordinator/history/entries.h"
 #include "coordinator/history/files.h"
 #include "storage/disk/posix_disk.h"
-
-#include "cli/errors/error.h"
 
 namespace vow::cli {
 namespace {

@@ -13,9 +13,8 @@
 #include <string>
 #include <vector>
 
-#include "common/base/result.h"
-
 #include "cli/recovery/evidence.h"
+#include "common/base/result.h"
 
 namespace vow::cli {
 

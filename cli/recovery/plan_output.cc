@@ -5,12 +5,11 @@
 #include <Poco/JSON/Array.h>
 #include <fmt/format.h>
 
+#include "cli/format/table.h"
+#include "cli/format/time.h"
 #include "common/base/strings.h"
 #include "common/types/xid.h"
 #include "participant-sdk/cpp/inspection/seata_branches.h"
-
-#include "cli/format/table.h"
-#include "cli/format/time.h"
 
 namespace vow::cli {
 namespace {

@@ -7,9 +7,6 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
-#include "common/base/strings.h"
-#include "coordinator/state/saga/records.h"
-
 #include "cli/commands/commands.h"
 #include "cli/commands/flags.h"
 #include "cli/databases/database_flags.h"
@@ -17,6 +14,8 @@
 #include "cli/format/table.h"
 #include "cli/format/time.h"
 #include "cli/recovery/resolve.h"
+#include "common/base/strings.h"
+#include "coordinator/state/saga/records.h"
 
 namespace vow::cli {
 namespace {

@@ -7,14 +7,13 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "common/base/strings.h"
-#include "common/types/xid.h"
-
 #include "cli/commands/flags.h"
 #include "cli/format/table.h"
 #include "cli/recovery/collect.h"
 #include "cli/recovery/plan.h"
 #include "cli/recovery/plan_output.h"
+#include "common/base/strings.h"
+#include "common/types/xid.h"
 
 namespace vow::cli {
 namespace {

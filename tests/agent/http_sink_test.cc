@@ -6,9 +6,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "tests/support/rest_service.h"
-
 #include "agent/sinks.h"
+#include "tests/support/rest_service.h"
 
 namespace vow::agent {
 namespace {

@@ -5,9 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/server/serve_config.h"
-
 #include "cli/command_line.h"
+#include "coordinator/server/serve_config.h"
 
 namespace vow::cli {
 

@@ -11,13 +11,12 @@
 #include <vow/client.h>
 #include <vow/sqlite.h>
 
+#include "cli/databases/outcome_query.h"
 #include "tests/cli/cluster_fixture.h"
 #include "tests/cli/terminal.h"
 #include "tests/support/eventually.h"
 #include "tests/support/in_process_cluster.h"
 #include "tests/support/temporary_directory.h"
-
-#include "cli/databases/outcome_query.h"
 
 namespace vow::server {
 namespace {

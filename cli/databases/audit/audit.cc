@@ -7,18 +7,17 @@
 #include <fmt/ostream.h>
 #include <fmt/ranges.h>
 
-#include "common/base/strings.h"
-#include "participant-sdk/cpp/inspection/seata_branches.h"
-
 #include "cli/commands/commands.h"
 #include "cli/commands/flags.h"
 #include "cli/databases/audit/audit_rules.h"
 #include "cli/databases/audit/lost_work.h"
+#include "cli/databases/audit/restores.h"
 #include "cli/databases/database_flags.h"
 #include "cli/databases/outcome_router.h"
-#include "cli/databases/restores.h"
 #include "cli/format/table.h"
 #include "cli/format/time.h"
+#include "common/base/strings.h"
+#include "participant-sdk/cpp/inspection/seata_branches.h"
 
 namespace vow::cli {
 namespace {

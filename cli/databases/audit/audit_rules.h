@@ -24,9 +24,8 @@
 #include <string>
 #include <vector>
 
-#include "participant-sdk/cpp/inspection/participant_database.h"
-
 #include "cli/databases/outcome_query.h"
+#include "participant-sdk/cpp/inspection/participant_database.h"
 
 namespace vow::cli {
 

@@ -9,13 +9,12 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "common/types/xid.h"
-#include "coordinator/state/saga/saga_table.h"
-#include "participant-sdk/cpp/inspection/participant_database.h"
-
 #include "cli/client/history_query.h"
 #include "cli/client/progress_line.h"
 #include "cli/format/time.h"
+#include "common/types/xid.h"
+#include "coordinator/state/saga/saga_table.h"
+#include "participant-sdk/cpp/inspection/participant_database.h"
 
 namespace vow::cli {
 namespace {

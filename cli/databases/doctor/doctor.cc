@@ -6,15 +6,14 @@
 #include <fmt/ostream.h>
 #include <fmt/ranges.h>
 
-#include "common/base/strings.h"
-#include "participant-sdk/cpp/inspection/participant_database.h"
-
 #include "cli/commands/commands.h"
 #include "cli/commands/flags.h"
 #include "cli/databases/database_flags.h"
 #include "cli/databases/doctor/checklist.h"
 #include "cli/databases/doctor/doctor_orphans.h"
 #include "cli/format/table.h"
+#include "common/base/strings.h"
+#include "participant-sdk/cpp/inspection/participant_database.h"
 
 namespace vow::cli {
 namespace {

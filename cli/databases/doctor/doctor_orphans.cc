@@ -6,14 +6,13 @@
 #include <Poco/JSON/Array.h>
 #include <fmt/ostream.h>
 
-#include "common/base/strings.h"
-#include "participant-sdk/cpp/inspection/seata_branches.h"
-
 #include "cli/client/history_query.h"
 #include "cli/client/routing.h"
 #include "cli/databases/orphans.h"
 #include "cli/format/table.h"
 #include "cli/format/time.h"
+#include "common/base/strings.h"
+#include "participant-sdk/cpp/inspection/seata_branches.h"
 
 namespace vow::cli {
 namespace {

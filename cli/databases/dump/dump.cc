@@ -14,13 +14,6 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "common/base/scope_exit.h"
-#include "common/base/strings.h"
-#include "common/types/xid.h"
-#include "coordinator/server/serve.h"
-#include "coordinator/service/types/routes.h"
-#include "participant-sdk/cpp/inspection/participant_database.h"
-
 #include "cli/client/progress_line.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/flags.h"
@@ -29,6 +22,13 @@
 #include "cli/databases/dump/plan.h"
 #include "cli/format/table.h"
 #include "cli/format/time.h"
+#include "common/base/scope_exit.h"
+#include "common/base/strings.h"
+#include "common/types/xid.h"
+#include "coordinator/server/serve.h"
+#include "coordinator/service/types/routes.h"
+#include "participant-sdk/cpp/inspection/participant_database.h"
+
 #include "vow/client.h"
 #include "vow/snapshot.h"
 

@@ -9,10 +9,10 @@
 
 #include <fmt/format.h>
 
-#include "participant-sdk/cpp/inspection/participant_database.h"
-
 #include "cli/databases/dump/plan.h"
 #include "cli/databases/dump/tool.h"
+#include "participant-sdk/cpp/inspection/participant_database.h"
+
 #include "vow/mysql/options.h"
 
 namespace vow::cli {

@@ -6,10 +6,10 @@
 #include <fmt/format.h>
 #include <pqxx/pqxx>
 
-#include "participant-sdk/cpp/inspection/participant_database.h"
-
 #include "cli/databases/dump/plan.h"
 #include "cli/databases/dump/tool.h"
+#include "participant-sdk/cpp/inspection/participant_database.h"
+
 #include "vow/postgres.h"
 
 namespace vow::cli {

@@ -5,10 +5,10 @@
 
 #include <unistd.h>
 
-#include "participant-sdk/cpp/inspection/participant_database.h"
-
 #include "cli/databases/dump/directory.h"
 #include "cli/databases/dump/plan.h"
+#include "participant-sdk/cpp/inspection/participant_database.h"
+
 #include "vow/sqlite.h"
 
 namespace vow::cli {

@@ -15,9 +15,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "common/base/strings.h"
-
 #include "cli/databases/dump/directory.h"
+#include "common/base/strings.h"
 
 namespace vow::cli {
 namespace {

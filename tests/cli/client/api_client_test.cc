@@ -4,10 +4,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "cli/client/addresses.h"
 #include "tests/cli/scripted_node.h"
 #include "tests/support/free_ports.h"
-
-#include "cli/client/addresses.h"
 
 namespace vow::cli {
 namespace {

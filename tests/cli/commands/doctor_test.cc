@@ -5,11 +5,10 @@
 #include <gtest/gtest.h>
 #include <sqlite3.h>
 
+#include "cli/databases/doctor/checklist.h"
 #include "tests/cli/json_view.h"
 #include "tests/cli/terminal.h"
 #include "tests/support/temporary_directory.h"
-
-#include "cli/databases/doctor/checklist.h"
 
 namespace vow::cli {
 namespace {

@@ -2,11 +2,11 @@
 #include <fstream>
 #include <optional>
 
+#include "cli/client/api_client.h"
 #include "tests/cli/database_fixture.h"
 #include "tests/cli/json_view.h"
 #include "tests/support/eventually.h"
 
-#include "cli/client/api_client.h"
 #include "vow/client.h"
 
 namespace vow::cli {

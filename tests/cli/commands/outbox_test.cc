@@ -1,12 +1,11 @@
 // `vow outbox` against real databases.
 #include <fmt/format.h>
 
+#include "cli/format/time.h"
 #include "participant-sdk/cpp/databases/sql/schema.h"
 #include "tests/cli/database_fixture.h"
 #include "tests/cli/json_view.h"
 #include "tests/cli/sqlite_fixture.h"
-
-#include "cli/format/time.h"
 
 namespace vow::cli {
 namespace {

@@ -11,14 +11,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "cli/databases/dump/tool.h"
 #include "common/base/check.h"
 #include "participant-sdk/cpp/support/thread_pool.h"
 #include "tests/cli/database_fixture.h"
 #include "tests/cli/json_view.h"
 #include "tests/cli/sqlite_fixture.h"
 #include "tests/support/eventually.h"
-
-#include "cli/databases/dump/tool.h"
 
 namespace vow::cli {
 namespace {

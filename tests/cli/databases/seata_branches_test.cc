@@ -5,11 +5,10 @@
 
 #include <fmt/format.h>
 
+#include "cli/databases/orphans.h"
 #include "participant-sdk/cpp/databases/sql/seata.h"
 #include "tests/cli/database_fixture.h"
 #include "tests/cli/json_view.h"
-
-#include "cli/databases/orphans.h"
 
 namespace vow::cli {
 namespace {

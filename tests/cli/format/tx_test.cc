@@ -4,11 +4,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "coordinator/api/calls/json.h"
-#include "coordinator/state/txn/open_transactions.h"
-
 #include "cli/format/json.h"
 #include "cli/format/table.h"
+#include "coordinator/api/calls/json.h"
+#include "coordinator/state/txn/open_transactions.h"
 
 namespace vow::cli {
 namespace {

@@ -1,4 +1,4 @@
-#include "cli/databases/restores.h"
+#include "cli/databases/audit/restores.h"
 
 #include <fmt/format.h>
 
