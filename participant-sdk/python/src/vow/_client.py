@@ -19,15 +19,15 @@ from ._errors import Error, Outcome, fail, misuse, verdict_error
 from ._http import parse_endpoints
 from ._locks import Lock
 from ._names import Xid
-from ._propagation.dependencies import guard_dependencies
 from ._propagation.routes import mark_wrapped
-from ._runtime import Registry, Runtime
+from ._runtime.runtime import Registry, Runtime
 from ._sagas import AsyncSaga, Saga, SagaStatus
 from ._session import Settings
 from ._snapshot import Reader, SnapshotScope
 from ._steps import Step, finished
 from ._threads import EventLoop, log
 from ._transaction import CURRENT, reject_in_local
+from ._transaction.dependencies import guard_dependencies
 from ._transaction.interface import Transaction
 from ._transaction.scope import Attempts, Mode, Options, Scope, check_mode, runs_in_transaction, serve, single_attempt
 

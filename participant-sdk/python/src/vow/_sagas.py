@@ -24,7 +24,7 @@ from ._threads import EventLoop, Tasks, backoff, log
 from ._tracing import current_traceparent
 
 if TYPE_CHECKING:
-    from ._runtime import Runtime
+    from ._runtime.runtime import Runtime
 
 _REQUEST_TIMEOUT = 30  # far below the ten minutes after which a key may expire
 _STEP_WAIT_MS = 1000

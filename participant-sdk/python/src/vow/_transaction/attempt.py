@@ -22,18 +22,18 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from .._errors import Error, fail, transaction_finished, verdict_error
 from .._names import Preparation, Xid, barrier_name, branch_name, call_path, format_context
+from .._runtime.verdicts import Body, request_verdict
 from .._threads import log
 from .._tracing import Span
 from .call import SEATA, Call
 from .callbacks import Callback
 from .context import CURRENT
 from .interface import Transaction
-from .verdicts import Body, request_verdict
 
 if TYPE_CHECKING:
     from .._resource import Resource
     from .._resource.work import BranchWork
-    from .._runtime import Runtime
+    from .._runtime.runtime import Runtime
     from .._session import Session
 
 

@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, Any, cast
 
 from .._errors import Error, Outcome, describe, fail, misuse, verdict_error
 from .._names import Xid, to_json
+from .._runtime.registered import begin_registered
 from .._sagas import check_size
 from .._tracing import Span
 from .attempt import Attempt
-from .registered import begin_registered
 
 if TYPE_CHECKING:
-    from .._runtime import Runtime
+    from .._runtime.runtime import Runtime
     from .._session import Coordinator, Session
     from .scope import Options
 

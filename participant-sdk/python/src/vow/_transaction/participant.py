@@ -9,17 +9,17 @@ from typing import TYPE_CHECKING, Any
 
 from .._errors import Error, fail, misuse, verdict_error
 from .._names import Preparation, Xid, branch_name, format_branches
+from .._runtime.shared import RECEIPT_ENLISTMENT, SharedBranch
+from .._runtime.verdicts import request_verdict
 from .._threads import log
 from .._tracing import Span
 from .attempt import Attempt
 from .context import CURRENT
-from .shared import RECEIPT_ENLISTMENT, SharedBranch
-from .verdicts import request_verdict
 
 if TYPE_CHECKING:
     from .._resource import Resource
     from .._resource.work import BranchWork
-    from .._runtime import Runtime
+    from .._runtime.runtime import Runtime
     from .._session import Session
 
 _CALLBACK_THREADS = 16

@@ -20,7 +20,7 @@ from .interface import Transaction
 from .participant import Participant
 
 if TYPE_CHECKING:
-    from .._runtime import Runtime
+    from .._runtime.runtime import Runtime
 
 T = TypeVar("T")
 Mode = Literal["supports", "required", "mandatory"]

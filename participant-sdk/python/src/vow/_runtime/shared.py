@@ -23,13 +23,13 @@ from .._errors import fail
 from .._names import Preparation, branch_name
 from .._threads import log
 from .._tracing import Span
-from .attempt import Branch
+from .._transaction.attempt import Branch
 from .verdicts import request_verdict
 
 if TYPE_CHECKING:
     from .._resource import Resource
-    from .._runtime import Runtime
     from .._session import Session
+    from .runtime import Runtime
 
 RECEIPT_ENLISTMENT = 1
 _SHARED_PATH = (1 << 64) - 1

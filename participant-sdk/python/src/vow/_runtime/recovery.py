@@ -10,14 +10,14 @@ import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-from ._errors import Error, describe
-from ._http import REJECTIONS
-from ._names import Preparation
-from ._threads import log, spawn
+from .._errors import Error, describe
+from .._http import REJECTIONS
+from .._names import Preparation
+from .._threads import log, spawn
 
 if TYPE_CHECKING:
-    from ._resource import Resource
-    from ._runtime import Runtime
+    from .._resource import Resource
+    from .runtime import Runtime
 
 _PAGE_SIZE = 1000
 _REPEAT_DELAY = 0.5  # before a scan that must follow soon

@@ -10,22 +10,22 @@ from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
-from ._errors import Error, describe, fail, misuse
-from ._locks import Locks
-from ._names import Preparation, to_json
-from ._recovery import Recovery
-from ._sagas import run_saga
-from ._session import Coordinator, Session, Settings
-from ._steps import Step
-from ._threads import EventLoop, Workers, log, spawn
-from ._tracing import Span
-from ._transaction.outcomes import Outcomes
-from ._transaction.registered import ServedPaths
-from ._transaction.shared import SharedBranches
+from .._errors import Error, describe, fail, misuse
+from .._locks import Locks
+from .._names import Preparation, to_json
+from .._sagas import run_saga
+from .._session import Coordinator, Session, Settings
+from .._steps import Step
+from .._threads import EventLoop, Workers, log, spawn
+from .._tracing import Span
+from .outcomes import Outcomes
+from .recovery import Recovery
+from .registered import ServedPaths
+from .shared import SharedBranches
 
 if TYPE_CHECKING:
-    from ._resource import Resource
-    from ._transaction.initiator import Initiator
+    from .._resource import Resource
+    from .._transaction.initiator import Initiator
 
 Command = dict[str, Any]
 _MAX_QUEUED = 10_000  # commands of one pool, or reports; the coordinator resends the commands beyond that

@@ -13,7 +13,7 @@ from contextlib import AbstractContextManager
 from typing import Any
 
 from .._errors import misuse
-from .._transaction import CURRENT
+from .context import CURRENT
 
 
 def guard_dependencies() -> None:
