@@ -4,6 +4,7 @@ The databases and frameworks have their own modules: vow.postgres, vow.mysql, vo
 vow.wsgi, vow.django, vow.httpx and vow.requests.
 """
 
+from ._ambient import ContextExecutor, without_transaction
 from ._client import Client
 from ._database import Database
 from ._errors import (
@@ -21,13 +22,12 @@ from ._errors import (
 from ._locks import Lock
 from ._propagation.routes import Request, route, trust_header
 from ._sagas import AsyncSaga, Saga, SagaStatus, UnusableOutput
-from ._snapshot import Reader, Snapshot
+from ._snapshot.reader import Reader
+from ._snapshot.scope import Snapshot
 from ._steps import idempotency_key
 from ._transaction.call import Call, expect, seata_calls
-from ._transaction.callbacks import after_commit
-from ._transaction.context import ContextExecutor, current, without_transaction
-from ._transaction.interface import Transaction
-from ._transaction.scope import Options
+from ._transaction.context import after_commit, current
+from ._transaction.interface import Options, Transaction
 
 __all__ = [
     "AsyncSaga",

@@ -19,17 +19,28 @@ from ._errors import Error, Outcome, fail, misuse, verdict_error
 from ._http import parse_endpoints
 from ._locks import Lock
 from ._names import Xid
-from ._propagation.routes import mark_wrapped
 from ._runtime.runtime import Registry, Runtime
 from ._sagas import AsyncSaga, Saga, SagaStatus
 from ._session import Settings
-from ._snapshot import Reader, SnapshotScope
+from ._snapshot.reader import Reader
+from ._snapshot.scope import SnapshotScope
 from ._steps import Step, finished
 from ._threads import EventLoop, log
-from ._transaction import CURRENT, reject_in_local
+from ._transaction.attempt import CURRENT
+from ._transaction.context import in_transaction, reject_in_local
 from ._transaction.dependencies import guard_dependencies
-from ._transaction.interface import Transaction
-from ._transaction.scope import Attempts, Mode, Options, Scope, check_mode, runs_in_transaction, serve, single_attempt
+from ._transaction.initiator import Initiator
+from ._transaction.interface import Options, Transaction
+from ._transaction.scope import (
+    Attempts,
+    Mode,
+    Scope,
+    check_mode,
+    mark_wrapped,
+    runs_in_transaction,
+    serve,
+    single_attempt,
+)
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -116,6 +127,7 @@ class Client:
 
         self.loop = EventLoop()
         self.registry = Registry(self._announce)
+        self._first_attempt: Callable[..., Initiator] = Initiator  # of several; vow.testing replaces it
         self._mutex = threading.Lock()  # held while the runtime starts or ends
         self._started: Runtime | None = None
         self._warns_of_steps = True
@@ -176,7 +188,7 @@ class Client:
     def run(self, function: Callable[[Transaction], T], name: str | None = None, **options: Unpack[Options]) -> T:
         """Calls the function in a transaction, commits, and returns its result. Retries after transient failures."""
         title = name or str(getattr(function, "__name__", "transaction"))
-        with Attempts(self._runtime, title, options) as attempts:
+        with Attempts(self._runtime, title, options, self._first_attempt) as attempts:
             while True:
                 try:
                     with attempts.next() as transaction:
@@ -214,7 +226,7 @@ class Client:
             if not runs_in_transaction(title, mode):
                 return await function(*args, **kwargs)
 
-            with Attempts(self._runtime, title, options) as attempts:
+            with Attempts(self._runtime, title, options, self._first_attempt) as attempts:
                 while True:
                     try:
                         async with attempts.next():
@@ -240,7 +252,9 @@ class Client:
         error. Opening the snapshot pauses the commits on these databases for at most `pause_limit` (up to 1.5), and
         raises Unavailable after `timeout`. `allow_unknown` accepts a name that no running service has.
         """
-        return SnapshotScope(self, readers, timeout, pause_limit, allow_unknown)
+        return SnapshotScope(
+            lambda: self._runtime.coordinator, self.loop, in_transaction, readers, timeout, pause_limit, allow_unknown
+        )
 
     def wait_for_outcome(self, xid: str, timeout: float = 60) -> Outcome:
         """Returns "committed" or "rolled_back", or raises OutcomeUnknown."""
@@ -382,7 +396,7 @@ def _restart_in_child() -> None:
 
         # Replace the mutex, because a thread of the parent may have held it at the fork.
         client._mutex = threading.Lock()
-        client.loop = EventLoop()
+        client.loop.reset()
         client._started = None
         client._warns_of_steps = True
         for database in client.registry.databases.values():

@@ -7,15 +7,19 @@ import inspect
 from collections.abc import Callable
 from typing import Any, Generic, TypeVar, cast
 
+from ._actions import Action, DatabaseStep
+from ._client import Client
 from ._drivers.link import C
 from ._errors import fail, misuse
 from ._local import LocalScope
 from ._locks import Lock
 from ._messages import Headers, Key, Payload
 from ._names import MAX_LOCK_NAME_BYTES, checked_name
-from ._resource import Resource, Work
-from ._resource.barrier import Action, DatabaseStep
-from ._transaction import essential
+from ._resource.connector import Connector
+from ._resource.resource import Resource
+from ._resource.work import Work
+from ._transaction.context import essential
+from ._transaction.enlistment import current_work, require_transaction
 
 T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any])
@@ -29,9 +33,11 @@ class Database(Generic[C]):
     usual. Those of Postgres, MySQL and SQLite receive a connection as an additional first argument.
     """
 
-    def __init__(self, resource: Resource[C]) -> None:
-        self.name = resource.name
-        self._resource = resource
+    def __init__(self, client: Client, connector: Connector[C], retention: float) -> None:
+        self.name = connector.name
+        self._client = client
+        self._resource = Resource(connector, retention)
+        client.registry.add(client.registry.databases, self.name, self._resource)
 
     def check(self) -> None:
         """Connects now instead of on first use, creates Vow's tables, and raises Misuse if a setting is unsuitable."""
@@ -43,14 +49,14 @@ class Database(Generic[C]):
 
     def local(self) -> LocalScope[C]:
         """Runs a `with` or `async with` block in an ordinary transaction, which does not involve the coordinator."""
-        return LocalScope(self._resource)
+        return LocalScope(self._resource, self._client.loop)
 
     def fence(self, lock: Lock | tuple[str, int]) -> None:
         """Raises LockLost if a later holder of the lock has written, and otherwise blocks it until the commit.
 
         `lock` may also be a name and a token from another process. Call this method before the first read.
         """
-        work = self._resource.work()
+        work = current_work(self._resource)
         name, token = (lock.name, lock.token) if isinstance(lock, Lock) else lock
 
         # A failure prevents the commit even if the application catches it.
@@ -58,7 +64,7 @@ class Database(Generic[C]):
             if isinstance(lock, Lock) and not lock.held:
                 raise fail("lock_is_lost", name, "it was released or revoked, or its lease has expired")
 
-            table = self._resource.table("vow_fence")
+            table = self._resource.tables.require("vow_fence")
             checked_name("lock", name, MAX_LOCK_NAME_BYTES)
             is_latest = work.guarded(_raise_fence, work, table, name, int(token))
             if not is_latest:
@@ -85,13 +91,13 @@ class Database(Generic[C]):
         returned function.
         """
         resource = self._resource
-        action = Action(resource, checked_name("action", name), try_, confirm, cancel)
-        if resource.actions.setdefault(name, action) is not action:
+        action = Action(resource, self._client.loop, checked_name("action", name), try_, confirm, cancel)
+        if resource.actions.setdefault(name, action.callbacks) is not action.callbacks:
             raise misuse(f"the action '{name}' is already registered", "use each name once in a resource")
         resource.rows.expects_id = True
 
         async def try_async(payload: object = None) -> object:
-            resource.client.loop.adopt_running()
+            self._client.loop.adopt_running()
             return await asyncio.to_thread(action, payload)
 
         return cast(Callable[[Any], T], try_async if inspect.iscoroutinefunction(try_) else action)
@@ -104,7 +110,7 @@ class Database(Generic[C]):
 
         def register(function: F) -> F:
             step = DatabaseStep(self._resource, name, function, compensate)
-            registry = self._resource.client.registry
+            registry = self._client.registry
             self._resource.rows.expects_id = True
             registry.add(registry.steps, step.name, step)
             return function
@@ -126,7 +132,7 @@ class DriverDatabase(Database[C]):
         In a local transaction or a callback of this database, returns the connection of that instead. The connection
         and its cursors raise Misuse after their transaction has ended.
         """
-        return self._resource.work().handle
+        return current_work(self._resource).handle
 
     def publish(self, topic: str, key: Key, payload: Payload, headers: Headers = None) -> str:
         """Adds a message to the current transaction, local transaction or callback, and returns its ID.
@@ -135,8 +141,8 @@ class DriverDatabase(Database[C]):
         describes, so that the messages of a key are in commit order. Any failure prevents the commit.
         """
         with essential():
-            self._resource.messages.require_transaction("publish()")
-            work = self._resource.work()
+            require_transaction(self._resource, "publish()")
+            work = current_work(self._resource)
             return self._resource.messages.publish(work, work.guarded, topic, key, payload, headers)
 
     def once(self, consumer: str, id: Key) -> bool:
@@ -146,6 +152,6 @@ class DriverDatabase(Database[C]):
         even if it is a duplicate. The record stays for 14 days. Any failure prevents the commit.
         """
         with essential():
-            self._resource.messages.require_transaction("once()")
-            work = self._resource.work()
+            require_transaction(self._resource, "once()")
+            work = current_work(self._resource)
             return self._resource.messages.once(work, work.guarded, consumer, id)

@@ -12,9 +12,11 @@ from typing import Generic, cast
 
 from ._drivers.link import C
 from ._errors import misuse
-from ._resource import Resource
-from ._threads import outlast_cancellation
-from ._transaction import CURRENT, LOCAL, reject_in_snapshot
+from ._resource.resource import Resource
+from ._resource.work import LOCAL
+from ._threads import EventLoop, outlast_cancellation
+from ._transaction.attempt import CURRENT
+from ._transaction.context import reject_in_snapshot
 
 ToThread = Callable[[Callable[[], C]], Awaitable[C]]
 
@@ -25,8 +27,9 @@ class LocalScope(Generic[C]):
     `to_thread` runs the begin of an `async with` block, if the library's connections belong to a particular thread.
     """
 
-    def __init__(self, resource: Resource[C], to_thread: ToThread[C] | None = None) -> None:
+    def __init__(self, resource: Resource[C], loop: EventLoop, to_thread: ToThread[C] | None = None) -> None:
         self._resource = resource
+        self._loop = loop
         self._to_thread = to_thread or (lambda begin: asyncio.wrap_future(resource.workers["begin"].call(begin)))
         self._block = _local_transaction(resource)
 
@@ -39,7 +42,7 @@ class LocalScope(Generic[C]):
         self._block.__exit__(kind, error, traceback)
 
     async def __aenter__(self) -> C:
-        self._resource.client.loop.adopt_running()
+        self._loop.adopt_running()
         self._previous = LOCAL.get()
         self._context = contextvars.copy_context()
 
@@ -77,4 +80,4 @@ def _local_transaction(resource: Resource[C]) -> Iterator[C]:
 
     with resource.local("(local)") as work:
         work.link.set_timeout(math.inf)
-        yield cast(C, None) if resource.is_borrowed else work.handle
+        yield cast(C, None) if resource.connector.is_borrowed else work.handle

@@ -100,6 +100,10 @@ class EventLoop:
     """The event loop of `async def` steps and sagas: the application's, or else one on a thread of its own."""
 
     def __init__(self) -> None:
+        self.reset()
+
+    def reset(self) -> None:
+        """Forgets both loops, which do not run in a forked child."""
         self._mutex = threading.Lock()
         self._adopted: asyncio.AbstractEventLoop | None = None
         self._own: asyncio.AbstractEventLoop | None = None

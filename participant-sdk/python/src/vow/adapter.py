@@ -17,6 +17,7 @@ from collections.abc import Awaitable, Callable, Collection, Coroutine, Iterator
 from concurrent import futures
 from typing import Any, NoReturn, TypeVar, cast
 
+from ._ambient import without_transaction
 from ._client import Client
 from ._database import Database
 from ._drivers import link_type
@@ -24,13 +25,17 @@ from ._drivers.bridge import Runner, run_on
 from ._drivers.link import READER_OPTIONS, REQUEST_TIMEOUT, Link, LinkOptions
 from ._errors import Error, Misuse, fail, misuse, transaction_finished
 from ._messages import Headers, Key, Payload
-from ._resource import Resource, Work
+from ._resource.connector import Connector
 from ._resource.pools import PoolTimeout
+from ._resource.resource import Resource
 from ._resource.savepoint import is_write
-from ._snapshot import Names, Reader, Reading, Retry, Snapshot
+from ._resource.work import LOCAL, Work
+from ._snapshot.reader import Names, Reader, Reading, Retry
+from ._snapshot.scope import SNAPSHOT, Snapshot
 from ._threads import EventLoop, spawn
-from ._transaction import CURRENT, LOCAL, SNAPSHOT, current_attempt, essential, prevent_commit, without_transaction
-from ._transaction.attempt import Watcher
+from ._transaction.attempt import CURRENT, Watcher
+from ._transaction.context import current_attempt, essential, in_transaction, prevent_commit
+from ._transaction.enlistment import current_work, find_work, require_transaction
 
 __all__ = [
     "Adapter",
@@ -59,13 +64,8 @@ _STATEMENT_METHODS = {"callproc", "copy", "copy_expert", "copy_from", "copy_to",
 _own_loop = EventLoop()  # of the SDK's asynchronous connections, so that phase two does not depend on the application
 
 
-def _replace_own_loop() -> None:
-    global _own_loop
-    _own_loop = EventLoop()
-
-
 if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_replace_own_loop)
+    os.register_at_fork(after_in_child=_own_loop.reset)
 
 
 @dataclasses.dataclass
@@ -102,11 +102,6 @@ class Adapter(ABC):
     def suspend(self, awaitable: Awaitable[T]) -> T:
         """Awaits on behalf of blocking-style code that the library runs on an event loop."""
         raise NotImplementedError
-
-
-def in_transaction() -> bool:
-    """Returns true in a transaction, in local(), and in a step or TCC callback of a database."""
-    return CURRENT.get() is not None or bool(LOCAL.get())
 
 
 def current_snapshot() -> Snapshot | None:
@@ -153,24 +148,17 @@ class EnlistedDatabase(Database[None]):
         ignored_findings: Collection[str] = (),
     ) -> None:
         options = LinkOptions(lock_timeout, None, allow_non_durable, ignored_findings)
-        source = _Source(client, adapter, options)
+        source = _Source(client.loop, adapter, options)
         suspend = adapter.suspend if source.link_type.IS_ASYNC else None
 
-        resource = Resource(
-            client,
-            name,
-            source.link_type,
-            source.connect,
-            retention=retention,
-            borrow=source.borrow,
-            unwrap=adapter.unwrap,
-            suspend=suspend,
+        connector = Connector(
+            name, source.link_type, source.connect, borrow=source.borrow, unwrap=adapter.unwrap, suspend=suspend
         )
-        super().__init__(resource)
+        super().__init__(client, connector, retention)
 
     def session(self, *, autocommit: bool = False) -> Session:
         """Returns a new session of the current transaction, which borrows a connection on first use."""
-        return Session(self._resource.work(), autocommit)
+        return Session(self._resource, current_work(self._resource), autocommit)
 
     def reject_earlier_session(self) -> NoReturn:
         """Rejects a statement of a library's session that has a connection from before the transaction."""
@@ -179,7 +167,7 @@ class EnlistedDatabase(Database[None]):
     def require_transaction(self, call: str) -> None:
         """Raises Misuse where `call`, which is "publish()" or "once()", has no transaction of this database."""
         with essential():
-            self._resource.messages.require_transaction(call)
+            require_transaction(self._resource, call)
 
     def must_await(self, call: str, function: Callable[[], Awaitable[T]]) -> Coroutine[Any, Any, T]:
         """Returns a coroutine for an asynchronous publish() or once(). No commit is possible until it has finished."""
@@ -207,9 +195,10 @@ class Session:
     the three blocks. Other attributes are those of the real connection.
     """
 
-    def __init__(self, work: Work[Any], autocommit: bool) -> None:
+    def __init__(self, resource: Resource[Any], work: Work[Any], autocommit: bool) -> None:
         self.autocommit = autocommit  # each statement is followed by commit()
         self.dbapi_connection = work.link.cursor_source
+        self._resource = resource
         self._work = work
         self._savepoint = work.savepoint
 
@@ -219,7 +208,7 @@ class Session:
     @property
     def is_current(self) -> bool:
         """True if the session belongs to the caller's transaction, and that has not ended."""
-        return self._is_live and self._work.resource.find_work() is self._work
+        return self._is_live and find_work(self._resource) is self._work
 
     @property
     def _is_live(self) -> bool:
@@ -252,13 +241,13 @@ class Session:
     def publish(self, topic: str, key: Key, payload: Payload, headers: Headers = None) -> str:
         """Publishes a message as a write of this session. The library must have sent its own changes before."""
         with self._essential():
-            return self._work.resource.messages.publish(self._work, self._write_message, topic, key, payload, headers)
+            return self._resource.messages.publish(self._work, self._write_message, topic, key, payload, headers)
 
     def once(self, consumer: str, id: Key) -> bool:
         """Records a message as a write of this session, and returns false if it is a duplicate."""
         with self._essential():
             was_owner = self._savepoint.is_owned_by(self)
-            is_new = self._work.resource.messages.once(self._work, self._write_message, consumer, id)
+            is_new = self._resource.messages.once(self._work, self._write_message, consumer, id)
 
             # Keep the update of a duplicate's row, because the application sees no reason to commit the session.
             if not is_new and not was_owner:
@@ -324,17 +313,17 @@ class Session:
                     "the session is still open from an earlier request or attempt; open it inside the transaction, "
                     "and close it before that ends, as with scoped_session.remove()"
                 )
-                reject(fail("earlier_session", self._work.resource.name, remedy=remedy))
+                reject(fail("earlier_session", self._resource.name, remedy=remedy))
             raise transaction_finished("a database session")
 
     def _check_caller(self) -> None:
         # A thread that has lost the context may use the session, whose statements join its transaction anyway.
         if in_transaction() and not self.is_current:
-            reject(fail("earlier_session", self._work.resource.name))
+            reject(fail("earlier_session", self._resource.name))
 
         loop = self._work.link.loop
         if loop and asyncio._get_running_loop() not in (None, loop):
-            message = f"{self._work.resource.name} is used on two event loops in one transaction or step"
+            message = f"{self._resource.name} is used on two event loops in one transaction or step"
             reject(misuse(message, "use one loop in a process, and call Client.start() on it"))
 
 
@@ -348,9 +337,9 @@ class AdapterReader(Reader[None]):
             remedy = "use a driver that Vow can enlist, or the Reader of vow.postgres, vow.mysql or vow.sqlite"
             raise fail("snapshot_rejected", f"the driver '{adapter.driver}' is not supported", remedy) from None
 
-        def borrow(client: Client) -> tuple[Link[Any], Callable[[bool], None]]:
+        def borrow(loop: EventLoop) -> tuple[Link[Any], Callable[[bool], None]]:
             try:
-                return _Source(client, adapter, READER_OPTIONS).borrow()
+                return _Source(loop, adapter, READER_OPTIONS).borrow()
             except PoolTimeout as error:
                 raise Retry(f"{self.name}: {error}") from error
 
@@ -443,9 +432,9 @@ class Cursor:
 class _Source:
     """An adapter's connections, as links."""
 
-    def __init__(self, client: Client, adapter: Adapter, options: LinkOptions) -> None:
+    def __init__(self, loop: EventLoop, adapter: Adapter, options: LinkOptions) -> None:
         self.link_type = link_type(adapter.driver)
-        self._client = client
+        self._loop = loop
         self._adapter = adapter
         self._options = options
 
@@ -501,9 +490,9 @@ class _Source:
 
     def _select_loop(self) -> asyncio.AbstractEventLoop:
         """Returns the application's loop, because an asynchronous pool works only on that."""
-        self._client.loop.adopt_running()
+        self._loop.adopt_running()
         attempt = CURRENT.get()
-        return asyncio._get_running_loop() or (attempt.loop if attempt else None) or self._client.loop.select()
+        return asyncio._get_running_loop() or (attempt.loop if attempt else None) or self._loop.select()
 
     def _give_back(self, loan: Loan, loop: asyncio.AbstractEventLoop | None, is_reusable: bool) -> None:
         # The transaction has ended, so a failure of the pool must not change its result.

@@ -13,8 +13,7 @@ from ._propagation.incoming import MAX_BODY, Exchange, Response, Service
 from ._propagation.lifespan import Application, Message, Receive, Send, serve_lifespan
 from ._propagation.routes import Request, RouteOptions
 from ._propagation.starlette import RouteTable, Task, deferring_background_tasks
-from ._transaction import current_attempt
-from ._transaction.context import forget_ended_attempt
+from ._transaction.context import current_attempt, forget_ended_attempt
 from ._transaction.participant import Participant
 from ._transaction.scope import Mode
 

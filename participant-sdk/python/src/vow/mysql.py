@@ -14,8 +14,8 @@ from ._database import DriverDatabase
 from ._drivers.link import READER_OPTIONS, REQUEST_TIMEOUT, LinkOptions
 from ._drivers.pymysql import PyMySQLLink
 from ._errors import misuse
-from ._resource import Resource
-from ._snapshot import DriverReader, Names
+from ._resource.connector import Connector
+from ._snapshot.reader import DriverReader, Names
 
 __all__ = ["MySQL", "Reader"]
 
@@ -88,8 +88,7 @@ class MySQL(DriverDatabase[Connection]):
     ) -> None:
         link_options = LinkOptions(lock_timeout, ignored_findings=ignored_findings)
         connect = functools.partial(_connect, _arguments(name, url, options), link_options)
-        resource = Resource(client, name, PyMySQLLink, connect, max_connections, pool_timeout, retention=retention)
-        super().__init__(resource)
+        super().__init__(client, Connector(name, PyMySQLLink, connect, max_connections, pool_timeout), retention)
 
 
 class Reader(DriverReader[Connection]):

@@ -13,8 +13,8 @@ from ._client import Client
 from ._database import DriverDatabase
 from ._drivers.link import READER_OPTIONS, REQUEST_TIMEOUT, LinkOptions
 from ._drivers.psycopg import PsycopgLink
-from ._resource import Resource
-from ._snapshot import DriverReader, Names
+from ._resource.connector import Connector
+from ._snapshot.reader import DriverReader, Names
 
 __all__ = ["Postgres", "Reader"]
 
@@ -55,8 +55,7 @@ class Postgres(DriverDatabase[Connection]):
     ) -> None:
         link_options = LinkOptions(lock_timeout, isolation, allow_non_durable)
         connect = functools.partial(_connect, conninfo, options, link_options)
-        resource = Resource(client, name, PsycopgLink, connect, max_connections, pool_timeout, retention=retention)
-        super().__init__(resource)
+        super().__init__(client, Connector(name, PsycopgLink, connect, max_connections, pool_timeout), retention)
 
 
 class Reader(DriverReader[Connection]):

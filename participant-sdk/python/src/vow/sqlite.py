@@ -13,13 +13,13 @@ from typing import Any
 
 from ._client import Client
 from ._database import DriverDatabase
-from ._drivers.link import READER_OPTIONS, Fault, Handle, Link, LinkOptions
+from ._drivers.link import READER_OPTIONS, Fault, Guard, Handle, Link, LinkOptions
 from ._errors import Error, fail
 from ._messages import Headers, Key, Payload
 from ._names import Preparation
-from ._resource import Resource, Work
-from ._snapshot import DriverReader, Names, Reading
-from ._transaction import essential
+from ._resource.connector import Connector
+from ._snapshot.reader import DriverReader, Names
+from ._transaction.context import essential
 
 __all__ = ["Reader", "SQLite"]
 
@@ -42,15 +42,17 @@ class _Handle(Handle):
     """A proxy for a connection or cursor, because objects of sqlite3 cannot share their state."""
 
     _target: Any
+    _parent: _Handle | None  # the connection of a cursor
 
-    def __init__(self, work: Work[Any] | Reading[Any], target: object = None) -> None:
-        object.__setattr__(self, "_work", work)
-        object.__setattr__(self, "_target", target or work.link.connection)
+    def __init__(self, guard: Guard, target: object, parent: _Handle | None = None) -> None:
+        object.__setattr__(self, "_guard", guard)
+        object.__setattr__(self, "_target", target)
+        object.__setattr__(self, "_parent", parent)
 
     def __getattr__(self, name: str) -> Any:
         value = getattr(self._target, name)
         if name == "connection":
-            return self._work.handle
+            return self._parent or self
         return functools.partial(self._call, value) if inspect.isbuiltin(value) else value
 
     def __setattr__(self, name: str, value: object) -> None:
@@ -66,13 +68,13 @@ class _Handle(Handle):
         return self._call(next, self._target)
 
     def close(self) -> None:
-        if self is self._work.handle:
+        if self._parent is None:
             super().close()
         self._target.close()
 
     def _call(self, method: Any, *arguments: object, **options: object) -> Any:
-        result = self._work.guarded(method, *arguments, **options)
-        return _Handle(self._work, result) if isinstance(result, sqlite3.Cursor) else result
+        result = self._guard.guarded(method, *arguments, **options)
+        return _Handle(self._guard, result, self._parent or self) if isinstance(result, sqlite3.Cursor) else result
 
 
 class _Link(Link[sqlite3.Connection]):
@@ -200,7 +202,7 @@ class SQLite(DriverDatabase[sqlite3.Connection]):
         retention: float = 24 * 3600,
     ) -> None:
         connect = functools.partial(_Link, os.path.abspath(path), lock_timeout)
-        super().__init__(Resource(client, name, _Link, connect, 1, pool_timeout, retention=retention))
+        super().__init__(client, Connector(name, _Link, connect, 1, pool_timeout), retention)
 
         self._forking: list[Link[sqlite3.Connection]] = []
         if hasattr(os, "register_at_fork"):

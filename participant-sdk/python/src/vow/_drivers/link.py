@@ -9,22 +9,18 @@ import socket
 import threading
 import time
 from abc import ABC, abstractmethod
+from asyncio import AbstractEventLoop
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, NamedTuple, TypeVar
+from typing import Any, ClassVar, Generic, Literal, NamedTuple, Protocol, TypeVar
 
 from .._errors import Error, fail, misuse
 from .._messages import Message
 from .._names import Preparation
-
-if TYPE_CHECKING:
-    from asyncio import AbstractEventLoop
-
-    from .._resource.work import Work
-    from .._snapshot import Reading
-    from .bridge import Runner
+from .bridge import Runner
 
 C = TypeVar("C")
+T = TypeVar("T")
 Fault = Literal["lost", "read_only", "lock_timeout", "conflict"]
 
 REQUEST_TIMEOUT = 5
@@ -66,32 +62,42 @@ class Rejection(Exception):
         return str(self.args[1])
 
 
+class Guard(Protocol):
+    """The database transaction to which a handle belongs."""
+
+    def guarded(self, statement: Callable[..., T], *arguments: object, **options: object) -> T:
+        """Executes a statement of the application, unless the handle is revoked."""
+
+    def fail(self, error: BaseException) -> None:
+        """Fails the transaction, even if the application catches the error."""
+
+
 class Handle:
     """The base class of the application's view of a pooled connection, which is valid for one transaction.
 
     A subclass also derives from the driver's class, shares the state of the connection, and passes each statement
-    through guarded() of its work or snapshot. Cursors refer to the handle, so they are revoked with it.
+    through its guard. Cursors refer to the handle, so they are revoked with it.
     """
 
-    __slots__ = ("_work",)
+    __slots__ = ("_guard",)
 
-    def __init__(self, work: Work[Any] | Reading[Any]) -> None:
-        self._work = work
-        self.__dict__ = work.link.connection.__dict__  # type: ignore[misc]
+    def __init__(self, guard: Guard, connection: object) -> None:
+        self._guard = guard
+        self.__dict__ = connection.__dict__  # type: ignore[misc]
 
     def __del__(self, *_: Any) -> None:
         """Replaces the driver's finalizer, which would close the connection."""
 
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
         if error:
-            self._work.fail(error)
+            self._guard.fail(error)
 
     def commit(self) -> None:
         raise misuse("cannot commit a connection that belongs to Vow", "remove the call; Vow ends the transaction")
 
     def rollback(self) -> None:
         error = misuse("cannot roll back or close a connection that belongs to Vow", "raise an exception instead")
-        self._work.fail(error)
+        self._guard.fail(error)
         raise error
 
     close = rollback

@@ -18,7 +18,7 @@ P = TypeVar("P", psycopg.Connection[Any], psycopg.AsyncConnection[Any])
 
 class _Handle(Handle, psycopg.Connection[Any]):
     def wait(self, *arguments: Any, **options: Any) -> Any:
-        return self._work.guarded(super().wait, *arguments, **options)
+        return self._guard.guarded(super().wait, *arguments, **options)
 
 
 class _BaseLink(PostgresLink[P]):

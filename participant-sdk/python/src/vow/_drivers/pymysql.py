@@ -14,10 +14,10 @@ from .mysql import SERVER_GONE, MySQLLink, Result
 
 class _Handle(Handle, pymysql.Connection):  # type: ignore[misc]
     def query(self, *arguments: Any, **options: Any) -> Any:
-        return self._work.guarded(super().query, *arguments, **options)
+        return self._guard.guarded(super().query, *arguments, **options)
 
     def _execute_command(self, *arguments: Any) -> Any:
-        return self._work.guarded(super()._execute_command, *arguments)  # type: ignore[misc]
+        return self._guard.guarded(super()._execute_command, *arguments)  # type: ignore[misc]
 
     def connect(self, sock: object = None) -> None:
         """Rejects the reconnection of ping(), because the new session would be outside the transaction."""

@@ -12,8 +12,9 @@ from typing import Any
 from .._client import Client
 from .._errors import Error, RolledBack, Unavailable, fail, misuse
 from .._threads import log
-from .._transaction import CURRENT, Attempt, current_attempt
+from .._transaction.attempt import CURRENT, Attempt
 from .._transaction.call import is_retryable
+from .._transaction.context import current_attempt
 from .._transaction.participant import ExpectedError
 from .._transaction.scope import Mode, Scope
 from .headers import carries_context

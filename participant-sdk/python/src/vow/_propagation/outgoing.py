@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 
 from .._errors import fail, misuse
 from .._threads import log
-from .._transaction import CURRENT, Attempt
+from .._transaction.attempt import CURRENT, Attempt
 from .routes import UNSAFE_METHODS
 
 C = TypeVar("C")  # a connection pool of the HTTP library

@@ -10,8 +10,9 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from .._errors import misuse
-from .._transaction import CURRENT
-from .._transaction.scope import Mode, Options, check_mode
+from .._transaction.attempt import CURRENT
+from .._transaction.interface import Options
+from .._transaction.scope import Mode, check_mode, is_wrapped
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -121,16 +122,9 @@ def declared_route(endpoint: Any, method: str) -> Route | None:
     return declared
 
 
-def mark_wrapped(function: Callable[..., object]) -> None:
-    """Records that @client.transactional has wrapped the function, so that the middleware can recognize it."""
-    # A flag would also mark other wrappers, because functools.wraps() copies attributes.
-    if inspect.isfunction(function):
-        function.__dict__["vow_wrapped"] = id(function)
-
-
 def lacks_wrapper(endpoint: Any) -> bool:
     """Returns true if the framework has registered the endpoint before @client.transactional wrapped it."""
-    if getattr(endpoint, "vow_wrapped", None) != id(endpoint):
+    if not is_wrapped(endpoint):
         return False
 
     # A decorator replaces the function's name. After `job = client.transactional(endpoint)`, both are in use.

@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextvars import ContextVar
 from typing import Any
 
-from .._transaction import CURRENT
+from .._transaction.attempt import CURRENT
 from .routes import UNSAFE_METHODS, Route, declared_route, find_in_wrapped
 
 Task = Callable[[], Awaitable[None]]

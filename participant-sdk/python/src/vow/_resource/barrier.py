@@ -7,30 +7,24 @@ docs/internals/participant-sql.md has the transitions.
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
+from collections.abc import Container, Sequence
+from typing import Any, NamedTuple
 
-from .._errors import Error, fail
-from .._names import MAX_TERM, Preparation, Xid, to_json
-from .._steps import Result, Step, awaited, completed, finished, refused
-from .._transaction import current_attempt
+from .._drivers.link import Link
+from .._names import MAX_TERM, Preparation, Xid
+from .markers import Markers
+from .tables import Tables
+from .work import LocalWork
 
-if TYPE_CHECKING:
-    from .._drivers.link import Link
-    from .resource import Resource
-    from .work import LocalWork
-
-T = TypeVar("T")
-Callback = Callable[..., object]
-_NO_DEADLINE = 253402300800000
+NO_DEADLINE = 253402300800000
 _EXPIRY_BATCH = 500
 _MAX_LISTED = 10_000
-_FINISHED = ("committed", "cancelled")
+FINISHED = ("committed", "cancelled")
 _ID_XID = "0" * 40
 _MISSING_ID = -1
 
 
-def _decode(payload: bytes) -> Any:
+def decode(payload: bytes) -> Any:
     return json.loads(payload) if payload else None
 
 
@@ -59,9 +53,9 @@ class Row(NamedTuple):
 class Rows:
     """The statements on the table of one database."""
 
-    def __init__(self, resource: Resource[Any]) -> None:
-        self._resource = resource
-        self._sql = resource.link_type
+    def __init__(self, tables: Tables) -> None:
+        self._tables = tables
+        self._sql = tables.sql
         self.expects_id = False  # the resource has actions or steps
         self.has_id = False
 
@@ -71,7 +65,7 @@ class Rows:
 
     @property
     def _table(self) -> str:
-        return self._resource.table("vow_branch")
+        return self._tables.require("vow_branch")
 
     def add(self, work: LocalWork[Any], xid: str, row: Row, deadline_ms: int) -> bool:
         """Inserts the row, unless there is one or the deadline has passed."""
@@ -94,7 +88,7 @@ class Rows:
         # Update a finished row, because the primary can show a commit that its standbys lack. The commit of
         # this transaction then waits until they have the row (proof by update, docs/internals/participant-sql.md).
         row = Row(*rows[0])
-        if row.state in _FINISHED and self._sql.IS_SERVER:
+        if row.state in FINISHED and self._sql.IS_SERVER:
             work.write(f"update {self._table} set created_at = created_at + 1 where {key}")
         return row._replace(payload=bytes(row.payload or b""))
 
@@ -113,13 +107,13 @@ class Rows:
                     return []
                 raise
 
-        return self._resource.pools.control.run("scanning vow_branch", query)
+        return self._tables.run("scanning vow_branch", query)
 
     def ensure_table_id(self) -> None:
         """Creates the table and its permanent row, by which the leader notices a dropped or a second table."""
         if self._read_id() == _MISSING_ID:
             nonce = Preparation.random(_ID_XID, "id").nonce
-            self._resource.query(
+            self._tables.query(
                 "inserting the ID of vow_branch",
                 f"insert into {self._table} (xid, branch, nonce, kind, action, state, created_at, deadline) "
                 f"values ('{_ID_XID}', 'id', {nonce}, 'id', '', 'permanent', 0, 0) {self._sql.ON_CONFLICT}",
@@ -134,9 +128,9 @@ class Rows:
         rows = self._query(f"select nonce from {self._table} where {_key(_ID_XID, 'id')} limit 1")
         return int(rows[0][0]) if rows else _MISSING_ID
 
-    def list_open(self, cluster_id: int) -> list[tuple[str, int, bool]]:
+    def list_open(self, cluster_id: int, actions: Container[str]) -> list[tuple[str, int, bool]]:
         """Returns the name and age of each open row, and whether this process can finish it."""
-        if not self._resource.find_table("vow_branch"):
+        if not self._tables.find("vow_branch"):
             return []
 
         def select(condition: str) -> dict[tuple[str, str], Sequence[Any]]:
@@ -157,7 +151,7 @@ class Rows:
 
         listed = []
         for xid, branch, nonce, kind, action, age in rows.values():
-            can_finish = kind == "tcc" and action in self._resource.actions
+            can_finish = kind == "tcc" and action in actions
             listed.append((str(Preparation(xid, branch, nonce)), max(0, int(age)), can_finish))
         return listed
 
@@ -191,11 +185,11 @@ class Rows:
 
             # Keep open and recent rows. Check the cluster too, because some collations sort the xids of other
             # clusters into the range.
-            if fields.cluster_id != cluster_id or state not in _FINISHED or created_at >= cutoff:
+            if fields.cluster_id != cluster_id or state not in FINISHED or created_at >= cutoff:
                 continue
             if deadline < cutoff:
                 expired.add(xid)
-            elif deadline == _NO_DEADLINE:
+            elif deadline == NO_DEADLINE:
                 sagas.add(xid)
 
         has_more = len(rows) == _EXPIRY_BATCH
@@ -207,200 +201,14 @@ class Rows:
         now = self._sql.NOW
         self._query(
             f"update /*+ INDEX(vow_branch PRIMARY) */ {self._table} set deadline = {now}, created_at = {now} "
-            f"where xid in ('{listed}') and kind = 'step' and deadline = {_NO_DEADLINE}"
+            f"where xid in ('{listed}') and kind = 'step' and deadline = {NO_DEADLINE}"
         )
 
-    def delete(self, cluster_id: int, cutoff: int, xids: list[str]) -> None:
+    def delete(self, markers: Markers, cluster_id: int, cutoff: int, xids: list[str]) -> None:
         listed = "', '".join(xids)
         # coalesce keeps the database from deleting along the state index, which can deadlock with updates.
         delete = (
             f"delete /*+ INDEX(vow_branch PRIMARY) */ from {self._table} where xid in ('{listed}') "
             f"and coalesce(state, '') in ('committed', 'cancelled') and created_at < {cutoff} and deadline < {cutoff}"
         )
-        self._resource.markers.delete_below(cluster_id, cutoff, delete)
-
-
-class Action(Generic[T]):
-    """A tcc action. Calling it tries the action in the current transaction."""
-
-    def __init__(
-        self,
-        resource: Resource[Any],
-        name: str,
-        try_: Callable[..., T],
-        confirm: Callback | None,
-        cancel: Callback | None,
-    ) -> None:
-        self._resource = resource
-        self._name = name
-        self._try = self._awaiting(try_)
-        self.callbacks = {"commit": confirm and self._awaiting(confirm), "rollback": cancel and self._awaiting(cancel)}
-
-    def _awaiting(self, callback: Callback) -> Callable[..., Any]:
-        """Returns a function that blocks until the callback, with or without `async`, has finished."""
-
-        def call(*arguments: object) -> object:
-            loop = self._resource.client.loop
-            result = callback(*arguments)
-            return finished(result) if loop.is_current else awaited(loop, result)
-
-        return call
-
-    def __call__(self, payload: object = None) -> T:
-        attempt = current_attempt()
-        resource = self._resource
-        with attempt.trying(resource) as branch:
-            resource.check_client(attempt)
-            with resource.local(branch.preparation.branch) as work:
-                work.is_try = True
-                result = self._run(work, branch.preparation, to_json(payload), attempt.deadline_ms)
-
-                # Set the flag before the local commit at the end of this block. That commit may take effect
-                # even if it fails, and the rollback must then cancel the try.
-                branch.prepared = True
-            return result
-
-    def _run(self, work: LocalWork[Any], preparation: Preparation, encoded: bytes, deadline_ms: int) -> T:
-        """Adds the row, and calls the try."""
-        rows = self._resource.rows
-        row = Row(preparation.nonce, "tcc", self._name, "prepared", encoded)
-        if not rows.add(work, preparation.xid, row, deadline_ms):
-            raise self._rejection(work, preparation)
-
-        payload = _decode(encoded)
-        result: T = work.call(self._try, payload)
-
-        # The confirm or cancel must see the try's changes to the payload.
-        changed = to_json(payload)
-        if changed != encoded:
-            rows.set(work, preparation.xid, "prepared", changed)
-        return result
-
-    def _rejection(self, work: LocalWork[Any], preparation: Preparation) -> Error:
-        """Returns the reason why the row of a try was not added."""
-        row = self._resource.rows.find(work, preparation.xid)
-        if row is None:
-            return fail("database_deadline_passed", "be tried", name=preparation)
-
-        key = f"already_{row.state}" if row.state in _FINISHED else "already_tried"
-        return fail(key, branch=work.branch, name=preparation._replace(nonce=row.nonce))
-
-
-def finish_action(resource: Resource[Any], preparation: Preparation, action: str) -> None:
-    """Confirms or cancels a tcc branch. Idempotent."""
-    rows = resource.rows
-    xid = preparation.xid
-    is_confirm = action == "commit"
-    final_state = "committed" if is_confirm else "cancelled"
-
-    with resource.local(preparation.branch, is_confirmation=True) as work:
-        # Add a tombstone, which blocks a late try. If that succeeds, no try has run that must be undone.
-        if not is_confirm:
-            tombstone = Row(preparation.nonce, "tcc", "", "cancelled", b"")
-            if rows.add(work, xid, tombstone, Xid.parse(xid).deadline_ms):
-                return
-
-        # Accept a missing row below the expiry bound, because it was confirmed before its deletion.
-        row = rows.find(work, xid)
-        if row is None and is_confirm and resource.markers.has_expired(work, preparation):
-            return
-
-        # A row with another nonce belongs to another try, and counts as missing.
-        state = row.state if row and row.nonce == preparation.nonce else None
-        if row and state is not None and state not in _FINISHED:
-            if row.kind != "tcc" or row.action not in resource.actions:
-                raise fail("action_unknown", f" '{row.action}'", name=preparation)
-            callback = resource.actions[row.action].callbacks[action]
-
-            # Change the row before the callback runs. A callback that wrongly commits the local transaction
-            # then commits the row with its work. Otherwise each retry would repeat the work.
-            rows.set(work, xid, final_state)
-            if callback:
-                work.message_xid = xid if is_confirm else None
-                work.call(callback, _decode(row.payload))
-            return
-
-    # Keep these checks outside the block, where raising would roll back. find() has updated a finished row,
-    # and only the local commit shows that the standbys have it (proof by update, docs/internals/participant-sql.md).
-    # Otherwise a failover could lose the row after the coordinator has acted on the error.
-    if state == final_state:
-        return  # an earlier attempt has finished the branch
-    if state is None and not is_confirm:
-        return  # the try has not taken effect, and no longer can
-    if state is None:
-        raise fail("cannot_commit", "its row is missing or belongs to another try", name=preparation)
-    if state == "cancelled":
-        raise fail("cannot_commit", "it is cancelled", name=preparation)
-    raise fail("cannot_roll_back", name=preparation)
-
-
-class DatabaseStep(Step):
-    def __init__(self, resource: Resource[Any], action: str, execute: Callback, compensate: Callback | None) -> None:
-        super().__init__(f"{resource.name}/{action}", execute, compensate)
-        self._resource = resource
-        self._rows = resource.rows
-        self._action = action
-
-    def _add(self, work: LocalWork[Any], xid: str, state: str, payload: bytes = b"") -> bool:
-        row = Row(nonce=1, kind="step", action=self._action, state=state, payload=payload)
-        return self._rows.add(work, xid, row, _NO_DEADLINE)
-
-    def _recorded_result(self, work: LocalWork[Any], xid: str) -> Result:
-        """Returns the result of the earlier attempt that added the row.
-
-        It returns a refusal instead of raising it, so that the local transaction commits (proof by update).
-        """
-        row = self._rows.find(work, xid)
-        if row and row.state == "committed":
-            _, report = completed(_decode(row.payload))
-            return "duplicate", report
-        if row and row.state == "cancelled":
-            return refused(row.payload.decode(errors="replace") or "the step was compensated")
-        raise fail("step_in_doubt")
-
-    def execute(self, preparation: Preparation, task: dict[str, Any]) -> Result:
-        xid = preparation.xid
-        added = False
-        try:
-            with self._resource.local(preparation.branch) as work:
-                added = self._add(work, xid, "attempting")
-                if not added:
-                    return self._recorded_result(work, xid)
-
-                result = work.call(self._execute, task.get("input"))
-                output = self._encode(result)
-                self._rows.set(work, xid, "committed", output)
-                return completed(_decode(output))
-        except Error as error:
-            if not added and self._resource.link_type.classify(error.__cause__ or error) == "lock_timeout":
-                return "duplicate", None  # another attempt is running, and will report
-            raise
-
-    def refuse(self, preparation: Preparation, reason: str) -> Result:
-        # Record the refusal before it is reported. Without a row, another attempt could still take effect.
-        with self._resource.local(preparation.branch) as work:
-            if self._add(work, preparation.xid, "cancelled", reason.encode()):
-                return refused(reason)
-            return self._recorded_result(work, preparation.xid)
-
-    def compensate(self, preparation: Preparation, task: dict[str, Any]) -> None:
-        xid = preparation.xid
-        manual = task.get("manual")
-        with self._resource.local(preparation.branch) as work:
-            # A manually completed step may have no row. For any other, a new row blocks a late attempt.
-            if manual:
-                self._add(work, xid, "committed", to_json(task.get("output")))
-            elif self._add(work, xid, "cancelled"):
-                # If the coordinator has an output, the step has run and its row is lost. Raise, which rolls
-                # back the new row. Otherwise the retry would find that row, and succeed without compensating.
-                if "output" in task:
-                    raise fail("step_row_lost", self.name)
-                return
-
-            row = self._rows.find(work, xid)
-            if row is None or (row.state == "attempting" and not manual):
-                raise fail("step_in_doubt")
-            if row.state != "cancelled":
-                output = _decode(row.payload) if row.state == "committed" else task.get("output")
-                self._rows.set(work, xid, "cancelled")  # precedes the callback; see finish_action()
-                work.call(self._compensation(), task.get("input"), output)
+        markers.delete_below(cluster_id, cutoff, delete)

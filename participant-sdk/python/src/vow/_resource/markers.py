@@ -7,18 +7,13 @@ only below the expiry bound, and every commit below that bound has been confirme
 from __future__ import annotations
 
 import functools
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Sequence
+from typing import Any
 
 from .._drivers.link import REQUEST_TIMEOUT, Link
-from .._errors import Error, fail
+from .._errors import fail
 from .._names import Preparation, Xid, fnv1a
-
-if TYPE_CHECKING:
-    from .resource import Resource
-    from .work import LocalWork
-
-_EXPIRY_BATCH = 1000
+from .tables import Tables
 
 
 @functools.lru_cache(1024)
@@ -35,11 +30,11 @@ def marker_key(preparation: Preparation, resource: str) -> str:
 class Markers:
     """The statements on the two tables of one database."""
 
-    def __init__(self, resource: Resource[Any]) -> None:
-        self._resource = resource
-        self._name = resource.name
-        self._bounds = resource.table("vow_expiry")
-        self._table = "vow_xa" if resource.without_xa else resource.table("vow_xa")
+    def __init__(self, name: str, tables: Tables, has_xa: bool) -> None:
+        self._name = name
+        self._tables = tables
+        self._bounds = tables.require("vow_expiry")
+        self._table = tables.require("vow_xa") if has_xa else "vow_xa"
 
     def prepare(self, link: Link[Any], preparation: Preparation) -> None:
         link.prepare(preparation, self._table, marker_key(preparation, self._name))
@@ -47,7 +42,7 @@ class Markers:
     def verify(self, link: Link[Any], preparation: Preparation, action: str) -> None:
         """Raises an error unless a missing branch has the outcome of the action, also on the standbys."""
         try:
-            if self.has_expired(link, preparation):
+            if self.has_expired(link.query, preparation):
                 return
 
             # Probe the marker instead of reading it, because a failover could lose a marker that only the
@@ -62,11 +57,11 @@ class Markers:
         if action == "rollback" and nonce == preparation.nonce:
             raise fail("branch_committed_manually", name=preparation)
 
-    def has_expired(self, connection: Link[Any] | LocalWork[Any], preparation: Preparation) -> bool:
+    def has_expired(self, query: Callable[[str], Sequence[Sequence[Any]]], preparation: Preparation) -> bool:
         """Returns true if the branch is below the expiry bound, so that its row may have been deleted."""
         xid = Xid.parse(preparation.xid)
         sql = f"select deadline from {self._bounds} where scope = {scope(xid.cluster_id, self._name)} limit 1"
-        return any(xid.deadline_ms < bound for (bound,) in connection.query(sql))
+        return any(xid.deadline_ms < bound for (bound,) in query(sql))
 
     def delete_below(self, cluster_id: int, cutoff: int, delete: str) -> None:
         """Raises the expiry bound to the cutoff, and executes a statement that deletes markers or barrier rows."""
@@ -79,31 +74,10 @@ class Markers:
                 link.query(link.RAISE_BOUND.format(**values))
             link.query(delete)
 
-        self._resource.pools.control.run("deleting expired rows", execute)
+        self._tables.run("deleting expired rows", execute)
 
     def expire(self, cluster_id: int, cutoff: int) -> bool:
         """Deletes a batch of expired markers, and returns true if it was full."""
         condition = f"scope = {scope(cluster_id, self._name)} and deadline < {cutoff}"
         delete = functools.partial(self.delete_below, cluster_id, cutoff)
-        return expire_batch(self._resource, self._table, condition, "deadline", delete)
-
-
-def expire_batch(
-    resource: Resource[Any], table: str, condition: str, order: str, delete: Callable[[str], object]
-) -> bool:
-    """Has `delete` execute a statement for the first rows that meet the condition. Returns true for a full batch."""
-    sql = resource.link_type
-    expired = f"{table} where {condition}"
-    query = f"select count(*) from (select 1 from {expired} limit {_EXPIRY_BATCH}) as expired limit 1"
-    count = int(resource.query(f"scanning {table}", query)[0][0])
-    if not count:
-        return False
-
-    # Delete exactly that many rows. With a higher limit, InnoDB would wait for the next row, which may be prepared.
-    try:
-        delete(sql.DELETE_BATCH.format(table=table, rows=f"{expired} order by {order} limit {count}"))
-    except Error as error:
-        if sql.classify(error.__cause__ or error) != "lock_timeout":
-            raise
-        return False
-    return count == _EXPIRY_BATCH
+        return self._tables.expire_batch(self._table, condition, "deadline", delete)

@@ -5,17 +5,14 @@ from __future__ import annotations
 import functools
 import json
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import Any, Protocol, TypeVar
 
 from .._errors import Error, fail
 from .._messages import Headers, Key, Payload, inbox_key, new_message
 from .._tracing import current_traceparent
-from .._transaction import CURRENT, LOCAL
-from .markers import expire_batch
-
-if TYPE_CHECKING:
-    from .resource import Resource
-    from .work import Work
+from .connector import Connector
+from .tables import Tables
+from .work import Work
 
 T = TypeVar("T")
 _INBOX_RETENTION_MS = 14 * 24 * 3_600_000
@@ -32,24 +29,14 @@ class Execute(Protocol):
 class Messages:
     """The statements on the two tables of one database."""
 
-    def __init__(self, resource: Resource[Any]) -> None:
-        self._resource = resource
-        self._name = resource.name
-        self._sql = resource.link_type
-
-    def require_transaction(self, call: str) -> None:
-        """Raises VOW-5081 unless the caller has a transaction in which this database can work."""
-        local = LOCAL.get()
-        if not local and CURRENT.get() is None:
-            reason = (
-                "no transaction or local() is running (there is none in on_commit() and after_commit() callbacks, "
-                "and a thread has one only through vow.ContextExecutor)"
-            )
-            raise fail("message_not_allowed", call, self._name, reason)
-
-        if local and all(work.resource is not self._resource for work in local):
-            reason = f"the caller is in local() or a callback of {local[-1].resource.name}"
-            raise fail("message_not_allowed", call, self._name, reason, remedy="call it on that database")
+    def __init__(
+        self, connector: Connector[Any], tables: Tables, without_stalling: Callable[[Callable[[], str]], str]
+    ) -> None:
+        self._connector = connector
+        self._name = connector.name
+        self._sql = connector.link_type
+        self._tables = tables
+        self._without_stalling = without_stalling
 
     def publish(
         self, work: Work[Any], execute: Execute, topic: str, key: Key, payload: Payload, headers: Headers
@@ -79,9 +66,8 @@ class Messages:
             raise fail("message_not_allowed", call, self._name, reason, remedy="call it in the confirm")
 
     def _table(self, name: str) -> str:
-        resource = self._resource
         try:
-            return resource.tables.get(name) or resource.without_stalling(lambda: resource.table(name))
+            return self._tables.known.get(name) or self._without_stalling(lambda: self._tables.require(name))
         except Error as error:
             if error.retryable:
                 raise
@@ -92,7 +78,7 @@ class Messages:
             result = execute(statement)
         except self._sql.DRIVER_ERROR as error:
             work.explain_aborted(error)
-            transient = self._resource.as_transient(self._name, error)
+            transient = self._connector.as_transient(self._name, error)
             raise transient or fail("message_table_failed", table, self._name, error) from error
 
         work.has_written = True
@@ -100,12 +86,12 @@ class Messages:
 
     def report_outbox(self) -> dict[str, Any] | None:
         """Returns the field `outbox` of a scan, or None if the table does not exist."""
-        table = self._resource.look_up_table("vow_outbox")
+        table = self._tables.look_up("vow_outbox")
         if not table:
             return None
 
         oldest = f"select seq, created_at, error from {table} order by seq limit {_MAX_REPORTED_MESSAGES}"
-        [(count, age_ms, blocked, blocked_seq)] = self._resource.query(
+        [(count, age_ms, blocked, blocked_seq)] = self._tables.query(
             "scanning vow_outbox",
             f"select count(*), coalesce({self._sql.NOW} - min(created_at), 0), count(error), "
             f"min(case when error is not null then seq end) from ({oldest}) as oldest limit 1",
@@ -116,19 +102,19 @@ class Messages:
 
         # The relay may have delivered the message since the first query.
         select = f"select id, topic, error from {table} where seq = {int(blocked_seq)} limit 1"
-        for row in self._resource.query("scanning vow_outbox", select):
+        for row in self._tables.query("scanning vow_outbox", select):
             report.update(zip(("blocked_id", "blocked_topic", "error"), map(_for_report, row), strict=True))
         return report
 
     def expire_inbox(self, now_ms: int) -> bool:
         """Deletes a batch of expired rows, and returns true if it was full."""
-        table = self._resource.look_up_table("vow_inbox")
+        table = self._tables.look_up("vow_inbox")
         if not table:
             return False
 
-        delete = functools.partial(self._resource.query, "deleting expired rows")
+        delete = functools.partial(self._tables.query, "deleting expired rows")
         condition = f"created_at < {now_ms - _INBOX_RETENTION_MS}"
-        return expire_batch(self._resource, table, condition, "created_at", delete)
+        return self._tables.expire_batch(table, condition, "created_at", delete)
 
 
 def _for_report(value: str | bytes | None) -> str:

@@ -8,18 +8,15 @@ import queue
 import threading
 import time
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Generic, Literal, TypeVar
+from typing import Generic, Literal, TypeVar
 
 from .._drivers.link import REQUEST_TIMEOUT, C, Link
 from .._errors import fail
 from .._threads import log, spawn
+from .connector import Borrow, Connector
 from .throttle import Throttle
 
-if TYPE_CHECKING:
-    from .resource import Resource
-
 T = TypeVar("T")
-Borrow = Callable[[], tuple[Link[C], Callable[[bool], None]]]
 _MIN_PHASE_TWO_CONNECTIONS = 4
 _DEADLINE_INTERVAL = 0.2
 _MONITOR_INTERVAL = 1
@@ -49,13 +46,13 @@ class Pool(Generic[C]):
 
     def acquire(self, begin: Callable[[Link[C]], T], is_work: bool = True) -> tuple[Link[C], T]:
         """Returns a connection and the result of `begin`, which is repeated if an idle connection is dead."""
-        resource = self.pools.resource
+        connector = self.pools.connector
         if is_work:
             self.pools.throttle.record_request()
         try:
-            self._slots.get(timeout=resource.pool_timeout)
+            self._slots.get(timeout=connector.pool_timeout)
         except queue.Empty:
-            raise resource.link_type.exhausted_error(resource.name, self._size, resource.pool_timeout) from None
+            raise connector.link_type.exhausted_error(connector.name, self._size, connector.pool_timeout) from None
 
         try:
             while True:
@@ -179,7 +176,7 @@ class BorrowedPool(Generic[C]):
             with self.pools.throttle.connecting():
                 link, give_back = self._borrow()
         except PoolTimeout as error:
-            raise fail("transient", self.pools.resource.name, error) from error
+            raise fail("transient", self.pools.connector.name, error) from error
 
         link.generation = generation
         self._loans[link] = give_back
@@ -202,12 +199,13 @@ class BorrowedPool(Generic[C]):
 class Pools(Generic[C]):
     """The pools of a database in one process. Their threads start on first use, so a forked child starts its own."""
 
-    def __init__(self, resource: Resource[C], size: int, borrow: Borrow[C] | None) -> None:
-        self.resource = resource
-        self.throttle = Throttle[C](resource.name)
+    def __init__(self, connector: Connector[C], on_failover: Callable[[], None]) -> None:
+        self.connector = connector
+        self.throttle = Throttle[C](connector.name)
         self.closed = threading.Event()
         self.inherited = False
         self.generation = 0
+        self._on_failover = on_failover
         self._failed_generation = -1  # the last one that ended with a failure of the server
         self._mutex = threading.Lock()  # guards the members below
         self._links: set[Link[C]] = set()
@@ -215,24 +213,24 @@ class Pools(Generic[C]):
         self._monitor: threading.Thread | None = None
 
         # Several writing connections in a process can corrupt a WAL database before SQLite 3.51.3.
-        self.control = Pool(self, size)
+        self.control = Pool(self, connector.max_connections)
         self.work: Pool[C] | BorrowedPool[C] = self.control
         self.confirmations: Pool[C] | BorrowedPool[C] = self.control
 
         # Application work can wait for the locks that a confirmation releases, and both for a prepared branch.
-        if resource.link_type.IS_SERVER:
+        if connector.link_type.IS_SERVER:
             self.confirmations = Pool(self, _MIN_PHASE_TWO_CONNECTIONS)
-            self.control = Pool(self, max(_MIN_PHASE_TWO_CONNECTIONS, size // 2), is_control=True)
+            self.control = Pool(self, max(_MIN_PHASE_TWO_CONNECTIONS, connector.max_connections // 2), is_control=True)
 
         # Callbacks use the application's library, which works only on its own connections.
-        if borrow:
-            self.work = self.confirmations = BorrowedPool(self, borrow)
+        if connector.borrow:
+            self.work = self.confirmations = BorrowedPool(self, connector.borrow)
 
     def open(self, is_control: bool, require_writable: bool = True) -> Link[C]:
         """Returns a new connection, which the caller must pass to discard()."""
         generation = self.generation
         deadline = time.monotonic() + REQUEST_TIMEOUT
-        link = self.resource.connect()
+        link = self.connector.connect()
         link.generation = generation
 
         try:
@@ -287,9 +285,9 @@ class Pools(Generic[C]):
                 return
 
             if not self._watchdog:
-                self._watchdog = spawn(f"deadlines-{self.resource.name}", self._enforce_deadlines)
+                self._watchdog = spawn(f"deadlines-{self.connector.name}", self._enforce_deadlines)
             if not self._monitor:
-                self._monitor = spawn(f"monitor-{self.resource.name}", self._follow_primary)
+                self._monitor = spawn(f"monitor-{self.connector.name}", self._follow_primary)
 
     def _enforce_deadlines(self) -> None:
         """Runs while there are connections, because a request can outlast close()."""
@@ -308,7 +306,7 @@ class Pools(Generic[C]):
         if on_slow and time.monotonic() - link.busy_since >= _SLOW_STATEMENT:
             link.on_slow = None
             with contextlib.suppress(RuntimeError):  # no thread could be started
-                spawn(f"lock-wait-{self.resource.name}", on_slow)
+                spawn(f"lock-wait-{self.connector.name}", on_slow)
 
     def _follow_primary(self) -> None:
         link = self._reconnect()
@@ -324,7 +322,7 @@ class Pools(Generic[C]):
             if link:
                 if state == "silent":
                     self._shut_down_old_generations()
-                self.resource.on_failover()
+                self._on_failover()
 
     def _reconnect(self) -> Link[C] | None:
         """Returns a connection to a writable server, or None after close()."""
@@ -332,7 +330,7 @@ class Pools(Generic[C]):
             try:
                 return self.open(is_control=True)
             except Exception as error:
-                log.debug("the monitor of %s cannot connect: %s", self.resource.name, error)
+                log.debug("the monitor of %s cannot connect: %s", self.connector.name, error)
                 self.closed.wait(_RECONNECT_INTERVAL)
         return None
 
@@ -348,7 +346,7 @@ class Pools(Generic[C]):
             return None
         except Exception as error:
             link.enforce_deadline()  # the kernel's timeout may have come before the watchdog
-            log.warning("reconnecting to %s: %s", self.resource.name, "no response" if link.timed_out else error)
+            log.warning("reconnecting to %s: %s", self.connector.name, "no response" if link.timed_out else error)
             if link.classify(error) == "read_only":
                 return "read_only"
             return "silent" if link.timed_out else "lost"

@@ -6,27 +6,25 @@ import asyncio
 import contextlib
 import threading
 import time
-import warnings
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractContextManager
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
+from collections.abc import Callable, Iterator, Mapping
+from typing import Generic, TypeVar, cast
 
-from .._drivers.bridge import Suspend, TaskMutex, wait_for
-from .._drivers.link import REQUEST_TIMEOUT, C, Fault, Link
-from .._errors import Error, fail, misuse, transaction_finished
-from .._names import Preparation, checked_name
+from .._ambient import without_transaction
+from .._drivers.bridge import wait_for
+from .._drivers.link import REQUEST_TIMEOUT, C
+from .._errors import fail, misuse, transaction_finished
+from .._names import Preparation, Xid, checked_name
 from .._threads import Workers
-from .._transaction import CURRENT, LOCAL, Attempt, current_attempt, reject_in_local, without_transaction
-from .barrier import Action, Rows, finish_action
+from .barrier import FINISHED, Row, Rows, decode
+from .connector import Connector
 from .markers import Markers
 from .messages import Messages
-from .pools import Borrow, BorrowedPool, Pool, Pools
-from .work import BranchWork, LocalWork, Work
-
-if TYPE_CHECKING:
-    from .._client import Client
+from .pools import BorrowedPool, Pool, Pools
+from .tables import Tables
+from .work import LOCAL, Enclosing, LocalWork, Work
 
 T = TypeVar("T")
+Completion = Mapping[str, Callable[..., object] | None]  # the callbacks of a tcc action, for "commit" and "rollback"
 _MIN_RETENTION = 60
 _ASYNC_THREADS = 64
 _SQLITE_TABLES = ("vow_branch", "vow_fence", "vow_inbox")
@@ -38,57 +36,35 @@ def _new_workers() -> dict[str, Workers]:
 
 
 class Resource(Generic[C]):
-    """A database of a client. It connects on first use.
-
-    `connect` opens a connection for the SDK. An adapter also passes `borrow`, which takes one of the application's
-    connections; `unwrap`, which returns the driver's error inside one of its library; and, if it is asynchronous,
-    `suspend`.
-    """
+    """A database of a client. It connects on first use."""
 
     markers: Markers  # set by open(), as is `without_xa`
     without_xa = ""
 
-    def __init__(
-        self,
-        client: Client,
-        name: str,
-        link_type: type[Link[C]],
-        connect: Callable[[], Link[C]],
-        max_connections: int = 16,
-        pool_timeout: float = 5,
-        *,
-        retention: float,
-        borrow: Borrow[C] | None = None,
-        unwrap: Callable[[BaseException], BaseException] = lambda error: error,
-        suspend: Suspend | None = None,
-    ) -> None:
+    def __init__(self, connector: Connector[C], retention: float) -> None:
         if retention < _MIN_RETENTION:
-            raise misuse(f"the retention of {name} is below {_MIN_RETENTION} s", "raise the option retention")
+            raise misuse(f"the retention of {connector.name} is below {_MIN_RETENTION} s", "raise the option retention")
 
-        self.client = client
-        self.name = checked_name("resource", name)
+        self.name = checked_name("resource", connector.name)
+        self.connector = connector
         self.retention_ms = int(retention * 1000)
-        self.link_type = link_type
-        self.connect = connect
-        self.pool_timeout = pool_timeout
-        self.is_borrowed = borrow is not None
         self.on_failover: Callable[[], None] = lambda: None
-        self.actions: dict[str, Action[Any]] = {}
-        self.tables: dict[str, str] = {}
-        self.rows = Rows(self)
-        self.messages = Messages(self)
+        self.actions: dict[str, Completion] = {}
+
+        # The pools are replaced after close() and in a forked child, so the tables get the current one.
+        self.pools = self._new_pools()
+        self.tables = Tables(connector.link_type, lambda: self.pools.control)
+        self.rows = Rows(self.tables)
+        self.messages = Messages(connector, self.tables, self.without_stalling)
         self.workers = _new_workers()
 
-        self._new_pools: Callable[[], Pools[C]] = lambda: Pools(self, max_connections, borrow)
-        self.unwrap = unwrap
-        self._suspend = suspend
         self._first_seen: dict[str, float] = {}
         self._inherited: list[Pools[C]] = []
         self._mutex = threading.Lock()  # held by open()
         self._checked: Pools[C] | None = None  # the pools for which open() has succeeded
 
-        self.pools = self._new_pools()
-        client.registry.add(client.registry.databases, name, self)
+    def _new_pools(self) -> Pools[C]:
+        return Pools(self.connector, lambda: self.on_failover())
 
     @property
     def is_open(self) -> bool:
@@ -125,13 +101,13 @@ class Resource(Generic[C]):
 
     def _create_tables(self) -> None:
         # Look the tables up again after close(), because a test may have created a new database.
-        self.tables = {}
+        self.tables.known.clear()
         self.rows.has_id = False
-        self.markers = Markers(self)
+        self.markers = Markers(self.name, self.tables, has_xa=not self.without_xa)
 
-        if not self.link_type.IS_SERVER:  # a later creation would need a second connection
+        if not self.connector.link_type.IS_SERVER:  # a later creation would need a second connection
             for table in _SQLITE_TABLES:
-                self.table(table)
+                self.tables.require(table)
 
     def close(self) -> None:
         self.pools.close()
@@ -146,91 +122,28 @@ class Resource(Generic[C]):
         self._inherited.append(self.pools)  # keeps the drivers' finalizers from running
         self.pools = self._new_pools()
 
-    def new_mutex(self) -> AbstractContextManager[object]:
-        """Returns a reentrant mutex for the callers of this database."""
-        return TaskMutex(self._suspend) if self._suspend else threading.RLock()
-
-    def query(self, operation: str, sql: str) -> Sequence[Sequence[Any]]:
-        return self.pools.control.run(operation, lambda link: link.query(sql))
-
-    def look_up_table(self, name: str) -> str | None:
-        """Returns the qualified name of the table, if it exists now."""
-        return self.pools.control.run(f"finding {name}", lambda link: link.find_table(name))
-
-    def find_table(self, name: str) -> str | None:
-        """Returns the qualified name of the table, if it has existed at any call."""
-        if name not in self.tables and (found := self.look_up_table(name)):
-            self.tables[name] = found
-        return self.tables.get(name)
-
-    def table(self, name: str) -> str:
-        """Returns the qualified name of the table, which is created if necessary."""
-        if not self.find_table(name):
-            self.pools.control.run(f"creating {name}", lambda link: link.create_table(name))
-        return self.find_table(name) or name
-
-    def find_work(self) -> Work[C] | None:
-        """Returns the work that work() would return, if it exists. Does not block."""
-        if local := self.find_local():
-            return local
-        attempt = CURRENT.get()
-        return attempt.find(self) if attempt and not LOCAL.get() else None
-
     def find_local(self) -> Work[C] | None:
         for work in reversed(LOCAL.get()):
-            if work.resource is self:
+            if work.connector is self.connector:
                 if work.closed:
                     raise transaction_finished(self.name)
                 return cast("Work[C]", work)
         return None
 
-    def work(self) -> Work[C]:
-        """Returns the innermost local transaction of this database, or else the current transaction's xa branch."""
-        if asyncio._get_running_loop() and not self._suspend:
-            remedy = "use a `def` endpoint, asyncio.to_thread() or an asynchronous driver"
-            message = f"{self.name} blocks the event loop, which stalls under load; {remedy}"
-            warnings.warn(message, RuntimeWarning, stacklevel=3)
-
-        if local := self.find_local():
-            return local
-        reject_in_local(f"work on {self.name}")
-
-        attempt = current_attempt()
-        work = attempt.find(self) or self.without_stalling(lambda: self._enlist(attempt))
-        work.open()
-        return work
-
     def without_stalling(self, function: Callable[[], T]) -> T:
         """Calls a blocking function. With an asynchronous driver, the caller's event loop keeps running."""
-        if self._suspend and asyncio._get_running_loop():
-            return wait_for(self.workers["setup"].call(function), self._suspend)
+        if self.connector.suspend and asyncio._get_running_loop():
+            return wait_for(self.workers["setup"].call(function), self.connector.suspend)
         return function()
 
-    def _enlist(self, attempt: Attempt) -> Work[C]:
-        try:
-            self.check_client(attempt)
-            self.open()
-            if self.without_xa:
-                raise fail("xa_unsupported", self.name, self.without_xa)
-        except Error as error:
-            if error.retryable:
-                attempt.record_transient(error)
-            else:
-                attempt.fail(error)
-            raise
-        return attempt.enlist(self, lambda preparation: BranchWork(self, attempt, preparation))
-
-    def check_client(self, attempt: Attempt) -> None:
-        if attempt.runtime.registry is not self.client.registry:
-            raise misuse(f"{self.name} belongs to another client than the transaction", "use one client in a process")
-
     @contextlib.contextmanager
-    def local(self, branch: str, is_confirmation: bool = False) -> Iterator[LocalWork[C]]:
-        """Runs the block in a local transaction."""
+    def local(
+        self, branch: str, enclosing: Enclosing | None = None, is_confirmation: bool = False
+    ) -> Iterator[LocalWork[C]]:
+        """Runs the block in a local transaction. That of a try is enclosed by a transaction."""
         self.open()
         pool: Pool[C] | BorrowedPool[C] = self.pools.confirmations if is_confirmation else self.pools.work
-        work = LocalWork(self, pool, branch)
-        work.attempt = CURRENT.get()
+        work = LocalWork(pool, branch, enclosing)
         work.open()
         previous = LOCAL.get()
 
@@ -240,7 +153,7 @@ class Resource(Generic[C]):
             work.commit()
         except BaseException as error:
             work.roll_back(None, error)
-            if transient := self.as_transient(self.name, error):
+            if transient := self.connector.as_transient(self.name, error):
                 raise transient from error
             raise
         finally:
@@ -249,22 +162,10 @@ class Resource(Generic[C]):
         for callback in work.callbacks:
             callback.run()
 
-    def classify(self, error: BaseException) -> Fault | None:
-        return self.link_type.classify(self.unwrap(error))
-
-    def as_transient(self, name: str, error: BaseException) -> Error | None:
-        """Returns VOW-5023 for a transient error of the driver, which a library may have wrapped."""
-        if not self.classify(error):
-            return None
-
-        transient = fail("transient", name, self.unwrap(error))
-        transient.__cause__ = error
-        return transient
-
     def finish(self, preparation: Preparation, action: str, may_probe: bool = True) -> bool:
         """Commits or rolls back a prepared branch. Idempotent. Returns false if a probe is needed but not allowed."""
         if preparation.is_barrier:
-            finish_action(self, preparation, action)
+            self._finish_action(preparation, action)
             return True
 
         self.open()
@@ -276,6 +177,52 @@ class Resource(Generic[C]):
         if may_probe:
             self.pools.control.run(action, lambda link: self.markers.verify(link, preparation, action))
         return may_probe
+
+    def _finish_action(self, preparation: Preparation, action: str) -> None:
+        """Confirms or cancels a tcc branch. Idempotent."""
+        xid = preparation.xid
+        is_confirm = action == "commit"
+        final_state = "committed" if is_confirm else "cancelled"
+
+        with self.local(preparation.branch, is_confirmation=True) as work:
+            # Add a tombstone, which blocks a late try. If that succeeds, no try has run that must be undone.
+            if not is_confirm:
+                tombstone = Row(preparation.nonce, "tcc", "", "cancelled", b"")
+                if self.rows.add(work, xid, tombstone, Xid.parse(xid).deadline_ms):
+                    return
+
+            # Accept a missing row below the expiry bound, because it was confirmed before its deletion.
+            row = self.rows.find(work, xid)
+            if row is None and is_confirm and self.markers.has_expired(work.query, preparation):
+                return
+
+            # A row with another nonce belongs to another try, and counts as missing.
+            state = row.state if row and row.nonce == preparation.nonce else None
+            if row and state is not None and state not in FINISHED:
+                if row.kind != "tcc" or row.action not in self.actions:
+                    raise fail("action_unknown", f" '{row.action}'", name=preparation)
+                callback = self.actions[row.action][action]
+
+                # Change the row before the callback runs. A callback that wrongly commits the local transaction
+                # then commits the row with its work. Otherwise each retry would repeat the work.
+                self.rows.set(work, xid, final_state)
+                if callback:
+                    work.message_xid = xid if is_confirm else None
+                    work.call(callback, decode(row.payload))
+                return
+
+        # Keep these checks outside the block, where raising would roll back. find() has updated a finished row,
+        # and only the local commit shows that the standbys have it (proof by update). Otherwise a failover could
+        # lose the row after the coordinator has acted on the error.
+        if state == final_state:
+            return  # an earlier attempt has finished the branch
+        if state is None and not is_confirm:
+            return  # the try has not taken effect, and no longer can
+        if state is None:
+            raise fail("cannot_commit", "its row is missing or belongs to another try", name=preparation)
+        if state == "cancelled":
+            raise fail("cannot_commit", "it is cancelled", name=preparation)
+        raise fail("cannot_roll_back", name=preparation)
 
     def list_open(self, cluster_id: int) -> list[tuple[str, int, bool]]:
         """Returns the name and age of each prepared branch, and whether this process can finish it."""
@@ -290,4 +237,4 @@ class Resource(Generic[C]):
                 age_ms = round((now - self._first_seen[name]) * 1000)
             branches.append((name, age_ms, not self.without_xa))
 
-        return branches + self.rows.list_open(cluster_id)
+        return branches + self.rows.list_open(cluster_id, self.actions)

@@ -6,22 +6,33 @@ import contextlib
 import math
 import time
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
+from contextvars import ContextVar
+from typing import Any, Generic, Protocol, TypeVar, cast
 
+from .._ambient import ambient_variable
+from .._callbacks import Callback
 from .._drivers.link import REQUEST_TIMEOUT, C, Handle, Link
 from .._errors import Error, fail, transaction_finished
 from .._names import Preparation
 from .._threads import backoff, log
-from .._transaction.callbacks import Callback
+from .markers import Markers
+from .pools import BorrowedPool, Pool
 from .savepoint import Savepoint
-
-if TYPE_CHECKING:
-    from .._transaction import Attempt
-    from .pools import BorrowedPool, Pool
-    from .resource import Resource
 
 T = TypeVar("T")
 _DEADLINE_GRACE = 0.5  # lets a prepare that began just before the deadline finish
+
+
+class Enclosing(Protocol):
+    """The transaction of an xa branch or a try, which learns of its failures and runs its callbacks."""
+
+    name: str
+
+    def fail(self, error: BaseException) -> None: ...
+
+    def record_transient(self, error: Error) -> None: ...
+
+    def after_commit(self, callback: Callable[[], object]) -> None: ...
 
 
 class Work(Generic[C]):
@@ -29,26 +40,29 @@ class Work(Generic[C]):
 
     link: Link[C]  # set by open()
     handle: C  # the application's view of a connection that the SDK owns
+    is_try = False
 
-    def __init__(self, resource: Resource[C], pool: Pool[C] | BorrowedPool[C], branch: str) -> None:
-        self.resource = resource
+    def __init__(self, pool: Pool[C] | BorrowedPool[C], branch: str, enclosing: Enclosing | None) -> None:
+        self.connector = pool.pools.connector
         self.pool = pool
         self.branch = branch
-        self.attempt: Attempt | None = None  # the transaction that learns of failures
+        self.enclosing = enclosing
         self.failure: BaseException | None = None  # prevents the commit even if the application catches it
-        self.savepoint = Savepoint(resource.name, resource.link_type.MOVE_SAVEPOINT)
+        self.savepoint = self._new_savepoint()
         self.deadline = math.inf
         self.unawaited: list[Error] = []  # one for each coroutine that must finish before the commit
-        self.is_try = False
         self.message_xid: str | None = None  # the transaction whose other branches precede the delivery of a message
         self.has_written = False  # by a statement of the SDK
         self.revoked = False
         self.closed = False
 
-        self._mutex = resource.new_mutex()  # held during a statement of the application
+        self._mutex = self.connector.new_mutex()  # held during a statement of the application
         self._has_link = False
         self._is_interrupted = False
         self._transient: Error | None = None
+
+    def _new_savepoint(self) -> Savepoint:
+        return Savepoint(self.connector.name, self.connector.link_type.MOVE_SAVEPOINT)
 
     def open(self) -> None:
         """Takes a connection and begins the transaction, unless that has happened."""
@@ -68,8 +82,8 @@ class Work(Generic[C]):
                 self._record_transient(error)
             raise
 
-        if not self.resource.is_borrowed:
-            self.handle = cast(C, self.link.HANDLE(self))
+        if not self.connector.is_borrowed:
+            self.handle = cast(C, self.link.HANDLE(self, self.link.connection))
         self._has_link = True
 
     def _begin(self, link: Link[C]) -> None:
@@ -81,8 +95,8 @@ class Work(Generic[C]):
     def fail(self, error: BaseException) -> None:
         """Prevents the commit."""
         self.failure = self.failure or error
-        if self.attempt and isinstance(error, Error):
-            self.attempt.fail(error)
+        if self.enclosing and isinstance(error, Error):
+            self.enclosing.fail(error)
 
     def guarded(self, statement: Callable[..., T], *arguments: object, **options: object) -> T:
         """Executes a statement of the application, unless its handle is revoked."""
@@ -101,7 +115,7 @@ class Work(Generic[C]):
                 # A cancellation leaves the state of the statement and of the connection unknown.
                 self._is_interrupted = True
                 remedy = "to continue after a slow statement, limit it with a timeout of the database instead"
-                self.fail(fail("transient", self.resource.name, "a statement was cancelled", remedy=remedy))
+                self.fail(fail("transient", self.connector.name, "a statement was cancelled", remedy=remedy))
                 raise
             finally:
                 self.link.busy_since = math.inf
@@ -119,13 +133,13 @@ class Work(Generic[C]):
         """Records a transient error, which the application may hide, or raises a more specific one."""
         if self.link.timed_out:
             self._check_deadline()
-        if transient := self.resource.as_transient(self.attempt.name if self.attempt else self.resource.name, error):
+        if transient := self.connector.as_transient((self.enclosing or self.connector).name, error):
             self._record_transient(transient)
 
     def _record_transient(self, error: Error) -> None:
         self._transient = self._transient or error
-        if self.attempt:
-            self.attempt.record_transient(error)
+        if self.enclosing:
+            self.enclosing.record_transient(error)
 
     def _check_usable(self) -> None:
         if self.revoked or self._is_interrupted:
@@ -135,7 +149,7 @@ class Work(Generic[C]):
 
     def _check_deadline(self) -> None:
         if time.monotonic() >= self.deadline:
-            raise fail("deadline_passed", self.resource.name, "continue")
+            raise fail("deadline_passed", self.connector.name, "continue")
 
     def send_savepoints(self, statements: Sequence[str]) -> None:
         """Executes statements on the SDK's savepoints. A failure prevents the commit, because work may be missing."""
@@ -144,15 +158,15 @@ class Work(Generic[C]):
                 self.link.send(statement)
         except self.link.DRIVER_ERROR as error:
             # Report an earlier transient error, such as a MySQL deadlock, which removes all savepoints.
-            failure = self._transient or self.resource.as_transient(self.resource.name, error)
-            failure = failure or fail("savepoint_failed", self.resource.name, error)
+            failure = self._transient or self.connector.as_transient(self.connector.name, error)
+            failure = failure or fail("savepoint_failed", self.connector.name, error)
             self.fail(failure)
             raise failure from error
 
     def explain_aborted(self, error: Exception) -> None:
         """Raises an error with a remedy if the statement was rejected only because an earlier one has failed."""
-        if self.link.is_aborted(self.resource.unwrap(error)):
-            raise self._transient or fail("savepoint_failed", self.resource.name, error) from error
+        if self.link.is_aborted(self.connector.unwrap(error)):
+            raise self._transient or fail("savepoint_failed", self.connector.name, error) from error
 
     def settle(self) -> None:
         """Applies the last commit or rollback of a session. Raises an error if one has uncommitted writes."""
@@ -174,7 +188,7 @@ class Work(Generic[C]):
 
     def roll_back(self, preparation: Preparation | None, cause: BaseException) -> None:
         """Gives up the connection. It is reused only after a successful rollback; otherwise closing it rolls back."""
-        is_read_only = self.resource.classify(cause.__cause__ or cause) == "read_only"
+        is_read_only = self.connector.classify(cause.__cause__ or cause) == "read_only"
         clean = False
 
         try:
@@ -197,19 +211,23 @@ class Work(Generic[C]):
                 self.pool.release(self.link, reuse)
 
 
+LOCAL: ContextVar[tuple[Work[Any], ...]] = ambient_variable("vow.local_transactions", ())  # the innermost is last
+
+
 class LocalWork(Work[C]):
     """A local transaction: local(), a TCC callback or a saga step."""
 
-    def __init__(self, resource: Resource[C], pool: Pool[C] | BorrowedPool[C], branch: str) -> None:
-        super().__init__(resource, pool, branch)
+    def __init__(self, pool: Pool[C] | BorrowedPool[C], branch: str, enclosing: Enclosing | None) -> None:
+        super().__init__(pool, branch, enclosing)
+        self.is_try = enclosing is not None
         self.callbacks: list[Callback] = []
 
     def _begin(self, link: Link[C]) -> None:
         link.begin_local(self.branch)
 
     def after_commit(self, callback: Callable[[], object]) -> None:
-        if self.attempt:  # the work of a try is final only when its transaction commits
-            self.attempt.after_commit(callback)
+        if self.enclosing:  # the work of a try is final only when its transaction commits
+            self.enclosing.after_commit(callback)
         elif self.closed:
             raise transaction_finished("after_commit()")
         else:
@@ -233,7 +251,7 @@ class LocalWork(Work[C]):
     def call(self, callback: Callable[..., T], *arguments: object) -> T:
         """Runs the application's callback. One of an adapter gets no connection, because it uses its library."""
         self.link.set_timeout(math.inf)  # the monitor ends a callback that waits for a failed server
-        result = callback(*arguments) if self.resource.is_borrowed else callback(self.handle, *arguments)
+        result = callback(*arguments) if self.connector.is_borrowed else callback(self.handle, *arguments)
         self.check()
         return result
 
@@ -257,13 +275,20 @@ class LocalWork(Work[C]):
 class BranchWork(Work[C]):
     """An xa branch. It takes its connection on first use, so that its creation never waits."""
 
-    attempt: Attempt
+    enclosing: Enclosing
 
-    def __init__(self, resource: Resource[C], attempt: Attempt, preparation: Preparation) -> None:
-        super().__init__(resource, resource.pools.work, preparation.branch)
-        self.attempt = attempt
-        self.deadline = attempt.deadline
+    def __init__(
+        self,
+        pool: Pool[C] | BorrowedPool[C],
+        markers: Markers,
+        preparation: Preparation,
+        enclosing: Enclosing,
+        deadline: float,
+    ) -> None:
+        super().__init__(pool, preparation.branch, enclosing)
+        self.deadline = deadline
         self.message_xid = preparation.xid
+        self._markers = markers
         self._preparation = preparation
         self._needs_call_savepoint = False
         self._has_call_savepoint = False
@@ -277,31 +302,31 @@ class BranchWork(Work[C]):
     def _begin(self, link: Link[C]) -> None:
         time_left = self.deadline - time.monotonic()
         if time_left <= 0:
-            raise fail("deadline_passed", self.resource.name, "begin")
+            raise fail("deadline_passed", self.connector.name, "begin")
 
         # The deadline also releases the locks of a transaction that hangs between its statements.
         link.set_timeout(time_left + _DEADLINE_GRACE)
         link.begin(self._preparation, time_left)
 
     def after_commit(self, callback: Callable[[], object]) -> None:
-        self.attempt.after_commit(callback)
+        self.enclosing.after_commit(callback)
 
-    def begin_call(self, attempt: Attempt) -> None:
+    def begin_call(self, enclosing: Enclosing) -> None:
         """Admits the statements of a request on a shared branch. Does not block."""
-        self.attempt = attempt
-        self.savepoint = Savepoint(self.resource.name, self.resource.link_type.MOVE_SAVEPOINT)
+        self.enclosing = enclosing
+        self.savepoint = self._new_savepoint()
         self._transient = None
         self._needs_call_savepoint = True
-        if self._has_link and not self.resource.is_borrowed:
+        if self._has_link and not self.connector.is_borrowed:
             self._replace_handle()
         self.revoked = self.closed
 
     def _replace_handle(self) -> None:
         """Keeps the handle of an earlier request revoked, because a stray thread may still have it."""
-        ended = Work(self.resource, self.pool, self.branch)
+        ended = Work(self.pool, self.branch, enclosing=None)
         ended.close(reuse=False)
-        cast(Handle, self.handle)._work = ended
-        self.handle = cast(C, self.link.HANDLE(self))
+        cast(Handle, self.handle)._guard = ended
+        self.handle = cast(C, self.link.HANDLE(self, self.link.connection))
 
     def _set_call_savepoint(self) -> None:
         if self._needs_call_savepoint:
@@ -321,7 +346,7 @@ class BranchWork(Work[C]):
             self.failure = None
             statements.insert(0, "rollback to savepoint vow_call")
 
-        self.savepoint = Savepoint(self.resource.name, self.resource.link_type.MOVE_SAVEPOINT)
+        self.savepoint = self._new_savepoint()
         self._needs_call_savepoint = False
         if self._has_call_savepoint:
             self._has_call_savepoint = False
@@ -342,7 +367,7 @@ class BranchWork(Work[C]):
             self._check_deadline()  # slow work must not count as a failure of the database
             with self.pool.pools.throttle.admit(self.link):
                 self._check_deadline()
-                self.resource.markers.prepare(self.link, preparation)
+                self._markers.prepare(self.link, preparation)
             prepared = True
         finally:
             self.close(reuse=prepared)
@@ -367,14 +392,14 @@ class BranchWork(Work[C]):
                     self._waits_for_itself = link.busy_since == started
                     return
             except Error as error:
-                log.debug("cannot examine a lock wait in %s: %s", self.resource.name, error)
+                log.debug("cannot examine a lock wait in %s: %s", self.connector.name, error)
                 return
             time.sleep(delay)
 
     def _examine(self, error: Exception) -> None:
         # Every retry would wait for the same lock.
-        if self._waits_for_itself and self.resource.classify(error) == "lock_timeout":
-            failure = fail("self_deadlock", self.resource.name)
+        if self._waits_for_itself and self.connector.classify(error) == "lock_timeout":
+            failure = fail("self_deadlock", self.connector.name)
             self.fail(failure)
             raise failure from error
         super()._examine(error)

@@ -16,7 +16,7 @@ from .._names import Preparation
 from .._threads import log, spawn
 
 if TYPE_CHECKING:
-    from .._resource import Resource
+    from .._resource.resource import Resource
     from .runtime import Runtime
 
 _PAGE_SIZE = 1000
@@ -186,8 +186,8 @@ class Recovery:
     def _expire(self, keep_rows: bool, finished_before: int) -> bool:
         """Returns true while expired rows remain."""
         database = self._database
-        sql = database.link_type
-        now_ms = int(database.query("reading the clock", f"select {sql.NOW} limit 1")[0][0])
+        sql = database.tables.sql
+        now_ms = int(database.tables.query("reading the clock", f"select {sql.NOW} limit 1")[0][0])
         cutoff = now_ms - database.retention_ms
 
         has_backlog = self._expire_rows(0, cutoff)  # One-phase commits belong to no cluster.
@@ -206,7 +206,7 @@ class Recovery:
 
     def _expire_rows(self, cluster_id: int, cutoff: int) -> bool:
         """Returns true if it reached its limit while it was changing barrier rows."""
-        if "vow_branch" not in self._database.tables:
+        if "vow_branch" not in self._database.tables.known:
             return False
 
         rows = self._database.rows
@@ -228,7 +228,7 @@ class Recovery:
                     has_changed_rows = True
 
             if expired:
-                rows.delete(cluster_id, cutoff, expired)
+                rows.delete(self._database.markers, cluster_id, cutoff, expired)
                 has_changed_rows = True
             if not after:
                 return False

@@ -8,11 +8,12 @@ import time
 from collections import OrderedDict, deque
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from .._errors import Error, describe, fail, misuse
 from .._locks import Locks
 from .._names import Preparation, to_json
+from .._resource.resource import Resource
 from .._sagas import run_saga
 from .._session import Coordinator, Session, Settings
 from .._steps import Step
@@ -22,10 +23,6 @@ from .outcomes import Outcomes
 from .recovery import Recovery
 from .registered import ServedPaths
 from .shared import SharedBranches
-
-if TYPE_CHECKING:
-    from .._resource import Resource
-    from .._transaction.initiator import Initiator
 
 Command = dict[str, Any]
 _MAX_QUEUED = 10_000  # commands of one pool, or reports; the coordinator resends the commands beyond that
@@ -46,7 +43,6 @@ class Registry:
     databases: dict[str, Resource[Any]] = field(default_factory=dict)
     steps: dict[str, Step] = field(default_factory=dict)
     sagas: dict[str, Callable[[Any, Any], object]] = field(default_factory=dict)
-    first_attempt: Callable[..., Initiator] | None = None  # set by vow.testing, for transactions that may be retried
 
     def add(self, table: dict[str, Any], name: str, value: object) -> None:
         """Adds the value to one of the three tables."""

@@ -21,13 +21,13 @@ from typing import TYPE_CHECKING, Any
 
 from .._errors import fail
 from .._names import Preparation, branch_name
+from .._resource.branch import Branch
 from .._threads import log
 from .._tracing import Span
-from .._transaction.attempt import Branch
 from .verdicts import request_verdict
 
 if TYPE_CHECKING:
-    from .._resource import Resource
+    from .._resource.resource import Resource
     from .._session import Session
     from .runtime import Runtime
 
@@ -75,10 +75,8 @@ class SharedBranches:
 
     def remove(self, branch: SharedBranch, cause: BaseException | None = None) -> None:
         """Removes a taken branch, and rolls back its work. A prepared branch is left to commands and recovery."""
-        work, branch.work = branch.work, None
         try:
-            if work:
-                work.roll_back(branch.preparation, cause or Exception("the transaction has ended"))
+            branch.roll_back_work(cause or Exception("the transaction has ended"))
         finally:
             with self._changed:
                 del self._branches[branch.preparation.xid, branch.preparation.branch]
@@ -137,18 +135,14 @@ class SharedBranches:
 
     def _prepare_work(self, branch: SharedBranch, traceparent: str | None) -> None:
         """Sets `prepared` if it succeeds. A failure is only logged, because the vote reports it."""
-        work, branch.work = branch.work, None  # the prepare gives up the connection, even if it fails
-        if work is None:
+        if branch.work is None:
             return
 
         span = Span.start("prepare", traceparent, xid=branch.preparation.xid, resource=branch.database.name)
         try:
-            work.prepare(branch.preparation)
-            branch.prepared = True
+            branch.prepare(span)
         except Exception as error:
             log.warning("the shared branch %s cannot be prepared: %s", branch.preparation, error)
-        finally:
-            span.end("prepared" if branch.prepared else "failed")
 
     def _send_vote(self, xid: str, vote: dict[str, Any]) -> str:
         def body(session: Session) -> dict[str, Any]:

@@ -13,7 +13,7 @@ from typing import Any
 from sqlalchemy import Dialect, event, orm
 
 from .._errors import misuse
-from .._transaction import SNAPSHOT
+from .scope import SNAPSHOT
 
 _ORIGIN = "vow_snapshot"  # the key of a session's info, or a query's execution option, with the ID of its snapshot
 

@@ -9,15 +9,12 @@ import os
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
+from typing import Any, Generic, TypeVar, cast
 
 from .._drivers.bridge import Suspend, TaskMutex
 from .._drivers.link import C, Link, SeataBranch
 from .._errors import Error, fail, misuse
-from .._threads import Workers
-
-if TYPE_CHECKING:
-    from .._client import Client
+from .._threads import EventLoop, Workers
 
 T = TypeVar("T")
 Names = str | Sequence[str]
@@ -37,7 +34,7 @@ class Reader(Generic[C]):
     def __init__(
         self,
         names: Names,
-        borrow: Callable[[Client], tuple[Link[C], GiveBack]],
+        borrow: Callable[[EventLoop], tuple[Link[C], GiveBack]],
         key: object = None,
         suspend: Suspend | None = None,
     ) -> None:
@@ -55,7 +52,7 @@ class DriverReader(Reader[C]):
     """A reader that opens a connection of a driver for each snapshot."""
 
     def __init__(self, names: Names, connect: Callable[[], Link[C]]) -> None:
-        def borrow(_: Client) -> tuple[Link[C], GiveBack]:
+        def borrow(_: EventLoop) -> tuple[Link[C], GiveBack]:
             link = connect()
             return link, lambda _: link.close()
 
@@ -71,12 +68,12 @@ class Reading(Generic[C]):
 
     link: Link[C]  # set by begin()
 
-    def __init__(self, reader: Reader[C], client: Client) -> None:
+    def __init__(self, reader: Reader[C], loop: EventLoop) -> None:
         self.reader = reader
         self.failure: BaseException | None = None  # the application's first mistake
         self.is_revoked = False
         self.is_abandoned = False
-        self._client = client
+        self._loop = loop
         self._process = os.getpid()
         self._give_back: GiveBack | None = None
         self._worker = Workers("snapshot", 1)
@@ -100,7 +97,7 @@ class Reading(Generic[C]):
     def begin(self) -> None:
         """Connects, and begins a transaction that has no snapshot yet."""
         with self._opening():
-            self.link, self._give_back = self.reader._borrow(self._client)
+            self.link, self._give_back = self.reader._borrow(self._loop)
             if not self.is_abandoned:
                 self.link.adopt()
                 self.link.begin_snapshot()
@@ -183,7 +180,7 @@ class Reading(Generic[C]):
     @functools.cached_property
     def handle(self) -> C:
         """The application's view of a driver's connection."""
-        return cast(C, self.link.HANDLE(self))
+        return cast(C, self.link.HANDLE(self, self.link.connection))
 
     def fail(self, error: BaseException) -> None:
         """Makes the snapshot's block raise the error, even if the application catches it."""

@@ -9,20 +9,18 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from concurrent import futures
+from contextvars import ContextVar
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import Any, NoReturn
 
+from .._ambient import ambient_variable
 from .._drivers.link import REQUEST_TIMEOUT, C
 from .._errors import Error, fail, misuse
 from .._http import REJECTIONS, Reply
-from .._session import Session
+from .._session import Coordinator, Session
 from .._steps import in_step
-from .._threads import Workers, backoff, outlast_cancellation
-from .._transaction import CURRENT, LOCAL, SNAPSHOT
+from .._threads import EventLoop, Workers, backoff, outlast_cancellation
 from .reader import DriverReader, Reader, Reading, Retry
-
-if TYPE_CHECKING:
-    from .._client import Client
 
 _MAX_CONNECT = 3 * REQUEST_TIMEOUT  # leaves time for a list of hosts
 _REPORTED_CAUSES = 3
@@ -64,6 +62,9 @@ class Snapshot:
         raise error
 
 
+SNAPSHOT: ContextVar[Snapshot | None] = ambient_variable("vow.snapshot", None)
+
+
 class SnapshotScope:
     """A `with` or `async with` block that opens a snapshot, and checks at its end that the snapshot has lasted.
 
@@ -73,10 +74,19 @@ class SnapshotScope:
     _snapshot: Snapshot  # set on entry
 
     def __init__(
-        self, client: Client, readers: Sequence[Reader[Any]], timeout: float, pause_limit: float, allow_unknown: bool
+        self,
+        coordinator: Callable[[], Coordinator],
+        loop: EventLoop,
+        in_transaction: Callable[[], bool],
+        readers: Sequence[Reader[Any]],
+        timeout: float,
+        pause_limit: float,
+        allow_unknown: bool,
     ) -> None:
         _check_readers(readers)
-        self._client = client
+        self._coordinator = coordinator  # starts the client on first use
+        self._loop = loop
+        self._in_transaction = in_transaction
         self._readers = readers
         self._timeout = timeout
         self._pause_limit = pause_limit
@@ -104,7 +114,7 @@ class SnapshotScope:
         self._leave(has_failed=error is not None).result()
 
     async def __aenter__(self) -> Snapshot:
-        self._client.loop.adopt_running()
+        self._loop.adopt_running()
 
         opened = self._start()
         try:
@@ -123,7 +133,7 @@ class SnapshotScope:
         ended.result()
 
     def _start(self) -> futures.Future[None]:
-        if CURRENT.get() or LOCAL.get() or in_step():
+        if self._in_transaction() or in_step():
             remedy = "take it before or after; it would miss the caller's own writes, and could hold up other commits"
             raise fail("snapshot_rejected", "the caller is in a transaction or a step", remedy)
         if SNAPSHOT.get():
@@ -184,7 +194,7 @@ class SnapshotScope:
 
     def _attempt(self, until: float) -> None:
         session = self._session(until)
-        self._readings = [Reading(reader, self._client) for reader in self._readers]
+        self._readings = [Reading(reader, self._loop) for reader in self._readers]
         self._run(Reading.begin, min(_left(until), _MAX_CONNECT), "has not provided a connection in time")
         self._check_cancelled()
 
@@ -208,7 +218,7 @@ class SnapshotScope:
             raise Retry("the caller has given up")
 
     def _session(self, until: float) -> Session:
-        coordinator = self._client._runtime.coordinator
+        coordinator = self._coordinator()
         if session := coordinator.wait(min(_left(until), coordinator.settings.call_timeout)):
             return session
 

@@ -18,23 +18,23 @@ import threading
 import time
 from abc import abstractmethod
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, Any, Protocol
+from contextvars import ContextVar
+from typing import Any, Protocol
 
-from .._errors import Error, fail, transaction_finished, verdict_error
+from .._ambient import ambient_variable
+from .._callbacks import Callback
+from .._errors import Error, fail, misuse, transaction_finished, verdict_error
 from .._names import Preparation, Xid, barrier_name, branch_name, call_path, format_context
+from .._resource.branch import Branch
+from .._resource.resource import Resource
+from .._resource.work import BranchWork
+from .._runtime.runtime import Runtime
 from .._runtime.verdicts import Body, request_verdict
+from .._session import Session
 from .._threads import log
 from .._tracing import Span
 from .call import SEATA, Call
-from .callbacks import Callback
-from .context import CURRENT
 from .interface import Transaction
-
-if TYPE_CHECKING:
-    from .._resource import Resource
-    from .._resource.work import BranchWork
-    from .._runtime.runtime import Runtime
-    from .._session import Session
 
 
 class Watcher(Protocol):
@@ -45,17 +45,6 @@ class Watcher(Protocol):
 
     def discard(self) -> None:
         """Runs if the transaction fails, and drops the changes, so that they reach no later one."""
-
-
-class Branch:
-    """A branch of this process. An xa branch has `work` until it is prepared; a tcc branch has none."""
-
-    def __init__(self, database: Resource[Any], preparation: Preparation, work: BranchWork[Any] | None) -> None:
-        self.database = database
-        self.preparation = preparation
-        self.work = work
-        self.prepared = False
-        self.is_registered = False  # true while its vote may count in a registered transaction of unknown outcome
 
 
 class Attempt(Transaction):
@@ -72,7 +61,6 @@ class Attempt(Transaction):
         self.path = path
         self.span = span
         self.deadline = session.deadline(xid)
-        self.deadline_ms = xid.deadline_ms
         self.loop: asyncio.AbstractEventLoop | None = None  # of an `async with` block
         self.callbacks: list[Callback] = []
         self.failure: BaseException | None = None  # prevents the commit even if the application catches it
@@ -138,6 +126,11 @@ class Attempt(Transaction):
         if not self._active:
             raise transaction_finished(what)
 
+    def check_client(self, database: Resource[Any]) -> None:
+        if self.runtime.registry.databases.get(database.name) is not database:
+            message = f"{database.name} belongs to another client than the transaction"
+            raise misuse(message, "use one client in a process")
+
     def fail(self, error: BaseException) -> None:
         """Prevents the commit. The first error is the one that the caller gets."""
         self.failure = self.failure or error
@@ -161,8 +154,8 @@ class Attempt(Transaction):
                 return branch.work
         return None
 
-    def enlist(self, database: Resource[Any], begin: Callable[[Preparation], BranchWork[Any]]) -> BranchWork[Any]:
-        """Returns the work of the database's xa branch, which `begin` creates if there is none."""
+    def enlist(self, database: Resource[Any]) -> BranchWork[Any]:
+        """Returns the work of the database's xa branch, which begins if there is none."""
         # The mutex keeps two threads from each beginning a branch.
         with self._mutex:
             if work := self.find(database):
@@ -170,7 +163,7 @@ class Attempt(Transaction):
 
             try:
                 self._check_deadline(database, "begin")
-                return self._begin_branch(database, begin)
+                return self._begin_branch(database)
             except Error as error:
                 self.fail(error)
                 raise
@@ -195,13 +188,14 @@ class Attempt(Transaction):
                 self.fail(error)
                 raise
 
-    def _begin_branch(
-        self, database: Resource[Any], begin: Callable[[Preparation], BranchWork[Any]]
-    ) -> BranchWork[Any]:
+    def _begin_branch(self, database: Resource[Any]) -> BranchWork[Any]:
         preparation = Preparation.random(self.xid, branch_name(self.path, database.name))
-        work = begin(preparation)
+        work = self._new_work(database, preparation)
         self._add(Branch(database, preparation, work))
         return work
+
+    def _new_work(self, database: Resource[Any], preparation: Preparation) -> BranchWork[Any]:
+        return BranchWork(database.pools.work, database.markers, preparation, self, self.deadline)
 
     def _add(self, branch: Branch) -> None:
         self.runtime.use(branch.preparation)
@@ -267,25 +261,15 @@ class Attempt(Transaction):
 
         for branch in self._branches:
             if branch.work:
-                self._prepare_branch(branch, branch.work)
+                branch.work.revoke()
+                self._check_deadline(branch.database, "prepare")
+                branch.prepare(self.span.child("prepare", xid=self.xid, resource=branch.database.name))
 
         self._check_cancelled()
 
     def _check_cancelled(self) -> None:
         if self._cancelled_until != math.inf:
             raise fail("stopped", self.name)
-
-    def _prepare_branch(self, branch: Branch, work: BranchWork[Any]) -> None:
-        work.revoke()
-        self._check_deadline(branch.database, "prepare")
-
-        span = self.span.child("prepare", xid=self.xid, resource=branch.database.name)
-        branch.work = None  # the prepare gives up the connection, even if it fails
-        try:
-            work.prepare(branch.preparation)
-            branch.prepared = True
-        finally:
-            span.end("prepared" if branch.prepared else "failed")
 
     def _vote(self) -> None:
         # Record the vote before sending it, so that end() does not roll back after an interrupt in between.
@@ -341,15 +325,12 @@ class Attempt(Transaction):
             self._active = False
 
         for branch in self._branches:
-            if branch.work:
-                work = branch.work
-                branch.work = None
-                work.roll_back(branch.preparation, error)
+            branch.roll_back_work(error)
         self._finish("rollback")
 
         # A transient error of a driver becomes one that allows a retry.
         for branch in self._branches:
-            if transient := branch.database.as_transient(self.name, error):
+            if transient := branch.database.connector.as_transient(self.name, error):
                 return transient
         return error
 
@@ -402,3 +383,6 @@ class Attempt(Transaction):
         path = f"{self.xid}/{operation}"
         coordinator = self.runtime.coordinator
         return request_verdict(coordinator, self.name, path, body, lambda: min(until, self._cancelled_until))
+
+
+CURRENT: ContextVar[Attempt | None] = ambient_variable("vow.transaction", None)

@@ -2,27 +2,15 @@
 
 from __future__ import annotations
 
-import concurrent.futures
 import contextlib
-import contextvars
-import functools
 from collections.abc import Callable, Iterator
-from contextvars import ContextVar
-from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 
+from .._callbacks import Callback
 from .._errors import misuse
-
-if TYPE_CHECKING:
-    from .._resource import Work
-    from .._snapshot import Snapshot
-    from .attempt import Attempt
-    from .interface import Transaction
-
-P = ParamSpec("P")
-T = TypeVar("T")
-CURRENT: ContextVar[Attempt | None] = ContextVar("vow.transaction", default=None)
-LOCAL: ContextVar[tuple[Work[Any], ...]] = ContextVar("vow.local_transactions", default=())
-SNAPSHOT: ContextVar[Snapshot | None] = ContextVar("vow.snapshot", default=None)
+from .._resource.work import LOCAL
+from .._snapshot.scope import SNAPSHOT
+from .attempt import CURRENT, Attempt
+from .interface import Transaction
 
 
 def current() -> Transaction:
@@ -38,6 +26,24 @@ def current_attempt() -> Attempt:
         )
         raise misuse("no transaction is running", remedy)
     return attempt
+
+
+def in_transaction() -> bool:
+    """Returns true in a transaction, in local(), and in a step or TCC callback of a database."""
+    return CURRENT.get() is not None or bool(LOCAL.get())
+
+
+def after_commit(callback: Callable[[], object]) -> None:
+    """Runs the callback after the current transaction has committed, or immediately if there is none.
+
+    In local() or a saga step of a database, it waits for that commit. Transaction.after_commit() has the details.
+    """
+    if attempt := CURRENT.get():
+        attempt.after_commit(callback)
+    elif unfinished := [work for work in LOCAL.get() if not work.closed]:
+        unfinished[-1].after_commit(Callback(callback).run)
+    else:
+        Callback(callback).run()
 
 
 def reject_in_local(what: str) -> None:
@@ -80,25 +86,3 @@ def forget_ended_attempt() -> None:
     snapshot = SNAPSHOT.get()
     if snapshot and snapshot.has_ended:
         SNAPSHOT.set(None)
-
-
-@contextlib.contextmanager
-def without_transaction() -> Iterator[None]:
-    """Runs the block outside the transaction or snapshot. Its effects survive a rollback, and repeat in a retry."""
-    attempt = CURRENT.set(None)
-    local = LOCAL.set(())
-    snapshot = SNAPSHOT.set(None)
-    try:
-        yield
-    finally:
-        SNAPSHOT.reset(snapshot)
-        LOCAL.reset(local)
-        CURRENT.reset(attempt)
-
-
-class ContextExecutor(concurrent.futures.ThreadPoolExecutor):
-    """A thread pool that runs each function in the transaction or snapshot of the code that submits it."""
-
-    def submit(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> concurrent.futures.Future[T]:
-        context = contextvars.copy_context()
-        return super().submit(context.run, functools.partial(fn, *args, **kwargs))

@@ -13,7 +13,7 @@ from contextlib import AbstractContextManager
 from typing import Any
 
 from .._errors import misuse
-from .context import CURRENT
+from .attempt import CURRENT
 
 
 def guard_dependencies() -> None:

@@ -5,19 +5,17 @@ from __future__ import annotations
 import json
 import math
 import time
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
 from .._errors import Error, Outcome, describe, fail, misuse, verdict_error
 from .._names import Xid, to_json
 from .._runtime.registered import begin_registered
+from .._runtime.runtime import Runtime
 from .._sagas import check_size
+from .._session import Coordinator, Session
 from .._tracing import Span
 from .attempt import Attempt
-
-if TYPE_CHECKING:
-    from .._runtime.runtime import Runtime
-    from .._session import Coordinator, Session
-    from .scope import Options
+from .interface import Options
 
 _MAX_WAIT = 3600  # the coordinator rejects a longer wait
 _ROLLBACK_POLL = 1  # the seconds for which the leader holds each request for a registered rollback

@@ -3,10 +3,23 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from typing import TypedDict
 
 from .._errors import Outcome
 from .call import Call
+
+
+class Options(TypedDict, total=False):
+    """The keyword arguments of a transaction. Durations are seconds."""
+
+    timeout: float  # limits one attempt; 60
+    max_attempts: int  # 12
+    labels: Mapping[str, object]
+    outcome_timeout: float  # the time after the deadline for which a lost outcome is queried; 30
+    completion_timeout: float  # for which a commit waits until the branches of other services are visible; 5
+    registered: bool  # lets Seata services join, at the cost of a log record for the begin and each vote; False
+    traceparent: str  # the parent of the transaction's span; the current span
 
 
 class Transaction(ABC):

@@ -4,23 +4,19 @@ from __future__ import annotations
 
 import contextlib
 import time
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from .._errors import Error, fail, misuse, verdict_error
-from .._names import Preparation, Xid, branch_name, format_branches
+from .._names import Xid, branch_name, format_branches
+from .._resource.resource import Resource
+from .._resource.work import BranchWork
+from .._runtime.runtime import Runtime
 from .._runtime.shared import RECEIPT_ENLISTMENT, SharedBranch
 from .._runtime.verdicts import request_verdict
+from .._session import Session
 from .._threads import log
 from .._tracing import Span
-from .attempt import Attempt
-from .context import CURRENT
-
-if TYPE_CHECKING:
-    from .._resource import Resource
-    from .._resource.work import BranchWork
-    from .._runtime.runtime import Runtime
-    from .._session import Session
+from .attempt import CURRENT, Attempt
 
 _CALLBACK_THREADS = 16
 _OUTCOME_TIMEOUT = 30  # the seconds after the deadline for which callbacks await the outcome
@@ -68,11 +64,9 @@ class Participant(Attempt):
         own = super().find(database)
         return own or next((branch.work for branch in self._shared if branch.database is database), None)
 
-    def _begin_branch(
-        self, database: Resource[Any], begin: Callable[[Preparation], BranchWork[Any]]
-    ) -> BranchWork[Any]:
+    def _begin_branch(self, database: Resource[Any]) -> BranchWork[Any]:
         if not self._share:
-            return super()._begin_branch(database, begin)
+            return super()._begin_branch(database)
 
         self._send_enlistment(database, self._receipt(database), RECEIPT_ENLISTMENT)
 
@@ -87,7 +81,7 @@ class Participant(Attempt):
         try:
             if branch.work is None:
                 self._send_enlistment(database, branch.preparation.branch, branch.enlistment)
-                branch.work = begin(branch.preparation)
+                branch.work = self._new_work(database, branch.preparation)
             branch.work.begin_call(self)
         except BaseException as error:
             table.remove(branch, error)
@@ -128,7 +122,7 @@ class Participant(Attempt):
                 self.response_headers["vow-branches"] = format_branches(self._shared_names())
 
         for branch in self._shared:
-            if transient := branch.database.as_transient(self.name, error):
+            if transient := branch.database.connector.as_transient(self.name, error):
                 return transient
         return result
 

@@ -4,40 +4,27 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
+import inspect
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future
-from typing import TYPE_CHECKING, Literal, TypedDict, TypeVar, get_args
+from typing import Literal, TypeVar, get_args
 
+from .._callbacks import Callback
 from .._errors import Error, fail, misuse, verdict_error
 from .._names import find_context, format_labels
+from .._runtime.runtime import Runtime
 from .._threads import backoff, log, outlast_cancellation
 from .._tracing import Span
-from .attempt import Attempt
-from .callbacks import Callback
-from .context import CURRENT, reject_in_local, reject_in_snapshot
+from .attempt import CURRENT, Attempt
+from .context import reject_in_local, reject_in_snapshot
 from .initiator import Initiator
-from .interface import Transaction
+from .interface import Options, Transaction
 from .participant import Participant
-
-if TYPE_CHECKING:
-    from .._runtime.runtime import Runtime
 
 T = TypeVar("T")
 Mode = Literal["supports", "required", "mandatory"]
 _ASYNC_THREADS = 64  # for the begins of asyncio tasks, and as many for their commits
 _MAX_SESSION_WAIT = 10  # the seconds that a called service waits for a session
-
-
-class Options(TypedDict, total=False):
-    """The keyword arguments of a transaction. Durations are seconds."""
-
-    timeout: float  # limits one attempt; 60
-    max_attempts: int  # 12
-    labels: Mapping[str, object]
-    outcome_timeout: float  # the time after the deadline for which a lost outcome is queried; 30
-    completion_timeout: float  # for which a commit waits until the branches of other services are visible; 5
-    registered: bool  # lets Seata services join, at the cost of a log record for the begin and each vote; False
-    traceparent: str  # the parent of the transaction's span; the current span
 
 
 class Scope:
@@ -181,6 +168,17 @@ def runs_in_transaction(name: str, mode: Mode) -> bool:
     return mode == "required"
 
 
+def mark_wrapped(function: Callable[..., object]) -> None:
+    """Records that @client.transactional has wrapped the function, so that the middleware can recognize it."""
+    # A flag would also mark other wrappers, because functools.wraps() copies attributes.
+    if inspect.isfunction(function):
+        function.__dict__["vow_wrapped"] = id(function)
+
+
+def is_wrapped(function: object) -> bool:
+    return getattr(function, "vow_wrapped", None) == id(function)
+
+
 def _labels(options: Options) -> list[str]:
     if unknown := options.keys() - Options.__optional_keys__:
         raise TypeError(f"unexpected keyword argument {unknown.pop()!r}")
@@ -200,8 +198,9 @@ def single_attempt(runtime: Runtime, name: str, options: Options) -> Scope:
 class Attempts:
     """The state of a retry loop, which is a context manager for the span around all attempts."""
 
-    def __init__(self, runtime: Runtime, name: str, options: Options) -> None:
+    def __init__(self, runtime: Runtime, name: str, options: Options, first_attempt: Callable[..., Initiator]) -> None:
         self._runtime = runtime
+        self._first_attempt = first_attempt
         self._name = name
         self._options = options
         self._labels = _labels(options)
@@ -231,7 +230,7 @@ class Attempts:
             self._retry_of = [f"retry_of={self._last.xid}"]
 
         is_first_of_several = self._last is None and self._left > 1
-        begin = (self._runtime.registry.first_attempt if is_first_of_several else None) or Initiator
+        begin = self._first_attempt if is_first_of_several else Initiator
 
         span = self._span.child("attempt", name=self._name)
         self._last = None  # remains if the attempt cannot begin

@@ -17,7 +17,7 @@ from django.db.backends.base.base import BaseDatabaseWrapper
 from django.db.backends.base.creation import BaseDatabaseCreation
 from django.utils.asyncio import async_unsafe
 
-from .. import without_transaction
+from .._ambient import without_transaction
 from .._errors import misuse
 from ..adapter import Loan, Session, in_transaction, reject
 from ._databases import close_database, database

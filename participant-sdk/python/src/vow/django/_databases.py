@@ -78,7 +78,7 @@ class DjangoDatabase(EnlistedDatabase):
     def local(self) -> LocalScope[None]:
         """Runs a `with` or `async with` block in an ordinary transaction, which does not involve the coordinator."""
         # Borrow the connection of the request's thread. Django would never close that of another thread.
-        return LocalScope(self._resource, lambda begin: sync_to_async(begin)())
+        return LocalScope(self._resource, self._client.loop, lambda begin: sync_to_async(begin)())
 
     def publish(self, topic: str, key: Key, payload: Payload, headers: Headers = None) -> str:
         """Adds a message to the current transaction, local transaction or callback, and returns its ID.

@@ -13,7 +13,7 @@ from typing import Any
 from django.db import DEFAULT_DB_ALIAS, connections
 from django.db.utils import ConnectionHandler, load_backend
 
-from .._transaction import without_transaction
+from .._ambient import without_transaction
 from ..adapter import AdapterReader, Loan, Names, current_snapshot
 from ._databases import DjangoAdapter, guard_connections
 from ._origins import track_origins

@@ -20,7 +20,7 @@ from .._propagation.headers import asgi_has_context, asgi_headers, wsgi_has_cont
 from .._propagation.incoming import MAX_BODY, Body, Exchange, Response, Service
 from .._propagation.routes import Request, Route, RouteOptions, declared_route, is_any_declared
 from .._transaction.context import forget_ended_attempt
-from . import client
+from ._databases import client
 
 __all__ = ["VowMiddleware"]
 

@@ -17,6 +17,7 @@ from pathlib import Path
 from .._client import Client
 from .._errors import misuse
 from .._http import Channel
+from .._transaction.initiator import Initiator
 from ._rollback import RollbackCheck, wait_until_finished
 
 _START_TIMEOUT = 60
@@ -81,7 +82,7 @@ class Cluster:
             original, endpoints=[self._address], use_tls=False, token=None, cluster_id=0
         )
         check = RollbackCheck(client, ignore)
-        client.registry.first_attempt = check.first_attempt if check_rollback else None
+        client._first_attempt = check.first_attempt if check_rollback else Initiator
 
         try:
             client.start()
@@ -93,7 +94,7 @@ class Cluster:
         finally:
             client.close()
             client.settings = original
-            client.registry.first_attempt = None
+            client._first_attempt = Initiator
 
         # The application may have caught the failure, or turned it into a response.
         if check.failures:

@@ -13,16 +13,16 @@ def take_messages(database: Database[Any]) -> list[Message]:
     """Removes the committed messages from the database's outbox, and returns them in order. No relay may be running."""
     resource = database._resource
     resource.open()
-    table = resource.look_up_table("vow_outbox")
+    table = resource.tables.look_up("vow_outbox")
     if not table:
         return []
 
     messages = []
     select = f"select seq, id, topic, message_key, payload, headers from {table} order by seq"
-    for seq, message_id, topic, key, payload, encoded in resource.query("reading vow_outbox", select):
+    for seq, message_id, topic, key, payload, encoded in resource.tables.query("reading vow_outbox", select):
         headers = json.loads(encoded or "{}")
         messages.append(Message(_text(message_id), _text(topic), _text(key), bytes(payload), headers))
-        resource.query("deleting a message", f"delete from {table} where seq = {seq}")
+        resource.tables.query("deleting a message", f"delete from {table} where seq = {seq}")
     return messages
 
 

@@ -49,9 +49,9 @@ class RollbackCheck:
         tables = {}
         for database in list(self._client.registry.databases.values()):
             database.open()
-            for table, quoted in database.query("listing the tables", database.link_type.LIST_TABLES):
+            for table, quoted in database.tables.query("listing the tables", database.tables.sql.LIST_TABLES):
                 if table not in self._ignore and include_name(table, "table", {}):
-                    rows = database.query(f"reading {quoted}", f"select * from {quoted}")
+                    rows = database.tables.query(f"reading {quoted}", f"select * from {quoted}")
                     tables[f"{quoted} in {database.name}"] = Counter(repr(tuple(row)) for row in rows)
         return tables
 

@@ -7,23 +7,10 @@ import contextvars
 import inspect
 from collections.abc import Awaitable, Callable
 
-from .._threads import log
-from .context import CURRENT, LOCAL, without_transaction
+from ._ambient import without_transaction
+from ._threads import log
 
 _scheduled: set[object] = set()  # an event loop holds its tasks only weakly
-
-
-def after_commit(callback: Callable[[], object]) -> None:
-    """Runs the callback after the current transaction has committed, or immediately if there is none.
-
-    In local() or a saga step of a database, it waits for that commit. Transaction.after_commit() has the details.
-    """
-    if attempt := CURRENT.get():
-        attempt.after_commit(callback)
-    elif unfinished := [work for work in LOCAL.get() if not work.closed]:
-        unfinished[-1].after_commit(Callback(callback).run)
-    else:
-        Callback(callback).run()
 
 
 class Callback:
