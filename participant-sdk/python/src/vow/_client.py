@@ -19,7 +19,8 @@ from ._errors import Error, Outcome, fail, misuse, verdict_error
 from ._http import parse_endpoints
 from ._locks import Lock
 from ._names import Xid
-from ._runtime.runtime import Registry, Runtime
+from ._runtime.registry import Registry
+from ._runtime.runtime import Runtime
 from ._sagas import AsyncSaga, Saga, SagaStatus
 from ._session import Settings
 from ._snapshot.reader import Reader

@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from concurrent.futures import CancelledError, Future
 from dataclasses import dataclass
 from datetime import datetime, timedelta, timezone
-from typing import TYPE_CHECKING, Any, Literal, NoReturn
+from typing import Any, Literal, NoReturn
 from urllib.parse import quote
 
 from ._errors import Error, describe, fail, misuse
@@ -22,9 +22,6 @@ from ._session import Coordinator, Session
 from ._steps import awaited, finished
 from ._threads import EventLoop, Tasks, backoff, log
 from ._tracing import current_traceparent
-
-if TYPE_CHECKING:
-    from ._runtime.runtime import Runtime
 
 _REQUEST_TIMEOUT = 30  # far below the ten minutes after which a key may expire
 _STEP_WAIT_MS = 1000
@@ -290,16 +287,22 @@ def _call(function: Callable[[Any, Any], Any], saga: Saga, input: object, loop: 
         saga._stop()
 
 
-def run_saga(runtime: Runtime, session: Session, function: Callable[[Any, Any], object], run: dict[str, Any]) -> None:
+def run_saga(
+    session: Session,
+    function: Callable[[Any, Any], object],
+    run: dict[str, Any],
+    loop: EventLoop,
+    is_closing: Callable[[], bool],
+) -> None:
     def send(operation: str, body: dict[str, Any]) -> Reply:
-        if runtime.closing or not session.is_current:
+        if is_closing() or not session.is_current:
             return Reply("unsent", {})
         path = f"/v1/sagas/{quote(run['saga'], '')}/{operation}"
         return session.request("POST", path, body, body.get("wait_ms", 0))
 
-    saga = Saga(run["saga"], run["steps"], send, runtime.loop)
+    saga = Saga(run["saga"], run["steps"], send, loop)
     try:
-        result = _call(function, saga, run.get("input"), runtime.loop)
+        result = _call(function, saga, run.get("input"), loop)
         saga._end({"result": result})
     except _RunEnded:
         pass

@@ -1,4 +1,4 @@
-"""Saga steps without a database. _resource/barrier.py adds the row that makes a step take effect once."""
+"""Saga steps without a database. _actions.py adds the row that makes a step take effect once."""
 
 from __future__ import annotations
 

@@ -8,16 +8,15 @@ import random
 import threading
 import time
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from .._errors import Error, describe
 from .._http import REJECTIONS
 from .._names import Preparation
+from .._resource.resource import Resource
+from .._session import Coordinator
 from .._threads import log, spawn
-
-if TYPE_CHECKING:
-    from .._resource.resource import Resource
-    from .runtime import Runtime
+from .scheduler import Scheduler
 
 _PAGE_SIZE = 1000
 _REPEAT_DELAY = 0.5  # before a scan that must follow soon
@@ -30,8 +29,9 @@ def _in_batches(expire: Callable[[], bool]) -> bool:
 
 
 class Recovery:
-    def __init__(self, runtime: Runtime, database: Resource[Any]) -> None:
-        self._runtime = runtime
+    def __init__(self, coordinator: Coordinator, scheduler: Scheduler, database: Resource[Any]) -> None:
+        self._coordinator = coordinator
+        self._scheduler = scheduler
         self._database = database
         self._errors: dict[str, str] = {}  # the errors of the previous scan, by branch name
         self._positions: dict[int, str] = {}  # the xid after which the expiry continues, by cluster ID
@@ -46,7 +46,7 @@ class Recovery:
         self.wake()
 
     def _run(self) -> None:
-        settings = self._runtime.coordinator.settings
+        settings = self._coordinator.settings
         interval = settings.recovery_interval
         repeat_soon = False
         last_error = ""
@@ -58,7 +58,7 @@ class Recovery:
             delay = min(interval, _REPEAT_DELAY) if repeat_soon else interval * random.uniform(0.5, 1.5)
             self._due.wait(min(delay, follow_up - time.monotonic()))
             self._due.clear()
-            if self._runtime.closing:
+            if self._scheduler.closing:
                 return
             if follow_up <= time.monotonic():
                 follow_up = math.inf
@@ -74,14 +74,14 @@ class Recovery:
                     scanned_failovers = failovers
                     follow_up = time.monotonic() + settings.recovery_age
             except Exception as error:
-                if describe(error) != last_error and not self._runtime.closing:
+                if describe(error) != last_error and not self._scheduler.closing:
                     log.warning("the recovery scan of %s failed: %s", self._database.name, error)
                 repeat_soon = False
                 last_error = describe(error)
                 self._reconcile(page=0, error=last_error)
 
     def _reconcile(self, **fields: object) -> dict[str, Any] | None:
-        coordinator = self._runtime.coordinator
+        coordinator = self._coordinator
         body = {
             "resource": self._database.name,
             "process": coordinator.process,
@@ -140,9 +140,9 @@ class Recovery:
     def _list_branches(self) -> list[dict[str, Any]]:
         """Returns the open branches with valid names, in the form of a reconcile request."""
         found = []
-        for name, age_ms, can_finish in self._database.list_open(self._runtime.coordinator.cluster_id):
+        for name, age_ms, can_finish in self._database.list_open(self._coordinator.cluster_id):
             try:
-                in_use = self._runtime.is_in_use(Preparation.parse(name))
+                in_use = self._scheduler.is_in_use(Preparation.parse(name))
             except ValueError:
                 continue
 
@@ -166,7 +166,7 @@ class Recovery:
     def _finish(self, name: str, action: str, errors: dict[str, str]) -> bool:
         """Returns true if it has finished the branch, and adds a failure to `errors`."""
         preparation = Preparation.parse(name)
-        if self._runtime.closing or not self._runtime.use(preparation, exclusive=True):
+        if self._scheduler.closing or not self._scheduler.use(preparation, exclusive=True):
             return False
 
         try:
@@ -174,13 +174,13 @@ class Recovery:
             # would miss it, and report a committed branch as lost.
             if not self._database.finish(preparation, action, may_probe=False):
                 return False
-            self._runtime.finished(preparation, action)
+            self._scheduler.finished(preparation, action)
             log.info("recovery: %s of %s in %s", action, name, self._database.name)
         except Exception as error:
             errors[name] = describe(error)
             log.warning("recovery: %s of %s failed: %s", action, name, error)
         finally:
-            self._runtime.release(preparation)
+            self._scheduler.release(preparation)
         return name not in errors
 
     def _expire(self, keep_rows: bool, finished_before: int) -> bool:
@@ -195,7 +195,7 @@ class Recovery:
         # Expire only this cluster's rows, and only below the leader's bound. The rows of an unfinished
         # commit, or of any other cluster, may be the only evidence of a commit after a restore.
         if not keep_rows:
-            cluster_id = self._runtime.coordinator.cluster_id
+            cluster_id = self._coordinator.cluster_id
             cutoff = min(cutoff, finished_before)
             has_backlog |= self._expire_rows(cluster_id, cutoff)
             if not database.without_xa:

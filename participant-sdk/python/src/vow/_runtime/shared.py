@@ -17,19 +17,18 @@ from __future__ import annotations
 import secrets
 import threading
 import time
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from .._errors import fail
 from .._names import Preparation, branch_name
 from .._resource.branch import Branch
+from .._resource.resource import Resource
+from .._session import Coordinator, Session
 from .._threads import log
 from .._tracing import Span
+from .outcomes import Outcomes
+from .scheduler import Scheduler
 from .verdicts import request_verdict
-
-if TYPE_CHECKING:
-    from .._resource.resource import Resource
-    from .._session import Session
-    from .runtime import Runtime
 
 RECEIPT_ENLISTMENT = 1
 _SHARED_PATH = (1 << 64) - 1
@@ -48,8 +47,10 @@ class SharedBranch(Branch):
 class SharedBranches:
     """The shared branches of this process. Thread-safe; only the thread that has taken a branch may use it."""
 
-    def __init__(self, runtime: Runtime) -> None:
-        self._runtime = runtime
+    def __init__(self, coordinator: Coordinator, scheduler: Scheduler, outcomes: Outcomes) -> None:
+        self._coordinator = coordinator
+        self._scheduler = scheduler
+        self._outcomes = outcomes
         self._changed = threading.Condition()  # guards the table, `in_use` and `is_obsolete`
         self._branches: dict[tuple[str, str], SharedBranch] = {}
 
@@ -63,7 +64,7 @@ class SharedBranches:
             self._branches[xid, name] = branch
             self._mark_in_use(branch)
 
-        self._runtime.outcomes.watch(xid, deadline, [branch.preparation], lambda _: self._expire(branch))
+        self._outcomes.watch(xid, deadline, [branch.preparation], lambda _: self._expire(branch))
         return branch
 
     def put_back(self, branch: SharedBranch) -> None:
@@ -148,7 +149,7 @@ class SharedBranches:
         def body(session: Session) -> dict[str, Any]:
             return {**vote, "session": session.id}
 
-        coordinator = self._runtime.coordinator
+        coordinator = self._coordinator
         until = time.monotonic() + coordinator.settings.call_timeout
         return str(request_verdict(coordinator, xid, f"{xid}/votes", body, lambda: until)["verdict"])
 
@@ -156,14 +157,14 @@ class SharedBranches:
         if branch.prepared:
             branch.database.finish(branch.preparation, "rollback")
             branch.prepared = False
-            self._runtime.finished(branch.preparation, "rollback")
+            self._scheduler.finished(branch.preparation, "rollback")
 
     def _expire(self, branch: SharedBranch) -> None:
         """Removes the branch after its transaction has ended, without blocking the caller."""
         if not self._take_as_obsolete(branch):
             return
         if branch.work:
-            self._runtime.workers("shared", _CLEANUP_THREADS).submit(lambda: self.remove(branch))
+            self._scheduler.workers("shared", _CLEANUP_THREADS).submit(lambda: self.remove(branch))
         else:
             self.remove(branch)
 
@@ -182,18 +183,18 @@ class SharedBranches:
             return branch is None or not branch.in_use
 
         with self._changed:
-            if not self._changed.wait_for(is_free, self._runtime.coordinator.settings.call_timeout):
+            if not self._changed.wait_for(is_free, self._coordinator.settings.call_timeout):
                 raise fail("shared_in_use", resource.name)
             if branch := self._branches.get((xid, name)):
                 self._mark_in_use(branch)
             return branch
 
     def _mark_in_use(self, branch: SharedBranch) -> None:
-        # Also tell the runtime, which keeps phase two and recovery away while the branch is prepared and votes.
+        # Also tell the scheduler, which keeps phase two and recovery away while the branch is prepared and votes.
         branch.in_use = True
-        self._runtime.use(branch.preparation)
+        self._scheduler.use(branch.preparation)
 
     def _mark_idle(self, branch: SharedBranch) -> None:
         branch.in_use = False
-        self._runtime.release(branch.preparation)
+        self._scheduler.release(branch.preparation)
         self._changed.notify_all()

@@ -198,7 +198,7 @@ class Attempt(Transaction):
         return BranchWork(database.pools.work, database.markers, preparation, self, self.deadline)
 
     def _add(self, branch: Branch) -> None:
-        self.runtime.use(branch.preparation)
+        self.runtime.scheduler.use(branch.preparation)
         self._branches.append(branch)
 
     def _check_deadline(self, database: Resource[Any], operation: str) -> None:
@@ -354,14 +354,14 @@ class Attempt(Transaction):
 
             branch.prepared = False
             if self._voted:
-                self.runtime.finished(branch.preparation, action)
+                self.runtime.scheduler.finished(branch.preparation, action)
 
     def _release(self) -> None:
         self._active = False
         for branch in self._branches:
             if branch.work:
                 branch.work.close(reuse=False)
-            self.runtime.release(branch.preparation)
+            self.runtime.scheduler.release(branch.preparation)
         for cleanup in self.cleanups:
             cleanup()
 

@@ -205,7 +205,7 @@ class Initiator(Attempt):
 
             verdict = response["verdict"]
             is_pending = response.get("unfinished") if verdict == "rolled_back" else verdict in _UNDECIDED
-            is_over = time.monotonic() >= min(until, self._cancelled_until) or self.runtime.closing
+            is_over = time.monotonic() >= min(until, self._cancelled_until) or self.runtime.scheduler.closing
             if not is_pending or is_over:
                 return response
             time.sleep(_ROLLBACK_PAUSE)

@@ -199,4 +199,4 @@ class Participant(Attempt):
                 callback.run()
 
         if committed:
-            self.runtime.submit("callbacks", _CALLBACK_THREADS, self, run_callbacks)
+            self.runtime.scheduler.submit("callbacks", _CALLBACK_THREADS, self, run_callbacks)

@@ -137,7 +137,7 @@ class Scope:
         # Do not use the event loop's executor, which may be full of work that waits for the locks of this
         # transaction.
         context = contextvars.copy_context()
-        return self._runtime.workers(pool, _ASYNC_THREADS).call(lambda: context.run(function))
+        return self._runtime.scheduler.workers(pool, _ASYNC_THREADS).call(lambda: context.run(function))
 
 
 def _enclosing(runtime: Runtime) -> Attempt | None:

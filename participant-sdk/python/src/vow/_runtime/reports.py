@@ -1,0 +1,71 @@
+"""The results of commands and of phase two, which a thread sends to the coordinator in batches."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections import deque
+from typing import Any
+
+from .._errors import Error, describe
+from .._names import Preparation, to_json
+from .._session import Coordinator
+from .._threads import log, spawn
+
+BATCH_PAUSE = 0.005
+_MAX_QUEUED = 10_000  # the coordinator resends the commands of the reports beyond that
+_MAX_REPORT_BYTES = 400_000
+_REASSIGN_CODES = ("VOW-5010", "VOW-5030", "VOW-5031", "VOW-5061")  # another process may succeed
+
+
+class Reports:
+    def __init__(self, coordinator: Coordinator) -> None:
+        self._coordinator = coordinator
+        self._reports: deque[bytes] = deque(maxlen=_MAX_QUEUED)
+        self._has_reports = threading.Event()
+        self._stopped = False
+        self._thread = spawn("reports", self._send_reports)
+
+    def close(self, timeout: float) -> None:
+        """Waits until the remaining reports are sent."""
+        self._stopped = True
+        self._has_reports.set()
+        self._thread.join(timeout)
+
+    def add(self, preparation: Preparation, action: str, result: dict[str, Any]) -> None:
+        xid, branch, nonce = preparation
+        report = {"xid": xid, "preparation": {"branch": branch, "nonce": nonce}, "action": action, **result}
+        self._reports.append(to_json(report))
+        if not self._has_reports.is_set():
+            self._has_reports.set()
+
+    def add_failure(self, preparation: Preparation, action: str, error: Exception) -> None:
+        known = isinstance(error, Error)
+        log.warning("%s of %s failed: %s", action, preparation, error, exc_info=None if known else error)
+
+        reassign = isinstance(error, Error) and error.code in _REASSIGN_CODES
+        self.add(preparation, action, {"completed": False, "error": describe(error, 1000), "reassign": reassign})
+
+    def _send_reports(self) -> None:
+        while self._reports or not self._stopped:
+            self._has_reports.clear()
+            if not self._reports and not self._stopped:
+                self._has_reports.wait()
+
+            # Without a session, the batch is dropped, and the coordinator resends its commands.
+            session = self._coordinator.wait(self._coordinator.settings.call_timeout) if self._reports else None
+            batch = self._take_reports()
+            if session:
+                body = b'{"reports":[%s]}' % b",".join(batch)
+                session.request("POST", f"/v1/sessions/{session.id}/reports", body)
+                time.sleep(BATCH_PAUSE)
+
+    def _take_reports(self) -> list[bytes]:
+        """Removes and returns the oldest reports, as many as fit into a request."""
+        batch: list[bytes] = []
+        size = 0
+        while self._reports and size < _MAX_REPORT_BYTES and len(batch) < _MAX_QUEUED:
+            report = self._reports.popleft()
+            batch.append(report)
+            size += len(report)
+        return batch
