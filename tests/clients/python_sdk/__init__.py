@@ -1,1 +1,1 @@
-"""The checks of the Python SDK: mypy, ruff and pytest."""
+"""The checks of the Python SDK: mypy, ruff, import-linter and pytest."""

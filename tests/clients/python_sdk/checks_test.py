@@ -9,18 +9,21 @@ EXAMPLES = ("../../examples/order-payment/payments-python", "../../examples/fram
 
 class PythonSdk(unittest.TestCase):
     def check(self, *arguments):
-        command = [BUILD / "venv/bin/python", "-B", "-m", *arguments]
+        command = [BUILD / "venv/bin/python", "-B", *arguments]
         result = subprocess.run(command, cwd=ROOT / "participant-sdk/python",
                                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=1800, check=False)
         if result.returncode != 0:
             self.fail(f"{' '.join(arguments)} failed:\n{result.stdout}")
 
     def test_mypy(self):
-        self.check("mypy")
+        self.check("-m", "mypy")
 
     def test_ruff(self):
-        self.check("ruff", "check", ".", *EXAMPLES)
-        self.check("ruff", "format", "--diff", ".", *EXAMPLES)
+        self.check("-m", "ruff", "check", ".", *EXAMPLES)
+        self.check("-m", "ruff", "format", "--diff", ".", *EXAMPLES)
+
+    def test_imports(self):
+        self.check(str(BUILD / "venv/bin/lint-imports"), "--no-cache")
 
     def test_pytest(self):
-        self.check("pytest", "--quiet")
+        self.check("-m", "pytest", "--quiet")

@@ -20,9 +20,9 @@ from typing import Any, NoReturn, TypeVar, cast
 from ._ambient import without_transaction
 from ._client import Client
 from ._database import Database
-from ._drivers import link_type
 from ._drivers.bridge import Runner, run_on
 from ._drivers.link import READER_OPTIONS, REQUEST_TIMEOUT, Link, LinkOptions
+from ._drivers.lookup import link_type
 from ._errors import Error, Misuse, fail, misuse, transaction_finished
 from ._messages import Headers, Key, Payload
 from ._resource.connector import Connector
