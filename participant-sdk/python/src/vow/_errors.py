@@ -76,6 +76,23 @@ class Refused(Exception):
     """A business reason for which a saga step declines its work. The saga aborts."""
 
 
+class Failures:
+    """The reasons why a transaction or its work must not commit, even if the application catches their errors."""
+
+    def __init__(self) -> None:
+        self.first: BaseException | None = None
+        self.unawaited: list[Error] = []  # one for each coroutine that must finish before the commit
+
+    def add(self, error: BaseException) -> None:
+        self.first = self.first or error
+
+    def check(self) -> None:
+        if self.first:
+            raise self.first
+        if self.unawaited:
+            raise self.unawaited[0]
+
+
 _KINDS: list[type[Error]] = [Error, ServiceError, LockLost, *Error.__subclasses__()]
 _CLASSES = {kind.__name__: kind for kind in _KINDS}
 

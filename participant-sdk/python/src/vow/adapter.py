@@ -15,7 +15,7 @@ import os
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Collection, Coroutine, Iterator
 from concurrent import futures
-from typing import Any, NoReturn, TypeVar, cast
+from typing import Any, NoReturn, TypeVar
 
 from ._ambient import without_transaction
 from ._client import Client
@@ -33,9 +33,10 @@ from ._resource.work import LOCAL, Work
 from ._snapshot.reader import Names, Reader, Reading, Retry
 from ._snapshot.scope import SNAPSHOT, Snapshot
 from ._threads import EventLoop, spawn
-from ._transaction.attempt import CURRENT, Watcher
+from ._transaction.attempt import CURRENT
 from ._transaction.context import current_attempt, essential, in_transaction, prevent_commit
 from ._transaction.enlistment import current_work, find_work, require_transaction
+from ._transaction.hooks import Watcher
 
 __all__ = [
     "Adapter",
@@ -114,7 +115,7 @@ def watcher(kind: type[W]) -> W | None:
     attempt = CURRENT.get()
     if attempt is None or attempt.outcome is not None or LOCAL.get():
         return None
-    return cast(W, attempt.watchers.get(kind) or attempt.watchers.setdefault(kind, kind()))
+    return attempt.hooks.watcher(kind)
 
 
 def reject(error: Error) -> NoReturn:
@@ -174,7 +175,7 @@ class EnlistedDatabase(Database[None]):
         self.require_transaction(call)
         transaction = self._resource.find_local() or current_attempt()
         mistake = misuse(f"{call} on {self.name} has not finished before the commit", "await the call")
-        transaction.unawaited.append(mistake)
+        transaction.failures.unawaited.append(mistake)
 
         async def run() -> T:
             try:
@@ -183,7 +184,7 @@ class EnlistedDatabase(Database[None]):
                 transaction.fail(mistake)
                 raise
             finally:
-                transaction.unawaited.remove(mistake)
+                transaction.failures.unawaited.remove(mistake)
 
         return run()
 

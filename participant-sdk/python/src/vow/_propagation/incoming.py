@@ -184,7 +184,7 @@ class Exchange:
         attempt = self._attempts[-1]
         relayed = [value for name, value in response.headers if name.lower() == "vow-branches"]
         if relayed:
-            attempt.has_other_votes = True
+            attempt.calls.has_other_votes = True
 
         is_success = 200 <= response.status < (300 if self._is_called else 400)
         if not is_success:

@@ -87,7 +87,7 @@ class Outgoing:
 
         has_unshared_branch = any(nonce != 0 for _, nonce in self._call.branches or ())
         if has_unshared_branch and self._method in UNSAFE_METHODS:
-            self.attempt.written_hosts.add(self.origin)
+            self.attempt.calls.written_hosts.add(self.origin)
 
 
 class Caller:
@@ -126,7 +126,7 @@ class Caller:
             attempt.fail(error)
             raise error
 
-        if origin in attempt.written_hosts and origin not in self._warned:
+        if origin in attempt.calls.written_hosts and origin not in self._warned:
             self._warned.add(origin)
             _warn_of_second_call(attempt, origin)
         return Outgoing(attempt, method, origin, parts.path, is_sticky, is_seata)
@@ -163,7 +163,7 @@ class StickyPools(Generic[C, L]):
                 idle = self._idle[origin]
                 pool = idle.pop() if idle else create()
                 lent[origin] = (pool, self._new_lock())
-                attempt.cleanups.append(lambda: self._give_back(origin, pool))
+                attempt.hooks.cleanups.append(lambda: self._give_back(origin, pool))
             return lent[origin]
 
     def _give_back(self, origin: str, pool: C) -> None:

@@ -12,7 +12,7 @@ from typing import Any, Generic, Protocol, TypeVar, cast
 from .._ambient import ambient_variable
 from .._callbacks import Callback
 from .._drivers.link import REQUEST_TIMEOUT, C, Handle, Link
-from .._errors import Error, fail, transaction_finished
+from .._errors import Error, Failures, fail, transaction_finished
 from .._names import Preparation
 from .._threads import backoff, log
 from .markers import Markers
@@ -47,10 +47,9 @@ class Work(Generic[C]):
         self.pool = pool
         self.branch = branch
         self.enclosing = enclosing
-        self.failure: BaseException | None = None  # prevents the commit even if the application catches it
+        self.failures = Failures()
         self.savepoint = self._new_savepoint()
         self.deadline = math.inf
-        self.unawaited: list[Error] = []  # one for each coroutine that must finish before the commit
         self.message_xid: str | None = None  # the transaction whose other branches precede the delivery of a message
         self.has_written = False  # by a statement of the SDK
         self.revoked = False
@@ -94,7 +93,7 @@ class Work(Generic[C]):
 
     def fail(self, error: BaseException) -> None:
         """Prevents the commit."""
-        self.failure = self.failure or error
+        self.failures.add(error)
         if self.enclosing and isinstance(error, Error):
             self.enclosing.fail(error)
 
@@ -143,8 +142,8 @@ class Work(Generic[C]):
 
     def _check_usable(self) -> None:
         if self.revoked or self._is_interrupted:
-            if self.failure and not self.closed:
-                raise self.failure
+            if self.failures.first and not self.closed:
+                raise self.failures.first
             raise transaction_finished("a connection")
 
     def _check_deadline(self) -> None:
@@ -180,10 +179,7 @@ class Work(Generic[C]):
     def _end_statements(self) -> None:
         """Revokes the handle, and raises an error if the application's work must not commit."""
         self.revoke()
-        if self.failure:
-            raise self.failure
-        if self.unawaited:
-            raise self.unawaited[0]
+        self.failures.check()
         self.settle()
 
     def roll_back(self, preparation: Preparation | None, cause: BaseException) -> None:
@@ -341,9 +337,9 @@ class BranchWork(Work[C]):
             self._end_statements()
         else:
             self.revoke()
-            if self._is_interrupted and self.failure:
-                raise self.failure
-            self.failure = None
+            if self._is_interrupted and self.failures.first:
+                raise self.failures.first
+            self.failures.first = None
             statements.insert(0, "rollback to savepoint vow_call")
 
         self.savepoint = self._new_savepoint()

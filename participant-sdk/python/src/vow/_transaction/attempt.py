@@ -2,6 +2,7 @@
 
 Before its vote may have been sent, any failure rolls a branch back. From then on, only a verdict finishes the branch.
 Without one, the branch stays prepared, and is released to the coordinator's commands and to recovery.
+State describes the transitions.
 
 In a registered transaction, the verdict of a vote concerns only its own branch: the transaction may have committed with
 the earlier ones.
@@ -19,11 +20,11 @@ import time
 from abc import abstractmethod
 from collections.abc import Callable, Iterator
 from contextvars import ContextVar
-from typing import Any, Protocol
+from typing import Any
 
 from .._ambient import ambient_variable
 from .._callbacks import Callback
-from .._errors import Error, fail, misuse, transaction_finished, verdict_error
+from .._errors import Error, Failures, Outcome, fail, misuse, transaction_finished, verdict_error
 from .._names import Preparation, Xid, barrier_name, branch_name, call_path, format_context
 from .._resource.branch import Branch
 from .._resource.resource import Resource
@@ -33,18 +34,10 @@ from .._runtime.verdicts import Body, request_verdict
 from .._session import Session
 from .._threads import log
 from .._tracing import Span
-from .call import SEATA, Call
+from .call import SEATA, Call, Calls
+from .hooks import Hooks
 from .interface import Transaction
-
-
-class Watcher(Protocol):
-    """A library's record of the changes that it holds in memory for one transaction. Its methods must not block."""
-
-    def check(self) -> None:
-        """Runs before the prepare, and raises an error if a change has not reached the database."""
-
-    def discard(self) -> None:
-        """Runs if the transaction fails, and drops the changes, so that they reach no later one."""
+from .state import State
 
 
 class Attempt(Transaction):
@@ -53,37 +46,34 @@ class Attempt(Transaction):
     def __init__(self, runtime: Runtime, session: Session, name: str, xid: Xid, path: int, span: Span) -> None:
         self.name = name
         self.xid = str(xid)
-        self.outcome = None
-        self.response_headers = {}
-
-        self.runtime = runtime
         self.is_registered = xid.registered
         self.path = path
-        self.span = span
         self.deadline = session.deadline(xid)
+        self.runtime = runtime
+        self.span = span
         self.loop: asyncio.AbstractEventLoop | None = None  # of an `async with` block
-        self.callbacks: list[Callback] = []
-        self.failure: BaseException | None = None  # prevents the commit even if the application catches it
-        self.unawaited: list[Error] = []  # one for each coroutine that must finish before the commit
-        self.cleanups: list[Callable[[], None]] = []  # run when the attempt ends
-        self.watchers: dict[type[Watcher], Watcher] = {}
-        self.written_hosts: set[str] = set()  # that have prepared a branch for an unsafe method
-        self.has_other_votes = False  # true if inner middleware or a proxied service may have voted for this request
 
-        self._session = session
-        self._mutex = threading.RLock()  # held while a branch is added
+        self.calls = Calls()
+        self.hooks = Hooks()
+        self.failures = Failures()
+        self.response_headers = {}
+        self._errors: list[Error] = []  # explain the failure of a handler
+
+        self._state = State.ACTIVE
+        self._cancelled_until = math.inf  # cancel() sets it from another thread, in any state
+        self._mutex = threading.RLock()  # held while a branch is added, and to leave ACTIVE
         self._branches: list[Branch] = []
-        self._calls: list[Call] = []
-        self._call_indexes = itertools.count()
         self._try_indexes = itertools.count()
 
-        self._errors: list[Error] = []  # explain the failure of a handler
-        self._active = True
-        self._cancelled_until = math.inf
-        self._vote_deadline = self.deadline + runtime.coordinator.settings.call_timeout
-        self._voted = False
-
         span.set(xid=self.xid)
+
+    @property
+    def outcome(self) -> Outcome | None:
+        return self._state.outcome
+
+    @property
+    def _vote_deadline(self) -> float:
+        return self.deadline + self.runtime.coordinator.settings.call_timeout
 
     @property
     def time_left(self) -> float:
@@ -92,7 +82,7 @@ class Attempt(Transaction):
     @property
     def is_used(self) -> bool:
         """True if the attempt has a branch or a call."""
-        return bool(self._branches or self._calls)
+        return bool(self._branches or self.calls.begun)
 
     @abstractmethod
     def start_saga(self, request: dict[str, Any], key: str | None) -> str:
@@ -107,23 +97,23 @@ class Attempt(Transaction):
 
         # The names are in lowercase, as gRPC requires. With the xid of a native transaction, a Seata service rejects
         # its writes, which it would otherwise commit alone.
-        path = call_path(self.path, next(self._call_indexes))
+        path = call_path(self.path, next(self.calls.indexes))
         headers = {"vow-context": format_context(self.xid, path), "tx_xid": self.xid, **self.span.traceparent()}
         call = Call(target, headers, is_seata, self.fail)
 
         # Record the call before the check. The prepare does the reverse, so one of the two fails.
-        self._calls.append(call)
+        self.calls.begun.append(call)
         self.check_active("call()")
         return call
 
     def after_commit(self, callback: Callable[[], object]) -> None:
         self.check_active("after_commit()")
-        self.callbacks.append(Callback(callback, self.loop))
+        self.hooks.callbacks.append(Callback(callback, self.loop))
 
     def check_active(self, what: str) -> None:
         if self.runtime.inherited:
             raise fail("used_after_fork")
-        if not self._active:
+        if self._state is not State.ACTIVE:
             raise transaction_finished(what)
 
     def check_client(self, database: Resource[Any]) -> None:
@@ -133,7 +123,7 @@ class Attempt(Transaction):
 
     def fail(self, error: BaseException) -> None:
         """Prevents the commit. The first error is the one that the caller gets."""
-        self.failure = self.failure or error
+        self.failures.add(error)
         if isinstance(error, Error):
             self._errors.append(error)
 
@@ -183,8 +173,8 @@ class Attempt(Transaction):
                 yield branch
             except BaseException as error:
                 if branch.prepared and isinstance(error, Error) and error.outcome == "unknown":
-                    self.failure = fail("try_in_doubt", error.message, branch=name)
-                    raise self.failure from error
+                    self.failures.first = fail("try_in_doubt", error.message, branch=name)
+                    raise self.failures.first from error
                 self.fail(error)
                 raise
 
@@ -225,38 +215,38 @@ class Attempt(Transaction):
 
             # Before the vote, roll back on any error. After it, finish the branches only by a verdict. If the
             # outcome is unknown, they must stay prepared, because the transaction may have committed.
-            if error is not None and not self._voted:
+            if error is not None and self._state.may_abort:
                 error = self._abort(error)
-            elif self.outcome != "unknown":
-                self._finish("commit" if self.outcome == "committed" else "rollback")
+            elif self._state is State.COMMITTED:
+                self._finish("commit")
+            elif self._state is State.ROLLED_BACK:
+                self._finish("rollback")
         finally:
             self._release()
 
         if isinstance(error, Error) and not error.xid:
             error.xid = self.xid
-        self.failure = error
+        self.failures.first = error
 
         try:
-            self._end_watchers(error)
+            self.hooks.end_watchers(self.name, has_failed=error is not None)
             error = self._ended(error)
         finally:
-            outcome = "prepared" if self.response_headers and self._voted else self.outcome
+            outcome = "prepared" if self._state is State.VOTED else self.outcome
             self.span.end(outcome or "unknown", error)
         return error
 
     def _prepare(self) -> None:
         """Rejects further work, and prepares the xa branches. Raises an error if the transaction must not vote."""
         with self._mutex:
-            self._active = False
-        if self.failure:
-            raise self.failure
-        if self.unawaited:
-            raise self.unawaited[0]
-        for watcher in list(self.watchers.values()):
-            watcher.check()
+            if self._state is State.ACTIVE:
+                self._state = State.PREPARING
+
+        self.failures.check()
+        self.hooks.check_watchers()
 
         # The work of an incomplete call may be missing, even if the application has ignored its error.
-        if any(call.branches is None for call in self._calls):
+        if not self.calls.are_complete:
             raise fail("incomplete_call", self.name)
 
         for branch in self._branches:
@@ -273,8 +263,7 @@ class Attempt(Transaction):
 
     def _vote(self) -> None:
         # Record the vote before sending it, so that end() does not roll back after an interrupt in between.
-        self.outcome = "unknown"
-        self._voted = True
+        self._state = State.IN_DOUBT
 
         try:
             self._decide()
@@ -291,7 +280,12 @@ class Attempt(Transaction):
 
     @abstractmethod
     def _decide(self) -> None:
-        """Sends the votes, and sets `outcome` if a verdict arrives. Idempotent."""
+        """Sends the votes, and records the response, if one arrives. Idempotent."""
+
+    def _record_verdict(self, committed: bool) -> None:
+        # The initiator of a registered transaction votes while it is PREPARING. After a rejection, it aborts.
+        if not self._state.may_abort:
+            self._state = State.COMMITTED if committed else State.ROLLED_BACK
 
     def _send_votes(self) -> None:
         """Sends each vote in a request of its own. Raises an error unless all are accepted. Idempotent."""
@@ -301,18 +295,9 @@ class Attempt(Transaction):
 
             if response["verdict"] == "rolled_back":
                 branch.is_registered = False
-                self.outcome = "rolled_back"
+                self._record_verdict(committed=False)
             if response["verdict"] != "accepted":
                 raise verdict_error(self.name, response, self.outcome or "rolled_back")
-
-    def _end_watchers(self, error: BaseException | None) -> None:
-        while self.watchers:
-            _, watcher = self.watchers.popitem()
-            try:
-                if error is not None:
-                    watcher.discard()
-            except Exception:  # a stray thread still uses the library's objects
-                log.exception("cannot discard the changes of '%s'", self.name)
 
     @abstractmethod
     def _ended(self, error: BaseException | None) -> BaseException | None:
@@ -320,9 +305,8 @@ class Attempt(Transaction):
 
     def _abort(self, error: BaseException) -> BaseException:
         """Rolls back all branches before the vote, and returns the error for the caller."""
-        self.outcome = "rolled_back"
         with self._mutex:
-            self._active = False
+            self._stop_unvoted()
 
         for branch in self._branches:
             branch.roll_back_work(error)
@@ -333,6 +317,10 @@ class Attempt(Transaction):
             if transient := branch.database.connector.as_transient(self.name, error):
                 return transient
         return error
+
+    def _stop_unvoted(self) -> None:
+        if self._state.may_abort:
+            self._state = State.ABORTED
 
     def _finish(self, action: str) -> None:
         """Commits or rolls back the prepared branches. A failure leaves its branch to commands and recovery."""
@@ -353,25 +341,22 @@ class Attempt(Transaction):
                 span.end("committed" if action == "commit" else "rolled_back")
 
             branch.prepared = False
-            if self._voted:
+            if self._state is not State.ABORTED:
                 self.runtime.scheduler.finished(branch.preparation, action)
 
     def _release(self) -> None:
-        self._active = False
+        self._stop_unvoted()  # an interrupt may have prevented the abort
         for branch in self._branches:
             if branch.work:
                 branch.work.close(reuse=False)
             self.runtime.scheduler.release(branch.preparation)
-        for cleanup in self.cleanups:
+        for cleanup in self.hooks.cleanups:
             cleanup()
 
     def _preparations(self) -> list[tuple[str, int]]:
         """Returns the name and nonce of the own and the remote branches, without duplicates."""
         own = [(branch.preparation.branch, branch.preparation.nonce) for branch in self._branches]
-        return list(dict.fromkeys(own + self._remote()))
-
-    def _remote(self) -> list[tuple[str, int]]:
-        return [branch for call in self._calls for branch in call.branches or ()]
+        return list(dict.fromkeys(own + self.calls.branches()))
 
     def _vote_of(self, branch: Branch, session: Session) -> dict[str, Any]:
         _, name, nonce = branch.preparation

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import json
 from collections.abc import Callable, Iterator, Mapping
 from contextvars import ContextVar
@@ -120,3 +121,21 @@ class Call:
         error.body = body
         error.retryable = retryable
         return error
+
+
+class Calls:
+    """The requests of one attempt to other services."""
+
+    def __init__(self) -> None:
+        self.begun: list[Call] = []
+        self.indexes = itertools.count()
+        self.written_hosts: set[str] = set()  # that have prepared a branch for an unsafe method
+        self.has_other_votes = False  # true if inner middleware or a proxied service may have voted for this request
+
+    @property
+    def are_complete(self) -> bool:
+        return all(call.branches is not None for call in self.begun)
+
+    def branches(self) -> list[tuple[str, int]]:
+        """Returns the name and nonce of each branch that a response has listed."""
+        return [branch for call in self.begun for branch in call.branches or ()]

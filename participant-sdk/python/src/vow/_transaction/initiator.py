@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 import math
 import time
-from typing import Any, cast
+from typing import Any
 
-from .._errors import Error, Outcome, describe, fail, misuse, verdict_error
+from .._errors import Error, describe, fail, misuse, verdict_error
 from .._names import Xid, to_json
 from .._runtime.registered import begin_registered
 from .._runtime.runtime import Runtime
@@ -16,6 +16,7 @@ from .._session import Coordinator, Session
 from .._tracing import Span
 from .attempt import Attempt
 from .interface import Options
+from .state import State
 
 _MAX_WAIT = 3600  # the coordinator rejects a longer wait
 _ROLLBACK_POLL = 1  # the seconds for which the leader holds each request for a registered rollback
@@ -43,6 +44,7 @@ class Initiator(Attempt):
 
         super().__init__(runtime, session, name, xid, path=0, span=span)
         self.may_retry = False  # true if another attempt follows a retryable error
+        self._session = session  # that has issued the xid
         self._timeout = xid.timeout_s
         self._is_finished = False  # true if the response to the commit showed no unfinished branch
         self._sagas: list[dict[str, Any]] = []
@@ -105,7 +107,7 @@ class Initiator(Attempt):
     def _decide(self) -> None:
         # A registered transaction may have branches that this process does not know.
         if not (self.is_registered or self._preparations() or self._sagas):
-            self.outcome = "committed"
+            self._record_verdict(committed=True)
             return
 
         def body(session: Session) -> dict[str, Any]:
@@ -121,16 +123,16 @@ class Initiator(Attempt):
             self._resolve_outcome(response)
         finally:
             # This verdict, unlike that of a vote, applies to all branches.
-            if self.outcome != "unknown":
+            if self._state is not State.IN_DOUBT:
                 for branch in self._branches:
                     branch.is_registered = False
             span.end(self.outcome or "unknown")
 
     def _resolve_outcome(self, response: dict[str, Any]) -> None:
-        """Sets `outcome` from the response to the commit request, and raises an error unless it is "committed"."""
+        """Records the verdict of the commit request, and raises an error unless the transaction has committed."""
         verdict = response["verdict"]
         if verdict in ("committed", "nothing_to_commit"):
-            self.outcome = "committed"
+            self._record_verdict(committed=True)
             return
 
         # Any other verdict rejects only this request, and an earlier one whose response was lost may have
@@ -138,12 +140,12 @@ class Initiator(Attempt):
         if verdict != "rolled_back":
             verdict = self._request_rollback(f"the commit was rejected as {verdict}")["verdict"]
         if verdict in ("committed", "rolled_back"):
-            self.outcome = cast(Outcome, verdict)
+            self._record_verdict(committed=verdict == "committed")
 
         # Replace the session that issued the xid, because its further xids would fail for the same reason.
         if response.get("reason") in ("leader_changed", "unknown_session", "session_retired"):
             self.runtime.coordinator.replace(self._session)
-        if self.outcome != "committed":
+        if self._state is not State.COMMITTED:
             raise verdict_error(self.name, response, self.outcome or "unknown")
 
     def _request_rollback(self, reason: str, wait: float = 0) -> dict[str, Any]:
@@ -161,12 +163,12 @@ class Initiator(Attempt):
         if error is not None:
             # Notify the leader, because the called services may have voted, and would otherwise hold their
             # locks until the deadline.
-            if self._calls and not self._voted:
+            if self.calls.begun and self._state is State.ABORTED:
                 self._request_rollback(describe(error))
             return error
 
         # Wait for the unfinished branches, so that the caller can read its own writes.
-        has_unfinished = self._remote() or any(branch.prepared for branch in self._branches)
+        has_unfinished = self.calls.branches() or any(branch.prepared for branch in self._branches)
         if self.is_registered:
             has_unfinished = not self._is_finished
         if has_unfinished and self._completion_timeout > 0:
@@ -185,7 +187,7 @@ class Initiator(Attempt):
         is_undone = response["verdict"] == "rolled_back" and not response.get("unfinished")
 
         if response["verdict"] == "committed":
-            self.outcome = "unknown"
+            self._record_contradiction()
             failure = fail("committed_by_other", self.name, describe(error))
         elif will_retry and not is_undone:
             failure = fail("rollback_unfinished", self.name, describe(error))
@@ -195,6 +197,9 @@ class Initiator(Attempt):
         failure.xid = self.xid
         failure.__cause__ = error
         return failure
+
+    def _record_contradiction(self) -> None:
+        self._state = State.CONTRADICTED
 
     def _await_rollback(self, reason: str, timeout: float) -> dict[str, Any]:
         """Repeats the rollback request until waiting can change nothing, and returns the last response."""

@@ -23,15 +23,16 @@ class Options(TypedDict, total=False):
 
 
 class Transaction(ABC):
-    """One attempt of a transaction.
-
-    `outcome` is None until the attempt ends. It is also set if an interrupt or a cancellation ends the attempt.
-    """
+    """One attempt of a transaction."""
 
     name: str
     xid: str
-    outcome: Outcome | None
     response_headers: dict[str, str]  # of a called service, once its block has ended
+
+    @property
+    @abstractmethod
+    def outcome(self) -> Outcome | None:
+        """None until the attempt ends. It is also set if an interrupt or a cancellation ends the attempt."""
 
     @property
     @abstractmethod

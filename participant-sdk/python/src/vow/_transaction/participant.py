@@ -17,6 +17,7 @@ from .._session import Session
 from .._threads import log
 from .._tracing import Span
 from .attempt import CURRENT, Attempt
+from .state import State
 
 _CALLBACK_THREADS = 16
 _OUTCOME_TIMEOUT = 30  # the seconds after the deadline for which callbacks await the outcome
@@ -46,7 +47,7 @@ class Participant(Attempt):
         # Inner middleware sees the request of the outer one, which is no duplicate.
         outer = CURRENT.get()
         if outer and outer.xid == self.xid:
-            outer.has_other_votes = True
+            outer.calls.has_other_votes = True
             if outer.path == self.path:
                 return
 
@@ -115,7 +116,7 @@ class Participant(Attempt):
         result = super()._abort(error)
 
         # The caller can continue only if nothing remains of the request, and a nested call may have voted.
-        is_clean = not self._calls and not self.recorded_error()
+        is_clean = not self.calls.begun and not self.recorded_error()
         if isinstance(error, ExpectedError) and is_clean:
             with contextlib.suppress(Error):
                 self._end_shared_calls(keep=False)
@@ -145,23 +146,28 @@ class Participant(Attempt):
     def _decide(self) -> None:
         self._send_votes()
         self.response_headers["vow-branches"] = format_branches(self._preparations() + self._shared_names())
+        self._record_acceptance()
 
         # Watch before the branches are released, because their commands may follow immediately.
-        if self.callbacks:
+        if self.hooks.callbacks:
             preparations = [branch.preparation for branch in (*self._branches, *self._shared)]
             self.runtime.outcomes.watch(self.xid, self.deadline + _OUTCOME_TIMEOUT, preparations, self._on_outcome)
+
+    def _record_acceptance(self) -> None:
+        if self._state is State.IN_DOUBT:
+            self._state = State.VOTED
 
     def _ended(self, error: BaseException | None) -> BaseException | None:
         # A Seata caller may ignore the failure, and its commit would cover the part of the request that has voted.
         if error is not None and self.is_registered:
             has_voted = any(branch.is_registered for branch in self._branches)
-            if has_voted or self._calls or self.has_other_votes:
+            if has_voted or self.calls.begun or self.calls.has_other_votes:
                 self._refuse()
         return error
 
     def withdraw(self, error: BaseException) -> None:
         """Fails a request of a registered transaction that has already ended with success."""
-        self.callbacks.clear()
+        self.hooks.callbacks.clear()
         self._ended(error)
 
     def _refuse(self) -> None:
@@ -195,7 +201,7 @@ class Participant(Attempt):
 
     def _on_outcome(self, committed: bool) -> None:
         def run_callbacks() -> None:
-            for callback in self.callbacks:
+            for callback in self.hooks.callbacks:
                 callback.run()
 
         if committed:

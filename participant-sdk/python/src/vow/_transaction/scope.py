@@ -68,7 +68,7 @@ class Scope:
 
     def _due_callbacks(self) -> list[Callback]:
         """Returns the callbacks of a committed initiator. A called service learns of the commit only later."""
-        return self._attempt.callbacks if self._attempt.outcome == "committed" else []
+        return self._attempt.hooks.callbacks if self._attempt.outcome == "committed" else []
 
     def _enter(self, transaction: Attempt) -> Transaction:
         self._attempt = transaction
@@ -122,7 +122,7 @@ class Scope:
             return done.result()
 
         # The cancellation replaces the response, and a Seata caller could commit the votes nevertheless.
-        if isinstance(attempt, Participant) and attempt.is_registered and attempt.failure is None:
+        if isinstance(attempt, Participant) and attempt.is_registered and attempt.failures.first is None:
             await self._await_thread(lambda: attempt.withdraw(cancellation))
         raise cancellation from done.exception()
 
