@@ -2,7 +2,7 @@
 
 Before its vote may have been sent, any failure rolls a branch back. From then on, only a verdict finishes the branch.
 Without one, the branch stays prepared, and is released to the coordinator's commands and to recovery.
-State describes the transitions.
+state.py has the transitions.
 
 In a registered transaction, the verdict of a vote concerns only its own branch: the transaction may have committed with
 the earlier ones.
