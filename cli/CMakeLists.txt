@@ -4,7 +4,7 @@ find_package(CURL REQUIRED)
 
 vow_library(cli
   SOURCES
-    # Unity builds compile 12 sources at a time. These include CLI11, which takes long to parse.
+    # These include CLI11, which takes long to parse, so they should share few unity units.
     command_line.cc commands/access.cc commands/cert.cc commands/check.cc commands/cluster.cc commands/completion.cc
     commands/config.cc commands/config_flags.cc commands/explain.cc commands/flags.cc commands/history.cc commands/lock.cc
     commands/outbox.cc commands/participants.cc commands/relay.cc commands/saga.cc commands/saga_start.cc commands/serve.cc

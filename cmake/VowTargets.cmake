@@ -10,10 +10,11 @@ string(TOUPPER "${CMAKE_BUILD_TYPE}" build_type)
 string(REGEX MATCH "-O[1-3s]" VOW_OPTIMIZED "${CMAKE_CXX_FLAGS} ${CMAKE_CXX_FLAGS_${build_type}}")
 
 # The depend mode saves a run of the preprocessor for each cache miss. Clones do not share entries, because precompiled
-# headers contain absolute paths.
+# headers contain absolute paths. The tunable gives the compiler's heap huge pages, which saves page faults.
 find_program(VOW_CCACHE ccache)
 if(VOW_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
-  set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_DEPEND=1 CCACHE_SLOPPINESS=pch_defines,time_macros ${VOW_CCACHE})
+  set(CMAKE_CXX_COMPILER_LAUNCHER env GLIBC_TUNABLES=glibc.malloc.hugetlb=1
+    CCACHE_DEPEND=1 CCACHE_SLOPPINESS=pch_defines,time_macros ${VOW_CCACHE})
 endif()
 
 # Source locations are relative to the source root. Debug builds keep full paths for the debugger.
