@@ -1,11 +1,15 @@
 # shellcheck shell=bash
-# ./dev nightly [release|heavy|console|clients|chaos|frameworks|languages|messages|snapshots|disaster|amplify|patroni|openapi|tracing|package|asan|tsan|headers|plain|tidy|newest|arm64|bench]...
+# ./dev nightly [--changed REV] [--list] [CHECK...]
 # Runs the checks that are too slow for every change: the named ones, or all of them.
+#
+#   --changed REV  run only the checks that cover a file that has changed since this Git revision, such as origin/main;
+#                  tools/dev/nightly_paths.sh lists the paths of each check
+#   --list         print the selected checks, and run nothing
 #
 #   release     the test suite with the optimized GCC build, which is shipped
 #   heavy       the tests labelled `full`: all ways to link the installed SDK, and the complete crash matrix
 #   console     the web console in Chromium
-#   clients     all tests of clients in other languages
+#   clients     all tests of clients in other languages, against the optimized build
 #   chaos       25 minutes of transfers in every SDK and database, under kills and database failovers
 #   frameworks  15 minutes and 10,000 transactions through Django, FastAPI, GORM and Asio, under at least 100 kills
 #   languages   15 minutes and 5,000 transactions through Java, C++, Go and Python, under at least 100 faults
@@ -33,6 +37,8 @@
 source tools/dev/steps.sh
 # shellcheck source=tools/dev/platforms.sh
 source tools/dev/platforms.sh
+# shellcheck source=tools/dev/nightly_paths.sh
+source tools/dev/nightly_paths.sh
 
 export VOW_WERROR=ON
 
@@ -41,7 +47,7 @@ run_chaos() { ./dev chaos "${@:3}" --seconds $(($2 * 60)) --results "build/chaos
 nightly_release() { ./dev test --release; }
 nightly_heavy() { ./dev test --heavy; }
 nightly_console() { ./dev console-test; }
-nightly_clients() { ./dev test --clients; }
+nightly_clients() { ./dev test --clients --release; }
 nightly_chaos() { run_chaos bank 25 bank --short-retentions; }
 nightly_frameworks() { run_chaos frameworks 15 frameworks --short-retentions --commits 10000 --kills 100 --max-pause 25; }
 nightly_languages() {
@@ -64,8 +70,29 @@ nightly_newest() { (check_newest); } # a subshell contains its exports and its e
 nightly_arm64() { (check_arm64); }
 nightly_bench() { ./dev bench --json build/benchmarks.json; }
 
-# Add a new check to a group in .github/workflows/ci.yml too.
-select_checks "release heavy console clients chaos frameworks languages messages snapshots disaster amplify patroni openapi tracing package asan tsan headers plain tidy newest arm64 bench" "$@"
+revision='' only_list=false requested=()
+while [ $# -gt 0 ]; do
+  case $1 in
+    --changed)
+      [ $# -ge 2 ] || usage_error "--changed needs a Git revision"
+      revision=$(git rev-parse --verify --quiet "$2^{commit}") || usage_error "unknown Git revision '$2'"
+      shift
+      ;;
+    --list) only_list=true ;;
+    *) requested+=("$1") ;;
+  esac
+  shift
+done
+
+# Add a new check to tools/dev/nightly_paths.sh and to a group in .github/workflows/ci.yml too.
+select_checks "release heavy console clients chaos frameworks languages messages snapshots disaster amplify patroni openapi tracing package asan tsan headers plain tidy newest arm64 bench" "${requested[@]}"
+if [ -n "$revision" ]; then
+  keep_affected_checks "$revision"
+  ((${#checks[@]} > 0)) || { info "no selected check covers the changes" && exit 0; }
+elif $only_list; then
+  printf '%s\n' "${checks[@]}"
+fi
+! $only_list || exit 0
 
 # Install first, so that sudo does not prompt hours later.
 declare -A package_lists=([clients]="test java go python" [package]=package-test [tracing]="trace-test go" [headers]=lint_headers
