@@ -13,7 +13,7 @@ from pathlib import Path
 
 from processes import BUILD, ROOT, Process, free_port, wait_until
 
-VOW = os.environ.get("VOW_BINARY", ROOT / "build/release/cli/vow")
+VOW = os.environ.get("VOW_BINARY", ROOT / "build/dev/cli/vow")
 
 
 class Sandbox(contextlib.ExitStack):

@@ -25,17 +25,17 @@ run_client_suites() { # ARGUMENT...
 selects() { grep -qE "$1" <<<"$selected_tests"; } # REGEX
 selects_sdk() { selects "^(mixed|messages)\.|^conformance\.[a-z_.]+\.(\w+$1|AllLanguages)\."; } # NAME_IN_SDKS_PY
 selects_guide() { selects "^guide\.examples_test\.$1\."; } # LANGUAGE
-selects_kafka() { [ "$1" != quick ] && selects '^messages\.kafka_test\.'; } # dev|quick
+selects_kafka() { [ "$1" != quick ] && selects '^messages\.kafka_test\.'; } # TEST_PRESET
 
 build_go_program() {
   go build -C participant-sdk/go/integration -race -o "$PWD/build/clients/conformance-go" ./conformance
 }
 
-build_sdk_programs() {
+build_sdk_programs() { # PRESET
   need_mysql
   # In the tests of snapshots, C++ writes to the databases that the other SDKs read.
   if selects_sdk Cpp || selects '^conformance\.snapshots\.'; then
-    required_step "build the C++ conformance program" build release conformance_bank || return
+    required_step "build the C++ conformance program" need_cpp_bank "$1" || return
   fi
   if selects_sdk Python || selects '^python_sdk\.'; then need_python_sdk test; fi
   if selects_sdk Go || selects '^go_sdk\.'; then
@@ -44,7 +44,7 @@ build_sdk_programs() {
   fi
 }
 
-build_seata_programs() { # dev|quick
+build_seata_programs() { # TEST_PRESET
   local versions=(2.6.0 1.6.1)
   if [ "$1" != quick ]; then
     versions+=(2.3.0 2.0.0 1.8.0 1.7.1 1.5.2 1.4.2 1.3.0)
@@ -54,8 +54,8 @@ build_seata_programs() { # dev|quick
   required_step "build the Seata clients" build_seata_clients "${versions[@]}"
 }
 
-test_clients() { # dev|quick FILTER
-  local options=(--filter "$2") selected_tests
+test_clients() { # dev|quick|release FILTER
+  local options=(--filter "$2") build_preset=${1/quick/dev} selected_tests
   [ "$1" != quick ] || options+=(--quick)
   mkdir -p build/clients
   selected_tests=$(python3 -B tests/clients/run.py --list "${options[@]}")
@@ -67,14 +67,12 @@ test_clients() { # dev|quick FILTER
   if selects_guide Python; then need_python_sdk test; fi
   if selects_guide Go; then need_go; fi
 
-  required_step "build vow" build release vow || return 0
-  if selects '^(conformance|mixed|messages|\w+_sdk)\.'; then build_sdk_programs || return 0; fi
+  required_step "build vow" need_vow "$build_preset" || return 0
+  if selects '^(conformance|mixed|messages|\w+_sdk)\.'; then build_sdk_programs "$build_preset" || return 0; fi
   if selects '^(seata|mixed)\.'; then build_seata_programs "$1" || return 0; fi
   if selects_kafka "$1"; then
     required_step "download Kafka" need_kafka || return 0
     need_newer_librdkafka
   fi
   step "test clients" run_client_suites "${options[@]}" || true
-  [ -z "$2" ] || return 0
-  if required_step "./dev demo --polyglot" ./dev demo --polyglot; then tests_passed=$((tests_passed + 1)); fi
 }

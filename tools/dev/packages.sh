@@ -33,8 +33,8 @@ packages_of() { # COMMAND
     install) echo "${build[@]}" sqlite3 make ;;
     demo) echo "${build[@]}" sqlite3 ;;
     demo_with_servers) echo "${build[@]}" "${databases[@]}" ;;
-    # The guide's CMake projects use make, and the release fixtures are compressed with xz.
-    test) echo "${build[@]}" "${databases[@]}" pgbouncer make xz-utils ;;
+    # The guide's CMake projects use make, and the release fixtures are compressed with xz, and `./dev` is tested with Git.
+    test) echo "${build[@]}" "${databases[@]}" pgbouncer make xz-utils git ;;
     console-test) echo "${build[@]}" postgresql sqlite3 chromium chromium-driver python3-selenium fonts-inter libnss3-tools openssl ;;
     package-test) echo "${build[@]}" sqlite3 libgrpc++-dev libprotobuf-dev protobuf-compiler-grpc "${drogon[@]}" ;;
     nightly_newest) echo ca-certificates ccache python3 postgresql-common ;; # the last one creates the user postgres

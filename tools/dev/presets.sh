@@ -29,11 +29,24 @@ configure() { # PRESET
 
 build() { # PRESET [TARGET...]
   local targets=("${@:2}")
-  configure "$1" || return
-
   ((${#targets[@]} == 0)) || targets=(--target "${targets[@]}")
-  with_progress "building $1" cmake --build --preset "$1" --parallel "$(build_jobs)" "${targets[@]}"
+  mkdir -p "build/$1"
+
+  # Two builds in one directory would overwrite each other's files.
+  {
+    flock --nonblock 9 || { info "waiting for another build in build/$1" && flock 9; }
+    configure "$1" &&
+      with_progress "building $1" cmake --build --preset "$1" --parallel "$(build_jobs)" "${targets[@]}"
+  } 9>"build/$1/lock"
 }
+
+# Builds a program and exports its path, unless the variable already names one.
+need_program() { # VARIABLE PRESET PATH
+  [ -z "${!1:-}" ] || return 0
+  build "$2" "$3" && export "$1=$PWD/build/$2/$3"
+}
+need_vow() { need_program VOW_BINARY "$1" cli/vow; } # PRESET
+need_cpp_bank() { need_program VOW_CPP_BANK "$1" tests/clients/conformance/conformance_bank; } # PRESET
 
 # Runs a Ninja build, and shows one line of progress instead of a line for each step. Diagnostics pass through.
 with_progress() { # LABEL COMMAND...

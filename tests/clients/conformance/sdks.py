@@ -24,7 +24,7 @@ class Sdk:
         return ("xa", "tcc") if database in self.xa_databases else ("tcc",)
 
 
-CPP_BANK = os.environ.get("VOW_CPP_BANK", ROOT / "build/release/tests/clients/conformance/conformance_bank")
+CPP_BANK = os.environ.get("VOW_CPP_BANK", ROOT / "build/dev/tests/clients/conformance/conformance_bank")
 
 PYTHON_BANK = (BUILD / "venv/bin/python", ROOT / "participant-sdk/python/conformance/main.py")
 

@@ -65,17 +65,13 @@ if [[ " ${names[*]} " == *" xa_mysql "* && -z ${VOW_MYSQLD:-} ]]; then
 fi
 targets=()
 for name in "${names[@]}"; do
-  if [ ! -f "bench/$name/compare.py" ]; then
-    targets+=("bench_$name")
-  elif [ -z "${VOW_BINARY:-}" ]; then
-    targets+=(vow)
-  fi
+  if [ -f "bench/$name/compare.py" ]; then need_vow release || exit; else targets+=("bench_$name"); fi
 done
 if [[ " ${names[*]} " == *" compare "* ]]; then
   need_packages_of bench_compare
   targets+=(vow_bench_tcc_load)
 fi
-if [[ " ${names[*]} " == *" snapshots "* && -z ${VOW_CPP_BANK:-} ]]; then targets+=(conformance_bank); fi
+if [[ " ${names[*]} " == *" snapshots "* ]]; then need_cpp_bank release || exit; fi
 ((${#targets[@]} == 0)) || build release "${targets[@]}" || die "cannot build the benchmarks; see the errors above"
 
 results=()

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# ./dev build [dev|release|debug|asan|tsan|plain]
-# Builds one preset into build/PRESET; the default is dev.
+# ./dev build [dev|release|debug|asan|tsan|plain] [TARGET...]
+# Builds one preset into build/PRESET; the default is dev. Without targets, such as vow, it builds all that the tests need.
 #
 #   dev         Clang, unoptimized: the fastest build, which the tests and the demo share
 #   release     GCC, optimized: the build that is installed, packaged, simulated and benchmarked
@@ -9,12 +9,11 @@
 #   plain       like dev, without unity builds or precompiled headers, which hide missing includes
 
 preset=${1:-dev}
-[ $# -le 1 ] || usage_error "build takes one preset, not '$*'"
 case $preset in
   dev | release | debug | plain) need_packages_of build ;;
   asan | tsan) need_packages_of sanitizers ;;
   *) usage_error "unknown preset '$preset'; choose from: dev release debug asan tsan plain" ;;
 esac
 
-build "$preset" || die "the $preset build failed; see the errors above"
+build "$preset" "${@:2}" || die "the $preset build failed; see the errors above"
 report_success "built $preset into build/$preset" "./dev test"

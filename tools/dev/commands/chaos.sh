@@ -75,13 +75,13 @@ if needs mysql; then
   if needs snapshots; then PATH=$PWD/build/mysql:$PATH; fi # `vow dump` needs MySQL's own mysqldump
 fi
 
-if [ -z "${VOW_BINARY:-}" ]; then build release vow; fi
+need_vow release
 if needs languages || needs snapshots; then build_seata_clients 2.6.0; fi
 if needs frameworks; then
-  if needs cpp && [ -z "${VOW_ASIO_BANK:-}" ]; then build release bank_asio; fi
+  if needs cpp; then need_program VOW_ASIO_BANK release examples/frameworks/asio/bank_asio; fi
   if needs go; then go build -C examples/frameworks/gorm -o "$PWD/build/clients/bank-gorm" .; fi
 else
-  if needs cpp && [ -z "${VOW_CPP_BANK:-}" ]; then build release conformance_bank; fi
+  if needs cpp; then need_cpp_bank release; fi
   if needs go; then build_go_program; fi
 fi
 

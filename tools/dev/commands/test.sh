@@ -41,7 +41,7 @@ source tools/dev/ctest.sh
 # shellcheck source=tools/dev/clients.sh
 source tools/dev/clients.sh
 
-! $clients || [[ $preset =~ ^(dev|quick)$ ]] || usage_error "--clients and --$preset are mutually exclusive"
+! $clients || [[ $preset =~ ^(dev|quick|release)$ ]] || usage_error "--clients and --$preset are mutually exclusive"
 need_packages_of test
 [[ $preset != ?san ]] || need_packages_of sanitizers
 if $clients; then
