@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "participant-sdk/cpp/core/client_core.h"
-#include "participant-sdk/cpp/relay/holds.h"
+#include "participant-sdk/cpp/relay/postponements.h"
 
 namespace vow::sdk {
 

@@ -19,7 +19,7 @@
 
 #include "participant-sdk/cpp/core/client_core.h"
 #include "participant-sdk/cpp/databases/sql/outbox.h"
-#include "participant-sdk/cpp/relay/holds.h"
+#include "participant-sdk/cpp/relay/postponements.h"
 
 #include "vow/lock.h"
 #include "vow/relay.h"

@@ -1,4 +1,4 @@
-vow_test(sdk_relay_holds IN sdk SOURCES holds_test.cc DEPENDS sdk)
+vow_test(sdk_relay_postponements IN sdk SOURCES postponements_test.cc DEPENDS sdk)
 
 vow_test(sdk_relay IN databases
   SOURCES relay_test.cc servers_test.cc

@@ -1,4 +1,4 @@
-#include "participant-sdk/cpp/relay/holds.h"
+#include "participant-sdk/cpp/relay/postponements.h"
 
 #include <algorithm>
 #include <string_view>

@@ -1,5 +1,5 @@
 // Tests which rows the relay holds and when it retries them, in virtual time and on a model of the outbox.
-#include "participant-sdk/cpp/relay/holds.h"
+#include "participant-sdk/cpp/relay/postponements.h"
 
 #include <algorithm>
 #include <functional>
