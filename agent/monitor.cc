@@ -35,10 +35,10 @@ std::string relay_metrics(const RelayStatuses& statuses) {
     add(Kind::counter, "vow_relay_delivered_total", "Delivered messages, including repetitions",
         status.delivered);
     add(Kind::counter, "vow_relay_failures_total", "Rejections, and failures of sinks", status.failures);
-    add(Kind::gauge, "vow_relay_held_keys", "Keys that are held after a rejection or for a stuck branch",
-        status.held_keys);
-    add(Kind::gauge, "vow_relay_held_topics", "Topics that are held, including those of unavailable sinks",
-        status.held_topics);
+    add(Kind::gauge, "vow_relay_blocked_keys", "Keys that are blocked by a rejection or a stuck branch",
+        status.blocked_keys);
+    add(Kind::gauge, "vow_relay_blocked_topics", "Blocked topics, including those of unavailable sinks",
+        status.blocked_topics);
     add(Kind::gauge, "vow_relay_lag_seconds", "Age of the oldest message in the latest batch",
         std::chrono::duration<double>(status.lag).count());
   }

@@ -707,9 +707,9 @@ struct OutboxReport {
   1: i64 messages = 0,
   /** Age of the oldest message, by the database's clock. */
   2: i64 oldest_ms = 0,
-  /** Number of keys and topics that the relay holds. */
+  /** Number of blocked keys and topics. */
   3: i64 blocked = 0,
-  /** ID, topic and error of the oldest message that holds its key or topic. Each is truncated to 500 bytes. */
+  /** ID, topic and error of the oldest message that blocks its key or topic. Each is truncated to 500 bytes. */
   4: string blocked_id = "",
   5: string blocked_topic = "",
   6: string error = "",
@@ -1708,7 +1708,7 @@ struct OutboxInfo {
   2: i64 messages,
   /** Age of the oldest message. */
   3: i64 oldest_ms,
-  /** Number of keys and topics that the relay holds. */
+  /** Number of blocked keys and topics. */
   4: i64 blocked,
   /** Process that holds the lock `relay/RESOURCE`. Absent if no relay runs. */
   5: optional string relay,

@@ -157,7 +157,7 @@ std::string message_id_condition(const ParticipantDatabase& target, const std::s
   return fmt::format("id = x'{}'", digits);
 }
 
-// Throws if the relay holds the message only until its transaction has finished. That transaction has committed,
+// Throws if the relay blocks the message only until its transaction has finished. That transaction has committed,
 // so dropping the message would discard a part of it.
 void reject_if_awaiting_branches(const OutboxEntry& entry) {
   if (!entry.problem || !entry.problem->starts_with("waiting for the branches of transaction ")) return;

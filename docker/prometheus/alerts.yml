@@ -189,7 +189,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "The relay of {{ $labels.resource }} holds {{ $value }} keys or topics"
+          summary: "The relay of {{ $labels.resource }} has blocked {{ $value }} keys or topics"
           runbook: docs/operate/alerts.md#vowmessagesblocked
 
       - alert: VowMessagesDelayed

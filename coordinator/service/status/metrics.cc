@@ -69,8 +69,7 @@ void add_outbox_metrics(const Leader& leader, std::vector<Metric>& result) {
         gauge("vow_outbox_messages", "Number of undelivered messages, up to 10,000", outbox.messages, label));
     result.push_back(gauge("vow_outbox_oldest_seconds", "Age of the oldest undelivered message",
                            static_cast<double>(outbox.oldest_ms) / 1000.0, label));
-    result.push_back(
-        gauge("vow_outbox_blocked", "Number of keys and topics that the relay holds", outbox.blocked, label));
+    result.push_back(gauge("vow_outbox_blocked", "Number of blocked keys and topics", outbox.blocked, label));
     result.push_back(gauge("vow_outbox_has_relay", "1 if a relay holds the lock of the outbox, otherwise 0",
                            outbox.__isset.relay ? 1 : 0, label));
   }

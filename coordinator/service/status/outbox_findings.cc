@@ -39,7 +39,7 @@ std::string describe_outbox_lag(const std::string& resource, const wire::OutboxR
                      humanize_duration(static_cast<std::uint64_t>(outbox.oldest_ms)));
 }
 
-// Returns the transaction for which the relay holds a key, if its error names one.
+// Returns the transaction for which the relay blocks a key, if its error names one.
 std::optional<txn::Xid> parse_awaited_xid(std::string_view error) {
   constexpr std::string_view prefix = "waiting for the branches of transaction ";
   if (!error.starts_with(prefix)) return std::nullopt;
@@ -74,9 +74,9 @@ void add_relay_missing(const Leader& leader, const std::string& resource, const 
 
 void add_messages_blocked(const std::string& resource, const wire::OutboxReport& outbox, Findings& findings) {
   const std::string_view id = safe_message_id(outbox.blocked_id);
-  std::string message = fmt::format("The relay of {} holds {}. The first blocked message has the topic {}.",
-                                    resource, pluralize(outbox.blocked, "key or topic", "keys or topics"),
-                                    vow::quoted(outbox.blocked_topic));
+  std::string message = fmt::format(
+      "The relay of {} has blocked {}. The first blocked message has the topic {}.", resource,
+      pluralize(outbox.blocked, "key or topic", "keys or topics"), vow::quoted(outbox.blocked_topic));
   std::string remedy = fmt::format(
       "Fix the receiver or the relay's routes; the relay retries automatically. "
       "`vow outbox list --db {}=URL` shows the errors. If the message can never be delivered, discard it "

@@ -41,14 +41,14 @@ std::chrono::milliseconds relay_backoff(std::uint32_t failures) {
   return std::chrono::milliseconds(static_cast<std::int64_t>(delay));
 }
 
-sql::Exclusions Holds::begin_batch(Instant now) {
+sql::Exclusions Postponements::begin_batch(Instant now) {
   const bool admits_retries = !std::exchange(skips_retries_, false);
   if (!is_round_open_ || next_retry() > round_start_) round_start_ = now;
 
   sql::Exclusions excluded;
-  for (auto& [scope, hold] : holds_) {
-    hold.is_admitted = admits_retries && hold.retry_at <= round_start_;
-    if (hold.is_admitted) continue;
+  for (auto& [scope, postponement] : postponements_) {
+    postponement.is_admitted = admits_retries && postponement.retry_at <= round_start_;
+    if (postponement.is_admitted) continue;
 
     const auto& [topic, key] = scope;
     if (key) {
@@ -60,9 +60,9 @@ sql::Exclusions Holds::begin_batch(Instant now) {
   return excluded;
 }
 
-bool Holds::end_batch(const RelayBatch& batch, bool is_full, Instant now) {
+bool Postponements::end_batch(const RelayBatch& batch, bool is_full, Instant now) {
   const bool had_retries =
-      std::ranges::any_of(holds_, [](const auto& entry) { return entry.second.is_admitted; });
+      std::ranges::any_of(postponements_, [](const auto& entry) { return entry.second.is_admitted; });
   if (had_retries) {
     is_round_open_ = is_full;
     skips_retries_ = is_full;
@@ -70,12 +70,12 @@ bool Holds::end_batch(const RelayBatch& batch, bool is_full, Instant now) {
 
   const Table retried = take_retried(batch, is_full);
   Counts counts;
-  for (const auto& [scope, hold] : holds_) ++counts[category(scope, hold)];
+  for (const auto& [scope, postponement] : postponements_) ++counts[category(scope, postponement)];
 
   if (batch.empty()) next_yield_ = now + yield_interval;
   const bool must_yield = is_full && now >= next_yield_;
 
-  // Hold each key at its first row that was not delivered.
+  // Postpone each key at its first row that was not delivered.
   std::set<TopicAndKey> advanced;
   std::set<TopicAndKey> stopped_keys;
   bool has_placed = false;
@@ -98,42 +98,43 @@ bool Holds::end_batch(const RelayBatch& batch, bool is_full, Instant now) {
   return !advanced.empty() || (is_full && has_placed);
 }
 
-// Removes and returns the holds that have rows in the batch. Also removes those that have no rows any more.
-Holds::Table Holds::take_retried(const RelayBatch& batch, bool is_full) {
+// Removes and returns the postponements that have rows in the batch. Also removes those that have no rows any more.
+Postponements::Table Postponements::take_retried(const RelayBatch& batch, bool is_full) {
   Table retried;
   for (const BatchRow& item : batch) {
-    if (holds_.empty()) break;
-    retried.insert(holds_.extract(Scope{item.row.topic, std::nullopt}));
-    retried.insert(holds_.extract(Scope{item.row.topic, item.row.key}));
+    if (postponements_.empty()) break;
+    retried.insert(postponements_.extract(Scope{item.row.topic, std::nullopt}));
+    retried.insert(postponements_.extract(Scope{item.row.topic, item.row.key}));
   }
 
-  if (!is_full) std::erase_if(holds_, [](const auto& entry) { return entry.second.is_admitted; });
+  if (!is_full) std::erase_if(postponements_, [](const auto& entry) { return entry.second.is_admitted; });
   return retried;
 }
 
-// Returns false if the row is held already, or cannot be held.
-bool Holds::place(const BatchRow& item, const Table& retried, Counts& counts, Instant now) {
-  if (holds_.contains(Scope{item.row.topic, std::nullopt})) return false;
+// Returns false if the row is postponed already, or cannot be postponed.
+bool Postponements::place(const BatchRow& item, const Table& retried, Counts& counts, Instant now) {
+  if (postponements_.contains(Scope{item.row.topic, std::nullopt})) return false;
   const std::optional<Scope> scope = choose_scope(item, retried, counts);
   if (!scope) return false;
 
   // The backoff continues only if the same row has stopped again.
-  Hold hold{.seq = item.row.seq, .cause = item.state, .since = now};
+  Postponement postponement{.seq = item.row.seq, .cause = item.state, .since = now};
   const auto previous = retried.find(*scope);
-  if (previous != retried.end() && previous->second.seq == item.row.seq) hold = previous->second;
+  if (previous != retried.end() && previous->second.seq == item.row.seq) postponement = previous->second;
 
-  hold = renew(std::move(hold), item, now);
-  ++counts[category(*scope, hold)];
-  holds_.emplace(*scope, std::move(hold));
+  postponement = renew(std::move(postponement), item, now);
+  ++counts[category(*scope, postponement)];
+  postponements_.emplace(*scope, std::move(postponement));
   return true;
 }
 
-std::optional<Holds::Scope> Holds::choose_scope(const BatchRow& item, const Table& retried, Counts& counts) {
+std::optional<Postponements::Scope> Postponements::choose_scope(const BatchRow& item, const Table& retried,
+                                                                Counts& counts) {
   Scope key{item.row.topic, item.row.key};
   Scope topic{item.row.topic, std::nullopt};
 
   if (item.state == RowState::deferred) {
-    // An outstanding retry keeps its hold, and with it the error.
+    // An outstanding retry keeps its postponement, and with it the error.
     for (const Scope& scope : {topic, key}) {
       const auto previous = retried.find(scope);
       if (previous != retried.end() && previous->second.seq == item.row.seq) return scope;
@@ -148,64 +149,67 @@ std::optional<Holds::Scope> Holds::choose_scope(const BatchRow& item, const Tabl
   return std::nullopt;
 }
 
-Holds::Hold Holds::renew(Hold hold, const BatchRow& item, Instant now) {
-  const Instant::duration waited = now - hold.since;
-  hold.is_admitted = false;
+Postponements::Postponement Postponements::renew(Postponement postponement, const BatchRow& item,
+                                                 Instant now) {
+  const Instant::duration waited = now - postponement.since;
+  postponement.is_admitted = false;
 
   if (item.state == RowState::deferred) {
-    if (hold.cause == RowState::waiting) hold = {.seq = hold.seq, .cause = item.state, .since = now};
+    if (postponement.cause == RowState::waiting)
+      postponement = {.seq = postponement.seq, .cause = item.state, .since = now};
 
     // Each retry fetches the payload again.
     const bool is_large = item.row.payload_bytes > large_payload_bytes;
-    hold.retry_at = now + recheck_delay(now - hold.since, std::chrono::milliseconds(is_large ? 1'000 : 100));
-    return hold;
+    postponement.retry_at =
+        now + recheck_delay(now - postponement.since, std::chrono::milliseconds(is_large ? 1'000 : 100));
+    return postponement;
   }
 
-  hold.cause = item.state;
+  postponement.cause = item.state;
   if (item.state == RowState::waiting) {
     // A row with an error has waited under a predecessor, whose finding must not disappear in a takeover.
-    if (waited >= stuck_after || item.row.has_error) hold.error = item.reason;
-    hold.retry_at = now + recheck_delay(waited, std::chrono::seconds(1));
+    if (waited >= stuck_after || item.row.has_error) postponement.error = item.reason;
+    postponement.retry_at = now + recheck_delay(waited, std::chrono::seconds(1));
   } else {
-    hold.error = item.reason;
-    hold.retry_at = now + relay_backoff(++hold.failures);
+    postponement.error = item.reason;
+    postponement.retry_at = now + relay_backoff(++postponement.failures);
   }
-  return hold;
+  return postponement;
 }
 
-RowState Holds::category(const Scope& scope, const Hold& hold) {
-  return scope.second ? hold.cause : RowState::topic_rejected;
+RowState Postponements::category(const Scope& scope, const Postponement& postponement) {
+  return scope.second ? postponement.cause : RowState::topic_rejected;
 }
 
-void Holds::release_dropped(const std::set<std::int64_t>& existing) {
-  std::erase_if(holds_, [&](const auto& entry) {
-    const Hold& hold = entry.second;
-    return !hold.error.empty() && !existing.contains(hold.seq);
+void Postponements::release_dropped(const std::set<std::int64_t>& existing) {
+  std::erase_if(postponements_, [&](const auto& entry) {
+    const Postponement& postponement = entry.second;
+    return !postponement.error.empty() && !existing.contains(postponement.seq);
   });
 }
 
-Instant Holds::next_retry() const {
+Instant Postponements::next_retry() const {
   Instant next = Instant::max();
-  for (const auto& [scope, hold] : holds_) next = std::min(next, hold.retry_at);
+  for (const auto& [scope, postponement] : postponements_) next = std::min(next, postponement.retry_at);
   return next;
 }
 
-std::map<std::int64_t, std::string> Holds::errors() const {
+std::map<std::int64_t, std::string> Postponements::errors() const {
   std::map<std::int64_t, std::string> by_seq;
-  for (const auto& [scope, hold] : holds_) {
-    if (!hold.error.empty()) by_seq.emplace(hold.seq, hold.error);
+  for (const auto& [scope, postponement] : postponements_) {
+    if (!postponement.error.empty()) by_seq.emplace(postponement.seq, postponement.error);
   }
   return by_seq;
 }
 
-std::size_t Holds::held_keys() const {
+std::size_t Postponements::blocked_keys() const {
   return static_cast<std::size_t>(std::ranges::count_if(
-      holds_, [](const auto& entry) { return entry.first.second && !entry.second.error.empty(); }));
+      postponements_, [](const auto& entry) { return entry.first.second && !entry.second.error.empty(); }));
 }
 
-std::size_t Holds::held_topics() const {
+std::size_t Postponements::blocked_topics() const {
   return static_cast<std::size_t>(std::ranges::count_if(
-      holds_, [](const auto& entry) { return !entry.first.second && !entry.second.error.empty(); }));
+      postponements_, [](const auto& entry) { return !entry.first.second && !entry.second.error.empty(); }));
 }
 
 }  // namespace vow::sdk

@@ -311,8 +311,8 @@ relay_status Relay::status() const {
   for (const Destination& destination : destinations_) {
     current.delivered += destination.delivered;
     current.failures += destination.failures;
-    current.held_keys += destination.held_keys;
-    current.held_topics += destination.held_topics;
+    current.blocked_keys += destination.blocked_keys;
+    current.blocked_topics += destination.blocked_topics;
     current.lag = std::max(current.lag, destination.lag.load());
   }
 

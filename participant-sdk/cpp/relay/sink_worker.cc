@@ -95,8 +95,8 @@ sql::Outbox::Rows to_outbox_rows(const std::vector<BatchRow*>& items) {
 
 SinkWorker::~SinkWorker() {
   close_sink();
-  destination_.held_keys = 0;
-  destination_.held_topics = 0;
+  destination_.blocked_keys = 0;
+  destination_.blocked_topics = 0;
   destination_.lag = std::chrono::milliseconds(0);
 }
 
@@ -174,14 +174,14 @@ Instant SinkWorker::report_outage() {
 
 Instant SinkWorker::deliver_batch() {
   RelayBatch batch;
-  const bool is_full = poll(holds_.begin_batch(now()), batch);
+  const bool is_full = poll(postponements_.begin_batch(now()), batch);
   if (!process(batch)) return report_outage();
 
   outage_.reset();
   remove_delivered(batch);
-  const bool has_advanced = holds_.end_batch(batch, is_full, now());
+  const bool has_advanced = postponements_.end_batch(batch, is_full, now());
   if (batch.empty()) is_streaming_ = false;
-  if (!has_advanced) return std::min(holds_.next_retry(), now() + poll_interval());
+  if (!has_advanced) return std::min(postponements_.next_retry(), now() + poll_interval());
 
   // Each batch costs two commits and a request to the sink, so let a steady stream of messages accumulate.
   const bool was_streaming = std::exchange(is_streaming_, true);
@@ -302,19 +302,19 @@ Instant::duration SinkWorker::poll_interval() const {
   return std::max(interval, 2 * poll_time_);
 }
 
-// Lets a key resume without waiting for its backoff, once an operator has dropped the message that held it.
+// Lets a key resume without waiting for its backoff, once an operator has dropped the message that blocked it.
 void SinkWorker::release_dropped() {
   if (now() < next_drop_check_) return;
   next_drop_check_ = now() + error_poll_interval;
 
   std::vector<std::int64_t> seqs;
-  for (const auto& entry : holds_.errors()) seqs.push_back(entry.first);
-  holds_.release_dropped(outbox_.find(seqs));
+  for (const auto& entry : postponements_.errors()) seqs.push_back(entry.first);
+  postponements_.release_dropped(outbox_.find(seqs));
 }
 
-// Makes the column `error` and the relay's status agree with the holds.
+// Makes the column `error` and the relay's status agree with the postponements.
 void SinkWorker::publish_errors() {
-  std::map<std::int64_t, std::string> errors = holds_.errors();
+  std::map<std::int64_t, std::string> errors = postponements_.errors();
   if (outage_ && outage_->oldest_seq) errors[*outage_->oldest_seq] = outage_->error;
 
   std::map<std::int64_t, std::string> changes;
@@ -329,14 +329,15 @@ void SinkWorker::publish_errors() {
 
     if (is_new && !std::exchange(has_logged, true)) {
       term_.core.log(log_level::warning,
-                     fmt::format("relay of {}: holding messages: {}", term_.source.resource, reason));
+                     fmt::format("relay of {}: messages are blocked: {}", term_.source.resource, reason));
     }
   }
 
   outbox_.set_errors(changes);
   stored_errors_ = std::move(errors);
-  destination_.held_keys = holds_.held_keys();
-  destination_.held_topics = std::max(holds_.held_topics(), outage_ ? outage_->topics : std::size_t{0});
+  destination_.blocked_keys = postponements_.blocked_keys();
+  destination_.blocked_topics =
+      std::max(postponements_.blocked_topics(), outage_ ? outage_->topics : std::size_t{0});
 }
 
 }  // namespace vow::sdk

@@ -33,8 +33,8 @@ struct Destination {
 
   std::atomic<std::uint64_t> delivered{0};
   std::atomic<std::uint64_t> failures{0};
-  std::atomic<std::uint64_t> held_keys{0};
-  std::atomic<std::uint64_t> held_topics{0};
+  std::atomic<std::uint64_t> blocked_keys{0};
+  std::atomic<std::uint64_t> blocked_topics{0};
   std::atomic<std::chrono::milliseconds> lag{};
 };
 
@@ -99,7 +99,7 @@ class SinkWorker {
   Destination& destination_;
   sql::Outbox& outbox_;
 
-  Holds holds_;
+  Postponements postponements_;
   bool is_open_ = false;
   bool is_streaming_ = false;  // no poll has been empty since the last delivery
   std::optional<Outage> outage_;

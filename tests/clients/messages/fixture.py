@@ -40,9 +40,9 @@ class Service(Program):
         return outbox_rows(self.database, "error IS NOT NULL")
 
     def wait_for_error(self, timeout=60):
-        """Returns the error of the oldest message that the relay holds."""
+        """Returns the error of the oldest blocked message."""
         sql = "SELECT error FROM vow_outbox WHERE error IS NOT NULL ORDER BY seq LIMIT 1"
-        return " ".join(wait_until("the relay holds a message", lambda: self.database.query(sql), timeout, interval=0.2))
+        return " ".join(wait_until("the relay blocks a message", lambda: self.database.query(sql), timeout, interval=0.2))
 
     def wait_until_drained(self, timeout=60):
         wait_until(f"the outbox of {self.name} is empty", lambda: not outbox_rows(self.database), timeout, interval=0.2)

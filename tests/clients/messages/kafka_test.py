@@ -119,7 +119,7 @@ class Records(KafkaTest):
                              for position in range(3) for key, payloads in sequences.items()))
 
         # A producer that is kept after a rejection times out, or fails valid batches.
-        wait_until("only the held messages remain", lambda: len(outbox_rows(self.orders.database)) == 2 * len(poison), 30)
+        wait_until("only the blocked messages remain", lambda: len(outbox_rows(self.orders.database)) == 2 * len(poison), 30)
         wait_until("each poison has an error", lambda: len(self.orders.blocked_messages()) == len(poison), 30)
         poison_ids = {row.id for row in outbox_rows(self.orders.database) if row.payload.decode() == poison[row.key]}
         self.assertRegex(self.orders.wait_for_error(), "(?i)too large")
@@ -160,11 +160,11 @@ class Records(KafkaTest):
 
         # The producer still has the topic's metadata, and would retry until its transaction times out.
         self.kafka.delete_topic(deleted)
-        self.orders.commit(publish(deleted, "k", "held"), publish(self.topic, "k", "same batch"))
+        self.orders.commit(publish(deleted, "k", "blocked"), publish(self.topic, "k", "same batch"))
         consumer.wait_for("k", "same batch", timeout=12)
         self.assertIn(deleted, self.orders.wait_for_error())
 
-        self.create_and_consume(deleted).wait_for("k", "held", timeout=120)
+        self.create_and_consume(deleted).wait_for("k", "blocked", timeout=120)
 
 
 @nightly
@@ -261,7 +261,7 @@ class Security(KafkaTest):
     def assert_fails(self, listener, settings, cause):
         """Checks the error that `vow status` shows, and that the other sink of the relay keeps working."""
         receiver, topic = self.receiver(), Topic().name
-        self.orders.publish(self.topic, "k", "held")
+        self.orders.publish(self.topic, "k", "blocked")
         relay = self.relay(self.orders, http_route(receiver, topic), kafka_route(self.kafka.addresses(listener), **settings))
         self.orders.publish(topic, "k", "other sink")
         receiver.wait_for("k", "other sink", timeout=20)
@@ -289,9 +289,9 @@ class Security(KafkaTest):
     def test_forbidden_topic_delays_no_other(self):
         """The topic's metadata is readable, so only a failed transaction reveals the missing permission."""
         forbidden = Topic().name
-        held = self.create_and_consume(forbidden)
+        blocked = self.create_and_consume(forbidden)
         self.kafka.allow("describe", forbidden)
-        self.orders.commit(publish(forbidden, "k", "held"), publish(self.topic, "k", "same batch"))
+        self.orders.commit(publish(forbidden, "k", "blocked"), publish(self.topic, "k", "same batch"))
 
         self.kafka_relay("sasl", **self.sasl("PLAIN"))
         self.consumer.wait_for("k", "same batch", timeout=30)
@@ -300,7 +300,7 @@ class Security(KafkaTest):
         self.consumer.wait_for("k", "later", timeout=15)
 
         self.kafka.allow("write", forbidden)
-        held.wait_for("k", "held", timeout=120)
+        blocked.wait_for("k", "blocked", timeout=120)
 
     def test_scram(self):
         if not NEWER_LIBRDKAFKA.exists():

@@ -48,7 +48,7 @@ class Operations(MessagesTest):
         [poison] = service.blocked_messages()
         self.assertIn("422", finding["error"])
         self.assertIn(f"vow outbox drop {poison.id}", finding["remedy"])
-        self.assertEqual(relay.metric("held_keys"), 1)
+        self.assertEqual(relay.metric("blocked_keys"), 1)
         self.assert_other_key_is_not_delayed(service, receiver)
 
         [listing] = json.loads(vow_outbox(service, "list", "--output=json"))["databases"]

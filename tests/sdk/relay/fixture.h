@@ -197,7 +197,8 @@ class RelayFixture : public ::testing::TestWithParam<Product> {
   [[nodiscard]] ::testing::AssertionResult drains() const {
     return becomes([&] { return rows(); }, "0");
   }
-  [[nodiscard]] ::testing::AssertionResult holds(const std::string& id, const std::string& reason) const {
+  [[nodiscard]] ::testing::AssertionResult is_blocked(const std::string& id,
+                                                      const std::string& reason) const {
     return becomes([&] { return error_of(id); }, HasSubstr(reason));
   }
   [[nodiscard]] ::testing::AssertionResult fails_with(const std::string& reason) const {

@@ -1,4 +1,4 @@
-// Tests which rows the relay holds and when it retries them, in virtual time and on a model of the outbox.
+// Tests which rows the relay postpones and when it retries them, in virtual time and on a model of the outbox.
 #include "participant-sdk/cpp/relay/postponements.h"
 
 #include <algorithm>
@@ -9,7 +9,7 @@
 namespace vow::sdk {
 namespace {
 
-class RelayHolds : public ::testing::Test {
+class RelayPostponements : public ::testing::Test {
  protected:
   using Millis = std::chrono::milliseconds;
 
@@ -28,7 +28,7 @@ class RelayHolds : public ::testing::Test {
 
   // Runs one batch, which takes `duration`. Returns the result of end_batch().
   bool run_batch(Millis duration = Millis(0)) {
-    RelayBatch batch = poll(holds_.begin_batch(now_));
+    RelayBatch batch = poll(postponements_.begin_batch(now_));
     for (BatchRow& item : batch) {
       item.state = respond_(item.row);
       item.reason = "reason";
@@ -40,16 +40,16 @@ class RelayHolds : public ::testing::Test {
     std::erase_if(rows_, [&](const sql::OutboxRow& row) { return delivered.contains(row.seq); });
 
     now_ += duration;
-    return holds_.end_batch(batch, batch.size() == limit_, now_);
+    return postponements_.end_batch(batch, batch.size() == limit_, now_);
   }
   [[nodiscard]] bool has(const std::string& key) const {
     return std::ranges::find(rows_, key, &sql::OutboxRow::key) != rows_.end();
   }
   [[nodiscard]] std::int64_t delay_ms() const {
-    return std::chrono::duration_cast<Millis>(holds_.next_retry() - now_).count();
+    return std::chrono::duration_cast<Millis>(postponements_.next_retry() - now_).count();
   }
 
-  Holds holds_;
+  Postponements postponements_;
   Instant now_{std::chrono::hours(1)};
   std::size_t limit_ = 10;
   std::vector<sql::OutboxRow> rows_;
@@ -65,8 +65,8 @@ class RelayHolds : public ::testing::Test {
 
     RelayBatch batch;
     for (const sql::OutboxRow& row : rows_) {
-      const bool is_held = excluded.topics.contains(row.topic) || keys.contains({row.topic, row.key});
-      if (!is_held && batch.size() < limit_) batch.push_back({.row = row});
+      const bool is_postponed = excluded.topics.contains(row.topic) || keys.contains({row.topic, row.key});
+      if (!is_postponed && batch.size() < limit_) batch.push_back({.row = row});
     }
     return batch;
   }
@@ -74,68 +74,68 @@ class RelayHolds : public ::testing::Test {
   std::int64_t last_seq_ = 0;
 };
 
-TEST_F(RelayHolds, BackOffUpToTenSecondsAndStartOverAfterProgress) {
+TEST_F(RelayPostponements, BackOffUpToTenSecondsAndStartOverAfterProgress) {
   add("bad", 2);
   fail_with(RowState::rejected);
   for (const int expected : {100, 200, 400, 800, 1'600, 3'200, 6'400, 10'000, 10'000}) {
     EXPECT_FALSE(run_batch());
     EXPECT_EQ(delay_ms(), expected);
-    now_ = holds_.next_retry();
+    now_ = postponements_.next_retry();
   }
-  EXPECT_EQ(holds_.errors(), (std::map<std::int64_t, std::string>{{1, "reason"}}));
+  EXPECT_EQ(postponements_.errors(), (std::map<std::int64_t, std::string>{{1, "reason"}}));
 
   respond_ = [](const sql::OutboxRow& row) {
     return row.seq == 1 ? RowState::delivered : RowState::rejected;
   };
   EXPECT_TRUE(run_batch());
   EXPECT_EQ(delay_ms(), 100);
-  EXPECT_EQ(holds_.errors(), (std::map<std::int64_t, std::string>{{2, "reason"}}));
+  EXPECT_EQ(postponements_.errors(), (std::map<std::int64_t, std::string>{{2, "reason"}}));
 }
 
-TEST_F(RelayHolds, ReportAWaitOnlyAfterTenSeconds) {
+TEST_F(RelayPostponements, ReportAWaitOnlyAfterTenSeconds) {
   add("bad");
   fail_with(RowState::waiting);
   const Instant start = now_;
   run_batch();
   EXPECT_EQ(delay_ms(), 2);
 
-  while (holds_.errors().empty()) {
+  while (postponements_.errors().empty()) {
     ASSERT_LE(delay_ms(), 1'000);
-    now_ = holds_.next_retry();
+    now_ = postponements_.next_retry();
     run_batch();
     ASSERT_LT(now_ - start, Millis(11'000));
   }
   EXPECT_GE(now_ - start, Millis(10'000));
-  EXPECT_EQ(holds_.held_keys(), 1U);
+  EXPECT_EQ(postponements_.blocked_keys(), 1U);
 }
 
-TEST_F(RelayHolds, KeepThePredecessorsErrorForAWait) {
+TEST_F(RelayPostponements, KeepThePredecessorsErrorForAWait) {
   add("bad");
   rows_[0].has_error = true;
   fail_with(RowState::waiting);
   run_batch();
-  EXPECT_EQ(holds_.held_keys(), 1U);
+  EXPECT_EQ(postponements_.blocked_keys(), 1U);
 }
 
-TEST_F(RelayHolds, KeepTheErrorWhileARetryIsOutstanding) {
+TEST_F(RelayPostponements, KeepTheErrorWhileARetryIsOutstanding) {
   for (const RowState rejection : {RowState::rejected, RowState::topic_rejected}) {
-    holds_ = Holds();
+    postponements_ = Postponements();
     rows_.clear();
     add("bad");
     for (const RowState state : {rejection, RowState::deferred, rejection}) {
       fail_with(state);
       run_batch();
-      EXPECT_EQ(holds_.errors().size(), 1U);
-      EXPECT_EQ(holds_.held_topics(), rejection == RowState::topic_rejected ? 1U : 0U);
-      now_ = holds_.next_retry();
+      EXPECT_EQ(postponements_.errors().size(), 1U);
+      EXPECT_EQ(postponements_.blocked_topics(), rejection == RowState::topic_rejected ? 1U : 0U);
+      now_ = postponements_.next_retry();
     }
   }
 }
 
-// Each batch takes longer than any backoff, so the holds are always due.
-TEST_F(RelayHolds, StarveNeitherOtherKeysNorOtherHolds) {
+// Each batch takes longer than any backoff, so the postponements are always due.
+TEST_F(RelayPostponements, StarveNeitherOtherKeysNorOtherPostponements) {
   for (const RowState state : {RowState::rejected, RowState::waiting, RowState::deferred}) {
-    holds_ = Holds();
+    postponements_ = Postponements();
     rows_.clear();
     for (const char* key : {"bad1", "bad2", "bad3"}) add(key, 30);
     add("good");
@@ -150,7 +150,7 @@ TEST_F(RelayHolds, StarveNeitherOtherKeysNorOtherHolds) {
   }
 }
 
-TEST_F(RelayHolds, LetOtherKeysPassABacklogThatDrainsSlowly) {
+TEST_F(RelayPostponements, LetOtherKeysPassABacklogThatDrainsSlowly) {
   add("busy", 100);
   respond_ = [&](const sql::OutboxRow& row) {
     const bool is_accepted = row.key != "busy" || row.seq == rows_.front().seq;
@@ -166,19 +166,19 @@ TEST_F(RelayHolds, LetOtherKeysPassABacklogThatDrainsSlowly) {
   EXPECT_FALSE(has("other"));
 }
 
-TEST_F(RelayHolds, PauseBeforeOfferingDeferredRowsAgain) {
+TEST_F(RelayPostponements, PauseBeforeOfferingDeferredRowsAgain) {
   add("bad");
   fail_with(RowState::deferred);
   for (int i = 0; i < 30; ++i) {
     EXPECT_FALSE(run_batch());
     EXPECT_GE(delay_ms(), 2);
     EXPECT_LE(delay_ms(), 100);
-    now_ = holds_.next_retry();
+    now_ = postponements_.next_retry();
   }
-  EXPECT_TRUE(holds_.errors().empty());
+  EXPECT_TRUE(postponements_.errors().empty());
 }
 
-TEST_F(RelayHolds, HoldTheTopicBeyondAThousandRejectedKeys) {
+TEST_F(RelayPostponements, BlockTheTopicBeyondAThousandRejectedKeys) {
   limit_ = 1'000;
   add_keys("bad", 1'500);
   add("good", 1, "invoices");
@@ -186,12 +186,12 @@ TEST_F(RelayHolds, HoldTheTopicBeyondAThousandRejectedKeys) {
   EXPECT_TRUE(run_batch());
   EXPECT_TRUE(run_batch());
 
-  EXPECT_EQ(holds_.held_keys(), 1'000U);
-  EXPECT_EQ(holds_.held_topics(), 1U);
+  EXPECT_EQ(postponements_.blocked_keys(), 1'000U);
+  EXPECT_EQ(postponements_.blocked_topics(), 1U);
   EXPECT_FALSE(has("good"));
 }
 
-TEST_F(RelayHolds, LetOtherKeysPassThousandsThatWait) {
+TEST_F(RelayPostponements, LetOtherKeysPassThousandsThatWait) {
   limit_ = 1'000;
   add_keys("bad", 3'000);
   add("good");
@@ -200,19 +200,20 @@ TEST_F(RelayHolds, LetOtherKeysPassThousandsThatWait) {
   EXPECT_FALSE(has("good"));
 }
 
-TEST_F(RelayHolds, EndWithTheirRows) {
+TEST_F(RelayPostponements, EndWithTheirRows) {
   add("bad1");
   add("bad2");
   fail_with(RowState::rejected);
   run_batch();
 
-  holds_.release_dropped({2});
-  EXPECT_EQ(holds_.errors(), (std::map<std::int64_t, std::string>{{2, "reason"}}));
+  postponements_.release_dropped({2});
+  EXPECT_EQ(postponements_.errors(), (std::map<std::int64_t, std::string>{{2, "reason"}}));
 
   rows_.clear();
-  now_ = holds_.next_retry();
+  now_ = postponements_.next_retry();
   run_batch();
-  EXPECT_EQ(holds_.next_retry(), Instant::max()) << "a hold that stays due would make the relay spin";
+  EXPECT_EQ(postponements_.next_retry(), Instant::max())
+      << "a postponement that stays due would make the relay spin";
 }
 
 }  // namespace

@@ -85,18 +85,18 @@ TEST_P(RelayTest, WaitsForTheOtherBranch) {
   EXPECT_EQ(sink_->received(), "b1 a1 a2");
 }
 
-TEST_P(RelayTest, HoldsAMessageOfAnotherCluster) {
+TEST_P(RelayTest, BlocksAMessageOfAnotherCluster) {
   std::string xid = client_.begin("sample").xid();
   xid[3] = xid[3] == '1' ? '2' : '1';
   query_(insert("a", "a1"));
   query_("update vow_outbox set xid = '" + xid + "'");
   start();
 
-  EXPECT_TRUE(holds("a1", "not among the relay's endpoints"));
+  EXPECT_TRUE(is_blocked("a1", "not among the relay's endpoints"));
   EXPECT_EQ(sink_->received(), "");
 }
 
-TEST_P(RelayTest, HoldsOnlyTheRejectedKeyUntilItsMessageIsDropped) {
+TEST_P(RelayTest, BlocksOnlyTheRejectedKeyUntilItsMessageIsDropped) {
   query_(insert("a", "more"));
   double_rows(10);
   query_("update vow_outbox set id = 'bad', payload = 'bad' where seq = 1");
@@ -106,17 +106,17 @@ TEST_P(RelayTest, HoldsOnlyTheRejectedKeyUntilItsMessageIsDropped) {
   start();
 
   ASSERT_TRUE(receives("other-key other-topic"));
-  ASSERT_TRUE(holds("bad", "billing responded with 422"));
+  ASSERT_TRUE(is_blocked("bad", "billing responded with 422"));
   EXPECT_EQ(query_("select count(error) from vow_outbox"), "1");
-  EXPECT_TRUE(eventually([&] { return relay_->status().held_keys == 1; }));
+  EXPECT_TRUE(eventually([&] { return relay_->status().blocked_keys == 1; }));
 
   query_("delete from vow_outbox where seq = 1");
   ASSERT_TRUE(drains());
   EXPECT_EQ(sink_->messages().size(), 1'025U);
-  EXPECT_TRUE(eventually([&] { return relay_->status().held_keys == 0; }));
+  EXPECT_TRUE(eventually([&] { return relay_->status().blocked_keys == 0; }));
 }
 
-TEST_P(RelayTest, HoldsRejectedAndUnroutedTopics) {
+TEST_P(RelayTest, BlocksRejectedAndUnroutedTopics) {
   query_(insert("a", "bad", "order-lost"));
   query_(insert("b", "behind", "order-lost"));
   query_(insert("a", "unrouted", "order"));
@@ -129,16 +129,16 @@ TEST_P(RelayTest, HoldsRejectedAndUnroutedTopics) {
   start({{.topics = "order-*", .sink = sink_}});
 
   ASSERT_TRUE(receives("good"));
-  EXPECT_TRUE(holds("bad", "unknown"));
-  EXPECT_TRUE(holds("unrouted", "no route"));
+  EXPECT_TRUE(is_blocked("bad", "unknown"));
+  EXPECT_TRUE(is_blocked("unrouted", "no route"));
   EXPECT_EQ(error_of("behind"), "");
-  EXPECT_TRUE(eventually([&] { return relay_->status().held_topics == 2; }));
+  EXPECT_TRUE(eventually([&] { return relay_->status().blocked_topics == 2; }));
 
   is_failing_ = false;
   EXPECT_TRUE(becomes([&] { return rows(); }, "1"));
 }
 
-TEST_P(RelayTest, HoldsTheKeysOfInvalidRows) {
+TEST_P(RelayTest, BlocksTheKeysOfInvalidRows) {
   const std::string large = GetParam() == Product::sqlite    ? "zeroblob(524289)"
                             : GetParam() == Product::mariadb ? "repeat('x', 524289)"
                                                              : "repeat('x', 524289)::bytea";
@@ -159,7 +159,7 @@ TEST_P(RelayTest, HoldsTheKeysOfInvalidRows) {
   start();
 
   for (std::size_t i = 0; i < defects.size(); ++i) {
-    EXPECT_TRUE(holds("bad" + std::to_string(i), defects[i].second));
+    EXPECT_TRUE(is_blocked("bad" + std::to_string(i), defects[i].second));
   }
   query_(insert("a", "last"));
   EXPECT_TRUE(receives("good last"));
@@ -195,7 +195,7 @@ TEST_P(RelayTest, IsolatesSinksThatHangOrFail) {
   start({{"order-slow", hanging}, {"order-d*", failing}, {"*", sink_}});
 
   EXPECT_TRUE(receives("good"));
-  EXPECT_TRUE(holds("down1", "billing is unavailable: connection refused"));
+  EXPECT_TRUE(is_blocked("down1", "billing is unavailable: connection refused"));
   is_failing_ = false;
   EXPECT_TRUE(becomes([&] { return failing->received(); }, "down1 down2"));
   EXPECT_GT(failing->opened, 1);

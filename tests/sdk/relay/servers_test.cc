@@ -101,12 +101,12 @@ TEST_P(RelayOnServer, DeletesAndMarksRowsAroundAPreparedOne) {
 TEST_P(RelayOnServer, FindsRowsAgainAfterTheirHold) {
   create_tables();
   const auto outbox = claim_outbox();
-  const sql::Exclusions held{.keys = {{"orders", {"a"}}}};
-  EXPECT_EQ(poll_ids(*outbox, held), "");
+  const sql::Exclusions postponed{.keys = {{"orders", {"a"}}}};
+  EXPECT_EQ(poll_ids(*outbox, postponed), "");
 
   query_(insert("a", "a1"));
   query_(insert("b", "b1"));
-  for (int i = 0; i < 3; ++i) EXPECT_EQ(poll_ids(*outbox, held), "b1");
+  for (int i = 0; i < 3; ++i) EXPECT_EQ(poll_ids(*outbox, postponed), "b1");
   EXPECT_EQ(poll_ids(*outbox), "a1b1");
 }
 
@@ -166,7 +166,7 @@ TEST_P(RelayOnServer, NeverTruncatesAMessageAtThePacketLimit) {
 
   start();
   if (query_("select version() like '%MariaDB%'") == "1") {
-    EXPECT_TRUE(holds("a1", "max_allowed_packet"));
+    EXPECT_TRUE(is_blocked("a1", "max_allowed_packet"));
     EXPECT_TRUE(sink_->messages().empty());
   } else {
     // MySQL does not apply the limit to the result of HEX().
@@ -261,7 +261,7 @@ TEST_P(RelayOnPostgres, WorksThroughPgBouncer) {
   query_(insert("a", "unrouted", "invoices"));
 
   EXPECT_TRUE(receives("a1"));
-  EXPECT_TRUE(holds("unrouted", "no route"));
+  EXPECT_TRUE(is_blocked("unrouted", "no route"));
   EXPECT_TRUE(becomes([&] { return rows(); }, "1"));
   relay_.reset();
 }

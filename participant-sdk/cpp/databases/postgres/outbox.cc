@@ -31,7 +31,7 @@ constexpr std::chrono::seconds full_poll_interval{30};
 // A row that is visible now either was visible to the previous poll, or belongs to a transaction that its
 // snapshot did not see. So no row lies below both the oldest row of that poll and the oldest such arrival.
 struct Floor {
-  std::string oldest_routed = "null";    // seq of the sink's oldest row, held or not
+  std::string oldest_routed = "null";    // seq of the sink's oldest row, postponed or not
   std::string oldest_eligible = "null";  // seq of the oldest row that met the condition `eligible`
   std::string eligible{};
   std::string arrivals = "-9223372036854775807";  // an expression; initially below all rows
@@ -105,7 +105,7 @@ class PostgresOutbox final : public sql::ServerOutbox {
 
   // Returns the rows, and one more with the sink's oldest seq and the snapshot.
   [[nodiscard]] std::string poll_statement(const Poll& query) const {
-    // Held rows may be skipped only while the same keys are held.
+    // Postponed rows may be skipped only while the same keys are postponed.
     const std::string& start =
         query.eligible == floor_.eligible ? floor_.oldest_eligible : floor_.oldest_routed;
 

@@ -117,7 +117,7 @@ class Outbox {
   struct Poll {
     std::string columns;
     std::string routed;    // condition for the rows of the sink
-    std::string eligible;  // condition for the rows that are not held
+    std::string eligible;  // condition for the rows that are not postponed
     std::size_t limit;
   };
   static constexpr std::size_t poll_columns = 10;

@@ -45,9 +45,9 @@ struct delivery {
     deferred,
     /// The receiver has stored the message durably. The relay deletes it.
     delivered,
-    /// The receiver did not accept the message. The relay holds its key, and retries with backoff.
+    /// The receiver did not accept the message. The relay blocks its key, and retries with backoff.
     rejected,
-    /// The receiver accepts no message of this topic. The relay holds the topic, and retries with backoff.
+    /// The receiver accepts no message of this topic. The relay blocks the topic, and retries with backoff.
     topic_rejected,
   };
 
@@ -64,7 +64,7 @@ struct message_source {
 /// A destination of messages. It belongs to one relay, which calls it on a thread of its own, so a slow sink
 /// delays no other.
 ///
-/// If open() or send() throws, the sink is unavailable. The relay then closes it, holds all of its topics, and
+/// If open() or send() throws, the sink is unavailable. The relay then closes it, blocks all of its topics, and
 /// retries with backoff. The exception's text appears in `vow status`.
 class VOW_EXPORT sink {
  public:
@@ -107,8 +107,8 @@ struct relay_status {
   std::string error{};               ///< Why the relay can neither deliver nor stand by; otherwise empty.
   std::uint64_t delivered = 0;       ///< Messages that were delivered, including repetitions.
   std::uint64_t failures = 0;        ///< Rejections, and failures of sinks.
-  std::uint64_t held_keys = 0;       ///< Keys that are held after a rejection or for a stuck branch.
-  std::uint64_t held_topics = 0;     ///< Topics that are held, including those of unavailable sinks.
+  std::uint64_t blocked_keys = 0;    ///< Keys that are blocked by a rejection or a stuck branch.
+  std::uint64_t blocked_topics = 0;  ///< Blocked topics, including those of unavailable sinks.
   std::chrono::milliseconds lag{0};  ///< Age of the oldest message in the latest batch; 0 if it was empty.
 };
 

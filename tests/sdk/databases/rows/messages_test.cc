@@ -43,7 +43,7 @@ TYPED_TEST(MessagesTest, CommitInOnePhaseAndNameNoXidWithoutCoordinator) {
 
   alone.run("work", [&](tx& txn) { db->publish(txn, "price", "tea", ""); });
 
-  // The relay would hold the message forever, because no cluster knows the xid.
+  // The relay would block the message forever, because no cluster knows the xid.
   EXPECT_EQ(this->count("vow_outbox where xid is null"), "1");
   EXPECT_EQ(this->count("vow_branch where kind = 'onephase'"), "1");
 }
