@@ -187,7 +187,7 @@ nav:
       - Formats:
           - internals/formats/commands.md
           - internals/formats/log.md
-          - internals/formats/snapshot.md
+          - internals/formats/raft-snapshot.md
           - internals/formats/state.md
           - internals/formats/history.md
           - internals/formats/seata.md

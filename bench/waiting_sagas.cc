@@ -23,7 +23,7 @@
 #include "bench/commit_load.h"
 #include "bench/options.h"
 #include "bench/processes.h"
-#include "storage/snapshot/snapshot_names.h"
+#include "storage/raft_snapshot/snapshot_names.h"
 
 namespace vow::bench {
 namespace {

@@ -13,7 +13,7 @@
 #include "coordinator/service/coordinator_loop.h"
 #include "storage/disk/memory_disk.h"
 #include "storage/log/memory_log_store.h"
-#include "storage/snapshot/file_snapshot_store.h"
+#include "storage/raft_snapshot/file_snapshot_store.h"
 
 namespace vow::testing {
 namespace {

@@ -4,7 +4,7 @@
 #include "coordinator/node/state_machine.h"
 #include "coordinator/raft/options.h"
 #include "storage/log/log_store.h"
-#include "storage/snapshot/snapshot_store.h"
+#include "storage/raft_snapshot/snapshot_store.h"
 
 namespace vow::node {
 

@@ -15,7 +15,7 @@
 #include "coordinator/node/transport.h"
 #include "coordinator/raft/output.h"
 #include "storage/log/log_store.h"
-#include "storage/snapshot/snapshot_store.h"
+#include "storage/raft_snapshot/snapshot_store.h"
 
 namespace vow::node {
 

@@ -35,7 +35,7 @@
 #include "common/base/limits.h"
 #include "coordinator/node/disk.h"
 #include "coordinator/node/member_clocks.h"
-#include "coordinator/node/snapshot_transfer.h"
+#include "coordinator/node/raft_snapshot_transfer.h"
 #include "coordinator/node/state_machine.h"
 #include "coordinator/node/transport.h"
 #include "coordinator/raft/raft.h"

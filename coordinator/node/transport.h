@@ -6,7 +6,7 @@
 
 #include "common/base/payload.h"
 #include "coordinator/raft/message.h"
-#include "storage/snapshot/snapshot_store.h"
+#include "storage/raft_snapshot/snapshot_store.h"
 
 namespace vow::node {
 

@@ -6,7 +6,7 @@
 
 #include "common/base/bytes.h"
 #include "storage/disk/memory_disk.h"
-#include "storage/snapshot/snapshot_scan.h"
+#include "storage/raft_snapshot/snapshot_scan.h"
 
 namespace vow::node {
 

@@ -14,7 +14,7 @@
 #include "coordinator/server/node_store.h"
 #include "coordinator/server/supported_version.h"
 #include "storage/disk/posix_file.h"
-#include "storage/snapshot/snapshot_scan.h"
+#include "storage/raft_snapshot/snapshot_scan.h"
 
 namespace vow::server {
 namespace {

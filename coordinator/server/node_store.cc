@@ -7,8 +7,8 @@
 #include "coordinator/node/boot.h"
 #include "coordinator/node/version_check.h"
 #include "coordinator/server/supported_version.h"
-#include "storage/snapshot/snapshot_names.h"
-#include "storage/snapshot/snapshot_scan.h"
+#include "storage/raft_snapshot/snapshot_names.h"
+#include "storage/raft_snapshot/snapshot_scan.h"
 
 namespace vow::server {
 namespace {

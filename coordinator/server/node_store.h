@@ -2,7 +2,7 @@
 //
 //   node         the node's identity (identity.h)
 //   log/         the Raft log (docs/internals/formats/log.md)
-//   snapshots/   snapshots of the replicated state (docs/internals/formats/snapshot.md)
+//   snapshots/   snapshots of the replicated state (docs/internals/formats/raft-snapshot.md)
 //   history/     finished transactions and sagas (docs/internals/formats/history.md); safe to delete
 //
 // Each directory is locked, so only one process can use it at a time.
@@ -17,7 +17,7 @@
 #include "coordinator/server/identity.h"
 #include "storage/disk/posix_disk.h"
 #include "storage/log/sqlite_log_store.h"
-#include "storage/snapshot/file_snapshot_store.h"
+#include "storage/raft_snapshot/file_snapshot_store.h"
 
 namespace vow::server {
 

@@ -26,7 +26,7 @@ vow_library(service
     saga/saga_replay.cc saga/saga_runs.cc saga/saga_waiters.cc types/http_step_client.cc saga/http_response.cc saga/http_step_executor.cc saga/saga_service.cc saga/saga_view.cc saga/session_step_executor.cc
     saga/http_step_queue.cc saga/saga_signals.cc saga/saga_starter.cc
     registered/branch_requests.cc registered/phase_two.cc registered/proposals.cc registered/registered_service.cc registered/registered_view.cc registered/row_pacer.cc registered/row_waits.cc
-    restore/restore_service.cc restore/snapshot_export.cc
+    restore/restore_service.cc restore/backup_export.cc
     router/txn_router.cc
     session/session_service.cc
     status/contention.cc status/diagnostics.cc status/metrics.cc status/monitor.cc status/recovery_findings.cc status/registered_findings.cc status/registered_status.cc status/saga_findings.cc status/status_service.cc status/time_series.cc

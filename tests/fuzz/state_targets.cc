@@ -3,9 +3,9 @@
 
 #include "coordinator/history/entries.h"
 #include "coordinator/history/files.h"
-#include "coordinator/state/machine/snapshot.h"
+#include "coordinator/state/machine/raft_snapshot.h"
 #include "storage/disk/memory_disk.h"
-#include "storage/snapshot/snapshot_scan.h"
+#include "storage/raft_snapshot/snapshot_scan.h"
 #include "tests/fuzz/target.h"
 #include "tests/state/machine/digest.h"
 #include "tests/state/machine/generator.h"

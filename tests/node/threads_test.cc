@@ -11,7 +11,7 @@
 #include "coordinator/node/runner.h"
 #include "storage/disk/posix_disk.h"
 #include "storage/log/sqlite_log_store.h"
-#include "storage/snapshot/file_snapshot_store.h"
+#include "storage/raft_snapshot/file_snapshot_store.h"
 #include "tests/node/journal_machine.h"
 #include "tests/support/eventually.h"
 #include "tests/support/temporary_directory.h"

@@ -7,7 +7,7 @@
 #include "coordinator/node/boot.h"
 #include "coordinator/node/node.h"
 #include "storage/log/memory_log_store.h"
-#include "storage/snapshot/file_snapshot_store.h"
+#include "storage/raft_snapshot/file_snapshot_store.h"
 #include "tests/node/journal_machine.h"
 #include "tests/support/faulty_disk.h"
 

@@ -11,8 +11,8 @@
 #include "coordinator/node/boot.h"
 #include "coordinator/server/supported_version.h"
 #include "coordinator/service/context/replica.h"
-#include "storage/snapshot/snapshot_format.h"
-#include "storage/snapshot/snapshot_names.h"
+#include "storage/raft_snapshot/snapshot_format.h"
+#include "storage/raft_snapshot/snapshot_names.h"
 #include "tests/state/machine/digest.h"
 #include "tests/support/temporary_directory.h"
 

@@ -11,7 +11,7 @@
 #include "coordinator/node/boot.h"
 #include "coordinator/service/node_coordinator.h"
 #include "storage/log/memory_log_store.h"
-#include "storage/snapshot/file_snapshot_store.h"
+#include "storage/raft_snapshot/file_snapshot_store.h"
 #include "tests/support/faulty_disk.h"
 
 namespace vow::services {

@@ -5,7 +5,7 @@
 
 #include "coordinator/node/batch.h"
 #include "coordinator/node/boot.h"
-#include "storage/snapshot/file_snapshot_store.h"
+#include "storage/raft_snapshot/file_snapshot_store.h"
 #include "tests/sim/violation.h"
 
 namespace vow::sim {

@@ -5,12 +5,12 @@ vow_test(storage IN storage
   LABELS asan)
 
 vow_test(snapshot IN storage
-  SOURCES snapshot/snapshot_contract.cc snapshot/snapshot_crashes.cc snapshot/snapshot_corruption_test.cc snapshot/snapshot_samples.cc snapshot/snapshot_store_test.cc
+  SOURCES raft_snapshot/snapshot_contract.cc raft_snapshot/snapshot_crashes.cc raft_snapshot/snapshot_corruption_test.cc raft_snapshot/snapshot_samples.cc raft_snapshot/snapshot_store_test.cc
   DEPENDS storage test_support
   LABELS asan)
 
 vow_test(snapshot_injected IN injected
-  SOURCES snapshot/snapshot_crashes.cc snapshot/injected_bugs_test.cc snapshot/snapshot_samples.cc
+  SOURCES raft_snapshot/snapshot_crashes.cc raft_snapshot/injected_bugs_test.cc raft_snapshot/snapshot_samples.cc
   DEPENDS storage_injected test_support_injected)
 vow_test(storage_bit_flip IN storage
   SOURCES log/bit_flip_test.cc log/log_model.cc log/sqlite_medium.cc

@@ -4,7 +4,7 @@
 
 #include "storage/disk/posix_disk.h"
 #include "storage/log/sqlite_connection.h"
-#include "storage/snapshot/file_snapshot_store.h"
+#include "storage/raft_snapshot/file_snapshot_store.h"
 #include "tests/support/fd_exhaustion.h"
 #include "tests/support/temporary_directory.h"
 

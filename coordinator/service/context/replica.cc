@@ -4,7 +4,7 @@
 
 #include "common/base/check.h"
 #include "coordinator/node/batch.h"
-#include "coordinator/state/machine/snapshot.h"
+#include "coordinator/state/machine/raft_snapshot.h"
 
 namespace vow::services {
 namespace {

@@ -5,7 +5,7 @@
 #include <memory>
 
 #include "coordinator/service/leader/leader.h"
-#include "coordinator/service/restore/snapshot_export.h"
+#include "coordinator/service/restore/backup_export.h"
 #include "coordinator/service/status/monitor.h"
 
 namespace vow::services {

@@ -4,6 +4,6 @@ vow_library(machine
     command.cc
     machine.cc
     restore.cc
-    snapshot.cc
+    raft_snapshot.cc
   DEPENDS access lock registered_state saga txn storage
   LINKS vow_thrift_records)

@@ -87,7 +87,7 @@ class Machine {
     keys_.check_invariants();
   }
 
-  // For snapshots (snapshot.h).
+  // For snapshots (raft_snapshot.h).
   struct Frozen {
     Members members;
     txn::Decisions::Frozen decisions;

@@ -4,7 +4,7 @@ vow_library(txn
     committed_bits.cc
     decision_table.cc
     decisions.cc
-    decisions_snapshot.cc
+    decisions_raft_snapshot.cc
     commit_and_rollback.cc
     epochs.cc
     forced_outcomes.cc

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "common/base/bytes.h"
-#include "coordinator/state/machine/snapshot.h"
+#include "coordinator/state/machine/raft_snapshot.h"
 #include "tests/explore/invariants.h"
 
 namespace vow::explore::registered_model {

@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/state/machine/snapshot.h"
+#include "coordinator/state/machine/raft_snapshot.h"
 #include "tests/sim/saga/plan.h"
 #include "tests/sim/violation.h"
 

@@ -5,7 +5,7 @@
 #include <gmock/gmock.h>
 
 #include "common/base/random.h"
-#include "coordinator/state/machine/snapshot.h"
+#include "coordinator/state/machine/raft_snapshot.h"
 #include "tests/state/machine/digest.h"
 
 namespace vow::locks {

@@ -4,8 +4,8 @@
 #include <gtest/gtest.h>
 
 #include "common/base/checksum.h"
+#include "coordinator/state/machine/raft_snapshot.h"
 #include "coordinator/state/machine/record_fields.h"
-#include "coordinator/state/machine/snapshot.h"
 #include "tests/state/machine/generator.h"
 
 namespace vow::machine::test {

@@ -2,7 +2,7 @@
 // they rely on digest_of(), which does.
 #include <gmock/gmock.h>
 
-#include "coordinator/state/machine/snapshot.h"
+#include "coordinator/state/machine/raft_snapshot.h"
 #include "tests/state/machine/digest.h"
 #include "tests/state/machine/generator.h"
 

@@ -7,7 +7,7 @@
 
 #include <gmock/gmock.h>
 
-#include "coordinator/state/machine/snapshot.h"
+#include "coordinator/state/machine/raft_snapshot.h"
 
 namespace vow::registered::test {
 

@@ -1,7 +1,7 @@
-#include "storage/snapshot/partial_snapshot.h"
+#include "storage/raft_snapshot/partial_snapshot.h"
 
-#include "storage/snapshot/snapshot_names.h"
-#include "storage/snapshot/snapshot_scan.h"
+#include "storage/raft_snapshot/snapshot_names.h"
+#include "storage/raft_snapshot/snapshot_scan.h"
 
 namespace vow::storage {
 namespace {

@@ -5,8 +5,8 @@
 
 #include "common/base/bytes.h"
 #include "common/base/checksum.h"
-#include "storage/snapshot/snapshot_names.h"
-#include "tests/storage/snapshot/snapshot_samples.h"
+#include "storage/raft_snapshot/snapshot_names.h"
+#include "tests/storage/raft_snapshot/snapshot_samples.h"
 #include "tests/support/faulty_disk.h"
 
 namespace vow::storage {
@@ -161,7 +161,7 @@ TEST_F(SnapshotCorruption, CorruptPartialFileIsRetransmitted) {
   }
 }
 
-// The example in docs/internals/formats/snapshot.md.
+// The example in docs/internals/formats/raft-snapshot.md.
 TEST(SnapshotFormat, MatchesDocumentation) {
   const PeerFile file = peer_file(SampleSnapshot{{Index(258), Term(3)}, "m", {"ab"}});
   std::string hex;

@@ -1,9 +1,9 @@
-#include "tests/storage/snapshot/snapshot_crashes.h"
+#include "tests/storage/raft_snapshot/snapshot_crashes.h"
 
 #include <fmt/format.h>
 
-#include "storage/snapshot/snapshot_names.h"
-#include "tests/storage/snapshot/snapshot_samples.h"
+#include "storage/raft_snapshot/snapshot_names.h"
+#include "tests/storage/raft_snapshot/snapshot_samples.h"
 #include "tests/support/faulty_disk.h"
 
 namespace vow::storage {

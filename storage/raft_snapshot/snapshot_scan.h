@@ -6,8 +6,8 @@
 #include <string>
 
 #include "storage/disk/disk.h"
-#include "storage/snapshot/snapshot_format.h"
-#include "storage/snapshot/snapshot_store.h"
+#include "storage/raft_snapshot/snapshot_format.h"
+#include "storage/raft_snapshot/snapshot_store.h"
 
 namespace vow::storage {
 

@@ -1,13 +1,13 @@
-#include "storage/snapshot/file_snapshot_store.h"
+#include "storage/raft_snapshot/file_snapshot_store.h"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 
 #include "common/base/bug_injection.h"
-#include "storage/snapshot/file_snapshot_writer.h"
-#include "storage/snapshot/snapshot_names.h"
-#include "storage/snapshot/snapshot_scan.h"
+#include "storage/raft_snapshot/file_snapshot_writer.h"
+#include "storage/raft_snapshot/snapshot_names.h"
+#include "storage/raft_snapshot/snapshot_scan.h"
 
 namespace vow::storage {
 

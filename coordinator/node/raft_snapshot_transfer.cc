@@ -1,4 +1,4 @@
-#include "coordinator/node/snapshot_transfer.h"
+#include "coordinator/node/raft_snapshot_transfer.h"
 
 namespace vow::node {
 namespace {

@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "common/base/bug_injection.h"
-#include "tests/storage/snapshot/snapshot_crashes.h"
+#include "tests/storage/raft_snapshot/snapshot_crashes.h"
 
 namespace vow::storage {
 namespace {

@@ -1,4 +1,4 @@
-// A SnapshotStore that keeps snapshots as files on a Disk. See docs/internals/formats/snapshot.md for the format and
+// A SnapshotStore that keeps snapshots as files on a Disk. See docs/internals/formats/raft-snapshot.md for the format and
 // snapshot_names.h for the file names.
 //
 //   Installation step                 State after a crash
@@ -31,8 +31,8 @@
 #include <vector>
 
 #include "storage/disk/disk.h"
-#include "storage/snapshot/partial_snapshot.h"
-#include "storage/snapshot/snapshot_store.h"
+#include "storage/raft_snapshot/partial_snapshot.h"
+#include "storage/raft_snapshot/snapshot_store.h"
 
 namespace vow::storage {
 

@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "storage/snapshot/snapshot_store.h"
+#include "storage/raft_snapshot/snapshot_store.h"
 
 namespace vow::storage::snapshot_names {
 

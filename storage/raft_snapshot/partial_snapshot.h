@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "storage/disk/disk.h"
-#include "storage/snapshot/snapshot_store.h"
+#include "storage/raft_snapshot/snapshot_store.h"
 
 namespace vow::storage {
 

@@ -4,11 +4,11 @@
 
 #include "storage/disk/memory_disk.h"
 #include "storage/disk/posix_disk.h"
-#include "storage/snapshot/snapshot_format.h"
-#include "storage/snapshot/snapshot_names.h"
-#include "tests/storage/snapshot/snapshot_contract.h"
-#include "tests/storage/snapshot/snapshot_crashes.h"
-#include "tests/storage/snapshot/snapshot_samples.h"
+#include "storage/raft_snapshot/snapshot_format.h"
+#include "storage/raft_snapshot/snapshot_names.h"
+#include "tests/storage/raft_snapshot/snapshot_contract.h"
+#include "tests/storage/raft_snapshot/snapshot_crashes.h"
+#include "tests/storage/raft_snapshot/snapshot_samples.h"
 #include "tests/support/faulty_disk.h"
 #include "tests/support/temporary_directory.h"
 

@@ -1,4 +1,4 @@
-// Encoding of snapshot files, as specified in docs/internals/formats/snapshot.md.
+// Encoding of snapshot files, as specified in docs/internals/formats/raft-snapshot.md.
 #pragma once
 
 #include <cstdint>
@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "storage/snapshot/snapshot_store.h"
+#include "storage/raft_snapshot/snapshot_store.h"
 
 namespace vow::storage::snapshot_format {
 

@@ -1,6 +1,6 @@
-#include "storage/snapshot/file_snapshot_writer.h"
+#include "storage/raft_snapshot/file_snapshot_writer.h"
 
-#include "storage/snapshot/snapshot_names.h"
+#include "storage/raft_snapshot/snapshot_names.h"
 
 namespace vow::storage {
 

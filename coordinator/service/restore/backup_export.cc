@@ -1,4 +1,4 @@
-#include "coordinator/service/restore/snapshot_export.h"
+#include "coordinator/service/restore/backup_export.h"
 
 #include <algorithm>
 #include <utility>

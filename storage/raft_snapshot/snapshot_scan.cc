@@ -1,9 +1,9 @@
-#include "storage/snapshot/snapshot_scan.h"
+#include "storage/raft_snapshot/snapshot_scan.h"
 
 #include <fmt/format.h>
 
 #include "common/base/bytes.h"
-#include "storage/snapshot/snapshot_names.h"
+#include "storage/raft_snapshot/snapshot_names.h"
 
 namespace vow::storage {
 

@@ -1,4 +1,4 @@
-#include "storage/snapshot/snapshot_names.h"
+#include "storage/raft_snapshot/snapshot_names.h"
 
 #include <array>
 #include <charconv>

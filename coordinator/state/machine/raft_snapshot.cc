@@ -1,4 +1,4 @@
-#include "coordinator/state/machine/snapshot.h"
+#include "coordinator/state/machine/raft_snapshot.h"
 
 #include "common/base/bug_injection.h"
 #include "common/base/check.h"

@@ -7,7 +7,7 @@
 #include <optional>
 #include <string>
 
-#include "storage/snapshot/snapshot_store.h"
+#include "storage/raft_snapshot/snapshot_store.h"
 
 namespace vow::storage {
 

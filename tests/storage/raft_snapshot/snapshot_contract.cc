@@ -1,8 +1,8 @@
-#include "tests/storage/snapshot/snapshot_contract.h"
+#include "tests/storage/raft_snapshot/snapshot_contract.h"
 
 #include <gmock/gmock.h>
 
-#include "tests/storage/snapshot/snapshot_samples.h"
+#include "tests/storage/raft_snapshot/snapshot_samples.h"
 
 namespace vow::storage {
 

@@ -1,4 +1,4 @@
-#include "tests/storage/snapshot/snapshot_samples.h"
+#include "tests/storage/raft_snapshot/snapshot_samples.h"
 
 #include "tests/support/faulty_disk.h"
 

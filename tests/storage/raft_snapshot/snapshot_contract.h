@@ -1,4 +1,4 @@
-// Contract tests for storage/snapshot/snapshot_store.h, instantiated for each Disk:
+// Contract tests for storage/raft_snapshot/snapshot_store.h, instantiated for each Disk:
 //
 //   INSTANTIATE_TEST_SUITE_P(Posix, SnapshotContract, Values(SnapshotDiskFactory{...}), disk_name);
 #pragma once
@@ -9,7 +9,7 @@
 
 #include <gtest/gtest.h>
 
-#include "storage/snapshot/file_snapshot_store.h"
+#include "storage/raft_snapshot/file_snapshot_store.h"
 
 namespace vow::storage {
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "storage/snapshot/file_snapshot_store.h"
+#include "storage/raft_snapshot/file_snapshot_store.h"
 
 namespace vow::storage {
 

@@ -6,8 +6,8 @@
 #include <string>
 #include <string_view>
 
-#include "storage/snapshot/file_snapshot_store.h"
-#include "storage/snapshot/snapshot_format.h"
+#include "storage/raft_snapshot/file_snapshot_store.h"
+#include "storage/raft_snapshot/snapshot_format.h"
 
 namespace vow::storage {
 

@@ -1,4 +1,4 @@
-#include "storage/snapshot/snapshot_format.h"
+#include "storage/raft_snapshot/snapshot_format.h"
 
 #include "common/base/bytes.h"
 #include "common/base/check.h"
