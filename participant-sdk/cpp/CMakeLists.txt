@@ -20,8 +20,8 @@ vow_library(sdk
     messages/validation.cc client/messages.cc databases/sql/messages.cc
     databases/mysql/outbox.cc databases/postgres/outbox.cc databases/sql/outbox.cc databases/sqlite/adapter/outbox.cc
     relay/completions.cc relay/postponements.cc relay/relay.cc relay/sink_worker.cc
-    client/snapshots.cc databases/mysql/reader.cc databases/postgres/reader.cc databases/sql/reader.cc databases/sql/seata.cc
-    databases/sqlite/adapter/reader.cc
+    client/snapshots.cc databases/mysql/snapshot_reader.cc databases/postgres/snapshot_reader.cc databases/sql/snapshot_reader.cc databases/sql/seata.cc
+    databases/sqlite/adapter/snapshot_reader.cc
   PRECOMPILED sdk
   DEPENDS json_text rpc_client types)
 find_path(VOW_SQLITE_HEADER sqlite3.h REQUIRED)

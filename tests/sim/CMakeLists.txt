@@ -12,7 +12,7 @@ vow_library(simulator SIMULATES
     log_image.cc memory_medium.cc nemesis.cc network.cc operator.cc options.cc bug_catalog.cc register_machine.cc
     register_scenario.cc report.cc runner.cc safety_checker.cc scenario.cc shrink.cc sim_disk.cc simulation.cc
     sqlite_medium.cc workload.cc
-    hold/hold_checker.cc hold/hold_workload.cc
+    snapshot_hold/hold_checker.cc snapshot_hold/hold_workload.cc
   PRECOMPILED services
   DEPENDS base json_text raft txn storage node service test_support
   LINKS fmt::fmt)

@@ -105,7 +105,7 @@ struct Options {
   bool sqlite = false;
   bool declares_members = false;  // the leader changes the members itself (coordinator/membership_operator.h)
   bool has_registered_workload = false;  // see tests/sim/registered
-  bool has_hold_workload = false;        // see tests/sim/hold
+  bool has_hold_workload = false;        // see tests/sim/snapshot_hold
   bool loses_backups = false;            // a restore may have to start from an empty state
   std::set<Chaos> chaos;
   double fault_rate = 1;  // multiplier of the fault frequency

@@ -2,8 +2,8 @@
 // whose credentials or rights have ended. The rules that use the owners are in api/calls/authorization.cc.
 #pragma once
 
-#include "coordinator/service/hold/hold_service.h"
 #include "coordinator/service/router/txn_router.h"
+#include "coordinator/service/snapshot_hold/hold_service.h"
 
 namespace vow::services {
 

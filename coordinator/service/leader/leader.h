@@ -12,13 +12,13 @@
 
 #include "coordinator/service/access/access_service.h"
 #include "coordinator/service/admin/admin_service.h"
-#include "coordinator/service/hold/hold_service.h"
 #include "coordinator/service/lock/lock_service.h"
 #include "coordinator/service/registered/registered_service.h"
 #include "coordinator/service/restore/restore_service.h"
 #include "coordinator/service/router/txn_router.h"
 #include "coordinator/service/saga/saga_starter.h"
 #include "coordinator/service/session/session_service.h"
+#include "coordinator/service/snapshot_hold/hold_service.h"
 
 namespace vow::services {
 

@@ -16,10 +16,10 @@
 #include "tests/sim/coordinator/placement_operator.h"
 #include "tests/sim/coordinator/restorer.h"
 #include "tests/sim/coordinator/watcher.h"
-#include "tests/sim/hold/hold_workload.h"
 #include "tests/sim/registered/registered_workload.h"
 #include "tests/sim/saga/saga_workload.h"
 #include "tests/sim/scenario.h"
+#include "tests/sim/snapshot_hold/hold_workload.h"
 
 namespace vow::sim::coordinator {
 

@@ -12,7 +12,7 @@
 
 #include "tests/sim/cluster.h"
 #include "tests/sim/coordinator/database.h"
-#include "tests/sim/hold/hold_checker.h"
+#include "tests/sim/snapshot_hold/hold_checker.h"
 
 namespace vow::services {
 class NodeCoordinator;

@@ -1,4 +1,4 @@
-#include "coordinator/service/hold/hold_service.h"
+#include "coordinator/service/snapshot_hold/hold_service.h"
 
 #include <algorithm>
 #include <chrono>

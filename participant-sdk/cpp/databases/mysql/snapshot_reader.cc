@@ -1,5 +1,5 @@
 // The read-only transaction of a snapshot on MariaDB and MySQL.
-#include "participant-sdk/cpp/databases/sql/reader.h"
+#include "participant-sdk/cpp/databases/sql/snapshot_reader.h"
 
 #include <stdexcept>
 #include <utility>

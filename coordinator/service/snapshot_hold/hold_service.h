@@ -18,7 +18,7 @@
 #include <utility>
 
 #include "common/base/random.h"
-#include "coordinator/service/hold/commit_drain.h"
+#include "coordinator/service/snapshot_hold/commit_drain.h"
 #include "coordinator/service/types/duration_histogram.h"
 #include "coordinator/service/types/interfaces.h"
 

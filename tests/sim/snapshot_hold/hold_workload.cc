@@ -1,4 +1,4 @@
-#include "tests/sim/hold/hold_workload.h"
+#include "tests/sim/snapshot_hold/hold_workload.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "participant-sdk/cpp/databases/sql/reader.h"
+#include "participant-sdk/cpp/databases/sql/snapshot_reader.h"
 
 #include <algorithm>
 #include <chrono>

@@ -1,4 +1,4 @@
-#include "tests/sim/hold/hold_checker.h"
+#include "tests/sim/snapshot_hold/hold_checker.h"
 
 #include <algorithm>
 #include <utility>

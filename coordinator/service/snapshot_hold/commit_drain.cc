@@ -1,4 +1,4 @@
-#include "coordinator/service/hold/commit_drain.h"
+#include "coordinator/service/snapshot_hold/commit_drain.h"
 
 #include <optional>
 
