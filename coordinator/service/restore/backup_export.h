@@ -1,4 +1,4 @@
-// Serves the download of a snapshot, which is a backup. Every member can do so, even without a leader.
+// Serves the download of a backup, which is a Raft snapshot. Every member can do so, even without a leader.
 #pragma once
 
 #include "coordinator/service/context/node_context.h"
