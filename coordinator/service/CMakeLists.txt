@@ -19,7 +19,7 @@ vow_library(service
     admin/admin_service.cc
     context/command_callback.cc context/node_context.cc context/replica.cc context/session_owners.cc
     leader/leader.cc
-    lock/lock_background.cc lock/lock_service.cc
+    lock/lock_service.cc lock/waiters_and_expiry.cc
     membership/membership_checks.cc membership/membership_service.cc membership/plan.cc
     quota/account.cc quota/ledger.cc quota/limits.cc
     recovery/expiry_bounds.cc recovery/recovery_service.cc recovery/rules.cc recovery/scan_reports.cc
@@ -30,7 +30,7 @@ vow_library(service
     router/txn_router.cc
     session/session_service.cc
     status/contention.cc status/diagnostics.cc status/metrics.cc status/monitor.cc status/recovery_findings.cc status/registered_findings.cc status/registered_status.cc status/saga_findings.cc status/status_service.cc status/time_series.cc
-    txn/commit_admission.cc txn/deadlock_detector.cc txn/outcome_waiters.cc txn/txn_background.cc txn/txn_service.cc txn/txn_view.cc
+    txn/commit_admission.cc txn/deadlock_detector.cc txn/outcome_waiters.cc txn/phase_two.cc txn/txn_service.cc txn/txn_view.cc
     status/outbox_findings.cc
     context/commit_pause.cc snapshot_hold/commit_drain.cc snapshot_hold/hold_service.cc
   PRECOMPILED services

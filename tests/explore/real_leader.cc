@@ -198,7 +198,7 @@ void RealLeader::apply(Input input) {
   }
 }
 
-// Mirrors coordinator/service/txn/txn_background.cc.
+// Mirrors coordinator/service/txn/phase_two.cc.
 void RealLeader::resume_decisions() {
   for (std::size_t slot = 0; slot < decisions_.slots(); ++slot) {
     const auto decision = decisions_.at(slot);

@@ -1,6 +1,6 @@
 // Serves named locks on the leader. The lock table itself is replicated (state/lock/lock_table.h).
-// lock_service.cc handles requests. lock_background.cc notifies waiters, expires leases, and releases locks
-// that were revoked or whose transaction has finished.
+// lock_service.cc handles requests. waiters_and_expiry.cc notifies waiters, expires leases, and releases
+// locks that were revoked or whose transaction has finished.
 #pragma once
 
 #include <cstdint>
