@@ -1,4 +1,5 @@
-// Background work of TxnService: table output, applied records and timers.
+// The life of a decision after it is applied: the confirmations of its branches, its resumption by a new
+// leader, and the records that finish and drop it.
 #include <algorithm>
 #include <utility>
 
@@ -14,52 +15,7 @@ constexpr std::size_t max_finish_xids = 8'192;
 // and take a few milliseconds to apply.
 constexpr std::size_t max_advances = 4;
 
-// A batch is also flushed at this many branches for each transaction of a full batch, because a new leader
-// would resume all of them.
-constexpr std::size_t finish_batch_branch_factor = 8;
-
 }  // namespace
-
-std::vector<txn::Xid> TxnService::process_output() {
-  txn::OpenTransactions::Output output = table_.take_output();
-  for (txn::Decide& decide : output.proposals) propose(std::move(decide));
-  for (txn::Instruction& instruction : output.instructions) {
-    // Convert the session id to the local number that Delivery uses.
-    instruction.session = leader_.local_session(instruction.session);
-    leader_.delivery.enqueue(instruction, leader_.monotonic_ms());
-  }
-
-  if (!output.finished.empty() && finished_.empty()) finished_since_ms_ = leader_.monotonic_ms();
-  finished_.insert(finished_.end(), output.finished.begin(), output.finished.end());
-  for (txn::OutcomeEvent& event : output.outcome_events) on_outcome(std::move(event));
-
-  const std::size_t batch_size = std::max(finished_.size(), finished_branches_ / finish_batch_branch_factor);
-  if (batch_size >= options_.finish_batch_size) record_finished();
-  return std::move(output.finished);
-}
-
-void TxnService::propose(txn::Decide decide) {
-  const auto saved = details_.find(decide.xid);
-  machine::Decide record{std::move(decide)};
-
-  if (saved != details_.end()) {
-    RequestDetails& details = saved->second;
-    record.name = details.name;
-    record.labels = details.labels;
-    record.step = std::exchange(details.step, std::nullopt);
-    for (sagas::Definition& saga : std::exchange(details.sagas, {})) {
-      const sagas::SagaId id{record.xid, static_cast<std::uint32_t>(record.sagas.size())};
-      record.sagas.push_back({id, std::move(saga), record.timestamp_ms});
-    }
-  }
-
-  // The transaction is already deciding, so a queued decision is as final as a proposed one.
-  if (leader_.pause.applies_to(record)) {
-    const txn::Xid xid = record.xid;
-    return leader_.pause.enqueue(xid, machine::Command(std::move(record)));
-  }
-  leader_.propose(machine::Command(std::move(record)));
-}
 
 void TxnService::on_confirmed(const Delivery::Confirmed& event) {
   table_.confirm(event.xid, event.key.preparation(), event.action);
@@ -97,22 +53,6 @@ void TxnService::on_outcome(txn::OutcomeEvent event) {
   }
   if (is_rollback) leader_.history.rolled_back(ended);
   recent_.add(std::move(ended));
-}
-
-void TxnService::tick() {
-  table_.tick(leader_.clock_ms());
-  table_.sweep(leader_.clock_ms(), [this](const txn::OpenBranch& branch) {
-    return leader_.delivery.has_session(leader_.local_session(branch.session)) ||
-           leader_.delivery.instance_count(branch.resource) > 0;
-  });
-  waiters_.tick(leader_.monotonic_ms());
-
-  const bool is_due =
-      !finished_.empty() && leader_.monotonic_ms() >= finished_since_ms_ + options_.finish_batch_delay_ms;
-  if (is_due) record_finished();
-
-  propose_advance_time();
-  admission_.tick();
 }
 
 void TxnService::record_finished() {
@@ -166,39 +106,9 @@ void TxnService::resume_batch() {
   }
 }
 
-void TxnService::on_decided(const txn::Decide& decide) {
-  if (decide.xid.deciding_term() != leader_.term) return;
-  const std::uint64_t now_ms = leader_.clock_ms();
-  decision_latency_.observe(std::chrono::milliseconds(now_ms - std::min(decide.timestamp_ms, now_ms)));
-
-  // The saga table accounts for the sagas from now on.
-  if (const auto saved = details_.find(decide.xid); saved != details_.end()) {
-    saved->second.sagas_charge = Charge();
-    if (!saved->second.is_retained()) details_.erase(saved);
-  }
-
-  table_.decided(decide.xid);
-}
-
-void TxnService::on_decision_rejected(const machine::Decide& decide) {
-  if (decide.xid.deciding_term() != leader_.term) return;
-  table_.decision_rejected(decide.xid, decide.step ? txn::Reason::step_obsolete : txn::Reason::duplicate_key);
-}
-
 void TxnService::on_forced(const txn::ForceBranch& force) {
   table_.force(force.xid, force.branch);
   leader_.delivery.cancel(force.xid, force.branch);
-}
-
-void TxnService::shutdown() {
-  waiters_.shutdown([this](const txn::Xid& xid) {
-    const txn::Response response = peek_outcome(xid);
-    const bool is_final =
-        response.verdict == txn::Verdict::committed || response.verdict == txn::Verdict::rolled_back;
-    // Respond `unknown` unless the outcome is final: the next leader may or may not commit a proposed
-    // decision.
-    return is_final ? response : txn::Response{txn::Verdict::unknown};
-  });
 }
 
 }  // namespace vow::services

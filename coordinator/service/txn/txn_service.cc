@@ -1,4 +1,4 @@
-// Request handlers of TxnService.
+// The request handlers and the timers of TxnService.
 #include "coordinator/service/txn/txn_service.h"
 
 #include <algorithm>
@@ -344,6 +344,33 @@ bool TxnService::awaits_commit(const txn::Xid& xid) const {
     return false;
   const auto decision = leader_.machine.decisions().find(xid);
   return decision && !decision->is_finished();
+}
+
+void TxnService::tick() {
+  table_.tick(leader_.clock_ms());
+  table_.sweep(leader_.clock_ms(), [this](const txn::OpenBranch& branch) {
+    return leader_.delivery.has_session(leader_.local_session(branch.session)) ||
+           leader_.delivery.instance_count(branch.resource) > 0;
+  });
+  waiters_.tick(leader_.monotonic_ms());
+
+  const bool is_due =
+      !finished_.empty() && leader_.monotonic_ms() >= finished_since_ms_ + options_.finish_batch_delay_ms;
+  if (is_due) record_finished();
+
+  propose_advance_time();
+  admission_.tick();
+}
+
+void TxnService::shutdown() {
+  waiters_.shutdown([this](const txn::Xid& xid) {
+    const txn::Response response = peek_outcome(xid);
+    const bool is_final =
+        response.verdict == txn::Verdict::committed || response.verdict == txn::Verdict::rolled_back;
+    // Respond `unknown` unless the outcome is final: the next leader may or may not commit a proposed
+    // decision.
+    return is_final ? response : txn::Response{txn::Verdict::unknown};
+  });
 }
 
 }  // namespace vow::services

@@ -77,7 +77,7 @@ class TxnService {
   void on_forced(const txn::ForceBranch& force);
   void on_confirmed(const Delivery::Confirmed& event);
 
-  // Background work (phase_two.cc).
+  // Work that the leader drives in each iteration or tick.
   void tick();
   // Scans a batch of the decisions of earlier terms and resumes the unfinished ones.
   void resume_batch();
