@@ -13,7 +13,7 @@
 
 #include "common/base/log_line.h"
 #include "common/rpc/client.h"
-#include "coordinator/api/seata/charge.h"
+#include "coordinator/api/seata/call_budget_charge.h"
 #include "coordinator/api/seata/codec.h"
 
 namespace vow::seata {
