@@ -8,19 +8,20 @@
 
 namespace vow::seata {
 
-struct Account {
+// The node's budget, and the usage of the principal or host that pays for a connection.
+struct CallBudgetAccount {
   std::shared_ptr<services::CallBudget> budget = std::make_shared<services::CallBudget>();
   std::shared_ptr<services::PrincipalUsage> usage = std::make_shared<services::PrincipalUsage>();
 };
 
-class Charge {
+class CallBudgetCharge {
  public:
   using Share = services::CallBudget::Share;
 
-  explicit Charge(Account account) : account_(std::move(account)) {}
-  ~Charge() { account_.budget->release(method_index, bytes_, account_.usage.get()); }
-  Charge(const Charge&) = delete;
-  Charge& operator=(const Charge&) = delete;
+  explicit CallBudgetCharge(CallBudgetAccount account) : account_(std::move(account)) {}
+  ~CallBudgetCharge() { account_.budget->release(method_index, bytes_, account_.usage.get()); }
+  CallBudgetCharge(const CallBudgetCharge&) = delete;
+  CallBudgetCharge& operator=(const CallBudgetCharge&) = delete;
 
   // Returns false, and adds nothing, if the usage would exceed the share.
   [[nodiscard]] bool add(std::size_t bytes, Share share) {
@@ -36,7 +37,7 @@ class Charge {
  private:
   static constexpr std::size_t method_index = services::CallBudget::max_methods - 1;
 
-  const Account account_;
+  const CallBudgetAccount account_;
   std::size_t bytes_ = 0;
 };
 

@@ -224,7 +224,8 @@ void Connection::on_requests(const Frame& frame) {
   inbound->pending = frame.messages.size();
   if (frame.batching == Batching::ordered) {
     inbound->responses.resize(frame.messages.size());
-    (void)inbound->charge.add(frame.messages.size() * 2 * sizeof(Response), Charge::Share::unlimited);
+    (void)inbound->charge.add(frame.messages.size() * 2 * sizeof(Response),
+                              CallBudgetCharge::Share::unlimited);
   }
 
   for (std::size_t position = 0; position < frame.messages.size(); ++position) {
@@ -272,7 +273,8 @@ void Connection::start(const Message& message, Slot slot) {
   // The request is charged twice, because the encoded call is a second copy.
   const std::size_t bytes =
       2 * std::visit([](const auto& typed) { return api::heap_bytes(typed); }, *request);
-  const auto share = ends_transaction(message.type) ? Charge::Share::reserved : Charge::Share::ordinary;
+  const auto share =
+      ends_transaction(message.type) ? CallBudgetCharge::Share::reserved : CallBudgetCharge::Share::ordinary;
   const bool is_admitted =
       pending_count_ < max_pending_requests && slot.frame->charge.add(bytes + pending_overhead_bytes, share);
   if (!is_admitted) {

@@ -52,14 +52,14 @@ class Connection : public std::enable_shared_from_this<Connection> {
   // A frame of requests. It counts as a call of the server until all of them have ended, which provides
   // backpressure.
   struct Inbound {
-    explicit Inbound(const Account& account) : charge(account) {}
+    explicit Inbound(const CallBudgetAccount& account) : charge(account) {}
     std::int32_t id = 0;
     Batching batching = Batching::none;
     std::size_t pending = 0;
     std::size_t rows = 0;     // of the messages so far
     bool is_dropped = false;  // an ordered batch lacks a response
     std::vector<Response> responses;
-    Charge charge;
+    CallBudgetCharge charge;
   };
   // The place of one response.
   struct Slot {
@@ -99,7 +99,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   const std::int64_t connection_id_;
   Upstream upstream_;
   rpc::Client leader_{upstream_};
-  Account account_;
+  CallBudgetAccount account_;
   std::uint64_t access_version_ = 0;  // of the authenticator, before the identity was determined
   std::string application_;
   Dialect dialect_;

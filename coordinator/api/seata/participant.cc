@@ -86,7 +86,7 @@ bool Participant::add_resource(std::string_view resource, bool has_undo_log) {
   if (it == resources_.end()) {
     if (resources_.size() == max_resources) return false;
     const bool is_charged =
-        resources_charge_.add(resource.size() + resource_overhead_bytes, Charge::Share::waiting);
+        resources_charge_.add(resource.size() + resource_overhead_bytes, CallBudgetCharge::Share::waiting);
     if (!is_charged) return false;
 
     // A session serves only the resources that it was opened with.
@@ -240,8 +240,8 @@ void Participant::add_command(const wire::Command& command) {
   added.branch = task.branch_id;
   added.has_password = has_password;
   added.polled_ms = now_ms_;
-  added.charge = std::make_unique<Charge>(options_.account);
-  (void)added.charge->add(frame.size() + outstanding_overhead_bytes, Charge::Share::unlimited);
+  added.charge = std::make_unique<CallBudgetCharge>(options_.account);
+  (void)added.charge->add(frame.size() + outstanding_overhead_bytes, CallBudgetCharge::Share::unlimited);
   added.frame = std::move(frame);
   unsent_.push_back(id);
 }

@@ -27,7 +27,7 @@ class Participant : public std::enable_shared_from_this<Participant> {
     std::string process{};  // for display
     std::string application{};
     std::int64_t connection_id = 0;
-    Account account{};
+    CallBudgetAccount account{};
     std::function<void(const std::string&)> send_frame{};
     std::function<void()> wake{};  // requests a call of advance()
     LogSink log{};
@@ -55,7 +55,7 @@ class Participant : public std::enable_shared_from_this<Participant> {
     std::string frame;          // empty once it is sent
     std::size_t sent_bytes = 0;
     std::uint64_t polled_ms = 0;
-    std::unique_ptr<Charge> charge;
+    std::unique_ptr<CallBudgetCharge> charge;
   };
 
   void open_session();
@@ -73,7 +73,7 @@ class Participant : public std::enable_shared_from_this<Participant> {
   const Options options_;
   std::uint64_t now_ms_ = 0;
   std::map<std::string, bool, std::less<>> resources_;  // true if the resource has an undo log
-  Charge resources_charge_;
+  CallBudgetCharge resources_charge_;
   bool is_last_resort_ = false;
 
   std::int64_t session_ = 0;   // 0 if there is none

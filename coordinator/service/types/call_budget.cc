@@ -32,14 +32,14 @@ bool CallBudget::try_charge(std::size_t method, std::string_view name, std::size
   }
 
   if (principal) principal->pending_bytes.fetch_add(bytes, relaxed);
-  accounts_[method].bytes.fetch_add(bytes, relaxed);
-  accounts_[method].method.store(name.data(), relaxed);
+  methods_[method].bytes.fetch_add(bytes, relaxed);
+  methods_[method].method.store(name.data(), relaxed);
   return true;
 }
 
 void CallBudget::release(std::size_t method, std::size_t bytes, PrincipalUsage* principal) {
   if (principal) principal->pending_bytes.fetch_sub(bytes, std::memory_order_relaxed);
-  accounts_[method].bytes.fetch_sub(bytes, std::memory_order_relaxed);
+  methods_[method].bytes.fetch_sub(bytes, std::memory_order_relaxed);
   used_bytes_.fetch_sub(bytes, std::memory_order_relaxed);
 }
 
@@ -53,8 +53,8 @@ void CallBudget::count_overload(const Caller* caller) {
   }
 
   // Otherwise name the method whose calls hold the most.
-  const Account& largest = *std::ranges::max_element(
-      accounts_, {}, [](const Account& account) { return account.bytes.load(std::memory_order_relaxed); });
+  const MethodUsage& largest = *std::ranges::max_element(
+      methods_, {}, [](const MethodUsage& usage) { return usage.bytes.load(std::memory_order_relaxed); });
   const std::size_t bytes = largest.bytes;
   if (bytes == 0) {
     count_overload(setting, fmt::format("a single call needs most of {} KiB", max_bytes_ >> 10));

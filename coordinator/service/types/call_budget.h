@@ -53,14 +53,14 @@ class CallBudget {
   [[nodiscard]] Overloads overloads() const;
 
  private:
-  struct Account {
+  struct MethodUsage {
     std::atomic<std::size_t> bytes{0};
     std::atomic<const char*> method{""};
   };
 
   const std::size_t max_bytes_;
   std::atomic<std::size_t> used_bytes_{0};
-  std::array<Account, max_methods> accounts_;
+  std::array<MethodUsage, max_methods> methods_;
   mutable std::mutex mutex_;  // guards overloads_
   Overloads overloads_{.counts = {{std::string(setting), 0}}, .total = 0, .last_cause = {}};
 };

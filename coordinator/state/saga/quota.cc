@@ -79,7 +79,7 @@ void Quota::scan(const SagaTable& table) {
 
     const std::size_t bytes = running->saga.memory_bytes();
     pending_usage_.clients[{running->id.xid.term, running->id.xid.session}] += bytes;
-    PrincipalUsage& principal = pending_usage_.principals[running->saga.definition().principal];
+    PrincipalSagas& principal = pending_usage_.principals[running->saga.definition().principal];
     principal.bytes += bytes;
 
     const std::string service(awaited_service(running->saga));

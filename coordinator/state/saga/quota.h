@@ -60,14 +60,14 @@ class Quota {
 
  private:
   using Client = std::pair<std::uint32_t, std::uint32_t>;  // term and session
-  struct PrincipalUsage {
+  struct PrincipalSagas {
     std::size_t bytes = 0;
     std::map<std::string, std::size_t, std::less<>> services;
   };
   struct Usage {
     std::map<std::string, std::size_t, std::less<>> services;
     std::map<Client, std::size_t> clients;
-    std::map<std::string, PrincipalUsage> principals;  // anonymous sagas have the empty name
+    std::map<std::string, PrincipalSagas> principals;  // anonymous sagas have the empty name
   };
   [[nodiscard]] bool is_scan_due(const SagaTable& table) const;
   [[nodiscard]] std::size_t free_bytes(const SagaTable& table) const {

@@ -64,7 +64,7 @@ class SeataParticipant : public ::testing::Test {
   std::string resource_ = "orders-db";
   std::uint64_t now_ms_ = 1'000;
   std::vector<seata_client::Frame> frames_;
-  const Account account_{};
+  const CallBudgetAccount account_{};
   std::shared_ptr<Participant> participant_ = std::make_shared<Participant>(
       leader_,
       Participant::Options{
