@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "common/base/fair_share.h"
+
 namespace vow::services {
 namespace {
 
@@ -22,11 +24,11 @@ bool CallBudget::try_charge(std::size_t method, std::string_view name, std::size
   constexpr auto relaxed = std::memory_order_relaxed;
   const std::size_t limit = max_bytes_ / 4 * budget_quarters(share);
 
-  // Charge first and undo on failure, so that concurrent charges see each other. A principal's own bytes
-  // count two and a half times, which limits it to two fifths of the level.
+  // Charge first and undo on failure, so that concurrent charges see each other. A weight of 1.5 limits a
+  // principal to two fifths of the level. The usage includes this charge, so it may reach the limit exactly.
   const std::size_t total = used_bytes_.fetch_add(bytes, relaxed) + bytes;
   const std::size_t own = principal ? principal->pending_bytes.load(relaxed) + bytes : 0;
-  if (share != Share::unlimited && total + own + own / 2 > limit) {
+  if (share != Share::unlimited && !is_within_weighted_share(own + own / 2, total, limit + 1)) {
     used_bytes_.fetch_sub(bytes, relaxed);
     return false;
   }

@@ -32,8 +32,7 @@ bool awaits_timer_or_signal(const Saga& saga) {
 // principals leave, and enough for the outputs of one set of exempt sagas.
 std::size_t exemption_limit(std::size_t own_bytes, std::size_t total_bytes, std::size_t max_bytes) {
   const std::size_t others = total_bytes - std::min(own_bytes, total_bytes);
-  const std::size_t left = max_bytes - std::min(others, max_bytes);
-  return left / 4 * 3 + Quota::max_exempt_sagas * Saga::max_received_bytes;
+  return free_capacity(others, max_bytes) / 4 * 3 + Quota::max_exempt_sagas * Saga::max_received_bytes;
 }
 
 // Returns the service of the saga's first call, or an empty name if it waits for a timer, a signal or its
@@ -112,11 +111,11 @@ bool Quota::admit_output(const SagaId& id, std::size_t bytes, const SagaTable& t
   if (pressure == Pressure::exceeded) return false;
 
   const std::string& principal = saga->definition().principal;
-  const bool is_short = pressure == Pressure::full || free_bytes(table) == 0 ||
-                        principal_bytes(principal) > 3 * free_bytes(table);
+  const std::size_t own_bytes = principal_bytes(principal);
+  const std::size_t free_bytes = free_capacity(table.bytes(), max_bytes_);
+  const bool is_short = pressure == Pressure::full || free_bytes == 0 || own_bytes > 3 * free_bytes;
   if (is_short) {
     // A saga that loses its exemption keeps its memory, so the number of exemptions does not bound the bytes.
-    const std::size_t own_bytes = principal_bytes(principal);
     if (own_bytes >= exemption_limit(own_bytes, table.bytes(), max_bytes_)) return false;
 
     // A saga keeps its exemption only while it can finish by itself, and thereby free memory.
@@ -150,7 +149,7 @@ bool Quota::rejects(const std::vector<Definition>& definitions, const txn::Xid& 
       if (service == services.end()) continue;
       // A service must not use up the share of its principal, which is half of what an anonymous client gets.
       const std::size_t weight = entry.principal.empty() ? 1 : 2;
-      if (service->second * weight < free_bytes(table)) continue;
+      if (is_within_weighted_share(service->second * weight, table.bytes(), max_bytes_)) continue;
 
       const auto [it, is_new] = rejected_.try_emplace(service->first);
       it->second = true;

@@ -5,7 +5,6 @@
 // free. Usage is measured by scanning the sagas incrementally.
 #pragma once
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -70,9 +69,6 @@ class Quota {
     std::map<std::string, PrincipalSagas> principals;  // anonymous sagas have the empty name
   };
   [[nodiscard]] bool is_scan_due(const SagaTable& table) const;
-  [[nodiscard]] std::size_t free_bytes(const SagaTable& table) const {
-    return max_bytes_ - std::min(table.bytes(), max_bytes_);
-  }
 
   const std::size_t max_bytes_;
   Usage usage_;

@@ -11,6 +11,7 @@
 #include <optional>
 #include <string>
 
+#include "common/base/fair_share.h"
 #include "coordinator/state/saga/records.h"
 
 namespace vow::sagas {
@@ -25,7 +26,7 @@ class WorkPacer {
 
   // Returns whether the principal may start a task now.
   [[nodiscard]] bool allows(const std::string& principal) const {
-    return debt(principal) + tick_work_ < max_work_per_tick;
+    return is_within_weighted_share(debt(principal), tick_work_, max_work_per_tick);
   }
   // Returns the work that later ticks must repay.
   [[nodiscard]] std::size_t debt(const std::string& principal) const;
