@@ -6,7 +6,7 @@
 
 #include "common/base/strings.h"
 #include "common/net/server.h"
-#include "coordinator/api/http/relay.h"
+#include "coordinator/api/http/forwarder.h"
 #include "coordinator/api/http/server.h"
 #include "coordinator/api/seata/listener.h"
 #include "coordinator/api/thrift/handler.h"

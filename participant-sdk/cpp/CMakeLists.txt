@@ -3,7 +3,7 @@
 vow_library(sdk
   SOURCES
     branch/branch_names.cc branch/command_dispatcher.cc branch/phase_two.cc branch/resource_registry.cc branch/shared_branches.cc client/client.cc
-    client/resource.cc client/row_locks.cc client/sagas.cc client/service.cc core/client_core.cc deadlock/deadlock_reporter.cc lock/lease_keeper.cc lock/locks.cc
+    client/resource.cc client/row_locks_and_fencing.cc client/sagas.cc client/service.cc core/client_core.cc deadlock/deadlock_reporter.cc lock/lease_keeper.cc lock/locks.cc
     propagation/context.cc propagation/dedup_cache.cc recovery/outcome_resolver.cc recovery/recovery.cc saga/saga_runner.cc saga/step_json.cc
     session/ack_batcher.cc session/clusters.cc session/coordinator_session.cc session/leader_monitor.cc support/errors.cc support/runtime.cc support/thread_pool.cc support/trace_span.cc
     tcc/actions.cc tcc/barrier.cc tcc/saga_steps.cc transaction/commit.cc transaction/registered.cc transaction/retry_loop.cc transaction/served_request.cc transaction/transaction.cc

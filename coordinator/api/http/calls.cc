@@ -5,7 +5,7 @@
 
 #include "common/base/strings.h"
 #include "coordinator/api/calls/json.h"
-#include "coordinator/api/http/relay.h"
+#include "coordinator/api/http/forwarder.h"
 #include "coordinator/api/http/route.h"
 
 namespace vow::http {

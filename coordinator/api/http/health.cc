@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "coordinator/api/http/forwarder.h"
 #include "coordinator/api/http/metrics.h"
-#include "coordinator/api/http/relay.h"
 #include "coordinator/api/http/route.h"
 
 namespace vow::http {

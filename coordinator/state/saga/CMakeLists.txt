@@ -2,7 +2,7 @@ vow_library(saga
   SOURCES
     step_scheduler.cc
     step_results.cc
-    control_flow.cc
+    timers_signals_conditions.cc
     definition.cc
     parser/call_parser.cc
     http_call.cc

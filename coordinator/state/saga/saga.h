@@ -21,7 +21,7 @@
 //       └─ may be running ───────▶ in_doubt ───────────────────────────┘
 //
 // A step is ready once its dependencies have completed or were skipped. The command that makes it ready also
-// evaluates its `when`, and completes it if it is a value or its signal has arrived (control_flow.cc).
+// evaluates its `when`, and completes it if it is a value or its signal has arrived (timers_signals_conditions.cc).
 //
 // Invariants:
 //   - No command records that a call has started. It may have started once it is ready, so an abort

@@ -1,5 +1,5 @@
 // A follower forwards calls to the leader, and never misreports their outcome.
-#include "coordinator/api/http/relay.h"
+#include "coordinator/api/http/forwarder.h"
 
 #include <atomic>
 

@@ -1,4 +1,4 @@
-#include "coordinator/api/http/relay.h"
+#include "coordinator/api/http/forwarder.h"
 
 #include <utility>
 
