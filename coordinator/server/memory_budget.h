@@ -36,7 +36,7 @@ struct MemoryShares {
   std::size_t http_connections = 0;
   std::size_t strangers = 0;  // of all three ports
   std::size_t step_connections = 0;
-  std::size_t relay_connections = 0;
+  std::size_t forward_connections = 0;
   std::size_t sessions = 0;
   std::size_t resources = 0;
   std::size_t recent = 0;
@@ -74,7 +74,7 @@ struct MemoryShares {
           .http_connections = 3 * part,
           .strangers = 7 * part,
           .step_connections = 5 * part,
-          .relay_connections = 2 * part,
+          .forward_connections = 2 * part,
           .sessions = 2 * part,
           .resources = 2 * part,
           .recent = 4 * part,

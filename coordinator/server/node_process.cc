@@ -79,7 +79,7 @@ struct NodeProcess::Impl {
   [[nodiscard]] MaybeError start_http_server();
   // Returns the metrics that do not need the loop. Thread-safe.
   [[nodiscard]] std::vector<services::Metric> process_metrics() const;
-  void create_relay();
+  void create_forwarder();
   // Describes a node whose loop has not started. Thread-safe.
   [[nodiscard]] std::optional<std::string> startup_state() const;
   [[nodiscard]] MaybeError ensure_cluster(const std::atomic<bool>& stop);
@@ -114,7 +114,7 @@ struct NodeProcess::Impl {
   services::IterationTimer iteration_timer;
   std::unique_ptr<services::CoordinatorLoop> loop;
   std::unique_ptr<HttpStepSender> step_sender;
-  std::unique_ptr<http::Relay> relay;
+  std::unique_ptr<http::Forwarder> forwarder;
   const std::shared_ptr<http::AllowedHosts> allowed_hosts =
       std::make_shared<http::AllowedHosts>(config.http.allowed_hosts);
   std::unique_ptr<services::HistorySink> history;
@@ -432,8 +432,8 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_http_server() {
   http_options.requires_authentication = authenticator != nullptr;
   http_options.audit = audit->audit_log();
 
-  create_relay();
-  http_options.relay = relay.get();
+  create_forwarder();
+  http_options.forwarder = forwarder.get();
   http_options.allowed_hosts = allowed_hosts;
   allow_member_hosts({});
 
@@ -461,13 +461,13 @@ std::vector<services::Metric> NodeProcess::Impl::process_metrics() const {
   return metrics;
 }
 
-void NodeProcess::Impl::create_relay() {
-  http::Relay::Options relay_options;
-  relay_options.client.max_connections =
+void NodeProcess::Impl::create_forwarder() {
+  http::Forwarder::Options forwarder_options;
+  forwarder_options.client.max_connections =
       std::min(max_outgoing_connections(max_open_files()),
-               config.memory.shares.relay_connections / item_bytes::outgoing_connection);
-  relay_options.client.tls = tls;
-  relay = std::make_unique<http::Relay>(relay_options, *loop, coordinator->call_budget());
+               config.memory.shares.forward_connections / item_bytes::outgoing_connection);
+  forwarder_options.client.tls = tls;
+  forwarder = std::make_unique<http::Forwarder>(forwarder_options, *loop, coordinator->call_budget());
 }
 
 void NodeProcess::Impl::allow_member_hosts(const machine::Members& members) const {

@@ -68,7 +68,7 @@ void admit(const RouteContext& context, api::Call& call) {
     }
   }
 
-  // The relay keeps a copy of the request, and so does each attempt to forward it.
+  // The forwarder keeps a copy of the request, and so does each attempt to forward it.
   call.request_bytes += 2 * (context.request.target.size() + context.request.body.size());
   call.admit(options.budget);
 }
@@ -133,18 +133,19 @@ RouteResult submit_exchange(const RouteContext& context, const std::shared_ptr<E
       call->is_admin_action ? context.options.admin_timeout_ms : context.options.response_timeout_ms;
   auto timeout = std::chrono::milliseconds(timeout_ms) + call->wait;
 
-  Relay* const relay = context.options.relay;
-  std::shared_ptr<Relay::Job> job;
-  if (relay != nullptr) {
-    const auto prepared = relay->prepare(context.request, exchange, timeout);
+  Forwarder* const forwarder = context.options.forwarder;
+  std::shared_ptr<Forwarder::Job> job;
+  if (forwarder != nullptr) {
+    const auto prepared = forwarder->prepare(context.request, exchange, timeout);
     if (!prepared) return error_response(Code::invalid, prepared.error());
     job = *prepared;
-    if (job) timeout += relay->extra_time();
+    if (job) timeout += forwarder->extra_time();
   }
 
-  const auto step = [exchange, relay, job, bytes = call->request_bytes](services::Coordinator& coordinator) {
+  const auto step = [exchange, forwarder, job,
+                     bytes = call->request_bytes](services::Coordinator& coordinator) {
     if (job) {
-      relay->route(coordinator, job);
+      forwarder->route(coordinator, job);
     } else {
       exchange->execute_locally(coordinator);
     }

@@ -10,7 +10,7 @@
 namespace vow::http {
 namespace {
 
-using RelayClock = std::chrono::steady_clock;
+using ForwarderClock = std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds retry_interval{50};
 constexpr std::chrono::milliseconds member_connect_timeout{1'000};
@@ -42,26 +42,27 @@ std::string usable_address(const services::Coordinator& coordinator, NodeId memb
 
 }  // namespace
 
-struct Relay::Job {
+struct Forwarder::Job {
   std::shared_ptr<Exchange> exchange;
   Client::OutgoingRequest request;  // its URL lacks the scheme and address
   NodeId member;                    // zero for the leader
   bool is_query = false;            // any node can answer the call
-  RelayClock::time_point hold_until;
+  ForwarderClock::time_point hold_until;
 
   [[nodiscard]] bool is_for_leader() const { return member.is_zero(); }
 };
 
-Relay::Relay(const Options& options, services::Loop& loop, std::shared_ptr<services::CallBudget> budget)
+Forwarder::Forwarder(const Options& options, services::Loop& loop,
+                     std::shared_ptr<services::CallBudget> budget)
     : options_(options), budget_(std::move(budget)), client_(options.client, loop) {
   loop.on_iteration_end([this] { route_held(); });
 }
 
-std::chrono::milliseconds Relay::extra_time() const { return options_.hold_time + 10 * retry_interval; }
+std::chrono::milliseconds Forwarder::extra_time() const { return options_.hold_time + 10 * retry_interval; }
 
-Result<std::shared_ptr<Relay::Job>, std::string> Relay::prepare(const Request& request,
-                                                                const std::shared_ptr<Exchange>& exchange,
-                                                                std::chrono::milliseconds timeout) const {
+Result<std::shared_ptr<Forwarder::Job>, std::string> Forwarder::prepare(
+    const Request& request, const std::shared_ptr<Exchange>& exchange,
+    std::chrono::milliseconds timeout) const {
   const api::Call& call = *exchange->call;
   const std::string member(request.header("vow-member"));
   const bool needs_leader = call.method.is_leader_only || call.method.prefers_leader;
@@ -85,11 +86,11 @@ Result<std::shared_ptr<Relay::Job>, std::string> Relay::prepare(const Request& r
                   .cancellation = exchange->ended.get_token()};
   job->member = NodeId(parse_number(member).value_or(0));
   job->is_query = job->request.method == "GET" && !call.method.is_leader_only;
-  job->hold_until = RelayClock::now() + options_.hold_time;
+  job->hold_until = ForwarderClock::now() + options_.hold_time;
   return job;
 }
 
-void Relay::route(services::Coordinator& coordinator, const std::shared_ptr<Job>& job) {
+void Forwarder::route(services::Coordinator& coordinator, const std::shared_ptr<Job>& job) {
   coordinator_ = &coordinator;
   const NodeId self = coordinator.node().self();
   const bool is_for_this_node = job->is_for_leader() ? coordinator.is_leader() : job->member == self;
@@ -112,7 +113,7 @@ void Relay::route(services::Coordinator& coordinator, const std::shared_ptr<Job>
   }
 }
 
-void Relay::send(const std::shared_ptr<Job>& job, const std::string& address) {
+void Forwarder::send(const std::shared_ptr<Job>& job, const std::string& address) {
   const api::Call& call = *job->exchange->call;
   // The leader would not know that an overloaded node has cancelled the call's wait.
   const bool is_wait_denied = call.wait.count() > 0 && call.context.cancellation.stop_requested();
@@ -140,14 +141,15 @@ void Relay::send(const std::shared_ptr<Job>& job, const std::string& address) {
   client_.send(std::move(request), std::move(done));
 }
 
-void Relay::on_response(const std::shared_ptr<Job>& job, Client::ClientResponse received) {
+void Forwarder::on_response(const std::shared_ptr<Job>& job, Client::ClientResponse received) {
   ++responded_;
 
   // Both responses guarantee that the call had no effect, so the next leader may receive it.
   const bool has_lost_leadership =
       received.status == 421 ||
       (received.status == 503 && received.body.starts_with(R"({"code":"not_ready")"));
-  if (has_lost_leadership && job->is_for_leader() && (job->is_query || RelayClock::now() < job->hold_until)) {
+  if (has_lost_leadership && job->is_for_leader() &&
+      (job->is_query || ForwarderClock::now() < job->hold_until)) {
     hold(job);
     return;
   }
@@ -167,7 +169,7 @@ void Relay::on_response(const std::shared_ptr<Job>& job, Client::ClientResponse 
   exchange.respond(std::move(response));
 }
 
-void Relay::on_failure(const std::shared_ptr<Job>& job, const Client::TransportError& error) {
+void Forwarder::on_failure(const std::shared_ptr<Job>& job, const Client::TransportError& error) {
   if (error.may_have_arrived) {
     ++lost_;
   } else {
@@ -187,25 +189,25 @@ void Relay::on_failure(const std::shared_ptr<Job>& job, const Client::TransportE
                                  is_unknown ? ", which may have taken effect" : "", error.message)));
 }
 
-void Relay::hold(const std::shared_ptr<Job>& job) {
+void Forwarder::hold(const std::shared_ptr<Job>& job) {
   const bool is_cancelled = job->exchange->call->context.cancellation.stop_requested();
-  if (job->is_query || is_cancelled || RelayClock::now() >= job->hold_until) {
+  if (job->is_query || is_cancelled || ForwarderClock::now() >= job->hold_until) {
     job->exchange->execute_locally(*coordinator_);
   } else {
     held_.push_back(job);
   }
 }
 
-void Relay::route_held() {
-  if (held_.empty() || RelayClock::now() < next_retry_) return;
-  next_retry_ = RelayClock::now() + retry_interval;
+void Forwarder::route_held() {
+  if (held_.empty() || ForwarderClock::now() < next_retry_) return;
+  next_retry_ = ForwarderClock::now() + retry_interval;
 
   // The client of an ended call has disconnected, or was told that the outcome is unknown.
   for (const std::shared_ptr<Job>& job : std::exchange(held_, {}))
     if (!job->exchange->ended.stop_requested()) route(*coordinator_, job);
 }
 
-std::vector<services::Metric> Relay::metrics() const {
+std::vector<services::Metric> Forwarder::metrics() const {
   using Kind = services::Metric::Kind;
   const auto total = [](const char* result, std::uint64_t count) {
     return services::Metric{"vow_http_forwarded_total",

@@ -22,16 +22,16 @@
 
 namespace vow::http {
 
-class Relay {
+class Forwarder {
  public:
   struct Options {
-    Client::Options client{.thread_name = "vow-relay"};
+    Client::Options client{.thread_name = "vow-forward"};
     std::chrono::milliseconds hold_time{3'000};
   };
   struct Job;
 
   // Must be created before the loop starts, and outlive its thread.
-  Relay(const Options& options, services::Loop& loop, std::shared_ptr<services::CallBudget> budget);
+  Forwarder(const Options& options, services::Loop& loop, std::shared_ptr<services::CallBudget> budget);
 
   // Prepares the routing of a call, on any thread. `timeout` applies to each attempt. Returns null if the
   // call is for this node, or an error if the header is invalid.

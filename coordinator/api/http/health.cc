@@ -76,9 +76,9 @@ RouteResult metrics(const RouteContext& context) {
     return response;
   };
 
-  const auto query = [relay = context.options.relay](Coordinator& coordinator) {
+  const auto query = [forwarder = context.options.forwarder](Coordinator& coordinator) {
     std::vector<Metric> samples = coordinator.status().metrics();
-    if (relay != nullptr) std::ranges::move(relay->metrics(), std::back_inserter(samples));
+    if (forwarder != nullptr) std::ranges::move(forwarder->metrics(), std::back_inserter(samples));
     return samples;
   };
   return query_loop(

@@ -24,7 +24,7 @@
 
 namespace vow::http {
 
-class Relay;
+class Forwarder;
 class Routes;
 
 struct Options : net::ListenOptions {
@@ -36,8 +36,8 @@ struct Options : net::ListenOptions {
   std::uint32_t response_timeout_ms = 5'000;  // for the loop to respond, in addition to the requested wait
   std::shared_ptr<services::CallBudget> budget = std::make_shared<services::CallBudget>();
   std::shared_ptr<AllowedHosts> allowed_hosts = std::make_shared<AllowedHosts>();
-  Routes* routes = nullptr;  // replaces all routes, for a port that serves another protocol
-  Relay* relay = nullptr;    // with null, the node executes every call itself
+  Routes* routes = nullptr;        // replaces all routes, for a port that serves another protocol
+  Forwarder* forwarder = nullptr;  // with null, the node executes every call itself
   std::shared_ptr<const api::Authenticator> authenticator{};  // null disables authentication
   std::shared_ptr<api::AuditLog> audit = std::make_shared<api::AuditLog>();
   // Returns the state of a node whose loop has not started, or nullopt. Such a node serves only its probes,

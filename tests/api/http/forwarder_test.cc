@@ -16,11 +16,11 @@ namespace {
 
 using ::testing::HasSubstr;
 
-// A node with a relay. It is a follower of SingleNode::learner.
-class RelayNode {
+// A node with a forwarder. It is a follower of SingleNode::learner.
+class ForwarderNode {
  public:
-  explicit RelayNode(std::chrono::milliseconds hold_time = std::chrono::seconds(60))
-      : relay_({.client = {.max_connections = 4}, .hold_time = hold_time}, loop_, test_options().budget),
+  explicit ForwarderNode(std::chrono::milliseconds hold_time = std::chrono::seconds(60))
+      : forwarder_({.client = {.max_connections = 4}, .hold_time = hold_time}, loop_, test_options().budget),
         server_(options(), loop_),
         port(*server_.start()) {
     on_loop([](FakeCoordinator& coordinator) {
@@ -28,7 +28,7 @@ class RelayNode {
       coordinator.single_node.follow(SingleNode::learner);
     });
   }
-  ~RelayNode() {
+  ~ForwarderNode() {
     server_.stop();
     loop_.stop();
   }
@@ -53,11 +53,11 @@ class RelayNode {
  private:
   Options options() {
     Options result = test_options();
-    result.relay = &relay_;
+    result.forwarder = &forwarder_;
     return result;
   }
   FakeLoop loop_;
-  Relay relay_;
+  Forwarder forwarder_;
   Server server_;
 
  public:
@@ -68,9 +68,9 @@ constexpr std::string_view begin_body = R"({"timeout_s":1})";
 constexpr std::string_view commit_body = R"({"preparations":[]})";
 constexpr std::uint16_t closed_port = 1;
 
-TEST(Relay, RoutesByAnnotationAndHeader) {
+TEST(Forwarder, RoutesByAnnotationAndHeader) {
   TestServer leader;
-  RelayNode follower;
+  ForwarderNode follower;
   follower.set_leader(leader.port());
   EXPECT_EQ(follower.send("POST", "/v1/transactions", begin_body).status, 200);
   EXPECT_EQ(follower.send("GET", "/v1/sessions").member("is_leader"), "true");
@@ -84,13 +84,13 @@ TEST(Relay, RoutesByAnnotationAndHeader) {
   EXPECT_TRUE(follower.await_metric("vow_http_forwarded_total{result=\"responded\"} 4"));
 }
 
-TEST(Relay, PassesCallerAndTraceContext) {
+TEST(Forwarder, PassesCallerAndTraceContext) {
   const testing::HttpService leader([](auto& request, auto& response) {
     response.send() << request.get("Vow-Principal", "") << ' '
                     << request.get("Vow-Client-Address", "").substr(0, 10) << ' '
                     << request.get("traceparent", "") << ' ' << request.get("Authorization", "none");
   });
-  RelayNode follower;
+  ForwarderNode follower;
   follower.set_leader(leader.port());
   const std::string trace = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
   EXPECT_EQ(
@@ -98,20 +98,20 @@ TEST(Relay, PassesCallerAndTraceContext) {
       "anonymous 127.0.0.1: " + trace + " none");
 }
 
-TEST(Relay, ForwardsOnlyOnce) {
-  RelayNode first(std::chrono::milliseconds(0));
-  RelayNode second(std::chrono::milliseconds(0));
+TEST(Forwarder, ForwardsOnlyOnce) {
+  ForwarderNode first(std::chrono::milliseconds(0));
+  ForwarderNode second(std::chrono::milliseconds(0));
   first.set_leader(second.port);
   second.set_leader(first.port);
   EXPECT_EQ(first.send("POST", "/v1/transactions", begin_body).status, 421);
   EXPECT_TRUE(second.await_metric("vow_http_forwarded_total{result=\"responded\"} 0"));
 }
 
-TEST(Relay, HoldsCallUntilLeaderAcceptsIt) {
+TEST(Forwarder, HoldsCallUntilLeaderAcceptsIt) {
   TestServer leader;
   TestServer deposed;
   deposed.run_on_loop([](FakeCoordinator& coordinator) { coordinator.leading = false; });
-  RelayNode follower;
+  ForwarderNode follower;
   follower.set_leader(0);
   RawClient wire(follower.port);
   wire.send(request_text("POST", "/v1/transactions", begin_body));
@@ -128,15 +128,15 @@ TEST(Relay, HoldsCallUntilLeaderAcceptsIt) {
   EXPECT_EQ(wire.read().status, 200);
 }
 
-TEST(Relay, UnsentCallHasNoEffect) {
-  RelayNode follower(std::chrono::milliseconds(0));
+TEST(Forwarder, UnsentCallHasNoEffect) {
+  ForwarderNode follower(std::chrono::milliseconds(0));
   follower.set_leader(closed_port);
   EXPECT_EQ(follower.send("POST", "/v1/leases/1/locks/1", R"({"name":"a"})").status, 421);
   EXPECT_EQ(follower.send("POST", transaction("/commit"), commit_body, "Vow-Member: 43\r\n").status, 503);
 }
 
-TEST(Relay, LostResponseIsUnknownUnlessIdempotent) {
-  RelayNode follower;
+TEST(Forwarder, LostResponseIsUnknownUnlessIdempotent) {
+  ForwarderNode follower;
   Poco::Net::ServerSocket leader = testing::loopback_socket();
   follower.set_leader(leader.address().port());
   const auto lose = [&](const std::string& target, std::string_view body) {
@@ -152,8 +152,8 @@ TEST(Relay, LostResponseIsUnknownUnlessIdempotent) {
   EXPECT_EQ(lose("/v1/signals", R"({"saga_name":"trip","key":"k","signal":"go"})"), "unknown");
 }
 
-TEST(Relay, DoesNotResendOnAReusedConnection) {
-  RelayNode follower;
+TEST(Forwarder, DoesNotResendOnAReusedConnection) {
+  ForwarderNode follower;
   Poco::Net::ServerSocket leader = testing::loopback_socket();
   follower.set_leader(leader.address().port());
   const std::string start = request_text("POST", "/v1/sagas", R"({"saga":"trip","key":"k"})");
@@ -176,7 +176,7 @@ TEST(Relay, DoesNotResendOnAReusedConnection) {
   EXPECT_THAT(lost.body, HasSubstr("closed without a response"));
 }
 
-TEST(Relay, BoundsLongPollsAndCancelsThemOnDisconnect) {
+TEST(Forwarder, BoundsLongPollsAndCancelsThemOnDisconnect) {
   std::vector<services::PollCallback> polls;  // on the leader's loop
   TestServer leader;
   leader.run_on_loop([&](FakeCoordinator& coordinator) {
@@ -191,7 +191,7 @@ TEST(Relay, BoundsLongPollsAndCancelsThemOnDisconnect) {
       return count == 3;
     });
   };
-  RelayNode follower;
+  ForwarderNode follower;
   follower.set_leader(leader.port());
   {
     std::deque<RawClient> wires;

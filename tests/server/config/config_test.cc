@@ -124,7 +124,7 @@ TEST(MemoryBudget, SharesFitTheBudget) {
     const server::MemoryShares s = server::divide_memory(mib << 20, has_seata);
     const std::size_t buffers = s.log + s.calls + s.client_requests + s.client_responses + s.http_requests +
                                 s.http_responses + s.client_connections + s.http_connections + s.strangers +
-                                s.step_connections + s.relay_connections + s.sessions + s.resources +
+                                s.step_connections + s.forward_connections + s.sessions + s.resources +
                                 s.recent + s.history + s.seata_connections + s.seata_requests +
                                 s.seata_responses + s.seata_strangers;
     EXPECT_LE(2 * s.state + buffers, (mib - 48) << 20);
