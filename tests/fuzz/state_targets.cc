@@ -103,7 +103,7 @@ Inputs log_record_seeds() {
 }
 
 // Each part of the input is a chunk, so no checksum is in the way. A state that is accepted must be usable.
-bool run_snapshot(std::string_view input) {
+bool run_raft_snapshot(std::string_view input) {
   const std::unique_ptr<Machine> state = restore_chunks(split_parts(input));
   if (!state) return false;
   apply_random(*state, input.size(), 10);
@@ -115,7 +115,7 @@ bool run_snapshot(std::string_view input) {
   return true;
 }
 
-Inputs snapshot_seeds() {
+Inputs raft_snapshot_seeds() {
   Inputs seeds;
   for (std::uint64_t seed = 1; seed <= seed_count; ++seed) {
     Machine state({.grace_period_ms = 1'000});
@@ -126,7 +126,7 @@ Inputs snapshot_seeds() {
 }
 
 // The scan reads each length before the checksum that covers it.
-bool run_snapshot_file(std::string_view input) {
+bool run_raft_snapshot_file(std::string_view input) {
   storage::MemoryDisk disk;
   const std::unique_ptr<storage::File> file = write_file(disk, "snapshot", input);
   auto scan = storage::SnapshotScan::begin(*file, "snapshot");
@@ -139,7 +139,7 @@ bool run_snapshot_file(std::string_view input) {
   return false;
 }
 
-Inputs snapshot_file_seeds() {
+Inputs raft_snapshot_file_seeds() {
   namespace format = storage::snapshot_format;
   std::string file = format::encode_header({Index(5), Term(2)}, "configuration");
   for (const char* chunk : {"a", "bc"}) file += format::encode_chunk(chunk, format::stored_checksum(file));

@@ -30,8 +30,8 @@ struct Target {
   TARGET(peer_frame)             \
   TARGET(discovery_response)     \
   TARGET(log_record)             \
-  TARGET(snapshot)               \
-  TARGET(snapshot_file)          \
+  TARGET(raft_snapshot)          \
+  TARGET(raft_snapshot_file)     \
   TARGET(history)                \
   TARGET(saga_definition)        \
   TARGET(propagation)            \
