@@ -98,7 +98,8 @@ bool Postponements::end_batch(const RelayBatch& batch, bool is_full, Instant now
   return !advanced.empty() || (is_full && has_placed);
 }
 
-// Removes and returns the postponements that have rows in the batch. Also removes those that have no rows any more.
+// Removes and returns the postponements that have rows in the batch. Also removes those that have no rows
+// any more.
 Postponements::Table Postponements::take_retried(const RelayBatch& batch, bool is_full) {
   Table retried;
   for (const BatchRow& item : batch) {

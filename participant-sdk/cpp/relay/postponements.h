@@ -49,7 +49,7 @@ using RelayBatch = std::vector<BatchRow>;
 // Not thread-safe.
 class Postponements {
  public:
-  // Each postponement lengthens the poll's statement. Beyond these limits, a key's topic is postponed instead.
+  // Each postponement lengthens the poll's statement. Beyond these limits, a key's topic is postponed.
   static constexpr std::size_t max_rejected_keys = 1'000;
   static constexpr std::size_t max_waiting_keys = 10'000;
   // Beyond these limits, nothing is postponed, and the rows stay at the head of each batch.
@@ -97,8 +97,8 @@ class Postponements {
   [[nodiscard]] static RowState category(const Scope& scope, const Postponement& postponement);
 
   Table postponements_;
-  // Retries run in rounds. A round admits the postponements that were due when it began, until none is left, so
-  // frequent retries of old rows cannot starve newer postponements.
+  // Retries run in rounds. A round admits the postponements that were due when it began, until none is left,
+  // so frequent retries of old rows cannot starve newer postponements.
   Instant round_start_{};
   bool is_round_open_ = false;
   // After retries have filled a batch, the next one admits none, so they cannot starve the other keys.

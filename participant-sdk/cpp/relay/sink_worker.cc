@@ -302,7 +302,7 @@ Instant::duration SinkWorker::poll_interval() const {
   return std::max(interval, 2 * poll_time_);
 }
 
-// Lets a key resume without waiting for its backoff, once an operator has dropped the message that blocked it.
+// Lets a key resume without waiting for its backoff, once an operator has dropped its blocking message.
 void SinkWorker::release_dropped() {
   if (now() < next_drop_check_) return;
   next_drop_check_ = now() + error_poll_interval;
