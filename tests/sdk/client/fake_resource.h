@@ -27,6 +27,8 @@ class FakeStore {
 
   // The branch table, if the database has one. Must be set before a resource uses the store.
   record::store* records = nullptr;
+  // Runs before a branch begins, and prevents that by throwing. Must not change while a branch begins.
+  std::function<void()> before_begin = [] {};
   // Number of times that the prepared branches were listed.
   mutable std::atomic<int> scans{0};
   // Held by the first scan, so that a test can stop the recovery thread.
@@ -166,6 +168,7 @@ class FakeDatabase final : public database {
   static inline std::atomic<int> alive{0};
 
   std::unique_ptr<branch> begin(const begin_request& request) override {
+    store_.before_begin();
     return std::make_unique<FakeBranch>(store_, request.id);
   }
   void commit_prepared(const preparation& id) override { (void)store_.finish(id.name(), true); }

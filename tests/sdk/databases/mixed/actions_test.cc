@@ -1,6 +1,7 @@
 // Tests that TCC actions in PostgreSQL, MariaDB and SQLite are all confirmed or all cancelled, including
 // after crashes.
 #include <csignal>
+#include <future>
 #include <mutex>
 
 #include <gmock/gmock.h>
@@ -13,6 +14,8 @@
 #include "tests/sdk/databases/mixed/stores.h"
 #include "tests/support/mysql_server.h"
 #include "tests/support/postgres_server.h"
+
+#include "vow/service.h"
 
 namespace vow::sdk {
 namespace {
@@ -149,6 +152,59 @@ TEST_F(ActionsInAllDatabases, CancelOnException) {
                std::logic_error);
   EXPECT_EQ(goods(), "free 100, reserved 0, notes 0");
   EXPECT_EQ(records("prepared"), "0");
+}
+
+TEST_F(ActionsInAllDatabases, CaughtFailureOfATryPreventsCommit) {
+  Stores stores(places_, options());
+  const auto sold_out = [](pqxx::dbtransaction&, const branch_info&, std::string&) {
+    throw std::out_of_range("sold out");
+  };
+  const action book = stores.orders().tcc("book", sold_out, sold_out, sold_out);
+  const auto ignore_error = [&](tx& txn) {
+    stores.reserve(txn);
+    EXPECT_THROW(book(txn), std::out_of_range);
+    stores.note(txn);
+  };
+
+  EXPECT_THROW(stores.client().run("reserve", ignore_error), std::out_of_range);
+  EXPECT_EQ(goods(), "free 100, reserved 0, notes 0");
+}
+
+TEST_F(ActionsInAllDatabases, CallerContinuesAfterATryThatFailsWithAnExpectedStatus) {
+  Stores stores(places_, options());
+  const auto sold_out = [](pqxx::dbtransaction&, const branch_info&, std::string&) {
+    throw service::http_error(409, "sold out");
+  };
+  const action book = stores.orders().tcc("book", sold_out, sold_out, sold_out);
+
+  stores.client().run("order", [&](tx& txn) {
+    vow::call request = txn.call();
+    try {
+      (void)stores.client().serve("book", request.headers(), [&](tx& part) { book(part); });
+    } catch (const service::http_error& response) {
+      EXPECT_TRUE(request.complete_expected(response.headers()));
+    }
+    stores.note(txn);
+  });
+  EXPECT_EQ(goods(), "free 100, reserved 0, notes 1");
+}
+
+TEST_F(ActionsInAllDatabases, ConfirmTriesAndXaBranchesOfParallelThreads) {
+  Stores stores(places_, options());
+  const auto in_parallel = [](const auto& one, const auto& other) {
+    auto task = std::async(std::launch::async, one);
+    other();
+    task.get();
+  };
+  const auto buy = [&](tx& txn) {
+    in_parallel([&] { stores.reserve(txn, 1); }, [&] { stores.reserve(txn, 2); });
+    in_parallel([&] { stores.orders().enlist(txn).exec("insert into note values (1)"); },
+                [&] { mysql::run(stores.money().enlist(txn), "insert into note values (1)"); });
+    stores::run_sqlite(stores.stock().enlist(txn), "insert into note values (1)");
+  };
+
+  for (int i = 0; i < 20; ++i) stores.client().run("buy", buy);
+  EXPECT_EQ(goods(), "free 40, reserved 0, notes 20");
 }
 
 TEST_F(ActionsInAllDatabases, CancelWhenXaBranchFailsToPrepare) {
