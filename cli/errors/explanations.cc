@@ -339,7 +339,7 @@ constexpr Explanation all_explanations[] = {
      "The message names the option.",
      "Correct the option."},
     {"VOW-5005", "transaction finished", "The transaction is already committing or finished.",
-     "A tx was used after the function passed to run() returned.",
+     "A tx was used after the function passed to run() returned, or by a thread that the function did not wait for.",
      "Do all work inside that function. Do not keep the tx or any object returned by enlist()."},
     {"VOW-5006", "deadline exceeded", "A branch cannot begin or prepare after the transaction's deadline.",
      "The transaction can no longer commit, so the branch would only hold locks.",

@@ -143,8 +143,9 @@ DeadlockReporter::Waits DeadlockReporter::collect_waits(const Trackers& trackers
   std::map<std::string, Sessions> queries;  // by resource
   for (const auto& tracker : trackers) {
     const std::vector<std::string> held_resources = tracker->held_resources();
-    const std::string entering = tracker->blocked_enlistment(min_wait);
-    if (!entering.empty()) waits[{tracker->xid(), entering}] = {tracker, held_resources};
+    for (const std::string& entering : tracker->blocked_enlistments(min_wait)) {
+      waits[{tracker->xid(), entering}] = {tracker, held_resources};
+    }
     for (const auto& session : tracker->sessions()) {
       queries[session.resource].insert({session.id, tracker->xid(), held_resources.size()});
     }
@@ -255,7 +256,7 @@ bool DeadlockReporter::report(const Waits& waits) {
     entry.held_resources.assign(distinct.begin(), distinct.end());
     if (entry.held_resources.size() > max_resources) entry.held_resources.resize(max_resources);
     entry.awaited_resource = key.second;
-    entry.__set_row(tracker->row().substr(0, max_reported_row_size));
+    entry.__set_row(tracker->row(key.second).substr(0, max_reported_row_size));
   }
 
   const auto found = connection->client().find_deadlocks(request, find_timeout);

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <mutex>
 #include <stop_token>
 #include <string>
@@ -15,8 +16,8 @@
 
 namespace vow::sdk {
 
-// Thread-safe. The transaction's thread updates it; the DeadlockReporter reads it and may interrupt that
-// thread.
+// Thread-safe. The transaction's threads update it, one at a time for each resource. The DeadlockReporter reads
+// it and may interrupt them.
 class WaitTracker {
  public:
   using Instant = std::chrono::steady_clock::time_point;
@@ -40,19 +41,18 @@ class WaitTracker {
   // Records the start of an enlistment, which may block on a connection or a database-wide lock.
   void begin_enlist(const std::string& resource) {
     const std::lock_guard lock(mutex_);
-    enlisting_ = resource;
-    enlisting_since_ = std::chrono::steady_clock::now();
+    enlisting_since_[resource] = std::chrono::steady_clock::now();
   }
   // Records that the enlistment succeeded.
-  void end_enlist(std::int64_t session, const std::string& branch = {}) {
+  void end_enlist(const Session& session) {
     const std::lock_guard lock(mutex_);
-    held_resources_.push_back(enlisting_);
-    if (session != 0) sessions_.push_back({enlisting_, session, branch});
-    enlisting_.clear();
+    held_resources_.push_back(session.resource);
+    if (session.id != 0) sessions_.push_back(session);
+    enlisting_since_.erase(session.resource);
   }
-  void cancel_enlist() {
+  void cancel_enlist(const std::string& resource) {
     const std::lock_guard lock(mutex_);
-    enlisting_.clear();
+    enlisting_since_.erase(resource);
   }
   // Records that the transaction is or makes a call, and may therefore have prepared branches.
   void set_spans_calls() {
@@ -67,16 +67,20 @@ class WaitTracker {
   // A scope during which the transaction is locking or checking a row.
   class RowAccess {
    public:
-    RowAccess(WaitTracker& tracker, const row_request& row) : tracker_(tracker) { set(&row); }
+    RowAccess(WaitTracker& tracker, const std::string& resource, const row_request& row)
+        : tracker_(tracker), resource_(resource) {
+      set(&row);
+    }
     RowAccess(const RowAccess&) = delete;
     ~RowAccess() { set(nullptr); }
 
    private:
     void set(const row_request* row) {
       const std::lock_guard lock(tracker_.mutex_);
-      tracker_.row_ = row;
+      tracker_.rows_[resource_] = row;
     }
     WaitTracker& tracker_;
+    const std::string& resource_;
   };
   // Returns the token that cancels a blocked enlistment.
   [[nodiscard]] std::stop_token cancellation() const { return stop_.get_token(); }
@@ -99,16 +103,20 @@ class WaitTracker {
     const std::lock_guard lock(mutex_);
     return finished_ ? std::vector<Session>() : sessions_;
   }
-  // Returns the resource whose enlistment has been blocked for at least `min_wait`, or an empty string.
-  [[nodiscard]] std::string blocked_enlistment(std::chrono::milliseconds min_wait) const {
+  // Returns the resources whose enlistment has been blocked for at least `min_wait`.
+  [[nodiscard]] std::vector<std::string> blocked_enlistments(std::chrono::milliseconds min_wait) const {
     const std::lock_guard lock(mutex_);
-    const bool is_long = std::chrono::steady_clock::now() - enlisting_since_ >= min_wait;
-    return is_long && !finished_ ? enlisting_ : std::string();
+    std::vector<std::string> blocked;
+    for (const auto& [resource, began] : enlisting_since_) {
+      if (!finished_ && std::chrono::steady_clock::now() - began >= min_wait) blocked.push_back(resource);
+    }
+    return blocked;
   }
-  // Returns a description of the row being accessed, or an empty string.
-  [[nodiscard]] std::string row() const {
+  // Returns a description of the row being accessed in the resource, or an empty string.
+  [[nodiscard]] std::string row(const std::string& resource) const {
     const std::lock_guard lock(mutex_);
-    return row_ == nullptr ? std::string() : describe_row(*row_);
+    const auto found = rows_.find(resource);
+    return found == rows_.end() || found->second == nullptr ? std::string() : describe_row(*found->second);
   }
   // Returns the resources that the transaction uses in any process.
   [[nodiscard]] std::vector<std::string> held_resources() const {
@@ -160,9 +168,8 @@ class WaitTracker {
   mutable std::mutex mutex_;    // guards the members below
   std::vector<std::string> held_resources_;
   std::vector<Session> sessions_;
-  std::string enlisting_;
-  const row_request* row_ = nullptr;
-  Instant enlisting_since_;
+  std::map<std::string, Instant> enlisting_since_;  // by resource
+  std::map<std::string, const row_request*> rows_;  // by resource; null between accesses
   std::string conflicts_with_;
   std::string self_deadlock_;
   Instant next_self_check_;

@@ -41,6 +41,9 @@ inline constexpr sdk::ErrorTemplate<vow::misuse, 1> registered_share{
 inline constexpr sdk::ErrorTemplate<vow::misuse, 1> transaction_finished{
     "VOW-5005", "cannot use {}: the transaction is already committing or finished",
     "do all work inside the function passed to run(), and do not keep the tx after it returns", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 2> thread_still_running{
+    "VOW-5005", "cannot commit '{}': another thread is still using {}",
+    "wait for all threads that use the tx before the function returns or commits", {}};
 inline constexpr sdk::ErrorTemplate<vow::rolled_back, 2> deadline_passed{
     "VOW-5006", "the branch on {} cannot {}: the transaction's deadline has passed",
     "raise run_options::timeout, or shorten the transaction", sdk::may_retry};

@@ -118,13 +118,9 @@ void Transaction::end_branches_after_vote(const Enlisted* failed, bool is_rolled
   finish(/*committed=*/false);
 }
 
-// Commits in one phase, because no other party knows the transaction. The xid's cluster id is cleared, since
-// a coordinator would presume a rollback for one of its own xids that it never saw.
+// Commits in one phase, because no other party knows the transaction.
 void Transaction::commit_one_phase() {
   Enlisted& only = branches_.front();
-  txn::Xid xid = *txn::parse_xid(xid_);
-  xid.cluster_id = 0;
-  xid_ = txn::to_string(xid);
   only.id.xid = xid_;
   span_.set_xid(xid_);
   if (retry_state_) retry_state_->span.set_xid(xid_);
@@ -151,7 +147,7 @@ void Transaction::run_commit() {
   if (state_ != State::active) throw transaction_finished(xid_, name_);
   begin_commit();
 
-  if (can_commit_one_phase()) {
+  if (choose_one_phase()) {
     commit_one_phase();
     return;
   }
@@ -196,10 +192,19 @@ void Transaction::run_commit() {
   if (may_have_remote_branches) wait_for_remote_branches(commit_request(prepared));
 }
 
-bool Transaction::can_commit_one_phase() const {
+bool Transaction::choose_one_phase() {
   const bool is_single_branch = branches_.size() == 1 && calls_.empty() && !branches_.front().shared;
-  const bool needs_decision = (xid_exposed_ && has_coordinator_) || involves_saga() || is_registered_;
-  return is_single_branch && !needs_decision && branches_.front().work->can_commit_one_phase();
+  if (!is_single_branch || involves_saga() || is_registered_) return false;
+  if (!has_coordinator_) return branches_.front().work->can_commit_one_phase();
+
+  const std::lock_guard lock(mutex_);
+  if (xid_exposed_ || !branches_.front().work->can_commit_one_phase()) return false;
+
+  // Clear the cluster id, since a coordinator would presume a rollback for one of its own xids that it never saw.
+  txn::Xid local = *txn::parse_xid(xid_);
+  local.cluster_id = 0;
+  xid_ = txn::to_string(local);
+  return true;
 }
 
 bool Transaction::resolve_outcome(const std::optional<wire::TransactionResponse>& response,
@@ -397,6 +402,7 @@ void Transaction::leave_in_doubt(const std::vector<Enlisted*>& prepared) {
 }
 
 void Transaction::rollback() {
+  close();
   const bool was_finished = std::exchange(state_, State::finished) == State::finished;
 
   // A crashed client only drops its branches, and a forked child must not use its parent's connections.
@@ -464,7 +470,7 @@ void Transaction::roll_back_branch(Enlisted& enlisted) {
 }
 
 void Transaction::add_callback(bool if_committed, std::function<void()> callback) {
-  if (state_ != State::active) throw transaction_finished(xid_, name_);
+  const auto lock = lock_open(name_);
   if (!callbacks_) callbacks_ = std::make_shared<CompletionCallbacks>();
   callbacks_->add(if_committed, std::move(callback));
 }

@@ -25,25 +25,19 @@ bool makes_caller_retry(const std::exception_ptr& thrown) {
 }  // namespace
 
 branch& Transaction::enlist_shared(resource& target, const std::string& name, const MakeBranch& make) {
-  try {
-    send_enlistment(target.name(), branch_name(path_, target.name()), receipt_enlistment);
-    std::unique_ptr<SharedBranch> taken = take_shared(target, name, make);
+  send_enlistment(target.name(), branch_name(path_, target.name()), receipt_enlistment);
+  std::unique_ptr<SharedBranch> taken = take_shared(target, name, make);
 
-    // Never run a path twice. Unlike a branch of its own, the shared branch would commit both results.
-    const bool is_new_path = taken->served_paths.insert(path_).second;
-    if (!is_new_path) {
-      core_.shared().put(std::move(taken));
-      throw duplicate_call(xid_, target.name());
-    }
-
-    branch& work = *taken->work;
-    branches_.push_back({.resource = target.name(), .id = taken->id, .shared = std::move(taken)});
-    work.begin_call();
-    return work;
-  } catch (...) {
-    if (!failure_) failure_ = std::current_exception();
-    throw;
+  // Never run a path twice. Unlike a branch of its own, the shared branch would commit both results.
+  const bool is_new_path = taken->served_paths.insert(path_).second;
+  if (!is_new_path) {
+    core_.shared().put(std::move(taken));
+    throw duplicate_call(xid_, target.name());
   }
+
+  branch& work = add_branch({.resource = target.name(), .id = taken->id, .shared = std::move(taken)});
+  work.begin_call();
+  return work;
 }
 
 std::unique_ptr<SharedBranch> Transaction::take_shared(resource& target, const std::string& name,
@@ -106,6 +100,7 @@ std::vector<preparation> Transaction::hand_over_shared() {
 }
 
 std::exception_ptr Transaction::fail_request(std::exception_ptr thrown) {
+  close();
   if (state_ != State::active) return rollback_after(thrown);
 
   try {
@@ -141,7 +136,8 @@ void Transaction::fail_with_status(service::http_error& response) {
 std::exception_ptr Transaction::recorded_error() {
   // A deadlock victim's statement was interrupted, which may have caused any other error.
   if (auto deadlock = capture_exception([&] { stop_deadlock_tracking(); })) return deadlock;
-  return failure_ ? failure_ : call_failure();
+  if (auto cause = rollback_cause()) return cause;
+  return call_failure();
 }
 
 std::exception_ptr Transaction::retryable_cause(const std::exception_ptr& caught) const {

@@ -194,13 +194,14 @@ std::vector<std::string> Transaction::labels() const {
 }
 
 std::string Transaction::start_saga(wire::NewSaga saga, bool on_home) {
-  if (state_ != State::active) throw transaction_finished(xid_, name_);
+  const auto lock = lock_open(name_);
   if (is_registered_) throw registered_saga(xid_);
   require_initiator("start_saga()");
   if (on_home) require_home("a saga with saga_options::home");
 
   sagas_.push_back(std::move(saga));
-  return expose_xid() + (sagas_.size() == 1 ? "" : fmt::format(".{}", sagas_.size() - 1));
+  xid_exposed_ = true;
+  return xid_ + (sagas_.size() == 1 ? "" : fmt::format(".{}", sagas_.size() - 1));
 }
 
 Transaction::~Transaction() {
@@ -213,27 +214,106 @@ Transaction::~Transaction() {
 
 Instant Transaction::deadline() const { return core_.clock().to_steady(deadline_); }
 
-void Transaction::check_may_enlist(const resource& target) const {
-  if (state_ != State::active) throw transaction_finished(xid_, target.name());
+std::string Transaction::xid() const {
+  const std::lock_guard lock(mutex_);
+  return xid_;
+}
+
+const std::string& Transaction::expose_xid() {
+  const std::lock_guard lock(mutex_);
+  xid_exposed_ = true;
+  return xid_;
+}
+
+Transaction::Operation::Operation(Transaction& owner, std::string subject_name)
+    : subject(std::move(subject_name)), owner_(owner) {
+  std::unique_lock lock = owner_.lock_open(subject);
+  owner_.operations_.push_back(this);
+
+  // Compare the threads, because operations nest: a row operation enlists its database.
+  const auto has_same_subject = [&](const Operation* other) { return other->subject == subject; };
+  owner_.operation_ended_.wait(
+      lock, [&] { return (*std::ranges::find_if(owner_.operations_, has_same_subject))->thread == thread; });
+}
+
+Transaction::Operation::~Operation() {
+  // Notify under the lock, because the transaction may be destroyed as soon as close() returns.
+  const std::lock_guard lock(owner_.mutex_);
+  std::erase(owner_.operations_, this);
+  owner_.operation_ended_.notify_all();
+}
+
+std::unique_lock<std::mutex> Transaction::lock_open(std::string_view subject) const {
+  std::unique_lock lock(mutex_);
+  if (is_closed_) throw transaction_finished(xid_, subject);
+  return lock;
+}
+
+void Transaction::close(std::unique_lock<std::mutex> lock) {
+  is_closed_ = true;
+  if (operations_.empty()) return;
+
+  // The operation's thread has more work to do, so a commit would include only a part of it.
+  if (!failure_) {
+    failure_ = std::make_exception_ptr(thread_still_running(xid_, name_, operations_.front()->subject));
+  }
+
+  // Wait, so that the rollback includes a branch that is beginning, and has the connections to itself. A forked
+  // child has no other threads.
+  if (!core_.is_owner_process()) return;
+  const auto is_own = [](const Operation* running) { return running->thread == std::this_thread::get_id(); };
+  operation_ended_.wait(lock, [&] { return std::ranges::all_of(operations_, is_own); });
+}
+
+void Transaction::set_rollback_only(std::exception_ptr cause) {
+  const std::lock_guard lock(mutex_);
+  if (!failure_) failure_ = std::move(cause);
+}
+
+std::exception_ptr Transaction::rollback_cause() const {
+  const std::lock_guard lock(mutex_);
+  return failure_;
+}
+
+void Transaction::check_deadline(const resource& target) const {
   if (core_.clock().now() >= deadline_) throw deadline_passed(xid_, target.name(), "begin");
 }
 
 branch& Transaction::enlist(resource& target, access_mode mode) {
+  const Operation operation(*this, target.name());
   const std::string name = branch_name(options_.share ? shared_path : path_, target.name());
-  const auto existing = std::find_if(branches_.begin(), branches_.end(),
-                                     [&](const Enlisted& b) { return b.id.branch == name; });
-  if (state_ == State::active && existing != branches_.end()) return *existing->active_branch();
+  if (branch* const existing = find_branch(target, name)) return *existing;
 
-  if (!branches_.empty()) require_coordinator();
-  check_may_enlist(target);
+  try {
+    // Begin a shared branch as writable, because a later call may write in it.
+    branch& created = begin_branch(target, name, options_.share ? access_mode::read_write : mode);
+
+    // Throw if the transaction was closed meanwhile, because its rollback is about to destroy the branch.
+    const auto lock = lock_open(target.name());
+    return created;
+  } catch (...) {
+    set_rollback_only(std::current_exception());
+    throw;
+  }
+}
+
+branch* Transaction::find_branch(const resource& target, const std::string& name) const {
+  const auto lock = lock_open(target.name());
+  const auto found = std::ranges::find_if(branches_, [&](const Enlisted& b) { return b.id.branch == name; });
+  return found == branches_.end() ? nullptr : found->active_branch();
+}
+
+branch& Transaction::begin_branch(resource& target, const std::string& name, access_mode mode) {
   {
-    const std::lock_guard lock(calls_mutex_);
+    const std::lock_guard lock(mutex_);
+    if (!branches_.empty()) require_coordinator();
+    check_deadline(target);
+
+    ++xa_branches_;
     if (!tracker_) tracker_ = std::make_shared<WaitTracker>(xid_, start_time_ms_, remote_resources_);
     track_if_distributed();
   }
 
-  // Begin a shared branch as writable, because a later call may write in it.
-  if (options_.share) mode = access_mode::read_write;
   const auto make = [&](const preparation& id) {
     return target.database_->begin(
         {.id = id, .deadline = deadline(), .mode = mode, .cancellation = tracker_->cancellation()});
@@ -242,40 +322,62 @@ branch& Transaction::enlist(resource& target, access_mode mode) {
   // Tell the deadlock tracker while the branch begins, because the begin itself may wait.
   tracker_->begin_enlist(target.name());
   try {
-    branch& created = options_.share ? enlist_shared(target, name, make) : enlist_as(target, name, make);
-    branches_.back().mode = mode;
-    tracker_->end_enlist(created.session_id(), name);
+    branch& created =
+        options_.share ? enlist_shared(target, name, make) : enlist_as(target, name, mode, make);
+    tracker_->end_enlist({target.name(), created.session_id(), name});
     if (mode == access_mode::read_write) lock_conflict_rows(created, target.name());
     return created;
   } catch (...) {
-    tracker_->cancel_enlist();
+    tracker_->cancel_enlist(target.name());
     throw;
   }
 }
 
 bool Transaction::has_read_only_branch(const std::string& resource) const {
+  const auto lock = lock_open(resource);
   return std::ranges::any_of(branches_, [&](const Enlisted& b) {
     return b.resource == resource && b.mode == access_mode::read_only;
   });
 }
 
 void Transaction::enlist_barrier(resource& target, const MakeBranch& make) {
+  std::unique_lock lock = lock_open(target.name());
   require_coordinator();
-  std::string name = barrier_branch_name(path_, target.name(), barrier_branches_);
+  const std::string name = barrier_branch_name(path_, target.name(), barrier_branches_);
   ++barrier_branches_;
-  (void)enlist_as(target, std::move(name), make);
+  lock.unlock();
+
+  // A try has a connection of its own, so its subject is unique.
+  const Operation operation(*this, fmt::format("{} (branch {})", target.name(), name));
+  try {
+    check_deadline(target);
+    (void)enlist_as(target, name, access_mode::read_write, make);
+  } catch (const error&) {
+    set_rollback_only(std::current_exception());
+    throw;
+  } catch (...) {
+    const std::lock_guard failure_lock(mutex_);
+    if (!try_failure_) try_failure_ = std::current_exception();
+    throw;
+  }
 }
 
-branch& Transaction::enlist_as(resource& target, std::string name, const MakeBranch& make) {
-  check_may_enlist(target);
+branch& Transaction::enlist_as(resource& target, std::string name, access_mode mode, const MakeBranch& make) {
   preparation id{xid_, std::move(name), core_.random_nonce()};
 
   core_.before(step::enlist, target.name());
   auto work = make(id);
   work->keep_alive(target.branch_dependencies());
-  branches_.push_back({.resource = target.name(), .id = std::move(id), .work = std::move(work)});
+  branch& added =
+      add_branch({.resource = target.name(), .id = std::move(id), .work = std::move(work), .mode = mode});
   core_.after(step::enlist, target.name());
-  return *branches_.back().work;
+  return added;
+}
+
+branch& Transaction::add_branch(Enlisted enlisted) {
+  const std::lock_guard lock(mutex_);
+  branches_.push_back(std::move(enlisted));
+  return *branches_.back().active_branch();
 }
 
 bool Transaction::is_transient(const std::exception& thrown) const {
@@ -295,7 +397,7 @@ void Transaction::track_if_distributed() {
   const bool spans_calls = !is_initiator() || !calls_.empty();
   if (spans_calls) tracker_->set_spans_calls();
 
-  const bool is_distributed = spans_calls || !tracker_->held_resources().empty();
+  const bool is_distributed = spans_calls || xa_branches_ > 1;
   if (is_distributed && !is_tracked_) {
     is_tracked_ = true;
     core_.watch(tracker_);
@@ -315,6 +417,7 @@ void Transaction::stop_deadlock_tracking() {
 }
 
 std::exception_ptr Transaction::rollback_after(std::exception_ptr thrown) {
+  close();
   try {
     if (state_ == State::active) stop_deadlock_tracking();
     std::rethrow_exception(thrown);
@@ -335,9 +438,6 @@ std::exception_ptr Transaction::rollback_after(std::exception_ptr thrown) {
 }
 
 std::pair<std::uint32_t, headers> Transaction::next_call(std::string_view host, access_mode mode) {
-  if (state_ != State::active) throw transaction_finished(xid_, "another service");
-  require_coordinator();
-
   if (!host.empty() && has_prepared_branch_at(host)) {
     core_.warn_once(fmt::format(
         "a transaction calls {} again, and that call cannot see or change what the earlier one wrote; if it "
@@ -345,7 +445,9 @@ std::pair<std::uint32_t, headers> Transaction::next_call(std::string_view host, 
         host));
   }
 
-  const std::lock_guard lock(calls_mutex_);
+  const auto lock = lock_open("another service");
+  require_coordinator();
+
   const auto index = static_cast<std::uint32_t>(calls_.size());
   calls_.push_back({.path = call_path(path_, index)});
   if (mode == access_mode::read_write) calls_.back().host = host;
@@ -371,19 +473,19 @@ std::pair<std::uint32_t, headers> Transaction::next_seata_call(std::string_view 
     throw failure;
   }
 
-  const std::lock_guard lock(calls_mutex_);
+  const std::lock_guard lock(mutex_);
   calls_[index].is_seata = true;
   return {index, std::move(request)};
 }
 
 bool Transaction::is_seata_call(std::uint32_t call_index) const {
-  const std::lock_guard lock(calls_mutex_);
+  const std::lock_guard lock(mutex_);
   return calls_[call_index].is_seata;
 }
 
 bool Transaction::has_prepared_branch_at(std::string_view host) const {
   const auto is_prepared = [](const preparation& id) { return id.nonce != 0 && !id.is_barrier(); };
-  const std::lock_guard lock(calls_mutex_);
+  const std::lock_guard lock(mutex_);
   return std::ranges::any_of(calls_, [&](const Call& call) {
     return call.host == host && std::ranges::any_of(call.branches, is_prepared);
   });
@@ -425,7 +527,8 @@ bool Transaction::complete_expected_call(std::uint32_t call_index, const headers
 }
 
 void Transaction::mark_completed(std::uint32_t call_index, std::vector<preparation> branches) {
-  const std::lock_guard lock(calls_mutex_);
+  const std::lock_guard lock(mutex_);
+  if (is_closed_) return;  // Unless the call was complete, it has prevented the commit.
   calls_[call_index].completed = true;
 
   // In a registered transaction, the list only proves that the service has joined.
@@ -433,12 +536,12 @@ void Transaction::mark_completed(std::uint32_t call_index, std::vector<preparati
 }
 
 void Transaction::fail_call(std::uint32_t call_index, std::exception_ptr cause) {
-  const std::lock_guard lock(calls_mutex_);
-  calls_[call_index].failure = std::move(cause);
+  const std::lock_guard lock(mutex_);
+  if (!is_closed_) calls_[call_index].failure = std::move(cause);
 }
 
 std::exception_ptr Transaction::call_failure() const {
-  const std::lock_guard lock(calls_mutex_);
+  const std::lock_guard lock(mutex_);
   for (const Call& call : calls_) {
     if (!call.completed && call.failure) return call.failure;
   }
@@ -452,19 +555,21 @@ std::vector<preparation> Transaction::remote_branches() const {
 }
 
 bool Transaction::access_row(resource& target, const row_request& request) {
-  if (failure_) std::rethrow_exception(failure_);
+  if (const auto cause = rollback_cause()) std::rethrow_exception(cause);
+
+  const Operation operation(*this, target.name());
   try {
     if (request.key.empty()) throw row_without_key(xid_, request.table);
     return access_row(enlist(target), target.name(), request);
   } catch (...) {
-    failure_ = std::current_exception();
+    set_rollback_only(std::current_exception());
     throw;
   }
 }
 
 bool Transaction::access_row(branch& local, const std::string& resource, const row_request& request) {
   try {
-    const WaitTracker::RowAccess access(*tracker_, request);
+    const WaitTracker::RowAccess access(*tracker_, resource, request);
     return local.access_row(request);
   } catch (const sql::failure& cause) {
     if (!local.is_transient(cause)) throw_row_error(xid_, resource, request, cause);
@@ -474,6 +579,8 @@ bool Transaction::access_row(branch& local, const std::string& resource, const r
 }
 
 void Transaction::throw_conflict(const std::string& resource, const row_request& request) {
+  const auto state_lock = lock_open(resource);
+
   // A repeated conflict is not retryable: the row was locked in advance, so the stale version came from
   // outside the transaction.
   const auto lock = request.operation == row_request::kind::expect ? row_request::kind::lock_shared
@@ -485,36 +592,56 @@ void Transaction::throw_conflict(const std::string& resource, const row_request&
 
   const conflict cause =
       row_changed.retryable_if(is_retryable)(xid_, describe_row(request), resource, request.version.text());
-  failure_ = std::make_exception_ptr(cause);
+  if (!failure_) failure_ = std::make_exception_ptr(cause);
   throw cause;
+}
+
+void Transaction::note_action_row(const std::string& resource, const row_request& request) {
+  const std::lock_guard lock(mutex_);
+  if (retry_state_) retry_state_->action_rows.insert({resource, request.table, request.key});
 }
 
 void Transaction::lock_conflict_rows(branch& local, const std::string& resource) {
   if (!retry_state_) return;
+
+  std::vector<ConflictRow> rows;
+  std::unique_lock lock(mutex_);
   for (const ConflictRow& row : retry_state_->conflicts) {
     if (row.resource != resource) continue;
-    if (retry_state_->action_rows.contains({resource, row.table, row.key})) continue;
+    if (!retry_state_->action_rows.contains({resource, row.table, row.key})) rows.push_back(row);
+  }
+  lock.unlock();
+
+  for (const ConflictRow& row : rows) {
     (void)access_row(local, resource, {.operation = row.lock, .table = row.table, .key = row.key});
   }
 }
 
 void Transaction::before_prepare(std::function<void()> work) {
-  if (state_ != State::active) throw transaction_finished(xid_, name_);
+  const auto lock = lock_open(name_);
   before_prepare_.push_back(std::move(work));
+}
+
+// One critical section finds the list empty and closes, so that a callback of another thread cannot be lost.
+std::optional<std::function<void()>> Transaction::take_callback_or_close() {
+  std::unique_lock lock(mutex_);
+  const bool may_commit = !failure_ && !try_failure_ && operations_.empty();
+  if (!may_commit || before_prepare_.empty()) {
+    close(std::move(lock));
+    return std::nullopt;
+  }
+
+  std::function<void()> next = std::move(before_prepare_.front());
+  before_prepare_.pop_front();
+  return next;
 }
 
 // Runs the before_prepare callbacks and checks that the transaction may commit.
 void Transaction::begin_commit() {
   core_.throw_if_forked();
-  if (failure_) std::rethrow_exception(failure_);
-
-  // NOLINTNEXTLINE(modernize-loop-convert): a callback may add more callbacks
-  for (std::size_t i = 0; i < before_prepare_.size(); ++i) {
-    const auto next = std::move(before_prepare_[i]);
-    next();
-  }
-  before_prepare_.clear();
-  if (failure_) std::rethrow_exception(failure_);
+  while (const auto callback = take_callback_or_close()) (*callback)();
+  if (const auto cause = rollback_cause()) std::rethrow_exception(cause);
+  if (try_failure_) std::rethrow_exception(try_failure_);
 
   stop_deadlock_tracking();
   if (const auto failed = call_failure()) std::rethrow_exception(failed);
@@ -524,7 +651,9 @@ void Transaction::begin_commit() {
 }
 
 std::uint64_t Transaction::take_lock(std::string_view name, lock_options options) {
-  if (state_ != State::active) throw transaction_finished(xid_, name_);
+  // All names share one subject, so that the transaction waits for one lock at a time.
+  const Operation operation(*this, "a named lock");
+  std::unique_lock lock = lock_open(operation.subject);
   if (is_registered_) throw registered_lock(xid_, name);
   require_initiator("lock()");
 
@@ -538,6 +667,7 @@ std::uint64_t Transaction::take_lock(std::string_view name, lock_options options
   require_coordinator();
   // Set before the request, which may be granted even if its response is lost.
   lock_requested_ = true;
+  lock.unlock();
 
   constexpr std::size_t max_owner_bytes = 128;
   if (options.owner.empty()) options.owner = name_.substr(0, max_owner_bytes);
@@ -548,6 +678,7 @@ std::uint64_t Transaction::take_lock(std::string_view name, lock_options options
   held->detach();  // The coordinator releases the lock when the transaction ends.
   waiting.finish("acquired");
 
+  lock.lock();
   locks_.emplace(name, OwnLock{held->token, options.shared, held->request.lease});
   return held->token;
 }

@@ -9,20 +9,26 @@
 // - A branch that has voted is rolled back only on the coordinator's decision.
 // - PhaseTwo holds every prepared branch until it is finished.
 //
+// Several threads may use the transaction until it is closed, which is the first step of its commit, vote or
+// rollback. close() waits for their running operations, and afterwards one thread owns all state.
+//
 // The commit of a registered transaction lists no branches. It covers every branch whose vote was accepted,
 // even if its request then failed, and also the branches of Seata's clients, which this process never sees.
 #pragma once
 
 #include <atomic>
 #include <compare>
+#include <condition_variable>
 #include <exception>
 #include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <set>
 #include <string>
+#include <thread>
 #include <tuple>
 #include <vector>
 
@@ -89,26 +95,25 @@ class Transaction {
 
   // Returns whether NeedsCoordinator was thrown, even if the application caught it.
   [[nodiscard]] bool needed_coordinator() const { return needed_coordinator_; }
-  [[nodiscard]] const std::string& xid() const { return xid_; }
+  [[nodiscard]] std::string xid() const;
   [[nodiscard]] bool has_coordinator() const { return has_coordinator_; }
   [[nodiscard]] bool is_registered() const { return is_registered_; }
   // Returns the xid to the application. It may query the outcome later, so the coordinator must decide the
   // transaction.
-  [[nodiscard]] const std::string& expose_xid() {
-    xid_exposed_ = true;
-    return xid_;
-  }
+  [[nodiscard]] const std::string& expose_xid();
   // Returns the deadline by the system's monotonic clock.
   [[nodiscard]] Instant deadline() const;
 
+  // Returns the resource's XA branch, which the first call begins. After an exception, the transaction cannot
+  // commit.
   [[nodiscard]] branch& enlist(resource& target, access_mode mode = access_mode::read_write);
   [[nodiscard]] bool has_read_only_branch(const std::string& resource) const;
   // A factory for a branch. enlist_barrier() adds a branch that uses a barrier row instead of a prepared
-  // transaction.
+  // transaction. After an exception, the transaction cannot commit.
   using MakeBranch = std::function<std::unique_ptr<branch>(const preparation& id)>;
   void enlist_barrier(resource& target, const MakeBranch& make);
   // Returns the index and request headers of a new outgoing call. This function and the next four implement
-  // vow::call, and are thread-safe.
+  // vow::call.
   [[nodiscard]] std::pair<std::uint32_t, headers> next_call(std::string_view host, access_mode mode);
   [[nodiscard]] std::pair<std::uint32_t, headers> next_seata_call(std::string_view target);
   void complete_call(std::uint32_t call_index, const headers& response_headers);
@@ -121,11 +126,9 @@ class Transaction {
   // Records a version conflict for the next attempt and throws conflict.
   [[noreturn]] void throw_conflict(const std::string& resource, const row_request& request);
   // Records that an action's callback accesses the row.
-  void note_action_row(const std::string& resource, const row_request& request) {
-    if (retry_state_) retry_state_->action_rows.insert({resource, request.table, request.key});
-  }
-  // Marks the transaction as rollback-only.
-  void set_rollback_only(std::exception_ptr cause) { failure_ = std::move(cause); }
+  void note_action_row(const std::string& resource, const row_request& request);
+  // Marks the transaction as rollback-only. The commit throws the first cause.
+  void set_rollback_only(std::exception_ptr cause);
   // Starts the transaction's span, if the client has a tracer. The commit, the vote or the rollback finishes
   // it.
   void start_span(std::string_view span_name, std::string_view parent);
@@ -178,6 +181,34 @@ class Transaction {
     [[nodiscard]] vow::branch* active_branch() const { return shared ? shared->work.get() : work.get(); }
   };
 
+  // The scope of a function that may block, and therefore does not hold `mutex_`. The operations of different
+  // threads on one subject, such as a resource, run in turn.
+  class Operation {
+   public:
+    // Waits for this thread's turn. Throws if the transaction is closed.
+    Operation(Transaction& owner, std::string subject_name);
+    ~Operation();
+    Operation(const Operation&) = delete;
+    Operation& operator=(const Operation&) = delete;
+
+    const std::string subject;
+    const std::thread::id thread = std::this_thread::get_id();
+
+   private:
+    Transaction& owner_;
+  };
+
+  // Locks `mutex_`. Throws if the transaction is closed, with `subject` in the message.
+  [[nodiscard]] std::unique_lock<std::mutex> lock_open(std::string_view subject) const;
+  // Rejects further work, and waits for the operations of other threads. Any such operation prevents the commit.
+  void close() { close(std::unique_lock(mutex_)); }
+  void close(std::unique_lock<std::mutex> lock);
+  // Removes and returns the next before_prepare callback. Closes the transaction if none is left, or if it
+  // cannot commit.
+  [[nodiscard]] std::optional<std::function<void()>> take_callback_or_close();
+  // Returns the cause that makes the transaction rollback-only, or null.
+  [[nodiscard]] std::exception_ptr rollback_cause() const;
+
   // Throws if the coordinator has rolled back because the lease of a named lock ended.
   void throw_if_lease_ended(const wire::TransactionResponse& response) const;
 
@@ -212,7 +243,11 @@ class Transaction {
   // Returns the error of the first call that has failed, or null.
   [[nodiscard]] std::exception_ptr call_failure() const;
 
-  // Continues the shared branch in this request. After an exception, the request cannot succeed.
+  // Returns the XA branch with this name, or null.
+  [[nodiscard]] branch* find_branch(const resource& target, const std::string& name) const;
+  [[nodiscard]] branch& begin_branch(resource& target, const std::string& name, access_mode mode);
+  branch& add_branch(Enlisted enlisted);
+  // Continues the shared branch in this request.
   [[nodiscard]] branch& enlist_shared(resource& target, const std::string& name, const MakeBranch& make);
   // Takes the shared branch from earlier calls, or creates it.
   [[nodiscard]] std::unique_ptr<SharedBranch> take_shared(resource& target, const std::string& name,
@@ -232,24 +267,24 @@ class Transaction {
   [[nodiscard]] bool may_continue_after(int status) const;
 
   [[nodiscard]] bool is_transient(const std::exception& thrown) const;
-  // Enables deadlock detection if the transaction spans resources or processes. Requires `calls_mutex_`.
+  // Enables deadlock detection if the transaction spans resources or processes. Requires `mutex_`.
   void track_if_distributed();
   // Disables deadlock interruption. Throws if the transaction was already chosen as a victim.
   void stop_deadlock_tracking();
-  void check_may_enlist(const resource& target) const;
+  void check_deadline(const resource& target) const;
   // Votes for one of the `prepared` branches. Unless the vote is accepted, ends the transaction and throws.
   void vote_for(const Enlisted* enlisted, const std::vector<Enlisted*>& prepared);
   // Ends the branches after the vote for `failed` was not accepted.
   void end_branches_after_vote(const Enlisted* failed, bool is_rolled_back,
                                const std::vector<Enlisted*>& prepared);
-  branch& enlist_as(resource& target, std::string name, const MakeBranch& make);
+  branch& enlist_as(resource& target, std::string name, access_mode mode, const MakeBranch& make);
   [[noreturn]] void throw_unavailable(const Target& target) const;
   // Sets a participant's session, and returns its connection. Throws if the cluster is unconfigured or
   // unavailable.
   [[nodiscard]] std::shared_ptr<Connection> connect_to_cluster(std::uint32_t cluster_id);
   void require_coordinator();
   // Throws unless the transaction runs on the home: NeedsCoordinator if run() can move it there, otherwise
-  // misuse.
+  // misuse. Requires `mutex_`.
   void require_home(std::string_view feature);
   [[nodiscard]] std::vector<preparation> remote_branches() const;
   void begin_commit();
@@ -262,7 +297,8 @@ class Transaction {
   void lock_conflict_rows(branch& local, const std::string& resource);
   // Returns whether a saga is involved, which requires a coordinator decision even without branches.
   [[nodiscard]] bool involves_saga() const { return !sagas_.empty() || step_; }
-  [[nodiscard]] bool can_commit_one_phase() const;
+  // Returns whether the transaction commits in one phase, and if so, changes its xid.
+  [[nodiscard]] bool choose_one_phase();
   void commit_one_phase();
   void for_each(const std::function<void(Enlisted&)>& task);
   [[nodiscard]] std::vector<Enlisted*> prepare();
@@ -305,30 +341,40 @@ class Transaction {
   // request may have won, and in a called service once it has voted or made a call.
   std::atomic<bool> aborts_on_failure_{false};
   bool is_rolling_back_ = false;  // The initiator has requested that rollback, and has not awaited it.
-  std::atomic<bool> xid_exposed_{false};
   std::atomic<bool> needed_coordinator_{false};
   Path path_ = root_path;
-  std::vector<Enlisted> branches_;
-  std::uint32_t barrier_branches_ = 0;  // barrier branches begun, including failed ones
-  mutable std::mutex calls_mutex_;
-  // Guarded by calls_mutex_ while the body runs. Afterwards only one thread uses them.
-  std::vector<Call> calls_;
-  std::shared_ptr<WaitTracker> tracker_;  // same guard; null until the first enlistment
-  bool is_tracked_ = false;               // same guard
-  std::vector<std::function<void()>> before_prepare_;
-  std::vector<wire::NewSaga> sagas_;  // started by the commit
   std::optional<wire::SagaStepResult> step_;
+  std::uint64_t start_time_ms_ = 0;            // first attempt's start, by the coordinator's clock
+  std::vector<std::string> remote_resources_;  // a participant's view of the callers' resources
+  std::optional<wire::TransactionResponse> rollback_response_;
+  TraceSpan span_;
+
+  // Guards the members below until the transaction is closed. It is never held during a wait or a callback. A
+  // thread that outlives the body can still reach the first group, and `xid_`, so those stay guarded.
+  mutable std::mutex mutex_;
+  bool is_closed_ = false;
+  bool xid_exposed_ = false;
+  std::exception_ptr failure_;  // set if the transaction is rollback-only
+
+  // The application's exception from a TCC try. It prevents the commit too, but a called service can still
+  // respond with an expected error, because the try has left no work.
+  std::exception_ptr try_failure_;
+  std::vector<const Operation*> operations_;  // running or waiting, in order of arrival
+  std::condition_variable operation_ended_;
+  std::vector<Enlisted> branches_;
+  std::uint32_t xa_branches_ = 0;       // XA branches begun, including failed ones
+  std::uint32_t barrier_branches_ = 0;  // the same for barrier branches
+  std::vector<Call> calls_;
+  std::shared_ptr<WaitTracker> tracker_;  // null until the first enlistment
+  bool is_tracked_ = false;
+  std::list<std::function<void()>> before_prepare_;
+  std::vector<wire::NewSaga> sagas_;  // started by the commit
   std::map<std::string, OwnLock, std::less<>> locks_;
   // If set, the coordinator must decide the transaction, because only it knows whether the locks are still
   // held.
   bool lock_requested_ = false;
-  std::shared_ptr<RetryState> retry_state_;    // null if there are no retries
-  std::uint64_t start_time_ms_ = 0;            // first attempt's start, by the coordinator's clock
-  std::vector<std::string> remote_resources_;  // a participant's view of the callers' resources
-  std::string rollback_reason_;                // for the coordinator's history
-  std::exception_ptr failure_;                 // set if the transaction is rollback-only
-  std::optional<wire::TransactionResponse> rollback_response_;
-  TraceSpan span_;
+  std::shared_ptr<RetryState> retry_state_;         // null if there are no retries
+  std::string rollback_reason_;                     // for the coordinator's history
   std::shared_ptr<CompletionCallbacks> callbacks_;  // null if there are none or they were deferred
 };
 

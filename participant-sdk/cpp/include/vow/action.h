@@ -76,7 +76,8 @@ class VOW_EXPORT action {
   action(resource& owner, std::shared_ptr<const sdk::ActionDefinition> definition)
       : resource_(&owner), definition_(std::move(definition)) {}
 
-  /// Performs the action as part of `txn`. Each call creates a new branch.
+  /// Performs the action as part of `txn`. Each call creates a new branch. After an exception, the transaction
+  /// cannot commit, even if the application catches it.
   void operator()(tx& txn, std::string_view payload = {}) const;
 
  private:

@@ -185,7 +185,8 @@ class basic_resource : public resource {
   using resource::resource;
 
   /// Enlists the database in `txn` and returns the branch's handle. Repeated calls return the same handle,
-  /// which is valid until the transaction's body returns. Only the first call's `mode` counts.
+  /// which is valid until the transaction's body returns. Only the first call's `mode` counts. After an
+  /// exception, the transaction cannot commit, even if the application catches it.
   [[nodiscard]] Handle enlist(tx& txn, access_mode mode = access_mode::read_write) {
     return cast_handle(branch_for(txn, mode).handle());
   }

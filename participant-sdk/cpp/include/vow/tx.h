@@ -19,8 +19,14 @@ namespace sdk {
 class Transaction;
 }
 
-/// A handle to a transaction; copies refer to the same transaction. Only one thread may use it at a time,
-/// except that calls to other services may run concurrently if all of them complete before the body returns.
+/// A handle to a transaction; copies refer to the same transaction. Several threads may use it concurrently,
+/// also to enlist databases, perform actions and call services, under two conditions:
+///
+/// - **Only one thread at a time uses each database**, because enlist() gives all threads the same connection,
+///   which is not thread-safe. Row operations, publish() and once() use that connection too.
+/// - **All threads have finished when the body returns**, or when one thread calls client::commit() or
+///   client::rollback(). A thread that is still inside a blocking function of the SDK prevents the commit, and
+///   later calls throw (VOW-5005). Vow cannot see a statement that is still running in a driver.
 class VOW_EXPORT tx {
  public:
   /// @private

@@ -1,6 +1,7 @@
 // Declarations that the C++ fragments of all pages may use.
 #include <chrono>
 #include <functional>
+#include <future>
 #include <memory>
 #include <string>
 #include <utility>
