@@ -87,6 +87,12 @@ class NodeCoordinatorTest : public ::testing::Test {
   Verdict outcome(const txn::Xid& xid, txn::CallerRole role = txn::CallerRole::watcher) {
     return coordinator().transactions().outcome(xid, std::nullopt, role).verdict;
   }
+  // Returns the time before which the rows of the resource may expire.
+  std::uint64_t finished_before(const char* resource) {
+    ReconcileRequest request;
+    request.scan.resource = resource;
+    return static_cast<std::uint64_t>(coordinator().sessions().reconcile(request)->finished_before);
+  }
 
   std::vector<std::string> findings() {
     std::vector<std::string> messages;

@@ -190,12 +190,6 @@ TEST_F(ReconcileTest, ReportsFailingAndMissingScans) {
 }
 
 TEST_F(ReconcileTest, UnfinishedCommitHoldsBackTheExpiryOfAllItsResources) {
-  const auto finished_before = [&](const char* resource) {
-    node.advance(3'000);
-    ReconcileRequest request;
-    request.scan.resource = resource;
-    return static_cast<std::uint64_t>(coordinator().sessions().reconcile(request)->finished_before);
-  };
   const auto confirm = [&](const char* resource) {
     const txn::SessionNumber session = open_session({{resource}});
     for (const Command& command : poll(session).commands) report_done(session, command);
@@ -208,15 +202,18 @@ TEST_F(ReconcileTest, UnfinishedCommitHoldsBackTheExpiryOfAllItsResources) {
   // Another commit advances the replicated time beyond the deadline.
   node.advance(40'000);
   commit(begin_with_votes());
+  node.advance(3'000);
   EXPECT_GT(finished_before("other"), stuck.deadline_ms());
   EXPECT_EQ(finished_before("a"), stuck.deadline_ms());
 
   node.restart();
   node.run_until_leader();
+  node.advance(3'000);
   EXPECT_EQ(finished_before("b"), stuck.deadline_ms());
 
   confirm("a");
   confirm("b");
+  node.advance(3'000);
   EXPECT_GT(finished_before("a"), stuck.deadline_ms());
 }
 

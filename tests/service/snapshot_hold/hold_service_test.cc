@@ -108,12 +108,6 @@ TEST_F(HoldTest, PausesTheDecisionThatTheLastVoteOfASharedBranchCauses) {
 }
 
 TEST_F(HoldTest, QueuedDecisionKeepsItsRowsBeyondItsDeadline) {
-  const auto finished_before = [&](const char* resource) {
-    ReconcileRequest request;
-    request.scan.resource = resource;
-    return static_cast<std::uint64_t>(coordinator().sessions().reconcile(request)->finished_before);
-  };
-
   // Fill the first page of the table, so that the pass takes several ticks.
   for (int i = 0; i < 300; ++i) (void)begin_with_votes();
   const txn::Xid paused = begin_with_votes();
@@ -131,6 +125,21 @@ TEST_F(HoldTest, QueuedDecisionKeepsItsRowsBeyondItsDeadline) {
 
   EXPECT_TRUE(release(hold)->intact);
   EXPECT_EQ(outcome(paused), Verdict::committed);
+}
+
+TEST_F(HoldTest, AwaitsADecisionInFlight) {
+  const txn::Xid xid = begin_with_votes();
+  node.set_disk_available(false);
+  commit(xid);
+  node.turn();
+
+  const auto hold = acquire({"a"});
+  EXPECT_TRUE(hold.is_pending());
+  EXPECT_FALSE(is_paused());
+
+  node.set_disk_available(true);
+  confirm("a");
+  EXPECT_TRUE(release(hold)->intact);
 }
 
 TEST_F(HoldTest, StuckBranchFailsTheRequestWithoutAPauseAndDelaysNoOtherHold) {
