@@ -139,7 +139,6 @@ void add_subcommands(CLI::App& app, Context& context, const ServeFunction& serve
   add_dump(app, context);
   add_backup(app, context);
   add_recover(app, context);
-  add_check(app, context);
   add_certificates(app, context);
   add_access_control(app, context);
   add_config(app, context);

@@ -30,7 +30,6 @@ void add_search(CLI::App& app, Context& context);
 void add_cluster(CLI::App& app, Context& context);
 void add_status(CLI::App& app, Context& context);
 void add_participants(CLI::App& app, Context& context);
-void add_check(CLI::App& app, Context& context);
 void add_doctor(CLI::App& app, Context& context);
 void add_audit(CLI::App& app, Context& context);
 void add_dump(CLI::App& app, Context& context);

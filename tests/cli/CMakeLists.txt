@@ -17,7 +17,6 @@ vow_test(cli IN cli
     errors/did_you_mean_test.cc
     databases/audit_rules_test.cc
     databases/database_url_test.cc
-    databases/perf_report_test.cc
     client/routing_test.cc
     recovery/plan_test.cc
   DEPENDS cli service test_support
@@ -25,7 +24,7 @@ vow_test(cli IN cli
 
 # Tests against an in-process cluster.
 vow_test(cli_cluster IN cli
-  SOURCES recovery/backup_test.cc client/endpoints_test.cc commands/audit_test.cc commands/check_test.cc commands/history_test.cc
+  SOURCES recovery/backup_test.cc client/endpoints_test.cc commands/audit_test.cc commands/history_test.cc
     commands/saga_cluster_test.cc databases/orphans_test.cc databases/outcome_query_test.cc commands/several_clusters_test.cc
   DEPENDS cli in_process_cluster rest_service)
 

@@ -44,7 +44,6 @@ TEST(CommandLine, EverySubcommandHasHelpWithExample) {
                                                           {"cluster", "members", "set"},
                                                           {"cluster", "transfer-leadership"},
                                                           {"participants"},
-                                                          {"check", "perf"},
                                                           {"config", "print"},
                                                           {"config", "validate"},
                                                           {"explain"},

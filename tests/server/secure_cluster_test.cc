@@ -246,12 +246,6 @@ TEST_F(SecureCluster, TlsErrorsPointToTheCertificates) {
   EXPECT_THAT(run_at(0, distrusts_node, {"status"}).err, HasSubstr("check VOW_CA_FILE"));
 }
 
-TEST_F(SecureCluster, CheckPerfMeasuresTheNode) {
-  EXPECT_THAT(
-      run_at(0, as("orders"), {"check", "perf", "--duration", "5ms", "--data-dir", directory_.path()}).out,
-      HasSubstr("round trip to the node"));
-}
-
 TEST_F(SecureCluster, AdminsAndViewersCanQueryOutcomes) {
   const std::string database = "sqlite:" + make_database("stock");
   const std::vector<std::string> commands[] = {{"audit", "--db", database},
