@@ -91,15 +91,15 @@ class RelayConfigReader {
 
   void add_unknown(const config::RawSetting& setting, const std::string& suggestion) {
     errors.push_back({"unknown setting " + setting.key, setting.origin, "",
-                      fmt::format("Did you mean {}? {}", suggestion, see_relay_guide), "VOW-1002"});
+                      fmt::format("Did you mean {}? {}", suggestion, see_relay_guide), "VOW-1001"});
   }
   void add_invalid(const SettingsTable& table, const std::string& field, std::string cause) {
     const config::RawSetting& setting = table.fields.at(field);
     errors.push_back(
-        {"invalid setting " + setting.key, setting.origin, std::move(cause), see_relay_guide, "VOW-1003"});
+        {"invalid setting " + setting.key, setting.origin, std::move(cause), see_relay_guide, "VOW-1001"});
   }
   void add_conflict(const std::string& origin, std::string text, std::string remedy) {
-    errors.push_back({std::move(text), origin, "", std::move(remedy), "VOW-1004"});
+    errors.push_back({std::move(text), origin, "", std::move(remedy), "VOW-1001"});
   }
 
   // Returns false if the table has an unknown field. Other errors would then only be its consequences.

@@ -107,7 +107,7 @@ void Context::require_reason(const std::string& action) const {
   if (reason.find_first_not_of(" \t") != std::string::npos) return;
   throw CommandFailed({fmt::format("cannot {} without a reason", action), "--reason",
                        "admin actions are logged with the operator's name and reason",
-                       "Add --reason \"...\".", "VOW-4002"});
+                       "Add --reason \"...\".", "VOW-4005"});
 }
 
 void Context::print(const json::Value& value, const std::string& text) const {

@@ -25,7 +25,7 @@ std::vector<config::RawSetting> settings_from_flags(const ConfigFlags& flags) {
     if (equals == std::string::npos) {
       throw CommandFailed({fmt::format("invalid value '{}'", policy), "--delivery.policy",
                            "expected RESOURCE=POLICY",
-                           "Use --delivery.default_policy to set the policy for all resources.", "VOW-1003"});
+                           "Use --delivery.default_policy to set the policy for all resources.", "VOW-1001"});
     }
     settings.push_back(
         {"delivery.policy." + policy.substr(0, equals), policy.substr(equals + 1), "--delivery.policy"});
@@ -36,7 +36,7 @@ std::vector<config::RawSetting> settings_from_flags(const ConfigFlags& flags) {
     if (equals == std::string::npos) {
       throw CommandFailed({"invalid value", "--services", "expected NAME.SETTING=VALUE",
                            "Write, for example, --services payments.url=https://payments.example.",
-                           "VOW-1003"});
+                           "VOW-1001"});
     }
     settings.push_back({"services." + setting.substr(0, equals), setting.substr(equals + 1), "--services"});
   }

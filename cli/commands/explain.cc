@@ -20,6 +20,11 @@ JsonObject to_json_object(const Explanation& entry) {
                       {"remedy", std::string(entry.remedy)}});
 }
 
+std::string explanation_text(const Explanation& entry) {
+  return fmt::format("{} {}\n{}\n\nCause: {}\n\nRemedy: {}\n", entry.code, entry.name, entry.summary,
+                     entry.cause, entry.remedy);
+}
+
 const Explanation& find_or_fail(const std::string& code) {
   if (const Explanation* entry = find_explanation(code)) return *entry;
 
@@ -44,8 +49,19 @@ Exit explain_all(const Context& context) {
   return Exit::ok;
 }
 
+Exit explain_retired(const Context& context, const RetiredCode& retired) {
+  const Explanation& successor = find_or_fail(std::string(retired.successor));
+  JsonObject object = to_json_object(successor);
+  object.set("retired_code", std::string(retired.code));
+
+  context.print(object, fmt::format("{} is retired. This release reports its errors as {}.\n\n{}",
+                                    retired.code, successor.code, explanation_text(successor)));
+  return Exit::ok;
+}
+
 Exit explain(const Context& context, const std::string& code) {
   if (code.empty()) return explain_all(context);
+  if (const RetiredCode* retired = find_retired_code(code)) return explain_retired(context, *retired);
 
   const Explanation& first = find_or_fail(code);
   Poco::JSON::Array list;
@@ -53,8 +69,8 @@ Exit explain(const Context& context, const std::string& code) {
   for (const Explanation& entry : explanations()) {
     if (&entry != &first && entry.name != code) continue;  // A verdict and an API error may share a name.
     list.add(to_json_object(entry));
-    text += fmt::format("{}{} {}\n{}\n\nCause: {}\n\nRemedy: {}\n", text.empty() ? "" : "\n", entry.code,
-                        entry.name, entry.summary, entry.cause, entry.remedy);
+    if (!text.empty()) text += "\n";
+    text += explanation_text(entry);
   }
 
   context.print(list.size() == 1 ? to_json_object(first) : json_object({{"codes", list}}), text);

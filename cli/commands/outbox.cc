@@ -164,7 +164,7 @@ void reject_if_awaiting_branches(const OutboxEntry& entry) {
   throw CommandFailed({fmt::format("cannot drop message {}", vow::quoted(entry.id)), "",
                        "it is valid, and only waits for the other branches of its transaction",
                        fmt::format("Find the unfinished branch with `vow tx show {}`.", sanitize(entry.xid)),
-                       "VOW-4046"});
+                       "VOW-4045"});
 }
 
 // Returns the deleted row, or nothing if the outbox does not have the message.

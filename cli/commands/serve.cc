@@ -12,7 +12,7 @@ Exit run_server(const Context& context, const ConfigFlags& flags, const ServeFun
   if (config.node.data.empty()) {
     throw CommandFailed({"node.data is not set", "", "the node needs a data directory",
                          "Set it to a directory on persistent storage, or use `vow serve --dev`.",
-                         "VOW-1005"});
+                         "VOW-1001"});
   }
   return static_cast<Exit>(serve(config));
 }

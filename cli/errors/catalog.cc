@@ -4,11 +4,27 @@
 #include <fmt/format.h>
 
 namespace vow::cli {
+namespace {
+
+std::string canonical_error_code(std::string_view text) {
+  const std::string code = Poco::toUpper(std::string(text));
+  return code.starts_with("VOW-") ? code : "VOW-" + code;
+}
+
+}  // namespace
 
 const Explanation* find_explanation(std::string_view code_or_name) {
-  const std::string code = Poco::toUpper(std::string(code_or_name));
+  const std::string code = canonical_error_code(code_or_name);
   for (const Explanation& entry : explanations()) {
-    if (entry.code == code || entry.code.substr(4) == code || entry.name == code_or_name) return &entry;
+    if (entry.code == code || entry.name == code_or_name) return &entry;
+  }
+  return nullptr;
+}
+
+const RetiredCode* find_retired_code(std::string_view code) {
+  const std::string canonical = canonical_error_code(code);
+  for (const RetiredCode& retired : retired_codes()) {
+    if (retired.code == canonical) return &retired;
   }
   return nullptr;
 }

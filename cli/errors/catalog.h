@@ -17,10 +17,21 @@ struct Explanation {
   std::string_view remedy;
 };
 
+// A code that only earlier releases report.
+struct RetiredCode {
+  std::string_view code;
+  std::string_view successor;
+};
+
 // Returns all entries in ascending order of code.
 [[nodiscard]] std::span<const Explanation> explanations();
 // Finds an entry by name or by code (case-insensitive, `VOW-` optional). Returns null if there is none.
 [[nodiscard]] const Explanation* find_explanation(std::string_view code_or_name);
+
+// Returns all retired codes in ascending order.
+[[nodiscard]] std::span<const RetiredCode> retired_codes();
+// Finds a retired code (case-insensitive, `VOW-` optional). Returns null if there is none.
+[[nodiscard]] const RetiredCode* find_retired_code(std::string_view code);
 
 // Returns the catalog code, or an empty string if the verdict has no entry.
 [[nodiscard]] std::string error_code(txn::Verdict verdict);

@@ -180,7 +180,7 @@ bool record_backup(const Context& context, const fs::path& file) {
     return true;
   } catch (const CommandFailed& failure) {
     context.report({"the backup was saved, but not recorded in the cluster", file, failure.diagnostic().cause,
-                    "The file is usable. See `vow status`, and save another backup.", "VOW-4048"});
+                    "The file is usable. See `vow status`, and save another backup.", "VOW-4032"});
     return false;
   }
 }
@@ -275,7 +275,7 @@ Exit restore_backup(const Context& context, const BackupFlags& flags) {
   const server::ServeConfig config = effective_config(context, flags.config).config;
   if (config.node.data.empty()) {
     throw CommandFailed({"node.data is not set", "", "a restore needs an empty data directory",
-                         "Pass the configuration with which the restored node will start.", "VOW-1005"});
+                         "Pass the configuration with which the restored node will start.", "VOW-1001"});
   }
 
   // Describe the backup first, because the restore changes its state.
@@ -293,7 +293,7 @@ Exit restore_backup(const Context& context, const BackupFlags& flags) {
   restore.reason = context.reason.substr(0, 1'024);
   const NodeId node =
       value_or_fail(backup.restore_to(config.node.data, std::move(restore)), "restore to the data directory",
-                    config.node.data, "Stop its node, and restore to an empty directory.", "VOW-4033");
+                    config.node.data, "Stop its node, and restore to an empty directory.", "VOW-4031");
 
   // Report the result and the operator's next steps.
   json.set("node", to_string(node));

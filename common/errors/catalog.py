@@ -40,6 +40,7 @@ class Entry:
     summary: str
     cause: str
     remedy: str
+    replaces: list[str]
     retryable: bool
     computed: bool
 
@@ -86,6 +87,10 @@ class Catalog:
 
     def reasons(self):
         return [entry for entry in self.entries if entry.is_reason]
+
+    def successors(self):
+        """Returns the code that replaces each retired code."""
+        return {retired: entry.code for entry in self.entries for retired in entry.replaces}
 
 
 class Table:
@@ -157,8 +162,11 @@ def read_entry(table, code, chapter):
     if table.take("rerun_advice", bool, False):
         texts["remedy"] += RERUN_ADVICE
 
+    replaces = [f"VOW-{number}" for number in table.take("replaces", list, [])]
+    table.require(all(map(CODE.fullmatch, replaces)), "'replaces' must list numbers such as 1234")
+
     flags = {key: table.take(key, bool, False) for key in ("retryable", "computed")}
-    entry = Entry(code, chapter, **texts, **flags)
+    entry = Entry(code, chapter, **texts, replaces=replaces, **flags)
     table.require(entry.is_reason or not entry.retryable, "only a reason (VOW-21xx) or an error can be 'retryable'")
     table.finish()
     return entry
@@ -238,6 +246,8 @@ def load(directory=Path(__file__).parent):
     for path in sorted(directory.glob("catalog/*.toml")):
         read_chapter(path, terms, catalog)
 
+    codes = (code for entry in catalog.entries for code in (entry.code, *entry.replaces))
+    require_unique("current or retired code", codes)
     require_unique("error id", (error.id for error in catalog.errors))
     require_unique("MySQL error number", (number for error in catalog.mysql_errors for number in error.numbers))
     if sum(not error.numbers for error in catalog.mysql_errors) != 1:

@@ -14,6 +14,10 @@ SOURCE_SUFFIXES = (".h", ".cc", ".go", ".py", ".js", ".thrift")
 ENUM_PREFIXES = ("VOW-2", "VOW-3")
 
 
+def codes_in(name):
+    return set(CODE.findall((ROOT / name).read_text("utf-8")))
+
+
 def hand_written_sources(generated):
     """Yields the paths of the product's sources, without tests."""
     for directory in SOURCE_DIRECTORIES:
@@ -25,12 +29,21 @@ def hand_written_sources(generated):
                 yield name
 
 
+def retired_mentions(catalog, generated):
+    """Yields a problem for each retired code in the sources or the documentation."""
+    successors = catalog.successors()
+    pages = [path.relative_to(ROOT).as_posix() for path in sorted(ROOT.glob("docs/**/*.md"))]
+    for name in [*hand_written_sources(generated), *(page for page in pages if page not in generated)]:
+        for code in sorted(codes_in(name) & successors.keys()):
+            yield f"{name}: {code} is retired; use {successors[code]}"
+
+
 def code_mismatches(catalog, generated):
     """Yields a problem for each code that is only in the sources, or only in the catalog."""
-    known = {entry.code for entry in catalog.entries}
+    known = {entry.code for entry in catalog.entries} | catalog.successors().keys()
     used = {error.code for error in catalog.errors + catalog.mysql_errors}
     for name in hand_written_sources(generated):
-        codes = set(CODE.findall((ROOT / name).read_text("utf-8")))
+        codes = codes_in(name)
         used |= codes
         for code in sorted(codes - known):
             yield f"{name}: {code} is not in the catalog; add it to common/errors/catalog"
@@ -50,7 +63,7 @@ def main():
     except CatalogError as error:
         sys.exit(f"invalid error catalog: {error}")
     generated = render(catalog)
-    problems = list(code_mismatches(catalog, generated))
+    problems = [*retired_mentions(catalog, generated), *code_mismatches(catalog, generated)]
 
     # Unchanged files keep their timestamps, so that nothing is rebuilt.
     for name, text in generated.items():

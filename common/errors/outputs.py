@@ -88,7 +88,12 @@ def cpp_explanations(catalog):
         body.append(f"    {{{quote(entry.code)}, {quote(entry.name)}, {quote(entry.summary)},")
         body.append(f"     {quote(entry.cause)},")
         body.append(f"     {quote(entry.remedy)}}},")
-    body += ["};", "", "std::span<const Explanation> explanations() { return all_explanations; }"]
+    body += ["};", "", "std::span<const Explanation> explanations() { return all_explanations; }", ""]
+
+    body.append("constexpr RetiredCode all_retired_codes[] = {")
+    for retired, successor in sorted(catalog.successors().items()):
+        body.append(f"    {{{quote(retired)}, {quote(successor)}}},")
+    body += ["};", "", "std::span<const RetiredCode> retired_codes() { return all_retired_codes; }"]
 
     return cpp_file("vow::cli", [quote("cli/errors/catalog.h")], body, is_header=False)
 
@@ -179,8 +184,8 @@ def python(catalog):
 
 def markdown(catalog):
     yield "# Errors\n"
-    yield ("Error messages contain a code, which never changes and is never reused. "
-           "`vow explain CODE` prints the entries of this page.\n")
+    yield ("Error messages contain a code, which is never reused. `vow explain CODE` prints the entries of this page. "
+           "A program of an earlier release may report a [retired code](#retired-codes).\n")
     yield f"<!-- {NOTICE} -->"
 
     for chapter, entries in groupby(catalog.entries, lambda entry: entry.chapter):
@@ -190,6 +195,13 @@ def markdown(catalog):
             yield f"\n{entry.summary}"
             yield f"\n**Cause.** {entry.cause}"
             yield f"\n**Remedy.** {entry.remedy}"
+
+    yield "\n## Retired codes\n"
+    yield "| Retired | Replaced by |\n|---|---|"
+    for entry in catalog.entries:
+        if entry.replaces:
+            title = f"{entry.code} {entry.name}"
+            yield f"| {comma_separated(entry.replaces)} | [{title}](#{title.lower().replace(' ', '-')}) |"
 
 
 def render(catalog):

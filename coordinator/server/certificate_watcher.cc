@@ -33,7 +33,7 @@ void CertificateWatcher::check() {
 }
 
 CertificateWatcher::Watched load_service(const std::shared_ptr<NamedService>& service, const Log& target) {
-  CertificateWatcher::Watched files{"the credentials of service " + service->name(), "VOW-1032",
+  CertificateWatcher::Watched files{"the credentials of service " + service->name(), "VOW-1015",
                                     std::bind_front(&NamedService::reload, service)};
   const auto loaded = service->reload();
   if (loaded) return files;

@@ -144,9 +144,9 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::load_certificates() {
 
   if (config.seata.listen.is_set() && !config.seata.access_keys_file.empty()) {
     access_keys = std::make_shared<seata::AccessKeys>(config.seata.access_keys_file);
-    if (const auto loaded = access_keys->reload(); !loaded) return with_code(loaded.error(), "VOW-1041");
+    if (const auto loaded = access_keys->reload(); !loaded) return with_code(loaded.error(), "VOW-1015");
     watched.push_back(
-        {"the Seata access keys", "VOW-1041", std::bind_front(&seata::AccessKeys::reload, access_keys)});
+        {"the Seata access keys", "VOW-1015", std::bind_front(&seata::AccessKeys::reload, access_keys)});
   }
 
   step_options = step_sender_options(config);

@@ -1,2 +1,2 @@
--- Lets the SDK detect read-only branches and skip preparing them (VOW-5139).
+-- Lets the SDK detect read-only branches and skip preparing them.
 GRANT PROCESS ON *.* TO 'shop'@'%';

@@ -9,6 +9,12 @@ var (
 	errNoCoordinator = define(5001, ErrUnavailable, retryable, RolledBack,
 		"cannot begin '%v': timed out waiting for the cluster's leader (%v)",
 		"check that the cluster is running (`vow cluster status`) and that Config.Endpoints or VOW_ENDPOINTS lists its members")
+	errSagaUnavailable = define(5001, ErrUnavailable, retryable, RolledBack,
+		"no coordinator accepted the saga request, so it had no effect: %v",
+		"check the cluster with `vow cluster status`, then repeat the request")
+	errLockUnavailable = define(5001, ErrUnavailable, retryable, RolledBack,
+		"no coordinator accepted the request for the lock '%v': %v",
+		"check the cluster with `vow cluster status`, then request the lock again")
 	errStopped = define(5002, ErrUnavailable, permanent, RolledBack,
 		"'%v' was cancelled by its context before it began",
 		"no work was done")
@@ -24,12 +30,21 @@ var (
 	errRegisteredShare = define(5004, ErrMisuse, permanent, RolledBack,
 		"cannot serve '%v' with shared branches: a registered transaction has no prepare phase",
 		"serve the requests of registered transactions on a route without ServeOptions.Share")
+	errSeataNeedsRegistered = define(5004, ErrMisuse, permanent, RolledBack,
+		"cannot call %v: a Seata service can join only a registered transaction",
+		"begin the transaction with the option `registered`, which is RunOptions.Registered in this SDK")
+	errInvalidMessage = define(5004, ErrMisuse, permanent, RolledBack,
+		"invalid message: %v",
+		"correct the argument; the transaction cannot commit without its message")
 	errTransactionFinished = define(5005, ErrMisuse, permanent, RolledBack,
 		"cannot use %v: the transaction is already committing or finished",
 		"do all work inside the function passed to Client.Run, and do not keep its context after it returns")
 	errDeadlinePassed = define(5006, ErrRolledBack, retryable, RolledBack,
 		"the branch on %v cannot %v: the transaction's deadline has passed",
 		"raise RunOptions.Timeout, or shorten the transaction")
+	errDatabaseDeadlinePassed = define(5006, ErrRolledBack, retryable, RolledBack,
+		"%v cannot %v: the transaction's deadline has passed by the database's clock",
+		"raise RunOptions.Timeout, or check for clock skew between the database and the coordinator")
 	errIncompleteCall = define(5007, ErrRolledBack, retryable, RolledBack,
 		"cannot commit '%v': a call to another service was not completed",
 		"pass every successful response to Call, and return an error if a call fails")
@@ -51,15 +66,18 @@ var (
 	errAlreadyTried = define(5012, nil, retryable, RolledBack,
 		"duplicate request: branch %v was already tried as %v",
 		"the first request may still succeed")
-	errAlreadyCancelled = define(5013, ErrRolledBack, retryable, RolledBack,
+	errAlreadyCancelled = define(5012, ErrRolledBack, retryable, RolledBack,
 		"branch %v was cancelled before it completed",
 		"its transaction is rolled back")
-	errAlreadyCommitted = define(5014, nil, permanent, Committed,
+	errAlreadyCommitted = define(5012, nil, permanent, Committed,
 		"duplicate request: branch %v is already committed",
 		"no action is needed: the first request did the work")
-	errDatabaseDeadlinePassed = define(5015, ErrRolledBack, retryable, RolledBack,
-		"%v cannot %v: the transaction's deadline has passed by the database's clock",
-		"raise RunOptions.Timeout, or check for clock skew between the database and the coordinator")
+	errDuplicateBranch = define(5012, nil, retryable, RolledBack,
+		"branch %v was finished by another request, so this duplicate is rolled back",
+		"no action is needed: the work takes effect at most once")
+	errDuplicateCall = define(5012, nil, retryable, RolledBack,
+		"the shared branch on %v has already served this call, so the duplicate is not run",
+		"no action is needed: the work takes effect at most once")
 	errCannotCommit = define(5016, nil, permanent, Unknown,
 		"%v cannot be committed: %v",
 		"check that this is the right database; if it has lost the branch, apply the missing changes before you run `vow tx force-branch`")
@@ -72,6 +90,15 @@ var (
 	errTryInDoubt = define(5019, ErrRolledBack, retryable, RolledBack,
 		"branch %v was abandoned because the outcome of its local transaction is unknown: %v",
 		"any work of the branch is cancelled, at the latest after its deadline")
+	errPgLocalCommitInDoubt = define(5019, nil, retryable, Unknown,
+		"COMMIT of the local transaction of branch %v failed, and its outcome is unknown: %v",
+		"no action is needed: the branch's row records the outcome")
+	errSQLiteLocalCommitInDoubt = define(5019, nil, retryable, Unknown,
+		"COMMIT of the local transaction of branch %v failed, and its outcome is unknown: %v",
+		"no action is needed: the branch's row records the outcome")
+	errMySQLLocalCommitInDoubt = define(5019, nil, retryable, Unknown,
+		"COMMIT of the local transaction of branch %v failed, and its outcome is unknown: %v",
+		"no action is needed: the branch's row records the outcome")
 	errServiceFailed = define(5020, nil, permanent, RolledBack,
 		"%v returned an error: %v%v",
 		"%v")
@@ -81,24 +108,24 @@ var (
 	errTransient = define(5023, ErrRolledBack, retryable, RolledBack,
 		"'%v' failed with a transient error: %v",
 		"")
-	errRowHeld = define(5027, ErrRolledBack, retryable, RolledBack,
+	errRowHeld = define(5023, ErrRolledBack, retryable, RolledBack,
 		"cannot lock %v in %v: %v",
 		"if this is frequent, find the transaction that holds the row")
 	errStepUnknown = define(5030, nil, retryable, RolledBack,
 		"this process has no saga step '%v'",
 		"register it with RegisterStep at startup; Vow retries automatically")
-	errMissingCompensation = define(5031, nil, retryable, RolledBack,
+	errMissingCompensation = define(5030, nil, retryable, RolledBack,
 		"cannot compensate the completed step '%v': this process has no compensation for it",
 		"pass a compensation to RegisterStep; Vow retries until then")
 	errOutputTooLong = define(5032, nil, permanent, RolledBack,
 		"step '%v' was rolled back: its output of %v bytes exceeds the limit of 65536",
 		"store large data in the database and return a key")
+	errSagaRequestTooLarge = define(5032, ErrMisuse, permanent, RolledBack,
+		"the saga's %v is too large: %v bytes",
+		"store large data in a database and pass a key")
 	errStepInDoubt = define(5033, nil, permanent, RolledBack,
 		"the saga step ended its own local transaction, so its result is unknown",
 		"remove COMMIT, ROLLBACK and DDL from the step; pause the saga, inspect the database, complete or revert the step manually, then run `vow saga skip`")
-	errSagaRequestTooLarge = define(5034, ErrMisuse, permanent, RolledBack,
-		"the saga's %v is too large: %v bytes",
-		"store large data in a database and pass a key")
 	errSagaInDoubt = define(5035, ErrOutcomeUnknown, permanent, Unknown,
 		"the saga's state is unknown: %v",
 		"query it with Client.WaitForSaga or `vow saga show`")
@@ -111,12 +138,6 @@ var (
 	errStepRowLost = define(5037, nil, permanent, RolledBack,
 		"cannot compensate the completed step '%v': its row in vow_branch is missing",
 		"check that all processes of the resource use one database; restore the row, or pause the saga, revert the step manually and run `vow saga skip --compensated`")
-	errSagaUnavailable = define(5039, ErrUnavailable, retryable, RolledBack,
-		"no coordinator accepted the saga request, so it had no effect: %v",
-		"check the cluster with `vow cluster status`, then repeat the request")
-	errLockUnavailable = define(5040, ErrUnavailable, retryable, RolledBack,
-		"no coordinator accepted the request for the lock '%v': %v",
-		"check the cluster with `vow cluster status`, then request the lock again")
 	errLockHeld = define(5041, ErrLockTimeout, permanent, RolledBack,
 		"timed out waiting for the lock '%v': it is held by %v",
 		"raise LockOptions.Wait, or inspect the holders and waiters with `vow lock list`")
@@ -144,6 +165,9 @@ var (
 	errTransactionRequired = define(5065, ErrMisuse, permanent, RolledBack,
 		"%v requires a transaction, but none is active",
 		"begin one with Client.Run, and pass its context to the call")
+	errMessageNotAllowed = define(5065, ErrMisuse, permanent, RolledBack,
+		"cannot call %v on %v: %v",
+		"call it in a transaction, a saga step, a compensation, a confirm or a cancel")
 	errHandlerUnused = define(5066, ErrMisuse, permanent, RolledBack,
 		"'%v' reported success without using the transaction, so its work may be missing or committed separately",
 		"write through an enlisted database, and keep idempotency keys in it; if the route needs no transactional work, set ServeOptions.AllowUnused")
@@ -168,9 +192,6 @@ var (
 	errBodyTooLarge = define(5071, ErrMisuse, permanent, RolledBack,
 		"cannot serve '%v' in a transaction: a body exceeds the buffer of %v bytes",
 		"serve large or streaming bodies outside transactions, or raise ServeOptions.MaxBody")
-	errSeataNeedsRegistered = define(5072, ErrMisuse, permanent, RolledBack,
-		"cannot call %v: a Seata service can join only a registered transaction",
-		"begin the transaction with the option `registered`, which is RunOptions.Registered in this SDK")
 	errDuplicatePath = define(5073, ErrRolledBack, permanent, RolledBack,
 		"cannot serve '%v': an earlier request of this registered transaction had the same vow-context",
 		"make a Seata service forward only TX_XID, and not vow-context; disable retries in proxies and service meshes")
@@ -183,12 +204,6 @@ var (
 	errSavepointFailed = define(5078, ErrMisuse, permanent, RolledBack,
 		"cannot continue on %v, because an earlier statement has failed or ended the transaction: %v",
 		"roll back a session after its error, and run statements that may fail in a session, not in autocommit mode")
-	errInvalidMessage = define(5080, ErrMisuse, permanent, RolledBack,
-		"invalid message: %v",
-		"correct the argument; the transaction cannot commit without its message")
-	errMessageNotAllowed = define(5081, ErrMisuse, permanent, RolledBack,
-		"cannot call %v on %v: %v",
-		"call it in a transaction, a saga step, a compensation, a confirm or a cancel")
 	errMessageTableFailed = define(5082, nil, permanent, RolledBack,
 		"cannot write to %v in %v: %v",
 		"check that the table exists or can be created, and that this user may write to it")
@@ -207,15 +222,18 @@ var (
 	errPgMisconfigured = define(5110, ErrMisuse, permanent, RolledBack,
 		"the PostgreSQL database is misconfigured: %v",
 		"%v")
-	errPgPrepareDisabled = define(5111, ErrMisuse, permanent, RolledBack,
+	errPgPrepareDisabled = define(5110, ErrMisuse, permanent, RolledBack,
 		"preparing %v failed: prepared transactions are disabled (max_prepared_transactions = 0)",
 		"set max_prepared_transactions to at least max_connections in postgresql.conf and restart the server")
 	errPgNotPermitted = define(5112, ErrMisuse, permanent, RolledBack,
 		"%v %v is not permitted: %v",
 		"only the role that prepared a transaction, or a superuser, may finish it: connect all processes of this resource as the same role")
-	errPgWrongDatabase = define(5113, ErrMisuse, permanent, RolledBack,
+	errPgWrongDatabase = define(5112, ErrMisuse, permanent, RolledBack,
 		"%v %v failed in this database: %v",
 		"connect this resource to the database where the branch was prepared; two databases must not share one resource name")
+	errPgTooManyPrepared = define(5114, nil, retryable, RolledBack,
+		"preparing %v failed, and its work is rolled back: too many prepared transactions (%v)",
+		"raise max_prepared_transactions to at least max_connections and restart the server; check pg_prepared_xacts for orphaned transactions")
 	errPgQueryRejected = define(5127, ErrMisuse, permanent, RolledBack,
 		"%v in PostgreSQL was rejected: %v",
 		"check the role's privileges with `vow doctor`; if it may not create Vow's tables, create them with the output of `vow doctor --print-sql postgresql`")
@@ -228,81 +246,63 @@ var (
 	errSQLiteNoWAL = define(5152, ErrMisuse, permanent, RolledBack,
 		"the journal of %v is in mode %v and cannot be switched to WAL",
 		"use a file on a local file system that supports shared memory")
+	errPgCannotBePrepared = define(5161, ErrMisuse, permanent, RolledBack,
+		"preparing %v failed, and its work is rolled back: %v",
+		"%v")
 	errPgPoolExhausted = define(5210, nil, retryable, RolledBack,
 		"timed out waiting for a PostgreSQL connection: all %v are in use",
 		"raise DBOptions.MaxConns, or run fewer concurrent transactions")
-	errPgConnectFailed = define(5211, nil, retryable, RolledBack,
-		"connecting to PostgreSQL failed: %v",
-		"check that the server is running and the connection string is correct")
-	errDuplicateBranch = define(5212, nil, retryable, RolledBack,
-		"branch %v was finished by another request, so this duplicate is rolled back",
-		"no action is needed: the work takes effect at most once")
-	errDuplicateCall = define(5212, nil, retryable, RolledBack,
-		"the shared branch on %v has already served this call, so the duplicate is not run",
-		"no action is needed: the work takes effect at most once")
-	errPgCannotBePrepared = define(5214, ErrMisuse, permanent, RolledBack,
-		"preparing %v failed, and its work is rolled back: %v",
-		"%v")
-	errPgTooManyPrepared = define(5215, nil, retryable, RolledBack,
-		"preparing %v failed, and its work is rolled back: too many prepared transactions (%v)",
-		"raise max_prepared_transactions to at least max_connections and restart the server; check pg_prepared_xacts for orphaned transactions")
+	errMySQLPoolExhausted = define(5210, nil, retryable, RolledBack,
+		"connection pool exhausted: all %v connections stayed in use for %v ms",
+		"if this recurs, raise DBOptions.MaxConns; a branch holds its connection until it finishes")
 	errPgPrepareFailed = define(5216, nil, permanent, RolledBack,
 		"preparing %v failed, and its work is rolled back: %v",
 		"see the server's message; a statement of this branch or a deferred constraint failed")
+	errSQLiteRolledBackBySQLite = define(5216, ErrRolledBack, permanent, RolledBack,
+		"SQLite rolled back the work in %v: a statement or trigger failed with ROLLBACK as its conflict clause, or the disk is full",
+		"use ABORT instead, which rolls back only the statement")
 	errPgEndedByApplication = define(5217, ErrMisuse, permanent, RolledBack,
 		"branch %v has no open transaction: the application ran COMMIT, ROLLBACK, PREPARE TRANSACTION or RESET ALL",
 		"remove those statements; review any changes that the application committed, because they are not rolled back")
+	errMySQLEndedByApplication = define(5217, ErrMisuse, permanent, RolledBack,
+		"the local transaction of branch %v ended prematurely: the application ran COMMIT, ROLLBACK or DDL, or continued after a deadlock",
+		"remove such statements and let database errors propagate to Vow; review any changes that the application committed, because they are not rolled back")
 	errPgPrepareInDoubt = define(5219, nil, retryable, RolledBack,
 		"the connection to PostgreSQL was lost, or the statement cancelled, while %v was being prepared, and the branch is still in doubt: %v",
 		"the branch has not voted, so its transaction rolls back; recovery rolls back the branch if it was prepared, and its locks may be held until then")
-	errPgBeginFailed = define(5220, nil, permanent, RolledBack,
-		"beginning branch %v in PostgreSQL failed: %v",
-		"no work has run; see the server's message")
+	errMySQLPrepareInDoubt = define(5219, nil, retryable, RolledBack,
+		"the connection was lost during XA PREPARE of %v, and the branch is in doubt (%v)",
+		"recovery rolls back the branch once the server responds")
 	errPgPhaseTwoFailed = define(5221, nil, permanent, Unknown,
 		"%v %v failed, or its response was lost: %v",
 		"no action is needed: Vow retries until it succeeds")
+	errPgQueryFailed = define(5221, nil, retryable, RolledBack,
+		"%v in PostgreSQL failed: %v",
+		"Vow retries automatically; see the server's message")
 	errBranchCommittedManually = define(5222, nil, permanent, Unknown,
 		"%v cannot be rolled back: it was committed outside Vow",
 		"this database is now inconsistent with the other participants; find out who finished the branch manually, and repair the data")
 	errBranchLost = define(5223, nil, permanent, Committed,
 		"the transaction of %v is committed, but this database has neither the branch nor its marker",
 		"check that this is the right database; if a failover, a restore or a manual rollback has lost the branch, apply the missing changes before you run `vow tx force-branch`")
-	errPgQueryFailed = define(5224, nil, retryable, RolledBack,
-		"%v in PostgreSQL failed: %v",
-		"Vow retries automatically; see the server's message")
-	errPgLocalTransactionFailed = define(5225, nil, permanent, RolledBack,
-		"the local transaction of branch %v in PostgreSQL failed: %v",
-		"see the server's message")
-	errPgLocalCommitInDoubt = define(5226, nil, retryable, Unknown,
-		"COMMIT of the local transaction of branch %v failed, and its outcome is unknown: %v",
-		"no action is needed: the branch's row records the outcome")
-	errMySQLPoolExhausted = define(5235, nil, retryable, RolledBack,
-		"connection pool exhausted: all %v connections stayed in use for %v ms",
-		"if this recurs, raise DBOptions.MaxConns; a branch holds its connection until it finishes")
+	errPgConnectFailed = define(5230, nil, retryable, RolledBack,
+		"connecting to PostgreSQL failed: %v",
+		"check that the server is running and the connection string is correct")
 	errMySQLSessionLeftBranch = define(5238, ErrRolledBack, permanent, RolledBack,
 		"%v of %v failed: the session left the branch, so its work is lost (%v: %v)",
 		"do not reset or reconnect the connection, change its user, or run XA statements inside a branch")
-	errMySQLPrepareInDoubt = define(5239, nil, retryable, RolledBack,
-		"the connection was lost during XA PREPARE of %v, and the branch is in doubt (%v)",
-		"recovery rolls back the branch once the server responds")
+	errPgBeginFailed = define(5249, nil, permanent, RolledBack,
+		"beginning branch %v in PostgreSQL failed: %v",
+		"no work has run; see the server's message")
+	errPgLocalTransactionFailed = define(5249, nil, permanent, RolledBack,
+		"the local transaction of branch %v in PostgreSQL failed: %v",
+		"see the server's message")
+	errSQLiteActionFailed = define(5249, nil, retryable, RolledBack,
+		"the local transaction of %v in %v failed: %v",
+		"fix the problem that SQLite reports")
 	errSQLiteBusy = define(5250, ErrRolledBack, retryable, RolledBack,
 		"timed out waiting to write to %v: %v",
 		"if this persists, find the prepared branch with `vow participants` or in the table vow_branch")
-	errSQLiteRolledBackBySQLite = define(5262, ErrRolledBack, permanent, RolledBack,
-		"SQLite rolled back the work in %v: a statement or trigger failed with ROLLBACK as its conflict clause, or the disk is full",
-		"use ABORT instead, which rolls back only the statement")
-	errSQLiteActionFailed = define(5266, nil, retryable, RolledBack,
-		"the local transaction of %v in %v failed: %v",
-		"fix the problem that SQLite reports")
-	errSQLiteLocalCommitInDoubt = define(5267, nil, retryable, Unknown,
-		"COMMIT of the local transaction of branch %v failed, and its outcome is unknown: %v",
-		"no action is needed: the branch's row records the outcome")
-	errMySQLLocalCommitInDoubt = define(5270, nil, retryable, Unknown,
-		"COMMIT of the local transaction of branch %v failed, and its outcome is unknown: %v",
-		"no action is needed: the branch's row records the outcome")
-	errMySQLEndedByApplication = define(5271, ErrMisuse, permanent, RolledBack,
-		"the local transaction of branch %v ended prematurely: the application ran COMMIT, ROLLBACK or DDL, or continued after a deadlock",
-		"remove such statements and let database errors propagate to Vow; review any changes that the application committed, because they are not rolled back")
 )
 
 // reasons maps the reason of a verdict to its error.
@@ -352,42 +352,42 @@ var mysqlErrors = []struct {
 	numbers []int
 	template
 }{
+	{[]int{1020}, define(5023, nil, retryable, RolledBack,
+		"%v failed: another transaction changed a row after this one read it (%v)",
+		"")},
+	{[]int{1213, 1614}, define(5023, nil, retryable, RolledBack,
+		"%v failed: the database rolled back this transaction as a deadlock victim (%v)",
+		"lock rows in a consistent order")},
+	{[]int{1044, 1045, 1142, 1227, 1698}, define(5127, nil, permanent, RolledBack,
+		"%v failed: access denied (%v)",
+		"check the user name, password and privileges with `vow doctor`; if the user may not create Vow's tables, create them with the output of `vow doctor --print-sql mysql`")},
+	{[]int{1040, 1203, 1226}, define(5141, nil, retryable, RolledBack,
+		"%v failed: the server has too many connections (%v)",
+		"raise the server's max_connections, or lower DBOptions.MaxConns")},
+	{[]int{1399}, define(5161, nil, permanent, RolledBack,
+		"%v failed: the statement would begin or end a transaction: DDL, BEGIN, COMMIT, ROLLBACK, LOCK TABLES and similar statements cannot be part of a branch (%v)",
+		"run it outside the transaction")},
+	{[]int{1402}, define(5216, nil, retryable, RolledBack,
+		"%v failed: the database rolled back the branch (%v)",
+		"")},
 	{[]int{1053, 1152, 1158, 1159, 1160, 1161, 1184, 1927, 2000, 2001, 2002, 2003, 2004, 2005, 2006, 2012, 2013, 2026, 2027, 2055, 4031}, define(5230, nil, retryable, RolledBack,
 		"%v failed: the connection to the database was lost (%v)",
 		"if this recurs, check the server's log and the network")},
 	{[]int{1205, 1613}, define(5231, nil, retryable, RolledBack,
 		"%v failed: timed out waiting for a lock held by another transaction (%v)",
 		"if this recurs, shorten the conflicting transactions")},
-	{[]int{1020}, define(5232, nil, retryable, RolledBack,
-		"%v failed: another transaction changed a row after this one read it (%v)",
-		"")},
-	{[]int{1213, 1614}, define(5232, nil, retryable, RolledBack,
-		"%v failed: the database rolled back this transaction as a deadlock victim (%v)",
-		"lock rows in a consistent order")},
-	{[]int{1402}, define(5233, nil, retryable, RolledBack,
-		"%v failed: the database rolled back the branch (%v)",
-		"")},
-	{[]int{1040, 1203, 1226}, define(5234, nil, retryable, RolledBack,
-		"%v failed: the server has too many connections (%v)",
-		"raise the server's max_connections, or lower DBOptions.MaxConns")},
-	{[]int{1399}, define(5240, nil, permanent, RolledBack,
-		"%v failed: the statement would begin or end a transaction: DDL, BEGIN, COMMIT, ROLLBACK, LOCK TABLES and similar statements cannot be part of a branch (%v)",
-		"run it outside the transaction")},
-	{[]int{2014}, define(5241, nil, permanent, RolledBack,
-		"%v failed: an earlier statement has unfetched rows (%v)",
-		"fetch or free each result before the next statement, and before the transaction ends")},
 	{[]int{1290, 1836}, define(5242, nil, retryable, RolledBack,
 		"%v failed: the server is read-only (%v)",
 		"connect to the primary, or turn off read_only")},
 	{[]int{1792}, define(5242, nil, permanent, RolledBack,
 		"%v failed: the transaction is read-only (%v)",
 		"do not write in a read-only transaction")},
-	{[]int{1021, 1114}, define(5243, nil, permanent, RolledBack,
+	{[]int{2014}, define(5249, nil, permanent, RolledBack,
+		"%v failed: an earlier statement has unfetched rows (%v)",
+		"fetch or free each result before the next statement, and before the transaction ends")},
+	{[]int{1021, 1114}, define(5249, nil, permanent, RolledBack,
 		"%v failed: the server's disk or table is full (%v)",
 		"free disk space on the server")},
-	{[]int{1044, 1045, 1142, 1227, 1698}, define(5244, nil, permanent, RolledBack,
-		"%v failed: access denied (%v)",
-		"check the user name, password and privileges with `vow doctor`; if the user may not create Vow's tables, create them with the output of `vow doctor --print-sql mysql`")},
 	{[]int{}, define(5249, nil, permanent, RolledBack,
 		"%v failed: the database rejected the statement (%v)",
 		"see the server's message")},

@@ -225,7 +225,7 @@ func TestMessages(t *testing.T) {
 	}
 	for _, v := range load[vector](t, "invalid_messages") {
 		err := fmt.Sprint(check(v))
-		if !strings.HasPrefix(err, "VOW-5080: invalid message: the "+v.text("fault")) {
+		if !strings.HasPrefix(err, "VOW-5004: invalid message: the "+v.text("fault")) {
 			t.Errorf("the error for %s is %s", v, err)
 		}
 	}

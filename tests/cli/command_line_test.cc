@@ -191,7 +191,7 @@ TEST_F(Serve, ReadsConfigPathFromEnvironment) {
 TEST_F(Serve, DoesNotStartWithoutADataDirectory) {
   const CliResult result = run_vow({"serve"});
   EXPECT_THAT(result.served, IsEmpty());
-  EXPECT_THAT(result.err, AllOf(HasSubstr("node.data is not set"), HasSubstr("VOW-1005")));
+  EXPECT_THAT(result.err, AllOf(HasSubstr("node.data is not set"), HasSubstr("VOW-1001")));
 }
 
 TEST_F(Serve, DevModeUsesLocalDataDirectory) {
@@ -227,7 +227,8 @@ TEST_F(Serve, ReportsMissingConfigFile) {
 }
 
 TEST_F(Serve, RejectsDirectoryAsConfigFile) {
-  EXPECT_THAT(run_vow({"serve", "--config", "/"}).err, HasSubstr("VOW-1001"));
+  EXPECT_THAT(run_vow({"serve", "--config", "/"}).err,
+              AllOf(HasSubstr("VOW-1001"), HasSubstr("cannot read")));
 }
 
 TEST_F(Serve, ConfigPrintShowsEffectiveValues) {

@@ -31,7 +31,7 @@ TEST(Startup, ErrorsHaveCodes) {
   std::ofstream(directory.path() + "/file") << "not a directory";
 
   EXPECT_THAT(error_of("/file", 0), ::testing::HasSubstr("VOW-1006"));
-  EXPECT_THAT(error_of("/a", 0), ::testing::HasSubstr("VOW-1007"));
+  EXPECT_THAT(error_of("/a", 0), ::testing::ContainsRegex("another process is using.*VOW-1006"));
   EXPECT_THAT(error_of("/b", parse_endpoint((*running)->peer_address())->port),
               ::testing::HasSubstr("VOW-1010"));
 }

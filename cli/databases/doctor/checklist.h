@@ -16,7 +16,7 @@ struct Check {
   std::vector<finding> findings{};  // empty if the check passed
 };
 
-// Returns all checks for this kind of database, ordered by code, with their findings.
+// Returns all checks for this kind of database, with their findings.
 [[nodiscard]] std::vector<Check> checklist(DatabaseUrl::Kind kind, const std::vector<finding>& findings);
 
 }  // namespace vow::cli

@@ -23,7 +23,7 @@ namespace {
 constexpr std::uint64_t digest_chunk_bytes = 1 << 20;
 
 vow::error cannot_write_dump(std::string cause) {
-  return vow::error({.code = "VOW-4051",
+  return vow::error({.code = "VOW-4031",
                      .message = std::move(cause),
                      .remedy = "Pass a new or empty directory, in a writable directory with free space.",
                      .xid = {}});

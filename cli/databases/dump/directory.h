@@ -1,4 +1,4 @@
-// The output directory of a dump. All functions throw vow::error with VOW-4051 if a file operation fails.
+// The output directory of a dump. All functions throw vow::error with VOW-4031 if a file operation fails.
 #pragma once
 
 #include <cstdint>

@@ -184,7 +184,7 @@ InstalledTool find_tool(const std::string& tool_name, const config::Environment&
 
 vow::error unusable_tool(std::string message, std::string remedy) {
   return vow::error(
-      {.code = "VOW-4050", .message = std::move(message), .remedy = std::move(remedy), .xid = {}});
+      {.code = "VOW-4052", .message = std::move(message), .remedy = std::move(remedy), .xid = {}});
 }
 
 ReleaseNumber parse_release(std::string_view text) {

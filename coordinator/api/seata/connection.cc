@@ -69,7 +69,7 @@ void Connection::on_frame(std::string_view bytes) {
   received_ms_ = net::coarse_ms();
   const auto frame = decode(bytes);
   if (!frame) {
-    close(frame.error() + " (VOW-1040)");
+    close(frame.error() + " (VOW-1039)");
     return;
   }
 

@@ -36,7 +36,7 @@ struct Origin {
 inline constexpr std::string_view state_machine_error =
     "Vow does not support Seata's saga state machine, because it could not retry a compensation that fails; "
     "use "
-    "@CompensationBusinessAction, or a saga of Vow (VOW-1040)";
+    "@CompensationBusinessAction, or a saga of Vow (VOW-1039)";
 // Returns true if the request comes from Seata's saga state machine. to_request() rejects it.
 [[nodiscard]] bool uses_state_machine(const Message& message);
 

@@ -178,7 +178,7 @@ std::optional<std::string> Discovery::find_conflict() const {
     if (response.initial != initial_ && responses_.size() == initial_.size()) {
       return fmt::format(
           "initial member lists differ: cluster.initial is {} on this node and {} on {}; use the same list "
-          "on all nodes (`vow explain VOW-1012`)",
+          "on all nodes (`vow explain VOW-1001`)",
           peers::to_string(initial_), peers::to_string(response.initial), address);
     }
 

@@ -110,7 +110,7 @@ std::optional<Diagnostic> assign_service_setting(const RawSetting& setting, Serv
         "a service has a name of up to 64 letters, digits, '-' or '_', and the settings url, ca_file, "
         "cert_file, key_file, max_concurrent_requests, allowed_headers, header_files.HEADER, "
         "header_env.HEADER and headers.HEADER",
-        "See docs/operate/http-services.md.", "VOW-1002"};
+        "See docs/operate/http-services.md.", "VOW-1001"};
   }
 
   server::ServiceConfig& service = configs[std::string(parts[1])];
@@ -118,7 +118,7 @@ std::optional<Diagnostic> assign_service_setting(const RawSetting& setting, Serv
                                          : assign_service_field(service, field, setting.value);
   if (!expected) return std::nullopt;
   return Diagnostic{fmt::format("invalid setting {}", setting.key), setting.origin, "expected " + *expected,
-                    "See docs/operate/http-services.md.", "VOW-1003"};
+                    "See docs/operate/http-services.md.", "VOW-1001"};
 }
 
 std::vector<Diagnostic> check_services(const ServiceConfigs& configs) {
@@ -126,7 +126,7 @@ std::vector<Diagnostic> check_services(const ServiceConfigs& configs) {
   for (const auto& entry : configs) {
     const server::ServiceConfig& service = entry.second;
     const auto add = [&](const char* message, const char* remedy) {
-      errors.push_back({fmt::format("service {} {}", entry.first, message), "", "", remedy, "VOW-1004"});
+      errors.push_back({fmt::format("service {} {}", entry.first, message), "", "", remedy, "VOW-1001"});
     };
 
     if (service.url.empty()) {

@@ -20,6 +20,12 @@ inline constexpr sdk::ErrorTemplate<vow::misuse, 1> home_not_configured{
 inline constexpr sdk::ErrorTemplate<vow::unavailable, 2> no_coordinator{
     "VOW-5001", "cannot begin '{}': timed out waiting for the cluster's leader ({})",
     "check that the cluster is running (`vow cluster status`) and that client_options::endpoints or VOW_ENDPOINTS lists its members", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::unavailable, 1> saga_unavailable{
+    "VOW-5001", "no coordinator accepted the saga request, so it had no effect: {}",
+    "check the cluster with `vow cluster status`, then repeat the request", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::unavailable, 2> lock_unavailable{
+    "VOW-5001", "no coordinator accepted the request for the lock '{}': {}",
+    "check the cluster with `vow cluster status`, then request the lock again", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::unavailable, 1> stopped{
     "VOW-5002", "'{}' was cancelled by its stop token before it began",
     "no work was done", {}};
@@ -38,6 +44,18 @@ inline constexpr sdk::ErrorTemplate<vow::misuse, 1> registered_lock{
 inline constexpr sdk::ErrorTemplate<vow::misuse, 1> registered_share{
     "VOW-5004", "cannot serve '{}' with shared branches: a registered transaction has no prepare phase",
     "serve the requests of registered transactions on a route without run_options::share", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 3> needs_home{
+    "VOW-5004", "'{}' runs on another cluster, but {} needs the home cluster",
+    "set {}", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 1> seata_needs_registered{
+    "VOW-5004", "cannot call {}: a Seata service can join only a registered transaction",
+    "begin the transaction with the option `registered`, which is run_options::registered in this SDK", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 1> invalid_message{
+    "VOW-5004", "invalid message: {}",
+    "correct the argument; the transaction cannot commit without its message", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 0> invalid_branch_name{
+    "VOW-5004", "invalid prepared branch name \"{name}\"",
+    "use the preparation from the transaction unchanged", {}};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 1> transaction_finished{
     "VOW-5005", "cannot use {}: the transaction is already committing or finished",
     "do all work inside the function passed to run(), and do not keep the tx after it returns", {}};
@@ -47,6 +65,9 @@ inline constexpr sdk::ErrorTemplate<vow::misuse, 2> thread_still_running{
 inline constexpr sdk::ErrorTemplate<vow::rolled_back, 2> deadline_passed{
     "VOW-5006", "the branch on {} cannot {}: the transaction's deadline has passed",
     "raise run_options::timeout, or shorten the transaction", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> database_deadline_passed{
+    "VOW-5006", "{name} cannot {}: the transaction's deadline has passed by the database's clock",
+    "raise run_options::timeout, or check for clock skew between the database and the coordinator", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> incomplete_call{
     "VOW-5007", "cannot commit '{}': a call to another service was not completed",
     "pass every successful response to call::complete(), and throw if a call fails", sdk::may_retry};
@@ -69,14 +90,17 @@ inline constexpr sdk::ErrorTemplate<vow::error, 0> already_tried{
     "VOW-5012", "duplicate request: branch {branch} was already tried as {name}",
     "the first request may still succeed", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::rolled_back, 0> already_cancelled{
-    "VOW-5013", "branch {branch} was cancelled before it completed",
+    "VOW-5012", "branch {branch} was cancelled before it completed",
     "its transaction is rolled back", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::error, 0> already_committed{
-    "VOW-5014", "duplicate request: branch {branch} is already committed",
+    "VOW-5012", "duplicate request: branch {branch} is already committed",
     "no action is needed: the first request did the work", sdk::committed_outcome};
-inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> database_deadline_passed{
-    "VOW-5015", "{name} cannot {}: the transaction's deadline has passed by the database's clock",
-    "raise run_options::timeout, or check for clock skew between the database and the coordinator", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::error, 0> duplicate_branch{
+    "VOW-5012", "branch {branch} was finished by another request, so this duplicate is rolled back",
+    "no action is needed: the work takes effect at most once", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::error, 1> duplicate_call{
+    "VOW-5012", "the shared branch on {} has already served this call, so the duplicate is not run",
+    "no action is needed: the work takes effect at most once", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::error, 1> cannot_commit{
     "VOW-5016", "{name} cannot be committed: {}",
     "check that this is the right database; if it has lost the branch, apply the missing changes before you run `vow tx force-branch`", sdk::unknown_outcome};
@@ -98,21 +122,24 @@ inline constexpr sdk::ErrorTemplate<vow::rolled_back, 3> service_unreachable{
 inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> response_not_cached{
     "VOW-5022", "cannot replay the response of '{}' for a duplicate request: it was too large to cache",
     "keep the service's responses within 64 KiB", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::rolled_back, 2> served_elsewhere{
+    "VOW-5022", "'{}' was already served by another process: {}",
+    "if this is frequent, route all requests of a transaction to the same process", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> being_served{
+    "VOW-5022", "'{}' is still being served for an earlier request of the same call",
+    "find out what is blocking the first request", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::rolled_back, 2> transient{
     "VOW-5023", "'{}' failed with a transient error: {}",
     "", sdk::may_retry};
-inline constexpr sdk::ErrorTemplate<vow::rolled_back, 2> served_elsewhere{
-    "VOW-5024", "'{}' was already served by another process: {}",
-    "if this is frequent, route all requests of a transaction to the same process", sdk::may_retry};
-inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> being_served{
-    "VOW-5025", "'{}' is still being served for an earlier request of the same call",
-    "find out what is blocking the first request", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::rolled_back, 3> row_held{
+    "VOW-5023", "cannot lock {} in {}: {}",
+    "if this is frequent, find the transaction that holds the row", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::rolled_back, 2> deadlock_victim{
+    "VOW-5023", "'{}' was chosen as the victim of a cross-database deadlock with the older transaction {}",
+    "access databases and rows in the same order in all transactions", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::conflict, 3> row_changed{
     "VOW-5026", "{} in {} does not have version {}: another transaction has changed it",
     "read the row again", sdk::may_retry};
-inline constexpr sdk::ErrorTemplate<vow::rolled_back, 3> row_held{
-    "VOW-5027", "cannot lock {} in {}: {}",
-    "if this is frequent, find the transaction that holds the row", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 1> no_rows{
     "VOW-5028", "cannot lock a row of {}: row operations are not supported here",
     "use row operations only in PostgreSQL, MariaDB, MySQL or SQLite", {}};
@@ -122,24 +149,21 @@ inline constexpr sdk::ErrorTemplate<vow::misuse, 1> row_without_key{
 inline constexpr sdk::ErrorTemplate<vow::misuse, 3> row_access_failed{
     "VOW-5028", "cannot access {} in {}: {}",
     "check that this user may access the table, and that it has the key columns and, for version checks, options::version_column", {}};
-inline constexpr sdk::ErrorTemplate<vow::rolled_back, 2> deadlock_victim{
-    "VOW-5029", "'{}' was chosen as the victim of a cross-database deadlock with the older transaction {}",
-    "access databases and rows in the same order in all transactions", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::error, 1> step_unknown{
     "VOW-5030", "this process has no saga step '{}'",
     "register it with saga_step() at startup; Vow retries automatically", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::error, 1> missing_compensation{
-    "VOW-5031", "cannot compensate the completed step '{}': this process has no compensation for it",
+    "VOW-5030", "cannot compensate the completed step '{}': this process has no compensation for it",
     "pass a compensation to saga_step(); Vow retries until then", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::error, 2> output_too_long{
     "VOW-5032", "step '{}' was rolled back: its output of {} bytes exceeds the limit of 65536",
     "store large data in the database and return a key", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 2> saga_request_too_large{
+    "VOW-5032", "the saga's {} is too large: {} bytes",
+    "store large data in a database and pass a key", {}};
 inline constexpr sdk::ErrorTemplate<vow::error, 0> step_in_doubt{
     "VOW-5033", "the saga step ended its own local transaction, so its result is unknown",
     "remove COMMIT, ROLLBACK and DDL from the step; pause the saga, inspect the database, complete or revert the step manually, then run `vow saga skip`", {}};
-inline constexpr sdk::ErrorTemplate<vow::misuse, 2> saga_request_too_large{
-    "VOW-5034", "the saga's {} is too large: {} bytes",
-    "store large data in a database and pass a key", {}};
 inline constexpr sdk::ErrorTemplate<vow::outcome_unknown, 1> saga_in_doubt{
     "VOW-5035", "the saga's state is unknown: {}",
     "query it with client::wait_for_saga() or `vow saga show`", sdk::unknown_outcome};
@@ -152,12 +176,6 @@ inline constexpr sdk::ErrorTemplate<vow::misuse, 1> saga_request_rejected{
 inline constexpr sdk::ErrorTemplate<vow::error, 1> step_row_lost{
     "VOW-5037", "cannot compensate the completed step '{}': its row in vow_branch is missing",
     "check that all processes of the resource use one database; restore the row, or pause the saga, revert the step manually and run `vow saga skip --compensated`", {}};
-inline constexpr sdk::ErrorTemplate<vow::unavailable, 1> saga_unavailable{
-    "VOW-5039", "no coordinator accepted the saga request, so it had no effect: {}",
-    "check the cluster with `vow cluster status`, then repeat the request", sdk::may_retry};
-inline constexpr sdk::ErrorTemplate<vow::unavailable, 2> lock_unavailable{
-    "VOW-5040", "no coordinator accepted the request for the lock '{}': {}",
-    "check the cluster with `vow cluster status`, then request the lock again", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::lock_timeout, 2> lock_held{
     "VOW-5041", "timed out waiting for the lock '{}': it is held by {}",
     "raise lock_options::wait, or inspect the holders and waiters with `vow lock list`", {}};
@@ -170,24 +188,21 @@ inline constexpr sdk::ErrorTemplate<vow::lock_lost, 2> lock_is_lost{
 inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> lock_without_transaction{
     "VOW-5044", "the transaction ended or lost its lease while waiting for the lock '{}'",
     "", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::rolled_back, 3> lock_lease_ended{
+    "VOW-5044", "'{}' was not committed: the lease of its lock '{}' was not renewed within {} ms",
+    "check for process pauses and network faults, or raise client_options::lease_ttl", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 2> access_denied{
     "VOW-5046", "the coordinator denied access for '{}': {}",
     "fix the client's credentials or its grant", {}};
-inline constexpr sdk::ErrorTemplate<vow::rolled_back, 3> lock_lease_ended{
-    "VOW-5049", "'{}' was not committed: the lease of its lock '{}' was not renewed within {} ms",
-    "check for process pauses and network faults, or raise client_options::lease_ttl", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 1> self_deadlock{
     "VOW-5060", "the transaction deadlocks with itself in {}: it waits for a lock that one of its earlier calls holds",
     "serve both calls in one process with run_options::share, or do the work in one call", {}};
-inline constexpr sdk::ErrorTemplate<vow::misuse, 3> needs_home{
-    "VOW-5062", "'{}' runs on another cluster, but {} needs the home cluster",
-    "set {}", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 3> message_not_allowed{
+    "VOW-5065", "cannot call {} on {}: {}",
+    "call it in a transaction, a saga step, a compensation, a confirm or a cancel", {}};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 1> handler_unused{
     "VOW-5066", "'{}' reported success without using the transaction, so its work may be missing or committed separately",
     "write through an enlisted database, and keep idempotency keys in it; if the route needs no transactional work, set run_options::allow_unused", {}};
-inline constexpr sdk::ErrorTemplate<vow::misuse, 1> seata_needs_registered{
-    "VOW-5072", "cannot call {}: a Seata service can join only a registered transaction",
-    "begin the transaction with the option `registered`, which is run_options::registered in this SDK", {}};
 inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> duplicate_path{
     "VOW-5073", "cannot serve '{}': an earlier request of this registered transaction had the same vow-context",
     "make a Seata service forward only TX_XID, and not vow-context; disable retries in proxies and service meshes", {}};
@@ -197,12 +212,6 @@ inline constexpr sdk::ErrorTemplate<vow::rolled_back, 2> rollback_unfinished{
 inline constexpr sdk::ErrorTemplate<vow::outcome_unknown, 2> committed_by_other{
     "VOW-5075", "'{}' failed, but another client has committed a part of its work; the failure was: {}",
     "do not retry; find the committed branches with `vow tx show`, and let only the initiator commit", sdk::unknown_outcome};
-inline constexpr sdk::ErrorTemplate<vow::misuse, 1> invalid_message{
-    "VOW-5080", "invalid message: {}",
-    "correct the argument; the transaction cannot commit without its message", {}};
-inline constexpr sdk::ErrorTemplate<vow::misuse, 3> message_not_allowed{
-    "VOW-5081", "cannot call {} on {}: {}",
-    "call it in a transaction, a saga step, a compensation, a confirm or a cancel", {}};
 inline constexpr sdk::ErrorTemplate<vow::error, 3> message_table_failed{
     "VOW-5082", "cannot write to {} in {}: {}",
     "check that the table exists or can be created, and that this user may write to it", {}};
@@ -230,20 +239,11 @@ inline constexpr sdk::ErrorTemplate<vow::error, 2> snapshot_ended{
 inline constexpr sdk::ErrorTemplate<vow::unavailable, 4> queue_full{
     "VOW-5090", "cannot begin '{}': all threads are busy (workers = {}) and the queue is full (max_queued = {})",
     "reduce the load, or raise these limits in client_options::{}", sdk::may_retry};
-inline constexpr sdk::ErrorTemplate<vow::error, 0> duplicate_branch{
-    "VOW-5212", "branch {branch} was finished by another request, so this duplicate is rolled back",
-    "no action is needed: the work takes effect at most once", sdk::may_retry};
-inline constexpr sdk::ErrorTemplate<vow::error, 1> duplicate_call{
-    "VOW-5212", "the shared branch on {} has already served this call, so the duplicate is not run",
-    "no action is needed: the work takes effect at most once", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::error, 0> branch_committed_manually{
     "VOW-5222", "{name} cannot be rolled back: it was committed outside Vow",
     "this database is now inconsistent with the other participants; find out who finished the branch manually, and repair the data", sdk::unknown_outcome};
 inline constexpr sdk::ErrorTemplate<vow::error, 0> branch_lost{
     "VOW-5223", "the transaction of {name} is committed, but this database has neither the branch nor its marker",
     "check that this is the right database; if a failover, a restore or a manual rollback has lost the branch, apply the missing changes before you run `vow tx force-branch`", sdk::committed_outcome};
-inline constexpr sdk::ErrorTemplate<vow::misuse, 0> invalid_branch_name{
-    "VOW-5245", "invalid prepared branch name \"{name}\"",
-    "use the preparation from the transaction unchanged", {}};
 
 }  // namespace vow::sdk

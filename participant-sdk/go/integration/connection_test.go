@@ -206,8 +206,8 @@ func TestDatabaseThatIsMissingAtStartupJoinsLater(t *testing.T) {
 	s := service{Client: client, db: pool}
 	defer s.Close()
 	once := vow.RunOptions{MaxAttempts: 1}
-	expectCode(t, pool.Ready(background), "VOW-5211")
-	expectCode(t, s.RunWith(background, "early", once, s.withdraw), "VOW-5211")
+	expectCode(t, pool.Ready(background), "VOW-5230")
+	expectCode(t, s.RunWith(background, "early", once, s.withdraw), "VOW-5230")
 
 	admin := vow.Must(pgx.Connect(background, os.Getenv("VOW_TEST_POSTGRES")))
 	defer admin.Close(background)

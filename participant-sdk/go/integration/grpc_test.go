@@ -144,14 +144,14 @@ func TestGRPCHidesDetailsFromCallersWithoutATransaction(t *testing.T) {
 		if scenario == "decline" {
 			return status.Error(codes.NotFound, "no such account")
 		}
-		return &vow.Error{Code: "VOW-5211", Message: "db.internal is down", Remedy: "start db.internal"}
+		return &vow.Error{Code: "VOW-5230", Message: "db.internal is down", Remedy: "start db.internal"}
 	})
 
 	var trailer metadata.MD
 	err := call(background, "fail", grpc.Trailer(&trailer))
 	expect(t, "the message", status.Convert(err).Message(), "the handler failed")
 	expect(t, "vow-remedy-bin", trailer["vow-remedy-bin"][0], "")
-	expect(t, "vow-code", trailer["vow-code"][0], "VOW-5211")
+	expect(t, "vow-code", trailer["vow-code"][0], "VOW-5230")
 
 	err = call(background, "decline")
 	expect(t, "the handler's own message", status.Convert(err).Message(), "no such account")

@@ -129,17 +129,17 @@ func TestMisplacedMessagePreventsTheCommit(t *testing.T) {
 		code, text string
 		make       func(request, ctx context.Context)
 	}{
-		{"VOW-5081", "In(tx).Publish", func(_, ctx context.Context) {
+		{"VOW-5065", "In(tx).Publish", func(_, ctx context.Context) {
 			tx := vow.Must(db.BeginTx(ctx, nil))
 			defer tx.Rollback()
 			publish(ctx, orders)
 		}},
-		{"VOW-5081", "before the commit or rollback", func(_, ctx context.Context) {
+		{"VOW-5065", "before the commit or rollback", func(_, ctx context.Context) {
 			tx := db.begin(ctx)
 			tx.Rollback()
 			publish(ctx, orders.In(tx))
 		}},
-		{"VOW-5081", "another database", func(_, ctx context.Context) {
+		{"VOW-5065", "another database", func(_, ctx context.Context) {
 			tx := other.begin(ctx)
 			defer tx.Commit()
 			publish(ctx, orders.In(tx))
@@ -149,7 +149,7 @@ func TestMisplacedMessagePreventsTheCommit(t *testing.T) {
 			defer tx.Commit()
 			publish(ctx, orders.In(tx))
 		}},
-		{"VOW-5081", "no transaction", func(_, ctx context.Context) { publish(vow.WithoutTransaction(ctx), orders) }},
+		{"VOW-5065", "no transaction", func(_, ctx context.Context) { publish(vow.WithoutTransaction(ctx), orders) }},
 		{"VOW-5070", "context of a request", func(request, _ context.Context) { publish(request, orders) }},
 	} {
 		request := vow.Incoming{Name: "request", Header: func(string) string { return "" }}
@@ -178,6 +178,6 @@ func TestMessageAfterTheCommitFails(t *testing.T) {
 		})
 	}), nil)
 
-	expectCode(t, own, "VOW-5081")
+	expectText(t, expectCode(t, own, "VOW-5065").Message, "cannot call")
 	expectCode(t, captured, "VOW-5005")
 }

@@ -63,7 +63,7 @@ def test_socket_detects_a_silent_host(bank):
 
 @databases("mariadb")
 def test_autocommit_does_not_reach_the_next_transaction(database):
-    with pytest.raises(vow.Misuse, match="VOW-5271"), database.local() as connection:
+    with pytest.raises(vow.Misuse, match="VOW-5217"), database.local() as connection:
         connection.cursor().execute("set autocommit = 1")
 
     with pytest.raises(KeyError), database.local() as connection:

@@ -665,9 +665,9 @@ def test_mistakes_with_messages_prevent_the_commit(shop):
         (after_the_commit, "VOW-5069.*before the commit of their session"),
         (in_after_commit_event, "'committed' state"),
         (through_second_session, "VOW-5068"),
-        (lambda session: shop.publish("k", None), "VOW-5080.*session=session"),
-        (lambda session: shop.publish(Account().id, session), "VOW-5080.*flush"),
-        (lambda session: shop.database.publish("t", "k", {}, session=session), "VOW-5080.*json.dumps"),
+        (lambda session: shop.publish("k", None), "VOW-5004.*session=session"),
+        (lambda session: shop.publish(Account().id, session), "VOW-5004.*flush"),
+        (lambda session: shop.database.publish("t", "k", {}, session=session), "VOW-5004.*json.dumps"),
     ]
 
     def work(mistake):

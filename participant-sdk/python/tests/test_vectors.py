@@ -43,7 +43,7 @@ def test_message(case):
 
 @each("invalid_messages")
 def test_invalid_message(case):
-    with pytest.raises(vow.Misuse, match=f"VOW-5080: invalid message: the {case['fault']}"):
+    with pytest.raises(vow.Misuse, match=f"VOW-5004: invalid message: the {case['fault']}"):
         new_message(case["topic"], case["key"], "", case["headers"])
 
 

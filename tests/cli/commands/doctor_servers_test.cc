@@ -68,8 +68,9 @@ TEST_F(ServerDoctor, UnreachableServerIsAnError) {
   const CliResult output =
       run_vow({"doctor", "--db", "postgresql://vow@127.0.0.1:1/x", "--db", "mysql://vow@127.0.0.1:1/x"});
   EXPECT_EQ(output.exit, Exit::error);
-  EXPECT_THAT(output.out, AllOf(HasSubstr("(VOW-5211)"), HasSubstr("(VOW-5230)"), HasSubstr("2 FAIL"),
-                                Not(HasSubstr("  ok "))));
+  EXPECT_THAT(output.out,
+              AllOf(HasSubstr("connecting to PostgreSQL"), HasSubstr("connection to the database was lost"),
+                    HasSubstr("(VOW-5230)"), HasSubstr("2 FAIL"), Not(HasSubstr("  ok "))));
 }
 
 TEST_F(ServerDoctor, ReadsPasswordFromEnvironment) {
@@ -87,11 +88,11 @@ TEST_F(ServerDoctor, PostgresRemediesWork) {
   const auto run = [this](const std::string& sql) { query_postgres(sql); };
   query_postgres("drop role if exists clerk; create role clerk login");
   query_postgres("revoke select on pg_catalog.pg_prepared_xacts from public");
-  expect_remedy_works(postgres_url("clerk"), "VOW-5115", "error",
+  expect_remedy_works(postgres_url("clerk"), "VOW-5138", "error",
                       "grant select on pg_catalog.pg_prepared_xacts to",
                       [&](const std::string& sql) { run(sql + " public"); });
   query_postgres("alter role clerk set default_transaction_read_only = on");
-  expect_remedy_works(postgres_url("clerk"), "VOW-5120", "error", "set default_transaction_read_only = off",
+  expect_remedy_works(postgres_url("clerk"), "VOW-5133", "error", "set default_transaction_read_only = off",
                       [&](const std::string& sql) { run("alter role clerk " + sql); });
   run_vow({"doctor", "--fix", "--db", postgres_url()});
   expect_remedy_works(postgres_url("clerk"), "VOW-5122", "error",
@@ -111,11 +112,11 @@ TEST_F(ServerDoctor, ReportsPostgresSettings) {
   EXPECT_EQ(found.result, "error");
   EXPECT_THAT(found.remedy, HasSubstr("alter system set max_prepared_transactions = 100;"));
   EXPECT_EQ(check_with({.max_prepared = 99}, "VOW-5114").result, "warning");
-  found = check_with({.max_prepared = 100, .fsync = false}, "VOW-5116");
+  found = check_with({.max_prepared = 100, .fsync = false}, "VOW-5132");
   EXPECT_EQ(found.result, "error");
   EXPECT_THAT(found.remedy, HasSubstr("alter system set fsync = on; select pg_reload_conf()"));
-  EXPECT_EQ(check_with({.max_prepared = 100, .full_page_writes = false}, "VOW-5117").result, "error");
-  found = check_with({.max_prepared = 100, .extra_settings = {{"max_connections", "30"}}}, "VOW-5124");
+  EXPECT_EQ(check_with({.max_prepared = 100, .full_page_writes = false}, "VOW-5143").result, "error");
+  found = check_with({.max_prepared = 100, .extra_settings = {{"max_connections", "30"}}}, "VOW-5141");
   EXPECT_EQ(found.result, "warning");
   EXPECT_THAT(found.remedy, HasSubstr("alter system set max_connections = 64;"));
   postgres_.restart({.max_prepared = 100});
@@ -125,16 +126,16 @@ TEST_F(ServerDoctor, ReportsPostgresSettings) {
 TEST_F(ServerDoctor, MariadbRemediesWork) {
   const auto run = [this](const std::string& sql) { query_mysql(sql); };
   query_mysql("CREATE TABLE note (k INT) ENGINE=MyISAM");
-  EXPECT_EQ(check(mysql_url(), "VOW-5136").result, "warning");
+  EXPECT_EQ(check(mysql_url(), "VOW-5144").result, "warning");
   query_mysql("ALTER TABLE note ENGINE = InnoDB");
-  EXPECT_EQ(check(mysql_url(), "VOW-5136").result, "ok");
+  EXPECT_EQ(check(mysql_url(), "VOW-5144").result, "ok");
 
   query_mysql("SET GLOBAL innodb_flush_log_at_trx_commit = 2");
   expect_remedy_works(mysql_url(), "VOW-5132", "error", "SET GLOBAL innodb_flush_log_at_trx_commit = 1", run);
   query_mysql("SET GLOBAL read_only = 1");
   expect_remedy_works(mysql_url(), "VOW-5133", "error", "SET GLOBAL read_only = 0", run);
   query_mysql("SET GLOBAL default_storage_engine = MyISAM");
-  expect_remedy_works(mysql_url(), "VOW-5135", "warning", "SET GLOBAL default_storage_engine = InnoDB", run);
+  expect_remedy_works(mysql_url(), "VOW-5144", "warning", "SET GLOBAL default_storage_engine = InnoDB", run);
   const std::string max_connections = query_mysql("SELECT @@max_connections");
   query_mysql("SET GLOBAL max_connections = 20");
   expect_remedy_works(mysql_url(), "VOW-5141", "warning", "SET GLOBAL max_connections = 128", run);
@@ -144,7 +145,7 @@ TEST_F(ServerDoctor, MariadbRemediesWork) {
   query_mysql("GRANT SELECT, INSERT, UPDATE, DELETE ON " + mysql_database_ + ".account TO clerk");
   run_vow({"doctor", "--fix", "--db", mysql_url()});
   query_mysql("GRANT SELECT, INSERT, UPDATE ON " + mysql_database_ + ".vow_branch TO clerk");
-  expect_remedy_works(mysql_url("clerk"), "VOW-5140", "error",
+  expect_remedy_works(mysql_url("clerk"), "VOW-5122", "error",
                       "grant select, insert, update, delete on vow_branch to",
                       [&](const std::string& sql) { run(sql + " clerk"); });
 }
@@ -233,7 +234,7 @@ TEST(MariadbDoctor, WarnsIfDoublewriteIsOff) {
   const CliResult output = run_vow({"doctor", "--db", url});
   EXPECT_EQ(output.exit, Exit::degraded) << output.out;
   EXPECT_THAT(output.out, AllOf(HasSubstr("warn  innodb_doublewrite is OFF"), HasSubstr("(VOW-5143)"),
-                                HasSubstr("(VOW-5134)")));
+                                HasSubstr("sync_binlog"), HasSubstr("(VOW-5146)")));
 }
 
 }  // namespace

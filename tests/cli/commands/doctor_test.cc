@@ -127,7 +127,7 @@ TEST_F(SqliteDoctor, JsonHasEveryCheck) {
   std::map<std::string, std::string> results;
   for (const Json& item : report.list("checks")) results[item.text("code")] = item.text("result");
   EXPECT_EQ(results["VOW-5154"], "ok");
-  EXPECT_EQ(results["VOW-5163"], "info");
+  EXPECT_EQ(results["VOW-5122"], "info");
   EXPECT_GE(results.size(), 10u);
 }
 

@@ -48,8 +48,8 @@ class OutboxCommand : public DatabaseServersTest {
                 AllOf(HasSubstr("3 undelivered messages, 1 blocked. The oldest has waited for 2m"),
                       HasSubstr("order-7"), HasSubstr("billing responded with 422"), HasSubstr("truncated")));
 
-    EXPECT_THAT(run_vow({"outbox", "drop", "bad", "--db", url}).err, HasSubstr("VOW-4002"));
-    EXPECT_THAT(drop(url, "x' or ''='").err, HasSubstr("VOW-4045"));
+    EXPECT_THAT(run_vow({"outbox", "drop", "bad", "--db", url}).err, HasSubstr("without a reason"));
+    EXPECT_THAT(drop(url, "x' or ''='").err, AllOf(HasSubstr("VOW-4045"), HasSubstr("not in the outbox")));
     const CliResult dropped = drop(url, "bad");
     EXPECT_EQ(dropped.exit, Exit::ok) << dropped.err;
     EXPECT_THAT(dropped.out, AllOf(HasSubstr("3 bytes"), HasSubstr("order-placed"), HasSubstr("order-7")));
@@ -75,7 +75,7 @@ TEST_F(OutboxCommand, KeepsAMessageThatOnlyWaitsForItsTransaction) {
   stock.run(std::string(sql::outbox_schema.sqlite));
   stock.run(insertion("valid", "'waiting for the branches of transaction x'"));
 
-  EXPECT_THAT(drop(stock.url(), "valid").err, HasSubstr("VOW-4046"));
+  EXPECT_THAT(drop(stock.url(), "valid").err, AllOf(HasSubstr("VOW-4045"), HasSubstr("only waits")));
   EXPECT_THAT(listed_ids(stock.url()), ElementsAre("valid"));
 }
 
@@ -91,7 +91,8 @@ TEST_F(OutboxCommand, DropDoesNotWaitForAPreparedRowOnInnodb) {
     writer.run("XA PREPARE " + branch_name);
 
     EXPECT_EQ(drop(mysql_url(), "bad").exit, Exit::ok);
-    EXPECT_THAT(drop(mysql_url(), "prepared").err, HasSubstr("VOW-4045"));
+    EXPECT_THAT(drop(mysql_url(), "prepared").err,
+                AllOf(HasSubstr("VOW-4045"), HasSubstr("not in the outbox")));
     writer.run("XA COMMIT " + branch_name);
   }
   EXPECT_THAT(listed_ids(mysql_url()), ElementsAre("prepared"));

@@ -142,7 +142,7 @@ TEST_F(Subcommands, AdminActionsRequireReason) {
   for (const auto& change : changes) {
     const CliResult result = run_cli(change);
     EXPECT_EQ(result.exit, Exit::error) << change[1];
-    EXPECT_THAT(result.err, AllOf(HasSubstr("without a reason"), HasSubstr("VOW-4002"))) << change[1];
+    EXPECT_THAT(result.err, AllOf(HasSubstr("without a reason"), HasSubstr("VOW-4005"))) << change[1];
   }
   EXPECT_THAT(node_.changes(), IsEmpty());
 }

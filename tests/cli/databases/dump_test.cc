@@ -245,17 +245,17 @@ TEST_F(Dumps, RejectUnusableArgumentsAndTools) {
   const vow::testing::PgBouncer pooler(postgres_, 2);
   vow::testing::PgBouncer::wait_until_serving(pooler.dsn(postgres_dsn_));
   const std::string pooler_port = pqxx::connection(pooler.dsn(postgres_dsn_)).port();
-  expect_failure(dump({"--db", "orders-db=" + postgres_url() + "?port=" + pooler_port}), "VOW-4050",
+  expect_failure(dump({"--db", "orders-db=" + postgres_url() + "?port=" + pooler_port}), "VOW-4052",
                  "pooler");
 
   search_path_ = path("bin");
-  expect_failure(dump(orders), "VOW-4050", "pg_dump is not in PATH");
+  expect_failure(dump(orders), "VOW-4052", "pg_dump is not in PATH");
   install_script("pg_dump", "echo 'pg_dump (PostgreSQL) 11.22'");
-  expect_failure(dump(orders), "VOW-4050", "older than the server");
+  expect_failure(dump(orders), "VOW-4052", "older than the server");
 
   fs::create_directory(path("dump"));
   std::ofstream(path("dump/orders-db.dump")) << "earlier";
-  EXPECT_THAT(dump(orders).err, AllOf(HasSubstr("VOW-4051"), HasSubstr("is not empty")));
+  EXPECT_THAT(dump(orders).err, AllOf(HasSubstr("VOW-4031"), HasSubstr("is not empty")));
   EXPECT_EQ(contents("dump/orders-db.dump"), "earlier");
 }
 

@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "coordinator/service/types/requests.h"
+#include "tests/cli/terminal.h"
 
 namespace vow::cli {
 namespace {
@@ -60,6 +61,16 @@ TEST(Explain, FindsEntryByCodeOrName) {
   EXPECT_EQ(find_explanation("2103"), refused);
   EXPECT_EQ(find_explanation("vote_refused"), refused);
   EXPECT_EQ(find_explanation("VOW-9999"), nullptr);
+}
+
+TEST(Explain, RetiredCodeShowsItsSuccessor) {
+  EXPECT_EQ(run_vow({"explain", "vow-5013"}).out,
+            "VOW-5013 is retired. This release reports its errors as VOW-5012.\n\n" +
+                run_vow({"explain", "VOW-5012"}).out);
+  EXPECT_THAT(run_vow({"explain", "5013", "-o", "json"}).out,
+              ::testing::AllOf(::testing::HasSubstr(R"("code": "VOW-5012")"),
+                               ::testing::HasSubstr(R"("retired_code": "VOW-5013")")));
+  EXPECT_THAT(run_vow({"explain"}).out, ::testing::Not(::testing::HasSubstr("VOW-5013")));
 }
 
 TEST(Explain, RerunAdviceStatesItsConditions) {

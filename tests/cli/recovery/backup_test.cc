@@ -141,7 +141,7 @@ TEST_F(Backups, BackupWithoutAQuorumIsUsableButNotRecorded) {
 
   const CliResult saved = run_at(address, {"backup", "save", path("backup")});
   EXPECT_EQ(saved.exit, Exit::degraded);
-  EXPECT_THAT(saved.err, HasSubstr("VOW-4048"));
+  EXPECT_THAT(saved.err, ::testing::AllOf(HasSubstr("VOW-4032"), HasSubstr("not recorded")));
   EXPECT_EQ(run_vow({"backup", "verify", path("backup")}).exit, Exit::ok);
 }
 

@@ -150,7 +150,7 @@ class Rejections(SeataTest):
             self.assert_unusable(xid, "option `registered`")
 
     def test_state_machine_is_rejected_at_its_begin(self):
-        with self.assertRaisesRegex(JavaError, "state machine.*VOW-1040"):
+        with self.assertRaisesRegex(JavaError, "state machine.*VOW-1039"):
             self.service.enter("state_machine")
 
 

@@ -181,7 +181,7 @@ TEST(Discovery, RejectsDifferentInitialLists) {
       << "c may belong to a cluster that is being scaled";
   discovery.on_response("c:7401", response_from(c));
   EXPECT_THAT(abort_reason(discovery),
-              AllOf(HasSubstr("a:7401, b:7401, c:7401 on this node"), HasSubstr("VOW-1012"),
+              AllOf(HasSubstr("a:7401, b:7401, c:7401 on this node"), HasSubstr("VOW-1001"),
                     HasSubstr("a:7401, b:7401, d:7401 on b:7401")));
 }
 

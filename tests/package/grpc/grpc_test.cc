@@ -177,7 +177,7 @@ TEST_F(GrpcTest, CallsASeataServiceOnlyIfMarkedAndRegistered) {
     return Status::OK;
   };
 
-  EXPECT_EQ(order({.seata = true}).error().code(), "VOW-5072");
+  EXPECT_THAT(order({.seata = true}).error().what(), HasSubstr("VOW-5004: cannot call"));
   EXPECT_EQ(requests_, 0);
   EXPECT_EQ(order({}, {.registered = true}).error().code(), "VOW-5009");
   EXPECT_TRUE(order({.seata = true}, {.registered = true}));

@@ -258,7 +258,7 @@ TEST_F(ServeTest, FailsRetryIfResponseIsTooLargeToCache) {
     });
   });
   ASSERT_FALSE(result.ok());
-  EXPECT_EQ(result.error().code(), "VOW-5022");
+  EXPECT_THAT(result.error().what(), HasSubstr("VOW-5022: cannot replay"));
   EXPECT_TRUE(result.error().retryable());
   expect_orders(1);
 }
@@ -317,7 +317,7 @@ TEST_F(ServeTest, RetriesIfAnotherInstanceServedRequest) {
     preparation found;
     EXPECT_TRUE(preparation::parse(name, found));
     if (step == FakeStore::Step::work && requests_ == 1)
-      throw already_prepared({.code = "VOW-5212", .message = "it is there", .remedy = {}, .xid = found.xid},
+      throw already_prepared({.code = "VOW-5012", .message = "it is there", .remedy = {}, .xid = found.xid},
                              found);
   });
   shop_.run("order", [&](tx& txn) {
@@ -325,7 +325,7 @@ TEST_F(ServeTest, RetriesIfAnotherInstanceServedRequest) {
       try {
         return pay(request).headers;
       } catch (const rolled_back& e) {
-        EXPECT_EQ(e.code(), "VOW-5024");
+        EXPECT_EQ(e.code(), "VOW-5022");
         EXPECT_THAT(e.what(), HasSubstr("it is there"));
         throw;
       }

@@ -1,4 +1,5 @@
 // Contract tests for hooks, whose effects are outside the database.
+#include "tests/sdk/support/error_text.h"
 #include "tests/sdk/tcc/contract.h"
 
 namespace vow::sdk {
@@ -22,7 +23,8 @@ TEST_P(HookContract, SkipsRollbackHookBeforePrepare) {
   EXPECT_EQ(trace_, "");
   actions_.rollback(branch());
   EXPECT_EQ(trace_, "");
-  EXPECT_EQ(error_code([&] { return begin_action(branch())->prepare(); }), "VOW-5013");
+  EXPECT_THAT(thrown_text([&] { return begin_action(branch())->prepare(); }),
+              error_with("VOW-5012", "was cancelled before"));
 }
 
 // Fault 18: after a failed prepare, the state of the external effect is unknown.
@@ -49,7 +51,7 @@ TEST_P(HookContract, RepeatsRollbackThatOvertookPrepare) {
   };
   (void)actions_.add(std::move(slow));
   const auto active = begin_action(branch(), "x");
-  EXPECT_EQ(error_code([&] { return active->prepare(); }), "VOW-5013");
+  EXPECT_THAT(thrown_text([&] { return active->prepare(); }), error_with("VOW-5012", "was cancelled before"));
   active->rollback();
   EXPECT_EQ(trace_, "rollback:x prepared rollback:x ");
   EXPECT_EQ(ledger_->row_state(branch()), "cancelled");
@@ -60,7 +62,7 @@ TEST_P(HookContract, PreparesOnceDespiteRetry) {
   const auto first = begin_action(branch(1));
   const auto second = begin_action(branch(2));
   EXPECT_EQ(first->prepare(), prepare_result::prepared);
-  EXPECT_EQ(error_code([&] { return second->prepare(); }), "VOW-5012");
+  EXPECT_THAT(thrown_text([&] { return second->prepare(); }), error_with("VOW-5012", "was already tried"));
   second->rollback();
   EXPECT_EQ(trace_, "prepare: ");
   EXPECT_EQ(ledger_->row_state(branch(1)), "prepared");

@@ -1,4 +1,5 @@
 // Contract tests for TCC actions, whose try, confirm and cancel run in local transactions.
+#include "tests/sdk/support/error_text.h"
 #include "tests/sdk/tcc/contract.h"
 
 namespace vow::sdk {
@@ -57,7 +58,7 @@ TEST_P(ActionsContract, RejectsTryAfterEarlyCancel) {
   actions_.rollback(id);
   EXPECT_EQ(ledger_->row_state(id), "cancelled");
   EXPECT_EQ(cancelled_, 0);
-  EXPECT_EQ(error_code([&] { return begin_action(id); }), "VOW-5013");
+  EXPECT_THAT(thrown_text([&] { return begin_action(id); }), error_with("VOW-5012", "was cancelled before"));
   EXPECT_EQ(ledger_->balance(), 0);
 }
 
@@ -65,7 +66,8 @@ TEST_P(ActionsContract, RejectsTryAfterEarlyCancel) {
 TEST_P(ActionsContract, RejectsRetriedTryAfterCancel) {
   (void)actions_.add(debit_action(10));
   begin_action(branch(1))->rollback();
-  EXPECT_EQ(error_code([&] { return begin_action(branch(2)); }), "VOW-5013");
+  EXPECT_THAT(thrown_text([&] { return begin_action(branch(2)); }),
+              error_with("VOW-5012", "was cancelled before"));
   EXPECT_EQ(ledger_->balance(), 0);
 }
 
@@ -80,7 +82,8 @@ TEST_P(ActionsContract, RetriedTryReportsExistingBranch) {
     EXPECT_EQ(e.code(), "VOW-5012");
   }
   first->commit();
-  EXPECT_EQ(error_code([&] { return begin_action(branch(2)); }), "VOW-5014");
+  EXPECT_THAT(thrown_text([&] { return begin_action(branch(2)); }),
+              error_with("VOW-5012", "is already committed"));
   EXPECT_EQ(ledger_->balance(), -10);
 }
 
@@ -102,7 +105,7 @@ TEST_P(ActionsContract, RejectsCommitOfUnknownBranch) {
 TEST_P(ActionsContract, RejectsTryAfterDeadline) {
   (void)actions_.add(debit_action(10));
   const preparation late = branch(1, milliseconds(-1'000));
-  EXPECT_EQ(error_code([&] { return begin_action(late); }), "VOW-5015");
+  EXPECT_THAT(thrown_text([&] { return begin_action(late); }), error_with("VOW-5006", "database's clock"));
   actions_.rollback(late);
   EXPECT_EQ(ledger_->row_state(late), "");
   EXPECT_EQ(ledger_->balance(), 0);
@@ -188,19 +191,20 @@ TEST_P(ActionsContract, ConcurrentEarlyCancelsLeaveOneTombstone) {
   (void)actions_.add(debit_action(10));
   run_on_threads(8, [&](int) { actions_.rollback(branch()); });
   EXPECT_EQ(ledger_->row_state(branch()), "cancelled");
-  EXPECT_EQ(error_code([&] { return begin_action(branch()); }), "VOW-5013");
+  EXPECT_THAT(thrown_text([&] { return begin_action(branch()); }),
+              error_with("VOW-5012", "was cancelled before"));
 }
 
 TEST_P(ActionsContract, ConcurrentTriesRunOnce) {
   (void)actions_.add(debit_action(10));
   std::atomic<int> succeeded = 0;
   run_on_threads(8, [&](int i) {
-    const std::string code =
-        error_code([&] { return begin_action(branch(static_cast<std::uint64_t>(i) + 1)); });
-    if (code.empty()) {
+    const std::string failure =
+        thrown_text([&] { return begin_action(branch(static_cast<std::uint64_t>(i) + 1)); });
+    if (failure.empty()) {
       ++succeeded;
     } else {
-      EXPECT_EQ(code, "VOW-5012");
+      EXPECT_THAT(failure, error_with("VOW-5012", "was already tried"));
     }
   });
   EXPECT_EQ(succeeded, 1);

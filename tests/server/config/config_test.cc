@@ -76,8 +76,10 @@ TEST(Config, DefaultsAreValidAndListenOnLoopback) {
 TEST(Config, SeataPortsBeyondLoopbackNeedAllowedNetworks) {
   const RawSetting listen{"seata.listen", "0.0.0.0:8091", "f:1"}, allow{"seata.allow", "10.0.0.0/8", "f:2"};
   const RawSetting metadata{"seata.metadata_listen", "0.0.0.0:7091", "f:3"};
-  EXPECT_THAT(resolve_errors({listen, {"node.insecure", "true", "f:4"}}), HasSubstr("VOW-1038"));
-  EXPECT_THAT(resolve_errors({{"seata.listen", "127.0.0.1:8091", "f:1"}, metadata}), HasSubstr("VOW-1038"));
+  EXPECT_THAT(resolve_errors({listen, {"node.insecure", "true", "f:4"}}),
+              AllOf(HasSubstr("VOW-1014"), HasSubstr("without seata.allow")));
+  EXPECT_THAT(resolve_errors({{"seata.listen", "127.0.0.1:8091", "f:1"}, metadata}),
+              AllOf(HasSubstr("VOW-1014"), HasSubstr("without seata.allow")));
   EXPECT_THAT(resolve_errors({listen, {"seata.allow", "10.0.0.0/33", "f:2"}}),
               HasSubstr("invalid seata.allow"));
   EXPECT_THAT(resolve_errors({listen, {"seata.tls", "true", "f:2"}}),
@@ -106,7 +108,7 @@ TEST(Config, ConsoleLinksAreHttpUrlsOfDistinctClusters) {
 
 TEST(MemoryBudget, HasAMinimum) {
   EXPECT_THAT(resolve_errors({{"memory.budget", "511MiB", "f:1"}}),
-              AllOf(HasSubstr("511MiB is too small"), HasSubstr("at least 512MiB"), HasSubstr("VOW-1026")));
+              AllOf(HasSubstr("511MiB is too small"), HasSubstr("at least 512MiB"), HasSubstr("VOW-1027")));
 }
 
 TEST(MemoryBudget, LowersOnlySettingsThatExceedTheirShare) {

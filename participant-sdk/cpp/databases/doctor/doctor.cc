@@ -47,9 +47,9 @@ std::string missing_columns(const TableInfo& table) {
 
 }  // namespace
 
-std::vector<finding> check_table(const TableInfo& table, const std::string& branch_code) {
+std::vector<finding> check_table(const TableInfo& table) {
   const sql::TableSchema& schema = *table.schema;
-  const std::string code = schema.code.empty() ? branch_code : std::string(schema.code);
+  const std::string code(schema.code);
   const severity unusable = schema.is_written_by_work ? severity::warning : severity::error;
   const std::string fix = table.statement.empty() ? "run `vow doctor --fix`" : "run: " + table.statement;
 

@@ -21,9 +21,9 @@ struct TableInfo {
   const sql::TableSchema* schema = &sql::branch_schema;
 };
 
-// Returns at most one finding. `branch_code` is the database's code for findings about vow_branch. Findings
-// about the tables of fences and messages are never errors, because other work does not need them.
-[[nodiscard]] std::vector<finding> check_table(const TableInfo& table, const std::string& branch_code);
+// Returns at most one finding. Findings about the tables of fences and messages are never errors,
+// because other work does not need them.
+[[nodiscard]] std::vector<finding> check_table(const TableInfo& table);
 
 // Reports tables that lack the version column, unless all do. `tables` has one row per application table: its
 // name and whether it has the column.

@@ -63,7 +63,7 @@ void check_server(const Settings& variables, const std::string& version, std::ve
 
   if (!value_of(variables, "group_replication_group_name").empty()) {
     findings.push_back(
-        {severity::warning, "VOW-5142",
+        {severity::warning, "VOW-5131",
          "the server uses group replication, which is untested with Vow: a failover may lose prepared "
          "transactions",
          "use a server outside the group, or use single-primary mode and finish all prepared transactions "
@@ -98,7 +98,7 @@ void check_durability(const Settings& variables, std::vector<finding>& findings)
   }
 
   if (is_on(variables, "log_bin") && value_of(variables, "sync_binlog") != "1") {
-    findings.push_back({severity::warning, "VOW-5134",
+    findings.push_back({severity::warning, "VOW-5146",
                         "sync_binlog is " + value_of(variables, "sync_binlog") +
                             ": after a power failure, replicas may diverge from the primary",
                         "SET GLOBAL sync_binlog = 1, and update the server's configuration file"});
@@ -164,7 +164,7 @@ void check_tables(Session& conn, std::vector<finding>& findings) {
   for (const auto& row : others.rows) {
     names += (names.empty() ? "" : ", ") + sql::text(row.at(0)) + " (" + sql::text(row.at(1)) + ")";
   }
-  findings.push_back({severity::warning, "VOW-5136",
+  findings.push_back({severity::warning, "VOW-5144",
                       "changes to these tables cannot be prepared or rolled back: " + names,
                       "ALTER TABLE ... ENGINE = InnoDB, or keep them out of transactions"});
 }
@@ -196,7 +196,7 @@ void check_privileges(Session& conn, std::vector<finding>& findings) {
   if (conn.is_mariadb()) return;
   if (const auto problem = conn.try_run("SELECT COUNT(*) FROM performance_schema.data_lock_waits")) {
     findings.push_back(
-        {severity::warning, "VOW-5145",
+        {severity::warning, "VOW-5127",
          std::string("cross-database deadlocks cannot be detected and last until a lock timeout (") +
              problem->message + ")",
          "GRANT SELECT ON performance_schema.* TO the user"});
@@ -230,7 +230,7 @@ std::vector<finding> check_own_table(Session& conn, const sql::TableSchema& sche
     table.can_create = may_run("PREPARE vow_check FROM 'CREATE TABLE {} (a INT)'");
     if (table.can_create) conn.run("DEALLOCATE PREPARE vow_check");
   }
-  return sdk::check_table(table, "VOW-5140");
+  return sdk::check_table(table);
 }
 
 }  // namespace
@@ -246,7 +246,7 @@ std::vector<finding> check_settings(const Settings& variables, const std::string
   const std::string engine = value_of(variables, "default_storage_engine");
   if (engine != "InnoDB") {
     findings.push_back(
-        {severity::warning, "VOW-5135",
+        {severity::warning, "VOW-5144",
          "default_storage_engine is " + engine + ", which does not support transactions",
          "SET GLOBAL default_storage_engine = InnoDB, and update the server's configuration file"});
   }

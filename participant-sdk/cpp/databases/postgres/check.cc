@@ -85,7 +85,7 @@ void check_prepared_transactions(const ServerSettings& settings, std::vector<fin
   }
 
   if (!settings.can_list_prepared) {
-    findings.push_back({severity::error, "VOW-5115",
+    findings.push_back({severity::error, "VOW-5138",
                         "this role cannot read pg_prepared_xacts: branches cannot be recovered after a crash",
                         "run: grant select on pg_catalog.pg_prepared_xacts to the connecting role"});
   }
@@ -95,14 +95,14 @@ void check_durability(const ServerSettings& settings, const options& opts, std::
   const auto level = opts.allow_non_durable ? severity::warning : severity::error;
   if (settings.fsync == "off") {
     findings.push_back(
-        {level, "VOW-5116", "fsync is off: a power failure can lose prepared transactions",
+        {level, "VOW-5132", "fsync is off: a power failure can lose prepared transactions",
          "run: alter system set fsync = on; select pg_reload_conf(); or, for tests, allow it with "
          "options::allow_non_durable"});
   }
 
   if (settings.full_page_writes == "off") {
     findings.push_back(
-        {level, "VOW-5117",
+        {level, "VOW-5143",
          "full_page_writes is off: a power failure can cause torn pages and lose prepared transactions",
          "run: alter system set full_page_writes = on; select pg_reload_conf(); or, for tests, allow it "
          "with options::allow_non_durable"});
@@ -116,7 +116,7 @@ void check_durability(const ServerSettings& settings, const options& opts, std::
   }
 
   if (settings.replicas > 0 && settings.has_no_sync_standby) {
-    findings.push_back({severity::info, "VOW-5126",
+    findings.push_back({severity::info, "VOW-5146",
                         "replication is asynchronous: a failover can lose prepared transactions",
                         "list the failover candidates in synchronous_standby_names, or accept the risk"});
   }
@@ -124,7 +124,7 @@ void check_durability(const ServerSettings& settings, const options& opts, std::
 
 void check_server(const ServerSettings& settings, const options& opts, std::vector<finding>& findings) {
   if (settings.version < min_version) {
-    findings.push_back({severity::error, "VOW-5119",
+    findings.push_back({severity::error, "VOW-5130",
                         "the server's version is " + std::to_string(settings.version / 10'000) +
                             ", but 12 or later is required",
                         "upgrade the server"});
@@ -132,10 +132,10 @@ void check_server(const ServerSettings& settings, const options& opts, std::vect
 
   if (settings.is_standby) {
     findings.push_back(
-        {severity::error, "VOW-5120", "the server is a standby and does not accept writes",
+        {severity::error, "VOW-5133", "the server is a standby and does not accept writes",
          "connect to the primary: add target_session_attrs=read-write to the connection string"});
   } else if (settings.is_read_only) {
-    findings.push_back({severity::error, "VOW-5120",
+    findings.push_back({severity::error, "VOW-5133",
                         "default_transaction_read_only is on: branches cannot write",
                         "set default_transaction_read_only = off for this role and database"});
   }
@@ -144,7 +144,7 @@ void check_server(const ServerSettings& settings, const options& opts, std::vect
   const auto pool_size = static_cast<std::int64_t>(opts.max_connections);
   if (available < pool_size) {
     findings.push_back(
-        {severity::warning, "VOW-5124",
+        {severity::warning, "VOW-5141",
          "the server allows " + std::to_string(available) + " connections, and one process may use " +
              std::to_string(pool_size),
          alter_system_remedy("max_connections", 2 * pool_size) + "; or lower options::max_connections"});
@@ -198,7 +198,7 @@ void check_own_table(sql::connection& conn, const sql::TableSchema& schema, std:
       oid);
   for (const auto& row : columns.rows) table.columns.push_back(sql::text(row[0]));
 
-  for (finding& item : sdk::check_table(table, "VOW-5122")) findings.push_back(std::move(item));
+  for (finding& item : sdk::check_table(table)) findings.push_back(std::move(item));
 }
 
 // session_id() comes from the handshake; behind a pooler it differs from the backend's PID.
@@ -206,7 +206,7 @@ void check_pooler(sql::connection& conn, std::int64_t backend, const options& op
                   std::vector<finding>& findings) {
   if (conn.session_id() == backend || opts.phase_two_connect) return;
   findings.push_back(
-      {severity::warning, "VOW-5121",
+      {severity::warning, "VOW-5137",
        "a connection pooler is in front of the server: if work that waits for locks takes all of its server "
        "connections, the commits that would release those locks wait until the work times out",
        "set options::phase_two_connect to a separate pool (PgBouncer: a second entry in [databases]) or to "

@@ -17,7 +17,7 @@ struct TableSchema {
   std::string_view columns;     // separated by spaces
   std::string_view privileges;  // that the application's user needs
   std::string_view needed_by;
-  std::string_view code{};  // the code of the table's findings; empty if each database has its own
+  std::string_view code;  // of the table's findings
   // True if the table is written in the application's branches, under its role. Only the calls that use such
   // a table need it.
   bool is_written_by_work = false;
@@ -32,6 +32,7 @@ inline constexpr TableSchema branch_schema{
     .columns = "xid branch nonce kind action state payload created_at deadline",
     .privileges = "select, insert, update, delete",
     .needed_by = "actions (tcc, hooks)",
+    .code = "VOW-5122",
     .postgres =
         "create table if not exists vow_branch (xid text collate \"C\" not null, branch text not null, nonce "
         "bigint not null, kind text not null, action text not null, state text not null, payload bytea, "
@@ -90,7 +91,7 @@ inline constexpr TableSchema expiry_schema{
     .columns = "scope deadline",
     .privileges = "select, insert, update",
     .needed_by = "all resources",
-    .code = "VOW-5169",
+    .code = "VOW-5168",
     .postgres = "create table if not exists vow_expiry (scope bigint primary key, deadline bigint not null)",
     .mysql =
         "CREATE TABLE IF NOT EXISTS vow_expiry (scope BIGINT PRIMARY KEY, deadline BIGINT NOT NULL) "

@@ -82,7 +82,7 @@ void Database::close() noexcept {
 
 void Database::throw_if_unusable(const std::vector<finding>& found) const {
   for (const finding& item : found) {
-    const bool is_accepted = item.code == "VOW-5153" && options_.allow_non_durable;
+    const bool is_accepted = item.code == "VOW-5132" && options_.allow_non_durable;
     if (item.level != severity::error || is_accepted) continue;
     throw misuse({item.code, path_ + " is misconfigured: " + item.message, item.remedy, {}});
   }
@@ -203,13 +203,13 @@ std::vector<finding> check_library() {
   std::vector<finding> findings;
   if (api->compileoption_used("ENABLE_PREUPDATE_HOOK") == 0 || api->libversion_number() < 3'037'000) {
     findings.push_back(
-        {severity::error, "VOW-5150",
+        {severity::error, "VOW-5130",
          std::string("SQLite ") + api->libversion() + " cannot report which rows a statement changes",
          "link SQLite 3.37 or later, compiled with SQLITE_ENABLE_PREUPDATE_HOOK"});
   }
 
   if (api->threadsafe() == 0) {
-    findings.push_back({severity::error, "VOW-5150", "SQLite is compiled without SQLITE_THREADSAFE",
+    findings.push_back({severity::error, "VOW-5130", "SQLite is compiled without SQLITE_THREADSAFE",
                         "link a thread-safe build: phase two runs on the client's threads"});
   }
 
@@ -233,7 +233,7 @@ std::vector<finding> check_settings(Engine& conn) {
 
   constexpr std::int64_t synchronous_full = 2;
   if (query_integer(conn, "PRAGMA main.synchronous") < synchronous_full) {
-    findings.push_back({severity::error, "VOW-5153",
+    findings.push_back({severity::error, "VOW-5132",
                         "PRAGMA synchronous is below FULL: a power failure could lose prepared branches",
                         "set it to FULL or EXTRA in on_open, or accept the risk with allow_non_durable"});
   }

@@ -86,7 +86,7 @@ class VOW_EXPORT http_error : public std::runtime_error, public std::nested_exce
 
 /// The error that a service returns to its caller.
 struct error_response {
-  std::string code;  ///< such as "VOW-5212"; empty if the error is not from Vow
+  std::string code;  ///< such as "VOW-5012"; empty if the error is not from Vow
   std::string message;
   std::string remedy;
   bool retryable = false;  ///< whether a new transaction may succeed

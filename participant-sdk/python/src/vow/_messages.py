@@ -37,7 +37,7 @@ class Message(NamedTuple):
 
 
 def new_message(topic: str, key: Key, payload: Payload, headers: Headers) -> Message:
-    """Returns a message with a random ID. Raises VOW-5080 if an argument is invalid."""
+    """Returns a message with a random ID. Raises VOW-5004 if an argument is invalid."""
     return Message(
         id=str(uuid.uuid4()),
         topic=_checked_topic(topic),
@@ -48,7 +48,7 @@ def new_message(topic: str, key: Key, payload: Payload, headers: Headers) -> Mes
 
 
 def inbox_key(consumer: str, message_id: Key) -> tuple[str, str]:
-    """Returns the arguments of once() as text. Raises VOW-5080 if one is invalid."""
+    """Returns the arguments of once() as text. Raises VOW-5004 if one is invalid."""
     checked_consumer = _checked_key("the consumer", consumer, _MAX_INBOX_BYTES)
     checked_id = _checked_key("the message ID", message_id, _MAX_INBOX_BYTES)
     return checked_consumer, checked_id

@@ -218,7 +218,7 @@ class BackendTest(TransactionTestCase):
                 transaction.on_commit(lambda: database.publish("t", "late", ""))
 
         self.assertEqual(published(), ["autocommit", "kept"])
-        self.assertIn("VOW-5081", logs.output[0])
+        self.assertIn("VOW-5065: cannot call", logs.output[0])
 
     def test_once_follows_the_atomic_block_of_its_effect(self):
         for fails in (True, False, False):

@@ -57,11 +57,12 @@ class Messages(ConformanceTest):
     def assert_in_trace(self, row, transfer):
         self.assertRegex((row.headers or {}).get("traceparent", ""), f"^00-{transfer.trace}-[0-9a-f]{{16}}-01$")
 
-    def assert_prevents_commit(self, bank, attempt, statement, code):
+    def assert_prevents_commit(self, bank, attempt, statement, prefix):
         """Checks `attempt(sql)` with the call `statement(**fields)`, whose error first propagates, then is swallowed."""
         journal = Journal(bank)
         response = attempt([journal.write("propagated"), statement()])
-        self.assertEqual((response.get("outcome"), response.get("code")), ("rolled_back", code), response)
+        self.assertEqual((response.get("outcome"), response.get("code")), ("rolled_back", prefix[:8]), response)
+        self.assertIn(prefix, response["message"])
         self.assertTrue(response["remedy"])
 
         self.assert_outcome(attempt([journal.write("swallowed"), statement(ignore=True)]), "rolled_back")
@@ -171,7 +172,7 @@ class Messages(ConformanceTest):
 
         for statement in invalid:
             with self.subTest(statement=statement()[:200]):
-                self.assert_error(local(program, journal.write("propagated"), statement()), "VOW-5080")
+                self.assert_catalog_error(local(program, journal.write("propagated"), statement()), "invalid_message")
                 self.assert_outcome(local(program, journal.write("swallowed"), statement(ignore=True)), "rolled_back")
         self.assertEqual(journal.visible(program), [])
         self.assertEqual(outbox_rows(program.database), earlier)
@@ -179,7 +180,7 @@ class Messages(ConformanceTest):
     def test_invalid_argument_prevents_the_commit_of_a_branch(self):
         def scenario(bank, initiator, service):
             for statement in (functools.partial(publish, "a b"), functools.partial(once, "c", "")):
-                self.assert_prevents_commit(bank, lambda sql: run(initiator, xa=sql), statement, "VOW-5080")
+                self.assert_prevents_commit(bank, lambda sql: run(initiator, xa=sql), statement, "VOW-5004: invalid message")
 
                 journal = Journal(bank)
                 call = service.call({"xa": [journal.write("swallowed"), statement(ignore=True)]})
@@ -195,7 +196,7 @@ class Messages(ConformanceTest):
 
             topic = Topic()
             for statement in (topic.publish, functools.partial(once, topic.name, "i")):
-                self.assert_prevents_commit(bank, attempt, statement, "VOW-5081")
+                self.assert_prevents_commit(bank, attempt, statement, "VOW-5065: cannot call")
             self.assertEqual(topic.rows(initiator), [])
 
         self.on_banks(scenario, ["postgres"] if QUICK else outbox_databases(self.sdk))
@@ -204,7 +205,7 @@ class Messages(ConformanceTest):
         def scenario(_, program, __):
             topic = Topic()
             for statement in (topic.publish(), once(topic.name, "i")):
-                self.assert_error(program.post("/outside", sql=[statement]), "VOW-5081")
+                self.assert_catalog_error(program.post("/outside", sql=[statement]), "message_not_allowed")
             self.assertEqual(topic.rows(program), [])
 
         if not self.sdk.is_ambient:

@@ -78,7 +78,7 @@ class RegisteredInitiator(ConformanceTest):
         for host, options in (("127.0.0.1", {"seata": True}), (SEATA_HOST, {})):
             with fixed_response(200, host=host) as (url, received):
                 call = {"url": url, "work": {}, "ignore": True} | options
-                self.assert_error(run(initiator, own | {"call": call}, registered=False), "VOW-5072")
+                self.assert_catalog_error(run(initiator, own | {"call": call}, registered=False), "seata_needs_registered")
             self.assertEqual(received, [])
 
         # An unmarked service gets TX_XID, for which the coordinator rejects its branch.

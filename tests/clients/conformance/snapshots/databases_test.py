@@ -140,7 +140,7 @@ class Databases(SnapshotTest):
     @on_setups(*SETUPS)
     def test_error_of_the_function_passes_unchanged(self, _, reader):
         response = reader.read("SELECT count(*) FROM missing")
-        self.assertIn(response.get("code"), ("", "VOW-5252"), response)  # The C++ program uses vow::sqlite::execute.
+        self.assertIn(response.get("code"), ("", "VOW-5249"), response)  # The C++ program uses vow::sqlite::execute.
         self.assertIn("missing", response["message"])
 
         self.assert_values(reader.read("SELECT 1"), "1")

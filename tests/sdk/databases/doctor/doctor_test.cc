@@ -38,38 +38,33 @@ auto has_finding(severity level, const std::string& message, const std::string& 
                            Field(&finding::remedy, HasSubstr(remedy))));
 }
 
-TEST(TableCheck, AcceptsValidTable) { EXPECT_THAT(sdk::check_table(valid_table(), "VOW-5122"), IsEmpty()); }
+TEST(TableCheck, AcceptsValidTable) { EXPECT_THAT(sdk::check_table(valid_table()), IsEmpty()); }
 
 TEST(TableCheck, MissingTableIsInformational) {
   auto table = valid_table();
   table.exists = false;
   table.columns = {};
-  EXPECT_THAT(sdk::check_table(table, "VOW-5122"),
-              has_finding(severity::info, "no table", "create table vow_branch"));
+  EXPECT_THAT(sdk::check_table(table), has_finding(severity::info, "no table", "create table vow_branch"));
   table.statement = {};
-  EXPECT_THAT(sdk::check_table(table, "VOW-5122"),
-              has_finding(severity::info, "no table", "vow doctor --fix"));
+  EXPECT_THAT(sdk::check_table(table), has_finding(severity::info, "no table", "vow doctor --fix"));
 }
 
 TEST(TableCheck, WarnsIfTableCannotBeCreated) {
   auto table = valid_table();
   table.exists = table.can_create = false;
-  EXPECT_THAT(sdk::check_table(table, "VOW-5122"),
-              has_finding(severity::warning, "cannot create it", "create table"));
+  EXPECT_THAT(sdk::check_table(table), has_finding(severity::warning, "cannot create it", "create table"));
 }
 
 TEST(TableCheck, RejectsTableWithMissingColumns) {
   auto table = valid_table();
   table.columns = {"id", "branch"};
-  EXPECT_THAT(sdk::check_table(table, "VOW-5122"),
-              has_finding(severity::error, "no xid, nonce, kind", "rename it"));
+  EXPECT_THAT(sdk::check_table(table), has_finding(severity::error, "no xid, nonce, kind", "rename it"));
 }
 
 TEST(TableCheck, RejectsInaccessibleTable) {
   auto table = valid_table();
   table.can_access = false;
-  EXPECT_THAT(sdk::check_table(table, "VOW-5122"),
-              has_finding(severity::error, "cannot read and write", "grant"));
+  EXPECT_THAT(sdk::check_table(table), has_finding(severity::error, "cannot read and write", "grant"));
 }
 
 }  // namespace

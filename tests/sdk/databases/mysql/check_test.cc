@@ -48,7 +48,7 @@ TEST_F(Check, FindsNothingOnValidServer) {
 TEST_F(Check, FindsNonTransactionalTables) {
   database_.sql("CREATE TABLE notes (k INT) ENGINE=MyISAM");
   const auto found = findings_for(database_);
-  ASSERT_THAT(codes(found), ElementsAre("VOW-5136"));
+  ASSERT_THAT(codes(found), ElementsAre("VOW-5144"));
   EXPECT_THAT(found[0].message, HasSubstr("notes (MyISAM)"));
   throw_if_unusable(found, {}, "shop");
 }
@@ -70,7 +70,7 @@ TEST(ServerCheck, RejectsNonDurableServerUnlessIgnored) {
        .arguments = {"--log-bin=log", "--sync-binlog=0", "--default-storage-engine=MyISAM"}});
   const Database database(server);
   const auto found = findings_for(database);
-  EXPECT_THAT(codes(found), ElementsAre("VOW-5132", "VOW-5134", "VOW-5135"));
+  EXPECT_THAT(codes(found), ElementsAre("VOW-5132", "VOW-5146", "VOW-5144"));
   const error cause = error_of([&] { throw_if_unusable(found, {}, "shop"); });
   EXPECT_EQ(cause.code(), "VOW-5132");
   EXPECT_THAT(cause.what(), HasSubstr("the database shop"));
@@ -83,8 +83,8 @@ TEST(ServerCheck, FindsUnsafeSettingsAndVersions) {
   EXPECT_THAT(codes_with("innodb_flush_log_at_trx_commit", "0"), ElementsAre("VOW-5132"));
   EXPECT_THAT(codes_with("read_only", "ON"), ElementsAre("VOW-5133"));
   EXPECT_THAT(codes_with("super_read_only", "1"), ElementsAre("VOW-5133"));
-  EXPECT_THAT(codes_with("log_bin", "ON"), ElementsAre("VOW-5134"));
-  EXPECT_THAT(codes_with("default_storage_engine", "MyISAM"), ElementsAre("VOW-5135"));
+  EXPECT_THAT(codes_with("log_bin", "ON"), ElementsAre("VOW-5146"));
+  EXPECT_THAT(codes_with("default_storage_engine", "MyISAM"), ElementsAre("VOW-5144"));
   for (const char* old : {"10.4.34-MariaDB", "5.5.68-MariaDB", "5.7.6", "5.6.51-log"}) {
     EXPECT_THAT(codes(check_settings(valid, old)), ElementsAre("VOW-5130")) << old;
   }

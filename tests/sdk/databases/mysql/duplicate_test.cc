@@ -26,7 +26,7 @@ TEST_F(DuplicateRequest, FindsPreparationOfExitedProcess) {
   EXPECT_EQ(prepare_duplicate(id), "VOW-5231");
 
   database_.adapter().commit_prepared(id);
-  EXPECT_EQ(prepare_duplicate(id), "VOW-5212");
+  EXPECT_EQ(prepare_duplicate(id), "VOW-5012");
   EXPECT_EQ(database_.cents(1), "99");
   EXPECT_EQ(database_.cents(2), "100");
 }

@@ -74,7 +74,7 @@ TEST_F(KilledServer, UnpreparedWorkIsLost) {
   const auto branch = database_.begin_payment(new_preparation());
   server_.restart();
   const error cause = error_of([&] { (void)branch->prepare(); });
-  EXPECT_EQ(cause.code(), "VOW-5239");
+  EXPECT_EQ(cause.code(), "VOW-5219");
   EXPECT_TRUE(cause.retryable());
   EXPECT_EQ(database_.cents(1), "100");
 }
@@ -188,7 +188,7 @@ TEST_F(CutConnection, BeforePrepareLeavesNothing) {
   const auto branch = paid(id);
   proxy_.cut_at("XA PREPARE", Cut::before_request, Notice::immediately);
   const error cause = error_of([&] { (void)branch->prepare(); });
-  EXPECT_EQ(cause.code(), "VOW-5239");
+  EXPECT_EQ(cause.code(), "VOW-5219");
   EXPECT_TRUE(cause.retryable());
   EXPECT_THAT(database_.prepared(), Not(Contains(id)));
   branch->rollback();
@@ -199,7 +199,7 @@ TEST_F(CutConnection, AfterPrepareDoesNotVote) {
   const preparation id = new_preparation();
   const auto branch = paid(id);
   proxy_.cut_at("XA PREPARE", Cut::before_response, Notice::immediately);
-  EXPECT_EQ(error_of([&] { (void)branch->prepare(); }).code(), "VOW-5239");
+  EXPECT_EQ(error_of([&] { (void)branch->prepare(); }).code(), "VOW-5219");
   EXPECT_THAT(database_.prepared(), Contains(id));
   EXPECT_TRUE(pool_->finish_listed(id, false));
   EXPECT_THAT(database_.prepared(), Not(Contains(id)));
@@ -212,8 +212,8 @@ TEST_F(CutConnection, UnnoticedBeforePrepareIsInDoubt) {
   const auto branch = paid(id);
   proxy_.cut_at("XA PREPARE", Cut::before_request, Notice::on_demand);
   const error cause = error_of([&] { (void)branch->prepare(); });
-  EXPECT_EQ(cause.code(), "VOW-5239");
-  EXPECT_EQ(error_of([&] { branch->commit(); }).code(), "VOW-5247");
+  EXPECT_EQ(cause.code(), "VOW-5219");
+  EXPECT_EQ(error_of([&] { branch->commit(); }).code(), "VOW-5005");
   proxy_.close_held_connections();
   branch->rollback();
   EXPECT_EQ(database_.cents(1), "100");
@@ -223,7 +223,7 @@ TEST_F(CutConnection, UnnoticedAfterPrepareRollsBackLater) {
   const preparation id = new_preparation();
   const auto branch = paid(id);
   proxy_.cut_at("XA PREPARE", Cut::before_response, Notice::on_demand);
-  EXPECT_EQ(error_of([&] { (void)branch->prepare(); }).code(), "VOW-5239");
+  EXPECT_EQ(error_of([&] { (void)branch->prepare(); }).code(), "VOW-5219");
   EXPECT_THAT(database_.prepared(), Contains(id));
   proxy_.close_held_connections();
   EXPECT_TRUE(pool_->finish_listed(id, false));
@@ -250,7 +250,7 @@ TEST_F(CutConnection, UnnoticedDuringCommitIsRetryable) {
   ASSERT_EQ(branch->prepare(), prepare_result::prepared);
   proxy_.cut_at("XA COMMIT", Cut::before_request, Notice::on_demand);
   const error cause = error_of([&] { branch->commit(); });
-  EXPECT_EQ(cause.code(), "VOW-5236");
+  EXPECT_EQ(cause.code(), "VOW-5221");
   EXPECT_TRUE(cause.retryable());
   proxy_.close_held_connections();
   branch->commit();

@@ -6,6 +6,7 @@
 
 #include "tests/sdk/databases/mysql/cutting_proxy.h"
 #include "tests/sdk/databases/mysql/fixture.h"
+#include "tests/sdk/support/error_text.h"
 
 namespace vow::mysql {
 namespace {
@@ -47,7 +48,7 @@ TEST_F(MysqlOnePhase, CommitsWithRowAndWithoutPrepare) {
   EXPECT_EQ(row(id), "committed");
   EXPECT_THAT(database_.prepared(), Not(Contains(id)));
   EXPECT_EQ(database_.adapter().connections().work_pool().idle(), 1u) << "the connection must be reusable";
-  EXPECT_EQ(error_of([&] { (void)db(*branch); }).code(), "VOW-5247");
+  EXPECT_EQ(error_of([&] { (void)db(*branch); }).code(), "VOW-5005");
 }
 
 TEST_F(MysqlOnePhase, ReadOnlyLeavesNoRow) {
@@ -87,7 +88,7 @@ TEST_F(MysqlOnePhase, FindsTableAfterUseStatement) {
 TEST_F(MysqlOnePhase, RejectsCommitAfterDeadline) {
   const preparation id = current_preparation(-1ms);
   const auto branch = database_.begin_payment(id);
-  EXPECT_EQ(error_of([&] { branch->commit_one_phase(id); }).code(), "VOW-5272");
+  EXPECT_THAT(thrown_text([&] { branch->commit_one_phase(id); }), error_with("VOW-5006", "database's clock"));
   EXPECT_EQ(database_.cents(1), "100");
   EXPECT_EQ(row(id), "");
 }

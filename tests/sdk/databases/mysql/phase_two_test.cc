@@ -73,7 +73,7 @@ TEST_F(PhaseTwoByName, AttachedBranchIsNotFinished) {
   const auto held = database_.prepared_payment(id);
   for (const bool is_commit : {true, false}) {
     const error cause = error_of([&] { end(id, is_commit); });
-    EXPECT_EQ(cause.code(), "VOW-5236");
+    EXPECT_EQ(cause.code(), "VOW-5221");
     EXPECT_TRUE(cause.retryable());
     EXPECT_EQ(cause.outcome(), outcome::unknown);
     EXPECT_THAT(cause.what(), HasSubstr("session "));
@@ -94,7 +94,7 @@ TEST_F(PhaseTwoByName, AttachedBranchWithoutLockIsNotFinished) {
   run(db(other), "XA END " + xa_name(id));
   run(db(other), "XA PREPARE " + xa_name(id));
   for (const bool is_commit : {true, false}) {
-    EXPECT_EQ(error_of([&] { end(id, is_commit); }).code(), "VOW-5236");
+    EXPECT_EQ(error_of([&] { end(id, is_commit); }).code(), "VOW-5221");
   }
   run(db(other), "XA COMMIT " + xa_name(id));
   database_.adapter().commit_prepared(id);
@@ -211,7 +211,7 @@ TEST_F(PhaseTwoByName, PreparedBranchSurvivesProcess) {
   }
   ASSERT_TRUE(eventually([&] { return ::testing::Value(database_.prepared(), Contains(id)); }));
   if (prepared_stays_attached()) {
-    EXPECT_EQ(error_of([&] { database_.adapter().commit_prepared(id); }).code(), "VOW-5236");
+    EXPECT_EQ(error_of([&] { database_.adapter().commit_prepared(id); }).code(), "VOW-5221");
   }
   ASSERT_EQ(::kill(child, SIGKILL), 0);
   ASSERT_EQ(::waitpid(child, nullptr, 0), child);
@@ -260,7 +260,7 @@ TEST_F(PhaseTwoByName, NeedsNoPooledConnection) {
     const auto gone = database_.prepared_payment(left, 2);
   }
   const auto holding = begin(pool, new_preparation());
-  EXPECT_EQ(error_of([&] { (void)begin(pool, new_preparation()); }).code(), "VOW-5235");
+  EXPECT_EQ(error_of([&] { (void)begin(pool, new_preparation()); }).code(), "VOW-5210");
   pool->commit_prepared(left);
   EXPECT_EQ(database_.cents(2), "99");
 }

@@ -172,7 +172,7 @@ TEST_F(Connections, AreBounded) {
       database_.open_adapter({.max_connections = 1, .pool_timeout = 1ms, .ignored_findings = {}});
   const Server::Lease taken = short_timeout->connections().acquire_for_action();
   const error cause = error_of([&] { (void)short_timeout->connections().acquire_for_action(); });
-  EXPECT_EQ(cause.code(), "VOW-5235");
+  EXPECT_EQ(cause.code(), "VOW-5210");
   EXPECT_TRUE(cause.retryable());
 }
 

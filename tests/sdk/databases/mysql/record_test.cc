@@ -9,6 +9,7 @@
 #include "participant-sdk/cpp/tcc/actions.h"
 #include "tests/sdk/databases/mysql/cutting_proxy.h"
 #include "tests/sdk/databases/mysql/fixture.h"
+#include "tests/sdk/support/error_text.h"
 
 namespace vow::mysql {
 namespace {
@@ -117,7 +118,7 @@ TEST_F(MysqlRecords, DetectWorkThatEndsTransaction) {
       run(db, end);
       run(db, "INSERT INTO accounts VALUES (9, 9) ON DUPLICATE KEY UPDATE cents = cents + 1");
     });
-    EXPECT_EQ(cause.code(), "VOW-5271") << end;
+    EXPECT_EQ(cause.code(), "VOW-5217") << end;
     EXPECT_FALSE(cause.retryable()) << end;
   }
 }
@@ -164,7 +165,7 @@ TEST_F(MysqlDeadlock, IsRetryableForAnyException) {
     start_rival(db);
     if (try_run(db, "UPDATE accounts SET cents = 0 WHERE id = 2") != 0) throw std::runtime_error("odd");
   });
-  EXPECT_EQ(cause.code(), "VOW-5232");
+  EXPECT_THAT(cause.what(), error_with("VOW-5023", "deadlock victim"));
   EXPECT_TRUE(cause.retryable());
   EXPECT_THAT(cause.what(), HasSubstr("odd"));
   EXPECT_EQ(rows_of(id), "0");
@@ -177,7 +178,7 @@ TEST_F(MysqlDeadlock, RollsBackWorkThatIgnoresIt) {
     EXPECT_EQ(try_run(db, "UPDATE accounts SET cents = 0 WHERE id = 2"), code::deadlock);
     take(db, 3);
   });
-  EXPECT_EQ(cause.code(), "VOW-5271");
+  EXPECT_EQ(cause.code(), "VOW-5217");
   EXPECT_EQ(database_.cents(3), "100");
   EXPECT_EQ(rows_of(id), "0");
 }
@@ -287,7 +288,7 @@ TEST_F(MysqlCutOff, UncertainConfirmIsResolved) {
     confirmed_ = 0;
     proxy_.cut_at("COMMIT", point, Notice::immediately);
     const error cause = error_of([&] { created->commit(); });
-    EXPECT_EQ(cause.code(), "VOW-5270");
+    EXPECT_EQ(cause.code(), "VOW-5019");
     EXPECT_EQ(cause.outcome(), outcome::unknown);
     created->commit();
     EXPECT_EQ(confirmed_, point == Cut::before_request ? 2 : 1);
@@ -307,7 +308,7 @@ TEST_F(MysqlCutOff, DetectsReconnect) {
       (void)try_run(db, "UPDATE accounts SET cents = cents - 1 WHERE id = 2");
     });
   });
-  EXPECT_EQ(cause.code(), "VOW-5271");
+  EXPECT_EQ(cause.code(), "VOW-5217");
   EXPECT_EQ(rows_of(id), "0");
 }
 

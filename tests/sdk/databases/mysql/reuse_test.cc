@@ -160,7 +160,7 @@ TEST_F(SessionReuse, LocalCommitIgnoresCompletionType) {
 
 TEST_F(SessionReuse, TableLocksEndWithFailedTransaction) {
   EXPECT_EQ(error_of([&] { commit_locally("LOCK TABLES accounts WRITE, vow_branch WRITE"); }).code(),
-            "VOW-5271");
+            "VOW-5217");
   pay(*database_.open_adapter({}));
   EXPECT_EQ(database_.cents(1), "99");
 }

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/sdk/databases/mysql/fixture.h"
+#include "tests/sdk/support/error_text.h"
 
 namespace vow::mysql {
 namespace {
@@ -51,9 +52,9 @@ TEST_F(MysqlXa, CommitAndRollbackAreIdempotent) {
 
 TEST_F(MysqlXa, RejectsCommitBeforePrepare) {
   const auto branch = database_.begin_payment(new_preparation());
-  EXPECT_EQ(error_of([&] { branch->commit(); }).code(), "VOW-5247");
+  EXPECT_EQ(error_of([&] { branch->commit(); }).code(), "VOW-5005");
   branch->rollback();
-  EXPECT_EQ(error_of([&] { branch->commit(); }).code(), "VOW-5247");
+  EXPECT_EQ(error_of([&] { branch->commit(); }).code(), "VOW-5005");
   EXPECT_EQ(database_.cents(1), "100");
 }
 
@@ -62,8 +63,8 @@ TEST_F(MysqlXa, RejectsStatementsAfterPrepare) {
   const auto branch = database_.begin_payment(new_preparation());
   MYSQL* const kept = db(*branch);
   ASSERT_EQ(branch->prepare(), prepare_result::prepared);
-  EXPECT_EQ(error_of([&] { (void)db(*branch); }).code(), "VOW-5247");
-  EXPECT_EQ(error_of([&] { run(kept, "UPDATE accounts SET cents = 0"); }).code(), "VOW-5240");
+  EXPECT_EQ(error_of([&] { (void)db(*branch); }).code(), "VOW-5005");
+  EXPECT_EQ(error_of([&] { run(kept, "UPDATE accounts SET cents = 0"); }).code(), "VOW-5161");
   branch->commit();
   EXPECT_EQ(database_.cents(1), "99");
 }
@@ -135,7 +136,7 @@ TEST_F(MysqlXa, DeadlockVictimCannotPrepare) {
   auto& survivor = error_of_one == code::deadlock ? *other : *one;
   EXPECT_TRUE(victim.is_transient(std::runtime_error("deadlock")));
   const error cause = error_of([&] { (void)victim.prepare(); });
-  EXPECT_THAT(cause.code(), ::testing::AnyOf("VOW-5232", "VOW-5233")) << "MySQL reports the deadlock itself";
+  EXPECT_THAT(cause.code(), ::testing::AnyOf("VOW-5023", "VOW-5216")) << "MySQL reports the deadlock itself";
   EXPECT_TRUE(cause.retryable());
   EXPECT_EQ(survivor.prepare(), prepare_result::prepared);
   survivor.commit();
@@ -147,7 +148,7 @@ TEST_F(MysqlXa, RejectsStatementsThatEndTransaction) {
        {"CREATE TABLE other (k INT)", "ALTER TABLE accounts ADD COLUMN x INT", "TRUNCATE accounts", "BEGIN",
         "COMMIT", "ROLLBACK", "LOCK TABLES accounts WRITE", "XA START 'mine'", "SET autocommit = 1"}) {
     const error cause = error_of([&] { run(db(*branch), statement); });
-    EXPECT_EQ(cause.code(), "VOW-5240") << statement;
+    EXPECT_EQ(cause.code(), "VOW-5161") << statement;
     EXPECT_THAT(cause.what(), HasSubstr("cannot be part of a branch")) << statement;
     EXPECT_FALSE(cause.retryable());
   }
@@ -160,7 +161,7 @@ TEST_F(MysqlXa, RejectsStatementsThatEndTransaction) {
 TEST_F(MysqlXa, UnfetchedRowsFailPrepare) {
   const auto branch = database_.begin_payment(new_preparation());
   ASSERT_EQ(::mysql_query(db(*branch), "SELECT * FROM accounts"), 0);
-  EXPECT_EQ(error_of([&] { (void)branch->prepare(); }).code(), "VOW-5241");
+  EXPECT_THAT(thrown_text([&] { (void)branch->prepare(); }), error_with("VOW-5249", "unfetched rows"));
   ASSERT_TRUE(eventually([&] { return database_.adapter().connections().work_pool().leased() == 0; }));
   EXPECT_EQ(database_.sql("SELECT cents FROM accounts WHERE id = 1 FOR UPDATE")[0][0], "100");
 }
@@ -168,8 +169,10 @@ TEST_F(MysqlXa, UnfetchedRowsFailPrepare) {
 TEST_F(MysqlXa, RejectsMalformedNames) {
   preparation evil = new_preparation();
   evil.branch = "x'; DROP";
-  EXPECT_EQ(error_of([&] { (void)begin(database_.adapter(), evil); }).code(), "VOW-5245");
-  EXPECT_EQ(error_of([&] { database_.adapter().rollback_prepared(evil); }).code(), "VOW-5245");
+  EXPECT_THAT(thrown_text([&] { (void)begin(database_.adapter(), evil); }),
+              error_with("VOW-5004", "invalid prepared branch name"));
+  EXPECT_THAT(thrown_text([&] { database_.adapter().rollback_prepared(evil); }),
+              error_with("VOW-5004", "invalid prepared branch name"));
 }
 
 }  // namespace

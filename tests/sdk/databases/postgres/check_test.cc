@@ -56,15 +56,15 @@ TEST_F(CheckOnPostgres, RejectsNonDurableServerUnlessAllowed) {
   auto settings = valid();
   settings.fsync = settings.full_page_writes = false;
   server_.restart(settings);
-  EXPECT_EQ(found(), "VOW-5116! VOW-5117!");
-  EXPECT_EQ(found({.allow_non_durable = true}), "VOW-5116? VOW-5117?");
+  EXPECT_EQ(found(), "VOW-5132! VOW-5143!");
+  EXPECT_EQ(found({.allow_non_durable = true}), "VOW-5132? VOW-5143?");
 }
 
 TEST_F(CheckOnPostgres, ReportsOtherSettings) {
   auto settings = valid();
   settings.extra_settings = {{"synchronous_commit", "off"}, {"default_transaction_read_only", "on"}};
   server_.restart(settings);
-  EXPECT_EQ(found(), "VOW-5118 VOW-5120!");
+  EXPECT_EQ(found(), "VOW-5118 VOW-5133!");
 }
 
 TEST_F(CheckOnPostgres, RejectsRoleThatCannotListPrepared) {
@@ -75,7 +75,7 @@ TEST_F(CheckOnPostgres, RejectsRoleThatCannotListPrepared) {
   const auto all = check(*blind);
   query("grant select on pg_catalog.pg_prepared_xacts to public");
   ASSERT_EQ(all.size(), 1u);
-  EXPECT_EQ(all[0].code, "VOW-5115");
+  EXPECT_EQ(all[0].code, "VOW-5138");
   EXPECT_EQ(all[0].level, severity::error);
 }
 

@@ -1,6 +1,7 @@
 // Tests listing and finishing branches by name, as recovery does.
 
 #include "tests/sdk/databases/postgres/fixture.h"
+#include "tests/sdk/support/error_text.h"
 
 namespace vow::postgres {
 namespace {
@@ -53,7 +54,8 @@ TEST_F(NamesOnPostgres, MissingOnOtherServerIsUnknown) {
   ASSERT_EQ(branch->prepare(), prepare_result::prepared);
   moved.connections().drop_idle();
   now = restored.dsn();
-  EXPECT_EQ(code_of([&] { branch->commit(); }), "VOW-5221") << "the other server has no vow_xa";
+  EXPECT_THAT(thrown_text([&] { branch->commit(); }), error_with("VOW-5221", "or its response was lost"))
+      << "the other server has no vow_xa";
   moved.records()->create(sql::marker_schema);
   EXPECT_EQ(code_of([&] { branch->commit(); }), "VOW-5223");
   moved.connections().drop_idle();
@@ -79,7 +81,8 @@ TEST_F(NamesOnPostgres, DistinguishesLostAndCommittedBranchesAfterFailover) {
   const auto aborted = prepared_as("undone");
   moved.connections().drop_idle();
   now = standby.dsn();
-  EXPECT_EQ(code_of([&] { return moved.connections().acquire_for_action(); }), "VOW-5211")
+  EXPECT_THAT(thrown_text([&] { return moved.connections().acquire_for_action(); }),
+              error_with("VOW-5230", "connecting to PostgreSQL"))
       << "sessions on a standby must be rejected";
   standby.promote();
   EXPECT_EQ(code_of([&] { lost->commit(); }), "VOW-5223");
@@ -93,7 +96,8 @@ TEST_F(NamesOnPostgres, DistinguishesLostAndCommittedBranchesAfterFailover) {
 TEST_F(NamesOnPostgres, ReportsWrongDatabase) {
   const auto branch = prepare(some_preparation, 1, 10);
   Server wrong(connecting_to(server_.dsn(server_.new_database())), {});
-  EXPECT_EQ(code_of([&] { wrong.commit_prepared(some_preparation); }), "VOW-5113");
+  EXPECT_THAT(thrown_text([&] { wrong.commit_prepared(some_preparation); }),
+              error_with("VOW-5112", "failed in this database"));
   EXPECT_TRUE(wrong.list_prepared().empty());
   branch->commit();
 }
@@ -102,7 +106,8 @@ TEST_F(NamesOnPostgres, ReportsWrongRole) {
   const auto branch = prepare(some_preparation, 1, 10);
   query("drop role if exists stranger; create role stranger login");
   Server stranger(connecting_to(dsn_ + " options='-c role=stranger'"), {});
-  EXPECT_EQ(code_of([&] { stranger.commit_prepared(some_preparation); }), "VOW-5112");
+  EXPECT_THAT(thrown_text([&] { stranger.commit_prepared(some_preparation); }),
+              error_with("VOW-5112", "is not permitted"));
   branch->commit();
 }
 

@@ -4,6 +4,7 @@
 
 #include "common/base/scope_exit.h"
 #include "tests/sdk/databases/postgres/fixture.h"
+#include "tests/sdk/support/error_text.h"
 
 namespace vow::postgres {
 namespace {
@@ -65,7 +66,8 @@ TEST_F(FailoverOnPostgres, ConnectingTimesOut) {
         return connecting()();
       },
       {});
-  EXPECT_EQ(code_of([&] { return begin_on(hanging, some_preparation); }), "VOW-5211");
+  EXPECT_THAT(thrown_text([&] { return begin_on(hanging, some_preparation); }),
+              error_with("VOW-5230", "connecting to PostgreSQL"));
   resume.set_value();
 }
 
@@ -97,8 +99,10 @@ TEST_F(FailoverOnPostgres, LeavesPrimaryThatBecomesReadOnly) {
     query("alter system reset default_transaction_read_only");
     server_.restart(default_settings());
   });
-  EXPECT_TRUE(
-      eventually_true([&] { return code_of([&] { begin(some_preparation)->rollback(); }) == "VOW-5211"; }));
+  EXPECT_TRUE(eventually_true([&] {
+    const std::string failure = thrown_text([&] { begin(some_preparation)->rollback(); });
+    return failure.starts_with("VOW-5230: connecting to PostgreSQL");
+  }));
   EXPECT_EQ(failovers_, 0);
 
   has_moved_ = true;

@@ -1,5 +1,6 @@
 // Tests one-phase commit, whose outcome is recorded in vow_branch.
 #include "tests/sdk/databases/postgres/fixture.h"
+#include "tests/sdk/support/error_text.h"
 
 namespace vow::postgres {
 namespace {
@@ -58,7 +59,7 @@ TEST_F(OnePhase, DeferredViolationLeavesNothing) {
 TEST_F(OnePhase, KilledSessionLeavesNothing) {
   const auto branch = active_branch();
   kill("state = 'idle in transaction' and datname = current_database()");
-  EXPECT_EQ(code_of([&] { branch->commit_one_phase(id_); }), "VOW-5218");
+  EXPECT_THAT(thrown_text([&] { branch->commit_one_phase(id_); }), error_with("VOW-5230", "was lost"));
   EXPECT_EQ(balances(), "");
   EXPECT_EQ(row(), "");
 }
@@ -68,7 +69,8 @@ TEST_F(OnePhase, RejectsCommitAfterDeadline) {
   late.xid = "00000000060r1rtcqgs000001000000u0001g002";
   const auto branch = begin(late);
   work_of(*branch).exec("insert into account values (1, 10)");
-  EXPECT_EQ(code_of([&] { branch->commit_one_phase(late); }), "VOW-5227");
+  EXPECT_THAT(thrown_text([&] { branch->commit_one_phase(late); }),
+              error_with("VOW-5006", "database's clock"));
   EXPECT_EQ(balances(), "");
 }
 

@@ -3,6 +3,7 @@
 #include <future>
 
 #include "tests/sdk/databases/postgres/fixture.h"
+#include "tests/sdk/support/error_text.h"
 
 namespace vow::postgres {
 namespace {
@@ -36,7 +37,8 @@ TEST_F(PoolOnPostgres, FailedConnectFreesSlot) {
                return std::make_unique<pqxx::connection>(dsn_);
              }),
              {.max_connections = 1, .pool_timeout = milliseconds(50)});
-  EXPECT_EQ(code_of([&] { (void)one.connections().acquire_for_action(); }), "VOW-5211");
+  EXPECT_THAT(thrown_text([&] { (void)one.connections().acquire_for_action(); }),
+              error_with("VOW-5230", "connecting to PostgreSQL"));
   is_down = false;
   EXPECT_NO_THROW((void)one.connections().acquire_for_action());
 }
@@ -144,7 +146,7 @@ TEST_F(PoolOnPostgres, LeftoverStateDoesNotBlockOrHideRecords) {
       EXPECT_TRUE(rows.add({id, record::kind::one_phase, {}, record::state::committed, {}}));
     });
   };
-  EXPECT_EQ(code_of(add), "VOW-5225");
+  EXPECT_THAT(thrown_text(add), error_with("VOW-5249", "the local transaction"));
   EXPECT_EQ(code_of(add), "");
 }
 
@@ -160,7 +162,7 @@ TEST_F(PoolOnPostgres, ReadOnlyErrorOfRowRequestClosesSession) {
   const auto lock_account = [&] {
     records.transact(id, [&](void*, record::rows& rows) { EXPECT_TRUE(rows.access_row(request)); });
   };
-  EXPECT_EQ(code_of(lock_account), "VOW-5225");
+  EXPECT_THAT(thrown_text(lock_account), error_with("VOW-5249", "the local transaction"));
   EXPECT_EQ(code_of(lock_account), "");
 }
 
@@ -265,7 +267,7 @@ TEST_F(PoolOnPostgres, ConnectFailureIsRetryable) {
     (void)begin(preparation_of("b"));
     ADD_FAILURE();
   } catch (const error& cause) {
-    EXPECT_EQ(cause.code(), "VOW-5211");
+    EXPECT_THAT(cause.what(), error_with("VOW-5230", "connecting to PostgreSQL"));
     EXPECT_TRUE(cause.retryable());
   }
 }

@@ -2,6 +2,7 @@
 #include "common/base/scope_exit.h"
 #include "participant-sdk/cpp/databases/postgres/check.h"
 #include "tests/sdk/databases/postgres/fixture.h"
+#include "tests/sdk/support/error_text.h"
 
 namespace vow::postgres {
 namespace {
@@ -88,7 +89,7 @@ TEST_F(ThroughPgBouncer, PhaseTwoRunsWhileWorkHoldsAllServerConnections) {
 TEST_F(ThroughPgBouncer, CheckWarnsUnlessPhaseTwoHasItsOwnPool) {
   const auto warnings = [&](const options& opts) {
     return std::ranges::count_if(check(pooled(), opts), [](const finding& item) {
-      return item.code == "VOW-5121" && item.level == severity::warning;
+      return item.code == "VOW-5137" && item.level == severity::warning;
     });
   };
   EXPECT_EQ(warnings({}), 1);
@@ -106,16 +107,17 @@ TEST_F(ThroughPgBouncer, WaitsForStandbyDespiteAsynchronousBackends) {
   Server owner(pooled(), {.in_doubt_timeout = milliseconds(0)});
 
   // Each step blocks until the test cancels its wait for the standby.
-  const auto code_after_cancel = [&](const std::function<void()>& step) {
-    auto running_step = std::async(std::launch::async, [&] { return code_of(step); });
+  const auto error_after_cancel = [&](const std::function<void()>& step) {
+    auto running_step = std::async(std::launch::async, [&] { return thrown_text(step); });
     const auto is_over = [&] { return running_step.wait_for(milliseconds(0)) == std::future_status::ready; };
     EXPECT_TRUE(eventually_true([&] { return waits("SyncRep") || is_over(); }) && !is_over());
     query("select pg_cancel_backend(pid) from pg_stat_activity where wait_event = 'SyncRep'");
     return running_step.get();
   };
   const auto branch = inserting(owner, 2);
-  EXPECT_EQ(code_after_cancel([&] { (void)branch->prepare(); }), "VOW-5219");
-  EXPECT_EQ(code_after_cancel([&] { owner.commit_prepared(decided); }), "VOW-5221");
+  EXPECT_THAT(error_after_cancel([&] { (void)branch->prepare(); }), error_with("VOW-5219", "in doubt"));
+  EXPECT_THAT(error_after_cancel([&] { owner.commit_prepared(decided); }),
+              error_with("VOW-5221", "or its response was lost"));
   EXPECT_EQ(balances(), "1=10");
 
   pqxx::connection other(pooler_.dsn(dsn_));

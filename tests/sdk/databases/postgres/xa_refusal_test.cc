@@ -32,12 +32,12 @@ class PrepareErrorOnPostgres : public OnPostgres {
 };
 
 TEST_F(PrepareErrorOnPostgres, NamesUnsupportedFeature) {
-  expect_prepare_fails("create temporary table t (a int)", "VOW-5214", "replace the temporary table", false);
-  expect_prepare_fails("notify n", "VOW-5214", "run NOTIFY", false);
-  expect_prepare_fails("listen n", "VOW-5214", "run NOTIFY, LISTEN", false);
-  expect_prepare_fails("declare c cursor with hold for select 1", "VOW-5214", "close the cursor WITH HOLD",
+  expect_prepare_fails("create temporary table t (a int)", "VOW-5161", "replace the temporary table", false);
+  expect_prepare_fails("notify n", "VOW-5161", "run NOTIFY", false);
+  expect_prepare_fails("listen n", "VOW-5161", "run NOTIFY, LISTEN", false);
+  expect_prepare_fails("declare c cursor with hold for select 1", "VOW-5161", "close the cursor WITH HOLD",
                        false);
-  expect_prepare_fails("select pg_export_snapshot()", "VOW-5214", "export the snapshot", false);
+  expect_prepare_fails("select pg_export_snapshot()", "VOW-5161", "export the snapshot", false);
 }
 
 TEST_F(PrepareErrorOnPostgres, DeferredConstraintFailsPrepare) {
@@ -84,7 +84,7 @@ TEST_F(PrepareErrorOnPostgres, NeverReconnectsInsideBranch) {
 
 TEST_F(PrepareErrorOnPostgres, ReportsDisabledPreparedTransactions) {
   server_.restart({.max_prepared = 0});
-  expect_prepare_fails("select 1", "VOW-5111", "max_prepared_transactions", false);
+  expect_prepare_fails("select 1", "VOW-5110", "max_prepared_transactions", false);
   server_.restart(default_settings());
 }
 
@@ -117,7 +117,7 @@ TEST_F(PrepareErrorOnPostgres, PreparedLimitIsRetryable) {
     (void)second->prepare();
     ADD_FAILURE();
   } catch (const error& cause) {
-    EXPECT_EQ(cause.code(), "VOW-5215") << cause.what();
+    EXPECT_EQ(cause.code(), "VOW-5114") << cause.what();
     EXPECT_TRUE(cause.retryable());
   }
   first->commit();

@@ -34,7 +34,7 @@ TEST_F(RepeatOnPostgres, DuplicateFindsPreparationAfterCrash) {
 
 TEST_F(RepeatOnPostgres, DuplicateFailsAfterCommit) {
   prepare(original_, 1, 10)->commit();
-  EXPECT_EQ(prepare_duplicate(), "VOW-5212");
+  EXPECT_EQ(prepare_duplicate(), "VOW-5012");
   EXPECT_EQ(balances(), "1=10");
 
   // The original's marker is no evidence for the duplicate.

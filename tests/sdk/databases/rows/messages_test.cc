@@ -66,14 +66,14 @@ TYPED_TEST(MessagesTest, AreRejectedInReadOnlyBranchesAndHooksEvenIfCaught) {
     (void)this->prices_->enlist(txn, access_mode::read_only);
     EXPECT_THROW(this->prices_->publish(txn, "price", "tea", ""), misuse);
   };
-  EXPECT_EQ(result_of_run(this->client_, read), "VOW-5081");
+  EXPECT_EQ(result_of_run(this->client_, read), "VOW-5065");
 
   const auto prepare = [&](const branch_info& info, std::string&) {
     EXPECT_THROW((void)this->prices_->once(info, "shop", "1"), misuse);
   };
   const auto nothing = [](const branch_info&, std::string&) {};
   const action mail = this->prices_->hooks("mail", prepare, nothing, nothing);
-  EXPECT_EQ(result_of_run(this->client_, [&](tx& txn) { mail(txn); }), "VOW-5081");
+  EXPECT_EQ(result_of_run(this->client_, [&](tx& txn) { mail(txn); }), "VOW-5065");
 }
 
 TYPED_TEST(MessagesTest, CommitWithTheTransactionOfASagaStep) {

@@ -69,7 +69,7 @@ TYPED_TEST(SharedCallsTest, DuplicateIsNotRunAndKeepsBranch) {
     this->call_with_conflict(conflicting);
 
     const auto repeat = [&] { (void)this->serve(conflicting, [&](tx& part) { this->raise(part, 100); }); };
-    EXPECT_THAT(repeat, ::testing::ThrowsMessage<error>(::testing::HasSubstr("VOW-5212")));
+    EXPECT_THAT(repeat, ::testing::ThrowsMessage<error>(::testing::HasSubstr("VOW-5012: the shared branch")));
   });
   EXPECT_EQ(this->cents(), "1");
 }

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "tests/sdk/databases/sqlite/databases.h"
+#include "tests/sdk/support/error_text.h"
 
 #include "vow/client.h"
 
@@ -88,13 +89,13 @@ TEST_F(PermissionsOnSqlite, LeakedStatementCannotWrite) {
 
 TEST_F(PermissionsOnSqlite, RejectsNonDurableDatabase) {
   const auto weak = [](sqlite3* db) { run_script(db, "PRAGMA synchronous = NORMAL"); };
-  EXPECT_EQ(code_of([&] { const Database db(path_, {.on_open = weak}); }), "VOW-5153");
+  EXPECT_EQ(code_of([&] { const Database db(path_, {.on_open = weak}); }), "VOW-5132");
   const Database allowed(path_, {.on_open = weak, .allow_non_durable = true});
 }
 
 TEST_F(PermissionsOnSqlite, RejectsSecondConnection) {
   const Database first(path_);
-  EXPECT_EQ(code_of([&] { const Database second(path_); }), "VOW-5156");
+  EXPECT_EQ(code_of([&] { const Database second(path_); }), "VOW-5160");
 }
 
 TEST_F(PermissionsOnSqlite, RestoresApplicationConnection) {
@@ -120,7 +121,7 @@ TEST_F(PermissionsOnSqlite, RejectsSecondResourceOnConnection) {
   nowhere.endpoints = {"127.0.0.1:1"};
   client client(nowhere);
   resource first(client, "first", connection);
-  EXPECT_EQ(code_of([&] { resource(client, "second", connection); }), "VOW-5156");
+  EXPECT_EQ(code_of([&] { resource(client, "second", connection); }), "VOW-5160");
   EXPECT_NE(program.run("UPDATE t SET a = 2"), "") << "the second resource removed the authorizer";
 }
 
@@ -129,15 +130,16 @@ TEST_F(PermissionsOnSqlite, DetectsApplicationHook) {
   const auto set_hook = [&] { sqlite3_commit_hook(program.connection(), [](void*) { return 0; }, &program); };
   const options opts{.connection = {program.connection(), [](sqlite3*) {}}};
   set_hook();
-  EXPECT_EQ(code_of([&] { const Database db(path_, opts); }), "VOW-5165");
+  EXPECT_THAT(thrown_text([&] { const Database db(path_, opts); }), error_with("VOW-5155", "commit hook"));
   Database db(path_, opts);
   for (const bool is_one_phase : {false, true}) {
     XaBranch branch(db, new_preparation(), soon());
     EXPECT_EQ(program.run("UPDATE t SET a = 3"), "");
     set_hook();
-    EXPECT_EQ(
-        code_of([&] { is_one_phase ? branch.commit_one_phase(new_preparation()) : (void)branch.prepare(); }),
-        "VOW-5165");
+    EXPECT_THAT(thrown_text([&] {
+                  is_one_phase ? branch.commit_one_phase(new_preparation()) : (void)branch.prepare();
+                }),
+                error_with("VOW-5155", "commit hook"));
     EXPECT_EQ(plain(path_).text("SELECT a FROM t"), "1");
   }
 }
@@ -149,13 +151,14 @@ TEST_F(PermissionsOnSqlite, ReportsUnusableFile) {
   plain(wide).run("PRAGMA encoding = 'UTF-16'; CREATE TABLE t(a)");
   EXPECT_EQ(code_of([&] { const Database db(wide); }), "VOW-5154");
   const auto temporary = [](sqlite3* db) { run_script(db, "CREATE TEMP TABLE x(a)"); };
-  EXPECT_EQ(code_of([&] { const Database db(path_, {.on_open = temporary}); }), "VOW-5155");
+  EXPECT_THAT(thrown_text([&] { const Database db(path_, {.on_open = temporary}); }),
+              error_with("VOW-5155", "temporary tables"));
 }
 
 TEST_F(PermissionsOnSqlite, RejectsUseAfterFork) {
   Database db(path_);
   const pid_t child = ::fork();
-  if (child == 0) ::_exit(code_of([&] { (void)list_prepared(db); }) == "VOW-5157" ? 0 : 1);
+  if (child == 0) ::_exit(code_of([&] { (void)list_prepared(db); }) == "VOW-5003" ? 0 : 1);
   int status = 0;
   ASSERT_EQ(::waitpid(child, &status, 0), child);
   EXPECT_EQ(status, 0);

@@ -90,7 +90,7 @@ TEST_F(PocoServeTest, RejectsMissingOrInvalidContext) {
 
 TEST_F(PocoServeTest, MapsErrorsToStatuses) {
   const error::details transient{
-      .code = "VOW-5212", .message = "already in progress", .remedy = "wait", .xid = {}, .retryable = true};
+      .code = "VOW-5012", .message = "already in progress", .remedy = "wait", .xid = {}, .retryable = true};
   const error::details permanent{
       .code = "VOW-5999", .message = "permanent failure", .remedy = "fix it", .xid = {}};
   error::details in_doubt = permanent;

@@ -312,7 +312,7 @@ TEST_F(ThriftTest, CallsASeataServiceOnlyIfMarkedAndRegistered) {
     });
   };
 
-  EXPECT_EQ(place(/*registered=*/false, /*seata=*/true).error().code(), "VOW-5072");
+  EXPECT_THAT(place(/*registered=*/false, /*seata=*/true).error().what(), HasSubstr("VOW-5004: cannot call"));
   EXPECT_THAT(place(/*registered=*/false, /*seata=*/false).error().what(),
               HasSubstr("has only the header TX_XID"));
   EXPECT_EQ(place(/*registered=*/true, /*seata=*/false).error().code(), "VOW-5009");

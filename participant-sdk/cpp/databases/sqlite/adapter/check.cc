@@ -50,7 +50,7 @@ void check_own_table(Engine& conn, const sql::TableSchema& schema, std::vector<f
       query_all(conn, sql::substitute("SELECT name FROM pragma_table_info('{}', 'main')", schema.name));
   for (const auto& row : columns.rows) table.columns.push_back(row.at(0).value_or(""));
   table.exists = !table.columns.empty();
-  for (finding& item : sdk::check_table(table, "VOW-5163")) findings.push_back(std::move(item));
+  for (finding& item : sdk::check_table(table)) findings.push_back(std::move(item));
 }
 
 // SQLite also creates files in the database's directory.

@@ -3,7 +3,7 @@
 ///
 /// @verbatim
 /// vow-retryable    "true" or "false"; its presence shows that the status comes from the service itself
-/// vow-code         such as VOW-5212; empty if the error is not from Vow
+/// vow-code         such as VOW-5012; empty if the error is not from Vow
 /// vow-remedy-bin   the suggested fix
 /// @endverbatim
 #pragma once

@@ -2,7 +2,7 @@
 /// The application/problem+json body (RFC 9457) of a service's error response.
 ///
 /// @verbatim
-/// {"status": 409, "title": "Conflict", "detail": "...", "code": "VOW-5212", "remedy": "...",
+/// {"status": 409, "title": "Conflict", "detail": "...", "code": "VOW-5012", "remedy": "...",
 ///  "retryable": true}
 /// @endverbatim
 #pragma once

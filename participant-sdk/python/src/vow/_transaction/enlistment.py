@@ -55,7 +55,7 @@ def _enlist(resource: Resource[C], attempt: Attempt) -> Work[C]:
 
 
 def require_transaction(resource: Resource[Any], call: str) -> None:
-    """Raises VOW-5081 unless the caller has a transaction in which the database can work."""
+    """Raises VOW-5065 unless the caller has a transaction in which the database can work."""
     local = LOCAL.get()
     if not local and CURRENT.get() is None:
         reason = (

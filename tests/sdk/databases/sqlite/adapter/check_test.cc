@@ -35,12 +35,12 @@ TEST_F(CheckOfSqlite, ReportsUnsupportedTablesAndSettings) {
   plain db(path_);
   db.run("PRAGMA synchronous = OFF; CREATE TEMP TABLE x(a)");
   const auto all = messages(check(db.connection()));
-  EXPECT_THAT(all, Contains(HasSubstr("VOW-5153")));
+  EXPECT_THAT(all, Contains(HasSubstr("VOW-5132")));
   EXPECT_THAT(all, Contains(HasSubstr("VOW-5155")));
   EXPECT_THAT(all, Contains(HasSubstr("journal is in mode delete")));
   EXPECT_THAT(all, Contains(HasSubstr("may not write to words: it is virtual")));
   EXPECT_THAT(all, Contains(HasSubstr("k is WITHOUT ROWID")));
-  EXPECT_THAT(all, Not(Contains(HasSubstr("VOW-5150"))));
+  EXPECT_THAT(all, Not(Contains(HasSubstr("VOW-5130"))));
 }
 
 TEST_F(CheckOfSqlite, WarnsOfVersionsWithWalBug) {

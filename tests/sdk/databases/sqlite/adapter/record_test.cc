@@ -8,6 +8,7 @@
 
 #include "participant-sdk/cpp/databases/sqlite/adapter/barrier_store.h"
 #include "tests/sdk/databases/sqlite/databases.h"
+#include "tests/sdk/support/error_text.h"
 
 namespace vow::sqlite {
 namespace {
@@ -105,11 +106,11 @@ TEST_F(RecordsInSqlite, DoNotWaitForOwnTransaction) {
   const auto begun = Database::Clock::now();
   {
     XaBranch working(db_, id, soon());
-    EXPECT_EQ(code_of([&] { attempt(recorded(id.xid)); }), "VOW-5265");
+    EXPECT_THAT(thrown_text([&] { attempt(recorded(id.xid)); }), error_with("VOW-5060", "an action on"));
     run(working.connection(), "INSERT INTO t VALUES (4)");
     EXPECT_EQ(working.prepare(), prepare_result::prepared);
   }
-  EXPECT_EQ(code_of([&] { attempt(recorded(id.xid)); }), "VOW-5265");
+  EXPECT_THAT(thrown_text([&] { attempt(recorded(id.xid)); }), error_with("VOW-5060", "an action on"));
   EXPECT_LT(Database::Clock::now() - begun, lock_timeout);
   commit_prepared(db_, id);
   attempt(recorded(id.xid));
@@ -158,21 +159,22 @@ TEST_F(RecordsInSqlite, RollBackRejectedWork) {
 
 TEST_F(RecordsInSqlite, DetectRollbackBySqlite) {
   const preparation id = recorded();
-  EXPECT_EQ(code_of([&] {
-              attempt(id, [](sqlite3* db) {
-                run_script(db, "INSERT INTO t VALUES (2)");
-                sqlite3_exec(db, "INSERT OR ROLLBACK INTO t VALUES (1)", nullptr, nullptr, nullptr);
-                sqlite3_exec(db, "INSERT INTO t VALUES (3)", nullptr, nullptr, nullptr);
-              });
-            }),
-            "VOW-5262");
+  EXPECT_THAT(thrown_text([&] {
+                attempt(id, [](sqlite3* db) {
+                  run_script(db, "INSERT INTO t VALUES (2)");
+                  sqlite3_exec(db, "INSERT OR ROLLBACK INTO t VALUES (1)", nullptr, nullptr, nullptr);
+                  sqlite3_exec(db, "INSERT INTO t VALUES (3)", nullptr, nullptr, nullptr);
+                });
+              }),
+              error_with("VOW-5216", "SQLite rolled back"));
   EXPECT_EQ(rows(), "1");
   EXPECT_EQ(records_of(id), "");
 }
 
 TEST_F(RecordsInSqlite, RollBackForeignKeyViolation) {
   const preparation id = recorded();
-  EXPECT_EQ(code_of([&] { attempt(id, "INSERT INTO child VALUES (7)"); }), "VOW-5253");
+  EXPECT_THAT(thrown_text([&] { attempt(id, "INSERT INTO child VALUES (7)"); }),
+              error_with("VOW-5216", "deferred foreign key"));
   EXPECT_EQ(plain(path_).text("SELECT count(*) FROM child"), "0");
   EXPECT_EQ(records_of(id), "");
 }
@@ -197,7 +199,8 @@ TEST_F(RecordsInSqlite, RevokeConnectionAfterwards) {
 
 TEST_F(RecordsInSqlite, PropagateApplicationExceptions) {
   EXPECT_THROW(attempt(recorded(), [](sqlite3*) { throw std::logic_error("no"); }), std::logic_error);
-  EXPECT_EQ(code_of([&] { attempt(recorded(), "INSERT INTO t VALUES (1)"); }), "VOW-5266")
+  EXPECT_THAT(thrown_text([&] { attempt(recorded(), "INSERT INTO t VALUES (1)"); }),
+              error_with("VOW-5249", "the local transaction"))
       << "SQLite errors are wrapped";
   EXPECT_EQ(rows(), "1");
 }

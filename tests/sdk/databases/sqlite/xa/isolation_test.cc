@@ -8,6 +8,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/sdk/databases/sqlite/databases.h"
+#include "tests/sdk/support/error_text.h"
 
 namespace vow::sqlite {
 namespace {
@@ -244,7 +245,7 @@ TEST_F(HoldOnSqlite, ForeignKeyViolationFailsPrepare) {
   const std::string before = content(path_);
   XaBranch branch(db_, new_preparation(), soon());
   run(branch.connection(), "INSERT INTO child VALUES (77)");
-  EXPECT_EQ(code_of([&] { (void)branch.prepare(); }), "VOW-5253");
+  EXPECT_THAT(thrown_text([&] { (void)branch.prepare(); }), error_with("VOW-5216", "deferred foreign key"));
   EXPECT_EQ(content(path_), before);
   EXPECT_EQ(plain(path_).run("INSERT INTO other VALUES (1)"), "");
 }
@@ -256,15 +257,17 @@ TEST_F(HoldOnSqlite, DisabledForeignKeysStayDisabled) {
   commit_prepared(off, prepare(off, "INSERT INTO c VALUES (5)"));
   commit_prepared(off, prepare(off, "INSERT INTO c VALUES (6)"));
   EXPECT_EQ(plain(off.path()).text("SELECT sum(p) FROM c"), "11");
-  EXPECT_EQ(code_of([&] { prepare(db_, "INSERT INTO child VALUES (5)"); }), "VOW-5252");
+  EXPECT_THAT(thrown_text([&] { prepare(db_, "INSERT INTO child VALUES (5)"); }),
+              error_with("VOW-5249", "a statement in"));
 }
 
 TEST_F(HoldOnSqlite, WorkRolledBackBySqliteIsNotPrepared) {
   XaBranch branch(db_, new_preparation(), soon());
   run(branch.connection(), "UPDATE t SET a=50");
-  EXPECT_EQ(code_of([&] { run(branch.connection(), "INSERT OR ROLLBACK INTO t VALUES (1,1)"); }), "VOW-5252");
+  EXPECT_THAT(thrown_text([&] { run(branch.connection(), "INSERT OR ROLLBACK INTO t VALUES (1,1)"); }),
+              error_with("VOW-5249", "a statement in"));
   EXPECT_NE(sqlite3_exec(branch.connection(), "UPDATE t SET a=60", nullptr, nullptr, nullptr), SQLITE_OK);
-  EXPECT_EQ(code_of([&] { (void)branch.prepare(); }), "VOW-5262");
+  EXPECT_THAT(thrown_text([&] { (void)branch.prepare(); }), error_with("VOW-5216", "SQLite rolled back"));
   EXPECT_EQ(plain(path_).text("SELECT sum(a) FROM t"), "3");
 }
 

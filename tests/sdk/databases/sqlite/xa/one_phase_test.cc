@@ -8,6 +8,7 @@
 
 #include "tests/sdk/databases/sqlite/crashing_vfs.h"
 #include "tests/sdk/databases/sqlite/databases.h"
+#include "tests/sdk/support/error_text.h"
 
 namespace vow::sqlite {
 namespace {
@@ -55,7 +56,8 @@ TEST_F(OnePhaseOnSqlite, ReadOnlyLeavesNoRow) {
 }
 
 TEST_F(OnePhaseOnSqlite, ForeignKeyViolationLeavesNothing) {
-  EXPECT_EQ(code_of([&] { run_one_phase("INSERT INTO child VALUES (7)"); }), "VOW-5253");
+  EXPECT_THAT(thrown_text([&] { run_one_phase("INSERT INTO child VALUES (7)"); }),
+              error_with("VOW-5216", "deferred foreign key"));
   EXPECT_EQ(plain(path_).text("SELECT count(*) FROM child"), "0");
   EXPECT_EQ(record(), "");
 }
@@ -66,14 +68,15 @@ TEST_F(OnePhaseOnSqlite, RejectsCommitAfterDeadline) {
   XaBranch branch(db, id_, soon());
   run(branch.connection(), "INSERT INTO t VALUES (2)");
   std::this_thread::sleep_for(2'050ms);  // SQLite uses the system clock
-  EXPECT_EQ(code_of([&] { branch.commit_one_phase(id_); }), "VOW-5268");
+  EXPECT_THAT(thrown_text([&] { branch.commit_one_phase(id_); }), error_with("VOW-5006", "database's clock"));
   EXPECT_EQ(rows(), "1");
   EXPECT_EQ(record(), "");
 }
 
 TEST_F(OnePhaseOnSqlite, RejectsDuplicateWork) {
   run_one_phase();
-  EXPECT_EQ(code_of([&] { run_one_phase("INSERT INTO t VALUES (3)"); }), "VOW-5256");
+  EXPECT_THAT(thrown_text([&] { run_one_phase("INSERT INTO t VALUES (3)"); }),
+              error_with("VOW-5012", "is already committed"));
   EXPECT_EQ(rows(), "1,2");
 }
 

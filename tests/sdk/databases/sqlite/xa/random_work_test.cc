@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/sdk/databases/sqlite/databases.h"
+#include "tests/sdk/support/error_text.h"
 
 namespace vow::sqlite {
 namespace {
@@ -106,7 +107,9 @@ TEST_P(RandomWorkOnSqlite, MatchesDirectExecution) {
     }
     bool commits = generator.below(4) > 0;
     if (commits && !direct.run("COMMIT").empty()) {
-      EXPECT_EQ(code_of([&] { (void)branch.prepare(); }), "VOW-5253") << script;
+      EXPECT_THAT(thrown_text([&] { (void)branch.prepare(); }),
+                  error_with("VOW-5216", "deferred foreign key"))
+          << script;
       ASSERT_EQ(direct.run("ROLLBACK"), "");
     } else if (commits) {
       if (branch.prepare() == prepare_result::prepared) branch.commit();

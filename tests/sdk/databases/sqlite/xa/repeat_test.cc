@@ -4,6 +4,7 @@
 
 #include "participant-sdk/cpp/databases/sqlite/adapter/barrier_store.h"
 #include "tests/sdk/databases/sqlite/databases.h"
+#include "tests/sdk/support/error_text.h"
 
 namespace vow::sqlite {
 namespace {
@@ -12,7 +13,7 @@ class RepeatsOnSqlite : public OnSqlite {
  protected:
   RepeatsOnSqlite() { make("CREATE TABLE t(a); INSERT INTO t VALUES (1)"); }
   std::string begin(const preparation& id) {
-    return code_of([&] { const XaBranch branch(db_, id, soon()); });
+    return thrown_text([&] { const XaBranch branch(db_, id, soon()); });
   }
   std::string sum() { return plain(path_).text("SELECT sum(a) FROM t"); }
 
@@ -27,7 +28,7 @@ TEST_F(RepeatsOnSqlite, DuplicateFindsPreparedBranch) {
     const XaBranch branch(db_, again, soon());
     FAIL() << "the duplicate began";
   } catch (const already_prepared& cause) {
-    EXPECT_EQ(cause.code(), "VOW-5255");
+    EXPECT_EQ(cause.code(), "VOW-5012");
     EXPECT_EQ(cause.existing(), id);
   }
   commit_prepared(db_, id);
@@ -40,8 +41,9 @@ TEST_F(RepeatsOnSqlite, CommitIsIdempotent) {
   plain(path_).run("INSERT INTO t VALUES (100)");
   commit_prepared(db_, id);
   EXPECT_EQ(sum(), "111");
-  EXPECT_EQ(begin(id), "VOW-5256");
-  EXPECT_EQ(code_of([&] { rollback_prepared(db_, id); }), "VOW-5261");
+  EXPECT_THAT(begin(id), error_with("VOW-5012", "is already committed"));
+  EXPECT_THAT(thrown_text([&] { rollback_prepared(db_, id); }),
+              error_with("VOW-5259", "cannot be rolled back"));
   EXPECT_EQ(sum(), "111");
 }
 
@@ -50,14 +52,14 @@ TEST_F(RepeatsOnSqlite, RollbackIsIdempotent) {
   rollback_prepared(db_, id);
   rollback_prepared(db_, id);
   EXPECT_EQ(sum(), "1");
-  EXPECT_EQ(begin(id), "VOW-5254");
-  EXPECT_EQ(code_of([&] { commit_prepared(db_, id); }), "VOW-5259");
+  EXPECT_THAT(begin(id), error_with("VOW-5012", "before its work began"));
+  EXPECT_THAT(thrown_text([&] { commit_prepared(db_, id); }), error_with("VOW-5259", "cannot be committed"));
 }
 
 TEST_F(RepeatsOnSqlite, RejectsWorkAfterRollback) {
   const preparation id = new_preparation();
   rollback_prepared(db_, id);
-  EXPECT_EQ(begin(id), "VOW-5254");
+  EXPECT_THAT(begin(id), error_with("VOW-5012", "before its work began"));
   EXPECT_TRUE(list_prepared(db_).empty());
   EXPECT_EQ(plain(path_).text("SELECT payload IS NULL FROM vow_branch"), "1");
 }
@@ -66,7 +68,8 @@ TEST_F(RepeatsOnSqlite, FinishesOnlyNamedPreparation) {
   const preparation id = prepare(db_, "INSERT INTO t VALUES (10)");
   preparation other = id;
   other.nonce += 1;
-  EXPECT_EQ(code_of([&] { commit_prepared(db_, other); }), "VOW-5259");
+  EXPECT_THAT(thrown_text([&] { commit_prepared(db_, other); }),
+              error_with("VOW-5259", "cannot be committed"));
   rollback_prepared(db_, other);
   ASSERT_EQ(list_prepared(db_).size(), 1u);
   EXPECT_EQ(list_prepared(db_)[0].id, id);
@@ -82,7 +85,7 @@ TEST_F(RepeatsOnSqlite, CommitOfUnknownBranchFails) {
 
 TEST_F(RepeatsOnSqlite, RejectsWorkAfterDeadline) {
   const preparation late = new_preparation(std::chrono::seconds(61), 60);
-  EXPECT_EQ(begin(late), "VOW-5257");
+  EXPECT_THAT(begin(late), error_with("VOW-5006", "database's clock"));
   rollback_prepared(db_, late);  // needs no tombstone: the deadline rejects the work
   EXPECT_EQ(plain(path_).text("SELECT count(*) FROM vow_branch"), "0");
 }
