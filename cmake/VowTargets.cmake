@@ -72,6 +72,7 @@ add_compile_options($<$<CXX_COMPILER_ID:Clang>:-Wno-deprecated-declarations>)
 add_library(vow_options INTERFACE)
 target_include_directories(vow_options INTERFACE ${PROJECT_SOURCE_DIR})
 target_compile_options(vow_options INTERFACE
+  -Werror=switch # a new state must not compile until the audit and the recovery handle it
   -Wall -Wextra $<$<BOOL:${VOW_WERROR}>:-Werror>
   $<IF:$<CXX_COMPILER_ID:GNU>,-Wshadow=local,$<$<NOT:$<BOOL:${CMAKE_UNITY_BUILD}>>:-Wshadow>>
   $<$<AND:$<BOOL:${CMAKE_UNITY_BUILD}>,$<COMPILE_LANG_AND_ID:CXX,GNU>>:-Wno-subobject-linkage>)

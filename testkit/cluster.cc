@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "common/types/wire_states.h"
 #include "coordinator/service/saga/saga_view.h"
 #include "testkit/coordinator.h"
 #include "testkit/process.h"
@@ -31,10 +32,24 @@ constexpr std::uint64_t timer_margin_ms = 100;
 constexpr auto reconnect_time = 1s;
 
 vow::outcome outcome_for_state(const std::string& state) {
-  if (state == "committed" || state == "committing") return vow::outcome::committed;
-  const bool is_rolled_back =
-      state == "rolled_back" || state == "nothing_to_commit" || state == "rolling_back";
-  return is_rolled_back ? vow::outcome::rolled_back : vow::outcome::unknown;
+  using State = wire::TransactionState;
+  switch (parse_name<State>(state).value()) {
+    case State::committing:
+    case State::committed:
+      return vow::outcome::committed;
+    case State::rolling_back:
+    case State::rolled_back:
+    case State::nothing_to_commit:
+      return vow::outcome::rolled_back;
+    case State::open:
+    case State::preparing:
+    case State::deciding:
+    case State::in_doubt:
+    case State::forgotten:
+    case State::unknown:
+      break;
+  }
+  return vow::outcome::unknown;
 }
 
 transaction_status to_status(const services::TransactionInfo& info) {
@@ -49,9 +64,11 @@ transaction_status to_status(const services::TransactionInfo& info) {
 // Returns one line for each piece of unfinished work. Must run on the coordinator's loop.
 std::vector<std::string> pending_in_coordinator(const services::NodeCoordinator& coordinator) {
   std::vector<std::string> pending;
-  for (const char* const state : {"open", "preparing", "deciding", "committing", "rolling_back"}) {
+  using State = wire::TransactionState;
+  for (const State state :
+       {State::open, State::preparing, State::deciding, State::committing, State::rolling_back}) {
     for (const services::TransactionInfo& item :
-         coordinator.status().list_transactions({.state = state, .resource = {}})) {
+         coordinator.status().list_transactions({.state = std::string(name(state)), .resource = {}})) {
       const std::string suffix = item.blocked_on.empty() ? "" : "; blocked on " + item.blocked_on;
       pending.push_back(fmt::format("transaction {} is {}{}", item.xid, item.state, suffix));
     }

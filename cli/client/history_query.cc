@@ -175,7 +175,7 @@ void add_names(const Client& client, const Endpoint& node, std::span<wire::Trans
   wire::SearchHistoryRequest search;
   search.since_ms = std::numeric_limits<std::int64_t>::max();
   for (wire::TransactionInfo& entry : transactions) {
-    if (!entry.name.empty() || (entry.state != "committing" && entry.state != "committed")) continue;
+    if (!entry.name.empty() || !has_committed(entry.state)) continue;
     unnamed[entry.xid] = &entry;
     search.since_ms = std::min(search.since_ms, entry.start_time_ms);
   }

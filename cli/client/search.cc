@@ -5,6 +5,7 @@
 
 #include "cli/client/history_query.h"
 #include "common/types/labels.h"
+#include "common/types/wire_states.h"
 
 namespace vow::cli {
 namespace {
@@ -92,7 +93,8 @@ std::vector<wire::TransactionInfo> find_attempts(const Context& context,
   // Determine the label that all retries share. The first attempt has no retry label, and was retried only if
   // it rolled back.
   wire::ListTransactionsRequest request;
-  if (transaction.state == "rolled_back" || transaction.state == "rolling_back") {
+  if (transaction.state == name(wire::TransactionState::rolled_back) ||
+      transaction.state == name(wire::TransactionState::rolling_back)) {
     request.__set_label(std::string(retry_label_prefix) + transaction.xid);
   }
   for (const std::string& label : transaction.labels) {

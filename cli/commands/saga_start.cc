@@ -21,6 +21,7 @@
 #include "common/base/strings.h"
 #include "common/json/text.h"
 #include "common/types/generated_key.h"
+#include "common/types/wire_states.h"
 #include "coordinator/state/saga/parser/definition_parser.h"
 
 namespace vow::cli {
@@ -144,7 +145,7 @@ Exit wait_for_saga(const Context& context, const Client& client, wire::SagaStatu
   const wire::SagaInfo saga = saga_details(client, status);
   context.print(parse_json(api::to_json(saga)), describe_saga(saga, now_ms(), context.color));
   if (is_unfinished_saga(saga.state)) return Exit::unknown;
-  return saga.state == "completed" ? Exit::ok : Exit::degraded;
+  return saga.state == name(wire::SagaState::completed) ? Exit::ok : Exit::degraded;
 }
 
 std::string generate_start_key(std::uint32_t cluster_id) {

@@ -17,6 +17,7 @@
 #include "cli/format/table.h"
 #include "cli/format/time.h"
 #include "common/base/strings.h"
+#include "common/types/wire_states.h"
 
 namespace vow::cli {
 namespace {
@@ -78,7 +79,7 @@ Exit show(const Context& context, const TransactionFlags& flags) {
     text += describe_attempts(find_attempts(context, transaction.body), now_ms(), context.color);
   }
   context.print(transaction.json, text);
-  return transaction->state == "unknown" ? Exit::unknown : Exit::ok;
+  return transaction->state == name(wire::TransactionState::unknown) ? Exit::unknown : Exit::ok;
 }
 
 // Returns the fields whose change `watch` reports. Times are excluded because they always change.

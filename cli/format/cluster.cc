@@ -8,6 +8,7 @@
 
 #include "cli/format/table.h"
 #include "common/base/strings.h"
+#include "common/types/wire_states.h"
 
 namespace vow::cli {
 namespace {
@@ -76,7 +77,7 @@ std::string cluster_warnings(const wire::ClusterInfo& cluster) {
   std::size_t voters = 0;
   std::size_t reachable_voters = 0;
   for (const wire::MemberInfo& member : cluster.members) {
-    const bool is_voter = member.role != "learner";
+    const bool is_voter = member.role != wire::name(wire::MemberRole::learner);
     const bool is_reachable = is_active(member);
     if (is_voter) ++voters;
     if (is_voter && is_reachable) ++reachable_voters;

@@ -9,17 +9,19 @@
 #include "cli/format/table.h"
 #include "cli/format/time.h"
 #include "common/base/strings.h"
+#include "coordinator/state/saga/step_scheduler.h"
 
 namespace vow::cli {
 namespace {
 
 std::string format_saga_state(const std::string& state) {
-  static const std::map<std::string, std::string> descriptions{
-      {"running", "State: running"},
-      {"compensating", "State: compensating (aborted; compensation is in progress)"},
-      {"completed", "State: completed"},
-      {"compensated", "State: compensated (aborted; compensation is complete)"},
-      {"forced", "State: forced (terminated by an operator; steps in flight may still have taken effect)"}};
+  static const std::map<std::string_view, std::string> descriptions{
+      {name(wire::SagaState::running), "State: running"},
+      {name(wire::SagaState::compensating), "State: compensating (aborted; compensation is in progress)"},
+      {name(wire::SagaState::completed), "State: completed"},
+      {name(wire::SagaState::compensated), "State: compensated (aborted; compensation is complete)"},
+      {name(wire::SagaState::forced),
+       "State: forced (terminated by an operator; steps in flight may still have taken effect)"}};
   const auto found = descriptions.find(state);
   return found == descriptions.end() ? fmt::format("State: {}", sanitize(state)) : found->second;
 }
@@ -34,9 +36,12 @@ std::string format_saga_times(const wire::SagaInfo& saga, std::int64_t now_ms) {
 
 // Returns a one-character status symbol.
 std::string step_symbol(const wire::StepInfo& step) {
-  static const std::map<std::string, std::string> symbols{
-      {"completed", "+"}, {"running", ">"}, {"compensating", "<"}, {"compensated", "-"},    {"refused", "x"},
-      {"in_doubt", "?"},  {"skipped", "."}, {"sleeping", "~"},     {"awaiting_signal", "~"}};
+  static const std::map<std::string_view, std::string> symbols{
+      {name(wire::StepState::completed), "+"},      {name(wire::StepState::running), ">"},
+      {name(wire::StepState::compensating), "<"},   {name(wire::StepState::compensated), "-"},
+      {name(wire::StepState::refused), "x"},        {name(wire::StepState::in_doubt), "?"},
+      {name(wire::StepState::skipped), "."},        {name(wire::StepState::sleeping), "~"},
+      {name(wire::StepState::awaiting_signal), "~"}};
   if (!step.last_error.empty()) return "!";
   const auto found = symbols.find(step.state);
   return found == symbols.end() ? "" : found->second;
@@ -46,11 +51,11 @@ std::string step_label(const wire::StepInfo& step) { return step.name + (step.pi
 
 // Describes what the step does: its call, its sleep or its wait.
 std::string step_action(const wire::StepInfo& step, std::int64_t now_ms) {
-  std::string text = step.kind == "call" ? step.call : step.kind;
+  std::string text = step.kind == name(sagas::StepKind::call) ? step.call : step.kind;
   if (!step.signal.empty()) text += " " + step.signal;
   if (!step.process.empty()) text += " at " + step.process;
   if (step.due_ms != 0) {
-    text += fmt::format(", {} in {}", step.kind == "sleep" ? "ends" : "times out",
+    text += fmt::format(", {} in {}", step.kind == name(sagas::StepKind::sleep) ? "ends" : "times out",
                         humanize_duration(std::max<std::int64_t>(step.due_ms - now_ms, 0)));
   }
   if (step.timed_out) text += ", timed out";
@@ -105,7 +110,9 @@ std::string format_saga_properties(const wire::SagaInfo& saga) {
 // Returns the latest attempts, or an empty string if all attempts succeeded.
 std::string format_attempts(const wire::SagaInfo& saga, std::int64_t now_ms, bool color) {
   const auto& attempts = saga.attempts;
-  const auto succeeded = [](const wire::AttemptInfo& attempt) { return attempt.result == "completed"; };
+  const auto succeeded = [](const wire::AttemptInfo& attempt) {
+    return attempt.result == name(sagas::AttemptResult::Kind::completed);
+  };
   if (std::ranges::all_of(attempts, succeeded)) return {};
 
   constexpr std::size_t max_rows = 20;
@@ -132,10 +139,10 @@ std::string format_actions(const wire::SagaInfo& saga, std::int64_t now_ms) {
 }
 
 std::string step_remedy(const wire::SagaInfo& saga, const wire::StepInfo& step, const std::string& id) {
-  const bool compensating = saga.state == "compensating";
+  const bool compensating = saga.state == name(wire::SagaState::compensating);
   const std::string skip = fmt::format("manually, then run: vow saga skip {} {}{} --reason ...\n", id,
                                        sanitize(step.name), compensating ? " --compensated" : "");
-  if (step.state == "blocked") {
+  if (step.state == name(wire::StepState::blocked)) {
     return fmt::format("\nA retry cannot succeed. {} the step {}", compensating ? "Compensate" : "Perform",
                        skip);
   }
@@ -174,11 +181,11 @@ std::string saga_remedy(const wire::SagaInfo& saga, const std::string& id) {
            "succeeds.\n";
   }
 
-  if (saga.activity == "unassigned") {
+  if (saga.activity == name(wire::SagaActivity::unassigned)) {
     return "\nThe saga resumes as soon as a process that defines it connects.\n";
   }
   for (const wire::StepInfo& step : saga.steps) {
-    if (step.state == "awaiting_signal") {
+    if (step.state == name(wire::StepState::awaiting_signal)) {
       return fmt::format("\nTo send the signal: vow saga signal {} {} --body JSON\n", id,
                          sanitize(step.signal));
     }

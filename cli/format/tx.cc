@@ -10,24 +10,29 @@
 #include "cli/format/table.h"
 #include "cli/format/time.h"
 #include "common/base/strings.h"
+#include "common/types/wire_states.h"
+#include "coordinator/state/registered/records.h"
 
 namespace vow::cli {
 namespace {
 
+using wire::TransactionState;
+
 std::string format_state(const std::string& state) {
-  static const std::map<std::string, std::string> meanings{
-      {"open", "not decided yet"},
-      {"preparing", "commit requested; shared branches are preparing"},
-      {"deciding", "all branches have voted; the decision is being replicated"},
-      {"committing", "the commit is final; not all branches have confirmed it"},
-      {"committed", "final"},
-      {"in_doubt", "it was open in a restored backup; see `vow recover resolve`"},
-      {"rolling_back", "the rollback is final; not all branches have confirmed it"},
-      {"rolled_back", "final"},
-      {"nothing_to_commit", "all branches were read-only"},
-      {"forgotten", "the outcome is no longer retained"},
-      {"unknown", "the commit was proposed and may still succeed; query again"}};
-  return "State: " + sanitize(state) + (meanings.contains(state) ? " (" + meanings.at(state) + ")" : "");
+  static const std::map<TransactionState, std::string> meanings{
+      {TransactionState::open, "not decided yet"},
+      {TransactionState::preparing, "commit requested; shared branches are preparing"},
+      {TransactionState::deciding, "all branches have voted; the decision is being replicated"},
+      {TransactionState::committing, "the commit is final; not all branches have confirmed it"},
+      {TransactionState::committed, "final"},
+      {TransactionState::in_doubt, "it was open in a restored backup; see `vow recover resolve`"},
+      {TransactionState::rolling_back, "the rollback is final; not all branches have confirmed it"},
+      {TransactionState::rolled_back, "final"},
+      {TransactionState::nothing_to_commit, "all branches were read-only"},
+      {TransactionState::forgotten, "the outcome is no longer retained"},
+      {TransactionState::unknown, "the commit was proposed and may still succeed; query again"}};
+  const auto known = parse_name<TransactionState>(state);
+  return "State: " + sanitize(state) + (known ? " (" + meanings.at(*known) + ")" : "");
 }
 
 std::string format_times(const wire::TransactionInfo& transaction, std::int64_t now_ms) {
@@ -111,15 +116,15 @@ std::string transaction_remedy(const wire::TransactionInfo& transaction, const s
   if (!is_decided(state)) return {};
 
   for (const wire::BranchInfo& branch : transaction.branches) {
-    if (branch.last_error.empty() || branch.state != "prepared") continue;
+    if (branch.last_error.empty() || branch.state != name(wire::BranchState::prepared)) continue;
 
     // No command exists for a branch that only a recovery scan has found.
     if (branch.attempts == 0)
       return "\nFix the cause of the error. The service retries the branch in each recovery scan.\n";
 
-    const bool committed = state == "committing" || state == "committed";
+    const bool committed = has_committed(state);
     const char* const changed_row =
-        branch.protocol == "at" && !committed
+        branch.protocol == name(registered::Protocol::at) && !committed
             ? "\nIf a row was changed outside the transaction, repair it first (vow explain branch_blocked)."
             : "";
     return fmt::format(
@@ -134,15 +139,33 @@ std::string transaction_remedy(const wire::TransactionInfo& transaction, const s
 
 }  // namespace
 
+bool has_committed(std::string_view state) {
+  return state == name(TransactionState::committing) || state == name(TransactionState::committed);
+}
+
 bool is_decided(std::string_view state) {
-  return state != "open" && state != "preparing" && state != "deciding" && state != "unknown" &&
-         state != "in_doubt";
+  switch (parse_name<TransactionState>(state).value_or(TransactionState::unknown)) {
+    case TransactionState::committing:
+    case TransactionState::rolling_back:
+    case TransactionState::committed:
+    case TransactionState::rolled_back:
+    case TransactionState::nothing_to_commit:
+    case TransactionState::forgotten:
+      return true;
+    case TransactionState::open:
+    case TransactionState::preparing:
+    case TransactionState::deciding:
+    case TransactionState::in_doubt:
+    case TransactionState::unknown:
+      break;
+  }
+  return false;
 }
 
 bool is_finished(const wire::TransactionInfo& transaction) {
-  const std::string state = transaction.state;
-  if (!is_decided(state) || state == "committing" || state == "rolling_back") return false;
-  return transaction.blocked_on.empty();
+  const auto state = parse_name<TransactionState>(transaction.state);
+  if (state == TransactionState::committing || state == TransactionState::rolling_back) return false;
+  return is_decided(transaction.state) && transaction.blocked_on.empty();
 }
 
 std::string describe(const wire::TransactionInfo& transaction, std::int64_t now_ms, bool color) {

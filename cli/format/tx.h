@@ -10,6 +10,8 @@
 
 namespace vow::cli {
 
+// Returns true if the transaction has committed, even if branches have yet to confirm it.
+[[nodiscard]] bool has_committed(std::string_view state);
 // Returns true if the outcome is final, even if branches have yet to confirm it.
 [[nodiscard]] bool is_decided(std::string_view state);
 // Returns true if the transaction is decided and no longer blocked on anything.

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/types/labels.h"
+#include "common/types/wire_states.h"
 #include "coordinator/service/types/page.h"
 #include "coordinator/state/machine/codec.h"
 #include "coordinator/state/saga/saga_table.h"
@@ -130,7 +131,8 @@ Search::Span Search::begin(Series series) {
   constexpr Span empty_span{.since_ms = 1, .until_ms = 0};
   const bool wants_sagas =
       !request_.key.empty() || (request_.__isset.kind && request_.kind == wire::HistoryKind::saga);
-  const bool wants_committed = !request_.__isset.state || request_.state == name(txn::Verdict::committed);
+  const bool wants_committed =
+      !request_.__isset.state || request_.state == name(wire::TransactionState::committed);
   const bool is_in_commits = wants_committed && !wants_sagas;
   if (series == Series::commits && !is_in_commits) {
     span_ = empty_span;
@@ -223,7 +225,7 @@ bool Search::matches(const wire::TransactionInfo& transaction) const {
   if (!has_label) return false;
 
   if (request_.__isset.state) {
-    const bool matches_forced = request_.state == "forced" && !transaction.forced.empty();
+    const bool matches_forced = request_.state == forced_filter && !transaction.forced.empty();
     if (transaction.state != request_.state && !matches_forced) return false;
   }
 

@@ -9,10 +9,14 @@
 #include <unordered_map>
 #include <vector>
 
+#include "common/types/wire_states.h"
 #include "common/types/xid.h"
 #include "coordinator/history/entries.h"
 
 namespace vow::history {
+
+// As the state in a search, this selects the forced sagas and the transactions that have a forced branch.
+inline constexpr std::string_view forced_filter = name(wire::SagaState::forced);
 
 // Search results, merged by id.
 class ResultMerger {

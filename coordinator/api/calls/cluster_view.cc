@@ -1,5 +1,6 @@
 #include "coordinator/api/calls/cluster_view.h"
 
+#include "common/types/wire_states.h"
 #include "coordinator/node/node.h"
 
 namespace vow::api {
@@ -8,10 +9,10 @@ using services::number;
 
 namespace {
 
-std::string role_of(NodeId node, const raft::Status& status) {
-  if (node == status.leadership.leader) return "leader";
-  if (status.configuration.voters.contains(node)) return "voter";
-  return status.configuration.is_voter(node) ? "leaving" : "learner";
+wire::MemberRole role_of(NodeId node, const raft::Status& status) {
+  if (node == status.leadership.leader) return wire::MemberRole::leader;
+  if (status.configuration.voters.contains(node)) return wire::MemberRole::voter;
+  return status.configuration.is_voter(node) ? wire::MemberRole::leaving : wire::MemberRole::learner;
 }
 
 }  // namespace
@@ -33,7 +34,7 @@ wire::ClusterInfo view_cluster(const services::Coordinator& coordinator) {
   for (const NodeId node : status.configuration.members()) {
     wire::MemberInfo& member = cluster.members.emplace_back();
     member.node = to_string(node);
-    member.role = role_of(node, status);
+    member.role = name(role_of(node, status));
     if (const auto it = addresses.find(node); it != addresses.end()) {
       member.peer = it->second.peer;
       member.client = it->second.client;

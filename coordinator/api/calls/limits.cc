@@ -7,11 +7,10 @@
 #include "common/base/endpoint.h"
 #include "common/base/strings.h"
 #include "common/types/labels.h"
-#include "common/types/verdict.h"
+#include "common/types/wire_states.h"
 #include "coordinator/service/types/page.h"
 #include "coordinator/state/saga/definition.h"
 #include "coordinator/state/saga/records.h"
-#include "coordinator/state/txn/open_transactions.h"
 
 namespace vow::api {
 
@@ -34,13 +33,8 @@ bool is_step_branch(const std::string& text) {
 }
 
 bool is_state(const std::string& text) {
-  using enum txn::State;
-  for (const txn::State state : {open, preparing, deciding, committing, rolling_back, rolled_back})
-    if (text == name(state)) return true;
-  for (const txn::Verdict verdict :
-       {txn::Verdict::committed, txn::Verdict::nothing_to_commit, txn::Verdict::forgotten})
-    if (text == name(verdict)) return true;
-  return text == "in_doubt";  // only registered transactions have this state
+  const auto state = parse_name<wire::TransactionState>(text);
+  return state && state != wire::TransactionState::unknown;
 }
 
 bool is_number_within_limits(const Field& field, std::int64_t number, ValidationError& error) {

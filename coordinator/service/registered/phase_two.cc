@@ -489,8 +489,9 @@ void PhaseTwo::describe(const registered::Transaction& entry, TransactionInfo& i
   for (std::size_t index = 0; index < entry.branches.size(); ++index) {
     const registered::Branch& branch = entry.branches[index];
     BranchInfo& shown = info.branches[index];
-    if (it->second.branches[index].state == BranchProgress::State::done && shown.state == "prepared")
-      shown.state = "finished";
+    const bool is_done = it->second.branches[index].state == BranchProgress::State::done;
+    if (is_done && shown.state == name(wire::BranchState::prepared))
+      shown.state = name(wire::BranchState::finished);
 
     const auto command = leader_.delivery.find_progress(entry.xid, command_key(branch));
     if (!command) continue;

@@ -9,11 +9,6 @@
 namespace vow::services {
 namespace {
 
-std::string_view protocol_name(registered::Protocol protocol) {
-  constexpr std::string_view names[] = {"at", "tcc", "xa", "vow", "saga_annotation"};
-  return names[static_cast<std::size_t>(protocol)];
-}
-
 // A branch of protocol `vow` has the name under which its database knows it. `vow recover` relies on this.
 std::string shown_branch_name(const registered::Branch& branch) {
   return branch.preparation ? std::string(branch.preparation->branch.view())
@@ -34,7 +29,7 @@ void add_conclusion(const registered::Conclusion& conclusion, const registered::
   info.decided_ms = number(conclusion.time_ms);
   info.message = conclusion.message;
 
-  std::map<std::string, const char*> states;
+  std::map<std::string, wire::BranchState> states;
   for (const registered::Force& force : conclusion.forced) {
     wire::ForcedBranchInfo& shown = info.forced.emplace_back();
     const registered::Branch* const branch = entry != nullptr ? entry->find(force.branch_id) : nullptr;
@@ -43,21 +38,31 @@ void add_conclusion(const registered::Conclusion& conclusion, const registered::
     shown.at_ms = number(force.timestamp_ms);
     shown.operator_name = is_unconfirmed(force) ? "the leader" : force.operator_name;
     shown.reason = force.reason;
-    states[shown.branch] = is_unconfirmed(force) ? "unconfirmed" : "forced";
+    states[shown.branch] = is_unconfirmed(force) ? wire::BranchState::unconfirmed : wire::BranchState::forced;
   }
 
   for (BranchInfo& branch : info.branches) {
     // `vow doctor --orphans` must see a withdrawal, also of a forced branch.
     const auto it = states.find(branch.branch);
-    if (it != states.end() && branch.state != "withdrawn") branch.state = it->second;
+    if (it != states.end() && branch.state != name(wire::BranchState::withdrawn))
+      branch.state = name(it->second);
   }
 }
 
 }  // namespace
 
 std::string_view state_name(registered::State state) {
-  constexpr std::string_view names[] = {"open", "in_doubt", "committing", "rolling_back"};
-  return names[static_cast<std::size_t>(state)];
+  switch (state) {
+    case registered::State::open:
+      return name(wire::TransactionState::open);
+    case registered::State::in_doubt:
+      return name(wire::TransactionState::in_doubt);
+    case registered::State::committing:
+      return name(wire::TransactionState::committing);
+    case registered::State::rolling_back:
+      return name(wire::TransactionState::rolling_back);
+  }
+  return name(wire::TransactionState::unknown);
 }
 
 TransactionInfo to_info(const registered::Transaction& entry, std::uint64_t end_ms) {
@@ -75,13 +80,13 @@ TransactionInfo to_info(const registered::Transaction& entry, std::uint64_t end_
     shown.nonce = branch.preparation ? number(branch.preparation->nonce.value()) : 0;
     shown.resource = display_resource(branch.resource);
     if (branch.withdrawal != registered::Withdrawal::none) {
-      shown.state = "withdrawn";
+      shown.state = name(wire::BranchState::withdrawn);
     } else {
-      shown.state = end_ms != 0 ? "finished" : "prepared";
+      shown.state = name(end_ms != 0 ? wire::BranchState::finished : wire::BranchState::prepared);
     }
     if (branch.failed_after_commit) shown.last_error = "the branch failed after the decision to commit";
     shown.voted_ms = number(branch.timestamp_ms);
-    shown.protocol = protocol_name(branch.protocol);
+    shown.protocol = name(branch.protocol);
     shown.application = branch.application;
     shown.locked_rows = number(branch.row_hashes.size());
     shown.row_summary = branch.row_summary;
@@ -102,7 +107,7 @@ TransactionInfo to_info(const registered::Finished& entry) {
   for (const std::uint64_t branch_id : entry.branch_ids) {
     BranchInfo& shown = info.branches.emplace_back();
     shown.branch = std::to_string(branch_id);
-    shown.state = "finished";
+    shown.state = name(wire::BranchState::finished);
   }
   add_conclusion(entry.conclusion, nullptr, info);
   return info;

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "common/base/units.h"
+#include "common/types/wire_states.h"
 #include "coordinator/state/saga/outputs.h"
 
 namespace vow::services {
@@ -29,21 +30,21 @@ class ValueBudget {
 };
 
 // Returns the step's state from the replicated state alone.
-std::string step_state_name(const sagas::Saga& saga, std::size_t step) {
+wire::StepState shown_step_state(const sagas::Saga& saga, std::size_t step) {
   const bool is_aborted = saga.abort_reason().has_value();
-  if (is_aborted && saga.abort_reason()->refused_step == step) return "refused";
+  if (is_aborted && saga.abort_reason()->refused_step == step) return wire::StepState::refused;
 
   switch (saga.step_state(step)) {
     case sagas::StepState::completed:
-      return "completed";
+      return wire::StepState::completed;
     case sagas::StepState::in_doubt:
-      return "in_doubt";
+      return wire::StepState::in_doubt;
     case sagas::StepState::compensated:
-      return "compensated";
+      return wire::StepState::compensated;
     case sagas::StepState::skipped:
-      return "skipped";
+      return wire::StepState::skipped;
     case sagas::StepState::blocked:
-      return is_aborted ? "not_started" : "blocked";
+      return is_aborted ? wire::StepState::not_started : wire::StepState::blocked;
     case sagas::StepState::waiting:
       break;
   }
@@ -51,22 +52,24 @@ std::string step_state_name(const sagas::Saga& saga, std::size_t step) {
   // A sleep or a wait for a signal has a state of its own once it has begun.
   const sagas::StepKind kind = saga.definition().steps[step].kind;
   const bool is_wait = kind == sagas::StepKind::sleep || kind == sagas::StepKind::wait_for;
-  if (!is_wait || !saga.steps()[step].ready) return is_aborted ? "not_started" : "waiting";
-  if (saga.state() != sagas::State::running) return "cancelled";
-  return kind == sagas::StepKind::sleep ? "sleeping" : "awaiting_signal";
+  if (!is_wait || !saga.steps()[step].ready)
+    return is_aborted ? wire::StepState::not_started : wire::StepState::waiting;
+  if (saga.state() != sagas::State::running) return wire::StepState::cancelled;
+  return kind == sagas::StepKind::sleep ? wire::StepState::sleeping : wire::StepState::awaiting_signal;
 }
 
 // Adds the leader's progress to `info`, and returns a description of what the step is blocked on.
-// `info.state` holds the result of step_state_name(), which this function refines.
-std::string add_progress(wire::StepInfo& info, const sagas::SagaId& id, const sagas::Step& step,
+// `info.state` holds the result of shown_step_state(), which this function refines.
+std::string add_progress(wire::StepInfo& info, const sagas::SagaId& id, const sagas::Saga& saga,
                          const Progress& progress, const LeaderContext& leader) {
+  const sagas::Step& step = saga.definition().steps[progress.task.step];
   const bool is_compensation = progress.task.compensation;
   info.attempts = number(std::uint64_t{progress.attempts});
   info.last_error = progress.last_error;
   info.rejected = progress.is_rejected;
 
   if (progress.is_blocked) {
-    info.state = "blocked";
+    info.state = name(wire::StepState::blocked);
     return fmt::format("an operator to skip {}step {} ({})", is_compensation ? "the compensation of " : "",
                        step.name, progress.last_error);
   }
@@ -79,7 +82,8 @@ std::string add_progress(wire::StepInfo& info, const sagas::SagaId& id, const sa
     const std::uint64_t now_ms = leader.clock_ms();
     const std::uint64_t next_in_ms = *progress.next_ms - std::min(*progress.next_ms, now_ms);
     info.next_attempt_in_ms = number(next_in_ms);
-    if (info.state == "waiting") info.state = "ready";
+    if (shown_step_state(saga, progress.task.step) == wire::StepState::waiting)
+      info.state = name(wire::StepState::ready);
 
     // Quote the error only if it is the latest result. A `pending` result is newer than any error.
     const bool has_last_attempt_failed = progress.errors > 0 && !progress.pending_since_ms;
@@ -90,7 +94,7 @@ std::string add_progress(wire::StepInfo& info, const sagas::SagaId& id, const sa
 
   // Describe the attempt in flight. An HTTP request does not pass through Delivery, so nothing more is known
   // about it.
-  info.state = is_compensation ? "compensating" : "running";
+  info.state = name(is_compensation ? wire::StepState::compensating : wire::StepState::running);
   info.attempted_ms = number(progress.start_time_ms);
   const sagas::Attempt attempt{.saga = id,
                                .task = progress.task,
@@ -102,7 +106,7 @@ std::string add_progress(wire::StepInfo& info, const sagas::SagaId& id, const sa
   // A command that still waits for a participant has not started, so show its step as ready.
   const std::string& call = is_compensation ? *step.compensation : step.call;
   if (delivery->state == CommandState::waiting) {
-    info.state = "ready";
+    info.state = name(wire::StepState::ready);
     return fmt::format("{}: no process that serves {} is connected", subject, call);
   }
   info.process = leader.delivery.process_name(delivery->session);
@@ -137,7 +141,8 @@ wire::StepInfo to_step_info(const sagas::Saga& saga, std::size_t index, ValueBud
   info.signal = step.signal;
   if (step.when) info.condition = to_string(*step.when);
 
-  info.state = step_state_name(saga, index);
+  const wire::StepState state = shown_step_state(saga, index);
+  info.state = name(state);
   info.pivot = step.pivot;
   if (status.ready) info.ready_ms = number(status.ready->time_ms);
   info.due_ms = number(saga.timer_ms(index).value_or(0));
@@ -145,7 +150,7 @@ wire::StepInfo to_step_info(const sagas::Saga& saga, std::size_t index, ValueBud
 
   // A blocked step and an unusable output store an error in place of the output.
   if (status.state == sagas::StepState::blocked) {
-    if (info.state == "blocked") info.last_error = status.output.text;
+    if (state == wire::StepState::blocked) info.last_error = status.output.text;
   } else if (status.output.is_unusable) {
     info.output_error = status.output.text;
   } else if (budget.admit(status.output.text)) {
@@ -156,14 +161,19 @@ wire::StepInfo to_step_info(const sagas::Saga& saga, std::size_t index, ValueBud
   return info;
 }
 
-// Describes what a sleeping or waiting step waits for. Returns an empty string for any other step.
-std::string describe_wait(const wire::StepInfo& step, std::int64_t now_ms) {
+// Sets the saga's activity and the cause of its wait if the step, which is in `state`, sleeps or awaits a signal.
+void add_step_wait(SagaInfo& info, const wire::StepInfo& step, wire::StepState state, std::int64_t now_ms) {
   const auto remaining = [&] {
     return humanize_duration(static_cast<std::uint64_t>(std::max<std::int64_t>(step.due_ms - now_ms, 0)));
   };
-  if (step.state == "sleeping") return fmt::format("the end of sleep {}, in {}", step.name, remaining());
-  if (step.state != "awaiting_signal") return {};
-  return "the signal " + step.signal + (step.due_ms == 0 ? "" : ", for up to " + remaining());
+
+  if (state == wire::StepState::sleeping) {
+    info.activity = name(wire::SagaActivity::sleeping);
+    info.blocked_on = fmt::format("the end of sleep {}, in {}", step.name, remaining());
+  } else if (state == wire::StepState::awaiting_signal) {
+    info.activity = name(wire::SagaActivity::awaiting_signal);
+    info.blocked_on = "the signal " + step.signal + (step.due_ms == 0 ? "" : ", for up to " + remaining());
+  }
 }
 
 // Adds the leader's view of the function of a saga as code.
@@ -183,7 +193,7 @@ void add_run(SagaInfo& info, const sagas::SagaId& id, const SagaRuns& runs) {
     info.blocked_on = "the next run of its function";
   } else {
     info.blocked_on = fmt::format("a process that defines {}", info.name);
-    if (!runs.is_defined(info.name)) info.activity = "unassigned";
+    if (!runs.is_defined(info.name)) info.activity = name(wire::SagaActivity::unassigned);
   }
 }
 
@@ -192,7 +202,7 @@ void add_leader_state(SagaInfo& info, const sagas::SagaId& id, const sagas::Saga
                       const SagaService& service) {
   for (const Progress& item : service.scheduler().progress(id)) {
     const sagas::Step& step = saga.definition().steps[item.task.step];
-    std::string blocker = add_progress(info.steps[item.task.step], id, step, item, service.context());
+    std::string blocker = add_progress(info.steps[item.task.step], id, saga, item, service.context());
     if (const auto transaction = saga.pending_transaction(item.task)) {
       blocker = fmt::format("all branches of transactional step {} to commit: see `vow tx show {}`",
                             step.name, to_string(*transaction));
@@ -200,14 +210,12 @@ void add_leader_state(SagaInfo& info, const sagas::SagaId& id, const sagas::Saga
 
     // Prefer a failing step, which is the most informative.
     if (info.blocked_on.empty() || item.errors > 0 || item.is_blocked) info.blocked_on = std::move(blocker);
-    if (item.is_blocked) info.activity = "blocked";
+    if (item.is_blocked) info.activity = name(wire::SagaActivity::blocked);
   }
 
   // Without a call in progress, the first sleep or wait for a signal is the cause.
-  for (const wire::StepInfo& step : info.steps) {
-    if (!info.blocked_on.empty()) break;
-    info.blocked_on = describe_wait(step, number(service.context().clock_ms()));
-    if (!info.blocked_on.empty()) info.activity = step.state;
+  for (std::size_t i = 0; i < info.steps.size() && info.blocked_on.empty(); ++i) {
+    add_step_wait(info, info.steps[i], shown_step_state(saga, i), number(service.context().clock_ms()));
   }
   if (saga.is_open()) add_run(info, id, service.runs());
 
@@ -270,7 +278,7 @@ SagaInfo to_info(const sagas::SagaId& id, const sagas::Saga& saga, const SagaSer
   if (saga.is_finished() || service == nullptr) return info;
   add_leader_state(info, id, saga, *service);
   if (saga.is_paused()) {
-    info.activity = saga.is_suspended() ? "suspended" : "paused";
+    info.activity = name(saga.is_suspended() ? wire::SagaActivity::suspended : wire::SagaActivity::paused);
     info.blocked_on = saga.is_suspended()
                           ? "an operator to check it after the restore; see `vow recover list`"
                           : "an operator to resume it";

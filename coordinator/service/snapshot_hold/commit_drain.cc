@@ -150,8 +150,9 @@ std::string CommitDrain::describe_blocker() const {
 
   // The transaction's own `blocked_on` may name a branch on a resource that is not held.
   std::string awaited = info->blocked_on;
-  if (info->state == "open") awaited = "a majority of the nodes to persist its outcome";
-  if (info->state == "committing") {
+  const auto state = parse_name<wire::TransactionState>(info->state);
+  if (state == wire::TransactionState::open) awaited = "a majority of the nodes to persist its outcome";
+  if (state == wire::TransactionState::committing) {
     const BranchInfo& branch = info->branches[blocked_branch];
     const Delivery& delivery = sources_.leader.delivery;
     const bool is_served = delivery.instance_count(branch.resource) > 0 ||

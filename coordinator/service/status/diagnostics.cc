@@ -347,8 +347,9 @@ void diagnose_backups(const StatusService& service, Findings& findings) {
 }
 
 void diagnose_oldest_transaction(const StatusService& service, Findings& findings) {
+  const std::string open(name(wire::TransactionState::open));
   for (const TransactionInfo& oldest :
-       service.list_transactions({.state = "open", .resource = {}, .limit = 1, .unfinished = true})) {
+       service.list_transactions({.state = open, .resource = {}, .limit = 1, .unfinished = true})) {
     const std::int64_t age_ms = number(service.leader_state()->clock_ms()) - oldest.start_time_ms;
     if (age_ms < long_open_after_ms) continue;
     add_finding(

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "common/base/units.h"
+#include "common/types/wire_states.h"
 #include "coordinator/service/status/diagnostics.h"
 
 namespace vow::services {
@@ -150,7 +151,7 @@ BranchInfo& find_or_add_branch(TransactionInfo& info, const txn::Preparation& pr
   BranchInfo& added = info.branches.emplace_back();
   added.branch = preparation.branch.view();
   added.nonce = nonce;
-  added.state = "prepared";
+  added.state = name(wire::BranchState::prepared);
   return added;
 }
 

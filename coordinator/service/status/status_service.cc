@@ -72,7 +72,7 @@ std::vector<ListPosition> find_oldest(const TxnService& service, const Transacti
 }
 
 bool matches(const RecentTransactions::Entry& ended, const TransactionFilter& filter) {
-  const std::string_view state = name(ended.response.verdict);
+  const std::string_view state = name(shown_state(ended.response.verdict));
   const bool has_wanted_branches = ended.details ? matches(state, ended.details->branches, filter)
                                                  : matches(state, ended.branches, filter);
   return has_wanted_branches && has_wanted_label(ended.xid, ended.labels, filter);
@@ -107,7 +107,8 @@ void add_forced_branches(TransactionInfo& info, const txn::Xid& xid, const txn::
     const auto is_same_branch = [&](const txn::ForceBranch& entry) {
       return entry.branch.view() == branch.branch;
     };
-    if (std::any_of(forced->begin(), forced->end(), is_same_branch)) branch.state = "forced";
+    if (std::any_of(forced->begin(), forced->end(), is_same_branch))
+      branch.state = name(wire::BranchState::forced);
   }
 }
 

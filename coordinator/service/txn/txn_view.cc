@@ -11,59 +11,59 @@ namespace {
 
 using BranchState = txn::OpenBranch::BranchState;
 
-std::string_view name(BranchState state) {
+wire::BranchState shown_branch_state(BranchState state) {
   switch (state) {
     case BranchState::enlisted:
-      return "enlisted";
+      return wire::BranchState::enlisted;
     case BranchState::preparing:
-      return "preparing";
+      return wire::BranchState::preparing;
     case BranchState::prepared:
-      return "prepared";
+      return wire::BranchState::prepared;
     case BranchState::read_only:
-      return "read_only";
+      return wire::BranchState::read_only;
     case BranchState::refused:
-      return "refused";
+      return wire::BranchState::refused;
     case BranchState::finished:
-      return "finished";
+      break;
   }
-  return "?";
+  return wire::BranchState::finished;
 }
 
-TransactionInfo make_info(const txn::Xid& xid, std::string_view state, txn::Reason reason) {
+TransactionInfo make_info(const txn::Xid& xid, wire::TransactionState state, txn::Reason reason) {
   TransactionInfo info;
   info.xid = to_string(xid);
-  info.state = state;
+  info.state = name(state);
   info.reason = reason == txn::Reason::none ? "" : name(reason);
   info.start_time_ms = number(xid.begin_ms);
   info.deadline_ms = number(xid.deadline_ms());
   return info;
 }
 
-BranchInfo make_info(const txn::Preparation& preparation, std::string resource, std::string_view state) {
+BranchInfo make_info(const txn::Preparation& preparation, std::string resource, wire::BranchState state) {
   BranchInfo info;
   info.branch = preparation.branch.view();
   info.nonce = number(preparation.nonce.value());
   info.resource = std::move(resource);
-  info.state = state;
+  info.state = name(state);
   return info;
 }
 
 BranchInfo make_info(const txn::Xid& xid, const txn::OpenBranch& branch) {
-  BranchInfo info = make_info(branch.preparation, branch.resource, name(branch.state));
+  BranchInfo info = make_info(branch.preparation, branch.resource, shown_branch_state(branch.state));
   info.voted_ms = number(branch.voted.ms(xid));
   info.confirmed_ms = number(branch.confirmed.ms(xid));
   return info;
 }
 
-std::string_view decided_branch_state(const txn::Decision& decision, const txn::DecidedBranch& branch) {
-  if (branch.forced) return "forced";
-  return decision.is_finished() ? "finished" : "prepared";
+wire::BranchState decided_branch_state(const txn::Decision& decision, const txn::DecidedBranch& branch) {
+  if (branch.forced) return wire::BranchState::forced;
+  return decision.is_finished() ? wire::BranchState::finished : wire::BranchState::prepared;
 }
 
 // Returns the first branch in this state, or null.
-const BranchInfo* first_branch_in_state(const TransactionInfo& info, std::string_view state) {
+const BranchInfo* first_branch_in_state(const TransactionInfo& info, wire::BranchState state) {
   for (const BranchInfo& branch : info.branches) {
-    if (branch.state == state) return &branch;
+    if (branch.state == name(state)) return &branch;
   }
   return nullptr;
 }
@@ -87,15 +87,15 @@ std::string describe_blocker(const TransactionInfo& info, txn::State state, cons
                          format_seconds(std::max<std::int64_t>(info.deadline_ms - now_ms, 0)));
     }
     case txn::State::preparing:
-      return describe(first_branch_in_state(info, "preparing"), "prepare and vote");
+      return describe(first_branch_in_state(info, wire::BranchState::preparing), "prepare and vote");
     case txn::State::deciding:
       return "a majority of the nodes to persist the decision";
     case txn::State::committing:
-      return describe(first_branch_in_state(info, "prepared"), "commit");
+      return describe(first_branch_in_state(info, wire::BranchState::prepared), "commit");
     case txn::State::rolling_back: {
-      const BranchInfo* branch = first_branch_in_state(info, "prepared");
-      if (branch == nullptr) branch = first_branch_in_state(info, "enlisted");
-      if (branch == nullptr) branch = first_branch_in_state(info, "preparing");
+      const BranchInfo* branch = first_branch_in_state(info, wire::BranchState::prepared);
+      if (branch == nullptr) branch = first_branch_in_state(info, wire::BranchState::enlisted);
+      if (branch == nullptr) branch = first_branch_in_state(info, wire::BranchState::preparing);
       return describe(branch, "roll back");
     }
     case txn::State::rolled_back:
@@ -105,6 +105,31 @@ std::string describe_blocker(const TransactionInfo& info, txn::State state, cons
 }
 
 }  // namespace
+
+wire::TransactionState shown_state(txn::Verdict verdict) {
+  switch (verdict) {
+    case txn::Verdict::committed:
+      return wire::TransactionState::committed;
+    case txn::Verdict::rolled_back:
+      return wire::TransactionState::rolled_back;
+    case txn::Verdict::nothing_to_commit:
+      return wire::TransactionState::nothing_to_commit;
+    case txn::Verdict::forgotten:
+      return wire::TransactionState::forgotten;
+    case txn::Verdict::open:
+      return wire::TransactionState::open;
+    case txn::Verdict::accepted:
+    case txn::Verdict::pending:
+    case txn::Verdict::unknown:
+    case txn::Verdict::not_leader:
+    case txn::Verdict::wrong_cluster:
+    case txn::Verdict::overloaded:
+    case txn::Verdict::invalid:
+    case txn::Verdict::denied:
+      break;
+  }
+  return wire::TransactionState::unknown;
+}
 
 std::string describe_blocking_branch(const BranchInfo& branch, std::string_view action, bool is_served) {
   std::string subject = fmt::format("branch {} of {} to {}", branch.branch, branch.resource, action);
@@ -124,7 +149,7 @@ std::string describe_blocking_branch(const BranchInfo& branch, std::string_view 
 
 TransactionInfo to_info(const txn::Xid& xid, const txn::Transaction& transaction,
                         const LeaderContext& leader) {
-  TransactionInfo info = make_info(xid, name(transaction.state), transaction.reason);
+  TransactionInfo info = make_info(xid, shown_state(transaction.state), transaction.reason);
   for (const txn::OpenBranch& branch : transaction.branches) {
     BranchInfo entry = make_info(xid, branch);
     if (const auto progress = leader.delivery.find_progress(xid, branch.preparation)) {
@@ -142,7 +167,7 @@ TransactionInfo to_info(const txn::Xid& xid, const txn::Transaction& transaction
 }
 
 TransactionInfo to_info(const RecentTransactions::Entry& ended) {
-  TransactionInfo info = make_info(ended.xid, name(ended.response.verdict), ended.response.reason);
+  TransactionInfo info = make_info(ended.xid, shown_state(ended.response.verdict), ended.response.reason);
   info.decided_ms = number(ended.decided.ms(ended.xid));
   info.end_time_ms = number(ended.at_ms);
   info.name = ended.name;
@@ -153,10 +178,10 @@ TransactionInfo to_info(const RecentTransactions::Entry& ended) {
 }
 
 TransactionInfo to_info(const txn::Decision& decision, const txn::ResourceNames& resources) {
-  TransactionInfo info = make_info(decision.xid, name(txn::Verdict::committed), txn::Reason::none);
+  TransactionInfo info = make_info(decision.xid, wire::TransactionState::committed, txn::Reason::none);
   info.decided_ms = number(decision.decided_ms);
   for (const txn::DecidedBranch& branch : decision.branches) {
-    const std::string_view state = decided_branch_state(decision, branch);
+    const wire::BranchState state = decided_branch_state(decision, branch);
     info.branches.push_back(make_info(branch.preparation, resources.name(branch.resource_index), state));
   }
   if (!decision.is_finished()) info.blocked_on = "all branches to confirm; query the leader for details";
@@ -164,18 +189,19 @@ TransactionInfo to_info(const txn::Decision& decision, const txn::ResourceNames&
 }
 
 TransactionInfo to_info(const machine::Decide& decide) {
-  TransactionInfo info = make_info(decide.xid, txn::name(txn::Verdict::committed), txn::Reason::none);
+  TransactionInfo info = make_info(decide.xid, wire::TransactionState::committed, txn::Reason::none);
   info.name = decide.name;
   info.labels = decide.labels;
   info.decided_ms = number(decide.timestamp_ms);
   info.end_time_ms = info.decided_ms;
   for (const txn::ProposedBranch& branch : decide.branches)
-    info.branches.push_back(make_info(branch.preparation, branch.resource, "committed"));
+    info.branches.push_back(make_info(branch.preparation, branch.resource, wire::BranchState::committed));
   return info;
 }
 
 TransactionInfo to_info(const txn::ForceBranch& force) {
-  TransactionInfo entry = make_info(force.xid, "", txn::Reason::none);
+  TransactionInfo entry = make_info(force.xid, wire::TransactionState::unknown, txn::Reason::none);
+  entry.state.clear();  // the history merges this entry with the one that has the state
   entry.end_time_ms = number(force.timestamp_ms);
   entry.forced.push_back(to_forced_info(force));
   return entry;
@@ -183,13 +209,14 @@ TransactionInfo to_info(const txn::ForceBranch& force) {
 
 TransactionInfo to_info(const txn::ForceOutcome& force) {
   const txn::Verdict verdict = force.committed ? txn::Verdict::committed : txn::Verdict::rolled_back;
-  TransactionInfo info = make_info(force.xid, name(verdict), txn::Reason::forced);
+  TransactionInfo info = make_info(force.xid, shown_state(verdict), txn::Reason::forced);
   info.decided_ms = number(force.timestamp_ms);
   info.end_time_ms = info.decided_ms;
   info.message = fmt::format("operator {}: {}", force.operator_name, force.reason);
 
   for (const txn::Preparation& preparation : force.preparations) {
-    const char* const state = preparation.nonce.is_zero() ? "excluded" : "forced";
+    const wire::BranchState state =
+        preparation.nonce.is_zero() ? wire::BranchState::excluded : wire::BranchState::forced;
     info.branches.push_back(make_info(preparation, /*resource=*/"", state));
   }
   return info;
@@ -218,7 +245,7 @@ std::string format_skew(std::int64_t ahead_ms) {
 }
 
 TransactionInfo to_info(const txn::Xid& xid, const txn::Response& response) {
-  return make_info(xid, name(response.verdict), response.reason);
+  return make_info(xid, shown_state(response.verdict), response.reason);
 }
 
 }  // namespace vow::services

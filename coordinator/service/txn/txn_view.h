@@ -1,11 +1,15 @@
 // Formats transactions for display, including what each is blocked on.
 #pragma once
 
+#include "common/types/wire_states.h"
 #include "coordinator/service/context/leader_context.h"
 #include "coordinator/service/types/recent_transactions.h"
 #include "coordinator/service/types/requests.h"
 
 namespace vow::services {
+
+// Returns the state of a transaction whose outcome is this verdict.
+[[nodiscard]] wire::TransactionState shown_state(txn::Verdict verdict);
 
 // Formats a transaction in the leader's table.
 [[nodiscard]] TransactionInfo to_info(const txn::Xid& xid, const txn::Transaction& transaction,

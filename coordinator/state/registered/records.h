@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "common/types/branch.h"
+#include "common/types/named_enum.h"
 #include "common/types/verdict.h"
 #include "common/types/xid.h"
 
@@ -20,13 +21,14 @@ namespace vow::registered {
 // A 64-bit hash of a row, which the client chooses, and 64 bits of the SHA-256 digest of its resource.
 using RowHash = std::array<std::uint64_t, 2>;
 
-enum class Protocol : std::uint8_t {
-  at = 0,               // committed locally, with an undo record and global row locks
-  tcc = 1,              // tried
-  xa = 2,               // prepared after the registration
-  vow = 3,              // prepared by Vow's SDK before the registration
-  saga_annotation = 4,  // committed locally, and compensated by a rollback
-};
+// The log stores the numbers of these enumerators, so their order is fixed. The API shows their names.
+VOW_NAMED_ENUM(Protocol,
+               at,              // committed locally, with an undo record and global row locks
+               tcc,             // tried
+               xa,              // prepared after the registration
+               vow,             // prepared by Vow's SDK before the registration
+               saga_annotation  // committed locally, and compensated by a rollback
+);
 
 // The reason for which an XA branch is never committed.
 enum class Withdrawal : std::uint8_t {

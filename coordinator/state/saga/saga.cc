@@ -12,21 +12,6 @@
 #include "coordinator/state/saga/references.h"
 
 namespace vow::sagas {
-const char* name(State state) {
-  switch (state) {
-    case State::running:
-      return "running";
-    case State::compensating:
-      return "compensating";
-    case State::completed:
-      return "completed";
-    case State::compensated:
-      return "compensated";
-    case State::forced:
-      return "forced";
-  }
-  return "";
-}
 
 const char* name(AdminAction::Kind kind) {
   switch (kind) {

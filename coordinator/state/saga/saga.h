@@ -42,6 +42,7 @@
 #include <vector>
 
 #include "common/base/ids.h"
+#include "common/types/wire_states.h"
 #include "common/types/xid.h"
 #include "coordinator/state/saga/definition.h"
 #include "coordinator/state/saga/outputs.h"
@@ -50,8 +51,7 @@ namespace vow::sagas {
 
 class ValueIndex;
 
-enum class State : std::uint8_t { running, compensating, completed, compensated, forced };
-[[nodiscard]] const char* name(State state);
+using State = wire::SagaState;
 
 enum class StepState : std::uint8_t { waiting, completed, in_doubt, compensated, skipped, blocked };
 

@@ -387,22 +387,22 @@ bool Transaction::includes(const Preparation& preparation) const {
                      [&](const OpenBranch& branch) { return branch.preparation == preparation; });
 }
 
-std::string_view name(State state) {
+wire::TransactionState shown_state(State state) {
   switch (state) {
     case State::open:
-      return "open";
+      return wire::TransactionState::open;
     case State::preparing:
-      return "preparing";
+      return wire::TransactionState::preparing;
     case State::deciding:
-      return "deciding";
+      return wire::TransactionState::deciding;
     case State::committing:
-      return "committing";
+      return wire::TransactionState::committing;
     case State::rolling_back:
-      return "rolling_back";
+      return wire::TransactionState::rolling_back;
     case State::rolled_back:
-      return "rolled_back";
+      return wire::TransactionState::rolled_back;
   }
-  return "?";
+  return wire::TransactionState::unknown;
 }
 
 std::string_view name(Action action) {

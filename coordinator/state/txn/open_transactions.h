@@ -50,13 +50,15 @@
 
 #include "common/containers/slot_map.h"
 #include "common/types/verdict.h"
+#include "common/types/wire_states.h"
 #include "coordinator/state/txn/decisions.h"
 #include "coordinator/state/txn/messages.h"
 
 namespace vow::txn {
 
 enum class State : std::uint8_t { open, preparing, deciding, committing, rolling_back, rolled_back };
-[[nodiscard]] std::string_view name(State state);
+[[nodiscard]] wire::TransactionState shown_state(State state);
+[[nodiscard]] inline std::string_view name(State state) { return name(shown_state(state)); }
 
 struct TransactionLimits {
   // These three limits count weights, and are shared among principals and among sessions (fair_share.h).

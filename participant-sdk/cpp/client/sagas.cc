@@ -7,6 +7,7 @@
 
 #include "common/base/backoff.h"
 #include "common/types/generated_key.h"
+#include "common/types/wire_states.h"
 #include "participant-sdk/cpp/core/client_core.h"
 #include "participant-sdk/cpp/saga/start_request.h"
 #include "participant-sdk/cpp/support/errors.h"
@@ -177,11 +178,20 @@ Response call_saga(sdk::ClientCore& core, const SagaRequest& request, const auto
   throw sdk::saga_request_rejected(request.id, failure.message);
 }
 
+// Treats a state from a newer release as unfinished.
 saga_state to_saga_state(const std::string& state) {
-  if (state == "completed") return saga_state::completed;
-  if (state == "compensated") return saga_state::compensated;
-  if (state == "compensating") return saga_state::compensating;
-  if (state == "forced") return saga_state::forced;
+  switch (parse_name<wire::SagaState>(state).value_or(wire::SagaState::running)) {
+    case wire::SagaState::completed:
+      return saga_state::completed;
+    case wire::SagaState::compensated:
+      return saga_state::compensated;
+    case wire::SagaState::compensating:
+      return saga_state::compensating;
+    case wire::SagaState::forced:
+      return saga_state::forced;
+    case wire::SagaState::running:
+      break;
+  }
   return saga_state::running;
 }
 

@@ -1,7 +1,7 @@
 // vow tx
 #include <tuple>
 
-#include "coordinator/state/txn/open_transactions.h"
+#include "common/types/wire_states.h"
 #include "tests/cli/commands/fixture.h"
 
 namespace vow::cli {
@@ -100,16 +100,21 @@ TEST_F(Subcommands, WatchTimeoutReportsWhetherDecided) {
 }
 
 // Returns the exit status of `watch` if the state never changes. A missing state is a compile error.
-Exit expected_watch_exit(txn::State state) {
+Exit expected_watch_exit(wire::TransactionState state) {
   switch (state) {
-    case txn::State::open:
-    case txn::State::preparing:
-    case txn::State::deciding:
+    case wire::TransactionState::open:
+    case wire::TransactionState::preparing:
+    case wire::TransactionState::deciding:
+    case wire::TransactionState::in_doubt:
+    case wire::TransactionState::unknown:
       return Exit::unknown;
-    case txn::State::committing:
-    case txn::State::rolling_back:
+    case wire::TransactionState::committing:
+    case wire::TransactionState::rolling_back:
       return Exit::degraded;
-    case txn::State::rolled_back:
+    case wire::TransactionState::committed:
+    case wire::TransactionState::rolled_back:
+    case wire::TransactionState::nothing_to_commit:
+    case wire::TransactionState::forgotten:
       return Exit::ok;
   }
   return Exit::error;
@@ -120,14 +125,9 @@ TEST_F(Subcommands, WatchHandlesEveryState) {
     node_.set_response("GET", path, transaction(std::string(state), ""));
     EXPECT_EQ(run_cli({"tx", "watch", xid, "--timeout", "1ms", "--interval", "1ms"}).exit, exit) << state;
   };
-  for (int number = 0; name(static_cast<txn::State>(number)) != "?"; ++number) {
-    const auto state = static_cast<txn::State>(number);
+  for (const auto state : enum_values<wire::TransactionState>())
     expect_exit(name(state), expected_watch_exit(state));
-  }
-  for (const auto final : {txn::Verdict::committed, txn::Verdict::rolled_back,
-                           txn::Verdict::nothing_to_commit, txn::Verdict::forgotten})
-    expect_exit(name(final), Exit::ok);
-  expect_exit(name(txn::Verdict::unknown), Exit::unknown);
+  expect_exit("of_a_later_version", Exit::unknown);
 }
 
 TEST_F(Subcommands, AdminActionsRequireReason) {

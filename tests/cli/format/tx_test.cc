@@ -6,8 +6,8 @@
 
 #include "cli/format/json.h"
 #include "cli/format/table.h"
+#include "common/types/wire_states.h"
 #include "coordinator/api/calls/json.h"
-#include "coordinator/state/txn/open_transactions.h"
 
 namespace vow::cli {
 namespace {
@@ -81,17 +81,10 @@ TEST(Describe, ShowsRowsAndErrorsOfRegisteredBranches) {
 }
 
 TEST(Describe, DescribesEveryState) {
-  // name() returns "?" for values that are not states.
-  int number = 0;
-  for (; name(static_cast<txn::State>(number)) != "?"; ++number) {
-    const std::string state(name(static_cast<txn::State>(number)));
-    EXPECT_THAT(render({.state = state}), Not(HasSubstr("State: " + state + "\n")));
+  for (const std::string_view known : enum_names<wire::TransactionState>) {
+    const std::string state(known);
+    EXPECT_THAT(render({.state = state}), HasSubstr("State: " + state + " ("));
   }
-  EXPECT_GE(number, 6);
-  for (const auto verdict : {txn::Verdict::rolled_back, txn::Verdict::nothing_to_commit,
-                             txn::Verdict::forgotten, txn::Verdict::unknown})
-    EXPECT_THAT(render({.state = std::string(name(verdict))}),
-                Not(HasSubstr("State: " + std::string(name(verdict)) + "\n")));
   EXPECT_THAT(render({.state = "of_a_later_version"}), HasSubstr("State: of_a_later_version\n"));
 }
 
@@ -148,6 +141,7 @@ TEST(Describe, StripsControlCharacters) {
 TEST(IsFinished, RequiresDecisionAndNoBlocker) {
   EXPECT_FALSE(is_finished(make_transaction({.state = "open"})));
   EXPECT_FALSE(is_finished(make_transaction({.state = "in_doubt"})));
+  EXPECT_FALSE(is_finished(make_transaction({.state = "of_a_later_version"})));
   EXPECT_FALSE(is_finished(make_transaction({.state = "committing"})));
   EXPECT_FALSE(is_finished(make_transaction({.state = "rolling_back"})));
   EXPECT_FALSE(is_finished(make_transaction({.state = "committed", .blocked_on = "the leader"})));
