@@ -6,6 +6,7 @@
 
 #include "cli/format/table.h"
 #include "common/types/verdict.h"
+#include "common/types/wire_states.h"
 #include "common/types/xid.h"
 #include "participant-sdk/cpp/inspection/seata_branches.h"
 
@@ -23,6 +24,30 @@ bool is_left_behind(const PreparedBranchInfo& orphan, std::uint64_t now_ms) {
     return age ? static_cast<std::uint64_t>(age->count()) > orphan_age_ms : is_expired;
   }
   return *orphan.outcome != Outcome::open && is_expired;
+}
+
+// Returns the outcome of a branch of a committed transaction.
+Outcome outcome_in_commit(const wire::BranchInfo& branch) {
+  const auto state = parse_name<wire::BranchState>(branch.state);
+  if (!state) return Outcome::transaction_committed;  // a state from a newer release may be a withdrawal
+
+  switch (*state) {
+    case wire::BranchState::withdrawn:
+      return Outcome::rolled_back;
+    case wire::BranchState::prepared:
+    case wire::BranchState::finished:
+    case wire::BranchState::committed:
+    case wire::BranchState::unconfirmed:
+    case wire::BranchState::forced:
+      return Outcome::committed;
+    case wire::BranchState::enlisted:
+    case wire::BranchState::preparing:
+    case wire::BranchState::read_only:
+    case wire::BranchState::refused:
+    case wire::BranchState::excluded:
+      break;  // no registered branch has these states
+  }
+  return Outcome::transaction_committed;
 }
 
 }  // namespace
@@ -65,9 +90,7 @@ std::vector<PreparedBranchInfo> find_orphans(const Databases& databases, Outcome
 Outcome xa_branch_outcome(const wire::TransactionInfo& details, const std::string& branch_id) {
   for (const wire::BranchInfo& listed : details.branches) {
     if (listed.protocol.empty()) return Outcome::transaction_committed;  // only the ids are retained
-    if (listed.branch == branch_id) {
-      return listed.state == "withdrawn" ? Outcome::rolled_back : Outcome::committed;
-    }
+    if (listed.branch == branch_id) return outcome_in_commit(listed);
   }
   // A forced commit also covers the branches that were registered after the backup.
   return details.reason == txn::name(txn::Reason::forced) ? Outcome::committed

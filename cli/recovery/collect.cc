@@ -7,6 +7,8 @@
 #include "cli/databases/audit/restores.h"
 #include "cli/recovery/old_history.h"
 #include "cli/recovery/old_sessions.h"
+#include "common/base/strings.h"
+#include "common/types/wire_states.h"
 #include "common/types/xid.h"
 #include "coordinator/state/txn/forced_outcomes.h"
 #include "participant-sdk/cpp/inspection/participant_database.h"
@@ -15,20 +17,30 @@
 namespace vow::cli {
 namespace {
 
-// Returns the registered transactions that were open in the backup.
-std::vector<std::string> frozen_transactions(const Client& client) {
-  std::vector<std::string> frozen;
-  wire::ListTransactionsRequest request;
-  request.__set_state("in_doubt");
-  request.unfinished = true;
-  request.limit = 1'000;
-
-  while (true) {
-    const auto page = client.call_leader("cannot list transactions", calls::list_transactions, request);
-    for (const wire::TransactionInfo& transaction : page->transactions) frozen.push_back(transaction.xid);
-    if (!page->__isset.next_cursor) return frozen;
-    request.__set_after(page->next_cursor);
+bool was_open_in_backup(const wire::TransactionInfo& transaction) {
+  const auto state = parse_name<wire::TransactionState>(transaction.state);
+  if (!state) {
+    throw CommandFailed({"cannot recover transaction " + sanitize(transaction.xid), "",
+                         "this release does not know its state " + vow::quoted(transaction.state),
+                         "Use the `vow` binary of the cluster's release.", "VOW-4004"});
   }
+
+  switch (*state) {
+    case wire::TransactionState::in_doubt:
+      return true;
+    case wire::TransactionState::open:
+    case wire::TransactionState::preparing:
+    case wire::TransactionState::deciding:
+    case wire::TransactionState::committing:
+    case wire::TransactionState::rolling_back:
+    case wire::TransactionState::committed:
+    case wire::TransactionState::rolled_back:
+    case wire::TransactionState::nothing_to_commit:
+    case wire::TransactionState::forgotten:
+    case wire::TransactionState::unknown:
+      break;
+  }
+  return false;
 }
 
 // Returns a table that an SDK always creates but the database lacks, or an empty string. Only some resources
@@ -136,6 +148,23 @@ std::string describe_other_branch(const preparation& id, Outcome outcome) {
 }
 
 }  // namespace
+
+std::vector<std::string> frozen_transactions(const Client& client) {
+  // List all states, because a filter would hide those that this release does not know.
+  wire::ListTransactionsRequest request;
+  request.unfinished = true;
+  request.limit = 1'000;
+
+  std::vector<std::string> frozen;
+  while (true) {
+    const auto page = client.call_leader("cannot list transactions", calls::list_transactions, request);
+    for (const wire::TransactionInfo& transaction : page->transactions) {
+      if (was_open_in_backup(transaction)) frozen.push_back(transaction.xid);
+    }
+    if (!page->__isset.next_cursor) return frozen;
+    request.__set_after(page->next_cursor);
+  }
+}
 
 EvidenceCollector::EvidenceCollector(const Context& context, Databases databases)
     : databases_(std::move(databases)),
@@ -255,7 +284,7 @@ std::vector<UnfinishedBranch> EvidenceCollector::select_unfinished(
     const bool is_old = static_cast<std::int64_t>(txn::parse_xid(branch.id.xid)->begin_ms) < restored_ms_ ||
                         lost_xids_.contains(branch.id.xid);
     // The undo record of a committed transaction leaves no work.
-    const bool must_commit = outcome == Outcome::committed && branch.mode != "at";
+    const bool must_commit = outcome == Outcome::committed && branch.mode != BranchMode::at;
     if (is_old && (must_commit || outcome == Outcome::rolled_back))
       unfinished.push_back({branch, must_commit});
   }

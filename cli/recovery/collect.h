@@ -24,6 +24,10 @@
 
 namespace vow::cli {
 
+// Returns the registered transactions that were open in the backup. Throws CommandFailed if an unfinished
+// transaction has a state that this release does not know.
+[[nodiscard]] std::vector<std::string> frozen_transactions(const Client& client);
+
 // All methods throw CommandFailed if the cluster is unavailable.
 class EvidenceCollector {
  public:

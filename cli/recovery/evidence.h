@@ -9,6 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "participant-sdk/cpp/inspection/branch_mode.h"
+
 #include "vow/branch.h"
 #include "vow/record.h"
 
@@ -18,7 +20,7 @@ namespace vow::cli {
 struct FoundBranch {
   preparation id;
   record::state state = record::state::prepared;
-  std::string mode{};  // xa, tcc, hooks, at or step
+  BranchMode mode = BranchMode::xa;
   std::string database{};
 };
 

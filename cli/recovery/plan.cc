@@ -120,6 +120,21 @@ const DatabaseEvidence* find_expired_rows(const Evidence& evidence, std::uint64_
   return nullptr;
 }
 
+// Returns true if a branch of a native transaction can commit while its row stays prepared.
+bool may_commit_without_row(BranchMode mode) {
+  switch (mode) {
+    case BranchMode::hooks:
+      return true;
+    case BranchMode::xa:
+    case BranchMode::tcc:
+    case BranchMode::onephase:
+    case BranchMode::step:
+    case BranchMode::at:
+      break;
+  }
+  return false;
+}
+
 // Describes why even a complete search can miss a commit of this transaction, or returns an empty string.
 std::string explain_undetectable_commit(const txn::Xid& xid, const TransactionEvidence& transaction,
                                         const Evidence& evidence) {
@@ -130,7 +145,7 @@ std::string explain_undetectable_commit(const txn::Xid& xid, const TransactionEv
   // Rule 5.
   if (xid.is_registered()) return "a registered transaction can commit without leaving a row";
   for (const FoundBranch& found : transaction.branches) {
-    if (found.mode == "hooks" && found.state == record::state::prepared) {
+    if (may_commit_without_row(found.mode) && found.state == record::state::prepared) {
       return fmt::format("the commit hook of branch {} may have run without leaving a row", found.id.branch);
     }
   }

@@ -15,6 +15,7 @@
 #include "cli/format/time.h"
 #include "cli/recovery/resolve.h"
 #include "common/base/strings.h"
+#include "common/types/wire_states.h"
 #include "coordinator/state/saga/records.h"
 
 namespace vow::cli {
@@ -143,18 +144,44 @@ std::vector<wire::SagaInfo> suspended_sagas(const Client& client) {
   }
 }
 
+// Returns the line that tells an operator what to check for the step, or an empty string.
+std::string advise_on_step(const wire::StepInfo& step) {
+  const auto state = parse_name<wire::StepState>(step.state);
+  if (!state) {
+    return fmt::format(
+        "  Step {} is {}, a state that this release does not know. Use the cluster's release.\n",
+        sanitize(step.name), sanitize(step.state));
+  }
+
+  switch (*state) {
+    case wire::StepState::awaiting_signal:
+      return fmt::format("  Waits for the signal {}. If it was sent after the backup, send it again.\n",
+                         sanitize(step.signal));
+    case wire::StepState::waiting:
+    case wire::StepState::ready:
+    case wire::StepState::running:
+    case wire::StepState::sleeping:
+    case wire::StepState::blocked:
+    case wire::StepState::completed:
+    case wire::StepState::skipped:
+    case wire::StepState::in_doubt:
+    case wire::StepState::compensating:
+    case wire::StepState::compensated:
+    case wire::StepState::refused:
+    case wire::StepState::not_started:
+    case wire::StepState::cancelled:
+      break;
+  }
+  return {};
+}
+
 // Returns the lines by which an operator finds a saga in its services, and the signals that it still waits
 // for.
 std::string identify_saga(const wire::SagaInfo& saga) {
   std::string text;
   if (!saga.key.empty() && !saga.generated_key) text += fmt::format("  Key: {}\n", sanitize(saga.key));
   for (const std::string& label : saga.labels) text += fmt::format("  Label: {}\n", sanitize(label));
-  for (const wire::StepInfo& step : saga.steps) {
-    if (step.state == "awaiting_signal") {
-      text += fmt::format("  Waits for the signal {}. If it was sent after the backup, send it again.\n",
-                          sanitize(step.signal));
-    }
-  }
+  for (const wire::StepInfo& step : saga.steps) text += advise_on_step(step);
   return text;
 }
 

@@ -19,6 +19,7 @@ vow_test(cli IN cli
     databases/database_url_test.cc
     client/routing_test.cc
     recovery/plan_test.cc
+    newer_release_test.cc
   DEPENDS cli service test_support
   LABELS asan)
 

@@ -73,7 +73,7 @@ std::optional<Violation> check_prepared(const DatabaseSnapshot& snapshot, const 
 std::optional<Violation> check_finished(const DatabaseSnapshot& snapshot, const FinishedBranch& branch,
                                         Outcome outcome) {
   // A transaction's only branch may commit in one phase, without the coordinator's knowledge.
-  const bool is_one_phase = branch.mode == "onephase";
+  const bool is_one_phase = branch.mode == BranchMode::onephase;
   const bool wrongly_committed =
       branch.committed && !is_one_phase && (outcome == Outcome::rolled_back || outcome == Outcome::open);
   const bool wrongly_cancelled = !branch.committed && outcome == Outcome::committed;
@@ -154,7 +154,7 @@ class AuditEvaluation {
 
   void add_finished(const DatabaseSnapshot& snapshot, const FinishedBranch& branch, Outcome outcome) {
     // Only its own cluster knows the outcome.
-    if (outcome == Outcome::wrong_cluster && branch.mode != "onephase") return;
+    if (outcome == Outcome::wrong_cluster && branch.mode != BranchMode::onephase) return;
     if (outcome == Outcome::transaction_committed) {
       outcome = infer_compacted_outcome(snapshot, branch);
       if (outcome != Outcome::unknown) ++result_.counts.compacted;

@@ -12,7 +12,11 @@
 #include "cli/client/history_query.h"
 #include "cli/client/progress_line.h"
 #include "cli/format/time.h"
+#include "common/types/wire_states.h"
 #include "common/types/xid.h"
+#include "coordinator/history/search.h"
+#include "coordinator/server/supported_version.h"
+#include "coordinator/state/registered/records.h"
 #include "coordinator/state/saga/saga_table.h"
 #include "participant-sdk/cpp/inspection/participant_database.h"
 
@@ -33,6 +37,76 @@ struct ExpectedRow {
   std::int64_t expiry_ms = 0;  // the row is kept until the expiry bound passes this time
   bool is_compensated = false;
 };
+
+// Returns true if every branch of a transaction that has ended in this state must have left a row.
+bool leaves_rows(wire::TransactionState state) {
+  switch (state) {
+    case wire::TransactionState::committed:
+      return true;
+    case wire::TransactionState::rolled_back:
+    case wire::TransactionState::nothing_to_commit:
+    case wire::TransactionState::forgotten:
+    case wire::TransactionState::unknown:
+      return false;
+    case wire::TransactionState::open:
+    case wire::TransactionState::preparing:
+    case wire::TransactionState::deciding:
+    case wire::TransactionState::in_doubt:
+    case wire::TransactionState::committing:
+    case wire::TransactionState::rolling_back:
+      break;  // the history has only finished transactions
+  }
+  return false;
+}
+
+// Returns true if the states of the steps show which rows a saga that has ended in this state has left.
+bool leaves_rows(wire::SagaState state) {
+  switch (state) {
+    case wire::SagaState::completed:
+    case wire::SagaState::compensated:
+      return true;
+    case wire::SagaState::running:
+    case wire::SagaState::compensating:
+    case wire::SagaState::forced:
+      break;
+  }
+  return false;
+}
+
+bool leaves_rows(wire::StepState state) {
+  switch (state) {
+    case wire::StepState::completed:
+    case wire::StepState::compensated:
+      return true;
+    case wire::StepState::waiting:
+    case wire::StepState::ready:
+    case wire::StepState::running:
+    case wire::StepState::sleeping:
+    case wire::StepState::awaiting_signal:
+    case wire::StepState::blocked:
+    case wire::StepState::skipped:
+    case wire::StepState::in_doubt:
+    case wire::StepState::compensating:
+    case wire::StepState::refused:
+    case wire::StepState::not_started:
+    case wire::StepState::cancelled:
+      break;
+  }
+  return false;
+}
+
+bool leaves_rows(registered::Protocol protocol) {
+  switch (protocol) {
+    case registered::Protocol::vow:
+      return true;
+    case registered::Protocol::at:
+    case registered::Protocol::tcc:
+    case registered::Protocol::xa:
+    case registered::Protocol::saga_annotation:
+      break;
+  }
+  return false;
+}
 
 // The states of rows, by the name of their preparation.
 using RowStates = std::map<std::string, std::string>;
@@ -135,8 +209,10 @@ class LostWorkFinder {
   };
   using Page = wire::SearchHistoryResponse;
 
+  void check_cluster_version(const Client& client);
   // Passes each entry with this final state to `visit` once, newest first.
-  void read_history(const Client& client, const char* state, const std::function<void(const Page&)>& visit);
+  void read_history(const Client& client, std::string_view state,
+                    const std::function<void(const Page&)>& visit);
   void expect_branches(const wire::TransactionInfo& transaction, std::vector<ExpectedRow>& expected);
   void expect_steps(const wire::SagaInfo& saga, std::vector<ExpectedRow>& expected);
   void check_page(const Page& page);
@@ -149,6 +225,8 @@ class LostWorkFinder {
   std::set<std::string> report_unlocated(const Locations& located);
   void report_limitations(const std::set<std::string>& other_resources);
   void add_doubt(std::string description);
+  // Reports the work that this release cannot check, because it does not know a value.
+  void add_unknown(std::string_view field, const std::string& value);
 
   const Databases& databases_;
   const LostWorkOptions& options_;
@@ -180,7 +258,8 @@ LostWorkFinder::LostWorkFinder(const Databases& databases, const LostWorkOptions
 
 void LostWorkFinder::check_cluster(const Context& cluster) {
   const Client client = cluster.client();
-  read_history(client, "forced", [&](const Page& page) {
+  check_cluster_version(client);
+  read_history(client, history::forced_filter, [&](const Page& page) {
     for (const wire::TransactionInfo& transaction : page.transactions) {
       for (const wire::ForcedBranchInfo& forced : transaction.forced) {
         forced_.emplace(transaction.xid, forced.branch);
@@ -196,13 +275,32 @@ void LostWorkFinder::check_cluster(const Context& cluster) {
     if (checked <= history_page_size) return;  // a short audit prints only its result
     progress.show(fmt::format("Looking for lost work: {} commits and sagas checked", checked));
   };
-  for (const char* state : {"committed", "completed", "compensated"}) read_history(client, state, check);
+  for (const auto state : enum_values<wire::TransactionState>()) {
+    if (leaves_rows(state)) read_history(client, name(state), check);
+  }
+  for (const auto state : enum_values<wire::SagaState>()) {
+    if (leaves_rows(state)) read_history(client, name(state), check);
+  }
 }
 
-void LostWorkFinder::read_history(const Client& client, const char* state,
+// The history is searched by state, so a search never returns a final state that this release does not know. Such
+// a state needs a newer cluster version.
+void LostWorkFinder::check_cluster_version(const Client& client) {
+  try {
+    const std::int64_t version =
+        client.call("cannot query the version", calls::show_versions)->cluster_version;
+    if (version > server::supported_version()) {
+      add_unknown("cluster version", std::to_string(version));
+    }
+  } catch (const CommandFailed& failed) {
+    add_doubt("lost work, because the cluster version is unknown: " + failed.diagnostic().cause);
+  }
+}
+
+void LostWorkFinder::read_history(const Client& client, std::string_view state,
                                   const std::function<void(const Page&)>& visit) {
   wire::SearchHistoryRequest request;
-  request.__set_state(state);
+  request.__set_state(std::string(state));
   request.since_ms = since_ms_;
   request.limit = history_page_size;
 
@@ -245,7 +343,15 @@ void LostWorkFinder::expect_branches(const wire::TransactionInfo& transaction,
   for (const wire::BranchInfo& branch : transaction.branches) {
     // A forced outcome lists no resources.
     if (branch.resource.empty() || forced_.contains({transaction.xid, branch.branch})) continue;
-    if (!branch.protocol.empty() && branch.protocol != "vow") {
+
+    // A branch of a native transaction has no protocol.
+    const auto protocol = branch.protocol.empty() ? std::optional(registered::Protocol::vow)
+                                                  : parse_name<registered::Protocol>(branch.protocol);
+    if (!protocol) {
+      add_unknown("branch protocol", branch.protocol);
+      continue;
+    }
+    if (!leaves_rows(*protocol)) {
       ++seata_branches_;
       continue;
     }
@@ -262,9 +368,14 @@ void LostWorkFinder::expect_steps(const wire::SagaInfo& saga, std::vector<Expect
   const sagas::SagaId id = sagas::parse_saga_id(saga.saga).value();
   for (std::size_t index = 0; index < saga.steps.size(); ++index) {
     const wire::StepInfo& step = saga.steps[index];
-    const bool has_run = step.state == "completed" || step.state == "compensated";
+    const auto state = parse_name<wire::StepState>(step.state);
+    if (!state) {
+      add_unknown("step state", step.state);
+      continue;
+    }
+
     const bool is_manual = std::ranges::count(saga.actions, step.name, &wire::AdminActionInfo::step) > 0;
-    if (!has_run || is_manual || step.call.empty() || sagas::is_http_call(step.call)) continue;
+    if (!leaves_rows(*state) || is_manual || step.call.empty() || sagas::is_http_call(step.call)) continue;
     if (std::ranges::count(options_.ignored_steps, step.call) > 0) continue;
 
     const txn::BranchName branch = sagas::to_branch_name({id.index, index});
@@ -273,7 +384,7 @@ void LostWorkFinder::expect_steps(const wire::SagaInfo& saga, std::vector<Expect
                         .owner = fmt::format("saga '{}'", saga.name),
                         .end_ms = saga.end_time_ms,
                         .expiry_ms = std::max<std::int64_t>(0, saga.end_time_ms - step_clock_slack_ms),
-                        .is_compensated = step.state == "compensated"});
+                        .is_compensated = state == wire::StepState::compensated});
   }
 }
 
@@ -281,7 +392,7 @@ void LostWorkFinder::expect_steps(const wire::SagaInfo& saga, std::vector<Expect
 bool is_lost(const ExpectedRow& row, const RowStates& states) {
   const auto found = states.find(row.id.name());
   if (found == states.end()) return !row.is_compensated;
-  return row.is_compensated && found->second == "committed";
+  return row.is_compensated && found->second == record::name(record::state::committed);
 }
 
 void LostWorkFinder::check_page(const Page& page) {
@@ -448,6 +559,12 @@ void LostWorkFinder::add_doubt(std::string description) {
   if (std::ranges::count(result_.unchecked, description) == 0) {
     result_.unchecked.push_back(std::move(description));
   }
+}
+
+void LostWorkFinder::add_unknown(std::string_view field, const std::string& value) {
+  add_doubt(
+      fmt::format("work with the {} '{}', which this release does not know; audit with the cluster's release",
+                  field, value));
 }
 
 }  // namespace

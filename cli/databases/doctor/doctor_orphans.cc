@@ -59,7 +59,7 @@ JsonObject to_json_object(const PreparedBranchInfo& orphan) {
                       {"xid", orphan.branch.id.xid},
                       {"branch", orphan.branch.id.branch},
                       {"cluster_id", orphan.cluster_id},
-                      {"mode", orphan.branch.mode},
+                      {"mode", std::string(name(orphan.branch.mode))},
                       {"age_ms", age ? json::Value(static_cast<std::uint64_t>(age->count())) : json::Value()},
                       {"outcome", orphan.outcome ? std::string(name(*orphan.outcome)) : std::string()},
                       {"orphaned", orphan.is_orphaned},
@@ -102,8 +102,8 @@ void print_text(const Context& context, const std::vector<PreparedBranchInfo>& o
   for (const PreparedBranchInfo& orphan : orphans) {
     const std::string owner =
         clusters != nullptr ? clusters->owner_name(orphan.branch.id) : std::to_string(orphan.cluster_id);
-    table.row({branch_label(orphan.branch.id), owner, format_age(orphan.branch, now_ms), orphan.branch.mode,
-               status_text(orphan), orphan.database->redacted_url()});
+    table.row({branch_label(orphan.branch.id), owner, format_age(orphan.branch, now_ms),
+               std::string(name(orphan.branch.mode)), status_text(orphan), orphan.database->redacted_url()});
   }
   context.out << (table.is_empty() ? "No prepared branches found.\n" : table.text(context.color));
 

@@ -24,7 +24,7 @@ std::vector<FinishedBranch> committed_markers(ParticipantDatabase& database, con
   std::vector<FinishedBranch> branches;
   for (const auto& row : found.rows) {
     const auto nonce = static_cast<std::uint64_t>(sql::number(row.at(2)));
-    branches.push_back({{sql::text(row.at(0)), sql::text(row.at(1)), nonce}, "xa", true});
+    branches.push_back({{sql::text(row.at(0)), sql::text(row.at(1)), nonce}, BranchMode::xa, true});
   }
   return branches;
 }
@@ -44,7 +44,7 @@ class ServerDatabase final : public ParticipantDatabase {
     std::vector<PreparedBranch> branches;
     for (auto& row : adapter_->list_prepared()) {
       const auto age = reports_age ? std::optional(row.age) : std::nullopt;
-      branches.push_back({.id = std::move(row.id), .mode = "xa", .age = age, .is_record = false});
+      branches.push_back({.id = std::move(row.id), .mode = BranchMode::xa, .age = age, .is_record = false});
     }
 
     std::vector<record::store::row_summary> rows;
@@ -52,7 +52,7 @@ class ServerDatabase final : public ParticipantDatabase {
     if (rows.size() >= max_listed_branches) truncated_tables_.emplace("vow_branch");
     for (auto& row : rows) {
       branches.push_back({.id = std::move(row.id),
-                          .mode = std::move(row.kind),
+                          .mode = parse_branch_mode(row.kind),
                           .age = row.age,
                           .is_record = true,
                           .is_attempting = row.state == record::state::attempting});
@@ -181,7 +181,8 @@ class ServerDatabase final : public ParticipantDatabase {
 std::vector<FinishedBranch> to_finished(std::vector<record::store::row_summary> rows) {
   std::vector<FinishedBranch> branches;
   for (auto& row : rows) {
-    branches.push_back({std::move(row.id), std::move(row.kind), row.state == record::state::committed});
+    branches.push_back(
+        {std::move(row.id), parse_branch_mode(row.kind), row.state == record::state::committed});
   }
   return branches;
 }

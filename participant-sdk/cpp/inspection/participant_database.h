@@ -13,6 +13,7 @@
 
 #include "participant-sdk/cpp/databases/sql/schema.h"  // IWYU pragma: export
 #include "participant-sdk/cpp/databases/sql/values.h"  // IWYU pragma: export
+#include "participant-sdk/cpp/inspection/branch_mode.h"
 #include "participant-sdk/cpp/inspection/database_url.h"
 
 #include "vow/branch.h"
@@ -27,19 +28,19 @@ namespace vow {
 // A branch prepared by any client of Vow, including Seata's (seata_branches.h).
 struct PreparedBranch {
   preparation id;
-  std::string mode;                                // xa, tcc, hooks, at
+  BranchMode mode = BranchMode::xa;
   std::optional<std::chrono::milliseconds> age{};  // unset if the database does not report it
   bool is_record = false;                          // a row that only the application can finish
   bool is_attempting = false;  // a row whose prepare hook has not returned, so it has never voted
 
   // Returns true for an AT branch. Its changes are already committed locally, so a commit leaves no work.
-  [[nodiscard]] bool is_undo_record() const { return mode == "at"; }
+  [[nodiscard]] bool is_undo_record() const { return mode == BranchMode::at; }
 };
 
 // A committed or cancelled row of vow_branch, of vow_xa, or of Seata's tables.
 struct FinishedBranch {
   preparation id;
-  std::string mode;  // xa, tcc, hooks, or onephase (committed without the coordinator)
+  BranchMode mode = BranchMode::xa;
   bool committed = false;
 };
 

@@ -13,14 +13,14 @@ namespace {
 
 struct SeataTable {
   std::string_view name;
-  std::string_view mode;
+  BranchMode mode;
   std::string_view status_column;
   std::string_view time_column;
   int prepared_status;
   std::string_view committed_status;  // empty if a commit deletes the row
 };
-constexpr SeataTable seata_tables[] = {{"undo_log", "at", "log_status", "log_created", 0, ""},
-                                       {"tcc_fence_log", "tcc", "status", "gmt_modified", 1, "2"}};
+constexpr SeataTable seata_tables[] = {{"undo_log", BranchMode::at, "log_status", "log_created", 0, ""},
+                                       {"tcc_fence_log", BranchMode::tcc, "status", "gmt_modified", 1, "2"}};
 
 std::string encode_gid_part(const std::string& bytes) {
   std::ostringstream text;
@@ -34,10 +34,11 @@ std::string encode_gid_part(const std::string& bytes) {
 std::vector<PreparedBranch> prepared_xa_branches(sql::connection& connection, DatabaseUrl::Kind kind) {
   std::vector<PreparedBranch> branches;
   if (kind == DatabaseUrl::Kind::mysql) {
-    for (const auto& item : sql::list_seata_xa_in_mysql(connection)) branches.push_back({item.id, "xa"});
+    for (const auto& item : sql::list_seata_xa_in_mysql(connection))
+      branches.push_back({item.id, BranchMode::xa});
   } else {
     for (const auto& item : sql::list_seata_xa_in_postgres(connection))
-      branches.push_back({item.id, "xa", item.age});
+      branches.push_back({item.id, BranchMode::xa, item.age});
   }
   return branches;
 }
@@ -74,7 +75,7 @@ std::vector<FinishedBranch> read_seata_rows(sql::connection& connection, Databas
 
     for (const auto& row : listed.rows) {
       if (const auto id = sql::make_seata_id(row.at(0).value_or(""), row.at(1).value_or(""))) {
-        branches.push_back({*id, std::string(table.mode), row.at(2).value_or("0") == table.committed_status});
+        branches.push_back({*id, table.mode, row.at(2).value_or("0") == table.committed_status});
       }
     }
   }
@@ -101,7 +102,7 @@ std::vector<PreparedBranch> prepared_seata_branches(sql::connection& connection,
   std::vector<PreparedBranch> branches = prepared_xa_branches(connection, kind);
   const FinishedQuery query{.limit = max_listed_branches};
   for (FinishedBranch& row : read_seata_rows(connection, kind, /*is_prepared=*/true, query, &truncated)) {
-    branches.push_back({.id = std::move(row.id), .mode = std::move(row.mode), .is_record = true});
+    branches.push_back({.id = std::move(row.id), .mode = row.mode, .is_record = true});
   }
   return branches;
 }

@@ -63,8 +63,9 @@ class SqliteDatabase final : public ParticipantDatabase {
   std::vector<PreparedBranch> prepared() override {
     std::vector<PreparedBranch> branches;
     for (auto& row : sqlite::records::list(open_read_only().get(), /*finished=*/false, max_listed_branches)) {
+      const BranchMode mode = parse_branch_mode(row.kind);
       branches.push_back(
-          {std::move(row.id), row.kind, row.age, row.kind != "xa", row.state == record::state::attempting});
+          {std::move(row.id), mode, row.age, mode != BranchMode::xa, row.state == record::state::attempting});
     }
     if (branches.size() >= max_listed_branches) truncated_tables_.emplace("vow_branch");
     return branches;

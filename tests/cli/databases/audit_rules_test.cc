@@ -30,14 +30,14 @@ preparation make_preparation(std::uint32_t sequence, const std::string& branch =
 DatabaseSnapshot with_prepared(const preparation& id, Outcome outcome) {
   DatabaseSnapshot snapshot;
   snapshot.database = "db";
-  snapshot.prepared.push_back({id, "xa"});
+  snapshot.prepared.push_back({id, BranchMode::xa});
   snapshot.prepared_outcomes.push_back(outcome);
   return snapshot;
 }
 DatabaseSnapshot with_finished(const preparation& id, bool committed, Outcome outcome) {
   DatabaseSnapshot snapshot;
   snapshot.database = "other";
-  snapshot.finished.push_back({id, "xa", committed});
+  snapshot.finished.push_back({id, BranchMode::xa, committed});
   snapshot.finished_outcomes.push_back(outcome);
   return snapshot;
 }
@@ -97,7 +97,7 @@ TEST(Audit, DetectsOutcomeMismatch) {
 TEST(Audit, AcceptsOnePhaseCommit) {
   for (const Outcome outcome : {Outcome::open, Outcome::rolled_back}) {
     DatabaseSnapshot snapshot = with_finished(make_preparation(1), true, outcome);
-    snapshot.finished[0].mode = "onephase";
+    snapshot.finished[0].mode = BranchMode::onephase;
     EXPECT_THAT(violation_kinds({snapshot}), IsEmpty());
   }
 }
@@ -132,7 +132,7 @@ TEST(Audit, CancelledRecordOfCompactedDecisionNeedsCommittedRetry) {
   EXPECT_EQ(result.counts.unknown, 1u) << "its commit may have been lost, or it was prepared twice";
   preparation retried = make_preparation(1);
   ++retried.nonce;
-  snapshot.finished.push_back({retried, "xa", true});
+  snapshot.finished.push_back({retried, BranchMode::xa, true});
   snapshot.finished_outcomes.push_back(Outcome::transaction_committed);
   result = evaluate({snapshot}, late_ms);
   EXPECT_THAT(result.violations, IsEmpty());

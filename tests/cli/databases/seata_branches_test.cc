@@ -123,6 +123,9 @@ TEST(SeataXaBranch, IsCommittedOnlyIfTheDetailsShowNoWithdrawal) {
   details.branches.emplace_back().branch = "7";
   EXPECT_EQ(xa_branch_outcome(details, "7"), Outcome::transaction_committed) << "only the id is retained";
   details.branches[0].protocol = "xa";
+  details.branches[0].state = "of_a_later_version";
+  EXPECT_EQ(xa_branch_outcome(details, "7"), Outcome::transaction_committed);
+  details.branches[0].state = "finished";
   EXPECT_EQ(xa_branch_outcome(details, "7"), Outcome::committed);
 }
 
@@ -162,7 +165,7 @@ TEST_F(SeataBranches, AuditOfOneClusterSpendsNoRowsOnOthers) {
 
 TEST_F(SeataBranches, OnlyADecidedOrphanGetsAStatement) {
   const auto database = participant_database(*parse_database_url(mysql_url()));
-  PreparedBranchInfo orphan{.database = database.get(), .branch = {{"x", "7", 0}, "xa"}};
+  PreparedBranchInfo orphan{.database = database.get(), .branch = {{"x", "7", 0}, BranchMode::xa}};
   orphan.outcome = Outcome::committed;
   EXPECT_EQ(manual_statement(orphan), "");
   orphan.is_orphaned = true;

@@ -33,7 +33,7 @@ class RecoveryPlanning : public ::testing::Test {
   TransactionEvidence& in_doubt() { return evidence_.transactions[xid_]; }
   DatabaseEvidence& money() { return evidence_.databases[1]; }
   preparation add(const char* branch_name, std::uint64_t nonce, record::state state,
-                  const char* mode = "xa") {
+                  BranchMode mode = BranchMode::xa) {
     in_doubt().branches.push_back({{xid_, branch_name, nonce}, state, mode});
     return in_doubt().branches.back().id;
   }
@@ -52,7 +52,7 @@ class RecoveryPlanning : public ::testing::Test {
 };
 
 TEST_F(RecoveryPlanning, RollsBackAfterACompleteSearch) {
-  add("-b", 2, record::state::cancelled, "tcc");
+  add("-b", 2, record::state::cancelled, BranchMode::tcc);
   EXPECT_EQ(planned().outcome, PlannedOutcome::rollback);
   EXPECT_TRUE(planned().is_presumed) << "a cancelled branch of an SDK is no proof";
   EXPECT_TRUE(whole_plan().settles_everything());
@@ -118,15 +118,15 @@ TEST_F(RecoveryPlanning, RowsMayHaveExpiredOnlyBelowABoundOfThisCluster) {
 }
 
 TEST_F(RecoveryPlanning, OnlyAPreparedHookMayHaveCommitted) {
-  add("-h", 2, record::state::attempting, "hooks");
+  add("-h", 2, record::state::attempting, BranchMode::hooks);
   EXPECT_EQ(planned().outcome, PlannedOutcome::rollback);
-  add("-i", 3, record::state::prepared, "hooks");
+  add("-i", 3, record::state::prepared, BranchMode::hooks);
   EXPECT_EQ(planned().outcome, PlannedOutcome::in_doubt);
 }
 
 TEST_F(RecoveryPlanning, CommitNeverIncludesAnAttemptingRow) {
   const preparation committed = add("b", 2, record::state::committed);
-  add("-h", 3, record::state::attempting, "hooks");
+  add("-h", 3, record::state::attempting, BranchMode::hooks);
   EXPECT_THAT(planned().preparations, ElementsAre(preparation{xid_, "-h", 0}, first_, committed));
 
   // An exclusion would also roll back a preparation of that name in a database that was not searched.
