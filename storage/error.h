@@ -31,7 +31,8 @@ inline constexpr const char* corruption_remedy =
 
 struct Error {
   Fault fault = Fault::failed;
-  std::string message;  // the failed operation, its cause and the remedy
+  std::string message;    // the failed operation, its cause and the remedy
+  bool has_code = false;  // the message ends with an error code
 };
 
 template <class T>
@@ -39,6 +40,11 @@ using Result = vow::Result<T, Error>;
 
 [[nodiscard]] inline Failure<Error> failure(Fault fault, std::string message) {
   return {Error{fault, std::move(message)}};
+}
+
+// Returns an error whose message refers to `code`, such as "VOW-1006".
+[[nodiscard]] inline Failure<Error> failure(Fault fault, const std::string& message, const char* code) {
+  return {Error{fault, message + " (`vow explain " + code + "`)", /*has_code=*/true}};
 }
 
 // Returns a Fault::corrupt error. The remedy covers both cases, because the store cannot know whether other

@@ -41,8 +41,9 @@ std::optional<wire::Error> parse_error_response(const std::string& body) {
 std::string remedy_for(wire::ErrorCode::type code) {
   switch (code) {
     case wire::ErrorCode::overloaded:
-    case wire::ErrorCode::not_ready:
       return "The request had no effect. Retry in a few seconds.";
+    case wire::ErrorCode::not_ready:
+      return "The request had no effect. Retry in a few seconds, unless the node waits for an operator.";
     case wire::ErrorCode::not_leader:
       return "The request had no effect. Retry in a few seconds, or list all nodes in --endpoints.";
     case wire::ErrorCode::not_found:
@@ -58,14 +59,6 @@ std::string remedy_for(wire::ErrorCode::type code) {
     default:
       return {};
   }
-}
-
-std::string remedy_for_rejection(const wire::Error& error) {
-  // An empty node that waits for `vow cluster init` or for a restore names the runbook.
-  const bool awaits_operator =
-      error.code == wire::ErrorCode::not_ready && error.message.find("/runbooks/") != std::string::npos;
-  return awaits_operator ? "The request had no effect. The node serves no requests until you have done that."
-                         : remedy_for(error.code);
 }
 
 CommandFailed outcome_unknown(const std::string& error_prefix, const std::string& node,
@@ -88,25 +81,22 @@ CommandFailed rejection(const std::string& error_prefix, const std::string& node
   const std::string catalog_code = entry == nullptr ? "VOW-4004" : std::string(entry->code);
   const std::string& cause = api_error->message.empty() ? code : api_error->message;
   const Exit exit = api_error->code == wire::ErrorCode::unknown ? Exit::unknown : Exit::error;
-  return CommandFailed({error_prefix, node, cause, remedy_for_rejection(*api_error), catalog_code}, exit);
+  return CommandFailed({error_prefix, node, cause, remedy_for(api_error->code), catalog_code}, exit);
 }
 
 // Returns the error for a request that reached no node. Each failure has an address and a cause.
 CommandFailed no_node_reachable(const std::string& error_prefix, bool uses_tls,
                                 const std::vector<std::pair<Endpoint, std::string>>& failures) {
   std::vector<std::string> lines;
-  bool may_require_tls = false;
-  for (const auto& [node, cause] : failures) {
-    lines.push_back(fmt::format("{}: {}", to_string(node), cause));
-    may_require_tls = may_require_tls || cause.find("TLS") != std::string::npos;
-  }
+  for (const auto& [node, cause] : failures) lines.push_back(fmt::format("{}: {}", to_string(node), cause));
 
   // A node that rejects a certificate may just close the connection, so any failure can be one of TLS.
   const char* const remedy =
-      uses_tls || may_require_tls
+      uses_tls
           ? "Check that --endpoints names a running node with TLS by a host in its certificate, and check "
             "VOW_CA_FILE, VOW_CERT_FILE and VOW_KEY_FILE."
-          : "Check --endpoints, or start a local node with `vow serve --dev`.";
+          : "Check --endpoints, or start a local node with `vow serve --dev`. If the node uses TLS, set "
+            "VOW_CA_FILE.";
   return CommandFailed({error_prefix, "", fmt::format("no node is reachable: {}", fmt::join(lines, "; ")),
                         remedy, "VOW-4001"});
 }
@@ -300,7 +290,9 @@ std::pair<json::Object, Endpoint> Client::send(const std::vector<Endpoint>& node
       throw CommandFailed({error_prefix, url(node), "the response is not a JSON object",
                            "Check that this is the HTTP address of a Vow node.", "VOW-4004"});
     }
-    if (response->status == 400 && response->body.starts_with("This port requires TLS")) {
+
+    // A node's errors are JSON, except the one with which a TLS port rejects plain HTTP.
+    if (response->status == 400 && !options_.credentials.tls && !parse_json(response->body)) {
       throw CommandFailed({error_prefix, url(node), "the node requires TLS",
                            "Set VOW_CA_FILE, and VOW_CERT_FILE with VOW_KEY_FILE, or VOW_TOKEN.",
                            "VOW-3008"});

@@ -11,6 +11,7 @@
 #include "cli/format/table.h"
 #include "cli/format/time.h"
 #include "common/base/strings.h"
+#include "common/types/outbox_error.h"
 #include "participant-sdk/cpp/inspection/participant_database.h"
 
 namespace vow::cli {
@@ -160,7 +161,7 @@ std::string message_id_condition(const ParticipantDatabase& target, const std::s
 // Throws if the relay blocks the message only until its transaction has finished. That transaction has committed,
 // so dropping the message would discard a part of it.
 void reject_if_awaiting_branches(const OutboxEntry& entry) {
-  if (!entry.problem || !entry.problem->starts_with("waiting for the branches of transaction ")) return;
+  if (!entry.problem || !entry.problem->starts_with(outbox_error::awaits_branches)) return;
   throw CommandFailed({fmt::format("cannot drop message {}", vow::quoted(entry.id)), "",
                        "it is valid, and only waits for the other branches of its transaction",
                        fmt::format("Find the unfinished branch with `vow tx show {}`.", sanitize(entry.xid)),

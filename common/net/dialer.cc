@@ -51,7 +51,7 @@ Dialer::Dialer(EventLoop& loop, DialOptions options, Done done)
 void Dialer::on_resolved(const ResolveResult& addresses) {
   lookup_.reset();
   if (!addresses) {
-    finish(Failure{DialError{addresses.error()}});
+    finish(Failure{DialError{.message = addresses.error(), .is_unresolved = true}});
     return;
   }
 

@@ -26,7 +26,8 @@ struct DialOptions {
 
 struct DialError {
   std::string message;
-  bool is_refused = false;  // nothing listens at any of the addresses
+  bool is_refused = false;     // nothing listens at any of the addresses
+  bool is_unresolved = false;  // the host name has no address
 };
 
 class Dialer {

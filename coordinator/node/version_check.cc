@@ -34,8 +34,9 @@ storage::Result<void> check_version(std::string_view subject, std::uint32_t foun
   return storage::failure(
       storage::Fault::wrong_version,
       fmt::format("{} has cluster version {}, but this binary supports at most version {}; install the newer "
-                  "release, because a finalized upgrade cannot be rolled back (`vow explain VOW-1009`)",
-                  subject, found, supported));
+                  "release, because a finalized upgrade cannot be rolled back",
+                  subject, found, supported),
+      "VOW-1009");
 }
 
 }  // namespace vow::node

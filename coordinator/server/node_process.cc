@@ -42,7 +42,7 @@ std::string with_code(const std::string& message, const char* code) {
 
 // Adds a code to a storage error at startup, unless its message has a more specific one.
 std::string with_code(const storage::Error& error) {
-  if (error.message.find("VOW-") != std::string::npos) return error.message;
+  if (error.has_code) return error.message;
   if (error.fault == storage::Fault::wrong_version) return with_code(error.message, "VOW-1009");
   const bool is_io_error = error.fault == storage::Fault::failed || error.fault == storage::Fault::no_space;
   return is_io_error ? with_code(error.message, "VOW-1006") : error.message;

@@ -47,8 +47,9 @@ Result<std::unique_ptr<PosixDisk>> PosixDisk::open_directory(const std::string& 
   if (errno != EWOULDBLOCK) return posix_failure("lock", disk->path_of(lock_name), errno);
   return failure(Fault::failed,
                  fmt::format("cannot lock {}: another process is using this data directory; stop it, "
-                             "or choose another directory (`vow explain VOW-1006`)",
-                             disk->path_of(lock_name)));
+                             "or choose another directory",
+                             disk->path_of(lock_name)),
+                 "VOW-1006");
 }
 
 PosixDisk::~PosixDisk() {

@@ -10,6 +10,7 @@
 #include <stop_token>
 #include <thread>
 
+#include <Poco/String.h>
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -339,11 +340,7 @@ std::string dump_remedy(const vow::error& failure) {
   if (failure.code() == "VOW-5087") {
     return "See `vow status`. If the holds expire, run the dump closer to the databases.";
   }
-  if (failure.remedy().find("allow_unknown") != std::string::npos) {
-    return "Correct the resource's name; see `vow participants`. If its service is stopped, pass "
-           "--allow-unknown.";
-  }
-  return failure.remedy();
+  return Poco::replace(failure.remedy(), "allow_unknown", "--allow-unknown");
 }
 
 Exit run_dump(const Context& context, const DumpFlags& flags) {

@@ -40,8 +40,10 @@ export async function fetchJson(url, { timeoutMs = 8000, ...options }) {
   const text = await response.text();
   if (!text.startsWith("{")) throw Object.assign(new Error(`HTTP status ${response.status}`), { code: "unknown" });
   const reply = JSON.parse(text, /[:,[]\s*-?[\d.]{16}/.test(text) ? preserveLongNumbers : undefined);
-  if (!response.ok) throw Object.assign(new Error(reply.message), { code: reply.code });
-  return reply;
+  if (response.ok) return reply;
+  // The challenge has a parameter if the request had credentials.
+  const isAnonymous = response.headers.get("WWW-Authenticate") === "Bearer";
+  throw Object.assign(new Error(reply.message), { code: reply.code, isAnonymous });
 }
 
 // Calls the API. `member` is a node ID, "leader", or "self" for the serving node.

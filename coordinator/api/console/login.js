@@ -35,7 +35,7 @@ function describe({ code, message }) {
 
 // Returns the login form. `denial` is the error with which the node rejected the browser's credentials.
 export function loginForm(denial) {
-  const isAnonymous = denial.message.startsWith("credentials are required");
+  const { isAnonymous } = denial;
   // The form must mean that the user is logged out. A rejected token would also hide a client certificate.
   if (!isAnonymous) deleteCookie().catch(() => {});
   const result = h("p.critical", { role: "alert" }, !isAnonymous && describe(denial));

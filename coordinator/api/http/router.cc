@@ -122,7 +122,15 @@ Response audited_rejection(const Options& options, const Request& request, const
                            std::string_view action, const services::Error& error) {
   const std::string path = request.target.substr(0, request.target.find('?'));
   options.audit->record_rejection(*identity.caller, {action, path}, error);
-  return error_response(error.code, error.message);
+  Response response = error_response(error.code, error.message);
+
+  // Tell rejected credentials from missing ones (RFC 6750, section 3.1). The console relies on this.
+  const bool has_credentials = !request.header("authorization").empty() || cookie_token(request) ||
+                               !request.peer.certificate_name.empty();
+  for (auto& [header, value] : response.headers) {
+    if (has_credentials && header == "WWW-Authenticate") value += R"( error="invalid_token")";
+  }
+  return response;
 }
 
 }  // namespace

@@ -92,6 +92,12 @@ void PeerLink::start_attempt() {
 void PeerLink::on_dialed(Result<net::Transport, net::DialError> dialed) {
   if (!dialed) {
     const net::DialError& error = dialed.error();
+
+    // Log this error even after another one, because a name often stops resolving only after its connection has closed.
+    if (error.is_unresolved && !unresolved_logged_) {
+      unresolved_logged_ = true;
+      error_logged_ = false;
+    }
     fail(error.message, error.is_refused ? ProbeFailure::refused : ProbeFailure::unreachable);
     return;
   }
@@ -313,10 +319,7 @@ void PeerLink::disconnect(const std::string& reason, bool is_displaced) {
     stats.is_displaced = is_displaced;
   });
 
-  // A name often stops resolving only after its connection has closed.
-  const bool is_newly_unresolved = reason.starts_with("cannot resolve") && !unresolved_logged_;
-  if (is_newly_unresolved) unresolved_logged_ = true;
-  if (!error_logged_ || is_newly_unresolved) {
+  if (!error_logged_) {
     context_.log(
         fmt::format("no connection to node {} at {}: {}; retrying", peer_.value(), address_, reason));
     error_logged_ = true;

@@ -6,6 +6,7 @@
 
 #include "common/base/strings.h"
 #include "common/base/units.h"
+#include "common/types/outbox_error.h"
 #include "coordinator/service/status/diagnostics.h"
 
 namespace vow::services {
@@ -41,16 +42,14 @@ std::string describe_outbox_lag(const std::string& resource, const wire::OutboxR
 
 // Returns the transaction for which the relay blocks a key, if its error names one.
 std::optional<txn::Xid> parse_awaited_xid(std::string_view error) {
-  constexpr std::string_view prefix = "waiting for the branches of transaction ";
-  if (!error.starts_with(prefix)) return std::nullopt;
+  if (!error.starts_with(outbox_error::awaits_branches)) return std::nullopt;
 
-  error.remove_prefix(prefix.size());
+  error.remove_prefix(outbox_error::awaits_branches.size());
   return txn::parse_xid(error.substr(0, error.find_first_of(" ,.:;")));
 }
 
-// The relay reports an outage as "SINK is unavailable: CAUSE". A rejection can quote any text after its colon.
 bool is_sink_outage(std::string_view error) {
-  return error.substr(0, error.find(':')).ends_with(" is unavailable");
+  return error.substr(0, error.find(':')).ends_with(outbox_error::sink_outage);
 }
 
 // Returns the ID for a command that an operator may paste into a shell. Plain SQL can insert any ID.

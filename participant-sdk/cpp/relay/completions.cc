@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "common/types/outbox_error.h"
+
 namespace vow::sdk {
 namespace {
 
@@ -60,7 +62,7 @@ void check_cluster_completions(ClientCore& core, CoordinatorSession* session, co
       const std::string detail =
           results ? "see `vow tx show " + xid + "`" : "its cluster is unavailable: " + results.error();
       set_row_states(items, RowState::waiting,
-                     fmt::format("waiting for the branches of transaction {} to commit; {}", xid, detail));
+                     fmt::format("{}{} to commit; {}", outbox_error::awaits_branches, xid, detail));
     }
   }
 }

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "common/base/strings.h"
+#include "common/types/outbox_error.h"
 #include "common/types/xid.h"
 #include "participant-sdk/cpp/messages/validation.h"
 #include "participant-sdk/cpp/relay/completions.h"
@@ -148,7 +149,7 @@ bool SinkWorker::call_sink(const std::function<void()>& call) {
   if (is_over()) return false;
 
   if (!outage_) outage_ = Outage();
-  outage_->error = fmt::format("{} is unavailable: {}", destination_.sink->name(), cause);
+  outage_->error = fmt::format("{}{}: {}", destination_.sink->name(), outbox_error::sink_outage, cause);
   outage_->retry_at = now() + relay_backoff(++outage_->failures);
   ++destination_.failures;
   if (outage_->failures == 1) {

@@ -177,6 +177,8 @@ TEST_F(AccessTest, OnlyViewersSeeMetricsAndDetailsOfHealth) {
   http::Reply anonymous = request({}, "GET", "/metrics");
   EXPECT_EQ(anonymous.status, 401);
   EXPECT_EQ(anonymous.headers["www-authenticate"], "Bearer");
+  EXPECT_EQ(request({.token = "wrong"}, "GET", "/v1/caller").headers["www-authenticate"],
+            R"(Bearer error="invalid_token")");
   const Credentials orders = add_principal("orders", R"("roles":["initiator"])");
   EXPECT_THAT(request(orders, "GET", "/metrics").error(),
               HasSubstr("`vow grant add token:orders --role viewer`"));

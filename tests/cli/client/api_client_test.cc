@@ -83,18 +83,12 @@ TEST(Client, SkipsNodeThatCannotReachLeader) {
   EXPECT_EQ(failed.diagnostic().code, "VOW-3001");
 }
 
-TEST(Client, AdvisesNoRetryWhileANodeWaitsForAnOperator) {
-  ScriptedNode empty;
-  const auto remedy_after = [&](const std::string& message) {
-    empty.set_response("GET", read_path, R"({"code":"not_ready","message":")" + message + R"("})", 503);
-    const CommandFailed failed = expect_failure(
-        [&] { return make_client(empty.address()).call("cannot query", calls::show_versions); });
-    return failed.diagnostic().remedy;
-  };
-
-  EXPECT_THAT(remedy_after("node 1 is starting"), HasSubstr("Retry"));
-  EXPECT_THAT(remedy_after("waiting for `vow cluster init` (docs/operate/runbooks/restore.md)"),
-              ::testing::Not(HasSubstr("Retry")));
+TEST(Client, RecognizesAPortThatRequiresTls) {
+  ScriptedNode node;
+  node.set_response("GET", read_path, "any text", 400);
+  const CommandFailed failed =
+      expect_failure([&] { return make_client(node.address()).call("cannot query", calls::show_versions); });
+  EXPECT_EQ(failed.diagnostic().cause, "the node requires TLS");
 }
 
 TEST(Client, SkipsNodeThatIsNotReady) {

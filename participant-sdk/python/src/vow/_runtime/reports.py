@@ -15,7 +15,7 @@ from .._threads import log, spawn
 BATCH_PAUSE = 0.005
 _MAX_QUEUED = 10_000  # the coordinator resends the commands of the reports beyond that
 _MAX_REPORT_BYTES = 400_000
-_REASSIGN_CODES = ("VOW-5010", "VOW-5030", "VOW-5030", "VOW-5061")  # another process may succeed
+_REASSIGN_CODES = ("VOW-5010", "VOW-5030", "VOW-5061")  # another process may succeed
 
 
 class Reports:
