@@ -37,7 +37,7 @@ vow_test(cli_servers IN cli
   RUNS VOW_BUYER=buyer VOW_BINARY=vow
   LABELS slow
   SHARDS 2)
-add_test(NAME cli_million_rows COMMAND cli_test cli_servers --gtest_filter=SeataBranches.TruncatedRead*
+add_test(NAME cli_million_rows COMMAND cli_test cli_servers --gtest_filter=SeataBranches.TruncatedRead*:Recovering.ReportsATruncated*
          WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 set_tests_properties(cli_million_rows PROPERTIES LABELS full ENVIRONMENT VOW_HEAVY=1)
 vow_test_on_mysql(cli_dump 1 full cli_test cli_servers --gtest_filter=Dumps.*)

@@ -53,7 +53,7 @@ def parse_options():
     parser.add_argument("pages", nargs="*", metavar="PAGE", help="default: all pages for application developers")
     parser.add_argument("--language", choices=LANGUAGES, action="append", help="default: all")
     parser.add_argument("--prefix", type=absolute, help="an installation of the C++ SDK")
-    parser.add_argument("--vow", type=absolute, help="the server; default: the one in --prefix, or the release build")
+    parser.add_argument("--vow", type=absolute, help="the server; default: the one in --prefix, or the dev build")
     parser.add_argument("--install", action="store_true", help='run the section "Install" instead of using the build')
     parser.add_argument("--only", choices=("examples", "fragments"), help="default: both")
     parser.add_argument("--jobs", type=int, default=2, help="the number of pages that run in parallel")

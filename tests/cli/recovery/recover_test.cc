@@ -238,6 +238,7 @@ TEST_F(Recovering, NewerRowsDisplaceNoProofOfACommit) {
 }
 
 TEST_F(Recovering, ReportsATruncatedListOfSteps) {
+  if (std::getenv("VOW_HEAVY") == nullptr) GTEST_SKIP() << "reads a million rows; run by cli_million_rows";
   TestSqlite stock;
   stock.commit(cluster_.new_preparation());
   fill(stock, cluster_.id(), "step");

@@ -8,6 +8,7 @@
 
 #include "common/base/random.h"
 #include "coordinator/cluster/discovery/discovery.h"
+#include "tests/support/sampled.h"
 
 namespace vow::discovery {
 namespace {
@@ -194,7 +195,7 @@ TEST(DiscoverySchedules, FormsAtMostOneClusterAndConverges) {
   std::size_t worlds_with_wipes = 0;
   std::size_t worlds_with_rejections = 0;
   std::size_t worlds_without_rejections = 0;
-  for (std::uint64_t seed = 1; seed <= 20'000; ++seed) {
+  for (std::uint64_t seed = 1; seed <= sampled(20'000); ++seed) {
     SCOPED_TRACE(::testing::Message() << "seed " << seed);
     World world(seed, 2 + seed % 4);
     for (std::uint64_t i = 0; i < 50 + seed % 1000; ++i) {
@@ -211,9 +212,9 @@ TEST(DiscoverySchedules, FormsAtMostOneClusterAndConverges) {
     worlds_with_rejections += world.rejected() > 0 ? 1 : 0;
     worlds_without_rejections += world.rejected() == 0 ? 1 : 0;
   }
-  EXPECT_GT(worlds_with_wipes, 1000U);
-  EXPECT_GT(worlds_with_rejections, 1000U);
-  EXPECT_GT(worlds_without_rejections, 1000U);
+  EXPECT_GT(worlds_with_wipes, sampled(1000));
+  EXPECT_GT(worlds_with_rejections, sampled(1000));
+  EXPECT_GT(worlds_without_rejections, sampled(1000));
 }
 
 }  // namespace

@@ -11,6 +11,7 @@
 
 #include "common/base/random.h"
 #include "coordinator/cluster/peers/identity.h"
+#include "tests/support/sampled.h"
 
 namespace vow::peers {
 namespace {
@@ -193,7 +194,7 @@ class World {
 TEST(PeerIdentitySchedules, AcceptsAtMostOneProcessAndConverges) {
   std::uint64_t moves = 0;
   std::uint64_t rejections = 0;
-  for (std::uint64_t seed = 1; seed <= 300; ++seed) {
+  for (std::uint64_t seed = 1; seed <= sampled(300); ++seed) {
     Random random(seed);
     World world(seed, seed % 2 == 0 ? 2 : 4);
     for (int i = 0; i < 40; ++i) {
@@ -209,8 +210,8 @@ TEST(PeerIdentitySchedules, AcceptsAtMostOneProcessAndConverges) {
     moves += world.moves();
     rejections += world.rejections();
   }
-  EXPECT_GT(moves, 100U);
-  EXPECT_GT(rejections, 100U);
+  EXPECT_GT(moves, sampled(100));
+  EXPECT_GT(rejections, sampled(100));
 }
 
 }  // namespace

@@ -9,6 +9,7 @@
 #include "common/base/random.h"
 #include "tests/cluster/peers/host.h"
 #include "tests/cluster/peers/messages.h"
+#include "tests/support/sampled.h"
 
 namespace vow::peers {
 namespace {
@@ -112,7 +113,7 @@ class PeerLoad : public ::testing::Test {
 };
 
 TEST_F(PeerLoad, DeliversMillionMessagesAndSnapshotInOrder) {
-  constexpr std::uint64_t per_link = 1'000'000 / (nodes * (nodes - 1)) + 1;
+  const std::uint64_t per_link = sampled(1'000'000) / (nodes * (nodes - 1)) + 1;
   Random random(1);
   std::string snapshot;
   while (snapshot.size() < 64u << 20) snapshot += random_bytes(random, 1u << 20);
@@ -122,7 +123,7 @@ TEST_F(PeerLoad, DeliversMillionMessagesAndSnapshotInOrder) {
   std::vector<std::thread> senders;
   for (std::size_t from = 0; from < nodes; ++from) {
     for (std::size_t to = 0; to < nodes; ++to) {
-      if (from != to) senders.emplace_back([this, from, to] { send(from, to, per_link); });
+      if (from != to) senders.emplace_back([this, from, to, per_link] { send(from, to, per_link); });
     }
   }
   senders.emplace_back([&] {

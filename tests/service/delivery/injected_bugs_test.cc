@@ -27,8 +27,12 @@ class DeliveryInjectedBug : public ::testing::TestWithParam<const char*> {
   ~DeliveryInjectedBug() override { bugs::active = nullptr; }
 };
 
+TEST(DeliveryInjectedBugs, NoViolationWithoutBug) {
+  make_checks_throw();
+  EXPECT_FALSE(is_caught());
+}
+
 TEST_P(DeliveryInjectedBug, IsCaught) {
-  EXPECT_FALSE(is_caught()) << "without the bug";
   bugs::active = GetParam();
   EXPECT_TRUE(is_caught());
 }

@@ -4,13 +4,15 @@
 
 #include <gtest/gtest.h>
 
+#include "tests/support/sampled.h"
+
 namespace vow::services {
 namespace {
 
 TEST(DeliveryModel, EventuallyConfirmsAllCommands) {
   make_checks_throw();
   DeliverySimulation::Coverage coverage;
-  for (std::uint64_t seed = 1; seed <= 200; ++seed) {
+  for (std::uint64_t seed = 1; seed <= sampled(200); ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     DeliverySimulation world(seed);
     world.run_random_steps(800);
@@ -23,13 +25,13 @@ TEST(DeliveryModel, EventuallyConfirmsAllCommands) {
     coverage.superseded += world.coverage().superseded;
     coverage.waited += world.coverage().waited;
   }
-  EXPECT_GT(coverage.confirmed, 10'000u);
-  EXPECT_GT(coverage.repeated, 10'000u);
-  EXPECT_GT(coverage.overdue, 1'000u);
-  EXPECT_GT(coverage.expired, 500u);
-  EXPECT_GT(coverage.superseded, 1'000u);
-  EXPECT_GT(coverage.waited, 10'000u);
-  EXPECT_GT(coverage.disconnect, 200u);
+  EXPECT_GT(coverage.confirmed, sampled(10'000));
+  EXPECT_GT(coverage.repeated, sampled(10'000));
+  EXPECT_GT(coverage.overdue, sampled(1'000));
+  EXPECT_GT(coverage.expired, sampled(500));
+  EXPECT_GT(coverage.superseded, sampled(1'000));
+  EXPECT_GT(coverage.waited, sampled(10'000));
+  EXPECT_GT(coverage.disconnect, sampled(200));
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 
 #include "tests/storage/log/log_model.h"
 #include "tests/storage/log/sqlite_medium.h"
+#include "tests/support/sampled.h"
 
 namespace vow::storage {
 namespace {
@@ -98,7 +99,7 @@ std::uint64_t count_script_steps() {
 TEST(SqliteLogCrash, SurvivesPowerLossAtEveryStep) {
   const std::uint64_t steps = count_script_steps();
   for (std::uint64_t step = 0; step < steps; ++step) {
-    for (std::uint64_t seed = 0; seed < 4; ++seed) {
+    for (std::uint64_t seed = 0; seed < sampled(4); ++seed) {
       SCOPED_TRACE("step " + std::to_string(step) + ", seed " + std::to_string(seed));
       SqliteMedium medium(seed + 10 * step);
       Script script(medium);
@@ -120,7 +121,7 @@ TEST(SqliteLogCrash, SurvivesPowerLossDuringCreation) {
   SqliteMedium reference(1);
   ASSERT_TRUE(reference.create(test_identity).ok());
   for (std::uint64_t step = 0; step < reference.disk().counters().steps; ++step) {
-    for (std::uint64_t seed = 0; seed < 30; ++seed) {
+    for (std::uint64_t seed = 0; seed < sampled(30); ++seed) {
       SCOPED_TRACE("step " + std::to_string(step) + ", seed " + std::to_string(seed));
       SqliteMedium medium(seed + 100 * step);
       Script script(medium);

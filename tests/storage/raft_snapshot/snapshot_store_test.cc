@@ -10,6 +10,7 @@
 #include "tests/storage/raft_snapshot/snapshot_crashes.h"
 #include "tests/storage/raft_snapshot/snapshot_samples.h"
 #include "tests/support/faulty_disk.h"
+#include "tests/support/sampled.h"
 #include "tests/support/temporary_directory.h"
 
 namespace vow::storage {
@@ -59,7 +60,7 @@ TEST(SnapshotStore, ChunkMaySpanRecords) {
 }
 
 // Outcomes per crash point: kill -9, loss of all unsynced data, and random partial losses.
-constexpr std::uint64_t outcomes = 100;
+const std::uint64_t outcomes = sampled(100);
 
 class SnapshotCrashes : public ::testing::TestWithParam<CrashScenario> {};
 
