@@ -63,10 +63,11 @@ def request(port, method, path, body=None, headers=(), timeout=120, tls=None):
         connection.close()
 
 
-def client_context(certificates, name):
-    """Returns the TLS context of a client whose certificate is in a directory of `vow cert`."""
+def client_context(certificates, name=None):
+    """Returns the TLS context of a client. `certificates` is a directory of `vow cert`; `name` selects one of them."""
     tls = ssl.create_default_context(cafile=certificates / "ca.crt")
-    tls.load_cert_chain(certificates / f"{name}.crt", certificates / f"{name}.key")
+    if name:
+        tls.load_cert_chain(certificates / f"{name}.crt", certificates / f"{name}.key")
     return tls
 
 
@@ -235,15 +236,30 @@ class Sqlite:
 
 
 class Node:
+    listeners = ("client.listen", "peer.listen", "http.listen", "seata.listen", "seata.metadata_listen")
+
     def __init__(self, name, tls=None):
         self.name = name
         self._tls = tls
-        self.ports = {key: free_port() for key in ("client.listen", "peer.listen", "http.listen", "seata.listen",
-                                                   "seata.metadata_listen")}
+        self.ports = {key: free_port() for key in self.listeners}
+        self.settings = {"node.name": name, **{key: self.address(key) for key in self.ports}}
         self.data = self.flags = self.process = None
+
+    def spawn(self, sandbox, data, flags=(), vow=(VOW,), **options):
+        """Starts the process, and does not wait for it. `vow` is the binary, after any prefix of the command."""
+        self.data = data
+        self.flags = [f"--node.data={data}", *(f"--{key}={value}" for key, value in self.settings.items()), *flags]
+        self.process = sandbox.spawn(self.name, [*vow, "serve", *self.flags], **options)
 
     def address(self, key):
         return f"127.0.0.1:{self.ports[key]}"
+
+    def call(self, path, body=None, method=None, headers=(), timeout=120):
+        """Calls /v1/PATH, and returns the status and the decoded response. A body makes POST the default method."""
+        method = method or ("GET" if body is None else "POST")
+        data = None if body is None else json.dumps(body, ensure_ascii=False).encode()
+        response, text = request(self.ports["http.listen"], method, f"/v1/{path}", data, headers, timeout, self._tls)
+        return response.status, json.loads(text)
 
     def get(self, path):
         return json.loads(self._get_body(path))
@@ -265,25 +281,25 @@ class Node:
 
 
 class Cluster:
-    def __init__(self, sandbox, size=3, flags=(), secure=False, launcher=lambda name: ()):
-        """`launcher` returns the prefix of a node's command."""
-        tls, self._credentials = None, []
+    def __init__(self, sandbox, size=3, flags=(), secure=False, launcher=lambda name: (), vow=(VOW,), new_node=Node):
+        """`launcher` returns the prefix of a node's command. `vow` is the binary, after the prefix of all commands."""
+        self._vow = vow
+        tls, self.certificates, self._credentials = None, None, []
         if secure:
             tls, tls_flags = self._create_certificates(sandbox.directory())
             flags = [*flags, *tls_flags]
-        self.nodes = [Node(f"node-{number}", tls) for number in range(size)]
+
+        self.nodes = [new_node(f"node-{number}", tls) for number in range(size)]
+        peers = ",".join(node.settings.get("peer.advertise", node.address("peer.listen")) for node in self.nodes)
         for node in self.nodes:
-            node.data = sandbox.directory()
-            node.flags = [f"--node.data={node.data}", f"--node.name={node.name}",
-                          f"--cluster.initial={self.addresses('peer.listen')}",
-                          *(f"--{key}={node.address(key)}" for key in node.ports), *flags]
-            node.process = sandbox.spawn(node.name, [*launcher(node.name), VOW, "serve", *node.flags])
+            node.spawn(sandbox, sandbox.directory(), [f"--cluster.initial={peers}", *flags],
+                       [*launcher(node.name), *vow])
         self.wait_until_healthy()
 
     def _create_certificates(self, directory):
         """Returns the TLS context of an administrator, and the flags of a node."""
         for arguments in (["create-ca"], ["create-node", "127.0.0.1"], ["create-client", "admin"]):
-            output_of(VOW, "cert", *arguments, "--dir", directory)
+            output_of(*self._vow, "cert", *arguments, "--dir", directory)
         self.ca_file, certificate, key = directory / "ca.crt", directory / "admin.crt", directory / "admin.key"
         self._credentials = ["--ca-file", self.ca_file, "--cert-file", certificate, "--key-file", key]
         self.certificates = directory
@@ -305,7 +321,7 @@ class Cluster:
 
     def admit_certificate(self, name, roles, pattern):
         """Creates a client certificate whose principal may serve and use the names that match a pattern."""
-        output_of(VOW, "cert", "create-client", name, "--dir", self.certificates)
+        output_of(*self._vow, "cert", "create-client", name, "--dir", self.certificates)
         self.vow("grant", "set", f"cert:{name}", f"--role={','.join(roles)}", f"--serves={pattern}",
                  f"--uses={pattern}", "--reason=test")
 
@@ -314,7 +330,7 @@ class Cluster:
 
     def command(self, *arguments):
         """Returns a command line that addresses the cluster."""
-        return [VOW, *arguments, "--endpoints", self.addresses("http.listen"), *self._credentials]
+        return [*self._vow, *arguments, "--endpoints", self.addresses("http.listen"), *self._credentials]
 
     def vow(self, *arguments, **options):
         return output_of(*self.command(*arguments), **options)

@@ -6,8 +6,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "clients"))
-from processes import wait_until
-from servers import Node, Postgres, Sandbox, output_of
+from servers import Cluster, Postgres, Sandbox, output_of
 
 DATABASES = ("east", "west")
 build, emulator = Path(sys.argv[1]).resolve(), sys.argv[2:]
@@ -18,25 +17,17 @@ with Sandbox(f"platform-{build.name}") as sandbox:
         postgres.create(database)
         postgres.query(database, "CREATE TABLE account (balance int CHECK (balance >= 0)); INSERT INTO account VALUES (100)")
 
-    node = Node("node")
-    vow = [*emulator, build / "installed/bin/vow"]
-    process = sandbox.spawn(node.name, [*vow, "serve", f"--node.data={sandbox.directory()}",
-                                        *(f"--{key}={node.address(key)}" for key in node.ports)])
-
-    def wait_until_healthy():
-        wait_until(f"the node is healthy; see {process.log}",
-                   lambda: output_of(*vow, "cluster", "status", "--endpoints", node.address("http.listen")))
-
-    wait_until_healthy()
+    cluster = Cluster(sandbox, 1, vow=[*emulator, build / "installed/bin/vow"])
+    [node] = cluster.nodes
     xid = output_of("env", f"VOW_ENDPOINTS={node.address('client.listen')}", *emulator, build / "application/transfer",
                     *map(postgres.url, DATABASES)).strip()
     balances = [postgres.query(database, "SELECT balance FROM account") for database in DATABASES]
     assert balances == [["70"], ["130"]], balances
     assert not postgres.prepared_branches()
 
-    process.kill()
-    process.start()
-    wait_until_healthy()
+    node.process.kill()
+    node.process.start()
+    cluster.wait_until_healthy()
     outcome = node.get(f"/v1/transactions/{xid}/outcome")
     assert outcome["verdict"] == "committed", outcome
 

@@ -1,42 +1,28 @@
 """Tests the example shop's traces against an OpenTelemetry Collector. Run it with `./dev trace-test`."""
 import json
 import os
-import shutil
 import signal
-import socket
-import subprocess
 import sys
 import threading
 import time
 import unittest
-import urllib.request
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-BUILD = ROOT / "build/tracing"
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "clients"))
+from processes import ROOT, free_port  # noqa: E402
+from servers import Cluster, Sandbox, request  # noqa: E402
+
 sys.path.append(str(ROOT / "examples/order-payment/couriers"))
 import couriers  # noqa: E402
 
-
-def free_addresses(count):
-    listeners = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
-    addresses = [f"127.0.0.1:{listener.getsockname()[1]}" for listener in listeners]
-    for listener in listeners:
-        listener.close()
-    return addresses
+BUILD = ROOT / "build/tracing"
 
 
-def is_listening(address):
-    host, port = address.split(":")
-    with socket.socket() as probe:
-        return probe.connect_ex((host, int(port))) == 0
-
-
-def send(method, address, path, body):
-    request = urllib.request.Request(f"http://{address}{path}", json.dumps(body).encode(), method=method)
-    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=30) as response:
-        return response.status
+def send(method, port, path, body):
+    response, text = request(port, method, path, json.dumps(body), timeout=30)
+    assert response.status < 300, f"{method} {path} failed with status {response.status}: {text}"
+    return response.status
 
 
 def attributes(owner):
@@ -68,27 +54,27 @@ class Couriers(couriers.Couriers):
 
 class CollectorTest(unittest.TestCase):
     def setUp(self):
-        self.directory = BUILD / "run" / self._testMethodName
-        shutil.rmtree(self.directory, ignore_errors=True)
-        self.directory.mkdir(parents=True)
+        self.sandbox = self.enterContext(Sandbox(f"tracing/{self._testMethodName}"))
+        self.directory = self.sandbox.directory()
         couriers.Couriers.steps = couriers.Steps(str(self.directory / "couriers.db"))
         backend, self.spans = self.serve(Backend)
         couriers_url, self.steps = self.serve(Couriers)
-        otlp, client, peer, http, self.orders, inventory, payments = free_addresses(7)
+        otlp, self.orders, inventory, payments = (free_port() for _ in range(4))
 
         (self.directory / "collector.yaml").write_text(json.dumps({
-            "receivers": {"otlp": {"protocols": {"http": {"endpoint": otlp}}}},
+            "receivers": {"otlp": {"protocols": {"http": {"endpoint": f"127.0.0.1:{otlp}"}}}},
             "exporters": {"otlp_http": {"endpoint": backend, "encoding": "json", "compression": "none"}},
             "service": {"telemetry": {"metrics": {"level": "none"}},
                         "pipelines": {"traces": {"receivers": ["otlp"], "exporters": ["otlp_http"]}}}}))
         self.collector = self.start("collector", otlp, [BUILD / "collector/otelcol", "--config", "collector.yaml"])
-        self.start("vow", client, [BUILD / "vow/bin/vow", "serve", "--dev", "--client.listen", client,
-                                   "--peer.listen", peer, "--http.listen", http])
+        cluster = Cluster(self.sandbox, 1, ["--sagas.allowed_hosts=127.0.0.1"], vow=[BUILD / "vow/bin/vow"])
+
         # Without LD_LIBRARY_PATH, libpq may load the system's OpenSSL first, which is too old for the exporter's libcurl.
-        for name, address in ("inventory", inventory), ("payments", payments), ("orders", self.orders):
-            self.start(name, address, [BUILD / f"shop/shop-{name}"], LISTEN=address, VOW_ENDPOINTS=client,
-                       INVENTORY=f"http://{inventory}", PAYMENTS=f"http://{payments}", COURIERS=couriers_url,
-                       OTEL_SERVICE_NAME=name, OTEL_EXPORTER_OTLP_ENDPOINT=f"http://{otlp}",
+        for name, port in ("inventory", inventory), ("payments", payments), ("orders", self.orders):
+            self.start(name, port, [BUILD / f"shop/shop-{name}"], LISTEN=f"127.0.0.1:{port}",
+                       VOW_ENDPOINTS=cluster.addresses("client.listen"), COURIERS=couriers_url,
+                       INVENTORY=f"http://127.0.0.1:{inventory}", PAYMENTS=f"http://127.0.0.1:{payments}",
+                       OTEL_SERVICE_NAME=name, OTEL_EXPORTER_OTLP_ENDPOINT=f"http://127.0.0.1:{otlp}",
                        LD_LIBRARY_PATH=str(BUILD / "opentelemetry/lib"))
         send("PUT", inventory, "/items/tea", {"quantity": 1_000_000, "price_cents": 3})
         send("PUT", payments, "/accounts/ada", {"balance": 3_000_000})
@@ -102,13 +88,10 @@ class CollectorTest(unittest.TestCase):
         self.addCleanup(server.shutdown)
         return f"http://127.0.0.1:{server.server_port}", server.received
 
-    def start(self, name, address, command, **environment):
-        with open(self.directory / f"{name}.log", "w") as log:
-            process = subprocess.Popen(command, cwd=self.directory, stdout=log, stderr=log,
-                                       env={**os.environ, "no_proxy": "127.0.0.1", **environment})
-        self.addCleanup(process.wait)
-        self.addCleanup(process.kill)
-        self.eventually(lambda: self.assertTrue(is_listening(address), f"{name} does not listen"))
+    def start(self, name, port, command, **environment):
+        process = self.sandbox.spawn(name, command, directory=self.directory,
+                                     environment={**os.environ, "no_proxy": "127.0.0.1", **environment})
+        process.wait_for_port(port)
         return process
 
     def eventually(self, check):
@@ -151,7 +134,7 @@ class CollectorTest(unittest.TestCase):
         self.eventually(lambda: self.assertEqual({span["service"] for span in self.spans}, {"orders", "inventory", "payments"}))
         # An export to a stopped collector blocks for ten seconds. Each service begins one within 200 ms.
         for fault in signal.SIGSTOP, signal.SIGKILL:
-            self.collector.send_signal(fault)
+            self.collector.signal(fault)
             until = time.monotonic() + 3
             while (start := time.monotonic()) < until:
                 self.order(f"o-{start}")

@@ -12,13 +12,12 @@ import json
 import signal
 import sys
 import tarfile
-import tempfile
 from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "clients"))
-from processes import Process, free_port, wait_until
-from servers import output_of, request
+from processes import wait_until
+from servers import Node, Sandbox, output_of
 
 FIXTURES = Path(__file__).resolve().parent / "fixtures"
 ADMIN = {"operator_name": "fixture", "reason": "create a fixture"}
@@ -27,31 +26,27 @@ STEPS = [{"name": "amount", "value": 42}, {"name": "delay", "sleep": "1ms"}, {"n
 
 
 @contextlib.contextmanager
-def serve(vow, data):
+def serve(sandbox, vow, data):
     """Runs a node, and yields its address and a function that calls its API."""
-    port = free_port()
-    log = data.with_suffix(".log")
-    process = Process([vow, "serve", f"--node.data={data}", "--node.name=fixture", "--history.retention=87600h",
-                       f"--http.listen=127.0.0.1:{port}", f"--client.listen=127.0.0.1:{free_port()}",
-                       f"--peer.listen=127.0.0.1:{free_port()}", "--sagas.allowed_hosts=127.0.0.1"],
-                      log, kill_signal=signal.SIGTERM)
+    node = Node("fixture")
+    node.spawn(sandbox, data, ["--history.retention=87600h", "--sagas.allowed_hosts=127.0.0.1"], [vow],
+               kill_signal=signal.SIGTERM)
 
     def call(path, body=None, method=None):
-        method = method or ("GET" if body is None else "POST")
-        response, text = request(port, method, f"/v1/{path}", None if body is None else json.dumps(body))
-        if response.status != 200:
-            raise OSError(f"{path} failed with status {response.status}: {text}")
-        return json.loads(text)
+        status, response = node.call(path, body, method)
+        if status != 200:
+            raise OSError(f"{path} failed with status {status}: {response}")
+        return response
 
     try:
-        process.wait_for_port(port)
+        node.process.wait_for_port(node.ports["http.listen"])
         wait_until("the node is the leader", lambda: call("status")["is_leader"])
-        yield f"127.0.0.1:{port}", call
+        yield node.address("http.listen"), call
     except Exception:
-        print(log.read_text())
+        print(node.process.log.read_text())
         raise
     finally:
-        process.kill()
+        node.process.kill()
 
 
 def commit(call, *resources):
@@ -158,15 +153,17 @@ def anonymous(member):
     return member
 
 
-def create(vow, directory):
+def create(sandbox, vow):
+    directory = sandbox.directory()
+
     # The fixture's cluster replaces a lost one, so that it has the records of a recovery.
-    with serve(vow, directory / "lost") as (_, call):
+    with serve(sandbox, vow, directory / "lost") as (_, call):
         lost = [commit(call, "stock") for _ in range(2)]
         cluster_id = call("cluster")["cluster_id"]
     output_of(vow, "backup", "restore", "--empty", "--cluster-id", str(cluster_id), "--node.data", directory / "data",
               "--reason", ADMIN["reason"])
 
-    with serve(vow, directory / "data") as (address, call):
+    with serve(sandbox, vow, directory / "data") as (address, call):
         call("recovery/finish", {"holders_stopped": True, **ADMIN})
         in_snapshot = add_state(address, call, "in-snapshot", lost[0])
         output_of(vow, "backup", "save", directory / "backup", "--endpoints", address)
@@ -202,10 +199,11 @@ def check_state(call, items):
     call("signals", {"saga_name": "approval", "key": name, "signal": "approval"})  # finds the saga by its key
 
 
-def check(vow, fixture, directory):
+def check(sandbox, vow, fixture):
+    directory = sandbox.directory()
     output_of("tar", "-xf", fixture, "-C", directory)
     in_snapshot, in_log = json.loads((directory / "contents.json").read_text())
-    with serve(vow, directory / "data") as (_, call):
+    with serve(sandbox, vow, directory / "data") as (_, call):
         expect(call, "recovery", '"recovering": false', ADMIN["reason"])
         wait_until("the status has the time of the backup", lambda: call("status")["last_backup_ms"] > 0)
         for items in (in_snapshot, in_log):
@@ -216,7 +214,7 @@ def check(vow, fixture, directory):
     output_of(vow, "backup", "restore", "--from", directory / "backup", "--node.data", directory / "restored",
               "--reason", "test")
     # A restore drops the locks, and a backup has no history.
-    with serve(vow, directory / "restored") as (_, call):
+    with serve(sandbox, vow, directory / "restored") as (_, call):
         check_state(call, in_snapshot)
         expect(call, f"transactions/{in_log['xid']}/outcome", "history_lost")
     print(f"{fixture.name}: ok")
@@ -224,13 +222,13 @@ def check(vow, fixture, directory):
 
 def main(action, vow):
     if action == "create":
-        with tempfile.TemporaryDirectory() as directory:
-            return create(vow, Path(directory))
+        with Sandbox("upgrade/create") as sandbox:
+            return create(sandbox, vow)
     fixtures = sorted(FIXTURES.glob("*.tar.xz"))
     assert action == "check" and fixtures, __doc__
     for fixture in fixtures:
-        with tempfile.TemporaryDirectory() as directory:
-            check(vow, fixture, Path(directory))
+        with Sandbox(f"upgrade/{fixture.name}") as sandbox:
+            check(sandbox, vow, fixture)
 
 
 main(*sys.argv[1:])

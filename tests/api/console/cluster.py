@@ -2,20 +2,16 @@
 
 import contextlib
 import http.server
-import json
 import os
 import queue
 import socket
-import ssl
 import subprocess
-import tempfile
 import threading
 import time
-import urllib.error
-import urllib.request
+
+import servers
 
 BUILD = os.environ.get("VOW_BUILD_DIR", "build/dev")
-VOW = os.path.abspath(f"{BUILD}/cli/vow")
 SERVICE = f"{BUILD}/tests/api/console/console_service"
 
 
@@ -78,69 +74,27 @@ class SlowNetwork:
             forward(b"")
 
 
-class Certificates:
-    """An authority with certificates for the nodes, a proxy and the client `admin`."""
+class Node(servers.Node):
+    """A node whose peers reach it through a SlowNetwork."""
 
-    def __init__(self, directory):
-        self.directory = directory
-        self.ca_file = f"{directory}/ca.crt"
-        for command in "ca", "node 127.0.0.1", "node proxy.test --name proxy", "client admin":
-            subprocess.run(
-                [VOW, "cert", *f"create-{command}".split(), "--dir", directory], check=True, stdout=subprocess.DEVNULL
-            )
+    listeners = ("client.listen", "peer.listen", "http.listen")
 
-    def files(self, name):
-        return f"{self.directory}/{name}.crt", f"{self.directory}/{name}.key"
+    def __init__(self, name, tls, directory):
+        super().__init__(name, tls)
+        self.http = self.address("http.listen")
+        self.url = f"{'https' if tls else 'http'}://{self.http}"
+        self.network = SlowNetwork(("127.0.0.1", self.ports["peer.listen"]))
 
-    def context(self, name=None, purpose=ssl.Purpose.SERVER_AUTH):
-        context = ssl.create_default_context(purpose, cafile=self.ca_file)
-        if name:
-            context.load_cert_chain(*self.files(name))
-        return context
+        del self.settings["node.name"]  # so that the console shows the address
+        self.settings["peer.advertise"] = address_of(self.network.listener)
+        if tls:
+            self.settings["audit.file"] = directory / f"{name}-audit.log"
 
-
-class Node:
-    def __init__(self, directory, certificates):
-        # A bound socket that does not listen reserves the port across restarts.
-        self.held = [socket.socket() for _ in range(3)]
-        for item in self.held:
-            item.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            item.bind(("127.0.0.1", 0))
-        self.client, self.peer, self.http = map(address_of, self.held)
-        self.network = SlowNetwork(self.held[1].getsockname())
-        self.settings = {
-            "node.data": directory,
-            "client.listen": self.client,
-            "peer.listen": self.peer,
-            "peer.advertise": address_of(self.network.listener),
-            "http.listen": self.http,
-            "sagas.allowed_hosts": "127.0.0.1",
-            "raft.election_ticks": "30",  # the browser competes for CPU
-            "log.level": "error",
-        }
-        if certificates:
-            self.settings["tls.ca_file"] = certificates.ca_file
-            self.settings["tls.cert_file"], self.settings["tls.key_file"] = certificates.files("node")
-            self.settings.update({"auth.admins": "admin", "audit.file": f"{directory}-audit.log"})
-        self.url = f"{'https' if certificates else 'http'}://{self.http}"
-        tls = urllib.request.HTTPSHandler(context=certificates and certificates.context("admin"))
-        self.opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), tls)
-
-    def start(self):
-        self.process = start(VOW, "serve", *(f"--{name}={value}" for name, value in self.settings.items()))
-
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
-
-    def request(self, path, body=None, headers={}, method=None):
+    def request(self, path, body=None, headers=(), method=None):
         """Returns the response or error body, or an empty dict if the node does not respond."""
-        data = None if body is None else json.dumps(body, ensure_ascii=False).encode()
         try:
-            request = urllib.request.Request(f"{self.url}/v1/{path}", data, headers, method=method)
-            return json.load(self.opener.open(request, timeout=30))
-        except urllib.error.HTTPError as error:
-            return json.load(error)
+            _, response = self.call(path, body, method, headers, timeout=30)
+            return response
         except OSError:
             return {}
 
@@ -149,13 +103,12 @@ class Service:
     """See service.cc."""
 
     def __init__(self, cluster, name, *args):
-        coordinators = ",".join(item.client for item in cluster.nodes)
-        environment = {**os.environ, "VOW_PROCESS": name, "VOW_ENDPOINTS": coordinators}
-        with open(f"{cluster.directory}/{name}.log", "a") as self.log:
+        environment = {**os.environ, "VOW_PROCESS": name, "VOW_ENDPOINTS": cluster.addresses("client.listen")}
+        with open(cluster.sandbox.logs / f"{name}.log", "a") as self.log:
             self.process = start(
                 SERVICE, *args, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self.log
             )
-        cluster.callback(self.process.communicate)
+        cluster.sandbox.callback(self.process.communicate)
 
     def do(self, line):
         print(line, file=self.process.stdin, flush=True)
@@ -183,17 +136,13 @@ class Steps(http.server.BaseHTTPRequestHandler):
         pass
 
 
-class Cluster(contextlib.ExitStack):
-    def __init__(self, has_tls=False, settings={}):
-        super().__init__()
-        self.directory = self.enter_context(tempfile.TemporaryDirectory(prefix="vow-console-"))
-        self.certificates = Certificates(f"{self.directory}/certs") if has_tls else None
-        self.nodes = [Node(f"{self.directory}/{index}", self.certificates) for index in range(3)]
-        for item in self.nodes:
-            item.settings.update(settings)
-            item.settings["cluster.initial"] = ",".join(node.settings["peer.advertise"] for node in self.nodes)
-            item.start()
-            self.callback(item.kill)
+class Cluster(servers.Cluster):
+    def __init__(self, sandbox, flags=(), secure=False):
+        self.sandbox, self.directory = sandbox, sandbox.directory()
+        # The browser competes for CPU, so the election timeout is long.
+        flags = ["--raft.election_ticks=30", "--sagas.allowed_hosts=127.0.0.1", *flags]
+        super().__init__(sandbox, 3, flags, secure, new_node=lambda name, tls: Node(name, tls, self.directory))
+
         self.steps = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Steps)
         in_background(self.steps.serve_forever)
         self.await_all()
@@ -204,11 +153,6 @@ class Cluster(contextlib.ExitStack):
             return info.get("leader") and all(item["http"] for item in info["members"])
 
         until(lambda: all(map(has_joined, self.nodes)), lambda: "the cluster did not form")
-
-    def leader(self):
-        return until(
-            lambda: [item for item in self.nodes if item.request("cluster").get("is_leader")], lambda: "no leader"
-        )[0]
 
     def followers(self):
         leader = self.leader()

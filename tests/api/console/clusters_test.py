@@ -4,17 +4,19 @@ import unittest
 
 from browser import Browser
 from cluster import Cluster
+from servers import Sandbox
 
 
 class Clusters(unittest.TestCase):
     def test_search_for_a_foreign_xid_follows_the_link(self):
         page = Browser()
         self.addCleanup(page.driver.quit)
-        home = self.enterContext(Cluster())
+        home = Cluster(self.enterContext(Sandbox("console/home")))
         home_id, home_node = home.request("cluster")["cluster_id"], home.leader()
         # The link to cluster 8 is wrong.
         consoles = f"{home_id}={home_node.url},8={home_node.url}"
-        added = self.enterContext(Cluster(settings={"cluster.home": home_id, "http.consoles": consoles}))
+        flags = [f"--cluster.home={home_id}", f"--http.consoles={consoles}"]
+        added = Cluster(self.enterContext(Sandbox("console/added")), flags)
 
         page.open(added.leader(), "transactions")
         page.expect_text("This cluster is drained", selector="#notices")

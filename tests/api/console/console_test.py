@@ -11,7 +11,8 @@ import time
 import unittest
 
 from browser import Browser
-from cluster import BUILD, SERVICE, VOW, Cluster, Service, Steps, start, until
+from cluster import BUILD, SERVICE, Cluster, Service, Steps, start, until
+from servers import VOW, Sandbox
 
 
 def setUpModule():
@@ -25,7 +26,7 @@ class ClusterTestCase(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.cluster = cls.enterClassContext(Cluster())
+        cls.cluster = Cluster(cls.enterClassContext(Sandbox(f"console/{cls.__name__}")))
 
     def setUp(self):
         page.requests()
@@ -396,7 +397,7 @@ class Outages(ClusterTestCase):
             page.open(node, view)
             page.expect_text("insufficient funds")
             killed = time.monotonic()
-            node.kill()
+            node.process.kill()
             page.expect_text(f"{node.http} stopped responding. Switched to", "Outcome")
             elapsed = time.monotonic() - killed
             print(f"from a {role} in {elapsed:.2f} s ... ", end="", flush=True)
@@ -404,25 +405,25 @@ class Outages(ClusterTestCase):
             self.assertTrue(page.driver.current_url.endswith("/#/" + view))
             page.expect_text(f"{node.http} did not respond.")
             self.assertNotIn("different cluster", page.text())
-            node.start()
+            node.process.start()
             self.cluster.await_all()
         page.expect_text("insufficient funds")  # known only to the former leader
 
     def test_never_looks_healthy_without_quorum(self):
         others = [item for item in self.cluster.nodes if item is not self.node]
         for item in others:
-            item.process.send_signal(signal.SIGSTOP)
+            item.process.signal(signal.SIGSTOP)
         page.expect_text("The cluster has no leader, so transactions cannot commit.")
         page.click("Transactions")
         page.expect_text("This view may be stale")
         self.assertNotIn("No active transactions", page.text())
         page.click("Overview")
-        self.node.kill()
+        self.node.process.kill()
         page.expect_text("no other member is reachable", "Cluster status is unknown")
         for item in others:
-            item.process.send_signal(signal.SIGCONT)
+            item.process.signal(signal.SIGCONT)
         page.expect_text("Switched to", f"Node {self.node.http} is unreachable.")
-        self.node.start()
+        self.node.process.start()
 
 
 class Paging(ClusterTestCase):
@@ -506,7 +507,7 @@ class Load(ClusterTestCase):
     def test_pages_load_within_200_ms(self):
         page.driver.get("about:blank")
         saga = self.cluster.start_saga("delivery", ["pack"])
-        subprocess.run([SERVICE, self.cluster.leader().client.split(":")[1], "1000000", "100000"], check=True)
+        subprocess.run([SERVICE, str(self.cluster.leader().ports["client.listen"]), "1000000", "100000"], check=True)
         page.open(self.node)
         page.expect_text("100,000 transactions")
         oldest = self.cluster.request("transactions?limit=1")["transactions"][0]["xid"]

@@ -3,7 +3,6 @@
 import http.client
 import http.server
 import os
-import pathlib
 import ssl
 import subprocess
 import tempfile
@@ -11,6 +10,7 @@ import unittest
 
 from browser import Browser
 from cluster import Cluster, in_background, until
+from servers import VOW, Sandbox, client_context, output_of
 
 
 class Proxy(http.server.BaseHTTPRequestHandler):
@@ -19,7 +19,7 @@ class Proxy(http.server.BaseHTTPRequestHandler):
     def forward(self):
         body = self.rfile.read(int(self.headers.get("content-length", 0)))
         del self.headers["host"]
-        node = http.client.HTTPSConnection(self.server.node.http, context=cluster.certificates.context())
+        node = http.client.HTTPSConnection(self.server.node.http, context=client_context(cluster.certificates))
         try:
             node.request(self.command, self.path, body, dict(self.headers))
             response = node.getresponse()
@@ -43,12 +43,20 @@ def setUpModule():
     proxy = unittest.enterModuleContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Proxy))
     proxy.handle_error = lambda *_: None  # the browser abandons long polls
     proxy.url = f"https://proxy.test:{proxy.server_port}"
-    cluster = unittest.enterModuleContext(Cluster(True, {"http.allowed_hosts": proxy.url.removeprefix("https://")}))
+    sandbox = unittest.enterModuleContext(Sandbox("console/login"))
+    cluster = Cluster(sandbox, [f"--http.allowed_hosts=proxy.test:{proxy.server_port}"], secure=True)
     cluster.request("grants", {"principal": "cert:admin", "roles": ["initiator", "participant"], "serves": ["*"]})
-    context = cluster.certificates.context("proxy", ssl.Purpose.CLIENT_AUTH)
+
+    output_of(VOW, "cert", "create-node", "proxy.test", "--name", "proxy", "--dir", cluster.certificates)
+    context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+    context.load_cert_chain(*certificate_files("proxy"))
     proxy.socket = context.wrap_socket(proxy.socket, server_side=True, do_handshake_on_connect=False)
     in_background(proxy.serve_forever)
     unittest.addModuleCleanup(proxy.shutdown)
+
+
+def certificate_files(name):
+    return cluster.certificates / f"{name}.crt", cluster.certificates / f"{name}.key"
 
 
 def start_browser(certificate=None):
@@ -58,10 +66,10 @@ def start_browser(certificate=None):
     database = ["-d", f"sql:{home}/.pki/nssdb"]
     commands = [
         ["certutil", *database, "-N", "--empty-password"],
-        ["certutil", *database, "-A", "-n", "vow", "-t", "C,,", "-i", cluster.certificates.ca_file],
+        ["certutil", *database, "-A", "-n", "vow", "-t", "C,,", "-i", cluster.ca_file],
     ]
     if certificate:
-        cert_file, key_file = cluster.certificates.files(certificate)
+        cert_file, key_file = certificate_files(certificate)
         commands += [
             ["openssl", "pkcs12", "-export", "-in", cert_file, "-inkey", key_file, "-out", "p12", "-passout", "pass:"],
             ["pk12util", *database, "-i", "p12", "-W", ""],
@@ -85,7 +93,7 @@ def hold_lock(name):
 
 
 def audit_log():
-    return "".join(item.read_text() for item in pathlib.Path(cluster.directory).glob("*-audit.log"))
+    return "".join(item.read_text() for item in cluster.directory.glob("*-audit.log"))
 
 
 class LoginTestCase(unittest.TestCase):
@@ -198,9 +206,9 @@ class TokenLogin(LoginTestCase):
     def test_fails_over_with_tls(self):
         self.log_in("finn", "viewer", view="locks")
         self.page.expect_text("Named locks")
-        self.node.kill()
+        self.node.process.kill()
         self.addCleanup(cluster.await_all)
-        self.addCleanup(self.node.start)
+        self.addCleanup(self.node.process.start)
         self.page.expect_text(f"{self.node.http} stopped responding. Switched to", "token:finn", "Named locks")
 
     def test_behind_a_proxy(self):
@@ -208,9 +216,9 @@ class TokenLogin(LoginTestCase):
         proxy.node = self.node
         self.log_in("pia", "operator", at=proxy, view="locks")
         self.revoke_lock("import", "token:pia")
-        self.node.kill()
+        self.node.process.kill()
         self.addCleanup(cluster.await_all)
-        self.addCleanup(self.node.start)
+        self.addCleanup(self.node.process.start)
         self.page.expect_text("returned an error: HTTP status 502")
         self.page.click("Log out")
         self.page.expect_text("You are still logged in")

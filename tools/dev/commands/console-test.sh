@@ -7,7 +7,7 @@
 #   --filter TEXT  run only the tests whose name contains TEXT
 #   --pictures     update the screenshots in docs/pictures
 #
-# Screenshots of all pages are written to build/console.
+# Screenshots of all pages are written to build/console, and the logs to build/clients/logs/console.
 
 filter=() pictures='' preset=dev
 while [ $# -gt 0 ]; do
@@ -31,11 +31,11 @@ if [ ! -f build/console/package/axe.min.js ]; then
   (cd build/console && tar -xf "$(npm pack --loglevel error axe-core@4.10.3)" package/axe.min.js) ||
     die "cannot download the accessibility checker axe-core; see the errors above"
 fi
-export VOW_BUILD_DIR=build/$preset
+export VOW_BUILD_DIR=build/$preset VOW_BINARY=$PWD/build/$preset/cli/vow
 build "$preset" console_service demo || die "cannot build the console tests; see the errors above"
 # Debian's Selenium package needs Debian's Python, which may not be the first one in PATH.
-command -p python3 -B -W ignore -m unittest discover -v -s tests/api/console -p '*_test.py' "${filter[@]}" ||
-  die "the console tests failed; see the output above"
+PYTHONPATH=$PWD/tests/clients command -p python3 -B -W ignore -m unittest discover -v -s tests/api/console \
+  -p '*_test.py' "${filter[@]}" || die "the console tests failed; see the output above"
 if [ -n "$pictures" ]; then
   for picture in docs/pictures/*.png; do cp "build/console/${picture##*/}" "$picture"; done
 fi

@@ -3,7 +3,7 @@
 # Tests tracing with the example shop, opentelemetry-cpp and an OpenTelemetry Collector.
 #
 # Debian 12 has neither. The first run installs the library from conda-forge, for which it needs micromamba, and builds
-# the collector with Go, which also comes from conda-forge if it is missing. All files and logs are in build/tracing.
+# the collector with Go, which also comes from conda-forge if it is missing. Both remain in build/tracing.
 
 [ $# -eq 0 ] || usage_error "unknown option '$1' for trace-test"
 need_packages_of trace-test
@@ -23,5 +23,5 @@ run_logged "configuring the shop" "$work/shop.log" cmake -G Ninja -S examples/or
   -DCMAKE_PREFIX_PATH="$work/vow" -DSHOP_OPENTELEMETRY="$work/opentelemetry" || exit 1
 cmake --build "$work/shop" --parallel "$(build_jobs)" --target shop-orders shop-inventory shop-payments ||
   die "cannot build the shop; see the errors above"
-python3 -B tests/tracing/collector_test.py --verbose || die "the tracing tests failed; the logs are in build/tracing/run"
+python3 -B tests/tracing/collector_test.py --verbose || die "the tracing tests failed; the logs are in build/clients/logs/tracing"
 report_success "the tracing tests passed" "read docs/develop/tracing.md"
