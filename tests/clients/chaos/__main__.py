@@ -16,7 +16,7 @@ from chaos.load import Load
 from chaos.options import parse_options
 from chaos.plot import Plot, plot_sizes
 from chaos.sampler import Sampler
-from chaos.workloads import WORKLOADS
+from chaos.workloads import workload_class
 from servers import Sandbox
 
 PRINTED_PER_CHECKER = 3
@@ -89,7 +89,7 @@ def main():
 
     print(f"Starting {options.workload} with --seed {options.seed}", flush=True)
     with Sandbox(f"chaos/{options.workload}-{options.seed}") as sandbox:
-        workload = WORKLOADS[options.workload](sandbox, options)
+        workload = workload_class(options)(sandbox, options)
         history = History()
         try:
             violations = run(workload.system, workload, history, options)

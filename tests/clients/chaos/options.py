@@ -4,9 +4,10 @@ import math
 import random
 from pathlib import Path
 
+from chaos.amplify.suites import SUITES
 from chaos.faults import FAULTS, DisasterFault
 from chaos.frameworks import FRAMEWORKS
-from chaos.workloads import WORKLOADS
+from chaos.workloads import WORKLOADS, workload_class
 from chaos.workloads.disaster import MIN_SERVICES
 from chaos.workloads.languages import BEYOND_SEATA
 from conformance.sdks import DATABASES, SDKS
@@ -71,6 +72,9 @@ def parse_options():
     length = parser.add_mutually_exclusive_group()
     length.add_argument("--seconds", type=float)
     length.add_argument("--batches", type=parse_numbers)
+    parser.add_argument("--attacks", choices=SUITES)
+    parser.add_argument("--only", default="")
+    parser.add_argument("--unoptimized", action="store_true")
     for minimum in ("--injections", "--failovers", "--kills", "--commits", "--snapshots"):
         parser.add_argument(minimum, type=int, default=0)
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
@@ -85,13 +89,17 @@ def parse_options():
     parser.add_argument("--results", type=Path)
     parser.add_argument("--unsafe", action="store_true")
     parser.add_argument("--print-needs", action="store_true")  # tells ./dev what to build
-    parser.set_defaults(**WORKLOADS[parser.parse_args().workload].defaults)
+    parser.set_defaults(**workload_class(parser.parse_args()).defaults)
     options = parser.parse_args()
 
     if options.seconds is None:
         options.seconds = 0 if options.injections or options.failovers or options.kills else DEFAULT_SECONDS
-    if options.batches and options.workload != "amplify":
-        parser.error("only the workload amplify has batches")
+    if (options.batches or options.attacks) and options.workload != "amplify":
+        parser.error("only the workload amplify has batches and attacks")
+    if options.attacks and (options.batches or options.faults):
+        parser.error("--attacks excludes --batches and --faults")
+    if options.only and not options.attacks:
+        parser.error("--only needs --attacks")
     if options.short_retentions and options.workload == "amplify":
         parser.error("the workload amplify has its own retentions, and its own bounds for memory")
     if options.snapshots and options.workload != "snapshots":

@@ -11,9 +11,9 @@ SINGLE_SERVERS = {"postgres": Postgres, "mysql": Mysql, "mariadb": Mariadb}
 
 
 class System:
-    """Three nodes with TLS, a server for each database, and the services that the workload adds."""
+    """The nodes, a server for each database, and the services that the workload adds."""
 
-    def __init__(self, sandbox, options, node_flags, has_standbys=True):
+    def __init__(self, sandbox, options, node_flags, has_standbys=True, nodes=3, has_tls=True):
         def start_server(name):
             if name == "patroni":
                 return Patroni(sandbox)
@@ -33,7 +33,7 @@ class System:
         launcher = self.memory_limit.launcher if self.memory_limit else lambda name: ()
         with ThreadPoolExecutor() as pool:
             starting = pool.map(start_server, options.databases)
-            self.cluster = Cluster(sandbox, flags=node_flags, secure=True, launcher=launcher)
+            self.cluster = Cluster(sandbox, nodes, node_flags, has_tls, launcher)
             self.servers = dict(zip(options.databases, starting))
 
         # A restart would hide a leak, so the faults leave this node running.

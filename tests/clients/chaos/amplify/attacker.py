@@ -1,4 +1,4 @@
-"""Starts and ends the batches. It runs in its own process, so that it does not delay the measurements."""
+"""Runs the batches and the scripted attacks. It has its own process, so that it does not delay the measurements."""
 import asyncio
 import contextlib
 import logging
@@ -10,6 +10,9 @@ from chaos.amplify.connections import ThriftConnection, load_interface
 from chaos.amplify.monitor import parse_sample
 from chaos.amplify.participants import StepService, serve_commands
 from chaos.amplify.requests import APPLICATIONS
+from chaos.amplify.socket_attacks import STRANGER
+from chaos.amplify.suites import SUITES
+from chaos.amplify.target import Target
 from servers import client_context, request
 
 TIMEOUT_SECONDS = 300  # for any phase of a batch
@@ -29,8 +32,12 @@ class Attacker:
         self.interface = load_interface(interface_directory)
         self.kinds = find_kinds(self.interface)
         self.service, self.service_port = StepService(), service_port
-        self._tls = {name: client_context(certificates, name) for name in (*ROLES, "admin")}
         self._nodes = self._batch = None
+
+        self._tls = {}
+        if certificates:
+            self._tls = {name: client_context(certificates, name) for name in (*ROLES, "admin")}
+            self._tls[STRANGER] = client_context(certificates)
 
     async def connect(self, principal, protocol=ThriftConnection, to_follower=False):
         return await protocol.open(self.interface, self._nodes[1 if to_follower else 0], self._tls[principal])
@@ -50,6 +57,12 @@ class Attacker:
         self.service.disconnect()
         self._batch = Batch(self, seed, number)
         await self._batch.run()
+
+    async def run_script(self, ports, suite, position, seconds):
+        """Runs one attack of a suite, and returns the counts of its outcomes."""
+        target = Target(self.interface, ports, self._tls)
+        await target.run(SUITES[suite].attacks[position], seconds)
+        return dict(+target.outcomes)
 
     async def describe(self):
         return self._batch.description
@@ -123,6 +136,8 @@ def serve_requests(pipe, *arguments):
     async def serve():
         attacker = Attacker(*arguments)
         await asyncio.start_server(attacker.service.serve, "127.0.0.1", attacker.service_port, limit=1 << 20)
+        pipe.send("ready")
+
         while True:
             method, *method_arguments = await asyncio.to_thread(pipe.recv)
             try:

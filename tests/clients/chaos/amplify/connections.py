@@ -31,6 +31,20 @@ def outcome_of(response):
     return response.get("code") or response.get("verdict") or "ok"
 
 
+def thrift_frame(message):
+    return struct.pack(">i", len(message)) + message
+
+
+def thrift_call(call_name, number, arguments):
+    name = call_name.encode()
+    return thrift_frame(struct.pack(f">Ii{len(name)}si", 0x80010001, len(name), name, number) + arguments)
+
+
+def http_request(method_and_target, body):
+    return (b"%s HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/json\r\n"
+            b"Content-Length: %d\r\n\r\n%s" % (method_and_target, len(body), body))
+
+
 class Connection:
     """Subclasses define `encoder`, `max_request_bytes`, `_write` and `_read_response`."""
 
@@ -57,9 +71,11 @@ class Connection:
         self._write(call, number, request)
         return future
 
+    def template(self, call_name, request):
+        return self.encoder(self._interface).request(self._interface.calls[call_name], request)
+
     def call(self, call_name, /, **fields):
-        call = self._interface.calls[call_name]
-        return self.send(call, render(self.encoder(self._interface).request(call, fields)), is_whole=True)
+        return self.send(self._interface.calls[call_name], render(self.template(call_name, fields)), is_whole=True)
 
     def stop_reading(self):
         self._writer.transport.pause_reading()
@@ -69,6 +85,10 @@ class Connection:
 
     def close(self):
         self._writer.transport.abort()
+
+    async def aclose(self):
+        self.close()
+        await self._receiver
 
     async def _receive(self):
         with contextlib.suppress(OSError, asyncio.IncompleteReadError):
@@ -87,9 +107,7 @@ class ThriftConnection(Connection):
     port, encoder, max_request_bytes = "client.listen", ThriftEncoder, (4 << 20) - 64
 
     def _write(self, call, number, request):
-        name = call.name.encode()
-        head = struct.pack(f">Ii{len(name)}si", 0x80010001, len(name), name, number)
-        self._writer.write(struct.pack(">i", len(head) + len(request)) + head + request)
+        self._writer.write(thrift_call(call.name, number, request))
 
     async def _read_response(self):
         size, = struct.unpack(">i", await self._reader.readexactly(4))
@@ -109,8 +127,7 @@ class HttpConnection(Connection):
 
     def _write(self, call, number, request):
         target, _, body = request.partition(b"\n")
-        self._writer.write(b"%s HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/json\r\n"
-                           b"Content-Length: %d\r\n\r\n%s" % (target, len(body), body))
+        self._writer.write(http_request(target, body))
 
     async def _read_response(self):
         head = await self._reader.readuntil(b"\r\n\r\n")

@@ -12,7 +12,6 @@ MAX_ELEMENTS = 10_000  # of a list without the annotation `count`
 MAX_STRING_BYTES = 1 << 20  # of a string without the annotation `max`
 # A branch finishes only in a session of its application, so the end of a batch needs to know them all.
 APPLICATIONS = ("", "x" * 512)
-TIMEOUT_SECONDS = 4  # of a generated xid
 
 DIGITS = "0123456789abcdefghijklmnopqrstuv"
 DIGIT_PAIRS = [first + second for first in DIGITS for second in DIGITS]
@@ -28,8 +27,8 @@ WEIGHTS = {"resources": ALWAYS, "resources[].bytes": ALWAYS}
 class Xids:
     """Generates the xids of a session, in the layout of common/types/xid.h."""
 
-    def __init__(self, session):
-        self._session = session
+    def __init__(self, session, timeout_seconds=4):
+        self._session, self._timeout_seconds = session, timeout_seconds
         self._clock_offset_ms = session["clock_ms"] - time.monotonic() * 1000
         self._sequence = 1
 
@@ -39,7 +38,7 @@ class Xids:
         begin_ms = int(time.monotonic() * 1000 + self._clock_offset_ms)
         bits = 0
         for value, width in ((session["cluster_id"], 32), (session["term"], 28), (begin_ms, 42),
-                             (TIMEOUT_SECONDS, 18), (session["epoch"], 24), (session["session"], 28),
+                             (self._timeout_seconds, 18), (session["epoch"], 24), (session["session"], 28),
                              (self._sequence, 28)):
             bits = bits << width | value % (1 << width)
         self._sequence += count

@@ -1,5 +1,6 @@
 """The workloads by name. ../README.md describes their interface."""
 from chaos.workloads.amplify import Amplify
+from chaos.workloads.attacks import Attacks
 from chaos.workloads.bank import Bank
 from chaos.workloads.disaster import Disaster
 from chaos.workloads.frameworks import Frameworks
@@ -9,3 +10,7 @@ from chaos.workloads.snapshots import Snapshots
 
 WORKLOADS = {"bank": Bank, "frameworks": Frameworks, "languages": Languages, "messages": Messages,
              "snapshots": Snapshots, "disaster": Disaster, "amplify": Amplify}
+
+
+def workload_class(options):
+    return Attacks if options.attacks else WORKLOADS[options.workload]

@@ -4,23 +4,19 @@ import contextlib
 import itertools
 import json
 import math
-import multiprocessing
 import random
 import shutil
-import statistics
 import time
 
-from chaos.amplify.attacker import serve_requests
-from chaos.amplify.batch import ROLES
-from chaos.amplify.bystander import BYSTANDER, Bystander
-from chaos.amplify.connections import load_interface
+from chaos.amplify.bystander import bystander, latency_percentiles
 from chaos.amplify.definitions import MAX_HEADERS, SERVICE_NAME
 from chaos.amplify.monitor import Monitor
+from chaos.amplify.parties import Parties
 from chaos.checkers import memory_kills, processes
-from chaos.history import Injection, Operation
+from chaos.history import Injection
 from chaos.nemesis import schedule
 from chaos.system import System
-from processes import ROOT, free_port, wait_until
+from processes import free_port, wait_until
 from servers import VOW, client_context, output_of
 
 MIB = 1 << 20
@@ -49,22 +45,9 @@ class Amplify:
             f"--services={SERVICE_NAME}.allowed_headers={headers}", f"--sagas.allowed_headers={headers}"])
         self._cluster = cluster = self.system.cluster
         self.system.spared_node = cluster.nodes[0]
-        for name, roles in ROLES.items():
-            cluster.admit_certificate(name, roles, "*")
-        cluster.admit_certificate(BYSTANDER, ROLES["service"], f"{BYSTANDER}-*")
-
+        self._parties = Parties(sandbox, cluster, service_port)
+        self.next_operation = self._parties.next_operation
         self._directory = sandbox.directory()
-        output_of("thrift", "--gen", "xml", "-out", self._directory, ROOT / "thrift/client.thrift")
-        self._bystander = Bystander(cluster, load_interface(self._directory))
-        sandbox.callback(self._bystander.stop)
-
-        spawner = multiprocessing.get_context("spawn")
-        self._pipe, other_end = spawner.Pipe()
-        attacker = spawner.Process(target=serve_requests,
-                                   args=(other_end, self._directory, cluster.certificates, service_port))
-        attacker.start()
-        other_end.close()
-        sandbox.callback(attacker.kill)
 
         tls = client_context(cluster.certificates, "admin")
         self._monitors = [Monitor(node, tls) for node in cluster.nodes]
@@ -79,10 +62,7 @@ class Amplify:
         self._violations = collections.defaultdict(list)  # by checker
         self._found = []  # the checker and the message of each violation in the current batch
         self.checkers = (*map(self._checker, ("heap", "release", "loop", "snapshot", "elections")),
-                         self.bystander, processes, memory_kills)
-
-    def next_operation(self, chooser):
-        return Operation("ordinary", [BYSTANDER], ["xa"], self._bystander.commit)
+                         bystander, processes, memory_kills)
 
     def drive(self, system, history, options):
         faults = schedule(system, options) if options.faults else itertools.repeat(None)
@@ -98,36 +78,26 @@ class Amplify:
         try:
             for monitor in self._monitors:
                 monitor.begin_period()
-            self._ask("attack", self._ports(), options.seed, number)
+            self._parties.ask("attack", self._parties.ports(), options.seed, number)
             self._check_snapshot()
 
             # A kill would hide whether the leader releases its memory, so half of the batches have none.
             chooser = random.Random(f"{options.seed} fault {number}")
             if fault and chooser.random() < 0.5:
-                usages += self._check_peaks()
+                usages += self._check_peaks(options)
                 self._inject(*fault, history, chooser)
 
-            self._ask("end_work", self._ports())
+            self._parties.ask("end_work", self._parties.ports())
             self._check_release()
-            usages += self._check_peaks()
+            usages += self._check_peaks(options)
         except (AssertionError, OSError) as error:
             self._found.append(("release", f"the batch did not end: {error}"))
             is_usable = False
             with contextlib.suppress(AssertionError, OSError):
-                usages += self._check_peaks()
+                usages += self._check_peaks(options)
 
         self._report(number, usages, history, options)
         return is_usable
-
-    def _ask(self, method, *arguments):
-        self._pipe.send((method, *arguments))
-        result, error = self._pipe.recv()
-        assert not error, f"{method} failed with {error}"
-        return result
-
-    def _ports(self):
-        leader = self._cluster.leader()
-        return [node.ports for node in sorted(self._cluster.nodes, key=lambda node: node is not leader)]
 
     def _inject(self, fault, description, target, history, chooser):
         """Makes a new leader take over, and a restarted node recover, with the batch's work unfinished."""
@@ -143,7 +113,7 @@ class Amplify:
 
     def _is_committing(self):
         with contextlib.suppress(AssertionError):
-            return self._bystander.commit()
+            return self._parties.bystander.commit()
 
     def _check_snapshot(self):
         path = self._directory / "snapshot"
@@ -175,7 +145,7 @@ class Amplify:
                     break
                 time.sleep(0.2)
 
-    def _check_peaks(self):
+    def _check_peaks(self, options):
         usages = []
         for monitor in self._monitors:
             name = monitor.node.name
@@ -194,7 +164,7 @@ class Amplify:
                                             f"with {mib(usage.accounted)} accounted"))
 
             lower, upper = usage.iteration_seconds
-            if upper > MAX_ITERATION_SECONDS:
+            if upper > MAX_ITERATION_SECONDS and not options.unoptimized:
                 self._found.append(("loop", f"an iteration of {name} used {lower} to {upper} s of CPU time"))
             if usage.terms:
                 self._found.append(("elections", f"the term of {name} has risen by {usage.terms}"))
@@ -206,7 +176,7 @@ class Amplify:
 
     def _report(self, number, usages, history, options):
         self._batches += 1
-        subject, *details = self._ask("describe")
+        subject, *details = self._parties.ask("describe")
         summary = f"batch {number}, {subject}"
         if usages:
             summary += (f": heap {mib(max(usage.heap for usage in usages))}, "
@@ -233,21 +203,8 @@ class Amplify:
         checker.__name__ = name
         return checker
 
-    def bystander(self, system, history, options):
-        for operation in history.operations:
-            is_excused = any(injection.start <= operation.end and operation.start <= injection.end
-                             for injection in history.injections)
-            if operation.outcome != "committed" and not is_excused:
-                yield f"at {operation.start:.1f} s: {operation.error}"
-
     def statistics(self, history):
-        latencies = [1000 * (operation.end - operation.start) for operation in history.operations
-                     if operation.outcome == "committed"]
-        result = {"batches": self._batches, **self._maxima}
-        if len(latencies) > 1:
-            percentiles = statistics.quantiles(latencies, n=100, method="inclusive")
-            result |= {"p50_ms": round(percentiles[49], 1), "p99_ms": round(percentiles[98], 1)}
-        return result
+        return {"batches": self._batches, **self._maxima, **latency_percentiles(history)}
 
 
 def mib(size):
