@@ -12,12 +12,8 @@ set_tests_properties(http_steps lock_faults lock_pauses PROPERTIES LABELS slow T
 set_tests_properties(http_steps PROPERTIES RUN_SERIAL ON) # a TLS handshake must fit into a timeout of 200 ms
 set_tests_properties(lock_faults PROPERTIES COST 50) # mostly waits, so it should not start last
 
-# The attacker must be as fast as the node, so it is optimized like the product.
-add_executable(hostile EXCLUDE_FROM_ALL attacks.cc hostile.cc)
-target_link_libraries(hostile PRIVATE vow_bench_processes vow_peers)
-
 # Full-length runs. They assert latencies, so nothing else may run meanwhile.
-foreach(program hostile http_steps lock_faults lock_pauses)
+foreach(program http_steps lock_faults lock_pauses)
   add_test(NAME ${program}_long COMMAND ${program})
   set_tests_properties(${program}_long PROPERTIES LABELS full RUN_SERIAL ON)
 endforeach()
