@@ -21,6 +21,9 @@ var (
 	errBadOptions = define(5004, ErrMisuse, permanent, RolledBack,
 		"%v",
 		"%v")
+	errErrorsRenderedLater = define(5004, ErrMisuse, permanent, RolledBack,
+		"cannot serve '%v' under echo.WrapMiddleware: Echo would render a handler's error after the work has committed",
+		"use vowecho.Middleware, or wrap the whole router in Client.Middleware")
 	errNested = define(5004, ErrMisuse, permanent, RolledBack,
 		"cannot begin '%v' inside another transaction",
 		"use the context's transaction, or leave it with vow.WithoutTransaction")

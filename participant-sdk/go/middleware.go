@@ -11,6 +11,8 @@ import (
 	"log/slog"
 	"maps"
 	"net/http"
+	"reflect"
+	"runtime"
 	"strings"
 	"time"
 )
@@ -58,6 +60,9 @@ var errStatus = errors.New("the handler responded with a failure")
 // in the mode [Required] commits if its status is below 400, and then responds.
 //
 // Wrap the whole server once. To give a route other options, wrap it again; it needs no second predicate.
+//
+// The status must be known when the handler returns. Gin and Echo render errors later, so they need the packages
+// vowgin and vowecho. Under echo.WrapMiddleware, each request in a transaction fails before its handler runs.
 func (c *Client) Middleware(options ServeOptions) func(http.Handler) http.Handler {
 	options.MaxBody = cmp.Or(options.MaxBody, defaultMaxBody)
 
@@ -110,6 +115,9 @@ func (e *exchange) handle(ctx context.Context) (err error) {
 		e.next.ServeHTTP(e.w, r)
 		return nil
 	}
+	if isEchoMiddleware(e.w) {
+		return errErrorsRenderedLater.with(t.name)
+	}
 
 	isInitiator := t.origin != nil
 	if isInitiator && e.options.MaxAttempts > 1 {
@@ -133,6 +141,28 @@ func (e *exchange) handle(ctx context.Context) (err error) {
 	e.next.ServeHTTP(held, r)
 	held.WriteHeader(http.StatusOK) // unless the handler has set a status
 	return held.failure()
+}
+
+// isEchoMiddleware reports whether echo.WrapMiddleware has called the middleware with this writer. Echo renders
+// a handler's error only after all middleware has returned, so that error would pass for an empty success.
+func isEchoMiddleware(w http.ResponseWriter) bool {
+	const module = "github.com/labstack/echo"
+
+	writer := reflect.TypeOf(w)
+	if writer == nil || writer.Kind() != reflect.Pointer || !strings.HasPrefix(writer.Elem().PkgPath(), module) {
+		wrapper, ok := w.(interface{ Unwrap() http.ResponseWriter })
+		return ok && isEchoMiddleware(wrapper.Unwrap())
+	}
+
+	// echo.WrapHandler passes the same writer to an ordinary handler, so only the stack tells the two apart.
+	var callers [64]uintptr
+	frames := runtime.CallersFrames(callers[:runtime.Callers(0, callers[:])])
+	for {
+		frame, more := frames.Next()
+		if strings.Contains(frame.File, module) || !more {
+			return strings.Contains(frame.Function, ".WrapMiddleware.")
+		}
+	}
 }
 
 // keepBody reads the request's body during the first attempt.
