@@ -62,6 +62,7 @@ type ConnState struct {
 
 	ready, direct bool   // the session is configured; it has no pooler
 	durable       string // PostgreSQL's statements that make a transaction wait for the standbys
+	detaches      bool   // MySQL's prepare detaches the branch from the session
 }
 
 // Pool is a connection pool of a driver adapter.

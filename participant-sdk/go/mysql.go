@@ -166,11 +166,20 @@ func (mysql) connect(ctx context.Context, conn *connection) error {
 	settings := fmt.Sprintf("SET SESSION autocommit = %t, "+
 		"innodb_lock_wait_timeout = %d, lock_wait_timeout = %[2]d, @vow_session = 1",
 		conn.isControl, (conn.lockTimeout()+time.Second-1)/time.Second)
-	if conn.resource.xaError == nil {
-		settings += ", xa_detach_on_prepare = 1" // a new primary may have another default
+	err := conn.execAll(ctx, settings, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED")
+	if err != nil || conn.isControl {
+		return err
 	}
-	return conn.execAll(ctx, settings, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED")
+
+	// Check each session, because a new primary may have another default. Setting the variable would need the
+	// privilege SESSION_VARIABLES_ADMIN.
+	rows, err := conn.query(ctx, showDetach)
+	conn.state.detaches = len(rows) > 0 && rows[0][1] == "ON"
+	return err
 }
+
+// showDetach yields no row on MariaDB, and on MySQL before 8.0.29.
+const showDetach = "SHOW SESSION VARIABLES WHERE Variable_name = 'xa_detach_on_prepare'"
 
 func (mysql) checkPrimary(ctx context.Context, conn *connection) error {
 	row, err := conn.queryRow(ctx, "SELECT NOT @@global.read_only LIMIT 1")
@@ -183,7 +192,7 @@ func (mysql) checkPrimary(ctx context.Context, conn *connection) error {
 func (m mysql) checkSettings(ctx context.Context, r *Resource, conn *connection) error {
 	global, err := conn.query(ctx, "SHOW GLOBAL VARIABLES WHERE Variable_name IN "+
 		"('version', 'wsrep_on', 'read_only', 'super_read_only', 'innodb_flush_log_at_trx_commit')")
-	own, ownErr := conn.query(ctx, "SHOW SESSION VARIABLES WHERE Variable_name = 'xa_detach_on_prepare'")
+	own, ownErr := conn.query(ctx, showDetach)
 	if err = cmp.Or(err, ownErr); err != nil {
 		return m.wrap(opConnect, r.name, err)
 	}
@@ -276,6 +285,10 @@ func (mysql) beginLocal(ctx context.Context, conn *connection) (string, error) {
 func xaID(id branchID) string { return "'" + id.String() + "',''," + xaFormatID }
 
 func (m mysql) begin(ctx context.Context, conn *connection, b *branch, _ time.Time) error {
+	if !conn.state.detaches {
+		return errXAUnsupported.with(b.resource.name, "a server without xa_detach_on_prepare")
+	}
+
 	var statements []string
 	if level := b.resource.options.Isolation; level != sql.LevelDefault {
 		statements = append(statements, "SET TRANSACTION ISOLATION LEVEL "+level.String())

@@ -2,6 +2,7 @@ package integration
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"net"
 	"net/url"
@@ -140,6 +141,21 @@ func TestSQLAutocommitDoesNotOutliveItsCallback(t *testing.T) {
 		}), declined)
 	}
 	db.expectBalance(t, 100)
+}
+
+// A new primary may have another default than the server that the SDK has checked at startup.
+func TestMySQLRejectsASessionThatWouldKeepItsPreparedBranch(t *testing.T) {
+	client := newClient(t, vow.Config{})
+	db := openSQL(t, client, "mysql", vow.DBOptions{})
+
+	admin := vow.Must(sql.Open("mysql", os.Getenv("VOW_TEST_MYSQL")))
+	defer admin.Close()
+	vow.Must(admin.Exec("SET GLOBAL xa_detach_on_prepare = OFF"))
+	defer admin.Exec("SET GLOBAL xa_detach_on_prepare = ON")
+
+	expectCode(t, client.Run(background, "withdraw", db.withdraw), "VOW-5061")
+	expectError(t, db.Local(background, db.withdraw), nil)
+	db.expectBalance(t, 90)
 }
 
 // Other drivers than pgx hide PostgreSQL's handshake, so the SDK cannot exclude a pooler.

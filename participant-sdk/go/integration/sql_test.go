@@ -41,14 +41,21 @@ func newClient(t *testing.T, config vow.Config) *vow.Client {
 	return client
 }
 
+// mysqlSetup creates a database, and a user of the same name with only the documented privileges. REFERENCES
+// is for the foreign keys of the tests' own tables.
+const mysqlSetup = `CREATE DATABASE %[1]s; USE %[1]s; CREATE USER %[1]s;
+	GRANT CREATE, REFERENCES, SELECT, INSERT, UPDATE, DELETE ON %[1]s.* TO %[1]s;
+	GRANT XA_RECOVER_ADMIN ON *.* TO %[1]s;`
+
 // newDSN returns the address of a new database with two accounts.
 func newDSN(t *testing.T, driver string) string {
 	setup, admin, dsn := schema, "", ""
 	switch driver {
 	case "mysql":
 		server, name := os.Getenv("VOW_TEST_MYSQL"), uniqueName()
-		setup = "CREATE DATABASE " + name + "; USE " + name + "; " + schema
-		admin, dsn = server+"?multiStatements=true", server+name+"?parseTime=true"
+		setup = fmt.Sprintf(mysqlSetup, name) + schema
+		admin = server + "?multiStatements=true"
+		dsn = strings.Replace(server, "root", name, 1) + name + "?parseTime=true"
 	case "sqlite3":
 		dsn = filepath.Join(t.TempDir(), "accounts.db")
 		admin = dsn
