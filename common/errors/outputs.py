@@ -107,28 +107,28 @@ def go_flag(retryable):
 
 
 def go(catalog):
-    yield f"// {NOTICE}\n\npackage vow\n"
+    yield f"// {NOTICE}\n\npackage errs\n"
 
     yield "var ("
     for error in catalog.errors_of("go"):
         is_generic = error.error_class in ("error", "service_error")
         error_class = "nil" if is_generic else "Err" + pascal_case(error.error_class)
         fields = [error.code[4:], error_class, go_flag(error.retryable), pascal_case(error.outcome)]
-        yield f"\terr{pascal_case(error.id)} = define({comma_separated(fields)},"
+        yield f"\t{pascal_case(error.id)} = define({comma_separated(fields)},"
         yield f"\t\t{go_format(error.message['go'])},"
         yield f"\t\t{go_format(error.remedy['go'])})"
     yield ")\n"
 
-    yield "// reasons maps the reason of a verdict to its error."
-    yield "var reasons = map[string]struct {\n\tcode      int\n\tretryable bool\n}{"
+    yield "// Reasons maps the reason of a verdict to its error."
+    yield "var Reasons = map[string]struct {\n\tCode      int\n\tRetryable bool\n}{"
     width = max(len(reason.name) for reason in catalog.reasons())
     for reason in catalog.reasons():
         padding = " " * (width - len(reason.name))  # as gofmt aligns the values
         yield f"\t{quote(reason.name)}: {padding}{{{reason.code[4:]}, {go_flag(reason.retryable)}}},"
     yield "}\n"
 
-    yield "// mysqlErrors maps the error numbers of MySQL and MariaDB to errors. The last entry covers all others."
-    yield "var mysqlErrors = []struct {\n\tnumbers []int\n\ttemplate\n}{"
+    yield "// MySQLErrors maps the error numbers of MySQL and MariaDB to errors. The last entry covers all others."
+    yield "var MySQLErrors = []struct {\n\tNumbers []int\n\tTemplate\n}{"
     for error in catalog.mysql_errors:
         fields = [error.code[4:], "nil", go_flag(error.retryable), "RolledBack"]
         message = "{} failed: " + error.cause["go"] + " ({})"
@@ -211,7 +211,7 @@ def render(catalog):
         "docs/reference/errors.md": markdown(catalog),
         "participant-sdk/cpp/support/error_catalog.h": cpp_core(catalog),
         "participant-sdk/cpp/databases/mysql/server_errors.cc": cpp_mysql_errors(catalog),
-        "participant-sdk/go/catalog.go": go(catalog),
+        "participant-sdk/go/internal/errs/catalog.go": go(catalog),
         "participant-sdk/python/src/vow/_catalog.py": python(catalog),
     }
     for database in DATABASES:

@@ -9,6 +9,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"vow.invalid/vow/internal/async"
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/sqltext"
 )
 
 // Access is the application's right to use a connection, which ends when the function of its transaction
@@ -78,7 +82,7 @@ func (c *HeldConn) Route(ctx context.Context, r *Resource, tx *Tx, statement str
 	case access == nil:
 		c.IsUsed = true
 	case c.IsUsed:
-		return nil, preventCommit(ctx, access.fail(errEarlierSession.with(r.name).withRemedy(
+		return nil, preventCommit(ctx, access.fail(errs.WithRemedy(errs.EarlierSession.With(r.name),
 			"take the connection and make its settings inside the transaction, with the transaction's context")))
 	}
 	return access, err
@@ -106,7 +110,7 @@ func (r *Resource) checkOutside(ctx context.Context, statement string) error {
 	if err := r.checkNoSnapshot(ctx, statement); err != nil {
 		return err
 	}
-	if isRead(statement) {
+	if sqltext.IsRead(statement) {
 		return nil
 	}
 	if scope, isOutside := scopeOf(ctx).(outside); isOutside {
@@ -117,20 +121,20 @@ func (r *Resource) checkOutside(ctx context.Context, statement string) error {
 	}
 
 	if l := localOf(ctx); l != nil {
-		return preventCommit(ctx, errOtherDatabase.with(r.name, l.name))
+		return preventCommit(ctx, errs.OtherDatabase.With(r.name, l.name))
 	}
 	if r.options.LogUnmarked {
 		r.logUnmarked(ctx, statement)
 		return nil
 	}
-	return errUnmarkedContext.with(r.name)
+	return errs.UnmarkedContext.With(r.name)
 }
 
 // logUnmarked logs each statement once. It omits the text from the first string literal on, which may be
 // confidential.
 func (r *Resource) logUnmarked(ctx context.Context, statement string) {
 	const maxRemembered = 1000
-	start := statementStart(statement)
+	start := sqltext.StatementStart(statement)
 	if _, isKnown := r.unmarked.Load(start); isKnown {
 		return
 	}
@@ -139,7 +143,7 @@ func (r *Resource) logUnmarked(ctx context.Context, statement string) {
 		r.unmarked.Store(start, nil)
 	}
 	r.client.log.WarnContext(ctx, "a write commits outside any transaction",
-		"statement", start, "error", errUnmarkedContext.with(r.name))
+		"statement", start, "error", errs.UnmarkedContext.With(r.name))
 }
 
 // preventCommit fails the transaction, the callback or the snapshot in ctx, even if the application ignores the
@@ -163,15 +167,15 @@ func (a *Access) Run(ctx context.Context, tx *Tx, statement string, send func(co
 	if statement == tracedStatement {
 		recordRoute(ctx, a, tx)
 	}
-	if err := checkJoinable(statement, a.conn.resource.name); err != nil {
+	if err := sqltext.CheckJoinable(statement, a.conn.resource.name); err != nil {
 		return preventCommit(ctx, a.fail(err))
 	}
-	if r := a.conn.resource; a.snapshot != nil && r.dialect == MySQL && isLockingRead(statement) {
-		return a.snapshot.fail(errBadOptions.with("a locking read of "+r.name+" would bypass the snapshot",
+	if r := a.conn.resource; a.snapshot != nil && r.dialect == MySQL && sqltext.IsLockingRead(statement) {
+		return a.snapshot.fail(errs.BadOptions.With("a locking read of "+r.name+" would bypass the snapshot",
 			"remove FOR SHARE or LOCK IN SHARE MODE; instead of SET with a subquery, use SELECT INTO"))
 	}
 
-	isWrite := !isRead(statement)
+	isWrite := !sqltext.IsRead(statement)
 	run := func() error {
 		if err := a.beforeStatement(tx, isWrite); err != nil {
 			return err
@@ -246,7 +250,7 @@ func (a *Access) Do(ctx context.Context, fn func() error) error {
 
 func (a *Access) endedError() error {
 	name := a.conn.resource.name
-	err := errTransactionFinished.with(name)
+	err := errs.TransactionFinished.With(name)
 	if a.snapshot != nil {
 		err.Message = "cannot use " + name + ": the function of the snapshot has returned"
 		err.Remedy = "read all rows and wait for all goroutines inside the function passed to Client.Snapshot"
@@ -268,7 +272,7 @@ func (a *Access) awaitTurn(ctx context.Context) error {
 		}
 
 		if wasCopying && a.isCopying.Load() {
-			return preventCommit(ctx, a.fail(errBadOptions.with(
+			return preventCommit(ctx, a.fail(errs.BadOptions.With(
 				"cannot use "+r.name+" while a COPY occupies the transaction's connection",
 				"collect the rows before CopyFrom, and run other statements after it")))
 		}
@@ -311,14 +315,14 @@ func (a *Access) end() error {
 		defer func() { <-a.turn }()
 
 		if a.savepoint.isOwned {
-			a.fail(errUncommittedWrites.with(a.conn.resource.name))
+			a.fail(errs.UncommittedWrites.With(a.conn.resource.name))
 		}
 	})
-	return loadOrZero(&a.failure)
+	return async.LoadOrZero(&a.failure)
 }
 
 // transientError returns the first transient error of a statement, or nil.
-func (a *Access) transientError() error { return loadOrZero(&a.transient) }
+func (a *Access) transientError() error { return async.LoadOrZero(&a.transient) }
 
 // isTransient reports whether this database caused an error of the application, and a retry may succeed.
 func (a *Access) isTransient(err error) bool {
@@ -328,13 +332,6 @@ func (a *Access) isTransient(err error) bool {
 
 	// Any socket or parser of the application can return these errors, so they count only after a statement
 	// has lost the connection.
-	isAmbiguous := as[*net.OpError](err) != nil || errors.Is(err, io.ErrUnexpectedEOF)
+	isAmbiguous := errs.As[*net.OpError](err) != nil || errors.Is(err, io.ErrUnexpectedEOF)
 	return a.conn.resource.dialect.isTransient(err) && (!isAmbiguous || a.lost.Load())
-}
-
-func loadOrZero[T any](pointer *atomic.Pointer[T]) (value T) {
-	if stored := pointer.Load(); stored != nil {
-		value = *stored
-	}
-	return value
 }

@@ -13,20 +13,20 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
-	"math/rand/v2"
-	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
+
+	"vow.invalid/vow/internal/async"
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/session"
+	"vow.invalid/vow/internal/wire"
 )
 
 // Config configures a [Client]. The zero value of a field selects its environment variable or its default.
@@ -56,65 +56,53 @@ type Config struct {
 type Client struct {
 	config    Config
 	log       *slog.Logger
-	endpoints []string // URLs
-	transport *http.Transport
+	cluster   *session.Client
+	workers   *async.Group
 	ctx       context.Context // ends with Close
-	cancel    context.CancelCauseFunc
-	workers   sync.WaitGroup
 	closeOnce sync.Once
 
 	branches branchTable
-	running  sync.Map // the keys of the steps and sagas in progress
-	shared   sync.Map // the *sharedBranch of each branch key
-	served   sync.Map // each servedPath, until its deadline
-	warned   sync.Map // the keys of warnOnce
-	reports  reportQueue
+	running  sync.Map      // the keys of the steps and sagas in progress
+	shared   sync.Map      // the *sharedBranch of each branch key
+	served   sync.Map      // each servedPath, until its deadline
+	warned   sync.Map      // the keys of warnOnce
 	leasing  chan struct{} // held while a lease is being opened
 
-	mu         sync.Mutex // guards the fields below, and the mutable fields of sessions and leases
-	current    *session   // the latest session, which may have ended
-	opened     chan struct{}
-	sessionErr error // the reason why no session can be opened
-	version    int   // counts the changes of the three maps
-	resources  map[string]*Resource
-	steps      map[string]stepHandler
-	sagas      map[string]sagaHandler
-	lease      *lease
+	mu        sync.Mutex // guards the fields below, and the mutable fields of leases
+	resources map[string]*Resource
+	steps     map[string]stepHandler
+	sagas     map[string]sagaHandler
+	lease     *lease
 }
-
-var errClosed = errors.New("the client is closed")
 
 // NewClient returns a client that connects in the background. It fails only if the configuration is invalid.
 func NewClient(config Config) (*Client, error) {
 	endpoints, err := config.complete()
 	if err != nil {
-		return nil, errBadOptions.with(err, "correct the Config or the VOW_ environment variables")
+		return nil, errs.BadOptions.With(err, "correct the Config or the VOW_ environment variables")
 	}
 
-	transport := &http.Transport{
-		TLSClientConfig:     config.TLS,
-		TLSHandshakeTimeout: callTimeout,
-		MaxIdleConnsPerHost: 256,
-		IdleConnTimeout:     20 * time.Second,
-		DisableCompression:  true,
-	}
 	c := &Client{
 		config:    config,
 		log:       config.Logger.With("component", "vow"),
-		endpoints: endpoints,
-		transport: transport,
-		branches:  branchTable{inUse: map[string]*command{}},
-		reports:   reportQueue{ready: make(chan struct{}, 1)},
+		workers:   async.NewGroup(),
+		branches:  branchTable{inUse: map[string]*wire.Command{}},
 		leasing:   make(chan struct{}, 1),
-		opened:    make(chan struct{}),
 		resources: map[string]*Resource{},
 		steps:     map[string]stepHandler{},
 		sagas:     map[string]sagaHandler{},
 	}
-	c.ctx, c.cancel = context.WithCancelCause(context.Background())
+	c.ctx = c.workers.Context()
 
-	c.spawn(c.keepSession)
-	c.spawn(c.keepReporting)
+	c.cluster = session.NewClient(c.workers, participant{c}, session.Config{
+		Endpoints: endpoints,
+		ClusterID: config.ClusterID,
+		Process:   config.Process,
+		Token:     config.Token,
+		TLS:       config.TLS,
+		Log:       c.log,
+	})
+	c.cluster.Start()
 	return c, nil
 }
 
@@ -123,45 +111,24 @@ func NewClient(config Config) (*Client, error) {
 // branches.
 func (c *Client) Close() error {
 	c.closeOnce.Do(func() {
-		// The mutex orders the cancellation with spawn, so no worker starts during the wait.
+		c.workers.Stop(errs.ErrClosed)
+
+		// Neither changes after the cancellation.
 		c.mu.Lock()
-		c.cancel(errClosed)
+		lease, resources := c.lease, c.resources
 		c.mu.Unlock()
-		c.workers.Wait()
 
-		if c.current != nil {
-			c.leaveCluster(c.current)
+		var last []session.Request
+		if lease != nil {
+			last = append(last, session.Request{Method: "DELETE", Path: lease.path})
 		}
+		c.cluster.Close(last)
 
-		for _, r := range c.resources {
+		for _, r := range resources {
 			r.close()
 		}
-		c.transport.CloseIdleConnections()
 	})
 	return nil
-}
-
-// leaveCluster sends the remaining reports, and ends the lease and the session. The workers have stopped.
-func (c *Client) leaveCluster(s *session) {
-	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
-	defer cancel()
-
-	for c.sendReports(ctx, s) { // until the queue is empty
-	}
-	if c.lease != nil {
-		// Best effort: if the request fails, the lease expires.
-		_ = c.send(ctx, s.endpoint, request{method: "DELETE", path: c.lease.path}, nil)
-	}
-	c.closeSession(s)
-}
-
-// spawn runs fn on a goroutine that Close waits for, unless the client is closed.
-func (c *Client) spawn(fn func()) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.ctx.Err() == nil {
-		c.workers.Go(fn)
-	}
 }
 
 // warnOnce logs a warning, unless it has already been logged for this subject.
@@ -178,17 +145,14 @@ func announce[T any](c *Client, entries map[string]T, name string, entry T) erro
 	defer c.mu.Unlock()
 
 	if c.ctx.Err() != nil {
-		return errBadOptions.with(errClosed, "create a new client")
+		return errs.BadOptions.With(errs.ErrClosed, "create a new client")
 	}
 	if _, exists := entries[name]; exists {
-		return errBadOptions.with("'"+name+"' is already registered", "register each name once")
+		return errs.BadOptions.With("'"+name+"' is already registered", "register each name once")
 	}
 
 	entries[name] = entry
-	c.version++
-	if c.current != nil {
-		c.current.end()
-	}
+	c.cluster.Renew()
 	return nil
 }
 
@@ -214,14 +178,14 @@ func (c *Config) complete() (urls []string, err error) {
 	}
 
 	list := cmp.Or(strings.Join(c.Endpoints, ","), os.Getenv("VOW_ENDPOINTS"), "127.0.0.1")
-	addresses, err := parseEndpoints(list)
+	addresses, err := session.ParseEndpoints(list)
 	if err != nil {
 		return nil, err
 	}
 
 	if c.TLS == nil {
 		requiresTLS := c.Token != "" || strings.Contains(list, "https://")
-		c.TLS, err = tlsFromEnvironment(requiresTLS)
+		c.TLS, err = session.TLSFromEnvironment(requiresTLS)
 		if err != nil {
 			return nil, err
 		}
@@ -253,96 +217,4 @@ func (c *Config) setDefaults() {
 	c.RecoveryAge = cmp.Or(c.RecoveryAge, 3*time.Second)
 	c.LeaseTTL = cmp.Or(c.LeaseTTL, 10*time.Second)
 	c.Logger = cmp.Or(c.Logger, slog.Default())
-}
-
-var endpointPattern = regexp.MustCompile(`^(?:(https?|vow)://)?([\w.-]+|\[[\w:.%]+\])(?::([0-9]{1,5}))?(/?)$`)
-
-// parseEndpoints returns the HTTP addresses in a list, as HOST:PORT.
-func parseEndpoints(list string) (addresses []string, err error) {
-	if strings.ContainsAny(list, "=;") {
-		return nil, fmt.Errorf("the endpoints %q name clusters, but this SDK supports only one: "+
-			"list only the nodes of the home cluster, without a name", list)
-	}
-
-	for element := range strings.SplitSeq(list, ",") {
-		parts := endpointPattern.FindStringSubmatch(strings.TrimSpace(element))
-		if parts == nil {
-			return nil, invalidEndpoint(element)
-		}
-		scheme, host, port, slash := parts[1], parts[2], parts[3], parts[4]
-		if number(port) > math.MaxUint16 || (scheme == "" && slash != "") {
-			return nil, invalidEndpoint(element)
-		}
-
-		// The same list can serve the clients of the Thrift API.
-		isThrift := scheme == "vow" || (scheme == "" && port == "7400")
-		if !isThrift {
-			addresses = append(addresses, host+":"+cmp.Or(port, "7480"))
-		}
-	}
-
-	if addresses == nil {
-		return nil, fmt.Errorf(
-			"the endpoints %q have no address of the HTTP API, whose default port is 7480", list)
-	}
-	return addresses, nil
-}
-
-func invalidEndpoint(element string) error {
-	return fmt.Errorf("the endpoint %q is not [http://|https://]HOST[:PORT]", element)
-}
-
-// tlsFromEnvironment returns nil if TLS is neither required nor configured.
-func tlsFromEnvironment(required bool) (*tls.Config, error) {
-	authorities := os.Getenv("VOW_CA_FILE")
-	certificate := os.Getenv("VOW_CERT_FILE")
-	key := os.Getenv("VOW_KEY_FILE")
-	if !required && authorities+certificate+key == "" {
-		return nil, nil
-	}
-
-	config := &tls.Config{}
-	if authorities != "" {
-		pem, err := os.ReadFile(authorities)
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("VOW_CA_FILE: %w", cmp.Or(err, errors.New("the file has no certificate")))
-		}
-	}
-	if certificate+key == "" {
-		return config, nil
-	}
-
-	// Each handshake reads the files, so that a renewed certificate needs no restart.
-	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		pair, err := tls.LoadX509KeyPair(certificate, key)
-		return &pair, err
-	}
-
-	// Unusable files must fail now, and not at the first handshake.
-	_, err := config.GetClientCertificate(nil)
-	return config, err
-}
-
-// sleep reports whether ctx outlived the duration.
-func sleep(ctx context.Context, duration time.Duration) bool {
-	select {
-	case <-time.After(duration):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}
-
-// backoff doubles with each failure, counted from 0, and subtracts a jitter of up to half.
-func backoff(failures int, initial, limit time.Duration) time.Duration {
-	duration := min(initial<<min(failures, 16), limit)
-	return duration - rand.N(duration/2)
-}
-
-// notify wakes the receiver of a channel with capacity 1.
-func notify(signal chan struct{}) {
-	select {
-	case signal <- struct{}{}:
-	default:
-	}
 }

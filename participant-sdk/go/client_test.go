@@ -2,7 +2,10 @@ package vow
 
 import (
 	"crypto/tls"
+	"strings"
 	"testing"
+
+	"vow.invalid/vow/internal/errs"
 )
 
 func TestTokenInEnvironmentDoesNotReplaceCertificate(t *testing.T) {
@@ -16,9 +19,9 @@ func TestTokenInEnvironmentDoesNotReplaceCertificate(t *testing.T) {
 }
 
 func TestExhaustedPoolNamesTheLimitOfEachAdapter(t *testing.T) {
-	remedy := as[*Error](Postgres.wrap(opWaitForPool, "4", nil)).Remedy
+	remedy := errs.As[*Error](Postgres.wrap(opWaitForPool, "4", nil)).Remedy
 	for _, limit := range []string{"pgxpool.Config.MaxConns", "DBOptions.MaxConns"} {
-		if !containsAny(remedy, limit) {
+		if !strings.Contains(remedy, limit) {
 			t.Errorf("the remedy %q does not name %s", remedy, limit)
 		}
 	}

@@ -4,10 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net/url"
 	"slices"
 	"sync"
 	"time"
+
+	"vow.invalid/vow/internal/async"
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/session"
+	"vow.invalid/vow/internal/wire"
 )
 
 const (
@@ -18,7 +22,7 @@ const (
 
 // branch is work of a transaction on one resource. It is in use from its claim until release or finish.
 type branch struct {
-	branchID
+	wire.BranchID
 	resource      *Resource
 	released      bool
 	isFromListing bool // recovery found it, so it may belong to another resource
@@ -34,7 +38,7 @@ func (b *branch) release(finishedBy string) {
 	}
 	if !b.released {
 		b.released = true
-		b.resource.client.release(b.branchID.String(), finishedBy)
+		b.resource.client.release(b.BranchID.String(), finishedBy)
 	}
 }
 
@@ -55,7 +59,7 @@ func (b *branch) finish(ctx context.Context, action, traceparent string) (err er
 	switch err = r.Ready(ctx); {
 	case err != nil:
 		err = reassign{err}
-	case b.isBarrier():
+	case b.IsBarrier():
 		err = b.finishBarrierIsolated(ctx, action == "commit")
 	case r.xaError != nil:
 		err = reassign{r.xaError}
@@ -88,7 +92,7 @@ func (b *branch) finishBarrierIsolated(ctx context.Context, confirm bool) error 
 
 	var group sync.WaitGroup
 	group.Go(func() {
-		err = protect(func() error { return b.resource.finishBarrier(ctx, b.branchID, confirm) })
+		err = errs.Protect(func() error { return b.resource.finishBarrier(ctx, b.BranchID, confirm) })
 	})
 	group.Wait()
 	return err
@@ -103,7 +107,7 @@ func (t *transaction) prepare(ctx context.Context) error {
 			return nil
 		}
 		if time.Now().After(t.deadline) {
-			return errDeadlinePassed.with(b.resource.name, "prepare")
+			return errs.DeadlinePassed.With(b.resource.name, "prepare")
 		}
 
 		ctx, span := t.client.startSpan(ctx, "vow.prepare", "")
@@ -121,60 +125,37 @@ func (t *transaction) rollBack(ctx context.Context, cause error) {
 	// Notify the leader, because the called services may have voted, and would otherwise hold their locks
 	// until the deadline. For a registered transaction, abort does that.
 	if t.origin != nil && t.calls > 0 && !t.registered {
-		t.requestRollback(ctx, brief(cause))
+		t.requestRollback(ctx, errs.Brief(cause))
 	}
 }
 
 // requestRollback reports whether the transaction is certain to be rolled back.
 func (t *transaction) requestRollback(ctx context.Context, reason string) bool {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), session.CallTimeout)
 	defer cancel()
 
-	v, _ := t.client.decide(ctx, t.rollbackRequest(ctx, object{"reason": reason}))
+	v, _ := t.client.cluster.Decide(ctx, t.rollbackRequest(ctx, wire.Object{"reason": reason}))
 	return v.Verdict == "rolled_back"
 }
 
-func (t *transaction) rollbackRequest(ctx context.Context, body object) request {
-	return request{path: "/v1/transactions/" + t.xid + "/rollback", body: t.describe(ctx, body)}
+func (t *transaction) rollbackRequest(ctx context.Context, body wire.Object) session.Request {
+	return session.Request{Path: "/v1/transactions/" + t.xid + "/rollback", Body: t.describe(ctx, body)}
 }
 
 // describe adds the transaction's name, labels and trace to the body of a request.
-func (t *transaction) describe(ctx context.Context, body object) object {
+func (t *transaction) describe(ctx context.Context, body wire.Object) wire.Object {
 	traceparent := t.client.traceparent(ctx)
-	body.set(t.name != "", "name", truncate(t.name, maxNameBytes)) // an end user can choose a route's name
-	body.set(len(t.labels) > 0, "labels", t.labels)
-	body.set(traceparent != "", "traceparent", traceparent)
+	body.Set(t.name != "", "name", errs.Truncate(t.name, maxNameBytes)) // an end user can choose a route's name
+	body.Set(len(t.labels) > 0, "labels", t.labels)
+	body.Set(traceparent != "", "traceparent", traceparent)
 	return body
-}
-
-// decide repeats a request until it gets a verdict that another attempt would not change, or ctx ends.
-func (c *Client) decide(ctx context.Context, r request) (verdict, error) {
-	for {
-		var v verdict
-		_, err := c.call(ctx, r, &v)
-		switch {
-		case isDenied(err):
-			return verdict{Verdict: "denied", Message: as[*apiError](err).Message}, nil
-		case isRejected(err):
-			return verdict{Verdict: "invalid", Message: as[*apiError](err).Message}, nil
-		case hasCode(err, "overloaded") && ctx.Err() == nil:
-			return verdict{Verdict: "overloaded", Message: as[*apiError](err).Message}, nil
-		case err != nil:
-			return verdict{}, err
-		}
-
-		if v.isFinal() {
-			return v, nil
-		}
-		sleep(ctx, retryPause)
-	}
 }
 
 // outlive returns a context that ends at the deadline, or one call timeout after ctx.
 func outlive(ctx context.Context, deadline time.Time) (context.Context, func()) {
 	longer, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
 	stop := context.AfterFunc(ctx, func() {
-		sleep(longer, callTimeout)
+		async.Sleep(longer, session.CallTimeout)
 		cancel()
 	})
 	return longer, func() {
@@ -183,28 +164,18 @@ func outlive(ctx context.Context, deadline time.Time) (context.Context, func()) 
 	}
 }
 
-type vote struct {
-	XID string `json:"xid,omitempty"`
-	preparation
-	Resource string `json:"resource"`
-	Kind     string `json:"vote_kind"`
-	Session  string `json:"session"`
-
-	Enlistment uint64 `json:"enlistment,string,omitempty"` // of a shared branch
-}
-
-func (b *branch) preparedVote() vote {
-	return vote{preparation: b.preparation, Resource: b.resource.name, Kind: "prepared"}
+func (b *branch) preparedVote() wire.Vote {
+	return wire.Vote{Preparation: b.Preparation, Resource: b.resource.name, Kind: "prepared"}
 }
 
 // preparations returns the own and the remote branches, sorted and without duplicates.
-func (t *transaction) preparations() []preparation {
-	list := append([]preparation{}, t.remote...)
+func (t *transaction) preparations() []wire.Preparation {
+	list := append([]wire.Preparation{}, t.remote...)
 	for _, b := range t.branches {
-		list = append(list, b.preparation)
+		list = append(list, b.Preparation)
 	}
 
-	slices.SortFunc(list, func(a, b preparation) int {
+	slices.SortFunc(list, func(a, b wire.Preparation) int {
 		return cmp.Or(cmp.Compare(a.Branch, b.Branch), cmp.Compare(a.Nonce, b.Nonce))
 	})
 	return slices.Compact(list)
@@ -219,13 +190,13 @@ func (t *transaction) commit(ctx context.Context) error {
 		return nil
 	}
 
-	body := object{"preparations": t.preparations()}
-	body.set(t.sagas != nil, "sagas", t.sagas)
+	body := wire.Object{"preparations": t.preparations()}
+	body.Set(t.sagas != nil, "sagas", t.sagas)
 	return t.requestCommit(ctx, body)
 }
 
 // requestCommit sends the commit request, and executes the verdict.
-func (t *transaction) requestCommit(ctx context.Context, body object) error {
+func (t *transaction) requestCommit(ctx context.Context, body wire.Object) error {
 	body = t.describe(ctx, body)
 
 	// Wait for the verdict even after ctx ends. Once the request may have been sent, only the coordinator can
@@ -234,19 +205,19 @@ func (t *transaction) requestCommit(ctx context.Context, body object) error {
 	outcomeTimeout := cmp.Or(t.options.OutcomeTimeout, defaultOutcomeTimeout)
 	deciding, cancel := outlive(ctx, t.deadline.Add(outcomeTimeout))
 	defer cancel()
-	v, err := t.client.decide(deciding, t.commitRequest(body))
+	v, err := t.client.cluster.Decide(deciding, t.commitRequest(body))
 	err = t.resolveOutcome(ctx, v, err)
-	span.end(t.xid, err, Committed, outcomeOf(err))
+	span.end(t.xid, err, Committed, errs.OutcomeOf(err))
 
 	// End the session that issued the xid, because its further xids would fail for the same reason.
 	if v.Reason == "leader_changed" || v.Reason == "unknown_session" || v.Reason == "session_retired" {
-		t.origin.end()
+		t.origin.End()
 	}
 
 	// Roll back the branches that have voted only if the rollback is certain. After an unknown outcome they
 	// must stay prepared, because the transaction may have committed. Without a request, run cleans up.
 	if err != nil {
-		if t.requestedCommit && outcomeOf(err) == RolledBack {
+		if t.requestedCommit && errs.OutcomeOf(err) == RolledBack {
 			t.execute(ctx, "rollback")
 		}
 		return err
@@ -262,14 +233,14 @@ func (t *transaction) requestCommit(ctx context.Context, body object) error {
 
 // commitRequest returns a request that carries the votes of a native transaction. It adds them to the body before
 // each attempt, because a vote names the current session.
-func (t *transaction) commitRequest(body object) request {
-	before := func(s *session) {
+func (t *transaction) commitRequest(body wire.Object) session.Request {
+	before := func(s *session.Session) {
 		t.requestedCommit = true
 		if t.registered {
 			return
 		}
 
-		votes := make([]vote, len(t.branches))
+		votes := make([]wire.Vote, len(t.branches))
 		for i, b := range t.branches {
 			votes[i] = b.preparedVote()
 			votes[i].XID = t.xid
@@ -278,44 +249,44 @@ func (t *transaction) commitRequest(body object) request {
 		body["votes"] = votes
 		t.voted = true
 	}
-	return request{path: "/v1/transactions/" + t.xid + "/commit", body: body, before: before}
+	return session.Request{Path: "/v1/transactions/" + t.xid + "/commit", Body: body, Before: before}
 }
 
 // resolveOutcome turns the result of the commit request into that of the transaction, which is nil after a
 // commit.
-func (t *transaction) resolveOutcome(ctx context.Context, v verdict, err error) error {
+func (t *transaction) resolveOutcome(ctx context.Context, v wire.Verdict, err error) error {
 	switch {
 	case !t.requestedCommit:
-		return errNoCoordinator.with(t.name, cmp.Or[any](err, v))
+		return errs.NoCoordinator.With(t.name, cmp.Or[any](err, v))
 	case err != nil:
-		return errInDoubt.with(t.name, err)
+		return errs.InDoubt.With(t.name, err)
 	case v.Verdict == "committed" || v.Verdict == "nothing_to_commit":
 		return nil
 	case v.Verdict == "rolled_back":
-		return v.asError(t.name, RolledBack)
+		return v.AsError(t.name, RolledBack)
 	}
 
 	// Any other verdict rejects only this attempt, and an earlier one whose response was lost may have been
 	// accepted. Request a rollback, and report an unknown outcome unless the leader grants it.
 	rolledBack := t.requestRollback(ctx, v.String())
 	if rolledBack {
-		return v.asError(t.name, RolledBack)
+		return v.AsError(t.name, RolledBack)
 	}
-	return v.asError(t.name, Unknown)
+	return v.AsError(t.name, Unknown)
 }
 
 // awaitConfirmation repeats the commit request, which the leader now holds until all branches are finished.
 // The transaction has committed whatever the response is.
-func (t *transaction) awaitConfirmation(ctx context.Context, body object) {
-	ctx, cancel := context.WithTimeout(ctx, confirmTimeout+callTimeout)
+func (t *transaction) awaitConfirmation(ctx context.Context, body wire.Object) {
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout+session.CallTimeout)
 	defer cancel()
 
 	body["wait_finished_ms"] = confirmTimeout.Milliseconds()
 	r := t.commitRequest(body)
-	r.wait = confirmTimeout
+	r.Wait = confirmTimeout
 
-	notify(t.client.reports.ready) // the leader also waits for the delayed reports of the own branches
-	_, _ = t.client.decide(ctx, r)
+	t.client.cluster.FlushReports() // the leader also waits for the delayed reports of the own branches
+	_, _ = t.client.cluster.Decide(ctx, r)
 }
 
 // execute applies a final verdict to the own branches, and reports whether it finished all of them.
@@ -330,43 +301,27 @@ func (t *transaction) finishAndReport(ctx context.Context, b *branch, action str
 		return err
 	}
 
-	delay := reportDelay
+	delay := session.ReportDelay
 	if t.sagas != nil {
-		delay = noDelay // the sagas wait for the branches
+		delay = session.NoDelay // the sagas wait for the branches
 	}
-	t.client.report(report{branchID: b.branchID, Action: action, Completed: true}, delay)
+	t.client.cluster.Report(wire.Report{BranchID: b.BranchID, Action: action, Completed: true}, delay)
 	return nil
 }
 
 // WaitForOutcome waits until a transaction has committed or rolled back, or ctx ends. Call it with [Error.XID]
 // after [ErrOutcomeUnknown]. The result is [Unknown] exactly if the error is not nil.
 func (c *Client) WaitForOutcome(ctx context.Context, xid string) (Outcome, error) {
-	v, err := c.decide(ctx, outcomeRequest(xid))
+	v, err := c.cluster.Decide(ctx, session.OutcomeRequest(xid))
 	switch {
 	case err != nil:
-		return Unknown, errInDoubt.with(xid, err)
+		return Unknown, errs.InDoubt.With(xid, err)
 	case v.Verdict == "committed":
 		return Committed, nil
 	case v.Verdict == "rolled_back" || v.Verdict == "nothing_to_commit":
 		return RolledBack, nil
 	}
-	return Unknown, v.asError(xid, Unknown)
-}
-
-// outcomeRequest returns a query that leaves an open transaction unchanged.
-func outcomeRequest(xid string) request {
-	return request{method: "GET", path: "/v1/transactions/" + url.PathEscape(xid) + "/outcome"}
-}
-
-// peekOutcome returns the transaction's current verdict, or the zero value if the leader does not respond.
-func (c *Client) peekOutcome(ctx context.Context, xid string) (v verdict) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-
-	if _, err := c.call(ctx, outcomeRequest(xid), &v); err != nil {
-		return verdict{}
-	}
-	return v
+	return Unknown, v.AsError(xid, Unknown)
 }
 
 // AfterCommit arranges for fn to run once the transaction in ctx has committed, for example to invalidate a
@@ -391,7 +346,7 @@ func AfterCommit(ctx context.Context, fn func(context.Context) error) error {
 		}
 		return fn(ctx)
 	case *local:
-		return errBadOptions.with("cannot use "+what+" in a step, a TCC callback or a local transaction",
+		return errs.BadOptions.With("cannot use "+what+" in a step, a TCC callback or a local transaction",
 			"move the work to a later saga step, or run it after the local transaction")
 	case *transaction:
 		if err := scope.enter(what, noUpdate); err != nil {
@@ -409,13 +364,13 @@ func AfterCommit(ctx context.Context, fn func(context.Context) error) error {
 	}
 
 	// The caller may have lost the context of a transaction that has not committed yet.
-	return errTransactionRequired.with(what)
+	return errs.TransactionRequired.With(what)
 }
 
 // runCallbacks calls the functions of AfterCommit in order.
 func (t *transaction) runCallbacks(ctx context.Context) {
 	for _, callback := range t.callbacks {
-		err := protect(func() error { return callback(WithoutTransaction(ctx)) })
+		err := errs.Protect(func() error { return callback(WithoutTransaction(ctx)) })
 		if err != nil {
 			t.client.log.ErrorContext(ctx, "a callback of AfterCommit failed",
 				"name", t.name, "xid", t.xid, "error", err)
@@ -433,17 +388,17 @@ func (t *transaction) runCallbacksLater(ctx context.Context) {
 	committed := false
 	giveUp := t.deadline.Add(defaultOutcomeTimeout)
 	for polls := 0; time.Now().Before(giveUp); polls++ {
-		if !sleep(ctx, backoff(polls, retryPause, time.Second)) {
+		if !async.Sleep(ctx, async.Backoff(polls, session.RetryPause, time.Second)) {
 			return
 		}
-		v := t.client.peekOutcome(ctx, t.xid)
+		v := t.client.cluster.PeekOutcome(ctx, t.xid)
 
 		// Like the initiator, wait a little for the branches, so that the callbacks see their changes.
 		if v.Verdict == "committed" && !committed {
 			committed = true
 			giveUp = time.Now().Add(confirmTimeout)
 		}
-		if v.isOutcome() && (!committed || v.Unfinished == 0) {
+		if v.IsOutcome() && (!committed || v.Unfinished == 0) {
 			break
 		}
 	}

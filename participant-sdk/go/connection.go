@@ -12,6 +12,8 @@ import (
 	"net/url"
 	"sync/atomic"
 	"time"
+
+	"vow.invalid/vow/internal/errs"
 )
 
 const (
@@ -171,7 +173,7 @@ func (c *connection) configure(ctx context.Context) error {
 	if err == nil && r.server != nil {
 		err = r.server.checkPrimary(ctx, c)
 	}
-	if err != nil && as[*Error](err) == nil {
+	if err != nil && errs.As[*Error](err) == nil {
 		return r.dialect.wrap(opConnect, r.name, err)
 	}
 
@@ -214,7 +216,7 @@ func (r *Resource) acquire(ctx context.Context, pool Pool, first func(*connectio
 		wasIdle := conn.state.ready
 		err = conn.configure(ctx)
 		if err == nil {
-			err = protect(func() error { return first(conn) })
+			err = errs.Protect(func() error { return first(conn) })
 		} else {
 			r.connectFailed(ctx, pool, err, began)
 		}
@@ -329,13 +331,13 @@ func (c *connection) queryRow(ctx context.Context, query string) ([]string, erro
 
 // isTimeout recognizes the deadlines of the SDK and of the kernel.
 func isTimeout(err error) bool {
-	socketErr := as[*net.OpError](err)
+	socketErr := errs.As[*net.OpError](err)
 	return errors.Is(err, errTimedOut) || socketErr != nil && socketErr.Timeout()
 }
 
 // isNetworkError recognizes a lost connection without importing the drivers.
 func isNetworkError(err error) bool {
-	if as[*url.Error](err) != nil {
+	if errs.As[*url.Error](err) != nil {
 		return false // an HTTP request of the application
 	}
 
@@ -345,7 +347,7 @@ func isNetworkError(err error) bool {
 			return true
 		}
 	}
-	return as[*net.OpError](err) != nil || containsAny(err.Error(), "invalid connection", "conn closed")
+	return errs.As[*net.OpError](err) != nil || errs.Mentions(err, "invalid connection", "conn closed")
 }
 
 func isLockTimeout(err error) bool {
@@ -358,5 +360,5 @@ func isMissingTable(err error) bool {
 	}
 	return hasState(err, pgUndefinedTable) ||
 		mysqlNumber(err) == mysqlNoSuchTable ||
-		containsAny(err.Error(), "no such table")
+		errs.Mentions(err, "no such table")
 }

@@ -8,6 +8,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"vow.invalid/vow/internal/sqltext"
+	"vow.invalid/vow/internal/wire"
 )
 
 const (
@@ -16,7 +19,6 @@ const (
 	minRetention     = time.Minute
 	inboxRetention   = 14 * 24 * time.Hour
 	maxExpiryBatches = 20
-	maxTerm          = 1<<28 - 1
 )
 
 // expiry is the deletion of one cluster's rows after a scan. The cluster ID 0 has no expiry bound.
@@ -34,11 +36,6 @@ type expiryBatch struct {
 	next  string   // the xid after which the next batch starts; empty at the cluster's end
 }
 
-// lastXID returns the greatest xid of the term. The cluster ID and the term fill the first 12 digits.
-func lastXID(cluster, term uint64) string {
-	return xidFields{cluster: cluster, term: term}.String()[:12] + strings.Repeat("v", 28)
-}
-
 // query runs an idempotent statement on a control connection.
 func (s *scanner) query(ctx context.Context, format string, args ...any) (rows [][]string, err error) {
 	err = s.withControl(ctx, func(conn *connection) (err error) {
@@ -52,10 +49,10 @@ func (s *scanner) query(ctx context.Context, format string, args ...any) (rows [
 // committed, all its branches were confirmed. Only a coordinator that was restored from a backup repeats such
 // a commit.
 func (r *Resource) hasExpired(ctx context.Context, conn *connection, xid string) (bool, error) {
-	x, _ := parseXID(xid)
+	x, _ := wire.ParseXID(xid)
 	rows, err := conn.query(ctx, fmt.Sprintf("select deadline from %s where scope = %d limit 1",
-		r.tableName("vow_expiry"), r.scope(x.cluster)))
-	return len(rows) > 0 && x.deadlineMs() < number(rows[0][0]), err
+		r.tableName("vow_expiry"), wire.ResourceScope(x.Cluster, r.name)))
+	return len(rows) > 0 && x.DeadlineMs() < sqltext.Number(rows[0][0]), err
 }
 
 // deleteExpired deletes the cluster's markers and barrier rows whose retention has ended. Its work is
@@ -108,7 +105,7 @@ func (s *scanner) timeAgo(ctx context.Context, age time.Duration) (int64, error)
 	if err != nil {
 		return 0, err
 	}
-	return number(now[0][0]) - age.Milliseconds(), nil
+	return sqltext.Number(now[0][0]) - age.Milliseconds(), nil
 }
 
 // delete runs a statement that deletes rows. It raises the expiry bound first, or the rows would appear to be
@@ -116,7 +113,7 @@ func (s *scanner) timeAgo(ctx context.Context, age time.Duration) (int64, error)
 func (e *expiry) delete(ctx context.Context, format string, args ...any) error {
 	if e.cluster != 0 && !e.boundRaised {
 		raiseBound := e.dialect.text().raiseBound
-		_, err := e.query(ctx, raiseBound, e.tableName("vow_expiry"), e.scope(e.cluster), e.cutoff)
+		_, err := e.query(ctx, raiseBound, e.tableName("vow_expiry"), wire.ResourceScope(e.cluster, e.name), e.cutoff)
 		if err != nil {
 			return err
 		}
@@ -134,7 +131,7 @@ func (e *expiry) deleteMarkers(ctx context.Context) (hasBacklog bool, err error)
 		return false, nil
 	}
 
-	isExpired := fmt.Sprintf("scope = %d and deadline < %d", e.scope(e.cluster), e.cutoff)
+	isExpired := fmt.Sprintf("scope = %d and deadline < %d", wire.ResourceScope(e.cluster, e.name), e.cutoff)
 	return e.deleteOldest(ctx, table, isExpired, "deadline")
 }
 
@@ -150,7 +147,7 @@ func (e *expiry) deleteOldest(ctx context.Context, table, isExpired, column stri
 
 		// Delete exactly that many rows. With a higher limit, InnoDB would wait for the next row, which
 		// may be prepared.
-		count := number(rows[0][0])
+		count := sqltext.Number(rows[0][0])
 		err = e.delete(ctx, e.dialect.text().deleteOldest, table, isExpired, column, count)
 		if isLockTimeout(err) {
 			return false, nil
@@ -210,8 +207,8 @@ func (e *expiry) deleteRows(ctx context.Context, table string, xids []string) er
 // the primary key, so the rows of other clusters cost nothing.
 func (e *expiry) findExpired(ctx context.Context, after string) (batch expiryBatch, err error) {
 	cluster, cutoff := e.cluster, e.cutoff
-	start := cmp.Or(after, xidFields{cluster: cluster}.String())
-	end := lastXID(cluster, maxTerm)
+	start := cmp.Or(after, wire.XID{Cluster: cluster}.String())
+	end := wire.LastXID(cluster, wire.MaxTerm)
 
 	// Select by the xid alone, and filter below. Any further condition could make the database use the state
 	// index, or read more rows than the limit.
@@ -220,21 +217,21 @@ func (e *expiry) findExpired(ctx context.Context, after string) (batch expiryBat
 		e.tableName("vow_branch"), start, end, expiryBatchRows)
 
 	for _, row := range rows {
-		xid, state, createdAt, deadline := row[0], row[1], number(row[2]), number(row[3])
-		x, valid := parseXID(xid)
+		xid, state, createdAt, deadline := row[0], row[1], sqltext.Number(row[2]), sqltext.Number(row[3])
+		x, valid := wire.ParseXID(xid)
 		if !valid {
 			continue
 		}
 
 		// Skip the rest of the term after a recent xid, because the following transactions began even later.
 		batch.next = xid
-		if int64(x.beginMs) >= cutoff {
-			batch.next = lastXID(x.cluster, x.term)
+		if int64(x.BeginMs) >= cutoff {
+			batch.next = wire.LastXID(x.Cluster, x.Term)
 		}
 
 		// Keep open and recent rows. Check the cluster too, because some collations sort the xids of other
 		// clusters into the range.
-		if x.cluster != cluster || !isFinished(state) || createdAt >= cutoff {
+		if x.Cluster != cluster || !isFinished(state) || createdAt >= cutoff {
 			continue
 		}
 		if deadline < cutoff {
@@ -253,7 +250,7 @@ func (e *expiry) findExpired(ctx context.Context, after string) (batch expiryBat
 
 // releaseSteps starts the retention of the rows whose sagas no longer need them.
 func (s *scanner) releaseSteps(ctx context.Context, sagas []found) (released, keepRows bool, err error) {
-	response, err := s.reconcile(ctx, object{"page": 0, "branches": sagas})
+	response, err := s.reconcile(ctx, wire.Object{"page": 0, "branches": sagas})
 	if err != nil || response.KeepRows {
 		return false, true, err
 	}

@@ -6,12 +6,16 @@ import (
 	"encoding/hex"
 	"fmt"
 	"time"
+
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/sqltext"
+	"vow.invalid/vow/internal/wire"
 )
 
 // local is a local transaction, which may hold the barrier row of a branch.
 type local struct {
 	*Resource
-	id     branchID
+	id     wire.BranchID
 	conn   *connection
 	access *Access
 	check  string // SQL that fails if the application has ended the transaction; empty once it has run
@@ -37,14 +41,14 @@ func (r *Resource) localTimeout() time.Duration { return requestTimeout + r.opti
 // service, and for a write under [Resource.Fence] on a database without xa.
 func (r *Resource) Local(ctx context.Context, fn func(context.Context) error) error {
 	if localOf(ctx) != nil || transactionOf(ctx) != nil || snapshotOf(ctx) != nil {
-		return errNested.with("a local transaction")
+		return errs.Nested.With("a local transaction")
 	}
 
-	id := branchID{preparation: preparation{Branch: "local"}}
+	id := wire.BranchID{Preparation: wire.Preparation{Branch: "local"}}
 	err := r.transact(ctx, r.pools.work, id, func(l *local) error { return l.call(ctx, fn) })
 	if e, ok := err.(*Error); ok && e.Outcome == Unknown {
 		// Forbid a retry: no barrier row records the outcome, so a retry could apply the work twice.
-		e.class = ErrOutcomeUnknown
+		errs.SetClass(e, ErrOutcomeUnknown)
 		e.Retryable = false
 		e.Remedy = "check in the database whether the work took effect"
 	}
@@ -53,7 +57,7 @@ func (r *Resource) Local(ctx context.Context, fn func(context.Context) error) er
 
 // transact runs body in a local transaction, and commits it. If body fails, transact rolls back, unless the
 // transaction has only a proof by update. A cancellation does not interrupt the commit.
-func (r *Resource) transact(ctx context.Context, pool Pool, id branchID, body func(*local) error) (err error) {
+func (r *Resource) transact(ctx context.Context, pool Pool, id wire.BranchID, body func(*local) error) (err error) {
 	l := &local{Resource: r, id: id}
 	r.throttle.recordRequest()
 	l.conn, err = r.acquire(ctx, pool, func(conn *connection) (err error) {
@@ -143,20 +147,20 @@ func (l *local) call(ctx context.Context, fn func(context.Context) error) error 
 
 	// Make a transient error of the database retryable, even if the callback has described it in its own
 	// words. Other errors of the application pass unchanged.
-	isClassified := as[*Error](err) != nil || as[*refusal](err) != nil
+	isClassified := errs.As[*Error](err) != nil || errs.As[*refusal](err) != nil
 	if !isClassified && l.access.transientError() != nil {
-		return errTransient.with(l.name, err)
+		return errs.Transient.With(l.name, err)
 	}
 	return err
 }
 
 type keyKey struct{}
 
-func withKey(ctx context.Context, id branchID) context.Context {
+func withKey(ctx context.Context, id wire.BranchID) context.Context {
 	if id.XID == "" {
 		return ctx
 	}
-	return context.WithValue(ctx, keyKey{}, id.key())
+	return context.WithValue(ctx, keyKey{}, id.Key())
 }
 
 // IdempotencyKey returns a key that is the same in all attempts of all callbacks of one TCC branch or saga
@@ -214,7 +218,7 @@ func (l *local) find(ctx context.Context) (barrier, error) {
 		return barrier{}, l.wrap(opLocal, err)
 	}
 	columns := rows[0]
-	row := barrier{nonce: uint64(number(columns[0])), kind: columns[1], action: columns[2], state: columns[3]}
+	row := barrier{nonce: uint64(sqltext.Number(columns[0])), kind: columns[1], action: columns[2], state: columns[3]}
 
 	// Update a finished row, because the primary can show a commit that its standbys lack. The commit of this
 	// transaction then waits until they have the row (proof by update, docs/internals/participant-sql.md).
@@ -288,14 +292,14 @@ func (r *Resource) raiseFence(ctx context.Context, name string, token uint64) er
 	})
 
 	switch {
-	case as[*Error](err) != nil:
+	case errs.As[*Error](err) != nil:
 		return err
 	case err != nil && r.dialect.isTransient(err):
-		return errRowHeld.with("the fence of '"+name+"'", r.name, err)
+		return errs.RowHeld.With("the fence of '"+name+"'", r.name, err)
 	case err != nil:
 		return r.dialect.wrap(opQuery, "the fence of '"+name+"'", err)
 	case count == 0:
-		return errLockIsLost.with(name, fmt.Sprintf("%s has seen a later token than %d", r.name, token))
+		return errs.LockIsLost.With(name, fmt.Sprintf("%s has seen a later token than %d", r.name, token))
 	}
 	return nil
 }

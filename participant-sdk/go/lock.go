@@ -8,6 +8,11 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"vow.invalid/vow/internal/async"
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/session"
+	"vow.invalid/vow/internal/wire"
 )
 
 const (
@@ -49,7 +54,7 @@ type lease struct {
 
 var errLeaseExpired = errors.New("its lease was not renewed in time")
 
-// isValid reports whether the lease lives. An expiry is permanent. The wall clock reveals a suspend of the
+// IsValid reports whether the lease lives. An expiry is permanent. The wall clock reveals a suspend of the
 // system.
 func (c *Client) isValid(l *lease) bool {
 	c.mu.Lock()
@@ -79,11 +84,11 @@ func (c *Client) currentLease(ctx context.Context) (*lease, error) {
 		return nil, err
 	}
 
-	// Close reads the lease without the mutex, so it must not change after the cancellation.
+	// Close would not end a lease that is stored after the cancellation.
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ctx.Err() != nil {
-		return nil, errClosed
+		return nil, errs.ErrClosed
 	}
 	c.lease = l
 	return l, nil
@@ -92,16 +97,16 @@ func (c *Client) currentLease(ctx context.Context) (*lease, error) {
 // openLease requests a new lease, and starts to renew it.
 func (c *Client) openLease(ctx context.Context) (*lease, error) {
 	var sent time.Time
-	r := request{
-		path:   "/v1/leases",
-		body:   object{"process": c.config.Process, "ttl_ms": c.config.LeaseTTL.Milliseconds()},
-		before: func(*session) { sent = time.Now() },
+	r := session.Request{
+		Path:   "/v1/leases",
+		Body:   wire.Object{"process": c.config.Process, "ttl_ms": c.config.LeaseTTL.Milliseconds()},
+		Before: func(*session.Session) { sent = time.Now() },
 	}
 	var response struct {
 		Lease uint64
 		TTL   int64 `json:"ttl_ms"`
 	}
-	if _, err := c.call(ctx, r, &response); err != nil {
+	if _, err := c.cluster.Call(ctx, r, &response); err != nil {
 		return nil, err
 	}
 
@@ -112,7 +117,7 @@ func (c *Client) openLease(ctx context.Context) (*lease, error) {
 		locks:   map[uint64]*Lock{},
 	}
 	l.ctx, l.cancel = context.WithCancelCause(c.ctx)
-	c.spawn(func() { c.keepRenewing(l, ttl, sent) })
+	c.workers.Go(func() { c.keepRenewing(l, ttl, sent) })
 	return l, nil
 }
 
@@ -121,11 +126,11 @@ func (c *Client) openLease(ctx context.Context) (*lease, error) {
 func (c *Client) keepRenewing(l *lease, ttl time.Duration, sent time.Time) {
 	defer l.cancel(errLeaseExpired)
 
-	for sleep(l.ctx, time.Until(sent.Add(ttl/renewalsPerTTL))) {
+	for async.Sleep(l.ctx, time.Until(sent.Add(ttl/renewalsPerTTL))) {
 		ctx, cancel := context.WithDeadline(l.ctx, sent.Add(ttl))
 		var response struct{ Revoked []uint64 }
-		r := request{path: l.path + "/renew", body: object{}, before: func(*session) { sent = time.Now() }}
-		_, err := c.call(ctx, r, &response)
+		r := session.Request{Path: l.path + "/renew", Body: wire.Object{}, Before: func(*session.Session) { sent = time.Now() }}
+		_, err := c.cluster.Call(ctx, r, &response)
 		cancel()
 		if err != nil || !c.isValid(l) {
 			return
@@ -157,7 +162,7 @@ func (c *Client) Lock(ctx context.Context, name string, options LockOptions) (lo
 	}()
 
 	end := time.Now().Add(cmp.Or(options.Wait, time.Minute))
-	ctx, cancel := context.WithDeadline(ctx, end.Add(callTimeout))
+	ctx, cancel := context.WithDeadline(ctx, end.Add(session.CallTimeout))
 	defer cancel()
 
 	// A request ends with its lease, and starts again under a new one.
@@ -169,7 +174,7 @@ func (c *Client) Lock(ctx context.Context, name string, options LockOptions) (lo
 		if err != errLeaseExpired {
 			return nil, lockError(name, err)
 		}
-		sleep(ctx, retryPause)
+		async.Sleep(ctx, session.RetryPause)
 	}
 }
 
@@ -199,16 +204,16 @@ func (c *Client) requestLock(ctx context.Context, name string, options LockOptio
 // lockError turns the failure of a request for a lock into an Error.
 func lockError(name string, err error) error {
 	switch {
-	case as[*Error](err) != nil:
+	case errs.As[*Error](err) != nil:
 		return err
-	case isDenied(err):
-		return errAccessDenied.with(name, err)
-	case hasCode(err, "wrong_cluster"):
-		return errBadOptions.with(err, "set the endpoints to the nodes of the home cluster")
-	case isRejected(err):
-		return errBadOptions.with(err, "correct the lock's name or options")
+	case session.IsDenied(err):
+		return errs.AccessDenied.With(name, err)
+	case session.HasCode(err, "wrong_cluster"):
+		return errs.BadOptions.With(err, "set the endpoints to the nodes of the home cluster")
+	case session.IsRejected(err):
+		return errs.BadOptions.With(err, "correct the lock's name or options")
 	}
-	return errLockUnavailable.with(name, err)
+	return errs.LockUnavailable.With(name, err)
 }
 
 // acquire returns errLeaseExpired if the request must start again.
@@ -227,18 +232,18 @@ func (l *Lock) acquire(ctx context.Context, options LockOptions, end time.Time) 
 	var wait time.Duration
 	for {
 		body["wait_ms"] = wait.Milliseconds()
-		_, err := l.client.call(ctx, request{path: l.path(), body: body, wait: wait}, &response)
-		if hasCode(err, "not_found") {
+		_, err := l.client.cluster.Call(ctx, session.Request{Path: l.path(), Body: body, Wait: wait}, &response)
+		if session.HasCode(err, "not_found") {
 			l.lease.cancel(errLeaseExpired)
 		}
 
 		holder := cmp.Or(response.Holder.Process, "another owner")
 		switch {
 		case err != nil && response.State == "waiting" && ctx.Err() != nil:
-			timeout := errLockHeld.with(l.name, holder)
-			timeout.cause = ctx.Err()
+			timeout := errs.LockHeld.With(l.name, holder)
+			errs.SetCause(timeout, ctx.Err())
 			return timeout
-		case err != nil && !hasCode(err, "not_found"):
+		case err != nil && !session.HasCode(err, "not_found"):
 			return err
 		case l.Err() != nil || response.State == "ended":
 			return errLeaseExpired
@@ -246,16 +251,16 @@ func (l *Lock) acquire(ctx context.Context, options LockOptions, end time.Time) 
 			l.token = response.Token
 			return nil
 		case response.State == "deadlock":
-			return errLockCycle.with(strings.Join(response.Cycle, " -> "), l.name)
+			return errs.LockCycle.With(strings.Join(response.Cycle, " -> "), l.name)
 		case response.State == "busy" || time.Until(end) < time.Millisecond:
-			return errLockHeld.with(l.name, holder)
+			return errs.LockHeld.With(l.name, holder)
 		}
 
 		wait = max(min(time.Until(end), maxLockPoll), 0)
 	}
 }
 
-func (l *Lock) requestBody(options LockOptions) object {
+func (l *Lock) requestBody(options LockOptions) wire.Object {
 	// The number of a lock has a meaning only within its lease.
 	var holding []uint64
 	for _, other := range options.Holding {
@@ -264,10 +269,10 @@ func (l *Lock) requestBody(options LockOptions) object {
 		}
 	}
 
-	body := object{"name": l.name}
-	body.set(options.Shared, "shared", true)
-	body.set(options.Try, "queue", false)
-	body.set(holding != nil, "holding", holding)
+	body := wire.Object{"name": l.name}
+	body.Set(options.Shared, "shared", true)
+	body.Set(options.Try, "queue", false)
+	body.Set(holding != nil, "holding", holding)
 	return body
 }
 
@@ -284,7 +289,7 @@ func (l *Lock) Err() error {
 	if l.client.isValid(l.lease) && l.ctx.Err() == nil {
 		return nil
 	}
-	return errLockIsLost.with(l.name, cmp.Or(context.Cause(l.ctx), errLeaseExpired))
+	return errs.LockIsLost.With(l.name, cmp.Or(context.Cause(l.ctx), errLeaseExpired))
 }
 
 // Unlock releases the lock, even a lost one. If the coordinator does not respond within two seconds, the
@@ -300,12 +305,12 @@ func (l *Lock) Unlock() {
 		// The request runs in the background, so that it can outlast the caller's wait.
 		waiting, done := context.WithCancel(c.ctx)
 		defer done()
-		c.spawn(func() {
+		c.workers.Go(func() {
 			defer done()
-			r := request{method: "DELETE", path: l.path()}
+			r := session.Request{Method: "DELETE", Path: l.path()}
 			// Best effort: if the request fails, the lock ends with the lease.
-			_, _ = c.call(l.lease.ctx, r, nil)
+			_, _ = c.cluster.Call(l.lease.ctx, r, nil)
 		})
-		sleep(waiting, callTimeout)
+		async.Sleep(waiting, session.CallTimeout)
 	})
 }

@@ -3,23 +3,11 @@ package vow
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
-	"maps"
-	"regexp"
-	"slices"
-	"strings"
-	"unicode/utf16"
-	"unicode/utf8"
-)
 
-const (
-	maxKeyBytes     = 255
-	maxPayloadBytes = 512 << 10
-	maxHeaders      = 64
-	maxHeaderBytes  = 8 << 10
-	maxInboxBytes   = 128 // of a consumer, and of an ID
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/wire"
 )
 
 // Publish adds a message to the transaction in ctx, and returns its ID. `vow relay` delivers the message if and
@@ -59,11 +47,11 @@ func NewMessenger(r *Resource, exec func(ctx context.Context, statement string) 
 func (m Messenger) Publish(ctx context.Context, topic, key string, payload []byte, headers map[string]string,
 ) (id string, err error) {
 	err = m.call(ctx, "Publish", func(ctx context.Context, w messageWriter) error {
-		if err := checkMessage(topic, key, payload, headers); err != nil {
+		if err := wire.CheckMessage(topic, key, payload, headers); err != nil {
 			return err
 		}
 		if w.dialect == SQLite {
-			return errOutboxInSQLite.with(w.name)
+			return errs.OutboxInSQLite.With(w.name)
 		}
 
 		id, err = w.addToOutbox(ctx, topic, key, payload, headers)
@@ -75,7 +63,7 @@ func (m Messenger) Publish(ctx context.Context, topic, key string, payload []byt
 // Once is [Resource.Once] in the application's transaction.
 func (m Messenger) Once(ctx context.Context, consumer, id string) (first bool, err error) {
 	err = m.call(ctx, "Once", func(ctx context.Context, w messageWriter) error {
-		err := cmp.Or(checkText("consumer", consumer, maxInboxBytes), checkText("ID", id, maxInboxBytes))
+		err := wire.CheckInboxKey(consumer, id)
 		if err != nil {
 			return err
 		}
@@ -139,7 +127,7 @@ func (w *messageWriter) join(ctx context.Context, exec execFunc) (_ context.Cont
 
 // notAllowed returns the error for a call whose row would not commit together with the caller's work.
 func (w messageWriter) notAllowed(reason any) *Error {
-	return errMessageNotAllowed.with(w.method, w.name, reason)
+	return errs.MessageNotAllowed.With(w.method, w.name, reason)
 }
 
 // identifyTx returns the Tx in which exec runs statements, or nil in autocommit mode and outside a transaction.
@@ -148,13 +136,14 @@ func (w messageWriter) identifyTx(ctx context.Context, exec execFunc) (*Tx, erro
 	switch {
 	case access != nil && access.conn.resource == w.Resource:
 		return tx, err
-	case err != nil && (as[*Error](err) != nil || ctx.Err() != nil):
+	case err != nil && (errs.As[*Error](err) != nil || ctx.Err() != nil):
 		return nil, err
 	case err != nil:
-		return nil, w.notAllowed(err).withRemedy("call it before the commit or rollback of the transaction given to In")
+		return nil, errs.WithRemedy(w.notAllowed(err), "call it before the commit or rollback of the transaction given to In")
 	case access != nil || Joins(ctx, w.Resource):
-		return nil, w.notAllowed("the transaction given to In belongs to another database, or bypasses Vow").
-			withRemedy("begin that transaction on " + w.name + ", through Vow's connector or pool")
+		return nil, errs.WithRemedy(w.notAllowed("the transaction given to In belongs to another database, or bypasses Vow"),
+			"begin that transaction on "+w.name+", through Vow's connector or pool")
+
 	}
 	return nil, nil
 }
@@ -168,7 +157,7 @@ func (w messageWriter) checkScope(ctx context.Context) error {
 	case l != nil && l.isTry:
 		return w.notAllowed("a try commits before its transaction is decided")
 	case l != nil && l.Resource != w.Resource:
-		return errOtherDatabase.with(w.name, l.name)
+		return errs.OtherDatabase.With(w.name, l.name)
 	case Joins(ctx, w.Resource):
 		return nil
 	}
@@ -201,8 +190,8 @@ func (w messageWriter) addToOutbox(ctx context.Context, topic, key string, paylo
 		xid = l.id.XID
 	}
 
-	id := newUUID()
-	stored := encodeHeaders(headers, w.client.traceparent(ctx))
+	id := wire.NewUUID()
+	stored := wire.EncodeHeaders(headers, w.client.traceparent(ctx))
 	err := w.write(ctx, "vow_outbox", func(ctx context.Context, conn *connection, table string) error {
 		return conn.execAll(ctx, fmt.Sprintf(`insert into %s (id, topic, message_key, payload, headers, xid, created_at)
 			values ('%s', '%s', %s, %s, %s, %s, %s)`,
@@ -242,8 +231,8 @@ func (w messageWriter) addToInbox(ctx context.Context, consumer, id string) (isN
 // openTable returns the qualified name of a table, which it creates if necessary.
 func (w messageWriter) openTable(ctx context.Context, name string) (string, error) {
 	table, err := w.ensureTable(ctx, name)
-	if e := as[*Error](err); err != nil && (e == nil || !e.Retryable) {
-		return "", errMessageTableFailed.with(name, w.name, err)
+	if e := errs.As[*Error](err); err != nil && (e == nil || !e.Retryable) {
+		return "", errs.MessageTableFailed.With(name, w.name, err)
 	}
 	return table, err
 }
@@ -259,8 +248,9 @@ func (w messageWriter) write(ctx context.Context, name string, insert func(conte
 	// Never guess that the caller is inside an open Tx. It may be another goroutine's, whose rollback would lose
 	// the row. One that does not end is probably the caller's own, whose rollback would otherwise leave the row.
 	if w.tx == nil && !w.access.awaitOpenTxs(ctx) {
-		stillOpen := w.notAllowed("a transaction of the application, such as an sql.Tx, is open").withRemedy(
-			"pass it, as in In(tx)." + w.method + " or with GORM In(tx.Statement.ConnPool), or end it first")
+		stillOpen := errs.WithRemedy(w.notAllowed("a transaction of the application, such as an sql.Tx, is open"),
+			"pass it, as in In(tx)."+w.method+" or with GORM In(tx.Statement.ConnPool), or end it first")
+
 		return cmp.Or[error](ctx.Err(), stillOpen)
 	}
 
@@ -269,104 +259,8 @@ func (w messageWriter) write(ctx context.Context, name string, insert func(conte
 	})
 
 	// Leave a transient error or a cancellation unchanged, to be classified like that of any other statement.
-	if err == nil || as[*Error](err) != nil || w.access.transientError() != nil || ctx.Err() != nil {
+	if err == nil || errs.As[*Error](err) != nil || w.access.transientError() != nil || ctx.Err() != nil {
 		return err
 	}
-	return errMessageTableFailed.with(name, w.name, err)
-}
-
-var (
-	topicPattern          = regexp.MustCompile(`^[\w.-]{1,249}$`)
-	headerNamePattern     = regexp.MustCompile(`^[\w.-]{1,64}$`)
-	reservedHeaderPattern = regexp.MustCompile(`^(id$|traceparent$|tx[_-]xid$|ce[_-]|vow-)`)
-	traceparentPattern    = regexp.MustCompile(`^[0-9a-f]{2}-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}$`)
-)
-
-// invalidMessage returns the error for an argument of Publish or Once.
-func invalidMessage(format string, args ...any) error {
-	return errInvalidMessage.with(fmt.Sprintf(format, args...))
-}
-
-// checkMessage returns an Error that names the first invalid argument, or nil.
-func checkMessage(topic, key string, payload []byte, headers map[string]string) error {
-	if !topicPattern.MatchString(topic) || topic == "." || topic == ".." {
-		return invalidMessage("the topic %.300q must have 1 to 249 letters, digits, '.', '_' and '-', "+
-			"and must not be '.' or '..'", topic)
-	}
-	if len(payload) > maxPayloadBytes {
-		return invalidMessage("the payload has %d bytes, but the limit is %d", len(payload), maxPayloadBytes)
-	}
-	return cmp.Or(checkText("key", key, maxKeyBytes), checkHeaders(headers))
-}
-
-// checkText checks a key, a consumer or an ID.
-func checkText(what, text string, maxBytes int) error {
-	switch {
-	case text == "" || len(text) > maxBytes:
-		return invalidMessage("the %s has %d bytes, but must have 1 to %d", what, len(text), maxBytes)
-	case !utf8.ValidString(text) || strings.ContainsRune(text, 0):
-		return invalidMessage("the %s must be valid UTF-8 without U+0000", what)
-	}
-	return nil
-}
-
-func checkHeaders(headers map[string]string) error {
-	isControl := func(r rune) bool { return r < ' ' || r == 0x7f }
-	seen := map[string]bool{}
-	size := 0
-
-	for _, name := range slices.Sorted(maps.Keys(headers)) {
-		value, lower := headers[name], strings.ToLower(name)
-		switch {
-		case !headerNamePattern.MatchString(name):
-			return invalidMessage("the header name %.100q must have 1 to 64 letters, digits, '.', '_' and '-'", name)
-		case reservedHeaderPattern.MatchString(lower):
-			return invalidMessage("the header name %q is reserved", name)
-		case seen[lower]:
-			return invalidMessage("the header %q occurs twice, because names are not case-sensitive", name)
-		case !utf8.ValidString(value) || strings.ContainsFunc(value, isControl):
-			return invalidMessage("the header %q must be valid UTF-8 without control characters", name)
-		}
-		seen[lower] = true
-		size += len(name) + len(value)
-	}
-
-	if len(headers) > maxHeaders || size > maxHeaderBytes {
-		return invalidMessage("there are %d headers with %d bytes, but the limits are %d and %d",
-			len(headers), size, maxHeaders, maxHeaderBytes)
-	}
-	return nil
-}
-
-// encodeHeaders returns valid headers and the trace context as a JSON object in ASCII, or "" if there are none.
-func encodeHeaders(headers map[string]string, traceparent string) string {
-	stored := map[string]string{}
-	for name, value := range headers {
-		stored[strings.ToLower(name)] = value
-	}
-	if traceparentPattern.MatchString(traceparent) {
-		stored["traceparent"] = traceparent
-	}
-	if len(stored) == 0 {
-		return ""
-	}
-
-	var ascii []byte
-	for _, unit := range utf16.Encode([]rune(string(Must(marshal(stored))))) {
-		if unit < utf8.RuneSelf {
-			ascii = append(ascii, byte(unit))
-		} else {
-			ascii = fmt.Appendf(ascii, `\u%04x`, unit)
-		}
-	}
-	return string(ascii)
-}
-
-// newUUID returns a random UUID of version 4.
-func newUUID() string {
-	var b [16]byte
-	rand.Read(b[:])
-	b[6] = b[6]&0x0f | 0x40
-	b[8] = b[8]&0x3f | 0x80
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
+	return errs.MessageTableFailed.With(name, w.name, err)
 }

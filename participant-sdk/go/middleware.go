@@ -15,6 +15,9 @@ import (
 	"runtime"
 	"strings"
 	"time"
+
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/wire"
 )
 
 const defaultMaxBody = 16 << 20
@@ -116,7 +119,7 @@ func (e *exchange) handle(ctx context.Context) (err error) {
 		return nil
 	}
 	if isEchoMiddleware(e.w) {
-		return errErrorsRenderedLater.with(t.name)
+		return errs.ErrorsRenderedLater.With(t.name)
 	}
 
 	isInitiator := t.origin != nil
@@ -174,7 +177,7 @@ func (e *exchange) keepBody(t *transaction) (err error) {
 	limit := e.options.MaxBody
 	e.body, err = io.ReadAll(io.LimitReader(e.r.Body, int64(limit)+1))
 	if len(e.body) > limit {
-		return errBodyTooLarge.with(t.name, limit)
+		return errs.BodyTooLarge.With(t.name, limit)
 	}
 	return err
 }
@@ -193,7 +196,7 @@ func (t *transaction) forward(headers []string) error {
 	if headers == nil {
 		return nil
 	}
-	branches, valid := parseBranches(strings.Join(headers, ","))
+	branches, valid := wire.ParseBranches(strings.Join(headers, ","))
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -203,7 +206,7 @@ func (t *transaction) forward(headers []string) error {
 	}
 
 	if !valid {
-		return errBadResponse.with(t.name + " relayed an invalid " + BranchesHeader + " header")
+		return errs.BadResponse.With(t.name + " relayed an invalid " + BranchesHeader + " header")
 	}
 	return nil
 }
@@ -255,7 +258,7 @@ func (p *Problem) Redact(err error) bool {
 		p.Remedy = ""
 	}
 
-	if outcomeOf(err) == Unknown {
+	if errs.OutcomeOf(err) == Unknown {
 		p.Status = http.StatusInternalServerError
 		p.Title = http.StatusText(p.Status)
 		p.Detail = "the request may have taken effect"
@@ -292,7 +295,7 @@ func (h *heldResponse) Write(data []byte) (int, error) {
 	h.WriteHeader(http.StatusOK)
 
 	if h.overflow == nil && h.body.Len()+len(data) > h.limit {
-		h.overflow = errBodyTooLarge.with(h.name, h.limit)
+		h.overflow = errs.BodyTooLarge.With(h.name, h.limit)
 	}
 	if h.overflow != nil {
 		return 0, h.overflow
@@ -325,7 +328,7 @@ func (h *heldResponse) explains(err error) bool {
 		return false
 	}
 
-	e := as[*Error](err)
+	e := errs.As[*Error](err)
 	if e == nil {
 		return true
 	}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"vow.invalid/vow/internal/async"
 )
 
 const (
@@ -35,7 +37,7 @@ func (r *Resource) keepMonitoring() {
 		if isTimeout(err) {
 			r.severBefore(current)
 		}
-		notify(r.reconnected)
+		async.Notify(r.reconnected)
 	}
 }
 
@@ -57,7 +59,7 @@ func (r *Resource) watchPrimary(ctx context.Context) error {
 	defer conn.release(discard)
 
 	start := time.Now()
-	for time.Since(start) < maxGenerationAge && sleep(ctx, monitorInterval) {
+	for time.Since(start) < maxGenerationAge && async.Sleep(ctx, monitorInterval) {
 		if err := r.server.checkPrimary(ctx, conn); err != nil {
 			return err
 		}
@@ -79,7 +81,7 @@ func (r *Resource) awaitPrimary(ctx context.Context) {
 				stop()
 			}
 		})
-		sleep(ctx, monitorInterval)
+		async.Sleep(ctx, monitorInterval)
 	}
 	attempts.Wait()
 }

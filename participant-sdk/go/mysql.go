@@ -10,6 +10,10 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/sqltext"
+	"vow.invalid/vow/internal/wire"
 )
 
 // MySQL is the dialect of MySQL and MariaDB. Only MySQL 8.0.29 or later supports xa branches.
@@ -101,7 +105,7 @@ func mysqlNumber(err error) int {
 		return 0
 	}
 	if parts := mysqlErrorPattern.FindStringSubmatch(err.Error()); parts != nil {
-		return int(number(parts[1]))
+		return int(sqltext.Number(parts[1]))
 	}
 
 	// The SDK's own errors get the numbers of their equivalents.
@@ -124,40 +128,40 @@ func mysqlState(err error) string {
 
 // explainImplicitCommit adds a remedy to the error with which MySQL rejects a statement that would end a branch.
 func explainImplicitCommit(err error) error {
-	if mysqlNumber(err) != mysqlWrongBranchState || !containsAny(err.Error(), "ACTIVE state") {
+	if mysqlNumber(err) != mysqlWrongBranchState || !errs.Mentions(err, "ACTIVE state") {
 		return err
 	}
-	return errBadOptions.with(fmt.Errorf("the statement would end the transaction: %w", err),
+	return errs.BadOptions.With(fmt.Errorf("the statement would end the transaction: %w", err),
 		"run DDL, TRUNCATE, LOCK TABLES and procedures that begin or commit outside the transaction")
 }
 
 // mysqlTemplate returns the catalog's entry for an error number. The last entry covers all other numbers.
-func mysqlTemplate(n int) template {
-	for _, entry := range mysqlErrors {
-		if slices.Contains(entry.numbers, n) {
-			return entry.template
+func mysqlTemplate(n int) errs.Template {
+	for _, entry := range errs.MySQLErrors {
+		if slices.Contains(entry.Numbers, n) {
+			return entry.Template
 		}
 	}
-	return mysqlErrors[len(mysqlErrors)-1].template
+	return errs.MySQLErrors[len(errs.MySQLErrors)-1].Template
 }
 
-func (mysql) isLost(err error) bool      { return mysqlTemplate(mysqlNumber(err)).code == 5230 }
-func (mysql) isTransient(err error) bool { return mysqlTemplate(mysqlNumber(err)).retryable }
+func (mysql) isLost(err error) bool      { return mysqlTemplate(mysqlNumber(err)).Code == 5230 }
+func (mysql) isTransient(err error) bool { return mysqlTemplate(mysqlNumber(err)).Retryable }
 
 func (mysql) wrap(op operation, subject string, err error) error {
 	switch {
 	case op == opWaitForPool:
-		return errMySQLPoolExhausted.with(subject, poolTimeout.Milliseconds())
+		return errs.MySQLPoolExhausted.With(subject, poolTimeout.Milliseconds())
 	case op == opCheck && mysqlNumber(err) == mysqlNoSuchSavepoint:
-		return errMySQLEndedByApplication.with(subject)
+		return errs.MySQLEndedByApplication.With(subject)
 	case op == opCommit:
-		return errMySQLLocalCommitInDoubt.with(subject, err)
+		return errs.MySQLLocalCommitInDoubt.With(subject, err)
 	case op == opConnect:
 		subject = "connecting to " + subject
 	case op != opQuery:
 		subject = "the local transaction of branch " + subject
 	}
-	return mysqlTemplate(mysqlNumber(err)).with(subject, err)
+	return mysqlTemplate(mysqlNumber(err)).With(subject, err)
 }
 
 // connect ensures that a marker cannot commit without its work, even if the application leaves the branch:
@@ -210,7 +214,7 @@ func (m mysql) checkSettings(ctx context.Context, r *Resource, conn *connection)
 	// Support xa only if the prepare detaches the branch, because phase two runs on another connection.
 	if settings["xa_detach_on_prepare"] != "ON" {
 		server := "a server without xa_detach_on_prepare (" + settings["version"] + ")"
-		r.xaError = errXAUnsupported.with(r.name, server)
+		r.xaError = errs.XAUnsupported.With(r.name, server)
 	}
 	return nil
 }
@@ -226,8 +230,8 @@ func checkMySQL(name string, settings map[string]string, recoverErr error, ignor
 			finding.remedy += "; or accept the risk by adding this code to DBOptions.IgnoredFindings"
 		}
 		const message = "the database %v is misconfigured: %v"
-		t := define(finding.code, ErrMisuse, permanent, RolledBack, message, "%v")
-		return t.with(name, finding.problem, finding.remedy)
+		t := errs.Template{Code: finding.code, Class: ErrMisuse, Outcome: RolledBack, Message: message, Remedy: "%v"}
+		return t.With(name, finding.problem, finding.remedy)
 	}
 	return nil
 }
@@ -282,18 +286,18 @@ func (mysql) beginLocal(ctx context.Context, conn *connection) (string, error) {
 	return "RELEASE SAVEPOINT vow_work", conn.execAll(ctx, "SAVEPOINT vow_work")
 }
 
-func xaID(id branchID) string { return "'" + id.String() + "',''," + xaFormatID }
+func xaID(id wire.BranchID) string { return "'" + id.String() + "',''," + xaFormatID }
 
 func (m mysql) begin(ctx context.Context, conn *connection, b *branch, _ time.Time) error {
 	if !conn.state.detaches {
-		return errXAUnsupported.with(b.resource.name, "a server without xa_detach_on_prepare")
+		return errs.XAUnsupported.With(b.resource.name, "a server without xa_detach_on_prepare")
 	}
 
 	var statements []string
 	if level := b.resource.options.Isolation; level != sql.LevelDefault {
 		statements = append(statements, "SET TRANSACTION ISOLATION LEVEL "+level.String())
 	}
-	statements = append(statements, "XA START "+xaID(b.branchID))
+	statements = append(statements, "XA START "+xaID(b.BranchID))
 
 	if err := conn.execAll(ctx, statements...); err != nil {
 		return m.wrap(opQuery, "XA START", err)
@@ -305,11 +309,11 @@ func (m mysql) prepare(ctx context.Context, b *branch) error {
 	// If the session was reset, @vow_session is NULL, and the insert fails.
 	marker := fmt.Sprintf("INSERT INTO %s VALUES (%s, %d * @vow_session, 0)",
 		b.resource.tableName("vow_xa"), b.markerKey(), b.Nonce)
-	err := b.conn.execAll(ctx, marker, "XA END "+xaID(b.branchID))
+	err := b.conn.execAll(ctx, marker, "XA END "+xaID(b.BranchID))
 	if err == nil {
-		err = b.conn.execAll(ctx, "XA PREPARE "+xaID(b.branchID))
+		err = b.conn.execAll(ctx, "XA PREPARE "+xaID(b.BranchID))
 		if m.isLost(err) {
-			return errMySQLPrepareInDoubt.with(b.branchID, err)
+			return errs.MySQLPrepareInDoubt.With(b.BranchID, err)
 		}
 	}
 
@@ -317,19 +321,19 @@ func (m mysql) prepare(ctx context.Context, b *branch) error {
 	case err == nil:
 		return nil
 	case n == mysqlDuplicateKey:
-		return errDuplicateBranch.with(b.Branch)
-	case containsAny(err.Error(), "ROLLBACK ONLY"):
-		return mysqlTemplate(mysqlBranchRolledBack).with("XA PREPARE", err)
+		return errs.DuplicateBranch.With(b.Branch)
+	case errs.Mentions(err, "ROLLBACK ONLY"):
+		return mysqlTemplate(mysqlBranchRolledBack).With("XA PREPARE", err)
 	case n == mysqlNullValue || n == mysqlUnknownBranch || n == mysqlWrongBranchState:
-		return errMySQLSessionLeftBranch.with("XA PREPARE", b.branchID, n, err)
+		return errs.MySQLSessionLeftBranch.With("XA PREPARE", b.BranchID, n, err)
 	}
 	return m.wrap(opQuery, "XA PREPARE", err)
 }
 
 func (mysql) abort(ctx context.Context, b *branch) error {
 	// Ignore the error of XA END. It fails after a deadlock, and the branch still needs XA ROLLBACK.
-	_ = b.conn.execAll(ctx, "XA END "+xaID(b.branchID))
-	return b.conn.execAll(ctx, "XA ROLLBACK "+xaID(b.branchID))
+	_ = b.conn.execAll(ctx, "XA END "+xaID(b.BranchID))
+	return b.conn.execAll(ctx, "XA ROLLBACK "+xaID(b.BranchID))
 }
 
 func xaVerb(commit bool) string {
@@ -339,7 +343,7 @@ func xaVerb(commit bool) string {
 	return "XA ROLLBACK"
 }
 
-func (mysql) finish(ctx context.Context, conn *connection, id branchID, commit bool) (proven bool, err error) {
+func (mysql) finish(ctx context.Context, conn *connection, id wire.BranchID, commit bool) (proven bool, err error) {
 	err = conn.execAll(ctx, xaVerb(commit)+" "+xaID(id))
 	if n := mysqlNumber(err); n == mysqlUnknownBranch || n == mysqlBranchRolledBack {
 		return false, nil
@@ -360,8 +364,8 @@ func (mysql) probe(ctx context.Context, conn *connection, b *branch) (uint64, er
 	return uint64(nonce), err
 }
 
-func (mysql) wrapFinish(id branchID, commit bool, err error) error {
-	failure := mysqlTemplate(mysqlNumber(err)).with(xaVerb(commit)+" of "+id.String(), err)
+func (mysql) wrapFinish(id wire.BranchID, commit bool, err error) error {
+	failure := mysqlTemplate(mysqlNumber(err)).With(xaVerb(commit)+" of "+id.String(), err)
 	failure.Outcome = Unknown
 	return failure
 }
@@ -389,25 +393,6 @@ func (mysql) listSeataPrepared(ctx context.Context, conn *connection) (ids []str
 		}
 	}
 	return ids, err
-}
-
-// These also match in string literals, whose end depends on the server's SQL mode.
-var (
-	sharedLockPattern = regexp.MustCompile(`(?i)\b(for|lock\s+in)\s+share\b`)
-	subqueryPattern   = regexp.MustCompile(`(?i)\bselect\b`)
-)
-
-// isLockingRead reports whether InnoDB would read the latest rows instead of the snapshot, although the
-// transaction is read-only. It does so for a subquery of any statement that is not a SELECT.
-func isLockingRead(statement string) bool {
-	if sharedLockPattern.MatchString(statement) {
-		return true
-	}
-
-	// MariaDB's SET STATEMENT ... FOR SELECT is an ordinary query.
-	first, rest := nextToken(statement)
-	second, _ := nextToken(rest)
-	return isOneOf(first, "set", "do") && !isOneOf(second, "statement") && subqueryPattern.MatchString(rest)
 }
 
 func (mysql) openSnapshot(ctx context.Context, conn *connection) error {

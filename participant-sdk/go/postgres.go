@@ -9,6 +9,12 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"vow.invalid/vow/internal/async"
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/session"
+	"vow.invalid/vow/internal/sqltext"
+	"vow.invalid/vow/internal/wire"
 )
 
 // Postgres is the dialect of PostgreSQL 12 or later.
@@ -145,20 +151,21 @@ func (p postgres) isInDoubt(err error) bool {
 func (p postgres) wrap(op operation, subject string, err error) error {
 	switch {
 	case op == opConnect:
-		return errPgConnectFailed.with(err)
+		return errs.PgConnectFailed.With(err)
 	case op == opWaitForPool:
-		return errPgPoolExhausted.with(subject).withRemedy("raise pgxpool.Config.MaxConns for vowpgx " +
+		return errs.WithRemedy(errs.PgPoolExhausted.With(subject), "raise pgxpool.Config.MaxConns for vowpgx "+
 			"or DBOptions.MaxConns for vowsql, or run fewer concurrent transactions")
+
 	case op == opQuery && hasState(err, pgSyntaxOrAccessError, pgInvalidSchemaName):
-		return errPgQueryRejected.with(subject, err)
+		return errs.PgQueryRejected.With(subject, err)
 	case op == opQuery:
-		return errPgQueryFailed.with(subject, err)
+		return errs.PgQueryFailed.With(subject, err)
 	case op == opCheck && isNonceMissing(err):
-		return errPgEndedByApplication.with(subject)
+		return errs.PgEndedByApplication.With(subject)
 	case op == opCommit && p.isInDoubt(err):
-		return errPgLocalCommitInDoubt.with(subject, err)
+		return errs.PgLocalCommitInDoubt.With(subject, err)
 	}
-	return errPgLocalTransactionFailed.retryableIf(p.isRetryable(err)).with(subject, err)
+	return errs.PgLocalTransactionFailed.RetryableIf(p.isRetryable(err)).With(subject, err)
 }
 
 func (p postgres) checkSettings(ctx context.Context, r *Resource, conn *connection) error {
@@ -174,7 +181,7 @@ func (p postgres) checkSettings(ctx context.Context, r *Resource, conn *connecti
 
 // checkPostgres checks the result of the query in checkSettings.
 func checkPostgres(row []string, allowNonDurable bool) error {
-	version, maxPrepared, fsync, fullPageWrites := number(row[0]), row[1], row[2], row[3]
+	version, maxPrepared, fsync, fullPageWrites := sqltext.Number(row[0]), row[1], row[2], row[3]
 	isStandby, isReadOnly, canListPrepared := isTrue(row[4]), isTrue(row[5]), isTrue(row[6])
 	maxConnections := row[7]
 
@@ -213,7 +220,7 @@ func checkPostgres(row []string, allowNonDurable bool) error {
 	if problems == nil {
 		return nil
 	}
-	return errPgMisconfigured.with(strings.Join(problems, "; "), strings.Join(remedies, "; "))
+	return errs.PgMisconfigured.With(strings.Join(problems, "; "), strings.Join(remedies, "; "))
 }
 
 // connect changes only a direct control connection, because the application or a pooler shares the other
@@ -223,7 +230,7 @@ func (postgres) connect(ctx context.Context, conn *connection) error {
 	if err != nil {
 		return err
 	}
-	serverPID, configuredLevel := number(row[0]), row[1]
+	serverPID, configuredLevel := sqltext.Number(row[0]), row[1]
 
 	// Commits wait at least until the standbys have flushed them.
 	level := "on"
@@ -260,7 +267,7 @@ func (postgres) checkPrimary(ctx context.Context, conn *connection) error {
 	case !acceptsWrites:
 		return errReadOnly
 	case hasStandbys && !conn.state.ReportsCancelledWaits:
-		return errPgMisconfigured.with(
+		return errs.PgMisconfigured.With(
 			"the server has synchronous standbys, but the driver hides the warning that a commit has not reached them",
 			"use the driver pgx, and pass its connector directly to vowsql.Connector")
 	}
@@ -281,7 +288,7 @@ func isNonceMissing(err error) bool {
 	if hasState(err, pgInvalidText) {
 		return true
 	}
-	return hasState(err, pgUndefinedObject) && containsAny(err.Error(), "vow.nonce")
+	return hasState(err, pgUndefinedObject) && errs.Mentions(err, "vow.nonce")
 }
 
 func postgresBegin(level sql.IsolationLevel, lockWait time.Duration, nonce uint64) string {
@@ -307,13 +314,13 @@ func (p postgres) begin(ctx context.Context, conn *connection, b *branch, deadli
 	statements += fmt.Sprint("; set local idle_in_transaction_session_timeout = ", idleTimeout.Milliseconds())
 
 	if err := conn.execAll(ctx, statements); err != nil {
-		return errPgBeginFailed.retryableIf(p.isRetryable(err)).with(b.Branch, err)
+		return errs.PgBeginFailed.RetryableIf(p.isRetryable(err)).With(b.Branch, err)
 	}
 	return nil
 }
 
 func (p postgres) prepare(ctx context.Context, b *branch) error {
-	name := b.branchID.String()
+	name := b.BranchID.String()
 	marker := fmt.Sprintf("insert into %s values (%s, %s, 0)",
 		b.resource.tableName("vow_xa"), b.markerKey(), currentNonce)
 	statements := fmt.Sprintf("%s; %s; %s; prepare transaction '%s'",
@@ -324,27 +331,28 @@ func (p postgres) prepare(ctx context.Context, b *branch) error {
 	case err == nil:
 		return nil
 	case isNonceMissing(err):
-		return errPgEndedByApplication.with(b.Branch)
-	case hasState(err, pgUniqueViolation) && containsAny(err.Error(), "vow_xa"):
-		return errDuplicateBranch.with(b.Branch)
-	case containsAny(err.Error(), "conn busy"):
-		return errBadOptions.with("cannot prepare "+name+": a result is still open",
+		return errs.PgEndedByApplication.With(b.Branch)
+	case hasState(err, pgUniqueViolation) && errs.Mentions(err, "vow_xa"):
+		return errs.DuplicateBranch.With(b.Branch)
+	case errs.Mentions(err, "conn busy"):
+		return errs.BadOptions.With("cannot prepare "+name+": a result is still open",
 			"close all rows and batches")
 	case p.isInDoubt(err):
-		return errPgPrepareInDoubt.with(name, err)
-	case hasState(err, pgWrongObjectState) && !containsAny(err.Error(), "session-level"):
-		return errPgPrepareDisabled.with(name)
+		return errs.PgPrepareInDoubt.With(name, err)
+	case hasState(err, pgWrongObjectState) && !errs.Mentions(err, "session-level"):
+		return errs.PgPrepareDisabled.With(name)
 	case hasState(err, pgWrongObjectState, pgFeatureNotSupported):
-		return errPgCannotBePrepared.with(name, err, unpreparableRemedy(err.Error()))
+		return errs.PgCannotBePrepared.With(name, err, unpreparableRemedy(err.Error()))
 	case hasState(err, pgOutOfMemory):
-		return errPgTooManyPrepared.with(name, err)
+		return errs.PgTooManyPrepared.With(name, err)
 	case hasState(err, pgLockNotAvailable):
 		// The marker of a repeated request waits for that of the first.
-		return errPgPrepareFailed.retryableIf(true).with(name, err).withRemedy(
-			"if a proxy or an HTTP client has repeated the request, disable its retries; " +
+		return errs.WithRemedy(errs.PgPrepareFailed.RetryableIf(true).With(name, err),
+			"if a proxy or an HTTP client has repeated the request, disable its retries; "+
 				"otherwise a deferred constraint has waited for a lock")
+
 	}
-	return errPgPrepareFailed.retryableIf(p.isRetryable(err)).with(name, err)
+	return errs.PgPrepareFailed.RetryableIf(p.isRetryable(err)).With(name, err)
 }
 
 func unpreparableRemedy(message string) string {
@@ -364,7 +372,7 @@ func unpreparableRemedy(message string) string {
 
 func (postgres) abort(ctx context.Context, b *branch) error { return b.conn.execAll(ctx, "rollback") }
 
-func (postgres) finish(ctx context.Context, conn *connection, id branchID, commit bool) (proven bool, err error) {
+func (postgres) finish(ctx context.Context, conn *connection, id wire.BranchID, commit bool) (proven bool, err error) {
 	verb := "rollback"
 	if commit {
 		verb = "commit"
@@ -373,7 +381,7 @@ func (postgres) finish(ctx context.Context, conn *connection, id branchID, commi
 	// The branch is busy while another session finishes it. A longer wait would only occupy the connection.
 	for range 10 {
 		err = conn.execAll(ctx, verb+" prepared '"+id.String()+"'")
-		if !hasState(err, pgWrongObjectState) || !sleep(ctx, retryPause) {
+		if !hasState(err, pgWrongObjectState) || !async.Sleep(ctx, session.RetryPause) {
 			break
 		}
 	}
@@ -399,10 +407,10 @@ func (postgres) probe(ctx context.Context, conn *connection, b *branch) (uint64,
 	if err != nil {
 		return 0, err
 	}
-	return uint64(number(row[0])), nil
+	return uint64(sqltext.Number(row[0])), nil
 }
 
-func (postgres) wrapFinish(id branchID, commit bool, err error) error {
+func (postgres) wrapFinish(id wire.BranchID, commit bool, err error) error {
 	verb := "rolling back"
 	if commit {
 		verb = "committing"
@@ -410,11 +418,11 @@ func (postgres) wrapFinish(id branchID, commit bool, err error) error {
 
 	switch {
 	case hasState(err, pgInsufficientPrivilege):
-		return errPgNotPermitted.with(verb, id, err)
+		return errs.PgNotPermitted.With(verb, id, err)
 	case hasState(err, pgFeatureNotSupported):
-		return errPgWrongDatabase.with(verb, id, err)
+		return errs.PgWrongDatabase.With(verb, id, err)
 	}
-	return errPgPhaseTwoFailed.with(verb, id, err)
+	return errs.PgPhaseTwoFailed.With(verb, id, err)
 }
 
 func (postgres) listPrepared(ctx context.Context, conn *connection) (branches []preparedBranch, err error) {
@@ -423,7 +431,7 @@ func (postgres) listPrepared(ctx context.Context, conn *connection) (branches []
 		from pg_catalog.pg_prepared_xacts where database = current_database() and left(gid, 4) = 'vow.'
 		order by prepared`)
 	for _, row := range rows {
-		branches = append(branches, preparedBranch{name: row[0], ageMs: number(row[1]), hasAge: true})
+		branches = append(branches, preparedBranch{name: row[0], ageMs: sqltext.Number(row[1]), hasAge: true})
 	}
 	return branches, err
 }

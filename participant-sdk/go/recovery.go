@@ -10,6 +10,11 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/session"
+	"vow.invalid/vow/internal/sqltext"
+	"vow.invalid/vow/internal/wire"
 )
 
 const (
@@ -35,7 +40,7 @@ type preparedBranch struct {
 
 // openRow is a barrier row that is neither committed nor cancelled.
 type openRow struct {
-	id           branchID
+	id           wire.BranchID
 	kind, action string
 	ageMs        int64
 }
@@ -107,7 +112,7 @@ func (r *Resource) keepRecovering() {
 }
 
 // reconcile makes one attempt to send a page of a listing to the leader.
-func (s *scanner) reconcile(ctx context.Context, body object) (response resolutions, err error) {
+func (s *scanner) reconcile(ctx context.Context, body wire.Object) (response resolutions, err error) {
 	c := s.client
 	body["resource"] = s.name
 	body["process"] = c.config.Process
@@ -119,9 +124,9 @@ func (s *scanner) reconcile(ctx context.Context, body object) (response resoluti
 
 	// Do not retry in a later session, whose leader could act on a stale list. Every new session triggers a
 	// scan anyway.
-	current, err := c.session(ctx)
+	current, err := c.cluster.Session(ctx)
 	if err == nil {
-		err = c.callOn(ctx, current, request{path: "/v1/reconcile", body: body}, &response)
+		err = c.cluster.CallOn(ctx, current, session.Request{Path: "/v1/reconcile", Body: body}, &response)
 	}
 	return response, err
 }
@@ -129,7 +134,7 @@ func (s *scanner) reconcile(ctx context.Context, body object) (response resoluti
 // scan finishes abandoned branches, reports the outbox, and deletes expired rows. repeatSoon means that expired
 // rows remain, or that a repair or a new error has made `vow status` outdated.
 func (s *scanner) scan(ctx context.Context) (repeatSoon bool, err error) {
-	current, err := s.client.session(ctx)
+	current, err := s.client.cluster.Session(ctx)
 	if err != nil {
 		return false, nil // keepSession logs it
 	}
@@ -175,7 +180,7 @@ func (s *scanner) scan(ctx context.Context) (repeatSoon bool, err error) {
 
 // reportFailure sends the error of a scan to the leader, so that `vow status` shows it, and returns that error.
 func (s *scanner) reportFailure(ctx context.Context, err error) error {
-	_, reportErr := s.reconcile(ctx, object{"page": 0, "error": brief(err)})
+	_, reportErr := s.reconcile(ctx, wire.Object{"page": 0, "error": errs.Brief(err)})
 	return errors.Join(err, reportErr)
 }
 
@@ -198,7 +203,7 @@ func (s *scanner) readOutbox(ctx context.Context) (*outboxReport, error) {
 	}
 
 	messages, oldestMs, blocked, blockedSeq := rows[0][0], rows[0][1], rows[0][2], rows[0][3]
-	report := &outboxReport{Messages: number(messages), OldestMs: max(number(oldestMs), 0), Blocked: number(blocked)}
+	report := &outboxReport{Messages: sqltext.Number(messages), OldestMs: max(sqltext.Number(oldestMs), 0), Blocked: sqltext.Number(blocked)}
 	if report.Blocked == 0 {
 		return report, nil
 	}
@@ -209,7 +214,9 @@ func (s *scanner) readOutbox(ctx context.Context) (*outboxReport, error) {
 		return nil, err
 	}
 	if len(rows) > 0 {
-		column := func(i int) string { return truncate(strings.ToValidUTF8(rows[0][i], "\uFFFD"), maxReportBytes) }
+		column := func(i int) string {
+			return errs.Truncate(strings.ToValidUTF8(rows[0][i], "\uFFFD"), errs.MaxReportBytes)
+		}
 		report.BlockedID, report.BlockedTopic, report.Error = column(0), column(1), column(2)
 	}
 	return report, nil
@@ -227,8 +234,8 @@ func (s *scanner) resolveAll(ctx context.Context, branches []found, tableID int6
 		branches = branches[len(batch):]
 
 		// Send the page. Rows may expire only as far as the responses to all pages allow.
-		body := object{"page": page, "has_more": len(branches) > 0, "branches": batch, "table_id": tableID}
-		body.set(page == 1 && outbox != nil, "outbox", outbox)
+		body := wire.Object{"page": page, "has_more": len(branches) > 0, "branches": batch, "table_id": tableID}
+		body.Set(page == 1 && outbox != nil, "outbox", outbox)
 		response, err := s.reconcile(ctx, body)
 		if err != nil {
 			return result, err
@@ -250,7 +257,7 @@ func (s *scanner) resolveAll(ctx context.Context, branches []found, tableID int6
 
 			// An unproven branch is not a failure: the coordinator's command confirms it.
 			if err != nil && err != errUnproven {
-				failures[name] = brief(err)
+				failures[name] = errs.Brief(err)
 			}
 
 			// Scan again soon to update `vow status`, unless the branch has also failed in the last scan.
@@ -263,7 +270,7 @@ func (s *scanner) resolveAll(ctx context.Context, branches []found, tableID int6
 
 // finishListed commits or rolls back a branch of the listing. It skips other actions, and branches in use.
 func (s *scanner) finishListed(ctx context.Context, name, action string) (attempted bool, err error) {
-	id, valid := parsePreparedName(name)
+	id, valid := wire.ParsePreparedName(name)
 	if !valid || (action != "commit" && action != "rollback") {
 		return false, nil
 	}
@@ -271,11 +278,11 @@ func (s *scanner) finishListed(ctx context.Context, name, action string) (attemp
 		return false, nil
 	}
 
-	b := &branch{branchID: id, resource: s.Resource, isFromListing: true}
+	b := &branch{BranchID: id, resource: s.Resource, isFromListing: true}
 	if err := b.finish(ctx, action, ""); err != nil {
 		return true, err
 	}
-	s.client.report(report{branchID: id, Action: action, Completed: true}, noDelay)
+	s.client.cluster.Report(wire.Report{BranchID: id, Action: action, Completed: true}, session.NoDelay)
 	return true, nil
 }
 
@@ -290,8 +297,8 @@ func (s *scanner) listOpenRows(ctx context.Context, conn *connection, table stri
 			where state in ('attempting', 'prepared') and kind <> 'step' %s order by created_at limit %d`,
 			s.dialect.text().now, table, condition, limit))
 		for _, row := range rows {
-			id := branchID{row[0], preparation{Branch: row[1], Nonce: uint64(number(row[2]))}}
-			open = append(open, openRow{id: id, kind: row[3], action: row[4], ageMs: number(row[5])})
+			id := wire.BranchID{XID: row[0], Preparation: wire.Preparation{Branch: row[1], Nonce: uint64(sqltext.Number(row[2]))}}
+			open = append(open, openRow{id: id, kind: row[3], action: row[4], ageMs: sqltext.Number(row[5])})
 		}
 		return open, err
 	}
@@ -311,7 +318,7 @@ func (s *scanner) listOpenRows(ctx context.Context, conn *connection, table stri
 		isListed[primaryKey{row.id.XID, row.id.Branch}] = true
 	}
 
-	first, last := xidFields{cluster: cluster}.String(), lastXID(cluster, maxTerm)
+	first, last := wire.XID{Cluster: cluster}.String(), wire.LastXID(cluster, wire.MaxTerm)
 	own, err := query(fmt.Sprintf("and xid between '%s' and '%s'", first, last))
 	own = slices.DeleteFunc(own, func(row openRow) bool { return isListed[primaryKey{row.id.XID, row.id.Branch}] })
 	return append(rows, own...), err

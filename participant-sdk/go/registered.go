@@ -13,6 +13,11 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"vow.invalid/vow/internal/async"
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/session"
+	"vow.invalid/vow/internal/wire"
 )
 
 const (
@@ -58,19 +63,19 @@ func (c *Client) beginRegistered(ctx context.Context, name string, options RunOp
 	ctx, cancel := context.WithTimeout(ctx, options.timeout())
 	defer cancel()
 
-	var s *session
-	body := object{"name": truncate(name, maxNameBytes), "application": truncate(c.config.Process, maxApplicationBytes)}
-	addTimeout := func(current *session) {
+	var s *session.Session
+	body := wire.Object{"name": errs.Truncate(name, maxNameBytes), "application": errs.Truncate(c.config.Process, maxApplicationBytes)}
+	addTimeout := func(current *session.Session) {
 		s = current
-		body["timeout_ms"] = 1000 * s.timeoutSeconds(options.timeout())
+		body["timeout_ms"] = 1000 * s.TimeoutSeconds(options.timeout())
 	}
 
 	var response struct{ XID string }
-	if _, err := c.call(ctx, request{path: "/v1/registered", body: body, before: addTimeout}, &response); err != nil {
+	if _, err := c.cluster.Call(ctx, session.Request{Path: "/v1/registered", Body: body, Before: addTimeout}, &response); err != nil {
 		return nil, beginFailure(name, err)
 	}
 
-	x, _ := parseXID(response.XID)
+	x, _ := wire.ParseXID(response.XID)
 	t := c.newTransaction(s, name, x)
 	t.options = options
 	t.origin = s
@@ -91,7 +96,7 @@ func (t *transaction) claimPath(ctx context.Context) error {
 
 	if _, isDuplicate := served.LoadOrStore(key, nil); isDuplicate {
 		t.refuse(ctx) // the caller could otherwise commit without this request
-		return withXID(errDuplicatePath.with(t.name), t.xid)
+		return errs.WithXID(errs.DuplicatePath.With(t.name), t.xid)
 	}
 	time.AfterFunc(time.Until(t.deadline), func() { served.Delete(key) })
 	return nil
@@ -102,7 +107,7 @@ func (t *transaction) claimPath(ctx context.Context) error {
 // It rolls the branch back only on the verdict for this vote. The transaction can commit between two votes, so the
 // verdict for another branch says nothing about this one.
 func (t *transaction) register(ctx context.Context, b *branch) error {
-	v, err := t.client.sendVote(ctx, t.xid, b.preparedVote())
+	v, err := t.client.cluster.SendVote(ctx, t.xid, b.preparedVote())
 	if v.Verdict == "rolled_back" {
 		_ = t.finishAndReport(ctx, b, "rollback") // if that fails, recovery rolls the branch back
 	} else {
@@ -114,9 +119,9 @@ func (t *transaction) register(ctx context.Context, b *branch) error {
 	case t.origin == nil || v.Verdict == "accepted":
 		return t.checkAccepted(v, err)
 	case err != nil:
-		return errDeadlinePassed.with(b.resource.name, "vote")
+		return errs.DeadlinePassed.With(b.resource.name, "vote")
 	}
-	return v.asError(t.name, RolledBack)
+	return v.AsError(t.name, RolledBack)
 }
 
 // commitRegistered votes like a called service, and requests the commit. It does so even without a known branch,
@@ -125,7 +130,7 @@ func (t *transaction) commitRegistered(ctx context.Context) error {
 	if err := t.vote(ctx); err != nil {
 		return err
 	}
-	return t.requestCommit(ctx, object{"preparations": []preparation{}})
+	return t.requestCommit(ctx, wire.Object{"preparations": []wire.Preparation{}})
 }
 
 // abort keeps the work of a failed attempt or request from committing, and returns the error to report. The own
@@ -145,16 +150,16 @@ func (t *transaction) abort(ctx context.Context, failure error) error {
 // refuse rolls back the whole transaction from a called service, because a Seata caller may ignore the failure of
 // the request, and commit. The transaction outlasts an election and a disconnect, so the attempts do too.
 func (t *transaction) refuse(ctx context.Context) {
-	timeout := max(time.Until(t.deadline), 0) + callTimeout
+	timeout := max(time.Until(t.deadline), 0) + session.CallTimeout
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
 
-	ballot := vote{preparation: preparation{Branch: "refusal", Nonce: 1}, Resource: t.anyResource(), Kind: "refused"}
-	v, err := t.client.sendVote(ctx, t.xid, ballot)
+	ballot := wire.Vote{Preparation: wire.Preparation{Branch: "refusal", Nonce: 1}, Resource: t.anyResource(), Kind: "refused"}
+	v, err := t.client.cluster.SendVote(ctx, t.xid, ballot)
 
 	// An overloaded node rejects votes, but still accepts the caller's commit.
-	for v.Verdict == "overloaded" && sleep(ctx, rollbackPollPause) {
-		v, err = t.client.sendVote(ctx, t.xid, ballot)
+	for v.Verdict == "overloaded" && async.Sleep(ctx, rollbackPollPause) {
+		v, err = t.client.cluster.SendVote(ctx, t.xid, ballot)
 	}
 
 	// A mismatch means that the transaction has committed, without this fictitious branch.
@@ -184,7 +189,7 @@ func (t *transaction) anyResource() string {
 // abortAttempt rolls back the initiator's transaction, and waits until that has finished. Until then, the writes of
 // an AT branch stay visible and locked, so another attempt must not begin.
 func (t *transaction) abortAttempt(ctx context.Context, failure error) error {
-	if t.requestedCommit && outcomeOf(failure) == Unknown {
+	if t.requestedCommit && errs.OutcomeOf(failure) == Unknown {
 		return failure
 	}
 
@@ -193,33 +198,33 @@ func (t *transaction) abortAttempt(ctx context.Context, failure error) error {
 	if willRetry {
 		timeout = t.options.timeout()
 	}
-	v := t.awaitRollback(ctx, brief(failure), timeout)
+	v := t.awaitRollback(ctx, errs.Brief(failure), timeout)
 
 	hasFinished := v.Verdict == "rolled_back" && v.Unfinished == 0
 	switch {
 	case v.Verdict == "committed":
-		return errCommittedByOther.with(t.name, failure)
+		return errs.CommittedByOther.With(t.name, failure)
 	case willRetry && !hasFinished && ctx.Err() == nil:
-		return errRollbackUnfinished.with(t.name, failure)
+		return errs.RollbackUnfinished.With(t.name, failure)
 	}
 	return failure
 }
 
 // awaitRollback requests the rollback until all branches have confirmed it, and returns the last verdict.
-func (t *transaction) awaitRollback(ctx context.Context, reason string, timeout time.Duration) verdict {
+func (t *transaction) awaitRollback(ctx context.Context, reason string, timeout time.Duration) wire.Verdict {
 	ctx, cancel := outlive(ctx, time.Now().Add(timeout))
 	defer cancel()
 
-	r := t.rollbackRequest(ctx, object{"reason": reason, "wait_finished_ms": confirmTimeout.Milliseconds()})
-	r.wait = confirmTimeout
-	notify(t.client.reports.ready) // the leader also waits for the delayed reports of the own branches
+	r := t.rollbackRequest(ctx, wire.Object{"reason": reason, "wait_finished_ms": confirmTimeout.Milliseconds()})
+	r.Wait = confirmTimeout
+	t.client.cluster.FlushReports() // the leader also waits for the delayed reports of the own branches
 
 	for {
-		v, _ := t.client.decide(ctx, r)
+		v, _ := t.client.cluster.Decide(ctx, r)
 
 		// Pause, because the leader responds immediately while a branch needs an operator.
 		isPending := v.Verdict == "overloaded" || (v.Verdict == "rolled_back" && v.Unfinished > 0)
-		if !isPending || !sleep(ctx, rollbackPollPause) {
+		if !isPending || !async.Sleep(ctx, rollbackPollPause) {
 			return v
 		}
 	}

@@ -6,10 +6,15 @@ import (
 	"database/sql"
 	"fmt"
 	"regexp"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"vow.invalid/vow/internal/async"
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/session"
+	"vow.invalid/vow/internal/sqltext"
+	"vow.invalid/vow/internal/wire"
 )
 
 // DBOptions configures a database. The zero value of a field selects its default.
@@ -74,12 +79,12 @@ type serverDialect interface {
 	abort(ctx context.Context, b *branch) error
 	// finish sends phase two, and reports whether the response proves the outcome. It does not for a missing
 	// branch.
-	finish(ctx context.Context, conn *connection, id branchID, commit bool) (proven bool, err error)
+	finish(ctx context.Context, conn *connection, id wire.BranchID, commit bool) (proven bool, err error)
 	// probe changes the marker, which waits for the standbys (proof by update), and returns its nonce. If
 	// there is no marker, it inserts one with the nonce 0, so that the branch can never commit.
 	probe(ctx context.Context, conn *connection, b *branch) (nonce uint64, err error)
 	// wrapFinish turns the driver's error in finish or probe into an Error.
-	wrapFinish(id branchID, commit bool, err error) error
+	wrapFinish(id wire.BranchID, commit bool, err error) error
 	// listPrepared returns the prepared xa branches.
 	listPrepared(ctx context.Context, conn *connection) ([]preparedBranch, error)
 	// listSeataPrepared returns the prepared XA branches of Seata's clients, each as its global part followed
@@ -156,7 +161,7 @@ var resourcePattern = regexp.MustCompile(`^[^\x00-\x1f\x7f]+$`)
 
 func checkName(name string) error {
 	if len(name) > 64 || !resourcePattern.MatchString(name) {
-		return errBadOptions.with(fmt.Sprintf("the name %q is invalid", name),
+		return errs.BadOptions.With(fmt.Sprintf("the name %q is invalid", name),
 			"use 1 to 64 bytes without control characters")
 	}
 	return nil
@@ -193,7 +198,7 @@ func NewResource(c *Client, name string, pools Pools, options DBOptions) *Resour
 	// fail the transaction that has waited for it.
 	err := r.checkOptions()
 	if err == nil && options.SnapshotsOnly {
-		c.spawn(r.closeWithClient)
+		c.workers.Go(r.closeWithClient)
 		return r
 	}
 	if err == nil {
@@ -207,18 +212,18 @@ func NewResource(c *Client, name string, pools Pools, options DBOptions) *Resour
 		return r
 	}
 
-	c.spawn(r.serve)
+	c.workers.Go(r.serve)
 	return r
 }
 
 func (r *Resource) checkOptions() error {
 	switch {
 	case r.dialect == nil:
-		return errBadOptions.with("the driver of "+r.name+" is unknown", "set DBOptions.Dialect")
+		return errs.BadOptions.With("the driver of "+r.name+" is unknown", "set DBOptions.Dialect")
 	case r.options.LockTimeout < time.Millisecond:
-		return errBadOptions.with("the lock timeout of "+r.name+" is below 1 ms", "raise DBOptions.LockTimeout")
+		return errs.BadOptions.With("the lock timeout of "+r.name+" is below 1 ms", "raise DBOptions.LockTimeout")
 	case r.options.Retention != 0 && r.options.Retention < minRetention:
-		return errBadOptions.with("the retention of "+r.name+" is below 60 s", "raise DBOptions.Retention")
+		return errs.BadOptions.With("the retention of "+r.name+" is below 60 s", "raise DBOptions.Retention")
 	case r.options.SnapshotsOnly:
 		return nil // the name may be a JDBC URL, which the coordinator checks
 	}
@@ -241,14 +246,14 @@ func (r *Resource) Ready(ctx context.Context) error {
 	default:
 	}
 
-	notify(r.openNow)
+	async.Notify(r.openNow)
 	select {
 	case <-attempt.done:
 		return attempt.err
 	case <-ctx.Done():
 		return r.dialect.wrap(opConnect, r.name, ctx.Err())
 	case <-r.client.ctx.Done():
-		return errBadOptions.with(errClosed, "create a new client")
+		return errs.BadOptions.With(errs.ErrClosed, "create a new client")
 	}
 }
 
@@ -275,7 +280,7 @@ func (r *Resource) serve() {
 	c := r.client
 	var logged time.Time
 	for err := r.attemptOpen(); err != nil; err = r.attemptOpen() {
-		if c.ctx.Err() == nil && time.Since(logged) > warningInterval {
+		if c.ctx.Err() == nil && time.Since(logged) > session.WarningInterval {
 			logged = time.Now()
 			c.log.Warn("the database cannot take part in transactions yet", "resource", r.name, "error", err)
 		}
@@ -289,7 +294,7 @@ func (r *Resource) serve() {
 	}
 
 	if r.server != nil {
-		c.spawn(r.keepMonitoring)
+		c.workers.Go(r.keepMonitoring)
 	}
 	r.keepRecovering()
 }
@@ -381,7 +386,7 @@ func (r *Resource) table(ctx context.Context, conn *connection, name string, cre
 	qualified := rows[0][0]
 	if r.dialect == MySQL {
 		if engine := rows[0][1]; engine != "InnoDB" {
-			return "", errMySQLWrongEngine.with(qualified, engine, qualified)
+			return "", errs.MySQLWrongEngine.With(qualified, engine, qualified)
 		}
 	}
 	r.tables.Store(name, qualified)
@@ -423,7 +428,7 @@ func (r *Resource) ensureTableID(ctx context.Context) error {
 			err = conn.execAll(ctx, fmt.Sprintf(`insert into %s
 				(xid, branch, nonce, kind, action, state, created_at, deadline)
 				values ('%s', 'id', %d, 'id', '', 'permanent', 0, 0) %s`,
-				table, tableIDXID, newNonce(), r.dialect.text().onConflict))
+				table, tableIDXID, wire.NewNonce(), r.dialect.text().onConflict))
 			if err != nil {
 				return r.dialect.wrap(opQuery, "inserting the ID of vow_branch", err)
 			}
@@ -443,14 +448,5 @@ func (r *Resource) readTableID(ctx context.Context, conn *connection) (int64, er
 	case len(rows) == 0:
 		return missingTableID, nil
 	}
-	return number(rows[0][0]), nil
-}
-
-func containsAny(text string, parts ...string) bool {
-	for _, part := range parts {
-		if strings.Contains(text, part) {
-			return true
-		}
-	}
-	return false
+	return sqltext.Number(rows[0][0]), nil
 }

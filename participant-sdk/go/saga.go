@@ -9,6 +9,10 @@ import (
 	"fmt"
 	"net/url"
 	"time"
+
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/session"
+	"vow.invalid/vow/internal/wire"
 )
 
 const (
@@ -43,13 +47,13 @@ func (s SagaStatus) Finished() bool { return s.State != "running" && s.State != 
 
 // sagaJSON encodes a part of a saga request.
 func sagaJSON(part string, value any) (json.RawMessage, error) {
-	raw, err := marshal(value)
+	raw, err := wire.Marshal(value)
 	if err != nil {
 		err = fmt.Errorf("cannot encode the saga's %s: %w", part, err)
-		return nil, errBadOptions.with(err, "pass a JSON value")
+		return nil, errs.BadOptions.With(err, "pass a JSON value")
 	}
 	if len(raw) > maxSagaPartBytes {
-		return nil, errSagaRequestTooLarge.with(part, len(raw))
+		return nil, errs.SagaRequestTooLarge.With(part, len(raw))
 	}
 	return raw, nil
 }
@@ -67,7 +71,7 @@ func (c *Client) StartSaga(ctx context.Context, saga, input any, options SagaOpt
 	}
 
 	if localOf(ctx) != nil {
-		err = errNested.with("a saga")
+		err = errs.Nested.With("a saga")
 	}
 	err = cmp.Or(err, checkBypass(ctx, "Client.StartSaga"))
 	if err != nil {
@@ -78,25 +82,25 @@ func (c *Client) StartSaga(ctx context.Context, saga, input any, options SagaOpt
 	key := cmp.Or(options.Key, randomKey())
 	traceparent := c.traceparent(ctx)
 	body["key"] = key
-	body.set(options.Key == "", "generated_key", true)
-	body.set(traceparent != "", "traceparent", traceparent)
+	body.Set(options.Key == "", "generated_key", true)
+	body.Set(traceparent != "", "traceparent", traceparent)
 
-	inDoubt, err := c.callSaga(ctx, request{path: "/v1/sagas", body: body}, &status)
+	inDoubt, err := c.callSaga(ctx, session.Request{Path: "/v1/sagas", Body: body}, &status)
 	if inDoubt && err != nil {
-		return status, errSagaStartInDoubt.with(key, err)
+		return status, errs.SagaStartInDoubt.With(key, err)
 	}
 	return status, err
 }
 
 // startBody returns the fields of a start that are the same inside and outside a transaction.
-func startBody(saga, input any, options SagaOptions) (object, error) {
+func startBody(saga, input any, options SagaOptions) (wire.Object, error) {
 	definition, definitionErr := sagaJSON("definition", saga)
 	rawInput, inputErr := sagaJSON("input", input)
-	labels, labelsErr := formatLabels(options.Labels)
+	labels, labelsErr := wire.FormatLabels(options.Labels)
 
-	body := object{"saga": definition, "input": rawInput}
-	body.set(len(labels) > 0, "labels", labels)
-	body.set(options.Timeout > 0, "timeout_ms", max(options.Timeout.Milliseconds(), 1))
+	body := wire.Object{"saga": definition, "input": rawInput}
+	body.Set(len(labels) > 0, "labels", labels)
+	body.Set(options.Timeout > 0, "timeout_ms", max(options.Timeout.Milliseconds(), 1))
 	return body, cmp.Or(definitionErr, inputErr, labelsErr)
 }
 
@@ -107,12 +111,12 @@ func randomKey() string {
 }
 
 // startSaga adds a saga to the commit request, unless failure says that the body is invalid.
-func (t *transaction) startSaga(body object, key string, failure error) (status SagaStatus, err error) {
+func (t *transaction) startSaga(body wire.Object, key string, failure error) (status SagaStatus, err error) {
 	err = t.enter("a saga", func() {
 		if t.registered {
-			failure = errRegisteredSaga.with()
+			failure = errs.RegisteredSaga.With()
 		} else if t.origin == nil || key != "" || len(t.sagas) == maxSagasPerTransaction {
-			failure = errBadOptions.with("cannot start this saga in '"+t.name+"'",
+			failure = errs.BadOptions.With("cannot start this saga in '"+t.name+"'",
 				"start at most 16 sagas, without keys, and only in the service that began the transaction")
 		}
 	})
@@ -133,22 +137,22 @@ func (t *transaction) startSaga(body object, key string, failure error) (status 
 
 // callSaga sends a start or a signal. If it may have taken effect despite an error, that error is only the
 // cause.
-func (c *Client) callSaga(ctx context.Context, r request, response any) (inDoubt bool, err error) {
+func (c *Client) callSaga(ctx context.Context, r session.Request, response any) (inDoubt bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute) // a key may expire after ten
 	defer cancel()
 
-	inDoubt, err = c.call(ctx, r, response)
+	inDoubt, err = c.cluster.Call(ctx, r, response)
 	switch {
 	case err == nil:
 		return inDoubt, nil
-	case hasCode(err, "invalid", "not_found", "conflict", "wrong_cluster"):
-		return false, errSagaRequestRejected.with(err)
+	case session.HasCode(err, "invalid", "not_found", "conflict", "wrong_cluster"):
+		return false, errs.SagaRequestRejected.With(err)
 	case inDoubt:
 		return true, err
-	case isDenied(err):
-		return false, errAccessDenied.with("the saga", err)
+	case session.IsDenied(err):
+		return false, errs.AccessDenied.With("the saga", err)
 	}
-	return false, errSagaUnavailable.with(err)
+	return false, errs.SagaUnavailable.With(err)
 }
 
 // WaitForSaga waits until a saga has finished. If ctx ends first, it returns the latest status and the context's
@@ -160,16 +164,16 @@ func (c *Client) WaitForSaga(ctx context.Context, id string) (SagaStatus, error)
 	for {
 		var status SagaStatus
 		path := fmt.Sprintf("/v1/sagas/%s/end?wait_ms=%d", url.PathEscape(id), wait.Milliseconds())
-		_, err := c.call(ctx, request{method: "GET", path: path, wait: wait}, &status)
+		_, err := c.cluster.Call(ctx, session.Request{Method: "GET", Path: path, Wait: wait}, &status)
 		switch {
 		case err != nil && ctx.Err() != nil && last.State != "":
 			return last, ctx.Err()
-		case isDenied(err):
-			return last, errAccessDenied.with(id, err)
-		case hasCode(err, "invalid", "not_found"):
-			return last, errSagaRequestRejected.with(err)
+		case session.IsDenied(err):
+			return last, errs.AccessDenied.With(id, err)
+		case session.HasCode(err, "invalid", "not_found"):
+			return last, errs.SagaRequestRejected.With(err)
 		case err != nil:
-			return last, errSagaInDoubt.with(err)
+			return last, errs.SagaInDoubt.With(err)
 		}
 
 		if status.Finished() {
@@ -193,26 +197,26 @@ const (
 
 // SignalSaga sends a signal to a saga. It is not part of a transaction in ctx.
 func (c *Client) SignalSaga(ctx context.Context, id, signal string, body any) (SignalResult, error) {
-	return c.signal(ctx, "/v1/sagas/"+url.PathEscape(id)+"/signals/"+url.PathEscape(signal), object{}, body)
+	return c.signal(ctx, "/v1/sagas/"+url.PathEscape(id)+"/signals/"+url.PathEscape(signal), wire.Object{}, body)
 }
 
 // SignalSagaByKey is like [Client.SignalSaga], for the saga with this name and [SagaOptions.Key].
 func (c *Client) SignalSagaByKey(ctx context.Context, name, key, signal string, body any) (SignalResult, error) {
-	return c.signal(ctx, "/v1/signals", object{"saga_name": name, "key": key, "signal": signal}, body)
+	return c.signal(ctx, "/v1/signals", wire.Object{"saga_name": name, "key": key, "signal": signal}, body)
 }
 
-func (c *Client) signal(ctx context.Context, path string, fields object, body any) (_ SignalResult, err error) {
+func (c *Client) signal(ctx context.Context, path string, fields wire.Object, body any) (_ SignalResult, err error) {
 	fields["body"], err = sagaJSON("signal", body)
 	if err != nil {
 		return "", err
 	}
 
 	var response struct{ Result SignalResult }
-	inDoubt, err := c.callSaga(ctx, request{path: path, body: fields}, &response)
+	inDoubt, err := c.callSaga(ctx, session.Request{Path: path, Body: fields}, &response)
 
 	// An earlier attempt whose response was lost may have delivered the signal.
 	if inDoubt && (err != nil || response.Result == SignalSagaFinished) {
-		return "", errSagaInDoubt.with(cmp.Or[any](err, "it has finished, perhaps after this signal"))
+		return "", errs.SagaInDoubt.With(cmp.Or[any](err, "it has finished, perhaps after this signal"))
 	}
 	return response.Result, err
 }

@@ -9,6 +9,10 @@ import (
 	"net/url"
 	"regexp"
 	"time"
+
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/session"
+	"vow.invalid/vow/internal/wire"
 )
 
 // ErrRunEnded is returned by the methods of a [Saga] when this run of its function is over: a step takes
@@ -25,16 +29,10 @@ type Saga struct {
 	ID string
 
 	client   *Client
-	session  *session
+	session  *session.Session
 	recorded int // steps that the coordinator has
 	position int
 	ended    bool
-}
-
-type runTask struct {
-	Saga, Name string
-	Input      json.RawMessage
-	Steps      int
 }
 
 type sagaHandler func(*Saga, json.RawMessage) (any, error)
@@ -46,27 +44,27 @@ var sagaNamePattern = regexp.MustCompile(`^[\w-]{1,64}$`)
 // have effects only through the Saga. An error or a panic aborts the saga, which compensates its steps.
 func RegisterSaga[In, Out any](c *Client, name string, fn func(*Saga, In) (Out, error)) error {
 	if !sagaNamePattern.MatchString(name) {
-		return errBadOptions.with("the saga name '"+name+"' is invalid",
+		return errs.BadOptions.With("the saga name '"+name+"' is invalid",
 			"use 1 to 64 letters, digits, '-' and '_'")
 	}
 
 	return announce(c, c.sagas, name, func(s *Saga, raw json.RawMessage) (any, error) {
 		var input In
-		if err := unmarshal(raw, &input); err != nil {
+		if err := wire.Unmarshal(raw, &input); err != nil {
 			return nil, err
 		}
 		return fn(s, input)
 	})
 }
 
-func (c *Client) runSaga(cmd *command) {
+func (c *Client) runSaga(current *session.Session, cmd *wire.Command) {
 	fn := lookUp(c, c.sagas, cmd.Run.Name)
 	if fn == nil {
 		return
 	}
 
-	s := &Saga{ID: cmd.Run.Saga, client: c, session: cmd.session, recorded: cmd.Run.Steps}
-	err := protect(func() error {
+	s := &Saga{ID: cmd.Run.Saga, client: c, session: current, recorded: cmd.Run.Steps}
+	err := errs.Protect(func() error {
 		result, err := fn(s, cmd.Run.Input)
 		if err != nil {
 			return err
@@ -76,25 +74,25 @@ func (c *Client) runSaga(cmd *command) {
 		if err != nil {
 			return err
 		}
-		return s.send("end", object{"steps": s.position, "result": raw}, nil)
+		return s.send("end", wire.Object{"steps": s.position, "result": raw}, nil)
 	})
 
 	// If this request is lost, the leader resends the command.
 	if err != nil {
-		_ = s.send("end", object{"steps": s.position, "error": brief(err)}, nil)
+		_ = s.send("end", wire.Object{"steps": s.position, "error": errs.Brief(err)}, nil)
 	}
 }
 
 // send makes one attempt at a request, unless the run has ended.
-func (s *Saga) send(operation string, body object, response any) error {
+func (s *Saga) send(operation string, body wire.Object, response any) error {
 	if s.ended {
 		return ErrRunEnded
 	}
 
-	r := request{path: "/v1/sagas/" + url.PathEscape(s.ID) + "/" + operation, body: body, wait: time.Second}
-	err := s.client.callOn(s.session.ctx, s.session, r, response)
-	if hasCode(err, "invalid", "forbidden") {
-		return errSagaRequestRejected.with(err)
+	r := session.Request{Path: "/v1/sagas/" + url.PathEscape(s.ID) + "/" + operation, Body: body, Wait: time.Second}
+	err := s.client.cluster.CallOn(s.session.Ctx, s.session, r, response)
+	if session.HasCode(err, "invalid", "forbidden") {
+		return errs.SagaRequestRejected.With(err)
 	}
 	if err != nil {
 		s.ended = true
@@ -115,7 +113,7 @@ func (s *Saga) take(step stepJSON, output any) error {
 		Outcome, Message string
 		Output           json.RawMessage
 	}
-	body := object{"index": s.position, "wait_ms": 1000, "step": raw}
+	body := wire.Object{"index": s.position, "wait_ms": 1000, "step": raw}
 	if err := s.send("steps", body, &response); err != nil {
 		return err
 	}
@@ -132,9 +130,9 @@ func (s *Saga) take(step stepJSON, output any) error {
 	s.position++
 	if response.Output == nil && output != nil {
 		message := "the output of '" + step.Name + "' is unusable: " + response.Message
-		return errSagaRequestRejected.with(message)
+		return errs.SagaRequestRejected.With(message)
 	}
-	return unmarshal(response.Output, output)
+	return wire.Unmarshal(response.Output, output)
 }
 
 // StepOptions describes a step of a saga as code. The fields mean the same as in a saga definition.
@@ -169,7 +167,7 @@ type HTTPCall struct {
 func (h HTTPCall) MarshalJSON() ([]byte, error) {
 	type plain HTTPCall
 	h.Method = cmp.Or(h.Method, "POST")
-	return marshal(plain(h))
+	return wire.Marshal(plain(h))
 }
 
 // Retry limits the attempts at a step.
@@ -213,17 +211,17 @@ func (s *Saga) Record(name string, compute func(context.Context) (any, error), o
 
 	// The coordinator ignores the value of a step that it already has.
 	if !s.ended && s.position >= s.recorded {
-		err := protect(func() error {
-			value, err := compute(s.session.ctx)
+		err := errs.Protect(func() error {
+			value, err := compute(s.session.Ctx)
 			if err != nil {
 				return err
 			}
-			step.Value, err = marshal(value)
+			step.Value, err = wire.Marshal(value)
 			return err
 		})
 		if err != nil {
 			// The leader also resends the command if this request is lost.
-			_ = s.send("end", object{"steps": s.position, "error": brief(err), "retryable": true}, nil)
+			_ = s.send("end", wire.Object{"steps": s.position, "error": errs.Brief(err), "retryable": true}, nil)
 			s.ended = true
 		}
 	}
@@ -240,9 +238,9 @@ func (s *Saga) SleepUntil(name string, t time.Time) error {
 	return s.take(stepJSON{Name: name, Sleep: until(t)}, nil)
 }
 
-func until(t time.Time) object {
+func until(t time.Time) wire.Object {
 	roundedUp := t.Add(time.Millisecond - 1) // Format truncates
-	return object{"until": roundedUp.UTC().Format("2006-01-02T15:04:05.000Z")}
+	return wire.Object{"until": roundedUp.UTC().Format("2006-01-02T15:04:05.000Z")}
 }
 
 // WaitOptions limits the wait for a signal.

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
-	"fmt"
-	"strings"
 	"time"
+
+	"vow.invalid/vow/internal/errs"
 )
 
 // Tx is a transaction that the application has begun through its driver. Only driver adapters use this type.
@@ -66,7 +66,7 @@ func (r *Resource) checkIsolation(ctx context.Context, level sql.IsolationLevel)
 		return nil
 	}
 
-	err := errSessionIsolation.with(r.name, level, actual)
+	err := errs.SessionIsolation.With(r.name, level, actual)
 	if snapshotOf(ctx) != nil {
 		err.Remedy = "in a snapshot, request at most repeatable read"
 	}
@@ -80,7 +80,7 @@ func (tx *Tx) Joined() bool { return tx.access != nil }
 func (tx *Tx) route(ctx context.Context, r *Resource, statement string) (*Access, error) {
 	switch {
 	case Joins(ctx, r) && scopeOf(ctx) != scopeOf(tx.ctx):
-		return nil, preventCommit(ctx, errEarlierSession.with(r.name).withRemedy(
+		return nil, preventCommit(ctx, errs.WithRemedy(errs.EarlierSession.With(r.name),
 			"begin it with the transaction's context, as in db.BeginTx(ctx, nil) or db.WithContext(ctx).Begin()"))
 	case tx.Joined():
 		return tx.access, nil
@@ -145,7 +145,7 @@ func (a *Access) beforeStatement(tx *Tx, isWrite bool) error {
 	s := &a.savepoint
 	switch {
 	case isWrite && s.blocks(tx):
-		return a.fail(errSecondSession.with(a.conn.resource.name))
+		return a.fail(errs.SecondSession.With(a.conn.resource.name))
 	case s.isOwned:
 		return nil
 	case tx == nil:
@@ -260,112 +260,7 @@ func (a *Access) execSavepoint(statements ...string) error {
 	a.observe(err)
 	name := a.conn.resource.name
 	if cause := a.transientError(); cause != nil {
-		return a.fail(errTransient.with(name, cause))
+		return a.fail(errs.Transient.With(name, cause))
 	}
-	return a.fail(errSavepointFailed.with(name, err))
-}
-
-// isRead reports whether the SQL consists of queries that neither write nor lock. It cannot see what a
-// function does. In doubt, it returns false.
-func isRead(text string) bool {
-	previous := ";"
-	for {
-		var token string
-		token, text = nextToken(text)
-		switch {
-		case token == "":
-			return text == ""
-		case previous == ";" && token == "(":
-			continue
-		case previous == ";" && !isOneOf(token, "select", "with", "show", ";"):
-			return false
-		case isOneOf(token, "into", "update", "delete"):
-			return false
-		case isOneOf(token, "share") && isOneOf(previous, "for", "key", "in"):
-			return false
-		}
-		previous = token
-	}
-}
-
-// checkJoinable rejects SQL that would misbehave on the connection of a transaction.
-func checkJoinable(text, resource string) error {
-	first, text := nextToken(text)
-
-	for previous := first; previous != ""; {
-		var token string
-		token, text = nextToken(text)
-		switch {
-		case token == "(" && isOneOf(previous, sessionLocks...):
-			// Its release would precede the commit, and would fail after an error, which leaves it in the pool.
-			return errBadOptions.with("cannot take a session's lock with "+previous+" in a transaction on "+resource,
-				"use pg_advisory_xact_lock or SELECT FOR UPDATE, which last until the commit, or Client.Lock")
-		case isOneOf(first, "copy") && isOneOf(previous, "from") && isOneOf(token, "stdin"):
-			return errBadOptions.with("cannot run COPY FROM STDIN as a statement in a transaction on "+resource,
-				"use an INSERT of several rows, or the method CopyFrom of vowpgx")
-		}
-		previous = token
-	}
-	return nil
-}
-
-// sessionLocks has the functions whose locks belong to a connection instead of its transaction.
-var sessionLocks = []string{
-	"get_lock", "pg_advisory_lock", "pg_advisory_lock_shared", "pg_try_advisory_lock", "pg_try_advisory_lock_shared",
-}
-
-func isOneOf(token string, words ...string) bool {
-	for _, word := range words {
-		if len(token) == len(word) && strings.EqualFold(token, word) {
-			return true
-		}
-	}
-	return false
-}
-
-// nextToken skips spaces and comments, and returns a word, a quoted text or another character. An empty token
-// means the end if the rest is empty too, and otherwise a text that the dialects read differently.
-func nextToken(text string) (token, rest string) {
-	for {
-		switch {
-		case text == "" || strings.HasPrefix(text, "/*!"):
-			return "", text
-		case text[0] <= ' ':
-			text = text[1:]
-		case strings.HasPrefix(text, "--"):
-			_, text, _ = strings.Cut(text, "\n")
-		case strings.HasPrefix(text, "/*"):
-			_, text, _ = strings.Cut(text, "*/")
-		default:
-			length := tokenLength(text)
-			return text[:length], text[length:]
-		}
-	}
-}
-
-// tokenLength returns the length of the token at the start of the text, or 0 if its end is ambiguous.
-func tokenLength(text string) int {
-	if first := text[0]; first == '\'' || first == '"' || first == '`' {
-		closing := strings.IndexByte(text[1:], first) + 1
-		if closing == 0 || text[closing-1] == '\\' {
-			return 0
-		}
-		return closing + 1
-	}
-
-	length := 0
-	for length < len(text) && isWordByte(text[length]) {
-		length++
-	}
-	return max(length, 1)
-}
-
-func isWordByte(b byte) bool {
-	return 'a' <= b && b <= 'z' || 'A' <= b && b <= 'Z' || '0' <= b && b <= '9' || b == '_' || b >= 0x80
-}
-
-// statementStart returns the start of a statement for a log, up to its first string literal.
-func statementStart(statement string) string {
-	start, _, _ := strings.Cut(statement, "'")
-	return fmt.Sprintf("%.200s", start)
+	return a.fail(errs.SavepointFailed.With(name, err))
 }

@@ -11,6 +11,10 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/session"
+	"vow.invalid/vow/internal/wire"
 )
 
 // The names of the headers that carry a transaction between services.
@@ -40,8 +44,8 @@ func (p *Problem) Error() string {
 // chosenProblem returns the response that this application has chosen for an error, or the final rejection by
 // the application of a called service, or nil.
 func chosenProblem(err error) *Problem {
-	p := as[*Problem](err)
-	if refused := as[*refusal](err); refused != nil {
+	p := errs.As[*Problem](err)
+	if refused := errs.As[*refusal](err); refused != nil {
 		p = &Problem{Status: http.StatusUnprocessableEntity, Detail: refused.reason}
 	}
 	if p == nil || p.Status < http.StatusBadRequest {
@@ -49,7 +53,7 @@ func chosenProblem(err error) *Problem {
 	}
 
 	// An Error around the problem means that it is the response of a called service.
-	e := as[*Error](err)
+	e := errs.As[*Error](err)
 	if e == nil {
 		return p
 	}
@@ -78,7 +82,7 @@ func ProblemOf(ctx context.Context, err error) *Problem {
 	}
 
 	p := &Problem{Status: http.StatusInternalServerError, Detail: "the handler failed"}
-	if e := as[*Error](err); e != nil {
+	if e := errs.As[*Error](err); e != nil {
 		p.Status = statusOf(e)
 		p.Detail = e.Message
 		p.Code = e.Code
@@ -145,7 +149,7 @@ func (in Incoming) xids() (xids []string) {
 
 // position is the place of a request in a transaction.
 type position struct {
-	xid     xidFields
+	xid     wire.XID
 	path    uint64
 	hasPath bool // false for a Seata caller, which sends only the xid
 }
@@ -156,21 +160,21 @@ func (in Incoming) position() (position, error) {
 
 	// Accept an xid alone only if it is registered, because a native commit would not list the work.
 	if header == "" {
-		x, valid := parseXID(xids[0])
-		if !valid || !x.registered() || len(xids) > 1 {
-			return position{}, errUnregisteredXid.with(in.Name)
+		x, valid := wire.ParseXID(xids[0])
+		if !valid || !x.Registered() || len(xids) > 1 {
+			return position{}, errs.UnregisteredXid.With(in.Name)
 		}
 		return position{xid: x}, nil
 	}
 
-	xid, path, valid := parseContext(header)
+	xid, path, valid := wire.ParseContext(header)
 	if !valid {
-		return position{}, errBadContext.with(in.Name)
+		return position{}, errs.BadContext.With(in.Name)
 	}
 	if xids != nil && !slices.Equal(xids, []string{xid}) {
-		return position{}, errConflictingXids.with(in.Name)
+		return position{}, errs.ConflictingXids.With(in.Name)
 	}
-	x, _ := parseXID(xid)
+	x, _ := wire.ParseXID(xid)
 	return position{xid: x, path: path, hasPath: true}, nil
 }
 
@@ -197,7 +201,7 @@ func (c *Client) Serve(ctx context.Context, in Incoming, fn func(context.Context
 	}
 
 	if in.Trusted == nil || !in.Trusted() {
-		return "", errUntrustedCaller.with(in.Name)
+		return "", errs.UntrustedCaller.With(in.Name)
 	}
 	t, err := c.accept(ctx, in)
 	if err != nil {
@@ -212,7 +216,7 @@ func (c *Client) Serve(ctx context.Context, in Incoming, fn func(context.Context
 // serveWithoutContext handles a request that arrives without a transaction.
 func (c *Client) serveWithoutContext(ctx context.Context, in Incoming, fn func(context.Context) error) error {
 	if in.Mode == Mandatory {
-		return errBadContext.with(in.Name)
+		return errs.BadContext.With(in.Name)
 	}
 
 	// Mark the context, so that the database adapters can tell it from a forgotten one.
@@ -246,7 +250,7 @@ func (t *transaction) applyOptions(in Incoming) error {
 		return nil
 	}
 	if in.Share && t.registered {
-		return errRegisteredShare.with(in.Name)
+		return errs.RegisteredShare.With(in.Name)
 	}
 
 	t.share = t.share || in.Share
@@ -261,13 +265,13 @@ func (c *Client) accept(ctx context.Context, in Incoming) (*transaction, error) 
 		return nil, err
 	}
 
-	timeout := min(time.Duration(p.xid.timeoutS)*time.Second, time.Minute)
+	timeout := min(time.Duration(p.xid.TimeoutS)*time.Second, time.Minute)
 	s, err := c.awaitSession(ctx, in.Name, timeout)
 	if err != nil {
 		return nil, err
 	}
-	if p.xid.cluster != s.ClusterID {
-		return nil, verdict{Verdict: "wrong_cluster"}.asError(in.Name, RolledBack)
+	if p.xid.Cluster != s.ClusterID {
+		return nil, wire.Verdict{Verdict: "wrong_cluster"}.AsError(in.Name, RolledBack)
 	}
 
 	t := c.newTransaction(s, in.Name, p.xid)
@@ -301,17 +305,17 @@ func (t *transaction) serve(ctx context.Context, in Incoming, fn func(context.Co
 
 	shared, err := t.handOverShared(ctx, failure == nil)
 	if err != nil {
-		return "", withXID(t.blameTransient(ctx, err), t.xid)
+		return "", errs.WithXID(t.blameTransient(ctx, err), t.xid)
 	}
 	if failure != nil {
-		return formatBranches(shared), failure
+		return wire.FormatBranches(shared), failure
 	}
 
 	if t.callbacks != nil {
-		t.client.spawn(func() { t.runCallbacksLater(ctx) })
+		t.client.workers.Go(func() { t.runCallbacksLater(ctx) })
 	}
 	t.remote = append(t.remote, shared...)
-	return formatBranches(t.preparations()), nil
+	return wire.FormatBranches(t.preparations()), nil
 }
 
 // checkUsed applies the policy if the handler has done nothing in the transaction.
@@ -327,7 +331,7 @@ func (t *transaction) checkUsed(ctx context.Context, policy UnusedPolicy) {
 		t.client.warnOnce(ctx, "a handler succeeded without using the transaction; "+
 			"if it writes, enlist its database (see `vow explain VOW-5066`)", "name", t.name)
 	default:
-		t.fail(errHandlerUnused.with(t.name))
+		t.fail(errs.HandlerUnused.With(t.name))
 	}
 }
 
@@ -341,7 +345,7 @@ func (t *transaction) isCleanRejection(err error) bool {
 	isRejection := p.Status < http.StatusInternalServerError && p.Status != http.StatusTooManyRequests
 
 	// After a failure, a status such as 404 may be false.
-	hasFailed := t.recorded != nil || as[*Error](err) != nil || t.transientError() != nil
+	hasFailed := t.recorded != nil || errs.As[*Error](err) != nil || t.transientError() != nil
 	mayHaveWork := t.voted || t.calls > 0 || t.relayed
 
 	return isRejection && !hasFailed && !mayHaveWork
@@ -349,7 +353,7 @@ func (t *transaction) isCleanRejection(err error) bool {
 
 // vote sends the votes of a called service, or of a registered transaction's initiator.
 func (t *transaction) vote(ctx context.Context) error {
-	voting, cancel := outlive(ctx, t.deadline.Add(callTimeout))
+	voting, cancel := outlive(ctx, t.deadline.Add(session.CallTimeout))
 	defer cancel()
 
 	// From now on, only the coordinator's verdict allows a rollback.
@@ -369,26 +373,18 @@ func (t *transaction) vote(ctx context.Context) error {
 
 // voteFor returns nil if the leader has accepted the vote of the branch.
 func (t *transaction) voteFor(ctx context.Context, b *branch) error {
-	return t.checkAccepted(t.client.sendVote(ctx, t.xid, b.preparedVote()))
-}
-
-func (c *Client) sendVote(ctx context.Context, xid string, ballot vote) (verdict, error) {
-	return c.decide(ctx, request{
-		path:   "/v1/transactions/" + xid + "/votes",
-		body:   &ballot,
-		before: func(s *session) { ballot.Session = s.ID },
-	})
+	return t.checkAccepted(t.client.cluster.SendVote(ctx, t.xid, b.preparedVote()))
 }
 
 // checkAccepted returns the error for the result of a vote or an enlistment, or nil if the leader has accepted it.
-func (t *transaction) checkAccepted(v verdict, err error) error {
+func (t *transaction) checkAccepted(v wire.Verdict, err error) error {
 	switch {
 	case err != nil:
-		return errInDoubt.with(t.name, err)
+		return errs.InDoubt.With(t.name, err)
 	case v.Verdict == "accepted":
 		return nil
 	case v.Verdict == "rolled_back":
-		return v.asError(t.name, RolledBack)
+		return v.AsError(t.name, RolledBack)
 	}
-	return v.asError(t.name, Unknown)
+	return v.AsError(t.name, Unknown)
 }

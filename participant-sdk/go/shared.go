@@ -6,6 +6,11 @@ import (
 	"math"
 	"math/rand/v2"
 	"time"
+
+	"vow.invalid/vow/internal/async"
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/session"
+	"vow.invalid/vow/internal/wire"
 )
 
 // sharedPath replaces the path of a request in the names of shared branches, so that all calls agree on them.
@@ -41,9 +46,9 @@ type sharedBranch struct {
 
 // newSharedBranch returns a branch that the caller holds, and that has not begun.
 func newSharedBranch(xid string, r *Resource) *sharedBranch {
-	id := branchID{xid, preparation{Branch: branchName(sharedPath, r.name), Nonce: newNonce()}}
+	id := wire.BranchID{XID: xid, Preparation: wire.Preparation{Branch: wire.BranchName(sharedPath, r.name), Nonce: wire.NewNonce()}}
 	s := &sharedBranch{
-		branch:     &branch{branchID: id, resource: r},
+		branch:     &branch{BranchID: id, resource: r},
 		enlistment: 1 + rand.Uint64N(math.MaxInt64),
 		paths:      map[uint64]bool{},
 		idle:       make(chan struct{}, 1),
@@ -55,7 +60,7 @@ func newSharedBranch(xid string, r *Resource) *sharedBranch {
 // takeShared waits until the caller holds the branch with this key. If there is none, it adds and returns
 // fresh, which may be nil.
 func (c *Client) takeShared(key, resource string, fresh *sharedBranch) (*sharedBranch, error) {
-	timeout := time.After(callTimeout)
+	timeout := time.After(session.CallTimeout)
 	for {
 		entry, exists := c.shared.Load(key)
 		if !exists && fresh != nil {
@@ -71,7 +76,7 @@ func (c *Client) takeShared(key, resource string, fresh *sharedBranch) (*sharedB
 			return s, nil
 		case <-s.removed.Done():
 		case <-timeout:
-			return nil, errSharedInUse.with(resource)
+			return nil, errs.SharedInUse.With(resource)
 		}
 	}
 }
@@ -84,7 +89,7 @@ func (s *sharedBranch) remove() {
 	if s.isActive() {
 		s.abort(context.Background())
 	}
-	s.resource.client.shared.Delete(s.key())
+	s.resource.client.shared.Delete(s.Key())
 	s.expire()
 }
 
@@ -96,8 +101,8 @@ func (s *sharedBranch) watch(deadline time.Time) {
 	defer cancel()
 	context.AfterFunc(s.removed, cancel)
 
-	for sleep(ctx, c.config.RecoveryInterval) {
-		if c.peekOutcome(ctx, s.XID).isOutcome() {
+	for async.Sleep(ctx, c.config.RecoveryInterval) {
+		if c.cluster.PeekOutcome(ctx, s.XID).IsOutcome() {
 			break
 		}
 	}
@@ -137,7 +142,7 @@ func (t *transaction) continueShared(ctx context.Context, r *Resource) (*sharedB
 	}
 
 	fresh := newSharedBranch(t.xid, r)
-	s, err := t.client.takeShared(fresh.key(), r.name, fresh)
+	s, err := t.client.takeShared(fresh.Key(), r.name, fresh)
 	if err != nil {
 		return nil, err
 	}
@@ -145,11 +150,11 @@ func (t *transaction) continueShared(ctx context.Context, r *Resource) (*sharedB
 	// Reject a duplicate or late request without harming the work of the others.
 	if s.paths[t.path] {
 		s.put()
-		return nil, errDuplicateCall.with(r.name)
+		return nil, errs.DuplicateCall.With(r.name)
 	}
 	if s.isPrepared {
 		s.put()
-		return nil, verdict{Verdict: "rolled_back", Reason: "voted_after_commit"}.asError(t.name, RolledBack)
+		return nil, wire.Verdict{Verdict: "rolled_back", Reason: "voted_after_commit"}.AsError(t.name, RolledBack)
 	}
 	s.paths[t.path] = true
 
@@ -171,7 +176,7 @@ func (t *transaction) continueShared(ctx context.Context, r *Resource) (*sharedB
 // beginShared enlists a new branch, and begins it. The enlistment comes first, because in the wrong process the
 // handler would miss the writes of earlier calls, and could respond with a false 404.
 func (t *transaction) beginShared(ctx context.Context, s *sharedBranch) error {
-	t.client.spawn(func() { s.watch(t.deadline) }) // if the client is closed, the enlistment fails
+	t.client.workers.Go(func() { s.watch(t.deadline) }) // if the client is closed, the enlistment fails
 
 	if err := t.sendEnlistment(ctx, s.resource, s.Branch, s.enlistment); err != nil {
 		return err
@@ -180,15 +185,15 @@ func (t *transaction) beginShared(ctx context.Context, s *sharedBranch) error {
 }
 
 // receipt returns the name of this request's receipt for the resource.
-func (t *transaction) receipt(r *Resource) string { return branchName(t.path, r.name) }
+func (t *transaction) receipt(r *Resource) string { return wire.BranchName(t.path, r.name) }
 
 // sendEnlistment returns nil if the leader has accepted the shared branch or receipt.
 func (t *transaction) sendEnlistment(ctx context.Context, r *Resource, name string, enlistment uint64) error {
-	body := object{"branch": name, "resource": r.name, "enlistment": fmt.Sprint(enlistment)}
-	v, err := t.client.decide(ctx, request{
-		path:   "/v1/transactions/" + t.xid + "/enlistments",
-		body:   body,
-		before: func(current *session) { body["session"] = current.ID },
+	body := wire.Object{"branch": name, "resource": r.name, "enlistment": fmt.Sprint(enlistment)}
+	v, err := t.client.cluster.Decide(ctx, session.Request{
+		Path:   "/v1/transactions/" + t.xid + "/enlistments",
+		Body:   body,
+		Before: func(current *session.Session) { body["session"] = current.ID },
 	})
 	return t.checkAccepted(v, err)
 }
@@ -203,7 +208,7 @@ func (s *sharedBranch) exec(ctx context.Context, statements ...string) error {
 
 // handOverShared keeps or reverts the request's work in its shared branches, and leaves them to later calls. It
 // returns their entries and those of the receipts for the response. The nonce 0 means that none has voted.
-func (t *transaction) handOverShared(ctx context.Context, keep bool) (list []preparation, err error) {
+func (t *transaction) handOverShared(ctx context.Context, keep bool) (list []wire.Preparation, err error) {
 	// Releasing the savepoint fails if the handler has swallowed an error that broke the branch.
 	statements := []string{revertCall, endCall}
 	if keep {
@@ -216,7 +221,7 @@ func (t *transaction) handOverShared(ctx context.Context, keep bool) (list []pre
 	}
 
 	for _, s := range t.shared {
-		list = append(list, preparation{Branch: s.Branch}, preparation{Branch: t.receipt(s.resource)})
+		list = append(list, wire.Preparation{Branch: s.Branch}, wire.Preparation{Branch: t.receipt(s.resource)})
 		s.put()
 	}
 	t.shared = nil
@@ -231,8 +236,8 @@ func (t *transaction) abandonShared() {
 }
 
 // dropShared removes the shared branch that a command names, if this process has it.
-func (c *Client) dropShared(cmd *command) error {
-	s, err := c.takeShared(cmd.key(), cmd.Resource, nil)
+func (c *Client) dropShared(cmd *wire.Command) error {
+	s, err := c.takeShared(cmd.Key(), cmd.Resource, nil)
 	if s != nil {
 		s.remove()
 	}
@@ -240,10 +245,10 @@ func (c *Client) dropShared(cmd *command) error {
 }
 
 // prepareShared executes the command prepare: it votes for a shared branch or a receipt.
-func (c *Client) prepareShared(cmd *command) {
-	if cmd.Branch != branchName(sharedPath, cmd.Resource) {
-		c.respondWithVote(cmd, vote{
-			preparation: preparation{cmd.Branch, receiptNonce},
+func (c *Client) prepareShared(cmd *wire.Command) {
+	if cmd.Branch != wire.BranchName(sharedPath, cmd.Resource) {
+		c.respondWithVote(cmd, wire.Vote{
+			Preparation: wire.Preparation{Branch: cmd.Branch, Nonce: receiptNonce},
 			Resource:    cmd.Resource,
 			Kind:        "read_only",
 			Enlistment:  receiptEnlistment,
@@ -251,16 +256,16 @@ func (c *Client) prepareShared(cmd *command) {
 		return
 	}
 
-	s, err := c.takeShared(cmd.key(), cmd.Resource, nil)
+	s, err := c.takeShared(cmd.Key(), cmd.Resource, nil)
 	if err != nil {
-		c.report(cmd.result(err), noDelay)
+		c.cluster.Report(resultOf(cmd, err), session.NoDelay)
 		return
 	}
 
 	// Start with a refusal, which stands if the branch is lost or fails to prepare.
-	ballot := vote{preparation: preparation{cmd.Branch, newNonce()}, Resource: cmd.Resource, Kind: "refused"}
+	ballot := wire.Vote{Preparation: wire.Preparation{Branch: cmd.Branch, Nonce: wire.NewNonce()}, Resource: cmd.Resource, Kind: "refused"}
 	if s != nil {
-		ballot.preparation = s.preparation
+		ballot.Preparation = s.Preparation
 		ballot.Enlistment = s.enlistment
 		if s.prepareOnce(cmd.Traceparent) {
 			ballot.Kind = "prepared"
@@ -277,18 +282,18 @@ func (c *Client) prepareShared(cmd *command) {
 		s.release(unfinished)
 		s.put()
 		if v.Verdict == "rolled_back" {
-			c.dispatch(&command{branchID: s.branchID, Action: "rollback", Resource: cmd.Resource})
+			c.dispatch(&wire.Command{BranchID: s.BranchID, Action: "rollback", Resource: cmd.Resource})
 		}
 	}
 }
 
 // respondWithVote sends the vote and the report for the command prepare. Without a response, the verdict is zero.
-func (c *Client) respondWithVote(cmd *command, ballot vote) verdict {
-	ctx, cancel := context.WithTimeout(c.ctx, callTimeout)
+func (c *Client) respondWithVote(cmd *wire.Command, ballot wire.Vote) wire.Verdict {
+	ctx, cancel := context.WithTimeout(c.ctx, session.CallTimeout)
 	defer cancel()
 
-	v, err := c.sendVote(ctx, cmd.XID, ballot)
-	c.report(cmd.result(err), noDelay)
+	v, err := c.cluster.SendVote(ctx, cmd.XID, ballot)
+	c.cluster.Report(resultOf(cmd, err), session.NoDelay)
 	return v
 }
 
@@ -300,7 +305,7 @@ func (s *sharedBranch) prepareOnce(traceparent string) bool {
 
 	c := s.resource.client
 	ctx, span := c.startSpan(context.Background(), "vow.prepare", traceparent)
-	err := protect(func() error { return s.prepare(ctx) })
+	err := errs.Protect(func() error { return s.prepare(ctx) })
 	span.set("vow.resource", s.resource.name).end(s.XID, err, "prepared", "failed")
 
 	if err != nil {
@@ -330,7 +335,7 @@ const selfDeadlockQuery = `with locks as materialized (select * from pg_catalog.
 func (t *transaction) watchForSelfDeadlock(access *Access, pid uint32) {
 	r := access.conn.resource
 
-	for pause := firstDeadlockCheck; sleep(t.work, pause); pause = min(2*pause, maxDeadlockCheck) {
+	for pause := firstDeadlockCheck; async.Sleep(t.work, pause); pause = min(2*pause, maxDeadlockCheck) {
 		if !access.isBusy() {
 			continue
 		}
@@ -339,12 +344,12 @@ func (t *transaction) watchForSelfDeadlock(access *Access, pid uint32) {
 		var rows [][]string
 		ctx := context.WithoutCancel(t.work)
 		_ = r.withControl(ctx, func(conn *connection) (err error) {
-			rows, err = conn.query(ctx, fmt.Sprintf(selfDeadlockQuery, t.xid, pid, branchName(t.path, r.name)))
+			rows, err = conn.query(ctx, fmt.Sprintf(selfDeadlockQuery, t.xid, pid, wire.BranchName(t.path, r.name)))
 			return err
 		})
 
 		if len(rows) > 0 {
-			t.selfDeadlock.Store(errSelfDeadlock.with(r.name))
+			t.selfDeadlock.Store(errs.SelfDeadlock.With(r.name))
 			return
 		}
 	}

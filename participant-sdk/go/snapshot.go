@@ -15,6 +15,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"vow.invalid/vow/internal/async"
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/session"
+	"vow.invalid/vow/internal/sqltext"
+	"vow.invalid/vow/internal/wire"
 )
 
 const (
@@ -49,7 +55,7 @@ func (c *Client) SnapshotWith(ctx context.Context, databases []Database, options
 	fn func(context.Context) error,
 ) error {
 	if isInTransaction(ctx) {
-		return errSnapshotRejected.with("the caller is inside a transaction, a step or another snapshot",
+		return errs.SnapshotRejected.With("the caller is inside a transaction, a step or another snapshot",
 			"take the snapshot before or after it")
 	}
 	s, err := newSnapshot(c, databases, options)
@@ -70,7 +76,7 @@ func (c *Client) SnapshotWith(ctx context.Context, databases []Database, options
 	if err := s.call(func() error { return callInside(ctx, work, fn) }, cancel); err != nil {
 		return err
 	}
-	if err := loadOrZero(&s.failure); err != nil {
+	if err := async.LoadOrZero(&s.failure); err != nil {
 		return err
 	}
 	return s.inParallel((*reader).verify)
@@ -105,7 +111,7 @@ func snapshotOf(ctx context.Context) *snapshot {
 
 func newSnapshot(c *Client, databases []Database, options SnapshotOptions) (*snapshot, error) {
 	if len(databases) == 0 {
-		return nil, errSnapshotRejected.with("it has no database", "pass each database that the function reads")
+		return nil, errs.SnapshotRejected.With("it has no database", "pass each database that the function reads")
 	}
 
 	options.Timeout = cmp.Or(options.Timeout, 30*time.Second)
@@ -119,7 +125,7 @@ func newSnapshot(c *Client, databases []Database, options SnapshotOptions) (*sna
 		}
 		for _, name := range r.names() {
 			if slices.Contains(s.names, name) {
-				return nil, errSnapshotRejected.with("the name '"+name+"' occurs twice", "pass each database once")
+				return nil, errs.SnapshotRejected.With("the name '"+name+"' occurs twice", "pass each database once")
 			}
 			s.names = append(s.names, name)
 		}
@@ -163,16 +169,16 @@ func (s *snapshot) open(ctx context.Context) error {
 		switch {
 		case ctx.Err() != nil && cmp.Or(ownErr, coordinatorErr) != nil:
 			// The timeout has interrupted the attempt, so the earlier errors say more.
-		case as[*apiError](err) != nil:
+		case errs.As[*session.APIError](err) != nil:
 			coordinatorErr = err
 		default:
 			ownErr = err
 		}
 
-		if !sleep(ctx, backoff(failures, retryPause, time.Second)) {
+		if !async.Sleep(ctx, async.Backoff(failures, session.RetryPause, time.Second)) {
 			cause := strings.ReplaceAll(errors.Join(ownErr, coordinatorErr).Error(), "\n", "; ")
-			unavailable := errSnapshotUnavailable.with(timeout.Milliseconds(), cause)
-			unavailable.cause = ctx.Err()
+			unavailable := errs.SnapshotUnavailable.With(timeout.Milliseconds(), cause)
+			errs.SetCause(unavailable, ctx.Err())
 			return cmp.Or[error](s.finalError(ctx, err), unavailable)
 		}
 	}
@@ -182,19 +188,19 @@ func (s *snapshot) open(ctx context.Context) error {
 func (s *snapshot) finalError(ctx context.Context, err error) error {
 	switch {
 	case s.client.ctx.Err() != nil:
-		return errBadOptions.with(errClosed, "create a new client")
+		return errs.BadOptions.With(errs.ErrClosed, "create a new client")
 	case ctx.Err() == context.Canceled:
 		return beginFailure("snapshot", ctx.Err())
-	case isDenied(err):
-		return errAccessDenied.with("snapshot", err)
+	case session.IsDenied(err):
+		return errs.AccessDenied.With("snapshot", err)
 	case errors.Is(err, errReadOnly):
-		return errSnapshotRejected.with(err, "connect to the primary, because a replica can lag")
+		return errs.SnapshotRejected.With(err, "connect to the primary, because a replica can lag")
 	case errors.Is(err, errCannotListBranches):
-		return errSnapshotRejected.with(err, "GRANT XA_RECOVER_ADMIN ON *.* TO the reader's user")
-	case hasCode(err, "not_found"):
-		return errSnapshotRejected.with(err, "correct the name, or set SnapshotOptions.AllowUnknown")
-	case isRejected(err):
-		return errSnapshotRejected.with(err, "correct the names of the databases, or the SnapshotOptions")
+		return errs.SnapshotRejected.With(err, "GRANT XA_RECOVER_ADMIN ON *.* TO the reader's user")
+	case session.HasCode(err, "not_found"):
+		return errs.SnapshotRejected.With(err, "correct the name, or set SnapshotOptions.AllowUnknown")
+	case session.IsRejected(err):
+		return errs.SnapshotRejected.With(err, "correct the names of the databases, or the SnapshotOptions")
 	}
 	return nil
 }
@@ -228,11 +234,11 @@ func (s *snapshot) attempt(ctx context.Context) error {
 }
 
 // awaitLeader waits only briefly, so that a denial of access ends the snapshot before its timeout.
-func (s *snapshot) awaitLeader(ctx context.Context) (*session, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+func (s *snapshot) awaitLeader(ctx context.Context) (*session.Session, error) {
+	ctx, cancel := context.WithTimeout(ctx, session.CallTimeout)
 	defer cancel()
 
-	leader, err := s.client.session(ctx)
+	leader, err := s.client.cluster.Session(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("no leader is reachable: %w", err)
 	}
@@ -255,7 +261,7 @@ type unconfirmedBranch struct {
 //
 // The request outlives ctx, because the leader would still grant it. Commits would then pause until the hold
 // expires, unless that late grant is released.
-func (s *snapshot) acquireHold(ctx context.Context, leader *session) (hold, error) {
+func (s *snapshot) acquireHold(ctx context.Context, leader *session.Session) (hold, error) {
 	type response struct {
 		granted hold
 		err     error
@@ -283,29 +289,29 @@ func (s *snapshot) acquireHold(ctx context.Context, leader *session) (hold, erro
 }
 
 // requestHold ends with the session, whose poll detects a frozen leader sooner than this request would.
-func (s *snapshot) requestHold(leader *session, deadline time.Time) (granted hold, err error) {
+func (s *snapshot) requestHold(leader *session.Session, deadline time.Time) (granted hold, err error) {
 	// Leave time for the response, whose error names what the hold has waited for.
 	remaining := max(time.Until(deadline), 0)
-	wait := min(remaining-min(remaining/4, callTimeout), maxHoldWait)
+	wait := min(remaining-min(remaining/4, session.CallTimeout), maxHoldWait)
 
-	body := object{
+	body := wire.Object{
 		"resources":     s.names,
 		"limit_ms":      s.options.PauseLimit.Milliseconds(),
 		"wait_ms":       wait.Milliseconds(),
 		"allow_unknown": s.options.AllowUnknown,
 	}
-	err = s.client.callOn(leader.ctx, leader, request{path: "/v1/holds", body: body, wait: wait}, &granted)
+	err = s.client.cluster.CallOn(leader.Ctx, leader, session.Request{Path: "/v1/holds", Body: body, Wait: wait}, &granted)
 	return granted, err
 }
 
 // releaseHold fails unless the coordinator confirms that the hold was intact.
-func (s *snapshot) releaseHold(leader *session, id string) error {
+func (s *snapshot) releaseHold(leader *session.Session, id string) error {
 	var response struct {
 		Intact bool
 		Reason string
 	}
-	r := request{method: "DELETE", path: "/v1/holds/" + url.PathEscape(id)}
-	if err := s.client.callOn(context.Background(), leader, r, &response); err != nil {
+	r := session.Request{Method: "DELETE", Path: "/v1/holds/" + url.PathEscape(id)}
+	if err := s.client.cluster.CallOn(context.Background(), leader, r, &response); err != nil {
 		// Use %v to hide the code, which could pass for a rejection of the snapshot.
 		return fmt.Errorf("the release of the hold failed: %v", err)
 	}
@@ -383,13 +389,13 @@ func (s *snapshot) rollBack() {
 
 // inParallel calls fn for all readers, and returns the first error.
 func (s *snapshot) inParallel(fn func(*reader) error) error {
-	errs := make([]error, len(s.readers))
+	results := make([]error, len(s.readers))
 	var group sync.WaitGroup
 	for i, r := range s.readers {
-		group.Go(func() { errs[i] = protect(func() error { return fn(r) }) })
+		group.Go(func() { results[i] = errs.Protect(func() error { return fn(r) }) })
 	}
 	group.Wait()
-	return cmp.Or(errs...)
+	return cmp.Or(results...)
 }
 
 // readerOf returns nil if the database is not part of the snapshot.
@@ -406,7 +412,7 @@ func (s *snapshot) readerOf(database *Resource) *reader {
 func (s *snapshot) enlist(database *Resource) (*Access, error) {
 	r := s.readerOf(database)
 	if r == nil {
-		return nil, s.fail(errBadOptions.with("cannot use "+database.name+" in a snapshot that does not include it",
+		return nil, s.fail(errs.BadOptions.With("cannot use "+database.name+" in a snapshot that does not include it",
 			"pass it to Client.Snapshot too; for its current data, use vow.WithoutTransaction"))
 	}
 	return r.access, nil
@@ -498,9 +504,9 @@ func (r *reader) verify() error {
 	case err == nil:
 		return nil
 	case r.dialect.isLost(err):
-		return errSnapshotEnded.with(r.name, fmt.Errorf("its connection was lost (%w)", err))
+		return errs.SnapshotEnded.With(r.name, fmt.Errorf("its connection was lost (%w)", err))
 	}
-	return errSnapshotEnded.with(r.name, "a statement has failed, or has ended its transaction")
+	return errs.SnapshotEnded.With(r.name, "a statement has failed, or has ended its transaction")
 }
 
 func (r *reader) rollBack() {
@@ -519,7 +525,7 @@ func (r *Resource) checkNoSnapshot(ctx context.Context, statement string) error 
 	scope, _ := scopeOf(ctx).(outside)
 	for _, inner := range scope.running() {
 		if s := snapshotOf(inner); s != nil && s.readerOf(r) != nil {
-			return s.fail(errBadOptions.with(
+			return s.fail(errs.BadOptions.With(
 				"cannot use "+r.name+" with the context of a request that is running a snapshot",
 				"pass the context that the snapshot's function receives; "+
 					"to write, or to read the current data, use vow.WithoutTransaction"))
@@ -527,12 +533,12 @@ func (r *Resource) checkNoSnapshot(ctx context.Context, statement string) error 
 	}
 
 	switch {
-	case isOneOf(statement, "select version()", "select sqlite_version()"):
+	case sqltext.IsOneOf(statement, "select version()", "select sqlite_version()"):
 		return nil // gorm.Open accepts no context for these
 	case r.options.SnapshotsOnly:
 		return r.snapshotsOnlyError()
 	case scopeOf(ctx) == nil && isInSnapshotFunction():
-		return errBadOptions.with("cannot use "+r.name+" in a snapshot without its context",
+		return errs.BadOptions.With("cannot use "+r.name+" in a snapshot without its context",
 			"pass the context that the snapshot's function receives, as in db.WithContext(ctx) or QueryContext; "+
 				"to write, or to read the current data, use vow.WithoutTransaction")
 	}
@@ -540,6 +546,6 @@ func (r *Resource) checkNoSnapshot(ctx context.Context, statement string) error 
 }
 
 func (r *Resource) snapshotsOnlyError() error {
-	return errBadOptions.with("cannot use "+r.name+" outside a snapshot, because it has the option SnapshotsOnly",
+	return errs.BadOptions.With("cannot use "+r.name+" outside a snapshot, because it has the option SnapshotsOnly",
 		"pass the context that the function of Client.Snapshot receives, as in db.WithContext(ctx) or QueryContext")
 }

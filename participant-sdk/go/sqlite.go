@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"vow.invalid/vow/internal/errs"
 )
 
 // SQLite is the dialect of SQLite, which supports no xa branches. Open each file only once in a process.
@@ -54,22 +56,22 @@ func (sqlite) text() *statements { return &sqliteText }
 func (sqlite) isLost(error) bool { return false }
 
 func (sqlite) isTransient(err error) bool {
-	return containsAny(err.Error(), "database is locked", "SQLITE_BUSY")
+	return errs.Mentions(err, "database is locked", "SQLITE_BUSY")
 }
 
 func (s sqlite) wrap(op operation, subject string, err error) error {
 	const database = "the SQLite database"
 	switch {
 	case op == opCommit:
-		return errSQLiteLocalCommitInDoubt.with(subject, err)
+		return errs.SQLiteLocalCommitInDoubt.With(subject, err)
 	case op == opWaitForPool || s.isTransient(err):
-		return errSQLiteBusy.with(database, err)
+		return errs.SQLiteBusy.With(database, err)
 	case op == opConnect:
-		return errSQLiteCannotUse.with(subject, err)
-	case op == opCheck && containsAny(err.Error(), "no such savepoint"):
-		return errSQLiteRolledBackBySQLite.with(database)
+		return errs.SQLiteCannotUse.With(subject, err)
+	case op == opCheck && errs.Mentions(err, "no such savepoint"):
+		return errs.SQLiteRolledBackBySQLite.With(database)
 	}
-	return errSQLiteActionFailed.with(subject, database, err)
+	return errs.SQLiteActionFailed.With(subject, database, err)
 }
 
 func (sqlite) connect(ctx context.Context, conn *connection) error {
@@ -78,7 +80,7 @@ func (sqlite) connect(ctx context.Context, conn *connection) error {
 }
 
 func (s sqlite) checkSettings(ctx context.Context, r *Resource, conn *connection) error {
-	r.xaError = errXAUnsupported.with(r.name, "SQLite")
+	r.xaError = errs.XAUnsupported.With(r.name, "SQLite")
 
 	// Changing the journal needs the busy timeout.
 	if err := conn.configure(ctx); err != nil {
@@ -89,7 +91,7 @@ func (s sqlite) checkSettings(ctx context.Context, r *Resource, conn *connection
 		return s.wrap(opConnect, r.name, err)
 	}
 	if row[0] != "wal" {
-		return errSQLiteNoWAL.with(r.name, row[0])
+		return errs.SQLiteNoWAL.With(r.name, row[0])
 	}
 	return nil
 }

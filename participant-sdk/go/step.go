@@ -6,6 +6,10 @@ import (
 	"encoding/json"
 	"errors"
 	"strings"
+
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/session"
+	"vow.invalid/vow/internal/wire"
 )
 
 // noDeadline keeps the row of a step until the coordinator releases it.
@@ -66,7 +70,7 @@ type stepHandler struct {
 func (s Step[In, Out]) register(c *Client, r *Resource, name string) error {
 	service, action, _ := strings.Cut(name, "/")
 	if checkName(service) != nil || checkName(action) != nil || strings.Contains(action, "/") {
-		return errBadOptions.with("the step name '"+name+"' is invalid",
+		return errs.BadOptions.With("the step name '"+name+"' is invalid",
 			"use two parts of 1 to 64 bytes, joined by one '/'")
 	}
 
@@ -82,7 +86,7 @@ func (s Step[In, Out]) register(c *Client, r *Resource, name string) error {
 
 func (s Step[In, Out]) executeJSON(ctx context.Context, name string, rawInput []byte) ([]byte, error) {
 	var input In
-	if err := unmarshal(rawInput, &input); err != nil {
+	if err := wire.Unmarshal(rawInput, &input); err != nil {
 		return nil, err
 	}
 
@@ -91,9 +95,9 @@ func (s Step[In, Out]) executeJSON(ctx context.Context, name string, rawInput []
 		return nil, err
 	}
 
-	raw, err := marshal(output)
+	raw, err := wire.Marshal(output)
 	if len(raw) > maxOutputBytes {
-		return nil, errOutputTooLong.with(name, len(raw))
+		return nil, errs.OutputTooLong.With(name, len(raw))
 	}
 	return raw, err
 }
@@ -105,32 +109,25 @@ func (s Step[In, Out]) compensateJSON(ctx context.Context, rawInput, rawOutput [
 
 	var input In
 	var output Out
-	if err := errors.Join(unmarshal(rawInput, &input), unmarshal(rawOutput, &output)); err != nil {
+	if err := errors.Join(wire.Unmarshal(rawInput, &input), wire.Unmarshal(rawOutput, &output)); err != nil {
 		return err
 	}
 	return s.Compensate(ctx, input, output)
 }
 
-type stepTask struct {
-	Saga, Name          string
-	Input, Output       json.RawMessage
-	MayRefuse           bool `json:"may_refuse"`
-	Compensable, Manual bool
-}
-
 var errOtherAttempt = errors.New("another attempt at the step is running")
 
 // runStep executes or compensates a step, and reports the result.
-func (c *Client) runStep(cmd *command) {
+func (c *Client) runStep(cmd *wire.Command) {
 	h := lookUp(c, c.steps, cmd.Resource)
 	ctx, span := c.startSpan(c.ctx, "vow.saga_step", cmd.Traceparent)
 
 	var output []byte
 	outcome := Outcome("completed")
-	err := protect(func() (err error) {
+	err := errs.Protect(func() (err error) {
 		switch {
 		case h.execute == nil:
-			return reassign{errStepUnknown.with(cmd.Resource)}
+			return reassign{errs.StepUnknown.With(cmd.Resource)}
 		case cmd.Action == "compensate_step":
 			outcome = "compensated"
 			return h.runCompensation(ctx, cmd)
@@ -140,7 +137,7 @@ func (c *Client) runStep(cmd *command) {
 	})
 
 	// Derive the report and the span's outcome from the result.
-	result := cmd.result(err)
+	result := resultOf(cmd, err)
 	failure := Outcome("failed")
 	switch {
 	case err == errOtherAttempt:
@@ -148,7 +145,7 @@ func (c *Client) runStep(cmd *command) {
 		err = nil
 	case err == nil && outcome == "completed":
 		result.Output = outputJSON(output)
-	case as[*refusal](err) != nil && cmd.Action == "execute_step" && cmd.Step.MayRefuse:
+	case errs.As[*refusal](err) != nil && cmd.Action == "execute_step" && cmd.Step.MayRefuse:
 		result.Refused = true
 		failure = "refused"
 	case err != nil && c.ctx.Err() == nil:
@@ -161,7 +158,7 @@ func (c *Client) runStep(cmd *command) {
 
 	// A duplicate leaves the report to the attempt that holds the row.
 	if outcome != "duplicate" {
-		c.report(result, noDelay)
+		c.cluster.Report(result, session.NoDelay)
 	}
 }
 
@@ -169,18 +166,18 @@ func (c *Client) runStep(cmd *command) {
 func outputJSON(output []byte) json.RawMessage {
 	raw := json.RawMessage(cmp.Or(string(output), "null"))
 	if !json.Valid(raw) {
-		raw, _ = marshal(string(output)) // another SDK has stored plain text
+		raw, _ = wire.Marshal(string(output)) // another SDK has stored plain text
 	}
 	return raw
 }
 
-func stepRow(cmd *command, state string, payload []byte) barrier {
+func stepRow(cmd *wire.Command, state string, payload []byte) barrier {
 	_, action, _ := strings.Cut(cmd.Resource, "/")
 	return barrier{nonce: 1, kind: "step", action: action, state: state, payload: payload}
 }
 
 // runExecution returns a refusal only if no attempt has taken effect, or can take effect later.
-func (h stepHandler) runExecution(ctx context.Context, cmd *command) (output []byte, err error) {
+func (h stepHandler) runExecution(ctx context.Context, cmd *wire.Command) (output []byte, err error) {
 	execute := func(ctx context.Context) (err error) {
 		if cmd.Step.Compensable && h.compensate == nil {
 			return Refuse("the step " + cmd.Resource + " has no compensation, but precedes the pivot")
@@ -191,12 +188,12 @@ func (h stepHandler) runExecution(ctx context.Context, cmd *command) (output []b
 
 	r := h.resource
 	if r == nil {
-		err = execute(withKey(ctx, cmd.branchID))
+		err = execute(withKey(ctx, cmd.BranchID))
 		return output, err
 	}
 
 	// Add the row and run the callback in one local transaction, so that the step takes effect at most once.
-	err = r.transact(ctx, r.pools.work, cmd.branchID, func(l *local) error {
+	err = r.transact(ctx, r.pools.work, cmd.BranchID, func(l *local) error {
 		added, err := l.claimStep(ctx, stepRow(cmd, "attempting", nil), &output)
 		if !added {
 			return err
@@ -206,15 +203,15 @@ func (h stepHandler) runExecution(ctx context.Context, cmd *command) (output []b
 		}
 		return l.set(ctx, "committed", output)
 	})
-	if as[*refusal](err) == nil || !cmd.Step.MayRefuse {
+	if errs.As[*refusal](err) == nil || !cmd.Step.MayRefuse {
 		return output, err
 	}
 
 	// Record the refusal in a new transaction, because the first has rolled back its row. Without a row,
 	// another attempt could take effect after the refusal was reported.
 	refused := err
-	err = r.transact(ctx, r.pools.work, cmd.branchID, func(l *local) error {
-		added, err := l.claimStep(ctx, stepRow(cmd, "cancelled", []byte(brief(refused))), &output)
+	err = r.transact(ctx, r.pools.work, cmd.BranchID, func(l *local) error {
+		added, err := l.claimStep(ctx, stepRow(cmd, "cancelled", []byte(errs.Brief(refused))), &output)
 		if !added {
 			refused = nil // the row of an earlier attempt decides
 		}
@@ -244,15 +241,15 @@ func (l *local) claimStep(ctx context.Context, row barrier, output *[]byte) (add
 	case earlier.state == "cancelled":
 		return false, Refuse(cmp.Or(string(earlier.payload), "the step is already compensated"))
 	}
-	return false, errStepInDoubt.with()
+	return false, errs.StepInDoubt.With()
 }
 
 // runCompensation undoes the step if it took effect, and otherwise ensures that it never does.
-func (h stepHandler) runCompensation(ctx context.Context, cmd *command) error {
+func (h stepHandler) runCompensation(ctx context.Context, cmd *wire.Command) error {
 	task, r := cmd.Step, h.resource
 	compensate := func(ctx context.Context, output []byte) error {
 		if h.compensate == nil {
-			return reassign{errMissingCompensation.with(cmd.Resource)}
+			return reassign{errs.MissingCompensation.With(cmd.Resource)}
 		}
 		return h.compensate(ctx, task.Input, output)
 	}
@@ -261,10 +258,10 @@ func (h stepHandler) runCompensation(ctx context.Context, cmd *command) error {
 		if h.compensate == nil && task.Output == nil {
 			return nil // runExecution refuses such a step, so it has not run
 		}
-		return compensate(withKey(ctx, cmd.branchID), task.Output)
+		return compensate(withKey(ctx, cmd.BranchID), task.Output)
 	}
 
-	return r.transact(ctx, r.pools.work, cmd.branchID, func(l *local) error {
+	return r.transact(ctx, r.pools.work, cmd.BranchID, func(l *local) error {
 		output, tookEffect, err := l.findEffect(ctx, cmd)
 		if err != nil || !tookEffect {
 			return err
@@ -280,7 +277,7 @@ func (h stepHandler) runCompensation(ctx context.Context, cmd *command) error {
 
 // findEffect reports whether a step has an effect that must be compensated, and returns its output. It adds
 // the step's row if there is none.
-func (l *local) findEffect(ctx context.Context, cmd *command) (output []byte, tookEffect bool, err error) {
+func (l *local) findEffect(ctx context.Context, cmd *wire.Command) (output []byte, tookEffect bool, err error) {
 	task := cmd.Step
 	row := stepRow(cmd, "cancelled", nil) // blocks a late step
 	if task.Manual {
@@ -295,13 +292,13 @@ func (l *local) findEffect(ctx context.Context, cmd *command) (output []byte, to
 	case added && !task.Manual && task.Output != nil:
 		// The coordinator has an output, so the step has run and its row is lost. Fail, which rolls back the
 		// new row. Otherwise the retry would find that row, and succeed without compensating.
-		return nil, false, errStepRowLost.with(cmd.Resource)
+		return nil, false, errs.StepRowLost.With(cmd.Resource)
 	case err != nil || row.state == "cancelled":
 		return nil, false, err
 	case row.state == "attempting" && task.Manual:
 		return task.Output, true, nil
 	case row.state != "committed":
-		return nil, false, errStepInDoubt.with()
+		return nil, false, errs.StepInDoubt.With()
 	}
 	return row.payload, true, nil
 }

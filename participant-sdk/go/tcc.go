@@ -2,9 +2,11 @@ package vow
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"time"
+
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/wire"
 )
 
 // TCC is the callbacks of an action in the mode try, confirm, cancel. It holds no database locks between the
@@ -43,7 +45,7 @@ func RegisterTCC[P any](ctx context.Context, db Database, name string, tcc TCC[P
 
 	_, exists := r.actions.LoadOrStore(name, finisher(tcc.finish))
 	if exists {
-		return nil, errBadOptions.with("'"+name+"' is already registered", "register each name once")
+		return nil, errs.BadOptions.With("'"+name+"' is already registered", "register each name once")
 	}
 	return &Action[P]{resource: r, name: name, try: tcc.Try}, nil
 }
@@ -56,21 +58,13 @@ func (tcc TCC[P]) finish(ctx context.Context, confirm bool, stored []byte) error
 	}
 
 	var payload P
-	if err := unmarshal(stored, &payload); err != nil {
+	if err := wire.Unmarshal(stored, &payload); err != nil {
 		return err
 	}
 	if callback == nil {
 		return nil
 	}
 	return callback(ctx, payload)
-}
-
-// unmarshal leaves the target unchanged if there is no data or no target.
-func unmarshal(data []byte, target any) error {
-	if len(data) == 0 || target == nil {
-		return nil
-	}
-	return json.Unmarshal(data, target)
 }
 
 // Try runs the action's try as a branch of the transaction in ctx. After an error, the transaction cannot
@@ -81,7 +75,7 @@ func (a *Action[P]) Try(ctx context.Context, payload *P) (err error) {
 		return noTransaction(ctx, a.name)
 	}
 
-	b := &branch{branchID: branchID{t.xid, preparation{Nonce: newNonce()}}, resource: r}
+	b := &branch{BranchID: wire.BranchID{XID: t.xid, Preparation: wire.Preparation{Nonce: wire.NewNonce()}}, resource: r}
 	pool := r.pools.work
 	err = t.enter(r.name, func() {
 		if slices.ContainsFunc(t.branches, (*branch).isActive) {
@@ -89,18 +83,18 @@ func (a *Action[P]) Try(ctx context.Context, payload *P) (err error) {
 			// it, they would deadlock.
 			pool = r.pools.tries
 		}
-		b.Branch = barrierName(t.path, r.name, t.tries)
+		b.Branch = wire.BarrierName(t.path, r.name, t.tries)
 		t.tries++
 	})
 	if err != nil {
 		return err
 	}
 	if time.Now().After(t.deadline) {
-		return t.leave(r.name, errDeadlinePassed.with(r.name, "begin"), noUpdate)
+		return t.leave(r.name, errs.DeadlinePassed.With(r.name, "begin"), noUpdate)
 	}
 
 	// Claim the branch before its row exists, so that recovery leaves it alone.
-	r.client.branches.claim(b.branchID.String(), nil) // cannot fail, because the nonce is new
+	r.client.branches.claim(b.BranchID.String(), nil) // cannot fail, because the nonce is new
 
 	// Hand the branch to the transaction on return. If the try panics, err keeps this initial value, and
 	// prevents the commit.
@@ -113,31 +107,31 @@ func (a *Action[P]) Try(ctx context.Context, payload *P) (err error) {
 	}()
 
 	reachedCommit := false
-	failure := r.transact(ctx, pool, b.branchID, func(l *local) error {
+	failure := r.transact(ctx, pool, b.BranchID, func(l *local) error {
 		err := a.run(ctx, l, payload)
 		reachedCommit = err == nil || l.hasOnlyProof
 		return err
 	})
 
 	// Cancel the branch if its commit got no response, because the row may exist.
-	if reachedCommit && outcomeOf(failure) == Unknown {
+	if reachedCommit && errs.OutcomeOf(failure) == Unknown {
 		// Best effort: if the cancel fails, recovery cancels the branch.
 		_ = b.finish(context.WithoutCancel(ctx), "rollback", "")
-		return errTryInDoubt.with(b.Branch, failure)
+		return errs.TryInDoubt.With(b.Branch, failure)
 	}
 	return failure
 }
 
 // run adds the barrier row, and calls the try.
 func (a *Action[P]) run(ctx context.Context, l *local, payload *P) error {
-	before, err := marshal(payload)
+	before, err := wire.Marshal(payload)
 	if err != nil {
 		return err
 	}
 
-	x, _ := parseXID(l.id.XID)
+	x, _ := wire.ParseXID(l.id.XID)
 	row := barrier{nonce: l.id.Nonce, kind: "tcc", action: a.name, state: "prepared", payload: before}
-	added, err := l.add(ctx, row, x.deadlineMs())
+	added, err := l.add(ctx, row, x.DeadlineMs())
 	if err != nil {
 		return err
 	}
@@ -151,7 +145,7 @@ func (a *Action[P]) run(ctx context.Context, l *local, payload *P) error {
 	}
 
 	// The confirm or cancel must see the try's changes to the payload.
-	after, err := marshal(payload)
+	after, err := wire.Marshal(payload)
 	if err != nil || string(after) == string(before) {
 		return err
 	}
@@ -167,18 +161,18 @@ func (l *local) explainRejectedTry(ctx context.Context) error {
 
 	switch row.state {
 	case "":
-		return errDatabaseDeadlinePassed.with(l.id, "begin")
+		return errs.DatabaseDeadlinePassed.With(l.id, "begin")
 	case "cancelled":
-		return errAlreadyCancelled.with(l.id.Branch)
+		return errs.AlreadyCancelled.With(l.id.Branch)
 	case "committed":
-		return errAlreadyCommitted.with(l.id.Branch)
+		return errs.AlreadyCommitted.With(l.id.Branch)
 	}
-	earlier := branchID{l.id.XID, preparation{Branch: l.id.Branch, Nonce: row.nonce}}
-	return errAlreadyTried.with(l.id.Branch, earlier)
+	earlier := wire.BranchID{XID: l.id.XID, Preparation: wire.Preparation{Branch: l.id.Branch, Nonce: row.nonce}}
+	return errs.AlreadyTried.With(l.id.Branch, earlier)
 }
 
 // finishBarrier confirms or cancels a try.
-func (r *Resource) finishBarrier(ctx context.Context, id branchID, confirm bool) error {
+func (r *Resource) finishBarrier(ctx context.Context, id wire.BranchID, confirm bool) error {
 	if _, err := r.ensureTable(ctx, "vow_branch"); err != nil {
 		return err
 	}
@@ -193,8 +187,8 @@ func (l *local) finishTry(ctx context.Context, confirm bool) error {
 		target = "cancelled"
 
 		// Add a tombstone, which blocks a late try. If that succeeds, no try has run that must be undone.
-		x, _ := parseXID(id.XID)
-		added, err := l.add(ctx, barrier{nonce: id.Nonce, kind: "tcc", state: target}, x.deadlineMs())
+		x, _ := wire.ParseXID(id.XID)
+		added, err := l.add(ctx, barrier{nonce: id.Nonce, kind: "tcc", state: target}, x.DeadlineMs())
 		if added || err != nil {
 			return err
 		}
@@ -218,18 +212,18 @@ func (l *local) finishTry(ctx context.Context, confirm bool) error {
 	// update).
 	switch {
 	case row.nonce != id.Nonce && confirm:
-		return errCannotCommit.with(id, "it has no row in vow_branch")
+		return errs.CannotCommit.With(id, "it has no row in vow_branch")
 	case row.nonce != id.Nonce || row.state == target:
 		return nil
 	case row.state == "cancelled":
-		return errCannotCommit.with(id, "it is cancelled")
+		return errs.CannotCommit.With(id, "it is cancelled")
 	case row.state == "committed":
-		return errCannotRollBack.with(id)
+		return errs.CannotRollBack.With(id)
 	}
 
 	finish := l.finisherOf(row.kind, row.action)
 	if finish == nil {
-		return reassign{errActionUnknown.with(id, " '"+row.action+"' of the kind "+row.kind)}
+		return reassign{errs.ActionUnknown.With(id, " '"+row.action+"' of the kind "+row.kind)}
 	}
 
 	// Change the row before the callback runs. A callback that wrongly commits the local transaction then

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"vow.invalid/vow/internal/errs"
 )
 
 const (
@@ -51,7 +53,7 @@ func (t *throttle) admit(write func() error) error {
 		case t.turn <- struct{}{}:
 			defer func() { <-t.turn }()
 		case <-time.After(turnTimeout):
-			return errTransient.with(t.resource, errStalled)
+			return errs.Transient.With(t.resource, errStalled)
 		}
 	}
 
@@ -113,22 +115,22 @@ func (t *throttle) recordFailure(err error, began time.Time) {
 	f := &t.failures
 	f.count++
 	f.since = cmp.Or(f.since, began)
-	f.message = brief(err)
+	f.message = errs.Brief(err)
 	t.lastActive = time.Now()
 }
 
 // isApplicationError reports whether the application's work has caused the failure of a prepare or commit.
 func isApplicationError(err error) bool {
 	// These errors replace the driver's.
-	for _, t := range []template{errPgEndedByApplication, errDuplicateBranch, errBadOptions} {
-		if e := as[*Error](err); e != nil && e.Code == fmt.Sprint("VOW-", t.code) {
+	for _, t := range []errs.Template{errs.PgEndedByApplication, errs.DuplicateBranch, errs.BadOptions} {
+		if e := errs.As[*Error](err); e != nil && e.Code == fmt.Sprint("VOW-", t.Code) {
 			return true
 		}
 	}
 
 	state := cmp.Or(sqlState(err), mysqlState(err))
 	if len(state) < 2 {
-		return containsAny(err.Error(), "constraint failed") // SQLite has no SQLSTATE
+		return errs.Mentions(err, "constraint failed") // SQLite has no SQLSTATE
 	}
 
 	// The classes: unsupported feature, invalid data, constraint violation, invalid transaction state,

@@ -3,6 +3,9 @@ package vow
 import (
 	"context"
 	"strconv"
+
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/wire"
 )
 
 // Tracer connects the SDK to a tracing library. docs/develop/tracing.md has an implementation for
@@ -30,7 +33,7 @@ func (c *Client) startSpan(ctx context.Context, name, traceparent string) (conte
 	}
 
 	var s *span
-	_ = protect(func() error {
+	_ = errs.Protect(func() error {
 		child, end := c.config.Tracer.Start(ctx, name, traceparent)
 		if child != nil {
 			ctx = child
@@ -43,7 +46,7 @@ func (c *Client) startSpan(ctx context.Context, name, traceparent string) (conte
 
 func (c *Client) traceparent(ctx context.Context) (value string) {
 	if c.config.Tracer != nil {
-		_ = protect(func() error {
+		_ = errs.Protect(func() error {
 			value = c.config.Tracer.Traceparent(ctx)
 			return nil
 		})
@@ -65,18 +68,18 @@ func (s *span) end(xid string, err error, success, failure Outcome) {
 		return
 	}
 
-	if x, ok := parseXID(xid); ok {
-		s.set("vow.xid", xid).set("vow.cluster", strconv.FormatUint(x.cluster, 10))
+	if x, ok := wire.ParseXID(xid); ok {
+		s.set("vow.xid", xid).set("vow.cluster", strconv.FormatUint(x.Cluster, 10))
 	}
 	s.set("vow.outcome", string(success))
 	if err != nil {
 		s.set("vow.outcome", string(failure))
 	}
-	if e := as[*Error](err); e != nil {
+	if e := errs.As[*Error](err); e != nil {
 		s.set("error.type", e.Code)
 	}
 
-	_ = protect(func() error {
+	_ = errs.Protect(func() error {
 		s.finish(s.attributes, err != nil)
 		return nil
 	})

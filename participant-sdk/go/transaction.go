@@ -5,19 +5,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"regexp"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"vow.invalid/vow/internal/async"
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/session"
+	"vow.invalid/vow/internal/wire"
 )
 
-const (
-	defaultMaxAttempts = 12
-	maxLabels          = 15
-	maxLabelBytes      = 128
-)
+const defaultMaxAttempts = 12
 
 // Mode selects what a function or route does without a transaction. In every mode, it joins an existing one.
 type Mode string
@@ -66,7 +65,7 @@ var errPanicked = errors.New("the function panicked")
 
 // RunWith is like [Client.Run], with options.
 func (c *Client) RunWith(ctx context.Context, name string, options RunOptions, fn func(context.Context) error) error {
-	labels, err := formatLabels(options.Labels)
+	labels, err := wire.FormatLabels(options.Labels)
 	if err != nil {
 		return err
 	}
@@ -78,14 +77,14 @@ func (c *Client) RunWith(ctx context.Context, name string, options RunOptions, f
 	case Supports:
 		return fn(ctx)
 	case Mandatory:
-		return errTransactionRequired.with("'" + name + "'")
+		return errs.TransactionRequired.With("'" + name + "'")
 	case Required:
 		if localOf(ctx) != nil || snapshotOf(ctx) != nil {
-			return errNested.with(name)
+			return errs.Nested.With(name)
 		}
 		return c.runAttempts(ctx, name, options, labels, fn)
 	}
-	return errBadOptions.with(fmt.Sprintf("the mode %q is unknown", options.Mode),
+	return errs.BadOptions.With(fmt.Sprintf("the mode %q is unknown", options.Mode),
 		"use vow.Supports, vow.Required or vow.Mandatory")
 }
 
@@ -100,7 +99,7 @@ func (c *Client) runAttempts(ctx context.Context, name string, options RunOption
 	ctx, span := c.startSpan(ctx, "vow.transaction", "")
 	var xid string // the xid of the latest attempt
 	err = errPanicked
-	defer func() { span.set("vow.name", name).end(xid, err, Committed, outcomeOf(err)) }()
+	defer func() { span.set("vow.name", name).end(xid, err, Committed, errs.OutcomeOf(err)) }()
 
 	for attempt := 1; ; attempt++ {
 		t, beginErr := c.begin(ctx, name, options)
@@ -127,7 +126,7 @@ func (c *Client) runAttempts(ctx context.Context, name string, options RunOption
 		}
 
 		c.log.DebugContext(ctx, "retrying the transaction", "name", name, "error", err)
-		if !sleep(ctx, backoff(attempt-1, 10*time.Millisecond, 2*time.Second)) {
+		if !async.Sleep(ctx, async.Backoff(attempt-1, 10*time.Millisecond, 2*time.Second)) {
 			return err
 		}
 	}
@@ -157,25 +156,8 @@ func (t *transaction) willRetry(err error) bool { return t.mayRetry && canRetry(
 
 // canRetry is false after an unknown outcome, because that attempt may have committed.
 func canRetry(err error) bool {
-	e := as[*Error](err)
+	e := errs.As[*Error](err)
 	return e != nil && e.Retryable && e.Outcome == RolledBack
-}
-
-var labelPattern = regexp.MustCompile(`^([\w.-]+)=[^\x00-\x1f\x7f]*$`)
-
-// formatLabels returns the labels as name=value, sorted by name.
-func formatLabels(labels map[string]string) (formatted []string, err error) {
-	for _, name := range slices.Sorted(maps.Keys(labels)) {
-		label := name + "=" + labels[name]
-		match := labelPattern.FindStringSubmatch(label)
-		isValid := match != nil && match[1] == name && len(label) <= maxLabelBytes
-		if !isValid || len(formatted) == maxLabels {
-			return nil, errBadOptions.with(fmt.Sprintf("invalid label %q", label),
-				"use at most 15 labels of up to 128 bytes, with names of letters, digits, '_', '.' and '-'")
-		}
-		formatted = append(formatted, label)
-	}
-	return formatted, nil
 }
 
 // ContextKey is the key under which a context carries its transaction. Only the adapters of web frameworks use
@@ -218,7 +200,7 @@ func checkBypass(ctx context.Context, target string) (err error) {
 			continue // a snapshot has no rollback that the effect could survive
 		}
 
-		bypass := errUnmarkedContext.with(target)
+		bypass := errs.UnmarkedContext.With(target)
 		bypass.Message = "cannot use " + target + " with the context of a request that is running a transaction"
 		bypass.Remedy = "pass the context that the transaction's function or handler receives; " +
 			"for work that must take effect by itself, use vow.WithoutTransaction"
@@ -243,9 +225,9 @@ func transactionOf(ctx context.Context) *transaction {
 // noTransaction returns the error for an operation that needs a transaction.
 func noTransaction(ctx context.Context, what string) error {
 	if scope, _ := scopeOf(ctx).(outside); scope.request != "" {
-		return errBadContext.with(scope.request)
+		return errs.BadContext.With(scope.request)
 	}
-	return errBadOptions.with("cannot use "+what+": the context has no transaction for it",
+	return errs.BadOptions.With("cannot use "+what+": the context has no transaction for it",
 		"pass the context from Client.Run or the callback; in a handler, use Client.Middleware and r.Context()")
 }
 
@@ -272,10 +254,10 @@ type transaction struct {
 	deadline  time.Time
 	options   RunOptions
 	labels    []string
-	origin    *session        // began the transaction; nil in a called service
-	work      context.Context // ends when the function returns, or at the deadline
-	enlisting sync.Mutex      // held while an xa branch begins
-	hung      atomic.Bool     // the work was blocked until the deadline, so a retry would probably take as long
+	origin    *session.Session // began the transaction; nil in a called service
+	work      context.Context  // ends when the function returns, or at the deadline
+	enlisting sync.Mutex       // held while an xa branch begins
+	hung      atomic.Bool      // the work was blocked until the deadline, so a retry would probably take as long
 
 	mayRetry        bool // this is not the last attempt
 	voted           bool // a vote may have been sent, so only the coordinator can decide
@@ -295,8 +277,8 @@ type transaction struct {
 	recorded     *Error // the first failure that the SDK has detected
 	branches     []*branch
 	accesses     []*Access // to the xa branches, including the shared ones
-	remote       []preparation
-	sagas        []object
+	remote       []wire.Preparation
+	sagas        []wire.Object
 	callbacks    []func(context.Context) error // of AfterCommit
 	writtenHosts []string                      // hosts that hold writes in unshared branches
 
@@ -308,12 +290,9 @@ type transaction struct {
 }
 
 // newTransaction returns this process's part of a transaction. The session converts the deadline to the local clock.
-func (c *Client) newTransaction(s *session, name string, x xidFields) *transaction {
-	c.mu.Lock()
-	deadline := s.localTime(x.deadlineMs())
-	c.mu.Unlock()
-
-	return &transaction{client: c, name: name, xid: x.String(), deadline: deadline, registered: x.registered()}
+func (c *Client) newTransaction(s *session.Session, name string, x wire.XID) *transaction {
+	deadline := s.LocalTime(x.DeadlineMs())
+	return &transaction{client: c, name: name, xid: x.String(), deadline: deadline, registered: x.Registered()}
 }
 
 // begin starts an attempt. For a native one, it generates an xid from the current session, and sends no request.
@@ -328,12 +307,9 @@ func (c *Client) begin(ctx context.Context, name string, options RunOptions) (*t
 			return nil, err
 		}
 
-		c.mu.Lock()
-		x := s.nextXID(options.timeout())
-		c.mu.Unlock()
-
-		if x.sequence > maxSequence {
-			s.end() // a new session starts a new sequence
+		x := s.NextXID(options.timeout())
+		if x.Sequence > wire.MaxSequence {
+			s.End() // a new session starts a new sequence
 			continue
 		}
 
@@ -344,32 +320,12 @@ func (c *Client) begin(ctx context.Context, name string, options RunOptions) (*t
 	}
 }
 
-// nextXID requires Client.mu.
-func (s *session) nextXID(timeout time.Duration) xidFields {
-	s.sequence++
-	return xidFields{
-		cluster:  s.ClusterID,
-		term:     s.Term,
-		beginMs:  uint64(s.nowMs()),
-		timeoutS: s.timeoutSeconds(timeout),
-		epoch:    s.Epoch,
-		session:  uint64(number(s.ID)),
-		sequence: s.sequence,
-	}
-}
-
-// timeoutSeconds rounds the timeout of a transaction up to seconds, within the cluster's limit.
-func (s *session) timeoutSeconds(timeout time.Duration) uint64 {
-	seconds := max((timeout+time.Second-1)/time.Second, 1)
-	return min(uint64(seconds), s.MaxTimeoutS)
-}
-
 // awaitSession is like session, with a timeout and with an Error for the transaction of this name.
-func (c *Client) awaitSession(ctx context.Context, name string, timeout time.Duration) (*session, error) {
+func (c *Client) awaitSession(ctx context.Context, name string, timeout time.Duration) (*session.Session, error) {
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
-	s, err := c.session(limited)
+	s, err := c.cluster.Session(limited)
 	if err != nil {
 		return nil, beginFailure(name, err)
 	}
@@ -379,14 +335,14 @@ func (c *Client) awaitSession(ctx context.Context, name string, timeout time.Dur
 // beginFailure returns the Error for a transaction that got no session, or no xid from the coordinator.
 func beginFailure(name string, err error) error {
 	switch {
-	case isDenied(err):
-		return errAccessDenied.with(name, err)
+	case session.IsDenied(err):
+		return errs.AccessDenied.With(name, err)
 	case errors.Is(err, context.Canceled):
-		stopped := errStopped.with(name)
-		stopped.cause = err
+		stopped := errs.Stopped.With(name)
+		errs.SetCause(stopped, err)
 		return stopped
 	}
-	return errNoCoordinator.retryableIf(err != errClosed).with(name, err)
+	return errs.NoCoordinator.RetryableIf(err != errs.ErrClosed).With(name, err)
 }
 
 // run calls fn, prepares the branches, and calls decide. Even after a panic, it rolls back or releases every
@@ -406,13 +362,13 @@ func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn,
 		if err != nil && t.registered {
 			err = t.abort(ctx, err)
 		}
-		err = withXID(err, t.xid)
+		err = errs.WithXID(err, t.xid)
 
 		success := Committed
 		if t.origin == nil {
 			success = "prepared"
 		}
-		span.set("vow.name", t.name).end(t.xid, err, success, outcomeOf(err))
+		span.set("vow.name", t.name).end(t.xid, err, success, errs.OutcomeOf(err))
 	}()
 
 	failure := t.classify(work, callInside(ctx, work, fn))
@@ -443,9 +399,9 @@ func (t *transaction) checkCancelled(ctx context.Context) error {
 		return nil
 	}
 
-	v := verdict{Verdict: "rolled_back", Reason: "requested", Message: ctx.Err().Error()}
-	cancelled := v.asError(t.name, RolledBack)
-	cancelled.cause = ctx.Err()
+	v := wire.Verdict{Verdict: "rolled_back", Reason: "requested", Message: ctx.Err().Error()}
+	cancelled := v.AsError(t.name, RolledBack)
+	errs.SetCause(cancelled, ctx.Err())
 	return cancelled
 }
 
@@ -479,28 +435,18 @@ func (t *transaction) explain(err error) error {
 	isLate := time.Now().After(t.deadline)
 	if isLate && t.wroteBeside.Load() {
 		t.hung.Store(true)
-		return e.withRemedy("check whether a write with vow.WithoutTransaction waits for a row that the " +
-			"transaction has locked, and move it to vow.AfterCommit; otherwise " + e.Remedy)
+		return errs.WithRemedy(e, "check whether a write with vow.WithoutTransaction waits for a row that the "+
+			"transaction has locked, and move it to vow.AfterCommit; otherwise "+e.Remedy)
+
 	}
 
 	wasInterrupted := slices.ContainsFunc(t.accesses, func(a *Access) bool { return a.timedOut.Load() })
 	if !isLate && wasInterrupted {
-		return e.withRemedy("a statement's timeout has closed the transaction's connection; raise it, " +
+		return errs.WithRemedy(e, "a statement's timeout has closed the transaction's connection; raise it, "+
 			"or run an optional query with vow.WithoutTransaction")
+
 	}
 	return err
-}
-
-// withXID adds the xid to an Error that has none. It changes a copy, because an Error can be shared.
-func withXID(err error, xid string) error {
-	e, ok := err.(*Error)
-	if !ok || e.XID != "" {
-		return err
-	}
-
-	stamped := *e
-	stamped.XID = xid
-	return &stamped
 }
 
 // close rejects further work, and takes the connections back from the application.
@@ -511,7 +457,7 @@ func (t *transaction) close(interrupt context.CancelFunc) {
 		return
 	}
 	if t.pending > 0 {
-		t.record(errIncompleteCall.with(t.name))
+		t.record(errs.IncompleteCall.With(t.name))
 	}
 	t.closed = true
 	t.mu.Unlock()
@@ -533,7 +479,7 @@ func (t *transaction) close(interrupt context.CancelFunc) {
 // classify makes an error of the application retryable if the deadline, a database or a service caused it.
 // Applications often replace such a cause with an error or a status of their own, so the recorded ones count too.
 func (t *transaction) classify(ctx context.Context, err error) error {
-	if err == nil || as[*Error](err) != nil {
+	if err == nil || errs.As[*Error](err) != nil {
 		return err
 	}
 
@@ -554,10 +500,10 @@ func (t *transaction) classify(ctx context.Context, err error) error {
 
 		mayBeTimeout := isTransient || errors.Is(err, context.DeadlineExceeded)
 		if mayBeTimeout && time.Now().After(t.deadline) {
-			return errDeadlinePassed.with(access.conn.resource.name, fmt.Errorf("continue (%w)", cause))
+			return errs.DeadlinePassed.With(access.conn.resource.name, fmt.Errorf("continue (%w)", cause))
 		}
 		if ctx.Err() == nil && isTransient {
-			return errTransient.with(t.name, cause)
+			return errs.Transient.With(t.name, cause)
 		}
 	}
 
@@ -593,7 +539,7 @@ func (t *transaction) enter(what string, update func()) error {
 	defer t.mu.Unlock()
 
 	if t.closed {
-		return errTransactionFinished.with(what)
+		return errs.TransactionFinished.With(what)
 	}
 	t.pending++
 	update()
@@ -618,7 +564,7 @@ func (t *transaction) record(err error) {
 		t.failure = err
 	}
 	if t.recorded == nil {
-		t.recorded = as[*Error](err)
+		t.recorded = errs.As[*Error](err)
 	}
 }
 
@@ -629,7 +575,7 @@ func (t *transaction) leave(what string, err error, update func()) error {
 	defer t.mu.Unlock()
 
 	if t.closed {
-		return cmp.Or[error](err, errTransactionFinished.with(what))
+		return cmp.Or[error](err, errs.TransactionFinished.With(what))
 	}
 
 	t.pending--
@@ -670,8 +616,8 @@ func (t *transaction) enlist(ctx context.Context, r *Resource) (*Access, error) 
 	if share {
 		access, err = t.enlistShared(ctx, r)
 	} else {
-		id := branchID{t.xid, preparation{Branch: branchName(t.path, r.name), Nonce: newNonce()}}
-		b := &branch{branchID: id, resource: r}
+		id := wire.BranchID{XID: t.xid, Preparation: wire.Preparation{Branch: wire.BranchName(t.path, r.name), Nonce: wire.NewNonce()}}
+		b := &branch{BranchID: id, resource: r}
 		err = t.adopt(ctx, b, b.begin(ctx, t.deadline))
 		access = b.access
 	}
@@ -704,10 +650,10 @@ func (t *transaction) adopt(ctx context.Context, b *branch, err error) error {
 
 // eachBranch calls fn for all branches in parallel, and returns the first error.
 func (t *transaction) eachBranch(fn func(*branch) error) error {
-	errs := make([]error, len(t.branches))
+	results := make([]error, len(t.branches))
 	var group sync.WaitGroup
 	for i, b := range t.branches {
-		call := func() { errs[i] = protect(func() error { return fn(b) }) }
+		call := func() { results[i] = errs.Protect(func() error { return fn(b) }) }
 
 		// The last branch uses this goroutine, because a new one must first grow its stack.
 		if i == len(t.branches)-1 {
@@ -717,5 +663,5 @@ func (t *transaction) eachBranch(fn func(*branch) error) error {
 		}
 	}
 	group.Wait()
-	return cmp.Or(errs...)
+	return cmp.Or(results...)
 }

@@ -14,6 +14,9 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/wire"
 )
 
 // The limits for reading the body of an error response.
@@ -127,13 +130,13 @@ func (t *Transport) takesPart(address *url.URL) bool {
 func (t *Transport) route(txn *transaction, target string, address *url.URL) (base http.RoundTripper, err error) {
 	switch {
 	case txn == nil:
-		return nil, errTransactionRequired.with(target)
+		return nil, errs.TransactionRequired.With(target)
 	case isListed(t.StickyHosts, address):
 		base, err = t.laneOf(txn)
 	case t.takesPart(address):
 		base = t.base()
 	default:
-		err = errHostNotListed.with(address.Host)
+		err = errs.HostNotListed.With(address.Host)
 	}
 
 	if err != nil {
@@ -167,7 +170,7 @@ func isListed(hosts []string, address *url.URL) bool {
 func (t *Transport) laneOf(txn *transaction) (http.RoundTripper, error) {
 	base, ok := t.base().(*http.Transport)
 	if !ok {
-		return nil, errBadOptions.with("Transport.StickyHosts needs an *http.Transport as Transport.Base",
+		return nil, errs.BadOptions.With("Transport.StickyHosts needs an *http.Transport as Transport.Base",
 			"wrap other transports around the vow.Transport")
 	}
 
@@ -287,14 +290,14 @@ func Expect(ctx context.Context, statuses ...int) context.Context {
 //
 // It is false for a call to a [Seata] service, which may have registered a branch before it failed.
 func IsRolledBack(ctx context.Context, branches string) bool {
-	_, valid := parseBranches(branches)
+	_, valid := wire.ParseBranches(branches)
 	return valid && !hasPrepared(branches) && !isSeataCall(ctx)
 }
 
 // hasPrepared reports whether a header lists any branch other than a shared one.
 func hasPrepared(branches string) bool {
-	list, _ := parseBranches(branches)
-	return slices.ContainsFunc(list, func(p preparation) bool { return p.Nonce != 0 })
+	list, _ := wire.ParseBranches(branches)
+	return slices.ContainsFunc(list, func(p wire.Preparation) bool { return p.Nonce != 0 })
 }
 
 // withHeaders returns a copy of the request with the SDK's headers. The application's own take precedence,
@@ -369,12 +372,12 @@ func Call(ctx context.Context, target string,
 ) error {
 	t := transactionOf(ctx)
 	if t == nil {
-		return errTransactionRequired.with(target)
+		return errs.TransactionRequired.With(target)
 	}
 
 	isSeata := isSeataCall(ctx)
 	if isSeata && !t.registered {
-		return preventCommit(ctx, errSeataNeedsRegistered.with(target))
+		return preventCommit(ctx, errs.SeataNeedsRegistered.With(target))
 	}
 
 	// Each call has its own path, from which the called service derives the names of its branches.
@@ -386,7 +389,7 @@ func Call(ctx context.Context, target string,
 	if err != nil {
 		return err
 	}
-	headers := map[string]string{ContextHeader: formatContext(t.xid, callPath(t.path, index)), XIDHeader: t.xid}
+	headers := map[string]string{ContextHeader: wire.FormatContext(t.xid, wire.CallPath(t.path, index)), XIDHeader: t.xid}
 	if traceparent := t.client.traceparent(ctx); traceparent != "" {
 		headers["traceparent"] = traceparent
 	}
@@ -399,25 +402,25 @@ func Call(ctx context.Context, target string,
 	context.AfterFunc(t.work, cancel)
 
 	header, err := send(ctx, headers)
-	branches, valid := parseBranches(header)
-	if p := as[*Problem](err); p != nil {
+	branches, valid := wire.ParseBranches(header)
+	if p := errs.As[*Problem](err); p != nil {
 		err = serviceFailure(target, p, err)
 	} else if err != nil {
-		unreachable := errServiceUnreachable
-		unreachable.message = "no response from %v: %v" // this SDK never repeats a call, so it counts no attempts
-		err = unreachable.with(target, err)
+		unreachable := errs.ServiceUnreachable
+		unreachable.Message = "no response from %v: %v" // this SDK never repeats a call, so it counts no attempts
+		err = unreachable.With(target, err)
 		if !time.Now().Before(t.deadline) {
 			t.hung.Store(true)
 		}
 	} else if !valid && !isSeata {
-		err = errBadResponse.with(target + " sent no valid " + BranchesHeader + " header")
+		err = errs.BadResponse.With(target + " sent no valid " + BranchesHeader + " header")
 	}
 
 	return t.leave(target, err, func() { t.addRemote(branches) })
 }
 
 // addRemote adds the branches of a response, unless they have registered themselves. It requires t.mu.
-func (t *transaction) addRemote(branches []preparation) {
+func (t *transaction) addRemote(branches []wire.Preparation) {
 	if !t.registered {
 		t.remote = append(t.remote, branches...)
 	}
@@ -434,7 +437,7 @@ func serviceFailure(target string, p *Problem, err error) *Error {
 		remedy = "the transaction is rolled back"
 	}
 
-	failure := errServiceFailed.retryableIf(p.Retryable).with(target, code, err, cmp.Or(p.Remedy, remedy))
-	failure.class = ErrRolledBack
+	failure := errs.ServiceFailed.RetryableIf(p.Retryable).With(target, code, err, cmp.Or(p.Remedy, remedy))
+	errs.SetClass(failure, ErrRolledBack)
 	return failure
 }

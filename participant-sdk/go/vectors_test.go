@@ -10,6 +10,10 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/session"
+	"vow.invalid/vow/internal/wire"
 )
 
 // vector is an object of vectors.json.
@@ -25,8 +29,8 @@ func (v vector) text(key string) string {
 
 func (v vector) uint(key string) uint64 { return Must(strconv.ParseUint(v.text(key), 10, 64)) }
 
-func (v vector) id(nonce uint64) branchID {
-	return branchID{v.text("xid"), preparation{v.text("branch"), nonce}}
+func (v vector) id(nonce uint64) wire.BranchID {
+	return wire.BranchID{XID: v.text("xid"), Preparation: wire.Preparation{Branch: v.text("branch"), Nonce: nonce}}
 }
 
 func decode[T any](data []byte) (value T) {
@@ -53,47 +57,47 @@ func TestLabelsAreSortedAndChecked(t *testing.T) {
 	for i := range 15 {
 		many[strconv.Itoa(i)] = ""
 	}
-	equal(t, Must(formatLabels(labels)), "[order=4711 order.id= z=a=b]")
-	equal(t, len(Must(formatLabels(many))), 15)
+	equal(t, Must(wire.FormatLabels(labels)), "[order=4711 order.id= z=a=b]")
+	equal(t, len(Must(wire.FormatLabels(many))), 15)
 	many["last"] = ""
 	for _, invalid := range []map[string]string{many, {"": "a"}, {"a=b": "c"}, {"a": "\n"},
 		{"a": strings.Repeat("b", 127)}} {
-		_, err := formatLabels(invalid)
+		_, err := wire.FormatLabels(invalid)
 		equal(t, strings.Contains(fmt.Sprint(err), "VOW-5004"), true)
 	}
 }
 
 func TestXIDs(t *testing.T) {
 	for _, v := range load[vector](t, "xids") {
-		want := xidFields{v.uint("cluster_id"), v.uint("term"), v.uint("begin_ms"), v.uint("timeout_s"),
-			v.uint("epoch"), v.uint("session"), v.uint("sequence")}
+		want := wire.XID{Cluster: v.uint("cluster_id"), Term: v.uint("term"), BeginMs: v.uint("begin_ms"),
+			TimeoutS: v.uint("timeout_s"), Epoch: v.uint("epoch"), Session: v.uint("session"), Sequence: v.uint("sequence")}
 		equal(t, want, v.text("xid"))
-		x, ok := parseXID(v.text("xid"))
+		x, ok := wire.ParseXID(v.text("xid"))
 		equal(t, ok && x == want, true)
-		equal(t, x.deadlineMs(), v.text("deadline_ms"))
-		equal(t, x.registered(), v.text("registered"))
+		equal(t, x.DeadlineMs(), v.text("deadline_ms"))
+		equal(t, x.Registered(), v.text("registered"))
 	}
 }
 
 func TestNames(t *testing.T) {
 	for _, v := range load[vector](t, "call_paths") {
-		equal(t, callPath(v.uint("path"), uint32(v.uint("index"))), v.text("call_path"))
+		equal(t, wire.CallPath(v.uint("path"), uint32(v.uint("index"))), v.text("call_path"))
 	}
 	for _, v := range load[vector](t, "branch_names") {
-		equal(t, branchName(v.uint("path"), v.text("resource")), v.text("branch"))
+		equal(t, wire.BranchName(v.uint("path"), v.text("resource")), v.text("branch"))
 	}
 	for _, v := range load[vector](t, "barrier_names") {
-		equal(t, barrierName(v.uint("path"), v.text("resource"), uint32(v.uint("index"))), v.text("branch"))
+		equal(t, wire.BarrierName(v.uint("path"), v.text("resource"), uint32(v.uint("index"))), v.text("branch"))
 	}
 	for _, v := range load[vector](t, "prepared_names") {
 		want := v.id(v.uint("nonce"))
 		equal(t, want, v.text("name"))
-		id, ok := parsePreparedName(v.text("name"))
+		id, ok := wire.ParsePreparedName(v.text("name"))
 		equal(t, ok && id == want, true)
-		equal(t, id.isBarrier(), v.text("barrier"))
+		equal(t, id.IsBarrier(), v.text("barrier"))
 	}
 	for _, v := range load[vector](t, "markers") {
-		b := branch{branchID: v.id(1), resource: &Resource{name: v.text("resource")}}
+		b := branch{BranchID: v.id(1), resource: &Resource{name: v.text("resource")}}
 		equal(t, b.markerKey(), v.text("key"))
 	}
 	for _, v := range load[vector](t, "mysql_branches") {
@@ -103,21 +107,21 @@ func TestNames(t *testing.T) {
 
 func TestHeadersAndEndpoints(t *testing.T) {
 	for _, v := range load[vector](t, "contexts") {
-		xid, path, ok := parseContext(v.text("header"))
+		xid, path, ok := wire.ParseContext(v.text("header"))
 		equal(t, []any{xid, path, ok}, []any{v.text("xid"), v.text("path"), true})
-		equal(t, formatContext(xid, path) == v.text("header"), v.text("canonical"))
+		equal(t, wire.FormatContext(xid, path) == v.text("header"), v.text("canonical"))
 	}
 	for _, v := range load[vector](t, "branch_lists") {
-		var want []preparation
+		var want []wire.Preparation
 		for _, b := range decode[[]vector](v["branches"]) {
-			want = append(want, preparation{b.text("branch"), b.uint("nonce")})
+			want = append(want, wire.Preparation{Branch: b.text("branch"), Nonce: b.uint("nonce")})
 		}
-		list, ok := parseBranches(v.text("header"))
+		list, ok := wire.ParseBranches(v.text("header"))
 		equal(t, ok && slices.Equal(list, want), true)
-		equal(t, formatBranches(want), v.text("header"))
+		equal(t, wire.FormatBranches(want), v.text("header"))
 	}
 	for _, v := range load[vector](t, "endpoints") {
-		addresses, err := parseEndpoints(v.text("text"))
+		addresses, err := session.ParseEndpoints(v.text("text"))
 		equal(t, addresses, decode[[]string](v["http"]))
 		equal(t, err != nil, len(addresses) == 0)
 	}
@@ -125,11 +129,11 @@ func TestHeadersAndEndpoints(t *testing.T) {
 
 func TestInvalidInput(t *testing.T) {
 	for section, accepts := range map[string]func(string) bool{
-		"invalid_xids":           func(s string) bool { _, ok := parseXID(s); return ok },
-		"invalid_prepared_names": func(s string) bool { _, ok := parsePreparedName(s); return ok },
-		"invalid_contexts":       func(s string) bool { _, _, ok := parseContext(s); return ok },
-		"invalid_branch_lists":   func(s string) bool { _, ok := parseBranches(s); return ok },
-		"invalid_endpoints":      func(s string) bool { _, err := parseEndpoints(s); return err == nil },
+		"invalid_xids":           func(s string) bool { _, ok := wire.ParseXID(s); return ok },
+		"invalid_prepared_names": func(s string) bool { _, ok := wire.ParsePreparedName(s); return ok },
+		"invalid_contexts":       func(s string) bool { _, _, ok := wire.ParseContext(s); return ok },
+		"invalid_branch_lists":   func(s string) bool { _, ok := wire.ParseBranches(s); return ok },
+		"invalid_endpoints":      func(s string) bool { _, err := session.ParseEndpoints(s); return err == nil },
 	} {
 		for _, text := range load[string](t, section) {
 			if accepts(text) {
@@ -149,7 +153,7 @@ func TestSagaSteps(t *testing.T) {
 		{Name: "pay", StepOptions: StepOptions{Call: "payments/charge", Pivot: true,
 			Retry: &Retry{3, Duration(20 * time.Millisecond), Duration(2 * time.Second)}}},
 		{Name: "ship", StepOptions: StepOptions{Compensate: "none", HTTP: &HTTPCall{Service: "shipping",
-			Path: "/parcels", Query: map[string]string{"b": "2", "a": "1"}, Body: object{"kg": 3}}}},
+			Path: "/parcels", Query: map[string]string{"b": "2", "a": "1"}, Body: wire.Object{"kg": 3}}}},
 		{Name: "now", Value: json.RawMessage("17")},
 		{Name: "now", Value: json.RawMessage("null")},
 		{Name: "nap", Sleep: Duration(1500 * time.Millisecond)},
@@ -159,7 +163,7 @@ func TestSagaSteps(t *testing.T) {
 		{Name: "paid", WaitFor: &waitJSON{"paid", Duration(time.Minute), false}},
 	}
 	for i, v := range load[vector](t, "saga_steps") {
-		equal(t, string(Must(marshal(steps[i]))), v.text("json"))
+		equal(t, string(Must(wire.Marshal(steps[i]))), v.text("json"))
 	}
 }
 
@@ -174,7 +178,7 @@ var inGo = strings.NewReplacer(
 func TestVerdicts(t *testing.T) {
 	for _, v := range load[vector](t, "verdicts") {
 		outcome := Outcome(v.text("outcome"))
-		e := verdict{Verdict: v.text("verdict"), Reason: v.text("reason")}.asError("order", outcome)
+		e := wire.Verdict{Verdict: v.text("verdict"), Reason: v.text("reason")}.AsError("order", outcome)
 		equal(t, []any{e.Code, e.Retryable, e.Remedy},
 			[]any{v.text("code"), v.text("retryable"), inGo(v.text("remedy"))})
 		equal(t, errors.Is(e, ErrRolledBack), outcome == RolledBack)
@@ -187,7 +191,7 @@ func TestDatabaseErrors(t *testing.T) {
 		t.Helper()
 		var got Error
 		if err != nil {
-			got = *as[*Error](err)
+			got = *errs.As[*Error](err)
 		}
 		equal(t, []any{got.Code, got.Message, got.Remedy},
 			[]any{v.text("code"), v.text("message"), inGo(v.text("remedy"))})
@@ -203,7 +207,7 @@ func TestDatabaseErrors(t *testing.T) {
 	}
 	for _, v := range load[vector](t, "mysql_errors") {
 		for _, n := range decode[[]int](v["numbers"]) {
-			e := mysqlTemplate(mysqlNumber(fmt.Errorf("Error %d (HY000): text", n))).with("a statement", "text")
+			e := mysqlTemplate(mysqlNumber(fmt.Errorf("Error %d (HY000): text", n))).With("a statement", "text")
 			equal(t, []any{e.Code, e.Retryable, e.Message, e.Remedy}, []any{v.text("code"), v.text("retryable"),
 				"a statement failed: " + v.text("cause") + " (text)", inGo(v.text("remedy"))})
 		}
@@ -211,14 +215,14 @@ func TestDatabaseErrors(t *testing.T) {
 }
 
 func TestSeveralClustersAreRejected(t *testing.T) {
-	if _, err := parseEndpoints("a=a0,a1;b=b0"); !strings.Contains(fmt.Sprint(err), "this SDK supports only one") {
+	if _, err := session.ParseEndpoints("a=a0,a1;b=b0"); !strings.Contains(fmt.Sprint(err), "this SDK supports only one") {
 		t.Errorf("the error is %v", err)
 	}
 }
 
 func TestMessages(t *testing.T) {
 	check := func(v vector) error {
-		return checkMessage(v.text("topic"), v.text("key"), nil, decode[map[string]string](v["headers"]))
+		return wire.CheckMessage(v.text("topic"), v.text("key"), nil, decode[map[string]string](v["headers"]))
 	}
 	for _, v := range load[vector](t, "messages") {
 		equal(t, check(v), nil)
@@ -231,7 +235,7 @@ func TestMessages(t *testing.T) {
 	}
 
 	// JSON cannot express invalid UTF-8.
-	equal(t, checkMessage("t", "\xff", nil, nil) != nil, true)
-	equal(t, checkMessage("t", "k", nil, map[string]string{"a": "\xff"}) != nil, true)
-	equal(t, encodeHeaders(map[string]string{"A": "é😀\""}, "malformed"), `{"a":"\u00e9\ud83d\ude00\""}`)
+	equal(t, wire.CheckMessage("t", "\xff", nil, nil) != nil, true)
+	equal(t, wire.CheckMessage("t", "k", nil, map[string]string{"a": "\xff"}) != nil, true)
+	equal(t, wire.EncodeHeaders(map[string]string{"A": "é😀\""}, "malformed"), `{"a":"\u00e9\ud83d\ude00\""}`)
 }

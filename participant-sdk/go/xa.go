@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/wire"
 )
 
 // deadlineGrace lets a statement end through its context, with the clearer error, before its socket is
@@ -15,16 +18,11 @@ const deadlineGrace = 500 * time.Millisecond
 // missing.
 var errUnproven = errors.New("the outcome of the branch needs a probe")
 
-// scope separates the markers and the expiry bounds of the clusters and resources that share a table.
-func (r *Resource) scope(cluster uint64) int64 {
-	return int64(fnv1a(fmt.Sprintf("%d.%s", cluster, r.name)))
-}
-
 // markerKey returns the primary key of the branch's row in vow_xa, as SQL. The branch inserts that row as its
 // last statement, so the row commits if and only if the work does.
 func (b *branch) markerKey() string {
-	x, _ := parseXID(b.XID)
-	return fmt.Sprintf("%d, %d, '%s', '%s'", b.resource.scope(x.cluster), x.deadlineMs(), b.XID, b.Branch)
+	x, _ := wire.ParseXID(b.XID)
+	return fmt.Sprintf("%d, %d, '%s', '%s'", wire.ResourceScope(x.Cluster, b.resource.name), x.DeadlineMs(), b.XID, b.Branch)
 }
 
 // begin starts the xa branch on a connection, which it keeps until the prepare or the deadline.
@@ -51,7 +49,7 @@ func (b *branch) begin(ctx context.Context, deadline time.Time) error {
 		if err == nil {
 			conn.release(discard)
 		}
-		return errDeadlinePassed.with(r.name, "begin")
+		return errs.DeadlinePassed.With(r.name, "begin")
 	}
 	if err != nil {
 		return err
@@ -62,7 +60,7 @@ func (b *branch) begin(ctx context.Context, deadline time.Time) error {
 	b.conn = conn
 	b.openAccess()
 	b.deadline = time.AfterFunc(time.Until(deadline)+deadlineGrace, func() { conn.sever(errTimedOut) })
-	r.client.branches.claim(b.branchID.String(), nil) // cannot fail, because the nonce is new
+	r.client.branches.claim(b.BranchID.String(), nil) // cannot fail, because the nonce is new
 	return nil
 }
 
@@ -106,7 +104,7 @@ func (b *branch) finishPrepared(ctx context.Context, commit bool) error {
 	// connection.
 	var outcomeErr error
 	err := r.withControl(ctx, func(conn *connection) error {
-		proven, err := r.server.finish(ctx, conn, b.branchID, commit)
+		proven, err := r.server.finish(ctx, conn, b.BranchID, commit)
 		if err != nil || proven {
 			return err
 		}
@@ -121,8 +119,8 @@ func (b *branch) finishPrepared(ctx context.Context, commit bool) error {
 		return err
 	})
 
-	if err != nil && as[*Error](err) == nil {
-		return r.server.wrapFinish(b.branchID, commit, err)
+	if err != nil && errs.As[*Error](err) == nil {
+		return r.server.wrapFinish(b.BranchID, commit, err)
 	}
 	if err != nil {
 		return err
@@ -145,9 +143,9 @@ func (b *branch) checkMarker(ctx context.Context, conn *connection, commit bool)
 	case err != nil:
 		return nil, err
 	case commit && nonce != b.Nonce:
-		return errBranchLost.with(b.branchID), nil
+		return errs.BranchLost.With(b.BranchID), nil
 	case !commit && nonce == b.Nonce:
-		return errBranchCommittedManually.with(b.branchID), nil
+		return errs.BranchCommittedManually.With(b.BranchID), nil
 	}
 	return nil, nil
 }

@@ -1,317 +1,317 @@
 // Code generated from common/errors by `./dev generate`. DO NOT EDIT.
 
-package vow
+package errs
 
 var (
-	errInDoubt = define(2008, ErrOutcomeUnknown, permanent, Unknown,
+	InDoubt = define(2008, ErrOutcomeUnknown, permanent, Unknown,
 		"the outcome of '%v' is unknown: timed out waiting for the coordinator (%v)",
 		"do not retry; call Client.WaitForOutcome to get the outcome once a coordinator is reachable")
-	errNoCoordinator = define(5001, ErrUnavailable, retryable, RolledBack,
+	NoCoordinator = define(5001, ErrUnavailable, retryable, RolledBack,
 		"cannot begin '%v': timed out waiting for the cluster's leader (%v)",
 		"check that the cluster is running (`vow cluster status`) and that Config.Endpoints or VOW_ENDPOINTS lists its members")
-	errSagaUnavailable = define(5001, ErrUnavailable, retryable, RolledBack,
+	SagaUnavailable = define(5001, ErrUnavailable, retryable, RolledBack,
 		"no coordinator accepted the saga request, so it had no effect: %v",
 		"check the cluster with `vow cluster status`, then repeat the request")
-	errLockUnavailable = define(5001, ErrUnavailable, retryable, RolledBack,
+	LockUnavailable = define(5001, ErrUnavailable, retryable, RolledBack,
 		"no coordinator accepted the request for the lock '%v': %v",
 		"check the cluster with `vow cluster status`, then request the lock again")
-	errStopped = define(5002, ErrUnavailable, permanent, RolledBack,
+	Stopped = define(5002, ErrUnavailable, permanent, RolledBack,
 		"'%v' was cancelled by its context before it began",
 		"no work was done")
-	errBadOptions = define(5004, ErrMisuse, permanent, RolledBack,
+	BadOptions = define(5004, ErrMisuse, permanent, RolledBack,
 		"%v",
 		"%v")
-	errErrorsRenderedLater = define(5004, ErrMisuse, permanent, RolledBack,
+	ErrorsRenderedLater = define(5004, ErrMisuse, permanent, RolledBack,
 		"cannot serve '%v' under echo.WrapMiddleware: Echo would render a handler's error after the work has committed",
 		"use vowecho.Middleware, or wrap the whole router in Client.Middleware")
-	errNested = define(5004, ErrMisuse, permanent, RolledBack,
+	Nested = define(5004, ErrMisuse, permanent, RolledBack,
 		"cannot begin '%v' inside another transaction",
 		"use the context's transaction, or leave it with vow.WithoutTransaction")
-	errRegisteredSaga = define(5004, ErrMisuse, permanent, RolledBack,
+	RegisteredSaga = define(5004, ErrMisuse, permanent, RolledBack,
 		"a registered transaction cannot start a saga or perform a saga step",
 		"start the saga after the commit, or use a transaction without the option `registered`")
-	errRegisteredShare = define(5004, ErrMisuse, permanent, RolledBack,
+	RegisteredShare = define(5004, ErrMisuse, permanent, RolledBack,
 		"cannot serve '%v' with shared branches: a registered transaction has no prepare phase",
 		"serve the requests of registered transactions on a route without ServeOptions.Share")
-	errSeataNeedsRegistered = define(5004, ErrMisuse, permanent, RolledBack,
+	SeataNeedsRegistered = define(5004, ErrMisuse, permanent, RolledBack,
 		"cannot call %v: a Seata service can join only a registered transaction",
 		"begin the transaction with the option `registered`, which is RunOptions.Registered in this SDK")
-	errInvalidMessage = define(5004, ErrMisuse, permanent, RolledBack,
+	InvalidMessage = define(5004, ErrMisuse, permanent, RolledBack,
 		"invalid message: %v",
 		"correct the argument; the transaction cannot commit without its message")
-	errTransactionFinished = define(5005, ErrMisuse, permanent, RolledBack,
+	TransactionFinished = define(5005, ErrMisuse, permanent, RolledBack,
 		"cannot use %v: the transaction is already committing or finished",
 		"do all work inside the function passed to Client.Run, and do not keep its context after it returns")
-	errDeadlinePassed = define(5006, ErrRolledBack, retryable, RolledBack,
+	DeadlinePassed = define(5006, ErrRolledBack, retryable, RolledBack,
 		"the branch on %v cannot %v: the transaction's deadline has passed",
 		"raise RunOptions.Timeout, or shorten the transaction")
-	errDatabaseDeadlinePassed = define(5006, ErrRolledBack, retryable, RolledBack,
+	DatabaseDeadlinePassed = define(5006, ErrRolledBack, retryable, RolledBack,
 		"%v cannot %v: the transaction's deadline has passed by the database's clock",
 		"raise RunOptions.Timeout, or check for clock skew between the database and the coordinator")
-	errIncompleteCall = define(5007, ErrRolledBack, retryable, RolledBack,
+	IncompleteCall = define(5007, ErrRolledBack, retryable, RolledBack,
 		"cannot commit '%v': a call to another service was not completed",
 		"pass every successful response to Call, and return an error if a call fails")
-	errBadContext = define(5008, ErrMisuse, permanent, RolledBack,
+	BadContext = define(5008, ErrMisuse, permanent, RolledBack,
 		"cannot serve '%v': the request has no valid vow-context or TX_XID header",
 		"send the headers from vow.Transport (with http.NewRequestWithContext) or vow.Call unchanged, and use compatible SDK versions on both sides; if the caller uses Seata, check that no proxy or server drops TX_XID because of its underscore")
-	errUnregisteredXid = define(5008, ErrMisuse, permanent, RolledBack,
+	UnregisteredXid = define(5008, ErrMisuse, permanent, RolledBack,
 		"cannot serve '%v': the request has only the header TX_XID, which does not name a registered transaction",
 		"begin a transaction that passes through a Seata service with the option `registered`; a Seata client must begin its transaction on Vow, and not on a Seata server")
-	errConflictingXids = define(5008, ErrMisuse, permanent, RolledBack,
+	ConflictingXids = define(5008, ErrMisuse, permanent, RolledBack,
 		"cannot serve '%v': the headers vow-context and TX_XID name different transactions",
 		"make a Seata service send only TX_XID, and not a copy of the vow-context that it has received")
-	errBadResponse = define(5009, ErrRolledBack, permanent, RolledBack,
+	BadResponse = define(5009, ErrRolledBack, permanent, RolledBack,
 		"a service's response does not list its prepared branches: %v",
 		"check the service's data, because its work may have committed; make it return the headers from Client.Middleware or Client.Serve unchanged or, if it uses Seata, mark the call as `seata` and begin with RunOptions.Registered")
-	errActionUnknown = define(5010, nil, retryable, Unknown,
+	ActionUnknown = define(5010, nil, retryable, Unknown,
 		"cannot finish %v: this process has no action%v",
 		"register the action at startup under its original name; Vow retries automatically")
-	errAlreadyTried = define(5012, nil, retryable, RolledBack,
+	AlreadyTried = define(5012, nil, retryable, RolledBack,
 		"duplicate request: branch %v was already tried as %v",
 		"the first request may still succeed")
-	errAlreadyCancelled = define(5012, ErrRolledBack, retryable, RolledBack,
+	AlreadyCancelled = define(5012, ErrRolledBack, retryable, RolledBack,
 		"branch %v was cancelled before it completed",
 		"its transaction is rolled back")
-	errAlreadyCommitted = define(5012, nil, permanent, Committed,
+	AlreadyCommitted = define(5012, nil, permanent, Committed,
 		"duplicate request: branch %v is already committed",
 		"no action is needed: the first request did the work")
-	errDuplicateBranch = define(5012, nil, retryable, RolledBack,
+	DuplicateBranch = define(5012, nil, retryable, RolledBack,
 		"branch %v was finished by another request, so this duplicate is rolled back",
 		"no action is needed: the work takes effect at most once")
-	errDuplicateCall = define(5012, nil, retryable, RolledBack,
+	DuplicateCall = define(5012, nil, retryable, RolledBack,
 		"the shared branch on %v has already served this call, so the duplicate is not run",
 		"no action is needed: the work takes effect at most once")
-	errCannotCommit = define(5016, nil, permanent, Unknown,
+	CannotCommit = define(5016, nil, permanent, Unknown,
 		"%v cannot be committed: %v",
 		"check that this is the right database; if it has lost the branch, apply the missing changes before you run `vow tx force-branch`")
-	errCannotRollBack = define(5017, nil, permanent, Unknown,
+	CannotRollBack = define(5017, nil, permanent, Unknown,
 		"%v cannot be rolled back: it is committed",
 		"this should never happen; preserve the database and report a bug")
-	errSharedInUse = define(5018, nil, retryable, RolledBack,
+	SharedInUse = define(5018, nil, retryable, RolledBack,
 		"the shared branch on %v is in use by another call of the same transaction",
 		"make calls that share a branch sequentially")
-	errTryInDoubt = define(5019, ErrRolledBack, retryable, RolledBack,
+	TryInDoubt = define(5019, ErrRolledBack, retryable, RolledBack,
 		"branch %v was abandoned because the outcome of its local transaction is unknown: %v",
 		"any work of the branch is cancelled, at the latest after its deadline")
-	errPgLocalCommitInDoubt = define(5019, nil, retryable, Unknown,
+	PgLocalCommitInDoubt = define(5019, nil, retryable, Unknown,
 		"COMMIT of the local transaction of branch %v failed, and its outcome is unknown: %v",
 		"no action is needed: the branch's row records the outcome")
-	errSQLiteLocalCommitInDoubt = define(5019, nil, retryable, Unknown,
+	SQLiteLocalCommitInDoubt = define(5019, nil, retryable, Unknown,
 		"COMMIT of the local transaction of branch %v failed, and its outcome is unknown: %v",
 		"no action is needed: the branch's row records the outcome")
-	errMySQLLocalCommitInDoubt = define(5019, nil, retryable, Unknown,
+	MySQLLocalCommitInDoubt = define(5019, nil, retryable, Unknown,
 		"COMMIT of the local transaction of branch %v failed, and its outcome is unknown: %v",
 		"no action is needed: the branch's row records the outcome")
-	errServiceFailed = define(5020, nil, permanent, RolledBack,
+	ServiceFailed = define(5020, nil, permanent, RolledBack,
 		"%v returned an error: %v%v",
 		"%v")
-	errServiceUnreachable = define(5021, ErrRolledBack, retryable, RolledBack,
+	ServiceUnreachable = define(5021, ErrRolledBack, retryable, RolledBack,
 		"no response from %v after %v attempts: %v",
 		"any work that it did is rolled back; check that the service is running and reachable")
-	errTransient = define(5023, ErrRolledBack, retryable, RolledBack,
+	Transient = define(5023, ErrRolledBack, retryable, RolledBack,
 		"'%v' failed with a transient error: %v",
 		"")
-	errRowHeld = define(5023, ErrRolledBack, retryable, RolledBack,
+	RowHeld = define(5023, ErrRolledBack, retryable, RolledBack,
 		"cannot lock %v in %v: %v",
 		"if this is frequent, find the transaction that holds the row")
-	errStepUnknown = define(5030, nil, retryable, RolledBack,
+	StepUnknown = define(5030, nil, retryable, RolledBack,
 		"this process has no saga step '%v'",
 		"register it with RegisterStep at startup; Vow retries automatically")
-	errMissingCompensation = define(5030, nil, retryable, RolledBack,
+	MissingCompensation = define(5030, nil, retryable, RolledBack,
 		"cannot compensate the completed step '%v': this process has no compensation for it",
 		"pass a compensation to RegisterStep; Vow retries until then")
-	errOutputTooLong = define(5032, nil, permanent, RolledBack,
+	OutputTooLong = define(5032, nil, permanent, RolledBack,
 		"step '%v' was rolled back: its output of %v bytes exceeds the limit of 65536",
 		"store large data in the database and return a key")
-	errSagaRequestTooLarge = define(5032, ErrMisuse, permanent, RolledBack,
+	SagaRequestTooLarge = define(5032, ErrMisuse, permanent, RolledBack,
 		"the saga's %v is too large: %v bytes",
 		"store large data in a database and pass a key")
-	errStepInDoubt = define(5033, nil, permanent, RolledBack,
+	StepInDoubt = define(5033, nil, permanent, RolledBack,
 		"the saga step ended its own local transaction, so its result is unknown",
 		"remove COMMIT, ROLLBACK and DDL from the step; pause the saga, inspect the database, complete or revert the step manually, then run `vow saga skip`")
-	errSagaInDoubt = define(5035, ErrOutcomeUnknown, permanent, Unknown,
+	SagaInDoubt = define(5035, ErrOutcomeUnknown, permanent, Unknown,
 		"the saga's state is unknown: %v",
 		"query it with Client.WaitForSaga or `vow saga show`")
-	errSagaStartInDoubt = define(5035, ErrOutcomeUnknown, permanent, Unknown,
+	SagaStartInDoubt = define(5035, ErrOutcomeUnknown, permanent, Unknown,
 		"the saga with the key '%v' may or may not have started: %v",
 		"find it with `vow saga list --key`, and do not start it again with another key")
-	errSagaRequestRejected = define(5036, ErrMisuse, permanent, RolledBack,
+	SagaRequestRejected = define(5036, ErrMisuse, permanent, RolledBack,
 		"the coordinator rejected the saga request: %v",
 		"correct the request in the application")
-	errStepRowLost = define(5037, nil, permanent, RolledBack,
+	StepRowLost = define(5037, nil, permanent, RolledBack,
 		"cannot compensate the completed step '%v': its row in vow_branch is missing",
 		"check that all processes of the resource use one database; restore the row, or pause the saga, revert the step manually and run `vow saga skip --compensated`")
-	errLockHeld = define(5041, ErrLockTimeout, permanent, RolledBack,
+	LockHeld = define(5041, ErrLockTimeout, permanent, RolledBack,
 		"timed out waiting for the lock '%v': it is held by %v",
 		"raise LockOptions.Wait, or inspect the holders and waiters with `vow lock list`")
-	errLockCycle = define(5042, ErrDeadlock, retryable, RolledBack,
+	LockCycle = define(5042, ErrDeadlock, retryable, RolledBack,
 		"deadlock detected: lock cycle %v -> %v",
 		"release the held locks and start over; always acquire locks in the same order")
-	errLockIsLost = define(5043, ErrLockLost, permanent, RolledBack,
+	LockIsLost = define(5043, ErrLockLost, permanent, RolledBack,
 		"the lock '%v' is lost: %v",
 		"acquire the lock again, and reread the data that it protects")
-	errAccessDenied = define(5046, ErrMisuse, permanent, RolledBack,
+	AccessDenied = define(5046, ErrMisuse, permanent, RolledBack,
 		"the coordinator denied access for '%v': %v",
 		"fix the client's credentials or its grant")
-	errSelfDeadlock = define(5060, ErrMisuse, permanent, RolledBack,
+	SelfDeadlock = define(5060, ErrMisuse, permanent, RolledBack,
 		"the transaction deadlocks with itself in %v: it waits for a lock that one of its earlier calls holds",
 		"serve both calls in one process with ServeOptions.Share, or do the work in one call")
-	errXAUnsupported = define(5061, ErrMisuse, permanent, RolledBack,
+	XAUnsupported = define(5061, ErrMisuse, permanent, RolledBack,
 		"cannot enlist %v: this SDK does not support xa on %v",
 		"use tcc or saga steps on this database, or the C++ SDK")
-	errUntrustedCaller = define(5063, ErrMisuse, permanent, RolledBack,
+	UntrustedCaller = define(5063, ErrMisuse, permanent, RolledBack,
 		"cannot serve '%v': the request carries a transaction, but its caller is not trusted",
 		"send the credentials that ServeOptions.Trusted checks, or correct that predicate")
-	errHostNotListed = define(5064, ErrMisuse, permanent, RolledBack,
+	HostNotListed = define(5064, ErrMisuse, permanent, RolledBack,
 		"cannot call %v in a transaction: the host is not listed as a participant",
 		"add it to Transport.Hosts if it runs Vow's middleware; call a third party with vow.WithoutTransaction, in vow.AfterCommit, or in a saga step")
-	errTransactionRequired = define(5065, ErrMisuse, permanent, RolledBack,
+	TransactionRequired = define(5065, ErrMisuse, permanent, RolledBack,
 		"%v requires a transaction, but none is active",
 		"begin one with Client.Run, and pass its context to the call")
-	errMessageNotAllowed = define(5065, ErrMisuse, permanent, RolledBack,
+	MessageNotAllowed = define(5065, ErrMisuse, permanent, RolledBack,
 		"cannot call %v on %v: %v",
 		"call it in a transaction, a saga step, a compensation, a confirm or a cancel")
-	errHandlerUnused = define(5066, ErrMisuse, permanent, RolledBack,
+	HandlerUnused = define(5066, ErrMisuse, permanent, RolledBack,
 		"'%v' reported success without using the transaction, so its work may be missing or committed separately",
 		"write through an enlisted database, and keep idempotency keys in it; if the route needs no transactional work, set ServeOptions.AllowUnused")
-	errOtherDatabase = define(5067, ErrMisuse, permanent, RolledBack,
+	OtherDatabase = define(5067, ErrMisuse, permanent, RolledBack,
 		"cannot write to %v in a local transaction, step or callback of %v: the write would commit separately",
 		"give each database a step or action of its own, or run an idempotent write with vow.WithoutTransaction")
-	errSecondSession = define(5068, ErrMisuse, permanent, RolledBack,
+	SecondSession = define(5068, ErrMisuse, permanent, RolledBack,
 		"cannot write to %v: another database session of this transaction has uncommitted writes",
 		"commit or roll back that session first, or write through it")
-	errEarlierSession = define(5068, ErrMisuse, permanent, RolledBack,
+	EarlierSession = define(5068, ErrMisuse, permanent, RolledBack,
 		"cannot use a database session of %v that began before the transaction",
 		"begin the session inside the transaction, or end its work before the transaction begins")
-	errSessionIsolation = define(5068, ErrMisuse, permanent, RolledBack,
+	SessionIsolation = define(5068, ErrMisuse, permanent, RolledBack,
 		"cannot begin a database session of %v at the isolation level %v: the transaction runs at %v",
 		"set DBOptions.Isolation to the stricter level; in a saga step or a TCC callback, lock the rows instead")
-	errUncommittedWrites = define(5069, ErrMisuse, permanent, RolledBack,
+	UncommittedWrites = define(5069, ErrMisuse, permanent, RolledBack,
 		"a database session of %v has writes that it has neither committed nor rolled back",
 		"commit the session before the function or handler returns; its writes take effect with the transaction")
-	errUnmarkedContext = define(5070, ErrMisuse, permanent, RolledBack,
+	UnmarkedContext = define(5070, ErrMisuse, permanent, RolledBack,
 		"cannot write to %v: the statement's context belongs to neither a request nor a transaction",
 		"pass the request's context, as in db.WithContext(ctx) or ExecContext; in jobs, migrations and tests, use vow.WithoutTransaction")
-	errBodyTooLarge = define(5071, ErrMisuse, permanent, RolledBack,
+	BodyTooLarge = define(5071, ErrMisuse, permanent, RolledBack,
 		"cannot serve '%v' in a transaction: a body exceeds the buffer of %v bytes",
 		"serve large or streaming bodies outside transactions, or raise ServeOptions.MaxBody")
-	errDuplicatePath = define(5073, ErrRolledBack, permanent, RolledBack,
+	DuplicatePath = define(5073, ErrRolledBack, permanent, RolledBack,
 		"cannot serve '%v': an earlier request of this registered transaction had the same vow-context",
 		"make a Seata service forward only TX_XID, and not vow-context; disable retries in proxies and service meshes")
-	errRollbackUnfinished = define(5074, ErrRolledBack, permanent, RolledBack,
+	RollbackUnfinished = define(5074, ErrRolledBack, permanent, RolledBack,
 		"'%v' was not retried, because its rollback has not finished; the attempt failed with: %v",
 		"find the unfinished branch with `vow tx show`; its writes may stay visible until Vow has rolled it back")
-	errCommittedByOther = define(5075, ErrOutcomeUnknown, permanent, Unknown,
+	CommittedByOther = define(5075, ErrOutcomeUnknown, permanent, Unknown,
 		"'%v' failed, but another client has committed a part of its work; the failure was: %v",
 		"do not retry; find the committed branches with `vow tx show`, and let only the initiator commit")
-	errSavepointFailed = define(5078, ErrMisuse, permanent, RolledBack,
+	SavepointFailed = define(5078, ErrMisuse, permanent, RolledBack,
 		"cannot continue on %v, because an earlier statement has failed or ended the transaction: %v",
 		"roll back a session after its error, and run statements that may fail in a session, not in autocommit mode")
-	errMessageTableFailed = define(5082, nil, permanent, RolledBack,
+	MessageTableFailed = define(5082, nil, permanent, RolledBack,
 		"cannot write to %v in %v: %v",
 		"check that the table exists or can be created, and that this user may write to it")
-	errOutboxInSQLite = define(5083, ErrMisuse, permanent, RolledBack,
+	OutboxInSQLite = define(5083, ErrMisuse, permanent, RolledBack,
 		"cannot publish from %v: no relay can run beside its SQLite database",
 		"publish from a resource on PostgreSQL, MySQL or MariaDB")
-	errSnapshotUnavailable = define(5087, ErrUnavailable, retryable, RolledBack,
+	SnapshotUnavailable = define(5087, ErrUnavailable, retryable, RolledBack,
 		"cannot open a consistent snapshot within %v ms: %v",
 		"see `vow status`; if the holds expire, raise the snapshot's pause limit")
-	errSnapshotRejected = define(5088, ErrMisuse, permanent, RolledBack,
+	SnapshotRejected = define(5088, ErrMisuse, permanent, RolledBack,
 		"cannot open a snapshot: %v",
 		"%v")
-	errSnapshotEnded = define(5089, nil, permanent, RolledBack,
+	SnapshotEnded = define(5089, nil, permanent, RolledBack,
 		"the snapshot of %v has ended early: %v",
 		"discard the results, and take a new snapshot")
-	errPgMisconfigured = define(5110, ErrMisuse, permanent, RolledBack,
+	PgMisconfigured = define(5110, ErrMisuse, permanent, RolledBack,
 		"the PostgreSQL database is misconfigured: %v",
 		"%v")
-	errPgPrepareDisabled = define(5110, ErrMisuse, permanent, RolledBack,
+	PgPrepareDisabled = define(5110, ErrMisuse, permanent, RolledBack,
 		"preparing %v failed: prepared transactions are disabled (max_prepared_transactions = 0)",
 		"set max_prepared_transactions to at least max_connections in postgresql.conf and restart the server")
-	errPgNotPermitted = define(5112, ErrMisuse, permanent, RolledBack,
+	PgNotPermitted = define(5112, ErrMisuse, permanent, RolledBack,
 		"%v %v is not permitted: %v",
 		"only the role that prepared a transaction, or a superuser, may finish it: connect all processes of this resource as the same role")
-	errPgWrongDatabase = define(5112, ErrMisuse, permanent, RolledBack,
+	PgWrongDatabase = define(5112, ErrMisuse, permanent, RolledBack,
 		"%v %v failed in this database: %v",
 		"connect this resource to the database where the branch was prepared; two databases must not share one resource name")
-	errPgTooManyPrepared = define(5114, nil, retryable, RolledBack,
+	PgTooManyPrepared = define(5114, nil, retryable, RolledBack,
 		"preparing %v failed, and its work is rolled back: too many prepared transactions (%v)",
 		"raise max_prepared_transactions to at least max_connections and restart the server; check pg_prepared_xacts for orphaned transactions")
-	errPgQueryRejected = define(5127, ErrMisuse, permanent, RolledBack,
+	PgQueryRejected = define(5127, ErrMisuse, permanent, RolledBack,
 		"%v in PostgreSQL was rejected: %v",
 		"check the role's privileges with `vow doctor`; if it may not create Vow's tables, create them with the output of `vow doctor --print-sql postgresql`")
-	errMySQLWrongEngine = define(5144, ErrMisuse, permanent, RolledBack,
+	MySQLWrongEngine = define(5144, ErrMisuse, permanent, RolledBack,
 		"the table %v uses the engine %v, which does not support transactions",
 		"ALTER TABLE %v ENGINE = InnoDB")
-	errSQLiteCannotUse = define(5151, ErrMisuse, permanent, RolledBack,
+	SQLiteCannotUse = define(5151, ErrMisuse, permanent, RolledBack,
 		"SQLite cannot use %v: %v",
 		"check that the path is a SQLite database and that this process can write to it and to its directory")
-	errSQLiteNoWAL = define(5152, ErrMisuse, permanent, RolledBack,
+	SQLiteNoWAL = define(5152, ErrMisuse, permanent, RolledBack,
 		"the journal of %v is in mode %v and cannot be switched to WAL",
 		"use a file on a local file system that supports shared memory")
-	errPgCannotBePrepared = define(5161, ErrMisuse, permanent, RolledBack,
+	PgCannotBePrepared = define(5161, ErrMisuse, permanent, RolledBack,
 		"preparing %v failed, and its work is rolled back: %v",
 		"%v")
-	errPgPoolExhausted = define(5210, nil, retryable, RolledBack,
+	PgPoolExhausted = define(5210, nil, retryable, RolledBack,
 		"timed out waiting for a PostgreSQL connection: all %v are in use",
 		"raise DBOptions.MaxConns, or run fewer concurrent transactions")
-	errMySQLPoolExhausted = define(5210, nil, retryable, RolledBack,
+	MySQLPoolExhausted = define(5210, nil, retryable, RolledBack,
 		"connection pool exhausted: all %v connections stayed in use for %v ms",
 		"if this recurs, raise DBOptions.MaxConns; a branch holds its connection until it finishes")
-	errPgPrepareFailed = define(5216, nil, permanent, RolledBack,
+	PgPrepareFailed = define(5216, nil, permanent, RolledBack,
 		"preparing %v failed, and its work is rolled back: %v",
 		"see the server's message; a statement of this branch or a deferred constraint failed")
-	errSQLiteRolledBackBySQLite = define(5216, ErrRolledBack, permanent, RolledBack,
+	SQLiteRolledBackBySQLite = define(5216, ErrRolledBack, permanent, RolledBack,
 		"SQLite rolled back the work in %v: a statement or trigger failed with ROLLBACK as its conflict clause, or the disk is full",
 		"use ABORT instead, which rolls back only the statement")
-	errPgEndedByApplication = define(5217, ErrMisuse, permanent, RolledBack,
+	PgEndedByApplication = define(5217, ErrMisuse, permanent, RolledBack,
 		"branch %v has no open transaction: the application ran COMMIT, ROLLBACK, PREPARE TRANSACTION or RESET ALL",
 		"remove those statements; review any changes that the application committed, because they are not rolled back")
-	errMySQLEndedByApplication = define(5217, ErrMisuse, permanent, RolledBack,
+	MySQLEndedByApplication = define(5217, ErrMisuse, permanent, RolledBack,
 		"the local transaction of branch %v ended prematurely: the application ran COMMIT, ROLLBACK or DDL, or continued after a deadlock",
 		"remove such statements and let database errors propagate to Vow; review any changes that the application committed, because they are not rolled back")
-	errPgPrepareInDoubt = define(5219, nil, retryable, RolledBack,
+	PgPrepareInDoubt = define(5219, nil, retryable, RolledBack,
 		"the connection to PostgreSQL was lost, or the statement cancelled, while %v was being prepared, and the branch is still in doubt: %v",
 		"the branch has not voted, so its transaction rolls back; recovery rolls back the branch if it was prepared, and its locks may be held until then")
-	errMySQLPrepareInDoubt = define(5219, nil, retryable, RolledBack,
+	MySQLPrepareInDoubt = define(5219, nil, retryable, RolledBack,
 		"the connection was lost during XA PREPARE of %v, and the branch is in doubt (%v)",
 		"recovery rolls back the branch once the server responds")
-	errPgPhaseTwoFailed = define(5221, nil, permanent, Unknown,
+	PgPhaseTwoFailed = define(5221, nil, permanent, Unknown,
 		"%v %v failed, or its response was lost: %v",
 		"no action is needed: Vow retries until it succeeds")
-	errPgQueryFailed = define(5221, nil, retryable, RolledBack,
+	PgQueryFailed = define(5221, nil, retryable, RolledBack,
 		"%v in PostgreSQL failed: %v",
 		"Vow retries automatically; see the server's message")
-	errBranchCommittedManually = define(5222, nil, permanent, Unknown,
+	BranchCommittedManually = define(5222, nil, permanent, Unknown,
 		"%v cannot be rolled back: it was committed outside Vow",
 		"this database is now inconsistent with the other participants; find out who finished the branch manually, and repair the data")
-	errBranchLost = define(5223, nil, permanent, Committed,
+	BranchLost = define(5223, nil, permanent, Committed,
 		"the transaction of %v is committed, but this database has neither the branch nor its marker",
 		"check that this is the right database; if a failover, a restore or a manual rollback has lost the branch, apply the missing changes before you run `vow tx force-branch`")
-	errPgConnectFailed = define(5230, nil, retryable, RolledBack,
+	PgConnectFailed = define(5230, nil, retryable, RolledBack,
 		"connecting to PostgreSQL failed: %v",
 		"check that the server is running and the connection string is correct")
-	errMySQLSessionLeftBranch = define(5238, ErrRolledBack, permanent, RolledBack,
+	MySQLSessionLeftBranch = define(5238, ErrRolledBack, permanent, RolledBack,
 		"%v of %v failed: the session left the branch, so its work is lost (%v: %v)",
 		"do not reset or reconnect the connection, change its user, or run XA statements inside a branch")
-	errPgBeginFailed = define(5249, nil, permanent, RolledBack,
+	PgBeginFailed = define(5249, nil, permanent, RolledBack,
 		"beginning branch %v in PostgreSQL failed: %v",
 		"no work has run; see the server's message")
-	errPgLocalTransactionFailed = define(5249, nil, permanent, RolledBack,
+	PgLocalTransactionFailed = define(5249, nil, permanent, RolledBack,
 		"the local transaction of branch %v in PostgreSQL failed: %v",
 		"see the server's message")
-	errSQLiteActionFailed = define(5249, nil, retryable, RolledBack,
+	SQLiteActionFailed = define(5249, nil, retryable, RolledBack,
 		"the local transaction of %v in %v failed: %v",
 		"fix the problem that SQLite reports")
-	errSQLiteBusy = define(5250, ErrRolledBack, retryable, RolledBack,
+	SQLiteBusy = define(5250, ErrRolledBack, retryable, RolledBack,
 		"timed out waiting to write to %v: %v",
 		"if this persists, find the prepared branch with `vow participants` or in the table vow_branch")
 )
 
-// reasons maps the reason of a verdict to its error.
-var reasons = map[string]struct {
-	code      int
-	retryable bool
+// Reasons maps the reason of a verdict to its error.
+var Reasons = map[string]struct {
+	Code      int
+	Retryable bool
 }{
 	"requested":              {2101, permanent},
 	"deadline_exceeded":      {2102, retryable},
@@ -350,10 +350,10 @@ var reasons = map[string]struct {
 	"members_too_old":        {2137, retryable},
 }
 
-// mysqlErrors maps the error numbers of MySQL and MariaDB to errors. The last entry covers all others.
-var mysqlErrors = []struct {
-	numbers []int
-	template
+// MySQLErrors maps the error numbers of MySQL and MariaDB to errors. The last entry covers all others.
+var MySQLErrors = []struct {
+	Numbers []int
+	Template
 }{
 	{[]int{1020}, define(5023, nil, retryable, RolledBack,
 		"%v failed: another transaction changed a row after this one read it (%v)",

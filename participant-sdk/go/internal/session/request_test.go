@@ -1,4 +1,4 @@
-package vow
+package session
 
 import (
 	"net/http"
@@ -17,9 +17,9 @@ func TestUnknownErrorCodeLeavesTheRequestInDoubt(t *testing.T) {
 			}
 		}))
 		defer server.Close()
-		s := &session{endpoint: server.URL, ctx: t.Context()}
+		s := &Session{endpoint: server.URL, Ctx: t.Context()}
 		c := &Client{ctx: t.Context(), transport: &http.Transport{}, current: s}
-		if inDoubt, err := c.call(t.Context(), request{path: "/v1/sagas"}, nil); inDoubt != want || err != nil {
+		if inDoubt, err := c.Call(t.Context(), Request{Path: "/v1/sagas"}, nil); inDoubt != want || err != nil {
 			t.Errorf("after %s, the result is %v and %v, want %v and nil", code, inDoubt, err, want)
 		}
 	}

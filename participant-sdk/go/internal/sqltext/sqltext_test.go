@@ -1,4 +1,4 @@
-package vow
+package sqltext
 
 import "testing"
 
@@ -11,7 +11,7 @@ func TestOnlyQueriesWithoutWritesOrLocksAreReads(t *testing.T) {
 		"WITH recent AS (SELECT 1) SELECT * FROM recent",
 		"SHOW server_version; SELECT 1",
 	} {
-		if !isRead(text) {
+		if !IsRead(text) {
 			t.Errorf("%q counts as a write", text)
 		}
 	}
@@ -29,7 +29,7 @@ func TestOnlyQueriesWithoutWritesOrLocksAreReads(t *testing.T) {
 		`SELECT '\''; DROP TABLE account; -- '`,
 		"CALL transfer()",
 	} {
-		if isRead(text) {
+		if IsRead(text) {
 			t.Errorf("%q counts as a read", text)
 		}
 	}

@@ -1,0 +1,329 @@
+// Package session is the connection to a cluster. It finds the leader, keeps a session with it, repeats requests,
+// receives commands, and sends their reports. It knows neither transactions nor databases.
+package session
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"vow.invalid/vow/internal/async"
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/wire"
+)
+
+const (
+	CallTimeout = 2 * time.Second
+	pollWait    = 2 * time.Second // for which the leader holds a poll without commands
+	RetryPause  = 20 * time.Millisecond
+
+	// While there is no session, the client logs warnings.
+	firstWarningDelay = time.Second
+	WarningInterval   = 10 * time.Second
+)
+
+// Config configures a [Client]. It has no defaults.
+type Config struct {
+	Endpoints      []string // URLs
+	ClusterID      uint32   // 0 accepts the first cluster that responds
+	Process, Token string
+	TLS            *tls.Config
+	Log            *slog.Logger
+}
+
+// Handler is the process that a [Client] represents.
+type Handler interface {
+	// Served returns the names for which the leader may send commands.
+	Served() (resources, steps, sagas []string)
+	// Opened announces a new session. It must not block.
+	Opened()
+	// Receive reports whether the command has started any work. It must not block.
+	Receive(*Session, *wire.Command) bool
+}
+
+// Client keeps a session with the leader of a cluster, and sends requests through it.
+type Client struct {
+	config    Config
+	handler   Handler
+	log       *slog.Logger
+	transport *http.Transport
+	workers   *async.Group
+	ctx       context.Context // of the workers
+	reports   reportQueue
+
+	mu         sync.Mutex // guards the fields below
+	current    *Session   // the latest session, which may have ended
+	opened     chan struct{}
+	sessionErr error // the reason why no session can be opened
+	version    int   // counts the calls of Renew
+}
+
+// NewClient returns a client that works from [Client.Start] until the workers stop.
+func NewClient(workers *async.Group, handler Handler, config Config) *Client {
+	transport := &http.Transport{
+		TLSClientConfig:     config.TLS,
+		TLSHandshakeTimeout: CallTimeout,
+		MaxIdleConnsPerHost: 256,
+		IdleConnTimeout:     20 * time.Second,
+		DisableCompression:  true,
+	}
+	return &Client{
+		config:    config,
+		handler:   handler,
+		log:       config.Log,
+		transport: transport,
+		workers:   workers,
+		ctx:       workers.Context(),
+		reports:   reportQueue{ready: make(chan struct{}, 1)},
+		opened:    make(chan struct{}),
+	}
+}
+
+// Start connects in the background.
+func (c *Client) Start() {
+	c.workers.Go(c.keepSession)
+	c.workers.Go(c.keepReporting)
+}
+
+// Renew replaces the session, so that the leader learns of a change in the result of [Handler.Served].
+func (c *Client) Renew() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	c.version++
+	if c.current != nil {
+		c.current.End()
+	}
+}
+
+// Close sends the remaining reports and the last requests, and ends the session. The workers must have stopped.
+func (c *Client) Close(last []Request) {
+	defer c.transport.CloseIdleConnections()
+	s := c.current
+	if s == nil {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(context.Background(), CallTimeout)
+	defer cancel()
+
+	for c.sendReports(ctx, s) { // until the queue is empty
+	}
+	for _, r := range last {
+		_ = c.send(ctx, s.endpoint, r, nil) // best effort: whatever the request ends also expires
+	}
+	c.closeSession(s)
+}
+
+// Session returns the current session, waiting for one until ctx ends.
+func (c *Client) Session(ctx context.Context) (*Session, error) {
+	for {
+		c.mu.Lock()
+		s, opened, cause := c.current, c.opened, c.sessionErr
+		c.mu.Unlock()
+
+		switch {
+		case c.ctx.Err() != nil:
+			return nil, errs.ErrClosed
+		case ctx.Err() != nil && cause != nil:
+			return nil, fmt.Errorf("%w: %w", ctx.Err(), cause)
+		case ctx.Err() != nil:
+			return nil, ctx.Err()
+		case s != nil && s.Ctx.Err() == nil:
+			return s, nil
+		}
+
+		select {
+		case <-opened:
+		case <-ctx.Done():
+		case <-c.ctx.Done():
+		}
+	}
+}
+
+// keepSession opens a session, polls it until it ends, and starts again.
+func (c *Client) keepSession() {
+	order := slices.Clone(c.config.Endpoints)
+	superseded := map[uint64]bool{}
+	failures := 0
+	warnAt := time.Now().Add(firstWarningDelay)
+
+	for c.ctx.Err() == nil {
+		s, err := c.openAny(order, superseded)
+		if err != nil {
+			if time.Now().After(warnAt) && c.ctx.Err() == nil {
+				warnAt = time.Now().Add(WarningInterval)
+				c.log.Warn("cannot reach the cluster's leader", "error", err)
+			}
+			async.Sleep(c.ctx, async.Backoff(failures, 50*time.Millisecond, 100*time.Millisecond))
+			failures++
+			continue
+		}
+
+		c.poll(s)
+		failures = 0
+		warnAt = time.Now().Add(firstWarningDelay)
+		s.End()
+		c.workers.Go(func() { c.closeSession(s) })
+
+		// The endpoint may be frozen, so it goes last.
+		order = slices.DeleteFunc(order, func(e string) bool { return e == s.endpoint })
+		order = append(order, s.endpoint)
+	}
+}
+
+// openAny tries each endpoint as the leader, and then those that responded as followers.
+func (c *Client) openAny(order []string, superseded map[uint64]bool) (*Session, error) {
+	var last error
+	candidates := slices.Clone(order)
+	for i := 0; i < len(candidates); i++ {
+		leaderOnly := i < len(order)
+		s, err := c.open(candidates[i], leaderOnly, superseded)
+		if err == nil {
+			return s, nil
+		}
+
+		if leaderOnly && errs.As[*APIError](err) != nil {
+			candidates = append(candidates, candidates[i])
+		}
+		// A denial is the most useful error for the application, so later ones do not replace it.
+		if !IsDenied(last) {
+			last = err
+		}
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.sessionErr = last
+	return nil, last
+}
+
+// open opens a session through the endpoint, and makes it the current one. superseded collects the
+// incarnations that a restore has replaced.
+func (c *Client) open(endpoint string, leaderOnly bool, superseded map[uint64]bool) (*Session, error) {
+	body, version, cluster := c.describeProcess()
+
+	// Close does not interrupt the request, because the leader would send commands to the orphaned session.
+	if c.ctx.Err() != nil {
+		return nil, errs.ErrClosed
+	}
+	s := &Session{endpoint: endpoint}
+	r := Request{Path: "/v1/sessions", Body: body, leaderOnly: leaderOnly}
+	sent := time.Now()
+	err := c.send(context.Background(), endpoint, r, s)
+	s.received = time.Now()
+	if err != nil {
+		return nil, err
+	}
+
+	switch {
+	case cluster != 0 && s.ClusterID != cluster:
+		err = fmt.Errorf("%s belongs to cluster %d, not to %d", endpoint, s.ClusterID, cluster)
+	case superseded[s.Incarnation]:
+		err = fmt.Errorf("%s has the state from before a restore", endpoint)
+	case s.received.Sub(sent) > CallTimeout:
+		err = errors.New(endpoint + " responded too slowly")
+	}
+	if err != nil {
+		c.closeSession(s)
+		return nil, err
+	}
+
+	for _, incarnation := range s.Superseded {
+		superseded[incarnation] = true
+	}
+	s.Ctx, s.End = context.WithCancel(c.ctx)
+	c.publish(s, version)
+	c.handler.Opened()
+	return s, nil
+}
+
+// describeProcess returns the body that opens a session, the version of the names in it, and the cluster that
+// must respond, or 0 for any.
+func (c *Client) describeProcess() (body wire.Object, version int, cluster uint64) {
+	// Read the version before the names, so that publish notices any name that the body lacks.
+	c.mu.Lock()
+	version, old := c.version, c.current
+	c.mu.Unlock()
+	names, steps, sagas := c.handler.Served()
+
+	resources := []wire.Object{}
+	for _, name := range names {
+		resources = append(resources, wire.Object{"resource": name})
+	}
+	body = wire.Object{"process": c.config.Process, "resources": resources}
+	body.Set(len(steps) > 0, "steps", steps)
+	body.Set(len(sagas) > 0, "sagas", sagas)
+
+	// After its first session, the client stays with that cluster and its history.
+	cluster = uint64(c.config.ClusterID)
+	if old != nil {
+		cluster = old.ClusterID
+		body["known_epoch"] = old.knownEpoch()
+	}
+	return body, version, cluster
+}
+
+// publish makes s the current session, and wakes the callers that wait for one.
+func (c *Client) publish(s *Session, version int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	// A registration during the request is unknown to the leader, and needs another session.
+	if c.version != version {
+		s.End()
+	}
+
+	c.current = s
+	c.sessionErr = nil
+	close(c.opened)
+	c.opened = make(chan struct{})
+}
+
+func (c *Client) closeSession(s *Session) {
+	ctx, cancel := context.WithTimeout(context.Background(), CallTimeout/2)
+	defer cancel()
+	// Best effort: if the request fails, the session expires.
+	_ = c.send(ctx, s.endpoint, Request{Method: "DELETE", Path: "/v1/sessions/" + s.ID}, nil)
+}
+
+// poll dispatches the commands of a session until a request fails.
+func (c *Client) poll(s *Session) {
+	r := Request{
+		Path: "/v1/sessions/" + s.ID + "/poll",
+		Body: wire.Object{"wait_ms": pollWait.Milliseconds()},
+		Wait: pollWait,
+	}
+
+	for {
+		var response struct {
+			ClockMs  int64 `json:"clock_ms"`
+			Epoch    uint64
+			Commands []*wire.Command
+		}
+		if err := c.send(s.Ctx, s.endpoint, r, &response); err != nil {
+			c.log.Debug("replacing the session", "error", err)
+			return
+		}
+
+		s.observe(response.Epoch, response.ClockMs)
+
+		// Dispatch the commands. If none of them starts work, pause: the leader repeats them until it has
+		// their reports, so the loop would otherwise spin.
+		started := false
+		for _, command := range response.Commands {
+			if c.handler.Receive(s, command) {
+				started = true
+			}
+		}
+		if !started && len(response.Commands) > 0 {
+			async.Sleep(s.Ctx, reportPause)
+		}
+	}
+}

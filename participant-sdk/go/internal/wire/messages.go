@@ -1,0 +1,106 @@
+package wire
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+
+	"vow.invalid/vow/internal/errs"
+)
+
+// Object is the body of a request.
+type Object map[string]any
+
+// Set adds an optional field.
+func (o Object) Set(present bool, name string, value any) {
+	if present {
+		o[name] = value
+	}
+}
+
+// Marshal encodes JSON without Go's HTML escapes, so that other SDKs produce the same text.
+func Marshal(value any) (json.RawMessage, error) {
+	var buffer bytes.Buffer
+	encoder := json.NewEncoder(&buffer)
+	encoder.SetEscapeHTML(false)
+	err := encoder.Encode(value)
+	return bytes.TrimSpace(buffer.Bytes()), err
+}
+
+// Unmarshal leaves the target unchanged if there is no data or no target.
+func Unmarshal(data []byte, target any) error {
+	if len(data) == 0 || target == nil {
+		return nil
+	}
+	return json.Unmarshal(data, target)
+}
+
+// Vote is the statement of a participant about one branch.
+type Vote struct {
+	XID string `json:"xid,omitempty"`
+	Preparation
+	Resource string `json:"resource"`
+	Kind     string `json:"vote_kind"`
+	Session  string `json:"session"`
+
+	Enlistment uint64 `json:"enlistment,string,omitempty"` // of a shared branch
+}
+
+// Command is an instruction from the leader.
+type Command struct {
+	BranchID
+	Action, Resource, Traceparent string
+	Step                          StepTask
+	Run                           RunTask
+}
+
+// StepTask is the step that a command executes or compensates.
+type StepTask struct {
+	Saga, Name          string
+	Input, Output       json.RawMessage
+	MayRefuse           bool `json:"may_refuse"`
+	Compensable, Manual bool
+}
+
+// RunTask is the saga whose function a command runs.
+type RunTask struct {
+	Saga, Name string
+	Input      json.RawMessage
+	Steps      int
+}
+
+// Report is the result of a command.
+type Report struct {
+	BranchID
+	Action    string          `json:"action"`
+	Completed bool            `json:"completed"`
+	Error     string          `json:"error,omitempty"`
+	Reassign  bool            `json:"reassign,omitempty"`
+	Refused   bool            `json:"refused,omitempty"`
+	Output    json.RawMessage `json:"output,omitempty"`
+}
+
+const (
+	maxLabels     = 15
+	maxLabelBytes = 128
+)
+
+var labelPattern = regexp.MustCompile(`^([\w.-]+)=[^\x00-\x1f\x7f]*$`)
+
+// FormatLabels returns the labels as name=value, sorted by name.
+func FormatLabels(labels map[string]string) (formatted []string, err error) {
+	for _, name := range slices.Sorted(maps.Keys(labels)) {
+		label := name + "=" + labels[name]
+		match := labelPattern.FindStringSubmatch(label)
+		isValid := match != nil && match[1] == name && len(label) <= maxLabelBytes
+		if !isValid || len(formatted) == maxLabels {
+			return nil, errs.BadOptions.With(fmt.Sprintf("invalid label %q", label),
+				"use at most 15 labels of up to 128 bytes, with names of letters, digits, '_', '.' and '-'")
+		}
+		formatted = append(formatted, label)
+	}
+	return formatted, nil
+}
