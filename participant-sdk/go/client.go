@@ -125,7 +125,7 @@ func (c *Client) Close() error {
 		c.cluster.Close(last)
 
 		for _, r := range resources {
-			r.close()
+			r.db.Close()
 		}
 	})
 	return nil

@@ -3,12 +3,11 @@ package vow
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"vow.invalid/vow/internal/async"
+	"vow.invalid/vow/internal/database"
 	"vow.invalid/vow/internal/errs"
 	"vow.invalid/vow/internal/session"
 	"vow.invalid/vow/internal/wire"
@@ -19,84 +18,6 @@ const (
 	defaultOutcomeTimeout = 30 * time.Second
 	maxNameBytes          = 64
 )
-
-// branch is work of a transaction on one resource. It is in use from its claim until release or finish.
-type branch struct {
-	wire.BranchID
-	resource      *Resource
-	released      bool
-	isFromListing bool // recovery found it, so it may belong to another resource
-
-	conn     *connection // held by an xa branch that this process began, until its prepare
-	access   *Access     // the application's use of conn
-	deadline *time.Timer // severs conn
-}
-
-func (b *branch) release(finishedBy string) {
-	if b.isActive() {
-		b.disconnect(discard)
-	}
-	if !b.released {
-		b.released = true
-		b.resource.client.release(b.BranchID.String(), finishedBy)
-	}
-}
-
-// finish commits or rolls back the branch, and releases it.
-func (b *branch) finish(ctx context.Context, action, traceparent string) (err error) {
-	r := b.resource
-
-	// A branch that is not prepared can only roll back, on its own connection. abort also releases it.
-	if b.isActive() {
-		b.abort(ctx)
-	}
-	if b.released {
-		return nil
-	}
-
-	// Run phase two. Without support for xa, leave an xa branch to another process of the resource.
-	ctx, span := r.client.startSpan(ctx, "vow.phase_two", traceparent)
-	switch err = r.Ready(ctx); {
-	case err != nil:
-		err = reassign{err}
-	case b.IsBarrier():
-		err = b.finishBarrierIsolated(ctx, action == "commit")
-	case r.xaError != nil:
-		err = reassign{r.xaError}
-	default:
-		err = b.finishPrepared(ctx, action == "commit")
-	}
-
-	outcome := RolledBack
-	if action == "commit" {
-		outcome = Committed
-	}
-	span.set("vow.resource", r.name).end(b.XID, err, outcome, "failed")
-
-	// Release the branch even after a failure, so that a command or recovery can retry it.
-	if err == nil {
-		b.release(action)
-		return nil
-	}
-	b.release(unfinished)
-	if err != errUnproven {
-		r.client.log.WarnContext(ctx, "cannot finish a branch yet", "action", action, "error", err)
-	}
-	return err
-}
-
-// finishBarrierIsolated runs the confirm or cancel on its own goroutine. On the caller's, a callback that
-// calls runtime.Goexit would leave the branch in use.
-func (b *branch) finishBarrierIsolated(ctx context.Context, confirm bool) error {
-	err := errors.New("the callback called runtime.Goexit")
-
-	var group sync.WaitGroup
-	group.Go(func() {
-		err = errs.Protect(func() error { return b.resource.finishBarrier(ctx, b.BranchID, confirm) })
-	})
-	group.Wait()
-	return err
-}
 
 // prepare prepares the xa branches. A cancellation does not interrupt it, because a branch in doubt would
 // keep its locks until recovery.
@@ -355,7 +276,7 @@ func AfterCommit(ctx context.Context, fn func(context.Context) error) error {
 
 		owners := scope.owners(ctx)
 		callback := func(ctx context.Context) error {
-			if slices.ContainsFunc(owners, func(tx *Tx) bool { return tx.isUndone }) {
+			if slices.ContainsFunc(owners, func(tx *database.Tx) bool { return tx.IsUndone }) {
 				return nil
 			}
 			return fn(ctx)
@@ -365,6 +286,20 @@ func AfterCommit(ctx context.Context, fn func(context.Context) error) error {
 
 	// The caller may have lost the context of a transaction that has not committed yet.
 	return errs.TransactionRequired.With(what)
+}
+
+// owners returns each Tx of the transaction that has uncommitted writes.
+func (t *transaction) owners(ctx context.Context) (owners []*database.Tx) {
+	t.mu.Lock()
+	accesses := t.accesses
+	t.mu.Unlock()
+
+	for _, a := range accesses {
+		if tx := a.Owner(ctx); tx != nil {
+			owners = append(owners, tx)
+		}
+	}
+	return owners
 }
 
 // runCallbacks calls the functions of AfterCommit in order.

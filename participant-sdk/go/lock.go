@@ -54,7 +54,7 @@ type lease struct {
 
 var errLeaseExpired = errors.New("its lease was not renewed in time")
 
-// IsValid reports whether the lease lives. An expiry is permanent. The wall clock reveals a suspend of the
+// isValid reports whether the lease lives. An expiry is permanent. The wall clock reveals a suspend of the
 // system.
 func (c *Client) isValid(l *lease) bool {
 	c.mu.Lock()
@@ -129,7 +129,8 @@ func (c *Client) keepRenewing(l *lease, ttl time.Duration, sent time.Time) {
 	for async.Sleep(l.ctx, time.Until(sent.Add(ttl/renewalsPerTTL))) {
 		ctx, cancel := context.WithDeadline(l.ctx, sent.Add(ttl))
 		var response struct{ Revoked []uint64 }
-		r := session.Request{Path: l.path + "/renew", Body: wire.Object{}, Before: func(*session.Session) { sent = time.Now() }}
+		r := session.Request{Path: l.path + "/renew", Body: wire.Object{}}
+		r.Before = func(*session.Session) { sent = time.Now() }
 		_, err := c.cluster.Call(ctx, r, &response)
 		cancel()
 		if err != nil || !c.isValid(l) {

@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 
+	"vow.invalid/vow/adapter"
+	"vow.invalid/vow/internal/database"
+	"vow.invalid/vow/internal/dialect"
 	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/sqlconn"
 	"vow.invalid/vow/internal/wire"
 )
 
@@ -34,7 +37,7 @@ func (r *Resource) Once(ctx context.Context, consumer, id string) (first bool, e
 // calls. The methods In of the packages vowsql and vowpgx return one.
 type Messenger struct {
 	resource *Resource
-	exec     execFunc // nil in autocommit mode
+	exec     database.ExecFunc // nil in autocommit mode
 }
 
 // NewMessenger returns the Messenger for the transaction in which exec runs a statement. Only driver adapters
@@ -50,7 +53,7 @@ func (m Messenger) Publish(ctx context.Context, topic, key string, payload []byt
 		if err := wire.CheckMessage(topic, key, payload, headers); err != nil {
 			return err
 		}
-		if w.dialect == SQLite {
+		if w.db.Dialect == dialect.SQLite {
 			return errs.OutboxInSQLite.With(w.name)
 		}
 
@@ -91,28 +94,28 @@ func (m Messenger) call(ctx context.Context, method string, fn func(context.Cont
 		w.client.log.ErrorContext(ctx, "a call of "+method+" failed", "resource", w.name, "error", err)
 	}
 	if scope, _ := scopeOf(ctx).(outside); scope.hidden != nil {
-		scope.hidden.fail(err)
+		scope.hidden.Fail(err)
 	}
-	return preventCommit(ctx, err)
+	return database.PreventCommit(ctx, err)
 }
 
 // messageWriter is one call of Publish or Once.
 type messageWriter struct {
 	*Resource
 	method string
-	access *Access
-	tx     *Tx // nil in autocommit mode
+	access *database.Access
+	tx     *database.Tx // nil in autocommit mode
 }
 
 // join sets the access and the Tx of the call. Even after an error, it returns the context of the caller's work.
-func (w *messageWriter) join(ctx context.Context, exec execFunc) (_ context.Context, err error) {
+func (w *messageWriter) join(ctx context.Context, exec database.ExecFunc) (_ context.Context, err error) {
 	if exec != nil {
 		w.tx, err = w.identifyTx(ctx, exec)
 	}
 
 	// Like the other statements of a Tx, this one needs no context of its own.
-	if w.tx != nil && !Joins(ctx, w.Resource) {
-		ctx = withScope(ctx, scopeOf(w.tx.ctx))
+	if w.tx != nil && !w.joins(ctx) {
+		ctx = withScope(ctx, scopeOf(w.tx.Ctx))
 	}
 	if err != nil {
 		return ctx, err
@@ -131,17 +134,19 @@ func (w messageWriter) notAllowed(reason any) *Error {
 }
 
 // identifyTx returns the Tx in which exec runs statements, or nil in autocommit mode and outside a transaction.
-func (w messageWriter) identifyTx(ctx context.Context, exec execFunc) (*Tx, error) {
-	access, tx, err := traceStatement(ctx, exec)
+func (w messageWriter) identifyTx(ctx context.Context, exec database.ExecFunc) (*database.Tx, error) {
+	access, tx, err := database.TraceStatement(ctx, exec)
 	switch {
-	case access != nil && access.conn.resource == w.Resource:
+	case access != nil && access.DB == w.db:
 		return tx, err
 	case err != nil && (errs.As[*Error](err) != nil || ctx.Err() != nil):
 		return nil, err
 	case err != nil:
-		return nil, errs.WithRemedy(w.notAllowed(err), "call it before the commit or rollback of the transaction given to In")
-	case access != nil || Joins(ctx, w.Resource):
-		return nil, errs.WithRemedy(w.notAllowed("the transaction given to In belongs to another database, or bypasses Vow"),
+		return nil, errs.WithRemedy(w.notAllowed(err),
+			"call it before the commit or rollback of the transaction given to In")
+	case access != nil || w.joins(ctx):
+		return nil, errs.WithRemedy(
+			w.notAllowed("the transaction given to In belongs to another database, or bypasses Vow"),
 			"begin that transaction on "+w.name+", through Vow's connector or pool")
 
 	}
@@ -156,9 +161,9 @@ func (w messageWriter) checkScope(ctx context.Context) error {
 		return w.notAllowed("a snapshot is read-only")
 	case l != nil && l.isTry:
 		return w.notAllowed("a try commits before its transaction is decided")
-	case l != nil && l.Resource != w.Resource:
-		return errs.OtherDatabase.With(w.name, l.name)
-	case Joins(ctx, w.Resource):
+	case l != nil && l.resource != w.Resource:
+		return errs.OtherDatabase.With(w.name, l.resource.name)
+	case w.joins(ctx):
 		return nil
 	}
 
@@ -172,94 +177,72 @@ func (w messageWriter) checkScope(ctx context.Context) error {
 func (w messageWriter) addToOutbox(ctx context.Context, topic, key string, payload []byte, headers map[string]string,
 ) (string, error) {
 	// The relay needs vow_fence, and creates no table.
-	if _, err := w.openTable(ctx, "vow_fence"); err != nil {
+	if err := w.openTable(ctx, "vow_fence"); err != nil {
 		return "", err
-	}
-
-	t := w.dialect.text()
-	textOrNull := func(text string) string {
-		if text == "" {
-			return "null"
-		}
-		return t.quoteText(text)
 	}
 
 	// The relay holds a message with an xid until the other branches of that transaction have committed.
 	xid := XID(ctx)
 	if l := localOf(ctx); l != nil && l.isConfirm {
-		xid = l.id.XID
+		xid = l.ID.XID
 	}
 
-	id := wire.NewUUID()
-	stored := wire.EncodeHeaders(headers, w.client.traceparent(ctx))
-	err := w.write(ctx, "vow_outbox", func(ctx context.Context, conn *connection, table string) error {
-		return conn.execAll(ctx, fmt.Sprintf(`insert into %s (id, topic, message_key, payload, headers, xid, created_at)
-			values ('%s', '%s', %s, %s, %s, %s, %s)`,
-			table, id, topic, t.quoteText(key), t.quoteBytes(payload), textOrNull(stored), textOrNull(xid), t.now))
+	row := database.OutboxRow{
+		ID:      wire.NewUUID(),
+		Topic:   topic,
+		Key:     key,
+		Payload: payload,
+		Headers: wire.EncodeHeaders(headers, w.client.traceparent(ctx)),
+		XID:     xid,
+	}
+	err := w.write(ctx, "vow_outbox", func(ctx context.Context, conn *sqlconn.Conn) error {
+		return w.db.InsertOutbox(ctx, conn, row)
 	})
 	if err != nil {
 		return "", err
 	}
-	return id, nil
+	return row.ID, nil
 }
 
-// addToInbox inserts the row of a message, and reports whether it is new. On a server, it updates an existing
-// row, so that the commit waits until the standbys have that row (proof by update).
+// addToInbox inserts the row of a message, and reports whether it is new.
 func (w messageWriter) addToInbox(ctx context.Context, consumer, id string) (isNew bool, err error) {
-	t := w.dialect.text()
-	err = w.write(ctx, "vow_inbox", func(ctx context.Context, conn *connection, table string) error {
-		upsert := fmt.Sprintf(t.upsertInbox, table, t.quoteText(consumer), t.quoteText(id), t.now)
-
-		// PostgreSQL counts an update like an insert, so its statement returns the number of duplicates.
-		if w.dialect == Postgres {
-			row, err := conn.queryRow(ctx, upsert)
-			isNew = err == nil && row[0] == "0"
-			return err
-		}
-
-		result, err := conn.exec(ctx, upsert)
-		if err != nil {
-			return err
-		}
-		count, err := result.RowsAffected()
-		isNew = err == nil && count == 1
+	err = w.write(ctx, "vow_inbox", func(ctx context.Context, conn *sqlconn.Conn) (err error) {
+		isNew, err = w.db.UpsertInbox(ctx, conn, consumer, id)
 		return err
 	})
 	return isNew, err
 }
 
-// openTable returns the qualified name of a table, which it creates if necessary.
-func (w messageWriter) openTable(ctx context.Context, name string) (string, error) {
-	table, err := w.ensureTable(ctx, name)
+// openTable creates a table if necessary.
+func (w messageWriter) openTable(ctx context.Context, name string) error {
+	_, err := w.db.EnsureTable(ctx, name)
 	if e := errs.As[*Error](err); err != nil && (e == nil || !e.Retryable) {
-		return "", errs.MessageTableFailed.With(name, w.name, err)
+		return errs.MessageTableFailed.With(name, w.name, err)
 	}
-	return table, err
+	return err
 }
 
-// write calls insert as a write of the application, with its connection and the qualified name of the table.
-func (w messageWriter) write(ctx context.Context, name string, insert func(context.Context, *connection, string) error,
-) error {
-	table, err := w.openTable(ctx, name)
-	if err != nil {
+// write calls insert as a write of the application, with its connection, once the table exists.
+func (w messageWriter) write(ctx context.Context, name string, insert func(context.Context, *sqlconn.Conn) error) error {
+	if err := w.openTable(ctx, name); err != nil {
 		return err
 	}
 
 	// Never guess that the caller is inside an open Tx. It may be another goroutine's, whose rollback would lose
 	// the row. One that does not end is probably the caller's own, whose rollback would otherwise leave the row.
-	if w.tx == nil && !w.access.awaitOpenTxs(ctx) {
+	if w.tx == nil && !w.access.AwaitOpenTxs(ctx) {
 		stillOpen := errs.WithRemedy(w.notAllowed("a transaction of the application, such as an sql.Tx, is open"),
 			"pass it, as in In(tx)."+w.method+" or with GORM In(tx.Statement.ConnPool), or end it first")
 
 		return cmp.Or[error](ctx.Err(), stillOpen)
 	}
 
-	err = w.access.Run(ctx, w.tx, "insert", func(ctx context.Context, _ Conn) error {
-		return insert(ctx, w.access.conn, table)
+	err := w.access.Run(ctx, w.tx, "insert", func(ctx context.Context, _ adapter.Conn) error {
+		return insert(ctx, w.access.Conn)
 	})
 
 	// Leave a transient error or a cancellation unchanged, to be classified like that of any other statement.
-	if err == nil || errs.As[*Error](err) != nil || w.access.transientError() != nil || ctx.Err() != nil {
+	if err == nil || errs.As[*Error](err) != nil || w.access.TransientError() != nil || ctx.Err() != nil {
 		return err
 	}
 	return errs.MessageTableFailed.With(name, w.name, err)

@@ -222,7 +222,7 @@ func WriteError(w http.ResponseWriter, r *http.Request, err error) {
 	log := slog.Default()
 	if t := transactionOf(ctx); t != nil {
 		err = t.classify(ctx, cmp.Or(err, errStatus))
-		t.fail(err) // w ignores the status after a write
+		t.Fail(err) // w ignores the status after a write
 		log = t.client.log.With("name", t.name, "xid", t.xid)
 	}
 

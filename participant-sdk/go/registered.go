@@ -64,14 +64,18 @@ func (c *Client) beginRegistered(ctx context.Context, name string, options RunOp
 	defer cancel()
 
 	var s *session.Session
-	body := wire.Object{"name": errs.Truncate(name, maxNameBytes), "application": errs.Truncate(c.config.Process, maxApplicationBytes)}
+	body := wire.Object{
+		"name":        errs.Truncate(name, maxNameBytes),
+		"application": errs.Truncate(c.config.Process, maxApplicationBytes),
+	}
 	addTimeout := func(current *session.Session) {
 		s = current
 		body["timeout_ms"] = 1000 * s.TimeoutSeconds(options.timeout())
 	}
 
 	var response struct{ XID string }
-	if _, err := c.cluster.Call(ctx, session.Request{Path: "/v1/registered", Body: body, Before: addTimeout}, &response); err != nil {
+	r := session.Request{Path: "/v1/registered", Body: body, Before: addTimeout}
+	if _, err := c.cluster.Call(ctx, r, &response); err != nil {
 		return nil, beginFailure(name, err)
 	}
 
@@ -154,7 +158,8 @@ func (t *transaction) refuse(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
 
-	ballot := wire.Vote{Preparation: wire.Preparation{Branch: "refusal", Nonce: 1}, Resource: t.anyResource(), Kind: "refused"}
+	fictitious := wire.Preparation{Branch: "refusal", Nonce: 1}
+	ballot := wire.Vote{Preparation: fictitious, Resource: t.anyResource(), Kind: "refused"}
 	v, err := t.client.cluster.SendVote(ctx, t.xid, ballot)
 
 	// An overloaded node rejects votes, but still accepts the caller's commit.

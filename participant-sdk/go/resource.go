@@ -10,10 +10,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"vow.invalid/vow/internal/async"
+	"vow.invalid/vow/adapter"
+	"vow.invalid/vow/internal/database"
+	"vow.invalid/vow/internal/dialect"
 	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/recovery"
 	"vow.invalid/vow/internal/session"
-	"vow.invalid/vow/internal/sqltext"
+	"vow.invalid/vow/internal/sqlconn"
 	"vow.invalid/vow/internal/wire"
 )
 
@@ -51,105 +54,35 @@ type DBOptions struct {
 }
 
 // Dialect is a kind of database: [Postgres], [MySQL] or [SQLite].
-type Dialect interface {
-	text() *statements
-	// checkSettings fails if the database is misconfigured, and sets the resource's xaError.
-	checkSettings(ctx context.Context, r *Resource, conn *connection) error
-	// connect configures a new connection.
-	connect(ctx context.Context, conn *connection) error
-	// beginLocal begins a local transaction, and returns the statements that verify that it is still intact.
-	beginLocal(ctx context.Context, conn *connection) (check string, err error)
-	// openSnapshot follows the statements beginSnapshot, and fixes the data that the transaction sees. It fails
-	// with errReadOnly on a replica.
-	openSnapshot(ctx context.Context, conn *connection) error
-	// wrap turns the driver's error in one of the SDK's own operations into an Error.
-	wrap(op operation, subject string, err error) error
-	isTransient(err error) bool
-	isLost(err error) bool
-}
+type Dialect interface{ sql() dialect.Dialect }
 
-// serverDialect is implemented by the dialects of servers, which have prepared transactions and can fail
-// over.
-type serverDialect interface {
-	// checkPrimary fails with errReadOnly unless the server accepts writes.
-	checkPrimary(ctx context.Context, conn *connection) error
-	begin(ctx context.Context, conn *connection, b *branch, deadline time.Time) error
-	// prepare also inserts the marker.
-	prepare(ctx context.Context, b *branch) error
-	abort(ctx context.Context, b *branch) error
-	// finish sends phase two, and reports whether the response proves the outcome. It does not for a missing
-	// branch.
-	finish(ctx context.Context, conn *connection, id wire.BranchID, commit bool) (proven bool, err error)
-	// probe changes the marker, which waits for the standbys (proof by update), and returns its nonce. If
-	// there is no marker, it inserts one with the nonce 0, so that the branch can never commit.
-	probe(ctx context.Context, conn *connection, b *branch) (nonce uint64, err error)
-	// wrapFinish turns the driver's error in finish or probe into an Error.
-	wrapFinish(id wire.BranchID, commit bool, err error) error
-	// listPrepared returns the prepared xa branches.
-	listPrepared(ctx context.Context, conn *connection) ([]preparedBranch, error)
-	// listSeataPrepared returns the prepared XA branches of Seata's clients, each as its global part followed
-	// by its qualifier. It may run between beginSnapshot and openSnapshot.
-	listSeataPrepared(ctx context.Context, conn *connection) ([]string, error)
-}
-
-type operation int
-
-const (
-	opConnect operation = iota
-	opWaitForPool
-	opQuery
-	opLocal
-	opCheck
-	opCommit
+// The dialects.
+var (
+	// Postgres is the dialect of PostgreSQL 12 or later.
+	Postgres Dialect = builtin{dialect.Postgres}
+	// MySQL is the dialect of MySQL and MariaDB. Only MySQL 8.0.29 or later supports xa branches.
+	MySQL Dialect = builtin{dialect.MySQL}
+	// SQLite is the dialect of SQLite, which supports no xa branches. Open each file only once in a process.
+	SQLite Dialect = builtin{dialect.SQLite}
 )
 
-// statements is the part of the SQL for Vow's tables that differs between databases.
-type statements struct {
-	now, fromDual, onConflict, forUpdate string
-	arg1, arg2, hexPayload               string
-	findTable                            string // yields the qualified name and the engine of the table %s
-	createTable                          map[string][]string
-	commit                               string
-	rollback, moveSavepoint              []string
-	beginSnapshot                        []string // must not yet fix the data that the transaction sees
-	markSnapshot, checkSnapshot          string   // the second fails outside the transaction that ran the first
-	fence                                []string // with the table, the parameter for the name, and the token
-	raiseBound                           string   // with the table, the scope and the cutoff
-	deleteOldest                         string   // with the table, the condition, the column of the age and the count
-	upsertInbox                          string   // with the table, the consumer, the ID and the time
-	retention                            time.Duration
+// builtin hides the methods of a dialect from applications.
+type builtin struct{ implementation dialect.Dialect }
 
-	// These return literals whose values depend on no setting of the connection, such as its character set.
-	quoteText  func(string) string
-	quoteBytes func([]byte) string
-}
+func (b builtin) sql() dialect.Dialect { return b.implementation }
 
 // Resource is a database that takes part in transactions. The types of the packages vowsql and vowpgx
 // embed it.
 type Resource struct {
 	client  *Client
 	name    string
-	dialect Dialect
-	server  serverDialect // nil on SQLite
-	pools   Pools
 	options DBOptions
-	xaError *Error   // the reason why xa is unsupported; valid once the resource is ready
-	tables  sync.Map // qualified names by plain name
-	actions sync.Map // finishers by the name of their action
-
-	opening atomic.Pointer[opening] // the successful attempt, or else the current or next one
-	openNow chan struct{}           // ends the pause between two attempts
+	db      *database.DB
+	actions sync.Map      // finishers by the name of their action
+	rescan  chan struct{} // notifies recovery of a new session
 
 	unmarked      sync.Map // the statements that LogUnmarked has logged
 	unmarkedCount atomic.Int64
-
-	rescan      chan struct{} // notifies recovery of a new session
-	reconnected chan struct{} // notifies recovery of a new generation
-	generation  atomic.Int64
-	inUse       sync.Map // the generation of each *connection
-
-	throttle       *throttle
-	expectsTableID atomic.Bool // an action or a step is registered
 }
 
 // Database is the result of vowsql.Connector or vowpgx.Wrap.
@@ -167,62 +100,68 @@ func checkName(name string) error {
 	return nil
 }
 
-// opening is an attempt to open a database.
-type opening struct {
-	done chan struct{}
-	err  error // valid once done is closed
+// NewResource is the entry point for the driver adapters that the package adapter describes. It registers a
+// database, takes over its pools, and opens it in the background. [Resource.Ready] reports any error, and so does
+// each transaction that uses the resource.
+func NewResource(c *Client, name string, source adapter.Pools, options DBOptions) (*Resource, adapter.Router) {
+	options.LockTimeout = cmp.Or(options.LockTimeout, sqlconn.DefaultLockTimeout)
+	r := &Resource{
+		client:  c,
+		name:    name,
+		options: options,
+		db:      database.New(c.ctx, c.log, name, source, options.forDatabase()),
+		rescan:  make(chan struct{}, 1),
+	}
+
+	if err := r.start(); err != nil {
+		c.log.Error("the database cannot take part in transactions", "resource", name, "error", err)
+		r.db.Reject(err)
+	}
+	return r, router{r}
 }
 
-func newOpening() *opening { return &opening{done: make(chan struct{})} }
-
-// NewResource registers a database for a driver adapter, and opens it in the background. It takes over the
-// pools. [Resource.Ready] reports any error, and so does each transaction that uses the resource.
-func NewResource(c *Client, name string, pools Pools, options DBOptions) *Resource {
-	options.LockTimeout = cmp.Or(options.LockTimeout, defaultLockTimeout)
-	r := &Resource{
-		client:      c,
-		name:        name,
-		dialect:     options.Dialect,
-		pools:       pools,
-		options:     options,
-		openNow:     make(chan struct{}, 1),
-		rescan:      make(chan struct{}, 1),
-		reconnected: make(chan struct{}, 1),
-		throttle:    newThrottle(name),
+func (o DBOptions) forDatabase() database.Options {
+	options := database.Options{
+		MaxConns:        o.MaxConns,
+		Isolation:       o.Isolation,
+		LockTimeout:     o.LockTimeout,
+		SnapshotsOnly:   o.SnapshotsOnly,
+		AllowNonDurable: o.AllowNonDurable,
+		IgnoredFindings: o.IgnoredFindings,
 	}
-	r.server, _ = r.dialect.(serverDialect)
-	first := newOpening()
-	r.opening.Store(first)
+	if o.Dialect != nil {
+		options.Dialect = o.Dialect.sql()
+	}
+	return options
+}
+
+// start begins the resource's background work, unless its options or its name are unusable.
+func (r *Resource) start() error {
+	c := r.client
+	if err := r.checkOptions(); err != nil {
+		return err
+	}
+	if r.options.SnapshotsOnly {
+		c.workers.Go(r.closeWithClient)
+		return nil
+	}
 
 	// Announce the resource before it is open. An announcement replaces the session, so a later one would
 	// fail the transaction that has waited for it.
-	err := r.checkOptions()
-	if err == nil && options.SnapshotsOnly {
-		c.workers.Go(r.closeWithClient)
-		return r
+	if err := announce(c, c.resources, r.name, r); err != nil {
+		return err
 	}
-	if err == nil {
-		err = announce(c, c.resources, name, r)
-	}
-	if err != nil {
-		c.log.Error("the database cannot take part in transactions", "resource", name, "error", err)
-		r.close()
-		first.err = err
-		close(first.done)
-		return r
-	}
-
 	c.workers.Go(r.serve)
-	return r
+	return nil
 }
 
 func (r *Resource) checkOptions() error {
 	switch {
-	case r.dialect == nil:
+	case r.options.Dialect == nil:
 		return errs.BadOptions.With("the driver of "+r.name+" is unknown", "set DBOptions.Dialect")
 	case r.options.LockTimeout < time.Millisecond:
 		return errs.BadOptions.With("the lock timeout of "+r.name+" is below 1 ms", "raise DBOptions.LockTimeout")
-	case r.options.Retention != 0 && r.options.Retention < minRetention:
+	case r.options.Retention != 0 && r.options.Retention < recovery.MinRetention:
 		return errs.BadOptions.With("the retention of "+r.name+" is below 60 s", "raise DBOptions.Retention")
 	case r.options.SnapshotsOnly:
 		return nil // the name may be a JDBC URL, which the coordinator checks
@@ -235,218 +174,58 @@ func (r *Resource) checkOptions() error {
 //
 // With [DBOptions.SnapshotsOnly], Ready only connects.
 func (r *Resource) Ready(ctx context.Context) error {
-	if r.options.SnapshotsOnly {
-		return r.checkReachable(ctx)
+	if !r.options.SnapshotsOnly {
+		return r.db.Ready(ctx)
 	}
 
-	attempt := r.opening.Load()
-	select {
-	case <-attempt.done:
-		return attempt.err
-	default:
-	}
-
-	async.Notify(r.openNow)
-	select {
-	case <-attempt.done:
-		return attempt.err
-	case <-ctx.Done():
-		return r.dialect.wrap(opConnect, r.name, ctx.Err())
-	case <-r.client.ctx.Done():
-		return errs.BadOptions.With(errs.ErrClosed, "create a new client")
-	}
-}
-
-func (r *Resource) checkReachable(ctx context.Context) error {
 	if err := r.checkOptions(); err != nil {
 		return err
 	}
-
-	conn, err := r.take(ctx, r.pools.snapshots)
-	if err == nil {
-		conn.release(reuse)
-	}
-	return err
+	return r.db.Ping(ctx)
 }
 
 // closeWithClient closes a resource that the client does not list, because it is not announced.
 func (r *Resource) closeWithClient() {
 	<-r.client.ctx.Done()
-	r.close()
+	r.db.Close()
 }
 
 // serve opens the database, and then monitors it and recovers its branches until the client is closed.
 func (r *Resource) serve() {
 	c := r.client
-	var logged time.Time
-	for err := r.attemptOpen(); err != nil; err = r.attemptOpen() {
-		if c.ctx.Err() == nil && time.Since(logged) > session.WarningInterval {
-			logged = time.Now()
-			c.log.Warn("the database cannot take part in transactions yet", "resource", r.name, "error", err)
-		}
-
-		select {
-		case <-c.ctx.Done():
-			return
-		case <-r.openNow:
-		case <-time.After(monitorInterval):
-		}
+	if !r.db.KeepOpening() {
+		return
 	}
 
-	if r.server != nil {
-		c.workers.Go(r.keepMonitoring)
+	if r.db.Server != nil {
+		c.workers.Go(r.db.KeepMonitoring)
 	}
-	r.keepRecovering()
-}
-
-// attemptOpen publishes the result of one attempt to the callers of Ready.
-func (r *Resource) attemptOpen() error {
-	attempt := r.opening.Load()
-	attempt.err = r.open(r.client.ctx)
-	if attempt.err != nil {
-		r.opening.Store(newOpening())
-	}
-	close(attempt.done)
-	return attempt.err
-}
-
-// open checks the database, and creates the tables that must exist from the start.
-func (r *Resource) open(ctx context.Context) (err error) {
-	conn, err := r.take(ctx, r.pools.monitor)
-	if err != nil {
-		return err
-	}
-	defer func() { conn.release(err == nil) }()
-
-	// Check the settings before configure does. It would report a read-only server as a retryable failover,
-	// but at startup that is a misconfiguration.
-	if err := r.dialect.checkSettings(ctx, r, conn); err != nil {
-		return err
-	}
-	if err := conn.configure(ctx); err != nil {
-		return err
-	}
-
-	for _, table := range []struct {
-		name   string
-		create bool
-	}{
-		{"vow_branch", findOnly},
-		// Create these two now on SQLite, whose only connection will be in the transaction that needs them.
-		{"vow_fence", r.dialect == SQLite},
-		{"vow_inbox", r.dialect == SQLite},
-		{"vow_xa", r.xaError == nil},
-		{"vow_expiry", createIfMissing},
-	} {
-		if _, err := r.table(ctx, conn, table.name, table.create); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (r *Resource) close() { r.pools.each(Pool.Close) }
-
-// The last argument of Resource.table.
-const (
-	createIfMissing = true
-	findOnly        = false
-)
-
-// tableName returns the qualified name of a table that has been found or created, or "".
-func (r *Resource) tableName(name string) string {
-	if qualified, ok := r.tables.Load(name); ok {
-		return qualified.(string)
-	}
-	return ""
-}
-
-// table returns the qualified name of one of Vow's tables. Unless it creates the table, a missing one yields
-// "".
-func (r *Resource) table(ctx context.Context, conn *connection, name string, create bool) (string, error) {
-	if qualified := r.tableName(name); qualified != "" {
-		return qualified, nil
-	}
-
-	text := r.dialect.text()
-	rows, err := conn.query(ctx, fmt.Sprintf(text.findTable, name))
-	if err == nil && len(rows) == 0 && create {
-		err = conn.execAll(ctx, text.createTable[name]...)
-		if err == nil || hasState(err, pgDuplicateTable) {
-			return r.table(ctx, conn, name, findOnly)
-		}
-	}
-	if err != nil {
-		return "", r.dialect.wrap(opQuery, "opening the table "+name, err)
-	}
-	if len(rows) == 0 {
-		return "", nil
-	}
-
-	qualified := rows[0][0]
-	if r.dialect == MySQL {
-		if engine := rows[0][1]; engine != "InnoDB" {
-			return "", errs.MySQLWrongEngine.With(qualified, engine, qualified)
-		}
-	}
-	r.tables.Store(name, qualified)
-	return qualified, nil
-}
-
-// ensureTable is like table, on a connection outside any transaction.
-func (r *Resource) ensureTable(ctx context.Context, name string) (qualified string, err error) {
-	if qualified := r.tableName(name); qualified != "" {
-		return qualified, nil
-	}
-	err = r.withControl(ctx, func(conn *connection) (err error) {
-		qualified, err = r.table(ctx, conn, name, createIfMissing)
-		return err
-	})
-	return qualified, err
-}
-
-// The permanent row of vow_branch has a random ID, by which the leader notices a dropped or a second table.
-const (
-	tableIDXID     = "0000000000000000000000000000000000000000"
-	missingTableID = -1
-)
-
-// ensureTableID creates vow_branch and its permanent row.
-func (r *Resource) ensureTableID(ctx context.Context) error {
-	table, err := r.ensureTable(ctx, "vow_branch")
-	if err != nil || r.expectsTableID.Load() {
-		return err
-	}
-
-	return r.withControl(ctx, func(conn *connection) error {
-		id, err := r.readTableID(ctx, conn)
-		if err != nil {
-			return err
-		}
-
-		if id == missingTableID {
-			err = conn.execAll(ctx, fmt.Sprintf(`insert into %s
-				(xid, branch, nonce, kind, action, state, created_at, deadline)
-				values ('%s', 'id', %d, 'id', '', 'permanent', 0, 0) %s`,
-				table, tableIDXID, wire.NewNonce(), r.dialect.text().onConflict))
-			if err != nil {
-				return r.dialect.wrap(opQuery, "inserting the ID of vow_branch", err)
-			}
-		}
-		r.expectsTableID.Store(true)
-		return nil
+	recovery.Run(c.ctx, r.db, c.cluster, recoverer{r}, recovery.Options{
+		Process:   c.config.Process,
+		Interval:  c.config.RecoveryInterval,
+		MinAge:    c.config.RecoveryAge,
+		Retention: r.options.Retention,
+		Rescan:    r.rescan,
+		Log:       c.log,
 	})
 }
 
-func (r *Resource) readTableID(ctx context.Context, conn *connection) (int64, error) {
-	query := fmt.Sprintf("select nonce from %s where xid = '%s' and branch = 'id' limit 1",
-		r.tableName("vow_branch"), tableIDXID)
-	rows, err := conn.query(ctx, query)
-	switch {
-	case err != nil && !isMissingTable(err):
-		return 0, r.dialect.wrap(opQuery, "reading the ID of vow_branch", err)
-	case len(rows) == 0:
-		return missingTableID, nil
+// recoverer is the Resource as its recovery sees it. The separate type hides these methods from applications.
+type recoverer struct{ *Resource }
+
+func (r recoverer) IsInUse(name string) bool { return r.client.branches.isInUse(name) }
+
+func (r recoverer) Supports(kind, action string) bool { return r.finisherOf(kind, action) != nil }
+
+func (r recoverer) Finish(ctx context.Context, id wire.BranchID, action string) (attempted bool, err error) {
+	if !r.client.branches.claim(id.String(), nil) {
+		return false, nil
 	}
-	return sqltext.Number(rows[0][0]), nil
+
+	b := &branch{BranchID: id, resource: r.Resource, isFromListing: true}
+	if err := b.finish(ctx, action, ""); err != nil {
+		return true, err
+	}
+	r.client.cluster.Report(wire.Report{BranchID: id, Action: action, Completed: true}, session.NoDelay)
+	return true, nil
 }

@@ -331,7 +331,7 @@ func (t *transaction) checkUsed(ctx context.Context, policy UnusedPolicy) {
 		t.client.warnOnce(ctx, "a handler succeeded without using the transaction; "+
 			"if it writes, enlist its database (see `vow explain VOW-5066`)", "name", t.name)
 	default:
-		t.fail(errs.HandlerUnused.With(t.name))
+		t.Fail(errs.HandlerUnused.With(t.name))
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"vow.invalid/vow/internal/async"
+	"vow.invalid/vow/internal/database"
 	"vow.invalid/vow/internal/errs"
 	"vow.invalid/vow/internal/session"
 	"vow.invalid/vow/internal/wire"
@@ -46,7 +47,7 @@ type sharedBranch struct {
 
 // newSharedBranch returns a branch that the caller holds, and that has not begun.
 func newSharedBranch(xid string, r *Resource) *sharedBranch {
-	id := wire.BranchID{XID: xid, Preparation: wire.Preparation{Branch: wire.BranchName(sharedPath, r.name), Nonce: wire.NewNonce()}}
+	id := wire.NewBranchID(xid, wire.BranchName(sharedPath, r.name))
 	s := &sharedBranch{
 		branch:     &branch{BranchID: id, resource: r},
 		enlistment: 1 + rand.Uint64N(math.MaxInt64),
@@ -115,7 +116,7 @@ func (s *sharedBranch) watch(deadline time.Time) {
 }
 
 // enlistShared ends the operation that enlist has entered, with an access to the resource's shared branch.
-func (t *transaction) enlistShared(ctx context.Context, r *Resource) (*Access, error) {
+func (t *transaction) enlistShared(ctx context.Context, r *Resource) (*database.Access, error) {
 	ctx, cancel := context.WithDeadline(ctx, t.deadline)
 	defer cancel()
 
@@ -161,10 +162,10 @@ func (t *transaction) continueShared(ctx context.Context, r *Resource) (*sharedB
 	if s == fresh {
 		err = t.beginShared(ctx, s)
 	} else {
-		s.openAccess()
+		s.access = s.active.OpenAccess()
 	}
 	if err == nil {
-		err = s.exec(ctx, beginCall)
+		err = s.active.Exec(ctx, beginCall)
 	}
 	if err != nil {
 		s.remove()
@@ -198,14 +199,6 @@ func (t *transaction) sendEnlistment(ctx context.Context, r *Resource, name stri
 	return t.checkAccepted(v, err)
 }
 
-// exec runs statements of the SDK in the branch.
-func (s *sharedBranch) exec(ctx context.Context, statements ...string) error {
-	if err := s.conn.execAll(ctx, statements...); err != nil {
-		return s.resource.dialect.wrap(opLocal, s.Branch, err)
-	}
-	return nil
-}
-
 // handOverShared keeps or reverts the request's work in its shared branches, and leaves them to later calls. It
 // returns their entries and those of the receipts for the response. The nonce 0 means that none has voted.
 func (t *transaction) handOverShared(ctx context.Context, keep bool) (list []wire.Preparation, err error) {
@@ -215,7 +208,7 @@ func (t *transaction) handOverShared(ctx context.Context, keep bool) (list []wir
 		statements = []string{endCall}
 	}
 	for _, s := range t.shared {
-		if err := s.exec(context.WithoutCancel(ctx), statements...); err != nil {
+		if err := s.active.Exec(context.WithoutCancel(ctx), statements...); err != nil {
 			return nil, err
 		}
 	}
@@ -263,7 +256,8 @@ func (c *Client) prepareShared(cmd *wire.Command) {
 	}
 
 	// Start with a refusal, which stands if the branch is lost or fails to prepare.
-	ballot := wire.Vote{Preparation: wire.Preparation{Branch: cmd.Branch, Nonce: wire.NewNonce()}, Resource: cmd.Resource, Kind: "refused"}
+	unprepared := wire.Preparation{Branch: cmd.Branch, Nonce: wire.NewNonce()}
+	ballot := wire.Vote{Preparation: unprepared, Resource: cmd.Resource, Kind: "refused"}
 	if s != nil {
 		ballot.Preparation = s.Preparation
 		ballot.Enlistment = s.enlistment
@@ -321,35 +315,19 @@ const (
 	maxDeadlockCheck   = 800 * time.Millisecond
 )
 
-// selfDeadlockQuery returns a row if the session waits for a prepared branch of the transaction, either directly
-// or behind the first waiter for the same row. A branch of the same name belongs to a duplicate of the request.
-const selfDeadlockQuery = `with locks as materialized (select * from pg_catalog.pg_locks)
-	select 1 from locks w join pg_catalog.pg_prepared_xacts on transaction = w.transactionid
-	where not w.granted and starts_with(gid, 'vow.%[1]s.') and split_part(gid, '.', 3) <> '%[3]s'
-	and (w.pid = %[2]d or w.pid in (
-		select head.pid from locks own join locks head using (locktype, database, relation, page, tuple)
-		where own.pid = %[2]d and not own.granted and head.granted))`
-
 // watchForSelfDeadlock detects that a statement waits for a lock of an earlier, unshared call. Its lock timeout
 // is then VOW-5060, because every retry would wait again. It returns when the handler does.
-func (t *transaction) watchForSelfDeadlock(access *Access, pid uint32) {
-	r := access.conn.resource
+func (t *transaction) watchForSelfDeadlock(access *database.Access, pid uint32) {
+	r := access.DB
 
 	for pause := firstDeadlockCheck; async.Sleep(t.work, pause); pause = min(2*pause, maxDeadlockCheck) {
-		if !access.isBusy() {
+		if !access.IsBusy() {
 			continue
 		}
 
 		// Best effort: without the result, the lock timeout is retried. A cancellation would close the connection.
-		var rows [][]string
-		ctx := context.WithoutCancel(t.work)
-		_ = r.withControl(ctx, func(conn *connection) (err error) {
-			rows, err = conn.query(ctx, fmt.Sprintf(selfDeadlockQuery, t.xid, pid, wire.BranchName(t.path, r.name)))
-			return err
-		})
-
-		if len(rows) > 0 {
-			t.selfDeadlock.Store(errs.SelfDeadlock.With(r.name))
+		if r.WaitsForTransaction(context.WithoutCancel(t.work), pid, t.xid, wire.BranchName(t.path, r.Name)) {
+			t.selfDeadlock.Store(errs.SelfDeadlock.With(r.Name))
 			return
 		}
 	}

@@ -17,18 +17,16 @@ import (
 	"time"
 
 	"vow.invalid/vow/internal/async"
+	"vow.invalid/vow/internal/database"
+	"vow.invalid/vow/internal/dialect"
 	"vow.invalid/vow/internal/errs"
 	"vow.invalid/vow/internal/session"
+	"vow.invalid/vow/internal/sqlconn"
 	"vow.invalid/vow/internal/sqltext"
 	"vow.invalid/vow/internal/wire"
 )
 
-const (
-	maxHoldWait   = time.Minute // the coordinator's limit for wait_ms
-	seataFormatID = "9752"      // of the XA IDs of Seata's clients
-)
-
-var errCannotListBranches = errors.New("the user lacks a privilege")
+const maxHoldWait = time.Minute // the coordinator's limit for wait_ms
 
 // SnapshotOptions configures a snapshot. The zero value of a field selects its default.
 type SnapshotOptions struct {
@@ -79,7 +77,7 @@ func (c *Client) SnapshotWith(ctx context.Context, databases []Database, options
 	if err := async.LoadOrZero(&s.failure); err != nil {
 		return err
 	}
-	return s.inParallel((*reader).verify)
+	return s.inParallel((*database.Reader).Verify)
 }
 
 // isInTransaction reports whether ctx has a transaction of any kind, or belongs to a request that is running one.
@@ -98,7 +96,7 @@ func isInTransaction(ctx context.Context) bool {
 type snapshot struct {
 	client  *Client
 	options SnapshotOptions
-	readers []*reader
+	readers []*database.Reader
 	names   []string // of all readers
 
 	failure atomic.Pointer[error] // the first misuse by the function
@@ -118,12 +116,14 @@ func newSnapshot(c *Client, databases []Database, options SnapshotOptions) (*sna
 	options.PauseLimit = cmp.Or(options.PauseLimit, 500*time.Millisecond)
 	s := &snapshot{client: c, options: options}
 
-	for _, database := range databases {
-		r := &reader{Resource: database.resource()}
-		if err := r.checkOptions(); err != nil {
+	for _, db := range databases {
+		resource := db.resource()
+		if err := resource.checkOptions(); err != nil {
 			return nil, err
 		}
-		for _, name := range r.names() {
+
+		r := &database.Reader{DB: resource.db, Names: append([]string{resource.name}, resource.options.Aliases...)}
+		for _, name := range r.Names {
 			if slices.Contains(s.names, name) {
 				return nil, errs.SnapshotRejected.With("the name '"+name+"' occurs twice", "pass each database once")
 			}
@@ -133,16 +133,13 @@ func newSnapshot(c *Client, databases []Database, options SnapshotOptions) (*sna
 	}
 
 	// All snapshots take their connections in one order, so that they cannot deadlock on full pools.
-	slices.SortFunc(s.readers, func(a, b *reader) int { return strings.Compare(a.name, b.name) })
+	slices.SortFunc(s.readers, func(a, b *database.Reader) int { return strings.Compare(a.Name, b.Name) })
 	return s, nil
 }
 
-// fail makes the snapshot return err, which it also returns. A function that ignores the error of a rejected
-// statement would otherwise report a zero value as data.
-func (s *snapshot) fail(err error) error {
-	s.failure.CompareAndSwap(nil, &err)
-	return err
-}
+// Fail makes the snapshot return err. A function that ignores the error of a rejected statement would otherwise
+// report a zero value as data.
+func (s *snapshot) Fail(err error) { s.failure.CompareAndSwap(nil, &err) }
 
 // open repeats attempts until one succeeds, the request is rejected, or the timeout passes.
 func (s *snapshot) open(ctx context.Context) error {
@@ -193,9 +190,9 @@ func (s *snapshot) finalError(ctx context.Context, err error) error {
 		return beginFailure("snapshot", ctx.Err())
 	case session.IsDenied(err):
 		return errs.AccessDenied.With("snapshot", err)
-	case errors.Is(err, errReadOnly):
+	case errors.Is(err, sqlconn.ErrReadOnly):
 		return errs.SnapshotRejected.With(err, "connect to the primary, because a replica can lag")
-	case errors.Is(err, errCannotListBranches):
+	case errors.Is(err, dialect.ErrCannotListBranches):
 		return errs.SnapshotRejected.With(err, "GRANT XA_RECOVER_ADMIN ON *.* TO the reader's user")
 	case session.HasCode(err, "not_found"):
 		return errs.SnapshotRejected.With(err, "correct the name, or set SnapshotOptions.AllowUnknown")
@@ -213,8 +210,8 @@ func (s *snapshot) attempt(ctx context.Context) error {
 		return err
 	}
 	for _, r := range s.readers {
-		if err := r.begin(ctx); err != nil {
-			return r.explain(err)
+		if err := r.Begin(ctx); err != nil {
+			return r.Explain(err)
 		}
 	}
 
@@ -230,7 +227,7 @@ func (s *snapshot) attempt(ctx context.Context) error {
 		return err
 	}
 
-	return s.inParallel(func(r *reader) error { return r.explain(r.mark(ctx)) })
+	return s.inParallel(func(r *database.Reader) error { return r.Explain(r.Mark(ctx)) })
 }
 
 // awaitLeader waits only briefly, so that a denial of access ends the snapshot before its timeout.
@@ -248,13 +245,7 @@ func (s *snapshot) awaitLeader(ctx context.Context) (*session.Session, error) {
 // hold is the coordinator's grant. While it lasts, no transaction commits on the resources.
 type hold struct {
 	ID          string `json:"hold"`
-	Unconfirmed []unconfirmedBranch
-}
-
-// unconfirmedBranch is an XA branch of a Seata client. Only its database knows whether it has committed.
-type unconfirmedBranch struct {
-	XID, Resource string
-	BranchID      string `json:"branch_id"`
+	Unconfirmed []database.UnconfirmedBranch
 }
 
 // acquireHold requests a hold once. ctx must have a deadline.
@@ -323,33 +314,32 @@ func (s *snapshot) releaseHold(leader *session.Session, id string) error {
 }
 
 // openReaders opens the snapshot in each database, while commits are paused.
-func (s *snapshot) openReaders(ctx context.Context, unconfirmed []unconfirmedBranch) error {
+func (s *snapshot) openReaders(ctx context.Context, unconfirmed []database.UnconfirmedBranch) error {
 	limited, cancel := context.WithTimeout(ctx, s.options.PauseLimit)
 	defer cancel()
 
-	return s.inParallel(func(r *reader) error {
-		err := r.open(limited, unconfirmed)
+	return s.inParallel(func(r *database.Reader) error {
+		err := r.Open(limited, unconfirmed)
 		if err != nil && limited.Err() != nil && ctx.Err() == nil {
 			err = fmt.Errorf("no response within the pause limit of %v", s.options.PauseLimit)
 		}
-		return r.explain(err)
+		return r.Explain(err)
 	})
 }
 
 // call lends the connections to fn. Even after a panic, it takes them back from the goroutines that outlive fn.
 func (s *snapshot) call(fn func() error, interrupt context.CancelFunc) error {
 	for _, r := range s.readers {
-		r.access = newAccess(r.conn)
-		r.access.snapshot = s
+		r.Lend(s)
 	}
 
 	defer func() {
 		for _, r := range s.readers {
-			r.access.revoke()
+			r.Access.Revoke()
 		}
 		interrupt()
 		for _, r := range s.readers {
-			_ = r.access.end() // its errors concern only a commit
+			_ = r.Access.End() // its errors concern only a commit
 		}
 	}()
 
@@ -381,14 +371,14 @@ func isInSnapshotFunction() bool {
 
 // rollBack ends the database transactions, and releases their connections.
 func (s *snapshot) rollBack() {
-	_ = s.inParallel(func(r *reader) error {
-		r.rollBack()
+	_ = s.inParallel(func(r *database.Reader) error {
+		r.RollBack()
 		return nil
 	})
 }
 
 // inParallel calls fn for all readers, and returns the first error.
-func (s *snapshot) inParallel(fn func(*reader) error) error {
+func (s *snapshot) inParallel(fn func(*database.Reader) error) error {
 	results := make([]error, len(s.readers))
 	var group sync.WaitGroup
 	for i, r := range s.readers {
@@ -399,9 +389,9 @@ func (s *snapshot) inParallel(fn func(*reader) error) error {
 }
 
 // readerOf returns nil if the database is not part of the snapshot.
-func (s *snapshot) readerOf(database *Resource) *reader {
+func (s *snapshot) readerOf(resource *Resource) *database.Reader {
 	for _, r := range s.readers {
-		if r.Resource == database {
+		if r.DB == resource.db {
 			return r
 		}
 	}
@@ -409,114 +399,14 @@ func (s *snapshot) readerOf(database *Resource) *reader {
 }
 
 // enlist returns the access for a statement with the snapshot's context.
-func (s *snapshot) enlist(database *Resource) (*Access, error) {
-	r := s.readerOf(database)
+func (s *snapshot) enlist(ctx context.Context, resource *Resource) (*database.Access, error) {
+	r := s.readerOf(resource)
 	if r == nil {
-		return nil, s.fail(errs.BadOptions.With("cannot use "+database.name+" in a snapshot that does not include it",
+		return nil, database.PreventCommit(ctx, errs.BadOptions.With(
+			"cannot use "+resource.name+" in a snapshot that does not include it",
 			"pass it to Client.Snapshot too; for its current data, use vow.WithoutTransaction"))
 	}
-	return r.access, nil
-}
-
-// reader is the part of a snapshot in one database.
-type reader struct {
-	*Resource
-	conn   *connection // nil between the attempts
-	access *Access     // valid once the function runs
-}
-
-func (r *reader) names() []string { return append([]string{r.name}, r.options.Aliases...) }
-
-// explain adds the database's name to an error.
-func (r *reader) explain(err error) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("%s: %w", r.name, err)
-}
-
-// begin takes a connection, and sends the statements that precede the hold. It skips idle connections that turn
-// out to be dead.
-func (r *reader) begin(ctx context.Context) error {
-	for skipped := 0; ; skipped++ {
-		conn, err := r.take(ctx, r.pools.snapshots)
-		if err != nil {
-			return err
-		}
-
-		err = conn.execAll(ctx, r.dialect.text().beginSnapshot...)
-		if err == nil {
-			r.conn = conn
-			return nil
-		}
-
-		conn.release(discard)
-		isDead := r.dialect.isLost(err) && !isTimeout(err)
-		if !isDead || ctx.Err() != nil || skipped == r.options.MaxConns {
-			return err
-		}
-	}
-}
-
-// open makes the database take its snapshot.
-func (r *reader) open(ctx context.Context, unconfirmed []unconfirmedBranch) error {
-	if err := r.checkCommitted(ctx, unconfirmed); err != nil {
-		return err
-	}
-
-	err := r.dialect.openSnapshot(ctx, r.conn)
-	if errors.Is(err, errReadOnly) {
-		r.pools.snapshots.Reset() // after a switchover, the idle connections lead to the old primary too
-	}
-	return err
-}
-
-// checkCommitted fails if one of the branches is still prepared in this database. It must precede the snapshot,
-// which would otherwise miss a branch that commits between the two.
-func (r *reader) checkCommitted(ctx context.Context, branches []unconfirmedBranch) error {
-	names := r.names()
-	isOwn := func(b unconfirmedBranch) bool { return slices.Contains(names, b.Resource) }
-	if r.server == nil || !slices.ContainsFunc(branches, isOwn) {
-		return nil
-	}
-
-	prepared, err := r.server.listSeataPrepared(ctx, r.conn)
-	if err != nil {
-		return fmt.Errorf("listing the prepared branches failed: %w", err)
-	}
-	for _, b := range branches {
-		if slices.Contains(prepared, b.XID+"-"+b.BranchID) {
-			return fmt.Errorf("branch %s of the committed transaction %s is still prepared", b.BranchID, b.XID)
-		}
-	}
-	return nil
-}
-
-// mark lets verify tell the database transaction from a later one.
-func (r *reader) mark(ctx context.Context) error {
-	return r.conn.execAll(ctx, r.dialect.text().markSnapshot)
-}
-
-// verify fails unless the database transaction is still the one that was opened.
-func (r *reader) verify() error {
-	err := r.conn.execAll(context.Background(), r.dialect.text().checkSnapshot)
-	switch {
-	case err == nil:
-		return nil
-	case r.dialect.isLost(err):
-		return errs.SnapshotEnded.With(r.name, fmt.Errorf("its connection was lost (%w)", err))
-	}
-	return errs.SnapshotEnded.With(r.name, "a statement has failed, or has ended its transaction")
-}
-
-func (r *reader) rollBack() {
-	if r.conn == nil {
-		return
-	}
-
-	err := r.conn.execAll(context.Background(), r.dialect.text().rollback...)
-	r.conn.release(err == nil)
-	r.conn = nil
+	return r.Access, nil
 }
 
 // checkNoSnapshot rejects a statement outside any snapshot that was probably meant for one.
@@ -525,7 +415,7 @@ func (r *Resource) checkNoSnapshot(ctx context.Context, statement string) error 
 	scope, _ := scopeOf(ctx).(outside)
 	for _, inner := range scope.running() {
 		if s := snapshotOf(inner); s != nil && s.readerOf(r) != nil {
-			return s.fail(errs.BadOptions.With(
+			return database.PreventCommit(inner, errs.BadOptions.With(
 				"cannot use "+r.name+" with the context of a request that is running a snapshot",
 				"pass the context that the snapshot's function receives; "+
 					"to write, or to read the current data, use vow.WithoutTransaction"))
@@ -536,16 +426,11 @@ func (r *Resource) checkNoSnapshot(ctx context.Context, statement string) error 
 	case sqltext.IsOneOf(statement, "select version()", "select sqlite_version()"):
 		return nil // gorm.Open accepts no context for these
 	case r.options.SnapshotsOnly:
-		return r.snapshotsOnlyError()
+		return r.db.SnapshotsOnlyError()
 	case scopeOf(ctx) == nil && isInSnapshotFunction():
 		return errs.BadOptions.With("cannot use "+r.name+" in a snapshot without its context",
 			"pass the context that the snapshot's function receives, as in db.WithContext(ctx) or QueryContext; "+
 				"to write, or to read the current data, use vow.WithoutTransaction")
 	}
 	return nil
-}
-
-func (r *Resource) snapshotsOnlyError() error {
-	return errs.BadOptions.With("cannot use "+r.name+" outside a snapshot, because it has the option SnapshotsOnly",
-		"pass the context that the function of Client.Snapshot receives, as in db.WithContext(ctx) or QueryContext")
 }

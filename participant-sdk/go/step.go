@@ -7,13 +7,12 @@ import (
 	"errors"
 	"strings"
 
+	"vow.invalid/vow/internal/database"
+	"vow.invalid/vow/internal/dialect"
 	"vow.invalid/vow/internal/errs"
 	"vow.invalid/vow/internal/session"
 	"vow.invalid/vow/internal/wire"
 )
-
-// noDeadline keeps the row of a step until the coordinator releases it.
-const noDeadline = 253402300800000
 
 const maxOutputBytes = 64 << 10
 
@@ -48,7 +47,7 @@ func (r *refusal) Error() string { return r.reason }
 // travels in its context, and takes effect exactly once.
 func RegisterStep[In, Out any](ctx context.Context, db Database, action string, step Step[In, Out]) error {
 	r := db.resource()
-	if err := r.ensureTableID(ctx); err != nil {
+	if err := r.db.EnsureTableID(ctx); err != nil {
 		return err
 	}
 	return step.register(r.client, r, r.name+"/"+action)
@@ -171,9 +170,9 @@ func outputJSON(output []byte) json.RawMessage {
 	return raw
 }
 
-func stepRow(cmd *wire.Command, state string, payload []byte) barrier {
+func stepRow(cmd *wire.Command, state string, payload []byte) database.Barrier {
 	_, action, _ := strings.Cut(cmd.Resource, "/")
-	return barrier{nonce: 1, kind: "step", action: action, state: state, payload: payload}
+	return database.Barrier{Nonce: 1, Kind: "step", Action: action, State: state, Payload: payload}
 }
 
 // runExecution returns a refusal only if no attempt has taken effect, or can take effect later.
@@ -193,7 +192,7 @@ func (h stepHandler) runExecution(ctx context.Context, cmd *wire.Command) (outpu
 	}
 
 	// Add the row and run the callback in one local transaction, so that the step takes effect at most once.
-	err = r.transact(ctx, r.pools.work, cmd.BranchID, func(l *local) error {
+	err = r.transact(ctx, r.db.Pools.Work, cmd.BranchID, func(l *local) error {
 		added, err := l.claimStep(ctx, stepRow(cmd, "attempting", nil), &output)
 		if !added {
 			return err
@@ -201,7 +200,7 @@ func (h stepHandler) runExecution(ctx context.Context, cmd *wire.Command) (outpu
 		if err := l.call(ctx, execute); err != nil {
 			return err
 		}
-		return l.set(ctx, "committed", output)
+		return l.Set(ctx, "committed", output)
 	})
 	if errs.As[*refusal](err) == nil || !cmd.Step.MayRefuse {
 		return output, err
@@ -210,7 +209,7 @@ func (h stepHandler) runExecution(ctx context.Context, cmd *wire.Command) (outpu
 	// Record the refusal in a new transaction, because the first has rolled back its row. Without a row,
 	// another attempt could take effect after the refusal was reported.
 	refused := err
-	err = r.transact(ctx, r.pools.work, cmd.BranchID, func(l *local) error {
+	err = r.transact(ctx, r.db.Pools.Work, cmd.BranchID, func(l *local) error {
 		added, err := l.claimStep(ctx, stepRow(cmd, "cancelled", []byte(errs.Brief(refused))), &output)
 		if !added {
 			refused = nil // the row of an earlier attempt decides
@@ -222,24 +221,24 @@ func (h stepHandler) runExecution(ctx context.Context, cmd *wire.Command) (outpu
 
 // claimStep adds the row of a step. If there is one, it yields the result of that earlier attempt instead: it
 // sets output, or returns the refusal. transact commits in both cases (proof by update).
-func (l *local) claimStep(ctx context.Context, row barrier, output *[]byte) (added bool, err error) {
-	added, err = l.add(ctx, row, noDeadline)
-	if isLockTimeout(err) {
+func (l *local) claimStep(ctx context.Context, row database.Barrier, output *[]byte) (added bool, err error) {
+	added, err = l.Add(ctx, row, database.NoDeadline)
+	if dialect.IsLockTimeout(err) {
 		return false, errOtherAttempt
 	}
 	if added || err != nil {
 		return added, err
 	}
 
-	earlier, err := l.find(ctx)
+	earlier, err := l.Find(ctx)
 	switch {
 	case err != nil:
 		return false, err
-	case earlier.state == "committed":
-		*output = earlier.payload
+	case earlier.State == "committed":
+		*output = earlier.Payload
 		return false, nil
-	case earlier.state == "cancelled":
-		return false, Refuse(cmp.Or(string(earlier.payload), "the step is already compensated"))
+	case earlier.State == "cancelled":
+		return false, Refuse(cmp.Or(string(earlier.Payload), "the step is already compensated"))
 	}
 	return false, errs.StepInDoubt.With()
 }
@@ -261,14 +260,14 @@ func (h stepHandler) runCompensation(ctx context.Context, cmd *wire.Command) err
 		return compensate(withKey(ctx, cmd.BranchID), task.Output)
 	}
 
-	return r.transact(ctx, r.pools.work, cmd.BranchID, func(l *local) error {
+	return r.transact(ctx, r.db.Pools.Work, cmd.BranchID, func(l *local) error {
 		output, tookEffect, err := l.findEffect(ctx, cmd)
 		if err != nil || !tookEffect {
 			return err
 		}
 
 		// Change the row before the callback runs, for the same reason as in finishTry.
-		if err := l.set(ctx, "cancelled", nil); err != nil {
+		if err := l.Set(ctx, "cancelled", nil); err != nil {
 			return err
 		}
 		return l.call(ctx, func(ctx context.Context) error { return compensate(ctx, output) })
@@ -283,9 +282,9 @@ func (l *local) findEffect(ctx context.Context, cmd *wire.Command) (output []byt
 	if task.Manual {
 		row = stepRow(cmd, "committed", task.Output)
 	}
-	added, err := l.add(ctx, row, noDeadline)
+	added, err := l.Add(ctx, row, database.NoDeadline)
 	if err == nil && !added {
-		row, err = l.find(ctx)
+		row, err = l.Find(ctx)
 	}
 
 	switch {
@@ -293,12 +292,12 @@ func (l *local) findEffect(ctx context.Context, cmd *wire.Command) (output []byt
 		// The coordinator has an output, so the step has run and its row is lost. Fail, which rolls back the
 		// new row. Otherwise the retry would find that row, and succeed without compensating.
 		return nil, false, errs.StepRowLost.With(cmd.Resource)
-	case err != nil || row.state == "cancelled":
+	case err != nil || row.State == "cancelled":
 		return nil, false, err
-	case row.state == "attempting" && task.Manual:
+	case row.State == "attempting" && task.Manual:
 		return task.Output, true, nil
-	case row.state != "committed":
+	case row.State != "committed":
 		return nil, false, errs.StepInDoubt.With()
 	}
-	return row.payload, true, nil
+	return row.Payload, true, nil
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"vow.invalid/vow/internal/database"
 	"vow.invalid/vow/internal/errs"
 	"vow.invalid/vow/internal/wire"
 )
@@ -39,7 +40,7 @@ func RegisterTCC[P any](ctx context.Context, db Database, name string, tcc TCC[P
 	if err := checkName(name); err != nil {
 		return nil, err
 	}
-	if err := r.ensureTableID(ctx); err != nil {
+	if err := r.db.EnsureTableID(ctx); err != nil {
 		return nil, err
 	}
 
@@ -76,12 +77,12 @@ func (a *Action[P]) Try(ctx context.Context, payload *P) (err error) {
 	}
 
 	b := &branch{BranchID: wire.BranchID{XID: t.xid, Preparation: wire.Preparation{Nonce: wire.NewNonce()}}, resource: r}
-	pool := r.pools.work
+	pool := r.db.Pools.Work
 	err = t.enter(r.name, func() {
 		if slices.ContainsFunc(t.branches, (*branch).isActive) {
 			// Use a separate pool. If all holders of the work pool waited here for a second connection from
 			// it, they would deadlock.
-			pool = r.pools.tries
+			pool = r.db.Pools.Tries
 		}
 		b.Branch = wire.BarrierName(t.path, r.name, t.tries)
 		t.tries++
@@ -109,7 +110,7 @@ func (a *Action[P]) Try(ctx context.Context, payload *P) (err error) {
 	reachedCommit := false
 	failure := r.transact(ctx, pool, b.BranchID, func(l *local) error {
 		err := a.run(ctx, l, payload)
-		reachedCommit = err == nil || l.hasOnlyProof
+		reachedCommit = err == nil || l.HasOnlyProof
 		return err
 	})
 
@@ -129,9 +130,9 @@ func (a *Action[P]) run(ctx context.Context, l *local, payload *P) error {
 		return err
 	}
 
-	x, _ := wire.ParseXID(l.id.XID)
-	row := barrier{nonce: l.id.Nonce, kind: "tcc", action: a.name, state: "prepared", payload: before}
-	added, err := l.add(ctx, row, x.DeadlineMs())
+	x, _ := wire.ParseXID(l.ID.XID)
+	row := database.Barrier{Nonce: l.ID.Nonce, Kind: "tcc", Action: a.name, State: "prepared", Payload: before}
+	added, err := l.Add(ctx, row, x.DeadlineMs())
 	if err != nil {
 		return err
 	}
@@ -149,61 +150,61 @@ func (a *Action[P]) run(ctx context.Context, l *local, payload *P) error {
 	if err != nil || string(after) == string(before) {
 		return err
 	}
-	return l.set(ctx, "prepared", after)
+	return l.Set(ctx, "prepared", after)
 }
 
 // explainRejectedTry returns the reason why the row of a try was not added.
 func (l *local) explainRejectedTry(ctx context.Context) error {
-	row, err := l.find(ctx)
+	row, err := l.Find(ctx)
 	if err != nil {
 		return err
 	}
 
-	switch row.state {
+	switch row.State {
 	case "":
-		return errs.DatabaseDeadlinePassed.With(l.id, "begin")
+		return errs.DatabaseDeadlinePassed.With(l.ID, "begin")
 	case "cancelled":
-		return errs.AlreadyCancelled.With(l.id.Branch)
+		return errs.AlreadyCancelled.With(l.ID.Branch)
 	case "committed":
-		return errs.AlreadyCommitted.With(l.id.Branch)
+		return errs.AlreadyCommitted.With(l.ID.Branch)
 	}
-	earlier := wire.BranchID{XID: l.id.XID, Preparation: wire.Preparation{Branch: l.id.Branch, Nonce: row.nonce}}
-	return errs.AlreadyTried.With(l.id.Branch, earlier)
+	earlier := wire.BranchID{XID: l.ID.XID, Preparation: wire.Preparation{Branch: l.ID.Branch, Nonce: row.Nonce}}
+	return errs.AlreadyTried.With(l.ID.Branch, earlier)
 }
 
 // finishBarrier confirms or cancels a try.
 func (r *Resource) finishBarrier(ctx context.Context, id wire.BranchID, confirm bool) error {
-	if _, err := r.ensureTable(ctx, "vow_branch"); err != nil {
+	if _, err := r.db.EnsureTable(ctx, "vow_branch"); err != nil {
 		return err
 	}
-	return r.transact(ctx, r.pools.barriers, id, func(l *local) error { return l.finishTry(ctx, confirm) })
+	return r.transact(ctx, r.db.Pools.Barriers, id, func(l *local) error { return l.finishTry(ctx, confirm) })
 }
 
 // finishTry moves the row to its final state and runs the callback, unless an earlier attempt has.
 func (l *local) finishTry(ctx context.Context, confirm bool) error {
-	id := l.id
+	id := l.ID
 	target := "committed"
 	if !confirm {
 		target = "cancelled"
 
 		// Add a tombstone, which blocks a late try. If that succeeds, no try has run that must be undone.
 		x, _ := wire.ParseXID(id.XID)
-		added, err := l.add(ctx, barrier{nonce: id.Nonce, kind: "tcc", state: target}, x.DeadlineMs())
+		added, err := l.Add(ctx, database.Barrier{Nonce: id.Nonce, Kind: "tcc", State: target}, x.DeadlineMs())
 		if added || err != nil {
 			return err
 		}
 	}
 
-	row, err := l.find(ctx)
+	row, err := l.Find(ctx)
 	if err != nil {
 		return err
 	}
 
 	// Accept a missing row below the expiry bound, because it was confirmed before its deletion.
-	if row.state == "" && confirm {
-		expired, err := l.hasExpired(ctx, l.conn, id.XID)
+	if row.State == "" && confirm {
+		expired, err := l.HasExpired(ctx)
 		if expired || err != nil {
-			return l.wrap(opLocal, err)
+			return err
 		}
 	}
 
@@ -211,28 +212,28 @@ func (l *local) finishTry(ctx context.Context, confirm bool) error {
 	// counts as missing. After a finished row, transact commits even if this function fails (proof by
 	// update).
 	switch {
-	case row.nonce != id.Nonce && confirm:
+	case row.Nonce != id.Nonce && confirm:
 		return errs.CannotCommit.With(id, "it has no row in vow_branch")
-	case row.nonce != id.Nonce || row.state == target:
+	case row.Nonce != id.Nonce || row.State == target:
 		return nil
-	case row.state == "cancelled":
+	case row.State == "cancelled":
 		return errs.CannotCommit.With(id, "it is cancelled")
-	case row.state == "committed":
+	case row.State == "committed":
 		return errs.CannotRollBack.With(id)
 	}
 
-	finish := l.finisherOf(row.kind, row.action)
+	finish := l.resource.finisherOf(row.Kind, row.Action)
 	if finish == nil {
-		return reassign{errs.ActionUnknown.With(id, " '"+row.action+"' of the kind "+row.kind)}
+		return reassign{errs.ActionUnknown.With(id, " '"+row.Action+"' of the kind "+row.Kind)}
 	}
 
 	// Change the row before the callback runs. A callback that wrongly commits the local transaction then
 	// commits the row with its work. Otherwise each retry would repeat the work.
-	if err := l.set(ctx, target, nil); err != nil {
+	if err := l.Set(ctx, target, nil); err != nil {
 		return err
 	}
 	l.isConfirm = confirm
-	return l.call(ctx, func(ctx context.Context) error { return finish(ctx, confirm, row.payload) })
+	return l.call(ctx, func(ctx context.Context) error { return finish(ctx, confirm, row.Payload) })
 }
 
 // finisherOf returns nil unless this process can finish the rows of this kind and action.

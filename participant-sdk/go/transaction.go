@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"vow.invalid/vow/internal/async"
+	"vow.invalid/vow/internal/database"
+	"vow.invalid/vow/internal/dialect"
 	"vow.invalid/vow/internal/errs"
 	"vow.invalid/vow/internal/session"
 	"vow.invalid/vow/internal/wire"
@@ -160,92 +162,6 @@ func canRetry(err error) bool {
 	return e != nil && e.Retryable && e.Outcome == RolledBack
 }
 
-// ContextKey is the key under which a context carries its transaction. Only the adapters of web frameworks use
-// it. It is a string, because a framework's own context type, such as Gin's, may look up no other keys.
-const ContextKey = "vow.invalid/vow.scope"
-
-// outside is the scope of work that is known to belong to no transaction.
-type outside struct {
-	request string       // the name of the request that arrived without a transaction, if that is the reason
-	inner   *sync.Map    // the contexts of the transactions and snapshots that this request is running
-	hidden  *transaction // the one that WithoutTransaction has left, or nil
-}
-
-// running returns the contexts of the transactions and snapshots that the request is running.
-func (o outside) running() (contexts []context.Context) {
-	if o.inner == nil {
-		return nil
-	}
-	for inner := range o.inner.Range {
-		contexts = append(contexts, inner.(context.Context))
-	}
-	return contexts
-}
-
-// callInside calls the function of a transaction or a snapshot that has begun from the context outer.
-func callInside(outer, inner context.Context, fn func(context.Context) error) error {
-	if scope, _ := scopeOf(outer).(outside); scope.inner != nil {
-		scope.inner.Store(inner, nil)
-		defer scope.inner.Delete(inner)
-	}
-	return fn(inner)
-}
-
-// checkBypass rejects an effect with the context of a request that is running a transaction, and prevents that
-// commit. Usually a closure has captured the wrong context, and the effect would survive a rollback.
-func checkBypass(ctx context.Context, target string) (err error) {
-	scope, _ := scopeOf(ctx).(outside)
-	for _, inner := range scope.running() {
-		if snapshotOf(inner) != nil {
-			continue // a snapshot has no rollback that the effect could survive
-		}
-
-		bypass := errs.UnmarkedContext.With(target)
-		bypass.Message = "cannot use " + target + " with the context of a request that is running a transaction"
-		bypass.Remedy = "pass the context that the transaction's function or handler receives; " +
-			"for work that must take effect by itself, use vow.WithoutTransaction"
-		err = preventCommit(inner, bypass)
-	}
-	return err
-}
-
-// scopeOf returns the *transaction, the *local, the *snapshot or the outside of a context. An unmarked context
-// yields nil.
-func scopeOf(ctx context.Context) any { return ctx.Value(ContextKey) }
-
-func withScope(ctx context.Context, scope any) context.Context {
-	return context.WithValue(ctx, ContextKey, scope)
-}
-
-func transactionOf(ctx context.Context) *transaction {
-	t, _ := scopeOf(ctx).(*transaction)
-	return t
-}
-
-// noTransaction returns the error for an operation that needs a transaction.
-func noTransaction(ctx context.Context, what string) error {
-	if scope, _ := scopeOf(ctx).(outside); scope.request != "" {
-		return errs.BadContext.With(scope.request)
-	}
-	return errs.BadOptions.With("cannot use "+what+": the context has no transaction for it",
-		"pass the context from Client.Run or the callback; in a handler, use Client.Middleware and r.Context()")
-}
-
-// XID returns the ID of the transaction in ctx, or "" if there is none.
-func XID(ctx context.Context) string {
-	if t := transactionOf(ctx); t != nil {
-		return t.xid
-	}
-	return ""
-}
-
-// WithoutTransaction returns a context for work that belongs to no transaction, even if ctx has one. Use it for
-// requests to third parties, and for the writes of jobs, migrations and tests, which then commit by themselves.
-// It also leaves a snapshot.
-func WithoutTransaction(ctx context.Context) context.Context {
-	return withScope(ctx, outside{hidden: transactionOf(ctx)})
-}
-
 // transaction is this process's part of one attempt, as the initiator or as a called service.
 type transaction struct {
 	client    *Client
@@ -276,7 +192,7 @@ type transaction struct {
 	failure      error  // prevents the commit
 	recorded     *Error // the first failure that the SDK has detected
 	branches     []*branch
-	accesses     []*Access // to the xa branches, including the shared ones
+	accesses     []*database.Access // to the xa branches, including the shared ones
 	remote       []wire.Preparation
 	sagas        []wire.Object
 	callbacks    []func(context.Context) error // of AfterCommit
@@ -320,7 +236,7 @@ func (c *Client) begin(ctx context.Context, name string, options RunOptions) (*t
 	}
 }
 
-// awaitSession is like session, with a timeout and with an Error for the transaction of this name.
+// awaitSession returns the current session, or after the timeout an Error for the transaction of this name.
 func (c *Client) awaitSession(ctx context.Context, name string, timeout time.Duration) (*session.Session, error) {
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -420,7 +336,7 @@ func (t *transaction) noteWriteBeside(r *Resource) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	if slices.ContainsFunc(t.accesses, func(a *Access) bool { return a.conn.resource == r }) {
+	if slices.ContainsFunc(t.accesses, func(a *database.Access) bool { return a.DB == r.db }) {
 		t.wroteBeside.Store(true)
 	}
 }
@@ -440,7 +356,7 @@ func (t *transaction) explain(err error) error {
 
 	}
 
-	wasInterrupted := slices.ContainsFunc(t.accesses, func(a *Access) bool { return a.timedOut.Load() })
+	wasInterrupted := slices.ContainsFunc(t.accesses, func(a *database.Access) bool { return a.TimedOut.Load() })
 	if !isLate && wasInterrupted {
 		return errs.WithRemedy(e, "a statement's timeout has closed the transaction's connection; raise it, "+
 			"or run an optional query with vow.WithoutTransaction")
@@ -463,11 +379,11 @@ func (t *transaction) close(interrupt context.CancelFunc) {
 	t.mu.Unlock()
 
 	for _, access := range t.accesses {
-		access.revoke()
+		access.Revoke()
 	}
 	interrupt()
 	for _, access := range t.accesses {
-		err := access.end()
+		err := access.End()
 
 		// A goroutine that has outlived the function may still classify its errors.
 		t.mu.Lock()
@@ -492,15 +408,15 @@ func (t *transaction) classify(ctx context.Context, err error) error {
 
 	for _, access := range t.accesses {
 		cause := err
-		isTransient := access.isTransient(err)
-		if recorded := access.transientError(); recorded != nil && !isTransient {
+		isTransient := access.IsTransient(err)
+		if recorded := access.TransientError(); recorded != nil && !isTransient {
 			cause = fmt.Errorf("%w (%w)", err, recorded)
 			isTransient = true
 		}
 
 		mayBeTimeout := isTransient || errors.Is(err, context.DeadlineExceeded)
 		if mayBeTimeout && time.Now().After(t.deadline) {
-			return errs.DeadlinePassed.With(access.conn.resource.name, fmt.Errorf("continue (%w)", cause))
+			return errs.DeadlinePassed.With(access.DB.Name, fmt.Errorf("continue (%w)", cause))
 		}
 		if ctx.Err() == nil && isTransient {
 			return errs.Transient.With(t.name, cause)
@@ -516,7 +432,7 @@ func (t *transaction) classify(ctx context.Context, err error) error {
 // transientError returns the first transient error of the application's statements. It requires t.closed.
 func (t *transaction) transientError() error {
 	for _, access := range t.accesses {
-		if err := access.transientError(); err != nil {
+		if err := access.TransientError(); err != nil {
 			return err
 		}
 	}
@@ -549,8 +465,8 @@ func (t *transaction) enter(what string, update func()) error {
 // noUpdate is the update for enter or leave that changes nothing.
 func noUpdate() {}
 
-// fail prevents the commit.
-func (t *transaction) fail(err error) {
+// Fail prevents the commit.
+func (t *transaction) Fail(err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.closed {
@@ -587,19 +503,19 @@ func (t *transaction) leave(what string, err error, update func()) error {
 }
 
 // enlist returns the access to the resource's xa branch, which begins with the first call.
-func (t *transaction) enlist(ctx context.Context, r *Resource) (*Access, error) {
+func (t *transaction) enlist(ctx context.Context, r *Resource) (*database.Access, error) {
 	// Without this lock, two goroutines could each begin a branch on the same resource.
 	t.enlisting.Lock()
 	defer t.enlisting.Unlock()
 
 	// Look for an active branch. Every path after a successful enter must call leave, directly or through
 	// adopt. Otherwise the operation stays pending, and the transaction cannot commit.
-	var access *Access
+	var access *database.Access
 	var share bool
 	err := t.enter(r.name, func() {
 		share = t.share
 		for _, existing := range t.accesses {
-			if existing.conn.resource == r {
+			if existing.DB == r.db {
 				access = existing
 			}
 		}
@@ -616,7 +532,7 @@ func (t *transaction) enlist(ctx context.Context, r *Resource) (*Access, error) 
 	if share {
 		access, err = t.enlistShared(ctx, r)
 	} else {
-		id := wire.BranchID{XID: t.xid, Preparation: wire.Preparation{Branch: wire.BranchName(t.path, r.name), Nonce: wire.NewNonce()}}
+		id := wire.NewBranchID(t.xid, wire.BranchName(t.path, r.name))
 		b := &branch{BranchID: id, resource: r}
 		err = t.adopt(ctx, b, b.begin(ctx, t.deadline))
 		access = b.access
@@ -626,7 +542,7 @@ func (t *transaction) enlist(ctx context.Context, r *Resource) (*Access, error) 
 	}
 
 	// Watch only a direct connection, because behind a pooler the process ID does not identify the session.
-	if state := access.conn.state; t.origin == nil && r.dialect == Postgres && state.direct {
+	if state := access.Conn.State; t.origin == nil && r.db.Dialect == dialect.Postgres && state.Direct {
 		go t.watchForSelfDeadlock(access, state.PID)
 	}
 	return access, nil

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"vow.invalid/vow/internal/database"
 	"vow.invalid/vow/internal/errs"
 	"vow.invalid/vow/internal/wire"
 )
@@ -140,7 +141,7 @@ func (t *Transport) route(txn *transaction, target string, address *url.URL) (ba
 	}
 
 	if err != nil {
-		txn.fail(err)
+		txn.Fail(err)
 	}
 	return base, err
 }
@@ -377,7 +378,7 @@ func Call(ctx context.Context, target string,
 
 	isSeata := isSeataCall(ctx)
 	if isSeata && !t.registered {
-		return preventCommit(ctx, errs.SeataNeedsRegistered.With(target))
+		return database.PreventCommit(ctx, errs.SeataNeedsRegistered.With(target))
 	}
 
 	// Each call has its own path, from which the called service derives the names of its branches.

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"vow.invalid/vow/internal/dialect"
 	"vow.invalid/vow/internal/errs"
 	"vow.invalid/vow/internal/session"
 	"vow.invalid/vow/internal/wire"
@@ -97,11 +98,11 @@ func TestNames(t *testing.T) {
 		equal(t, id.IsBarrier(), v.text("barrier"))
 	}
 	for _, v := range load[vector](t, "markers") {
-		b := branch{BranchID: v.id(1), resource: &Resource{name: v.text("resource")}}
-		equal(t, b.markerKey(), v.text("key"))
+		b := dialect.Branch{BranchID: v.id(1), Resource: v.text("resource")}
+		equal(t, b.MarkerKey(), v.text("key"))
 	}
 	for _, v := range load[vector](t, "mysql_branches") {
-		equal(t, xaID(v.id(v.uint("nonce"))), v.text("xa"))
+		equal(t, dialect.XAID(v.id(v.uint("nonce"))), v.text("xa"))
 	}
 }
 
@@ -198,16 +199,17 @@ func TestDatabaseErrors(t *testing.T) {
 	}
 	for _, v := range load[vector](t, "postgres_settings") {
 		s := decode[map[string]string](v["settings"])
-		check(checkPostgres([]string{s["server_version_num"], s["max_prepared_transactions"], s["fsync"],
+		check(dialect.CheckPostgres([]string{s["server_version_num"], s["max_prepared_transactions"], s["fsync"],
 			s["full_page_writes"], s["in_recovery"], s["default_transaction_read_only"], s["can_list_prepared"],
 			s["max_connections"]}, false), v)
 	}
 	for _, v := range load[vector](t, "mysql_settings") {
-		check(checkMySQL(v.text("database"), decode[map[string]string](v["settings"]), nil, nil), v)
+		check(dialect.CheckMySQL(v.text("database"), decode[map[string]string](v["settings"]), nil, nil), v)
 	}
 	for _, v := range load[vector](t, "mysql_errors") {
 		for _, n := range decode[[]int](v["numbers"]) {
-			e := mysqlTemplate(mysqlNumber(fmt.Errorf("Error %d (HY000): text", n))).With("a statement", "text")
+			number := dialect.MySQLNumber(fmt.Errorf("Error %d (HY000): text", n))
+			e := dialect.MySQLTemplate(number).With("a statement", "text")
 			equal(t, []any{e.Code, e.Retryable, e.Message, e.Remedy}, []any{v.text("code"), v.text("retryable"),
 				"a statement failed: " + v.text("cause") + " (text)", inGo(v.text("remedy"))})
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"vow.invalid/vow"
+	"vow.invalid/vow/adapter"
 )
 
 // Middleware is [vow.Client.Middleware] for a router, a group or a route. An error that a handler attaches with
@@ -85,7 +86,7 @@ func run(c *gin.Context, w http.ResponseWriter, r *http.Request, handler gin.Han
 // request's context, so work that uses c as its context would escape the transaction.
 func setRequest(c *gin.Context, r *http.Request) {
 	c.Request = r
-	c.Set(vow.ContextKey, r.Context().Value(vow.ContextKey))
+	c.Set(adapter.ContextKey, r.Context().Value(adapter.ContextKey))
 }
 
 // unwritten is the size of a response whose status can still change.

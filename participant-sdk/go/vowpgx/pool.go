@@ -8,10 +8,11 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"vow.invalid/vow"
+	"vow.invalid/vow/adapter"
 	"vow.invalid/vow/internal/pgxconn"
 )
 
-// sdkPool is the vow.Pool of a pgx pool.
+// sdkPool is the adapter.Pool of a pgx pool.
 type sdkPool struct {
 	pool  *pgxpool.Pool
 	owned bool          // false for the application's pool
@@ -40,7 +41,7 @@ func newSDKPool(application *pgxpool.Pool, size int) sdkPool {
 	return sdkPool{pool: pool, owned: true, slots: make(chan struct{}, size)}
 }
 
-func (p sdkPool) Acquire(ctx context.Context) (vow.Conn, error) {
+func (p sdkPool) Acquire(ctx context.Context) (adapter.Conn, error) {
 	select {
 	case p.slots <- struct{}{}:
 	case <-ctx.Done():
@@ -61,7 +62,7 @@ func (p sdkPool) Acquire(ctx context.Context) (vow.Conn, error) {
 
 	c := &sdkConn{Conn: pgxconn.Conn{Native: pooled.Conn()}, pool: p.pool, slots: p.slots, pooled: pooled}
 	data := c.Native.PgConn().CustomData()
-	c.state, _ = data["vow"].(*vow.ConnState)
+	c.state, _ = data["vow"].(*adapter.ConnState)
 	if c.state == nil {
 		c.state = c.NewState()
 		data["vow"] = c.state
@@ -80,16 +81,16 @@ func (p sdkPool) Close() {
 	}
 }
 
-// sdkConn is the vow.Conn of a pooled connection.
+// sdkConn is the adapter.Conn of a pooled connection.
 type sdkConn struct {
 	pgxconn.Conn
 	pool   *pgxpool.Pool
 	slots  chan struct{}
 	pooled *pgxpool.Conn
-	state  *vow.ConnState
+	state  *adapter.ConnState
 }
 
-func (c *sdkConn) State() *vow.ConnState { return c.state }
+func (c *sdkConn) State() *adapter.ConnState { return c.state }
 
 func (c *sdkConn) Release(reusable bool) {
 	defer func() { <-c.slots }()

@@ -7,7 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"vow.invalid/vow"
+	"vow.invalid/vow/adapter"
 )
 
 // querier is the statements of a pool, a connection or a transaction of pgx.
@@ -21,23 +21,23 @@ type querier interface {
 
 // router is a querier that sends each statement to the connection of its transaction, if it has one.
 type router struct {
-	database *vow.Resource
-	tx       *vow.Tx       // nil in autocommit mode
-	held     *vow.HeldConn // nil unless the statements are those of an acquired connection
-	plain    querier       // runs the statements outside a distributed transaction
+	routes adapter.Router
+	tx     adapter.Tx        // nil in autocommit mode
+	held   *adapter.HeldConn // nil unless the statements are those of an acquired connection
+	plain  querier           // runs the statements outside a distributed transaction
 }
 
 // run calls send with the connection of the access.
-func (r *router) run(ctx context.Context, access *vow.Access, sql string, send func(context.Context, *pgx.Conn) error,
+func (r *router) run(ctx context.Context, access adapter.Access, sql string, send func(context.Context, *pgx.Conn) error,
 ) error {
-	return access.Run(ctx, r.tx, sql, func(ctx context.Context, conn vow.Conn) error {
+	return access.Run(ctx, r.tx, sql, func(ctx context.Context, conn adapter.Conn) error {
 		return send(ctx, conn.(*sdkConn).Native)
 	})
 }
 
 // Exec executes a statement.
 func (r *router) Exec(ctx context.Context, sql string, args ...any) (tag pgconn.CommandTag, err error) {
-	access, err := r.held.Route(ctx, r.database, r.tx, sql)
+	access, err := r.routes.Route(ctx, r.held, r.tx, sql)
 	if err != nil {
 		return tag, err
 	}
@@ -55,7 +55,7 @@ func (r *router) Exec(ctx context.Context, sql string, args ...any) (tag pgconn.
 // Query executes a query. As in pgx, the rows also report the error. In a transaction, Query reads the whole
 // result into memory, so that other statements can run while the rows are open.
 func (r *router) Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error) {
-	access, err := r.held.Route(ctx, r.database, r.tx, sql)
+	access, err := r.routes.Route(ctx, r.held, r.tx, sql)
 	if err != nil {
 		return &rows{err: err}, err
 	}
@@ -69,7 +69,7 @@ func (r *router) Query(ctx context.Context, sql string, args ...any) (pgx.Rows, 
 
 // QueryRow executes a query that returns at most one row. Scan returns any error.
 func (r *router) QueryRow(ctx context.Context, sql string, args ...any) pgx.Row {
-	access, err := r.held.Route(ctx, r.database, r.tx, sql)
+	access, err := r.routes.Route(ctx, r.held, r.tx, sql)
 	if err != nil {
 		return row{&rows{err: err}}
 	}
@@ -79,7 +79,7 @@ func (r *router) QueryRow(ctx context.Context, sql string, args ...any) pgx.Row 
 	return row{r.query(ctx, access, sql, args)}
 }
 
-func (r *router) query(ctx context.Context, access *vow.Access, sql string, args []any) *rows {
+func (r *router) query(ctx context.Context, access adapter.Access, sql string, args []any) *rows {
 	result := &rows{ctx: ctx, access: access}
 	result.err = r.run(ctx, access, sql, func(ctx context.Context, conn *pgx.Conn) error {
 		native, _ := conn.Query(ctx, sql, args...) // the rows report the error
@@ -96,7 +96,7 @@ func (r *router) SendBatch(ctx context.Context, batch *pgx.Batch) pgx.BatchResul
 	}
 	sql := strings.Join(statements, "\n;")
 
-	access, err := r.held.Route(ctx, r.database, r.tx, sql)
+	access, err := r.routes.Route(ctx, r.held, r.tx, sql)
 	if err != nil {
 		return &batchResults{failure: err}
 	}
@@ -125,7 +125,7 @@ func (r *router) SendBatch(ctx context.Context, batch *pgx.Batch) pgx.BatchResul
 func (r *router) CopyFrom(ctx context.Context, table pgx.Identifier, columns []string, source pgx.CopyFromSource,
 ) (count int64, err error) {
 	sql := "COPY " + table.Sanitize()
-	access, err := r.held.Route(ctx, r.database, r.tx, sql)
+	access, err := r.routes.Route(ctx, r.held, r.tx, sql)
 	if err != nil {
 		return 0, err
 	}
@@ -144,7 +144,7 @@ func (r *router) CopyFrom(ctx context.Context, table pgx.Identifier, columns []s
 // counts as a write, because the SDK cannot see what the caller does with the connection.
 func (r *router) joinedConn(ctx context.Context) (native *pgx.Conn) {
 	const sql = "unknown statements"
-	if access, _ := r.held.Route(ctx, r.database, r.tx, sql); access != nil {
+	if access, _ := r.routes.Route(ctx, r.held, r.tx, sql); access != nil {
 		_ = r.run(ctx, access, sql, func(_ context.Context, conn *pgx.Conn) error {
 			native = conn
 			return nil

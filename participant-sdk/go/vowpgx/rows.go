@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
 
-	"vow.invalid/vow"
+	"vow.invalid/vow/adapter"
 )
 
 // rows is the result of a query in memory. It embeds the closed rows of pgx, which may add methods to the
@@ -20,7 +20,7 @@ type rows struct {
 	pgx.Rows // nil if the query was not sent
 
 	ctx    context.Context
-	access *vow.Access // guards types, which belongs to the connection
+	access adapter.Access // guards types, which belongs to the connection
 	types  *pgtype.Map
 
 	fields  []pgconn.FieldDescription

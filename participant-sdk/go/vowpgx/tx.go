@@ -7,8 +7,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-
-	"vow.invalid/vow"
 )
 
 // beginner is a pool or a connection of pgx.
@@ -23,19 +21,19 @@ var strictLevels = map[pgx.TxIsoLevel]sql.IsolationLevel{
 }
 
 func (r *router) begin(ctx context.Context, source beginner, options pgx.TxOptions) (pgx.Tx, error) {
-	tx, err := vow.Begin(ctx, r.database, strictLevels[options.IsoLevel])
+	tx, err := r.routes.Begin(ctx, strictLevels[options.IsoLevel])
 	if err != nil {
 		return nil, err
 	}
 	if tx.Joined() {
-		return &joinedTx{router: router{database: r.database, held: r.held, tx: tx}, ctx: ctx}, nil
+		return &joinedTx{router: router{routes: r.routes, held: r.held, tx: tx}, ctx: ctx}, nil
 	}
 
 	native, err := source.BeginTx(ctx, options)
 	if err != nil {
 		return nil, err
 	}
-	return &plainTx{router{database: r.database, held: r.held, tx: tx, plain: native}, nativeTx{native}}, nil
+	return &plainTx{router{routes: r.routes, held: r.held, tx: tx, plain: native}, nativeTx{native}}, nil
 }
 
 // plainTx is a transaction of pgx outside a distributed transaction. Its router checks the statements.
@@ -52,7 +50,7 @@ func (t *plainTx) Begin(ctx context.Context) (pgx.Tx, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &plainTx{router{database: t.database, held: t.held, tx: t.tx, plain: nested}, nativeTx{nested}}, nil
+	return &plainTx{router{routes: t.routes, held: t.held, tx: t.tx, plain: nested}, nativeTx{nested}}, nil
 }
 
 // joinedTx is a transaction of the application inside a distributed transaction.
@@ -146,7 +144,7 @@ func (t *joinedTx) Prepare(ctx context.Context, name, sql string) (prepared *pgc
 	if t.isClosed() {
 		return nil, pgx.ErrTxClosed
 	}
-	access, err := t.held.Route(ctx, t.database, t.tx, sql)
+	access, err := t.routes.Route(ctx, t.held, t.tx, sql)
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"vow.invalid/vow"
+	"vow.invalid/vow/adapter"
 )
 
 // Pool has the methods of a [pgxpool.Pool], and is a [vow.Database].
@@ -40,11 +41,11 @@ func Wrap(client *vow.Client, name string, pool *pgxpool.Pool) *Pool {
 func WrapWith(client *vow.Client, name string, pool *pgxpool.Pool, options vow.DBOptions) *Pool {
 	options.Dialect = vow.Postgres
 	options.MaxConns = int(pool.Config().MaxConns)
-	newPool := func(size int) vow.Pool { return newSDKPool(pool, size) }
-	pools := vow.NewPools(borrowPool(pool), newPool(options.MaxConns), options.MaxConns, newPool)
+	newPool := func(size int) adapter.Pool { return newSDKPool(pool, size) }
+	pools := adapter.Pools{Work: borrowPool(pool), Snapshots: newPool(options.MaxConns), New: newPool}
 
-	resource := vow.NewResource(client, name, pools, options)
-	return &Pool{Resource: resource, router: router{database: resource, plain: pool}, native: pool}
+	resource, routes := vow.NewResource(client, name, pools, options)
+	return &Pool{Resource: resource, router: router{routes: routes, plain: pool}, native: pool}
 }
 
 // Unwrap returns the pool of pgx. Its statements never join a transaction.
@@ -90,7 +91,7 @@ type Conn struct {
 
 // Acquire returns a connection, which the caller must release.
 func (p *Pool) Acquire(ctx context.Context) (*Conn, error) {
-	if vow.Joins(ctx, p.Resource) {
+	if p.routes.Joins(ctx) {
 		return &Conn{router: p.router, ctx: ctx, source: p.native}, nil
 	}
 
@@ -98,7 +99,7 @@ func (p *Pool) Acquire(ctx context.Context) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	statements := router{database: p.Resource, held: &vow.HeldConn{}, plain: pooled}
+	statements := router{routes: p.routes, held: &adapter.HeldConn{}, plain: pooled}
 	return &Conn{router: statements, ctx: ctx, source: pooled, pooled: pooled}, nil
 }
 

@@ -8,16 +8,16 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"vow.invalid/vow"
+	"vow.invalid/vow/adapter"
 )
 
 // conn is a connection in the pool of database/sql. It sends each statement to the connection of its
 // transaction, if it has one.
 type conn struct {
 	database *Database
-	plain    driver.Conn  // runs the statements outside a distributed transaction; nil before the first
-	tx       *vow.Tx      // nil in autocommit mode
-	held     vow.HeldConn // since the connection left the pool
+	plain    driver.Conn      // runs the statements outside a distributed transaction; nil before the first
+	tx       adapter.Tx       // nil in autocommit mode
+	held     adapter.HeldConn // since the connection left the pool
 }
 
 // connect opens the plain connection, unless it is open.
@@ -34,12 +34,12 @@ func (c *conn) connect(ctx context.Context) error {
 }
 
 // route returns the access for a statement. If that is nil, the plain connection is open.
-func (c *conn) route(ctx context.Context, query string) (*vow.Access, error) {
+func (c *conn) route(ctx context.Context, query string) (adapter.Access, error) {
 	if !c.database.seesReleases.Load() {
-		c.held = vow.HeldConn{} // the earlier statements may be those of another caller
+		c.held = adapter.HeldConn{} // the earlier statements may be those of another caller
 	}
 
-	access, err := c.held.Route(ctx, c.database.Resource, c.tx, query)
+	access, err := c.database.routes.Route(ctx, &c.held, c.tx, query)
 	if access == nil && err == nil {
 		err = c.connect(ctx)
 	}
@@ -48,7 +48,7 @@ func (c *conn) route(ctx context.Context, query string) (*vow.Access, error) {
 
 // joins reports whether a statement with this context would use the connection of a transaction.
 func (c *conn) joins(ctx context.Context) bool {
-	return vow.Joins(ctx, c.database.Resource) || c.tx != nil && c.tx.Joined()
+	return c.database.routes.Joins(ctx) || c.tx != nil && c.tx.Joined()
 }
 
 func (c *conn) ExecContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Result, error) {
@@ -73,18 +73,18 @@ func (c *conn) QueryContext(ctx context.Context, query string, args []driver.Nam
 	return c.queryJoined(ctx, access, query, args)
 }
 
-func (c *conn) execJoined(ctx context.Context, access *vow.Access, query string, args []driver.NamedValue,
+func (c *conn) execJoined(ctx context.Context, access adapter.Access, query string, args []driver.NamedValue,
 ) (result driver.Result, err error) {
-	err = access.Run(ctx, c.tx, query, func(ctx context.Context, conn vow.Conn) (err error) {
+	err = access.Run(ctx, c.tx, query, func(ctx context.Context, conn adapter.Conn) (err error) {
 		result, err = conn.(*sdkConn).exec(ctx, query, args)
 		return err
 	})
 	return result, err
 }
 
-func (c *conn) queryJoined(ctx context.Context, access *vow.Access, query string, args []driver.NamedValue,
+func (c *conn) queryJoined(ctx context.Context, access adapter.Access, query string, args []driver.NamedValue,
 ) (result driver.Rows, err error) {
-	err = access.Run(ctx, c.tx, query, func(ctx context.Context, conn vow.Conn) (err error) {
+	err = access.Run(ctx, c.tx, query, func(ctx context.Context, conn adapter.Conn) (err error) {
 		result, err = conn.(*sdkConn).query(ctx, query, args)
 		return err
 	})
@@ -117,7 +117,7 @@ func (c *conn) ResetSession(ctx context.Context) error {
 // noteRelease records that the connection has returned to the pool. database/sql then calls IsValid and later
 // ResetSession, but a wrapper around the connector can hide either.
 func (c *conn) noteRelease() {
-	c.held = vow.HeldConn{}
+	c.held = adapter.HeldConn{}
 	c.database.seesReleases.Store(true)
 }
 
@@ -137,7 +137,7 @@ func (c *conn) Close() error {
 func (c *conn) Begin() (driver.Tx, error) { return c.BeginTx(context.Background(), driver.TxOptions{}) }
 
 func (c *conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx, error) {
-	begun, err := vow.Begin(ctx, c.database.Resource, sql.IsolationLevel(options.Isolation))
+	begun, err := c.database.routes.Begin(ctx, sql.IsolationLevel(options.Isolation))
 	if err != nil {
 		return nil, err
 	}
@@ -167,7 +167,7 @@ func (c *conn) beginPlain(ctx context.Context, options driver.TxOptions) (driver
 // tx is a transaction of the application.
 type tx struct {
 	conn  *conn
-	begun *vow.Tx
+	begun adapter.Tx
 	plain driver.Tx // nil inside a distributed transaction
 }
 
@@ -232,7 +232,7 @@ func (s *stmt) preparePlain(ctx context.Context) error {
 }
 
 // route returns the access for an execution. If that is nil, the plain statement is prepared.
-func (s *stmt) route(ctx context.Context) (*vow.Access, error) {
+func (s *stmt) route(ctx context.Context) (adapter.Access, error) {
 	access, err := s.conn.route(ctx, s.query)
 	if access == nil && err == nil {
 		err = s.preparePlain(ctx)

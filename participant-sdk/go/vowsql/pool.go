@@ -11,13 +11,13 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"vow.invalid/vow"
+	"vow.invalid/vow/adapter"
 	"vow.invalid/vow/internal/pgxconn"
 )
 
 var errPoolClosed = errors.New("the client is closed")
 
-// sdkPool is the vow.Pool of a connector. The pool of database/sql can neither keep state for a connection
+// sdkPool is the adapter.Pool of a connector. The pool of database/sql can neither keep state for a connection
 // nor close one that is in use.
 type sdkPool struct {
 	connector driver.Connector
@@ -33,7 +33,7 @@ func newSDKPool(connector driver.Connector, size int) *sdkPool {
 	return &sdkPool{connector: connector, slots: make(chan struct{}, max(size, 1))}
 }
 
-func (p *sdkPool) Acquire(ctx context.Context) (vow.Conn, error) {
+func (p *sdkPool) Acquire(ctx context.Context) (adapter.Conn, error) {
 	select {
 	case p.slots <- struct{}{}:
 	case <-ctx.Done():
@@ -92,7 +92,7 @@ func (p *sdkPool) connect(ctx context.Context, resets int) (*sdkConn, error) {
 		return nil, err
 	}
 
-	conn := &sdkConn{pool: p, native: native, state: &vow.ConnState{}, resets: resets}
+	conn := &sdkConn{pool: p, native: native, state: &adapter.ConnState{}, resets: resets}
 	if stdlib, ok := native.(interface{ Conn() *pgx.Conn }); ok {
 		conn.pgx = &pgxconn.Conn{Native: stdlib.Conn()}
 		conn.pgx.DetectSilence()
@@ -133,11 +133,11 @@ func (p *sdkPool) Close() {
 	p.Reset()
 }
 
-// sdkConn is the vow.Conn of a driver's connection.
+// sdkConn is the adapter.Conn of a driver's connection.
 type sdkConn struct {
 	pool   *sdkPool
 	native driver.Conn
-	state  *vow.ConnState
+	state  *adapter.ConnState
 	resets int // the pool's count of resets before the connection was opened
 
 	// pgx is nil for other drivers. It gives the SDK the socket, and the warning that a commit has not reached
@@ -148,7 +148,7 @@ type sdkConn struct {
 	closed bool
 }
 
-func (c *sdkConn) State() *vow.ConnState { return c.state }
+func (c *sdkConn) State() *adapter.ConnState { return c.state }
 
 func (c *sdkConn) Release(reusable bool) {
 	if !reusable || !c.pool.keep(c) {

@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 
 	"vow.invalid/vow"
+	"vow.invalid/vow/adapter"
 )
 
 const defaultMaxConns = 16
@@ -24,6 +25,7 @@ const defaultMaxConns = 16
 // Database is a [driver.Connector] for [sql.OpenDB], and a [vow.Database].
 type Database struct {
 	*vow.Resource
+	routes       adapter.Router
 	connector    driver.Connector
 	seesReleases atomic.Bool // see conn.noteRelease
 }
@@ -45,16 +47,17 @@ func ConnectorWith(client *vow.Client, name string, connector driver.Connector, 
 	options.MaxConns = cmp.Or(options.MaxConns, defaultMaxConns)
 	options.Dialect = cmp.Or(options.Dialect, dialectOf(connector.Driver()))
 
-	newPool := func(size int) vow.Pool { return newSDKPool(connector, size) }
+	newPool := func(size int) adapter.Pool { return newSDKPool(connector, size) }
 	if options.Dialect == vow.SQLite {
 		// Several writers can corrupt the database before SQLite 3.51.3.
 		only := newSDKPool(connector, 1)
-		newPool = func(int) vow.Pool { return only }
+		newPool = func(int) adapter.Pool { return only }
 	}
 
 	snapshots := newSDKPool(connector, options.MaxConns) // these only read, so SQLite can have several
-	pools := vow.NewPools(newPool(options.MaxConns), snapshots, options.MaxConns, newPool)
-	return &Database{Resource: vow.NewResource(client, name, pools, options), connector: connector}
+	pools := adapter.Pools{Work: newPool(options.MaxConns), Snapshots: snapshots, New: newPool}
+	resource, routes := vow.NewResource(client, name, pools, options)
+	return &Database{Resource: resource, routes: routes, connector: connector}
 }
 
 // dialectOf recognizes a driver by the path of its package, or returns nil.

@@ -16,7 +16,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"vow.invalid/vow"
+	"vow.invalid/vow/adapter"
 )
 
 var errWaitCancelled error = &pgconn.PgError{
@@ -26,12 +26,12 @@ var errWaitCancelled error = &pgconn.PgError{
 // SocketTimeout limits the time for which a connection waits for a silent server.
 const SocketTimeout = 5 * time.Second
 
-// Conn implements the requests of [vow.Conn].
+// Conn implements the requests of [adapter.Conn].
 type Conn struct{ Native *pgx.Conn }
 
 // NewState returns the state of a connection that the SDK has not used yet.
-func (c Conn) NewState() *vow.ConnState {
-	return &vow.ConnState{PID: c.Native.PgConn().PID(), ReportsCancelledWaits: true, OwnsSocket: true}
+func (c Conn) NewState() *adapter.ConnState {
+	return &adapter.ConnState{PID: c.Native.PgConn().PID(), ReportsCancelledWaits: true, OwnsSocket: true}
 }
 
 func (c Conn) socket() net.Conn {
@@ -60,7 +60,7 @@ func (c Conn) Close() {
 	c.Native.Close(context.Background())
 }
 
-// Exec implements [vow.Conn].
+// Exec implements [adapter.Conn].
 func (c Conn) Exec(ctx context.Context, query string, args ...any) (sql.Result, error) {
 	if len(args) == 0 {
 		_, err := c.Query(ctx, query)
@@ -71,7 +71,7 @@ func (c Conn) Exec(ctx context.Context, query string, args ...any) (sql.Result, 
 	return driver.RowsAffected(tag.RowsAffected()), err
 }
 
-// Query implements [vow.Conn].
+// Query implements [adapter.Conn].
 func (c Conn) Query(ctx context.Context, query string, args ...any) ([][]string, error) {
 	if len(args) > 0 {
 		return nil, errors.ErrUnsupported // only the MySQL dialect binds arguments of queries

@@ -200,7 +200,7 @@ func (c *Client) PeekOutcome(ctx context.Context, xid string) (v wire.Verdict) {
 	return v
 }
 
-// SendVote is like decide, for a vote, which names the current session.
+// SendVote is like Decide, for a vote, which names the current session.
 func (c *Client) SendVote(ctx context.Context, xid string, ballot wire.Vote) (wire.Verdict, error) {
 	return c.Decide(ctx, Request{
 		Path:   "/v1/transactions/" + xid + "/votes",

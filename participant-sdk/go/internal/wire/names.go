@@ -86,6 +86,9 @@ type BranchID struct {
 	Preparation `json:"preparation"`
 }
 
+// NewBranchID returns the ID of a new attempt to prepare the branch.
+func NewBranchID(xid, branch string) BranchID { return BranchID{xid, Preparation{branch, NewNonce()}} }
+
 // IsValid reports whether the ID has the form of a prepared name, so that its parts are safe in SQL.
 func (id BranchID) IsValid() bool {
 	return preparedPattern.MatchString(id.String()) && id.Nonce <= maxNonce

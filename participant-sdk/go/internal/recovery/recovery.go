@@ -1,18 +1,24 @@
-package vow
+// Package recovery lists the open branches of a database for the leader, executes its resolutions, and deletes
+// expired rows.
+package recovery
 
 import (
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
 
+	"vow.invalid/vow/internal/database"
+	"vow.invalid/vow/internal/dialect"
 	"vow.invalid/vow/internal/errs"
 	"vow.invalid/vow/internal/session"
+	"vow.invalid/vow/internal/sqlconn"
 	"vow.invalid/vow/internal/sqltext"
 	"vow.invalid/vow/internal/wire"
 )
@@ -29,13 +35,6 @@ type found struct {
 	State string `json:"state"`
 	AgeMs int64  `json:"age_ms"`
 	Error string `json:"error,omitempty"`
-}
-
-// preparedBranch is an xa branch in the database's list of prepared transactions.
-type preparedBranch struct {
-	name   string
-	ageMs  int64
-	hasAge bool // MySQL reports no age
 }
 
 // openRow is a barrier row that is neither committed nor cancelled.
@@ -61,9 +60,32 @@ type resolutions struct {
 	FinishedBefore int64 `json:"finished_before"`
 }
 
-// scanner is the state that recovery keeps between the scans of a resource.
+// Process is the SDK's work on the database, as far as recovery must know it.
+type Process interface {
+	// IsInUse reports whether the process is working on the branch with this prepared name.
+	IsInUse(name string) bool
+	// Supports reports whether the process can finish the barrier rows of this kind and action.
+	Supports(kind, action string) bool
+	// Finish commits or rolls back a branch and reports that to the leader, unless the branch is in use.
+	Finish(ctx context.Context, id wire.BranchID, action string) (attempted bool, err error)
+}
+
+// Options configures the recovery of a database.
+type Options struct {
+	Process          string // its display name
+	Interval, MinAge time.Duration
+	Retention        time.Duration   // 0 selects the dialect's default
+	Rescan           <-chan struct{} // announces a new session
+	Log              *slog.Logger
+}
+
+// scanner is the state that recovery keeps between the scans of a database.
 type scanner struct {
-	*Resource
+	*database.DB
+	leader  *session.Client
+	process Process
+	config  Options
+
 	firstSeen map[string]time.Time // for databases that report no ages
 	failures  map[string]string    // the errors of the last scan, by branch name
 	positions map[uint64]string    // the xid after which the expiry continues, by cluster ID
@@ -76,36 +98,35 @@ type scanResult struct {
 	finishedBefore int64
 }
 
-// keepRecovering scans the resource periodically, and after each new session or primary.
-func (r *Resource) keepRecovering() {
-	c := r.client
-	s := scanner{Resource: r, positions: map[uint64]string{}}
+// Run scans an open database periodically, and after each new session or primary, until lifetime ends.
+func Run(lifetime context.Context, db *database.DB, leader *session.Client, process Process, config Options) {
+	s := scanner{DB: db, leader: leader, process: process, config: config, positions: map[uint64]string{}}
 	isNewPrimary := false
 	var aged <-chan time.Time // fires when the branches on a new primary have reached the minimum age
 
 	for {
-		ctx, cancel := context.WithTimeout(c.ctx, scanTimeout)
+		ctx, cancel := context.WithTimeout(lifetime, scanTimeout)
 		repeatSoon, err := s.scan(ctx)
 		cancel()
-		if err != nil && c.ctx.Err() == nil {
-			c.log.Warn("a recovery scan failed", "resource", r.name, "error", err)
+		if err != nil && lifetime.Err() == nil {
+			config.Log.Warn("a recovery scan failed", "resource", db.Name, "error", err)
 		}
 		if isNewPrimary && err == nil {
 			isNewPrimary = false
-			aged = time.After(c.config.RecoveryAge)
+			aged = time.After(config.MinAge)
 		}
 
-		pause := c.config.RecoveryInterval/2 + rand.N(c.config.RecoveryInterval)
+		pause := config.Interval/2 + rand.N(config.Interval)
 		if repeatSoon {
 			pause = min(pause, repeatPause)
 		}
 		select {
-		case <-c.ctx.Done():
+		case <-lifetime.Done():
 			return
-		case <-r.reconnected:
+		case <-db.Reconnected:
 			isNewPrimary = true
 		case <-aged:
-		case <-r.rescan:
+		case <-config.Rescan:
 		case <-time.After(pause):
 		}
 	}
@@ -113,20 +134,19 @@ func (r *Resource) keepRecovering() {
 
 // reconcile makes one attempt to send a page of a listing to the leader.
 func (s *scanner) reconcile(ctx context.Context, body wire.Object) (response resolutions, err error) {
-	c := s.client
-	body["resource"] = s.name
-	body["process"] = c.config.Process
-	body["interval_ms"] = c.config.RecoveryInterval.Milliseconds()
-	body["min_age_ms"] = c.config.RecoveryAge.Milliseconds()
-	if message := s.throttle.writeError(); message != "" {
+	body["resource"] = s.Name
+	body["process"] = s.config.Process
+	body["interval_ms"] = s.config.Interval.Milliseconds()
+	body["min_age_ms"] = s.config.MinAge.Milliseconds()
+	if message := s.WriteError(); message != "" {
 		body["write_error"] = message
 	}
 
 	// Do not retry in a later session, whose leader could act on a stale list. Every new session triggers a
 	// scan anyway.
-	current, err := c.cluster.Session(ctx)
+	current, err := s.leader.Session(ctx)
 	if err == nil {
-		err = c.cluster.CallOn(ctx, current, session.Request{Path: "/v1/reconcile", Body: body}, &response)
+		err = s.leader.CallOn(ctx, current, session.Request{Path: "/v1/reconcile", Body: body}, &response)
 	}
 	return response, err
 }
@@ -134,7 +154,7 @@ func (s *scanner) reconcile(ctx context.Context, body wire.Object) (response res
 // scan finishes abandoned branches, reports the outbox, and deletes expired rows. repeatSoon means that expired
 // rows remain, or that a repair or a new error has made `vow status` outdated.
 func (s *scanner) scan(ctx context.Context) (repeatSoon bool, err error) {
-	current, err := s.client.cluster.Session(ctx)
+	current, err := s.leader.Session(ctx)
 	if err != nil {
 		return false, nil // keepSession logs it
 	}
@@ -142,10 +162,10 @@ func (s *scanner) scan(ctx context.Context) (repeatSoon bool, err error) {
 	// List the open branches.
 	var branches []found
 	var tableID int64
-	err = s.withControl(ctx, func(conn *connection) (err error) {
+	err = s.WithControl(ctx, func(conn *sqlconn.Conn) (err error) {
 		branches, err = s.list(ctx, conn, current.ClusterID)
-		if err == nil && s.expectsTableID.Load() {
-			tableID, err = s.readTableID(ctx, conn)
+		if err == nil && s.ExpectsTableID.Load() {
+			tableID, err = s.ReadTableID(ctx, conn)
 		}
 		return err
 	})
@@ -160,7 +180,7 @@ func (s *scanner) scan(ctx context.Context) (repeatSoon bool, err error) {
 		return result.repeatSoon, err
 	}
 	if outboxErr != nil {
-		outboxErr = s.reportFailure(ctx, s.dialect.wrap(opQuery, "reading vow_outbox", outboxErr))
+		outboxErr = s.reportFailure(ctx, s.Dialect.Wrap(dialect.OpQuery, "reading vow_outbox", outboxErr))
 	}
 
 	// Expire only the rows of this cluster. Those of any other may be the only evidence of its commits,
@@ -194,8 +214,8 @@ func (s *scanner) readOutbox(ctx context.Context) (*outboxReport, error) {
 	rows, err := s.query(ctx, `select count(*), coalesce(%s - min(created_at), 0), count(error),
 		min(case when error is not null then seq end)
 		from (select seq, created_at, error from %s order by seq limit 10000) as oldest limit 1`,
-		s.dialect.text().now, table)
-	if isMissingTable(err) {
+		s.Dialect.Text().Now, table)
+	if dialect.IsMissingTable(err) {
 		return nil, nil
 	}
 	if err != nil {
@@ -203,7 +223,11 @@ func (s *scanner) readOutbox(ctx context.Context) (*outboxReport, error) {
 	}
 
 	messages, oldestMs, blocked, blockedSeq := rows[0][0], rows[0][1], rows[0][2], rows[0][3]
-	report := &outboxReport{Messages: sqltext.Number(messages), OldestMs: max(sqltext.Number(oldestMs), 0), Blocked: sqltext.Number(blocked)}
+	report := &outboxReport{
+		Messages: sqltext.Number(messages),
+		OldestMs: max(sqltext.Number(oldestMs), 0),
+		Blocked:  sqltext.Number(blocked),
+	}
 	if report.Blocked == 0 {
 		return report, nil
 	}
@@ -247,7 +271,7 @@ func (s *scanner) resolveAll(ctx context.Context, branches []found, tableID int6
 		for i := range min(len(batch), len(response.Resolutions)) {
 			name, resolution := batch[i].Name, response.Resolutions[i]
 			if resolution.Action == "needs_operator" {
-				s.client.log.Warn("a branch needs an operator", "branch", name, "message", resolution.Message)
+				s.config.Log.Warn("a branch needs an operator", "branch", name, "message", resolution.Message)
 			}
 
 			attempted, err := s.finishListed(ctx, name, resolution.Action)
@@ -256,7 +280,7 @@ func (s *scanner) resolveAll(ctx context.Context, branches []found, tableID int6
 			}
 
 			// An unproven branch is not a failure: the coordinator's command confirms it.
-			if err != nil && err != errUnproven {
+			if err != nil && err != database.ErrUnproven {
 				failures[name] = errs.Brief(err)
 			}
 
@@ -274,37 +298,29 @@ func (s *scanner) finishListed(ctx context.Context, name, action string) (attemp
 	if !valid || (action != "commit" && action != "rollback") {
 		return false, nil
 	}
-	if !s.client.branches.claim(name, nil) {
-		return false, nil
-	}
-
-	b := &branch{BranchID: id, resource: s.Resource, isFromListing: true}
-	if err := b.finish(ctx, action, ""); err != nil {
-		return true, err
-	}
-	s.client.cluster.Report(wire.Report{BranchID: id, Action: action, Completed: true}, session.NoDelay)
-	return true, nil
+	return s.process.Finish(ctx, id, action)
 }
 
 // listOpenRows returns the oldest open barrier rows. The rows of a lost cluster stay open and can fill the
 // listing, so a full listing is followed by one for this client's cluster alone.
-func (s *scanner) listOpenRows(ctx context.Context, conn *connection, table string, cluster uint64,
+func (s *scanner) listOpenRows(ctx context.Context, conn *sqlconn.Conn, table string, cluster uint64,
 ) ([]openRow, error) {
 	const limit = 10_000
 	query := func(condition string) (open []openRow, err error) {
-		rows, err := conn.query(ctx, fmt.Sprintf(
+		rows, err := conn.Query(ctx, fmt.Sprintf(
 			`select xid, branch, nonce, kind, action, %s - created_at from %s
 			where state in ('attempting', 'prepared') and kind <> 'step' %s order by created_at limit %d`,
-			s.dialect.text().now, table, condition, limit))
+			s.Dialect.Text().Now, table, condition, limit))
 		for _, row := range rows {
-			id := wire.BranchID{XID: row[0], Preparation: wire.Preparation{Branch: row[1], Nonce: uint64(sqltext.Number(row[2]))}}
+			preparation := wire.Preparation{Branch: row[1], Nonce: uint64(sqltext.Number(row[2]))}
+			id := wire.BranchID{XID: row[0], Preparation: preparation}
 			open = append(open, openRow{id: id, kind: row[3], action: row[4], ageMs: sqltext.Number(row[5])})
 		}
 		return open, err
 	}
 
 	rows, err := query("")
-	if isMissingTable(err) {
+	if dialect.IsMissingTable(err) {
 		return nil, nil // the scan continues, and reports the missing ID
 	}
 	if err != nil || len(rows) < limit {
@@ -325,22 +341,22 @@ func (s *scanner) listOpenRows(ctx context.Context, conn *connection, table stri
 }
 
 // list returns the prepared xa branches and the open barrier rows.
-func (s *scanner) list(ctx context.Context, conn *connection, cluster uint64) ([]found, error) {
-	table, err := s.table(ctx, conn, "vow_branch", findOnly)
+func (s *scanner) list(ctx context.Context, conn *sqlconn.Conn, cluster uint64) ([]found, error) {
+	table, err := s.Table(ctx, conn, "vow_branch", database.FindOnly)
 	if err != nil {
 		return nil, err
 	}
 
-	var prepared []preparedBranch
+	var prepared []dialect.PreparedBranch
 	var rows []openRow
-	if s.server != nil {
-		prepared, err = s.server.listPrepared(ctx, conn)
+	if s.Server != nil {
+		prepared, err = s.Server.ListPrepared(ctx, conn)
 	}
 	if err == nil && table != "" {
 		rows, err = s.listOpenRows(ctx, conn, table, cluster)
 	}
 	if err != nil {
-		return nil, s.dialect.wrap(opQuery, "listing the prepared branches", err)
+		return nil, s.Dialect.Wrap(dialect.OpQuery, "listing the prepared branches", err)
 	}
 
 	s.estimateAges(prepared)
@@ -349,36 +365,36 @@ func (s *scanner) list(ctx context.Context, conn *connection, cluster uint64) ([
 
 // estimateAges sets the ages that the database has not reported, counting from the first scan that saw each
 // branch. It replaces s.firstSeen, and thereby forgets the branches that have vanished.
-func (s *scanner) estimateAges(prepared []preparedBranch) {
+func (s *scanner) estimateAges(prepared []dialect.PreparedBranch) {
 	firstSeen := map[string]time.Time{}
 	for i, b := range prepared {
-		if !b.hasAge {
-			firstSeen[b.name] = cmp.Or(s.firstSeen[b.name], time.Now())
-			prepared[i].ageMs = time.Since(firstSeen[b.name]).Milliseconds()
+		if !b.HasAge {
+			firstSeen[b.Name] = cmp.Or(s.firstSeen[b.Name], time.Now())
+			prepared[i].AgeMs = time.Since(firstSeen[b.Name]).Milliseconds()
 		}
 	}
 	s.firstSeen = firstSeen
 }
 
-// describeListing converts the results of listPrepared and listOpenRows for a reconcile request.
-func (s *scanner) describeListing(prepared []preparedBranch, openRows []openRow) []found {
+// describeListing converts the results of ListPrepared and listOpenRows for a reconcile request.
+func (s *scanner) describeListing(prepared []dialect.PreparedBranch, openRows []openRow) []found {
 	branches := []found{}
 	add := func(name string, ageMs int64, canFinish bool) {
 		// List a branch that this process cannot finish as in use, so that the leader does not ask it to.
 		// Omitting the branch would clear the leader's findings about it.
 		state := "prepared"
-		if !canFinish || s.client.branches.isInUse(name) {
+		if !canFinish || s.process.IsInUse(name) {
 			state = "in_use"
 		}
 		branches = append(branches, found{name, state, max(ageMs, 0), s.failures[name]})
 	}
 
-	supportsXA := s.xaError == nil
+	supportsXA := s.XAError == nil
 	for _, b := range prepared {
-		add(b.name, b.ageMs, supportsXA)
+		add(b.Name, b.AgeMs, supportsXA)
 	}
 	for _, row := range openRows {
-		add(row.id.String(), row.ageMs, s.finisherOf(row.kind, row.action) != nil)
+		add(row.id.String(), row.ageMs, s.process.Supports(row.kind, row.action))
 	}
 	return branches
 }

@@ -1,14 +1,14 @@
-package vow
+package database
 
 import (
 	"cmp"
 	"errors"
-	"fmt"
-	"slices"
 	"sync"
 	"time"
 
+	"vow.invalid/vow/internal/dialect"
 	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/sqlconn"
 )
 
 const (
@@ -88,9 +88,9 @@ func (t *throttle) leave(err error) {
 	case err == nil:
 		t.busySince = time.Now()
 		t.failures = writeFailures{}
-	case !isApplicationError(err):
+	case !dialect.IsApplicationError(err):
 		t.recordFailure(err, t.busySince)
-		t.failures.stalled = t.failures.stalled || isTimeout(err)
+		t.failures.stalled = t.failures.stalled || sqlconn.IsTimeout(err)
 	}
 }
 
@@ -117,25 +117,6 @@ func (t *throttle) recordFailure(err error, began time.Time) {
 	f.since = cmp.Or(f.since, began)
 	f.message = errs.Brief(err)
 	t.lastActive = time.Now()
-}
-
-// isApplicationError reports whether the application's work has caused the failure of a prepare or commit.
-func isApplicationError(err error) bool {
-	// These errors replace the driver's.
-	for _, t := range []errs.Template{errs.PgEndedByApplication, errs.DuplicateBranch, errs.BadOptions} {
-		if e := errs.As[*Error](err); e != nil && e.Code == fmt.Sprint("VOW-", t.Code) {
-			return true
-		}
-	}
-
-	state := cmp.Or(sqlState(err), mysqlState(err))
-	if len(state) < 2 {
-		return errs.Mentions(err, "constraint failed") // SQLite has no SQLSTATE
-	}
-
-	// The classes: unsupported feature, invalid data, constraint violation, invalid transaction state,
-	// rollback, PL/pgSQL, and XA.
-	return slices.Contains([]string{"0A", "22", "23", "25", "40", "P0", "XA"}, state[:2])
 }
 
 // writeError returns a message while the writes keep failing or hang, and otherwise "".

@@ -1,4 +1,4 @@
-package vow
+package recovery
 
 import (
 	"cmp"
@@ -9,6 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"vow.invalid/vow/internal/database"
+	"vow.invalid/vow/internal/dialect"
+	"vow.invalid/vow/internal/sqlconn"
 	"vow.invalid/vow/internal/sqltext"
 	"vow.invalid/vow/internal/wire"
 )
@@ -16,7 +19,7 @@ import (
 const (
 	expiryBatchRows  = 500
 	oldestBatchRows  = 1000
-	minRetention     = time.Minute
+	MinRetention     = time.Minute
 	inboxRetention   = 14 * 24 * time.Hour
 	maxExpiryBatches = 20
 )
@@ -38,21 +41,11 @@ type expiryBatch struct {
 
 // query runs an idempotent statement on a control connection.
 func (s *scanner) query(ctx context.Context, format string, args ...any) (rows [][]string, err error) {
-	err = s.withControl(ctx, func(conn *connection) (err error) {
-		rows, err = conn.query(ctx, fmt.Sprintf(format, args...))
+	err = s.WithControl(ctx, func(conn *sqlconn.Conn) (err error) {
+		rows, err = conn.Query(ctx, fmt.Sprintf(format, args...))
 		return err
 	})
 	return rows, err
-}
-
-// hasExpired reports whether the transaction is below the expiry bound. Its rows may be deleted, but if it
-// committed, all its branches were confirmed. Only a coordinator that was restored from a backup repeats such
-// a commit.
-func (r *Resource) hasExpired(ctx context.Context, conn *connection, xid string) (bool, error) {
-	x, _ := wire.ParseXID(xid)
-	rows, err := conn.query(ctx, fmt.Sprintf("select deadline from %s where scope = %d limit 1",
-		r.tableName("vow_expiry"), wire.ResourceScope(x.Cluster, r.name)))
-	return len(rows) > 0 && x.DeadlineMs() < sqltext.Number(rows[0][0]), err
 }
 
 // deleteExpired deletes the cluster's markers and barrier rows whose retention has ended. Its work is
@@ -60,7 +53,7 @@ func (r *Resource) hasExpired(ctx context.Context, conn *connection, xid string)
 // rows.
 func (s *scanner) deleteExpired(ctx context.Context, cluster uint64, finishedBefore int64,
 ) (hasBacklog bool, _ error) {
-	cutoff, err := s.timeAgo(ctx, cmp.Or(s.options.Retention, s.dialect.text().retention))
+	cutoff, err := s.timeAgo(ctx, cmp.Or(s.config.Retention, s.Dialect.Text().Retention))
 	if err != nil {
 		return false, err
 	}
@@ -84,7 +77,7 @@ func (s *scanner) expireInbox(ctx context.Context) (hasBacklog bool, err error) 
 
 	e := &expiry{scanner: s, cutoff: cutoff}
 	hasBacklog, err = e.deleteOldest(ctx, table, fmt.Sprint("created_at < ", cutoff), "created_at")
-	if isMissingTable(err) {
+	if dialect.IsMissingTable(err) {
 		return false, nil
 	}
 	return hasBacklog, err
@@ -92,8 +85,8 @@ func (s *scanner) expireInbox(ctx context.Context) (hasBacklog bool, err error) 
 
 // findTable returns the qualified name of a table that any process has created, or "".
 func (s *scanner) findTable(ctx context.Context, name string) (table string, err error) {
-	err = s.withControl(ctx, func(conn *connection) (err error) {
-		table, err = s.table(ctx, conn, name, findOnly)
+	err = s.WithControl(ctx, func(conn *sqlconn.Conn) (err error) {
+		table, err = s.Table(ctx, conn, name, database.FindOnly)
 		return err
 	})
 	return table, err
@@ -101,7 +94,7 @@ func (s *scanner) findTable(ctx context.Context, name string) (table string, err
 
 // timeAgo returns an earlier time on the database's clock, in Unix milliseconds.
 func (s *scanner) timeAgo(ctx context.Context, age time.Duration) (int64, error) {
-	now, err := s.query(ctx, "select %s limit 1", s.dialect.text().now)
+	now, err := s.query(ctx, "select %s limit 1", s.Dialect.Text().Now)
 	if err != nil {
 		return 0, err
 	}
@@ -112,8 +105,8 @@ func (s *scanner) timeAgo(ctx context.Context, age time.Duration) (int64, error)
 // lost.
 func (e *expiry) delete(ctx context.Context, format string, args ...any) error {
 	if e.cluster != 0 && !e.boundRaised {
-		raiseBound := e.dialect.text().raiseBound
-		_, err := e.query(ctx, raiseBound, e.tableName("vow_expiry"), wire.ResourceScope(e.cluster, e.name), e.cutoff)
+		raiseBound := e.Dialect.Text().RaiseBound
+		_, err := e.query(ctx, raiseBound, e.TableName("vow_expiry"), wire.ResourceScope(e.cluster, e.Name), e.cutoff)
 		if err != nil {
 			return err
 		}
@@ -126,12 +119,12 @@ func (e *expiry) delete(ctx context.Context, format string, args ...any) error {
 
 // deleteMarkers deletes expired rows of vow_xa.
 func (e *expiry) deleteMarkers(ctx context.Context) (hasBacklog bool, err error) {
-	table := e.tableName("vow_xa")
-	if table == "" || e.server == nil || e.cluster == 0 {
+	table := e.TableName("vow_xa")
+	if table == "" || e.Server == nil || e.cluster == 0 {
 		return false, nil
 	}
 
-	isExpired := fmt.Sprintf("scope = %d and deadline < %d", wire.ResourceScope(e.cluster, e.name), e.cutoff)
+	isExpired := fmt.Sprintf("scope = %d and deadline < %d", wire.ResourceScope(e.cluster, e.Name), e.cutoff)
 	return e.deleteOldest(ctx, table, isExpired, "deadline")
 }
 
@@ -148,8 +141,8 @@ func (e *expiry) deleteOldest(ctx context.Context, table, isExpired, column stri
 		// Delete exactly that many rows. With a higher limit, InnoDB would wait for the next row, which
 		// may be prepared.
 		count := sqltext.Number(rows[0][0])
-		err = e.delete(ctx, e.dialect.text().deleteOldest, table, isExpired, column, count)
-		if isLockTimeout(err) {
+		err = e.delete(ctx, e.Dialect.Text().DeleteOldest, table, isExpired, column, count)
+		if dialect.IsLockTimeout(err) {
 			return false, nil
 		}
 		if err != nil || count < oldestBatchRows {
@@ -161,7 +154,7 @@ func (e *expiry) deleteOldest(ctx context.Context, table, isExpired, column stri
 
 // deleteBarriers deletes expired rows of vow_branch, continuing where the last scan stopped.
 func (e *expiry) deleteBarriers(ctx context.Context) (hasBacklog bool, err error) {
-	table := e.tableName("vow_branch")
+	table := e.TableName("vow_branch")
 	if table == "" {
 		return false, nil
 	}
@@ -214,7 +207,7 @@ func (e *expiry) findExpired(ctx context.Context, after string) (batch expiryBat
 	// index, or read more rows than the limit.
 	rows, err := e.query(ctx, `select xid, state, created_at, deadline from %s
 		where xid > '%s' and xid <= '%s' order by xid limit %d`,
-		e.tableName("vow_branch"), start, end, expiryBatchRows)
+		e.TableName("vow_branch"), start, end, expiryBatchRows)
 
 	for _, row := range rows {
 		xid, state, createdAt, deadline := row[0], row[1], sqltext.Number(row[2]), sqltext.Number(row[3])
@@ -231,12 +224,12 @@ func (e *expiry) findExpired(ctx context.Context, after string) (batch expiryBat
 
 		// Keep open and recent rows. Check the cluster too, because some collations sort the xids of other
 		// clusters into the range.
-		if x.Cluster != cluster || !isFinished(state) || createdAt >= cutoff {
+		if x.Cluster != cluster || !database.IsFinished(state) || createdAt >= cutoff {
 			continue
 		}
 		if deadline < cutoff {
 			batch.xids = append(batch.xids, xid)
-		} else if deadline == noDeadline {
+		} else if deadline == database.NoDeadline {
 			batch.sagas = append(batch.sagas, found{Name: xid, State: "finished"})
 		}
 	}
@@ -266,8 +259,8 @@ func (s *scanner) releaseSteps(ctx context.Context, sagas []found) (released, ke
 		_, err = s.query(ctx,
 			`update /*+ INDEX(vow_branch PRIMARY) */ %s set deadline = %[2]s, created_at = %[2]s
 			where xid in ('%s') and kind = 'step' and deadline = %d`,
-			s.tableName("vow_branch"), s.dialect.text().now,
-			strings.Join(finished, "', '"), int64(noDeadline))
+			s.TableName("vow_branch"), s.Dialect.Text().Now,
+			strings.Join(finished, "', '"), int64(database.NoDeadline))
 	}
 	return finished != nil, false, err
 }

@@ -1,4 +1,4 @@
-package vow
+package dialect
 
 import (
 	"cmp"
@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/sqlconn"
 	"vow.invalid/vow/internal/sqltext"
 	"vow.invalid/vow/internal/wire"
 )
@@ -39,17 +40,17 @@ const (
 // xaFormatID distinguishes Vow's branches from other XA transactions. It is "vow" in ASCII.
 const xaFormatID = "7761783"
 
-var mysqlText = statements{
-	now:        "(TIMESTAMPDIFF(MICROSECOND,'1970-01-01',UTC_TIMESTAMP(3)) DIV 1000)",
-	fromDual:   "FROM DUAL",
-	forUpdate:  "FOR UPDATE",
-	onConflict: "ON DUPLICATE KEY UPDATE state = IF(LAST_INSERT_ID(1), vow_branch.state, NULL)",
-	arg1:       "?",
-	arg2:       "?",
-	hexPayload: "HEX(payload)",
-	findTable: "SELECT CONCAT('`', REPLACE(table_schema, '`', '``'), '`.', table_name), engine " +
+var mysqlText = Statements{
+	Now:        "(TIMESTAMPDIFF(MICROSECOND,'1970-01-01',UTC_TIMESTAMP(3)) DIV 1000)",
+	FromDual:   "FROM DUAL",
+	ForUpdate:  "FOR UPDATE",
+	OnConflict: "ON DUPLICATE KEY UPDATE state = IF(LAST_INSERT_ID(1), vow_branch.state, NULL)",
+	Arg1:       "?",
+	Arg2:       "?",
+	HexPayload: "HEX(payload)",
+	FindTable: "SELECT CONCAT('`', REPLACE(table_schema, '`', '``'), '`.', table_name), engine " +
 		"FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = '%s' LIMIT 1",
-	createTable: map[string][]string{
+	CreateTable: map[string][]string{
 		"vow_branch": {`CREATE TABLE IF NOT EXISTS vow_branch (
 			xid CHAR(40) CHARACTER SET ascii COLLATE ascii_bin NOT NULL,
 			branch VARCHAR(10) CHARACTER SET ascii COLLATE ascii_bin NOT NULL, nonce BIGINT UNSIGNED NOT NULL,
@@ -73,34 +74,34 @@ var mysqlText = statements{
 			created_at BIGINT NOT NULL, duplicates BIGINT NOT NULL, PRIMARY KEY (consumer, id),
 			KEY vow_inbox_created_at (created_at)) ENGINE=InnoDB`},
 	},
-	commit: "COMMIT AND NO CHAIN NO RELEASE",
+	Commit: "COMMIT AND NO CHAIN NO RELEASE",
 	// Also turn autocommit off. A callback that has turned it on fails the check, and so ends here. Otherwise
 	// the connection's next barrier row would commit without its work.
-	rollback:      []string{"ROLLBACK AND NO CHAIN NO RELEASE", "SET autocommit = 0"},
-	moveSavepoint: []string{"SAVEPOINT vow_app"}, // replaces the earlier one
+	Rollback:      []string{"ROLLBACK AND NO CHAIN NO RELEASE", "SET autocommit = 0"},
+	MoveSavepoint: []string{"SAVEPOINT vow_app"}, // replaces the earlier one
 	// The session's setting also covers a transaction that follows a COMMIT of the application.
-	beginSnapshot: []string{"SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY",
+	BeginSnapshot: []string{"SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY",
 		"SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY"},
-	markSnapshot:  "SAVEPOINT vow_snapshot",
-	checkSnapshot: "RELEASE SAVEPOINT vow_snapshot",
-	fence: []string{`INSERT INTO %[1]s (name, token) VALUES (%[2]s, %[3]d)
+	MarkSnapshot:  "SAVEPOINT vow_snapshot",
+	CheckSnapshot: "RELEASE SAVEPOINT vow_snapshot",
+	Fence: []string{`INSERT INTO %[1]s (name, token) VALUES (%[2]s, %[3]d)
 		ON DUPLICATE KEY UPDATE token = GREATEST(token, VALUES(token)), uses = uses + 1`,
 		"SELECT 1 FROM %[1]s WHERE name = %[2]s AND token = %[3]d LIMIT 1 FOR UPDATE"},
-	raiseBound:   "INSERT INTO %s VALUES (%d, %d) ON DUPLICATE KEY UPDATE deadline = GREATEST(deadline, %[3]d)",
-	deleteOldest: "DELETE FROM %s WHERE %s ORDER BY %s LIMIT %d",
-	upsertInbox:  "INSERT INTO %s VALUES (%s, %s, %s, 0) ON DUPLICATE KEY UPDATE duplicates = duplicates + 1",
-	retention:    time.Hour,
-	quoteText:    func(text string) string { return fmt.Sprintf("X'%x'", text) },
-	quoteBytes:   func(data []byte) string { return fmt.Sprintf("X'%x'", data) },
+	RaiseBound:   "INSERT INTO %s VALUES (%d, %d) ON DUPLICATE KEY UPDATE deadline = GREATEST(deadline, %[3]d)",
+	DeleteOldest: "DELETE FROM %s WHERE %s ORDER BY %s LIMIT %d",
+	UpsertInbox:  "INSERT INTO %s VALUES (%s, %s, %s, 0) ON DUPLICATE KEY UPDATE duplicates = duplicates + 1",
+	Retention:    time.Hour,
+	QuoteText:    func(text string) string { return fmt.Sprintf("X'%x'", text) },
+	QuoteBytes:   func(data []byte) string { return fmt.Sprintf("X'%x'", data) },
 }
 
-func (mysql) text() *statements { return &mysqlText }
+func (mysql) Text() *Statements { return &mysqlText }
 
 // mysqlErrorPattern matches the errors of github.com/go-sql-driver/mysql, which this package does not import.
 var mysqlErrorPattern = regexp.MustCompile(`\bError (\d{4})(?: \((\w{5})\))?: `)
 
-// mysqlNumber returns the server's error number, or 0.
-func mysqlNumber(err error) int {
+// MySQLNumber returns the server's error number, or 0.
+func MySQLNumber(err error) int {
 	if err == nil {
 		return 0
 	}
@@ -109,10 +110,10 @@ func mysqlNumber(err error) int {
 	}
 
 	// The SDK's own errors get the numbers of their equivalents.
-	if errors.Is(err, errReadOnly) {
+	if errors.Is(err, sqlconn.ErrReadOnly) {
 		return mysqlReadOnly
 	}
-	if isNetworkError(err) {
+	if sqlconn.IsNetworkError(err) {
 		return mysqlConnectionLost
 	}
 	return 0
@@ -126,17 +127,17 @@ func mysqlState(err error) string {
 	return ""
 }
 
-// explainImplicitCommit adds a remedy to the error with which MySQL rejects a statement that would end a branch.
-func explainImplicitCommit(err error) error {
-	if mysqlNumber(err) != mysqlWrongBranchState || !errs.Mentions(err, "ACTIVE state") {
+// ExplainImplicitCommit adds a remedy to the error with which MySQL rejects a statement that would end a branch.
+func ExplainImplicitCommit(err error) error {
+	if MySQLNumber(err) != mysqlWrongBranchState || !errs.Mentions(err, "ACTIVE state") {
 		return err
 	}
 	return errs.BadOptions.With(fmt.Errorf("the statement would end the transaction: %w", err),
 		"run DDL, TRUNCATE, LOCK TABLES and procedures that begin or commit outside the transaction")
 }
 
-// mysqlTemplate returns the catalog's entry for an error number. The last entry covers all other numbers.
-func mysqlTemplate(n int) errs.Template {
+// MySQLTemplate returns the catalog's entry for an error number. The last entry covers all other numbers.
+func MySQLTemplate(n int) errs.Template {
 	for _, entry := range errs.MySQLErrors {
 		if slices.Contains(entry.Numbers, n) {
 			return entry.Template
@@ -145,60 +146,62 @@ func mysqlTemplate(n int) errs.Template {
 	return errs.MySQLErrors[len(errs.MySQLErrors)-1].Template
 }
 
-func (mysql) isLost(err error) bool      { return mysqlTemplate(mysqlNumber(err)).Code == 5230 }
-func (mysql) isTransient(err error) bool { return mysqlTemplate(mysqlNumber(err)).Retryable }
+func (mysql) IsLost(err error) bool      { return MySQLTemplate(MySQLNumber(err)).Code == 5230 }
+func (mysql) IsTransient(err error) bool { return MySQLTemplate(MySQLNumber(err)).Retryable }
 
-func (mysql) wrap(op operation, subject string, err error) error {
+func (mysql) Wrap(op Operation, subject string, err error) error {
 	switch {
-	case op == opWaitForPool:
-		return errs.MySQLPoolExhausted.With(subject, poolTimeout.Milliseconds())
-	case op == opCheck && mysqlNumber(err) == mysqlNoSuchSavepoint:
+	case op == OpCheck && MySQLNumber(err) == mysqlNoSuchSavepoint:
 		return errs.MySQLEndedByApplication.With(subject)
-	case op == opCommit:
+	case op == OpCommit:
 		return errs.MySQLLocalCommitInDoubt.With(subject, err)
-	case op == opConnect:
+	case op == OpConnect:
 		subject = "connecting to " + subject
-	case op != opQuery:
+	case op != OpQuery:
 		subject = "the local transaction of branch " + subject
 	}
-	return mysqlTemplate(mysqlNumber(err)).With(subject, err)
+	return MySQLTemplate(MySQLNumber(err)).With(subject, err)
 }
 
-// connect ensures that a marker cannot commit without its work, even if the application leaves the branch:
+func (mysql) PoolExhausted(maxConns int, waited time.Duration) error {
+	return errs.MySQLPoolExhausted.With(maxConns, waited.Milliseconds())
+}
+
+// Connect ensures that a marker cannot commit without its work, even if the application leaves the branch:
 // autocommit is off, and a reset of the session clears @vow_session.
-func (mysql) connect(ctx context.Context, conn *connection) error {
+func (mysql) Connect(ctx context.Context, conn *sqlconn.Conn) error {
 	settings := fmt.Sprintf("SET SESSION autocommit = %t, "+
 		"innodb_lock_wait_timeout = %d, lock_wait_timeout = %[2]d, @vow_session = 1",
-		conn.isControl, (conn.lockTimeout()+time.Second-1)/time.Second)
-	err := conn.execAll(ctx, settings, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED")
-	if err != nil || conn.isControl {
+		conn.IsControl, (conn.LockWait()+time.Second-1)/time.Second)
+	err := conn.ExecAll(ctx, settings, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED")
+	if err != nil || conn.IsControl {
 		return err
 	}
 
 	// Check each session, because a new primary may have another default. Setting the variable would need the
 	// privilege SESSION_VARIABLES_ADMIN.
-	rows, err := conn.query(ctx, showDetach)
-	conn.state.detaches = len(rows) > 0 && rows[0][1] == "ON"
+	rows, err := conn.Query(ctx, showDetach)
+	conn.State.Detaches = len(rows) > 0 && rows[0][1] == "ON"
 	return err
 }
 
 // showDetach yields no row on MariaDB, and on MySQL before 8.0.29.
 const showDetach = "SHOW SESSION VARIABLES WHERE Variable_name = 'xa_detach_on_prepare'"
 
-func (mysql) checkPrimary(ctx context.Context, conn *connection) error {
-	row, err := conn.queryRow(ctx, "SELECT NOT @@global.read_only LIMIT 1")
+func (mysql) CheckPrimary(ctx context.Context, conn *sqlconn.Conn) error {
+	row, err := conn.QueryRow(ctx, "SELECT NOT @@global.read_only LIMIT 1")
 	if err == nil && row[0] != "1" {
-		return errReadOnly
+		return sqlconn.ErrReadOnly
 	}
 	return err
 }
 
-func (m mysql) checkSettings(ctx context.Context, r *Resource, conn *connection) error {
-	global, err := conn.query(ctx, "SHOW GLOBAL VARIABLES WHERE Variable_name IN "+
+func (m mysql) CheckSettings(ctx context.Context, conn *sqlconn.Conn, o CheckOptions) (xaError *errs.Error, err error) {
+	global, err := conn.Query(ctx, "SHOW GLOBAL VARIABLES WHERE Variable_name IN "+
 		"('version', 'wsrep_on', 'read_only', 'super_read_only', 'innodb_flush_log_at_trx_commit')")
-	own, ownErr := conn.query(ctx, showDetach)
+	own, ownErr := conn.Query(ctx, showDetach)
 	if err = cmp.Or(err, ownErr); err != nil {
-		return m.wrap(opConnect, r.name, err)
+		return nil, m.Wrap(OpConnect, o.Resource, err)
 	}
 
 	settings := map[string]string{}
@@ -206,21 +209,21 @@ func (m mysql) checkSettings(ctx context.Context, r *Resource, conn *connection)
 		settings[row[0]] = row[1]
 	}
 
-	_, recoverErr := m.listPrepared(ctx, conn)
-	if err := checkMySQL(r.name, settings, recoverErr, r.options.IgnoredFindings); err != nil {
-		return err
+	_, recoverErr := m.ListPrepared(ctx, conn)
+	if err := CheckMySQL(o.Resource, settings, recoverErr, o.IgnoredFindings); err != nil {
+		return nil, err
 	}
 
 	// Support xa only if the prepare detaches the branch, because phase two runs on another connection.
 	if settings["xa_detach_on_prepare"] != "ON" {
 		server := "a server without xa_detach_on_prepare (" + settings["version"] + ")"
-		r.xaError = errs.XAUnsupported.With(r.name, server)
+		return errs.XAUnsupported.With(o.Resource, server), nil
 	}
-	return nil
+	return nil, nil
 }
 
-// checkMySQL returns the first finding that applies to the settings and is not ignored.
-func checkMySQL(name string, settings map[string]string, recoverErr error, ignored []string) error {
+// CheckMySQL returns the first finding that applies to the settings and is not ignored.
+func CheckMySQL(name string, settings map[string]string, recoverErr error, ignored []string) error {
 	for _, finding := range mysqlFindings(settings, recoverErr) {
 		if !finding.applies || slices.Contains(ignored, fmt.Sprint("VOW-", finding.code)) {
 			continue
@@ -229,8 +232,13 @@ func checkMySQL(name string, settings map[string]string, recoverErr error, ignor
 		if finding.code != readOnlyFinding { // the pools reject a read-only server in any case
 			finding.remedy += "; or accept the risk by adding this code to DBOptions.IgnoredFindings"
 		}
-		const message = "the database %v is misconfigured: %v"
-		t := errs.Template{Code: finding.code, Class: ErrMisuse, Outcome: RolledBack, Message: message, Remedy: "%v"}
+		t := errs.Template{
+			Code:    finding.code,
+			Class:   errs.ErrMisuse,
+			Outcome: errs.RolledBack,
+			Message: "the database %v is misconfigured: %v",
+			Remedy:  "%v",
+		}
 		return t.With(name, finding.problem, finding.remedy)
 	}
 	return nil
@@ -282,58 +290,58 @@ func isOldMySQL(text string) bool {
 	return slices.Compare(version, oldest) < 0
 }
 
-func (mysql) beginLocal(ctx context.Context, conn *connection) (string, error) {
-	return "RELEASE SAVEPOINT vow_work", conn.execAll(ctx, "SAVEPOINT vow_work")
+func (mysql) BeginLocal(ctx context.Context, conn *sqlconn.Conn) (string, error) {
+	return "RELEASE SAVEPOINT vow_work", conn.ExecAll(ctx, "SAVEPOINT vow_work")
 }
 
-func xaID(id wire.BranchID) string { return "'" + id.String() + "',''," + xaFormatID }
+func XAID(id wire.BranchID) string { return "'" + id.String() + "',''," + xaFormatID }
 
-func (m mysql) begin(ctx context.Context, conn *connection, b *branch, _ time.Time) error {
-	if !conn.state.detaches {
-		return errs.XAUnsupported.With(b.resource.name, "a server without xa_detach_on_prepare")
+func (m mysql) Begin(ctx context.Context, conn *sqlconn.Conn, b Branch, _ time.Time) error {
+	if !conn.State.Detaches {
+		return errs.XAUnsupported.With(b.Resource, "a server without xa_detach_on_prepare")
 	}
 
 	var statements []string
-	if level := b.resource.options.Isolation; level != sql.LevelDefault {
+	if level := b.Isolation; level != sql.LevelDefault {
 		statements = append(statements, "SET TRANSACTION ISOLATION LEVEL "+level.String())
 	}
-	statements = append(statements, "XA START "+xaID(b.BranchID))
+	statements = append(statements, "XA START "+XAID(b.BranchID))
 
-	if err := conn.execAll(ctx, statements...); err != nil {
-		return m.wrap(opQuery, "XA START", err)
+	if err := conn.ExecAll(ctx, statements...); err != nil {
+		return m.Wrap(OpQuery, "XA START", err)
 	}
 	return nil
 }
 
-func (m mysql) prepare(ctx context.Context, b *branch) error {
+func (m mysql) Prepare(ctx context.Context, conn *sqlconn.Conn, b Branch) error {
 	// If the session was reset, @vow_session is NULL, and the insert fails.
 	marker := fmt.Sprintf("INSERT INTO %s VALUES (%s, %d * @vow_session, 0)",
-		b.resource.tableName("vow_xa"), b.markerKey(), b.Nonce)
-	err := b.conn.execAll(ctx, marker, "XA END "+xaID(b.BranchID))
+		b.MarkerTable, b.MarkerKey(), b.Nonce)
+	err := conn.ExecAll(ctx, marker, "XA END "+XAID(b.BranchID))
 	if err == nil {
-		err = b.conn.execAll(ctx, "XA PREPARE "+xaID(b.BranchID))
-		if m.isLost(err) {
+		err = conn.ExecAll(ctx, "XA PREPARE "+XAID(b.BranchID))
+		if m.IsLost(err) {
 			return errs.MySQLPrepareInDoubt.With(b.BranchID, err)
 		}
 	}
 
-	switch n := mysqlNumber(err); {
+	switch n := MySQLNumber(err); {
 	case err == nil:
 		return nil
 	case n == mysqlDuplicateKey:
 		return errs.DuplicateBranch.With(b.Branch)
 	case errs.Mentions(err, "ROLLBACK ONLY"):
-		return mysqlTemplate(mysqlBranchRolledBack).With("XA PREPARE", err)
+		return MySQLTemplate(mysqlBranchRolledBack).With("XA PREPARE", err)
 	case n == mysqlNullValue || n == mysqlUnknownBranch || n == mysqlWrongBranchState:
 		return errs.MySQLSessionLeftBranch.With("XA PREPARE", b.BranchID, n, err)
 	}
-	return m.wrap(opQuery, "XA PREPARE", err)
+	return m.Wrap(OpQuery, "XA PREPARE", err)
 }
 
-func (mysql) abort(ctx context.Context, b *branch) error {
+func (mysql) Abort(ctx context.Context, conn *sqlconn.Conn, b Branch) error {
 	// Ignore the error of XA END. It fails after a deadlock, and the branch still needs XA ROLLBACK.
-	_ = b.conn.execAll(ctx, "XA END "+xaID(b.BranchID))
-	return b.conn.execAll(ctx, "XA ROLLBACK "+xaID(b.BranchID))
+	_ = conn.ExecAll(ctx, "XA END "+XAID(b.BranchID))
+	return conn.ExecAll(ctx, "XA ROLLBACK "+XAID(b.BranchID))
 }
 
 func xaVerb(commit bool) string {
@@ -343,20 +351,20 @@ func xaVerb(commit bool) string {
 	return "XA ROLLBACK"
 }
 
-func (mysql) finish(ctx context.Context, conn *connection, id wire.BranchID, commit bool) (proven bool, err error) {
-	err = conn.execAll(ctx, xaVerb(commit)+" "+xaID(id))
-	if n := mysqlNumber(err); n == mysqlUnknownBranch || n == mysqlBranchRolledBack {
+func (mysql) Finish(ctx context.Context, conn *sqlconn.Conn, id wire.BranchID, commit bool) (proven bool, err error) {
+	err = conn.ExecAll(ctx, xaVerb(commit)+" "+XAID(id))
+	if n := MySQLNumber(err); n == mysqlUnknownBranch || n == mysqlBranchRolledBack {
 		return false, nil
 	}
 	return true, err
 }
 
-func (mysql) probe(ctx context.Context, conn *connection, b *branch) (uint64, error) {
+func (mysql) Probe(ctx context.Context, conn *sqlconn.Conn, b Branch) (uint64, error) {
 	upsert := fmt.Sprintf("INSERT INTO %s VALUES (%s, 0, 0) "+
 		"ON DUPLICATE KEY UPDATE probes = probes + 1, nonce = LAST_INSERT_ID(nonce)",
-		b.resource.tableName("vow_xa"), b.markerKey())
+		b.MarkerTable, b.MarkerKey())
 
-	result, err := conn.exec(ctx, upsert)
+	result, err := conn.Exec(ctx, upsert)
 	if err != nil {
 		return 0, err
 	}
@@ -364,27 +372,27 @@ func (mysql) probe(ctx context.Context, conn *connection, b *branch) (uint64, er
 	return uint64(nonce), err
 }
 
-func (mysql) wrapFinish(id wire.BranchID, commit bool, err error) error {
-	failure := mysqlTemplate(mysqlNumber(err)).With(xaVerb(commit)+" of "+id.String(), err)
-	failure.Outcome = Unknown
+func (mysql) WrapFinish(id wire.BranchID, commit bool, err error) error {
+	failure := MySQLTemplate(MySQLNumber(err)).With(xaVerb(commit)+" of "+id.String(), err)
+	failure.Outcome = errs.Unknown
 	return failure
 }
 
-func (mysql) listPrepared(ctx context.Context, conn *connection) (branches []preparedBranch, err error) {
-	rows, err := conn.query(ctx, "XA RECOVER")
+func (mysql) ListPrepared(ctx context.Context, conn *sqlconn.Conn) (branches []PreparedBranch, err error) {
+	rows, err := conn.Query(ctx, "XA RECOVER")
 	for _, row := range rows {
 		format, qualifierLength, name := row[0], row[2], row[3]
 		if format == xaFormatID && qualifierLength == "0" {
-			branches = append(branches, preparedBranch{name: name})
+			branches = append(branches, PreparedBranch{Name: name})
 		}
 	}
 	return branches, err
 }
 
-func (mysql) listSeataPrepared(ctx context.Context, conn *connection) (ids []string, err error) {
-	rows, err := conn.query(ctx, "XA RECOVER")
-	if mysqlNumber(err) == mysqlBranchError { // MySQL names the missing privilege only in a warning
-		return nil, errCannotListBranches
+func (mysql) ListSeataPrepared(ctx context.Context, conn *sqlconn.Conn) (ids []string, err error) {
+	rows, err := conn.Query(ctx, "XA RECOVER")
+	if MySQLNumber(err) == mysqlBranchError { // MySQL names the missing privilege only in a warning
+		return nil, ErrCannotListBranches
 	}
 
 	for _, row := range rows {
@@ -395,15 +403,15 @@ func (mysql) listSeataPrepared(ctx context.Context, conn *connection) (ids []str
 	return ids, err
 }
 
-func (mysql) openSnapshot(ctx context.Context, conn *connection) error {
-	if err := conn.execAll(ctx, "START TRANSACTION WITH CONSISTENT SNAPSHOT"); err != nil {
+func (mysql) OpenSnapshot(ctx context.Context, conn *sqlconn.Conn) error {
+	if err := conn.ExecAll(ctx, "START TRANSACTION WITH CONSISTENT SNAPSHOT"); err != nil {
 		return err
 	}
 
 	// MariaDB 12 reports the setting as a word.
-	row, err := conn.queryRow(ctx, "SELECT @@global.read_only LIMIT 1")
+	row, err := conn.QueryRow(ctx, "SELECT @@global.read_only LIMIT 1")
 	if err == nil && row[0] != "0" && row[0] != "OFF" {
-		return errReadOnly
+		return sqlconn.ErrReadOnly
 	}
 	return err
 }

@@ -1,23 +1,23 @@
-package vow
+package database
 
 import (
 	"cmp"
 	"context"
-	"database/sql"
 	"time"
 
 	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/sqlconn"
 )
 
-// Tx is a transaction that the application has begun through its driver. Only driver adapters use this type.
+// Tx is a transaction that the application has begun through its driver.
 //
 // Inside a distributed transaction or a step, a Tx has no connection of its own. Its commit and rollback are
 // operations on one savepoint, as docs/internals/participant-sql.md specifies under "The application's connection".
 type Tx struct {
-	ctx       context.Context // of its begin
-	access    *Access         // nil outside a distributed transaction
+	Ctx       context.Context // of its begin
+	Access    *Access         // nil outside a distributed transaction
 	hasFailed bool            // PostgreSQL has rejected its last statement; guarded by the access's turn
-	isUndone  bool            // its work is rolled back; guarded by the access's turn
+	IsUndone  bool            // its work is rolled back; guarded by the access's turn
 }
 
 // savepoint is the state of the savepoint vow_app. While a Tx is its holder, all work that the application
@@ -33,69 +33,22 @@ type savepoint struct {
 // blocks reports whether another Tx is the owner, whose rollback would also undo a write of tx.
 func (s *savepoint) blocks(tx *Tx) bool { return s.isOwned && s.holder != tx }
 
-// Begin begins a Tx. Unless that is [Tx.Joined], the adapter must also begin a transaction of the driver.
-func Begin(ctx context.Context, r *Resource, level sql.IsolationLevel) (*Tx, error) {
-	if !Joins(ctx, r) {
-		return &Tx{ctx: ctx}, nil
-	}
-
-	if err := r.checkIsolation(ctx, level); err != nil {
-		return nil, preventCommit(ctx, err)
-	}
-
-	access, err := r.enlist(ctx)
-	if err != nil {
-		return nil, err
-	}
-	tx := &Tx{ctx: ctx, access: access}
-	access.openTxs.Store(tx, make(chan struct{}))
-	return tx, nil
-}
-
-// checkIsolation rejects a stricter level than that of the transaction in ctx. The level of a running
-// transaction cannot change, and a weaker one could corrupt data silently.
-func (r *Resource) checkIsolation(ctx context.Context, level sql.IsolationLevel) error {
-	actual := sql.LevelReadCommitted
-	switch scopeOf(ctx).(type) {
-	case *transaction:
-		actual = cmp.Or(r.options.Isolation, actual)
-	case *snapshot:
-		actual = sql.LevelSnapshot
-	}
-	if level <= actual || r.dialect == SQLite {
-		return nil
-	}
-
-	err := errs.SessionIsolation.With(r.name, level, actual)
-	if snapshotOf(ctx) != nil {
-		err.Remedy = "in a snapshot, request at most repeatable read"
-	}
-	return err
+// Begin returns a joined Tx.
+func (a *Access) Begin(ctx context.Context) *Tx {
+	tx := &Tx{Ctx: ctx, Access: a}
+	a.openTxs.Store(tx, make(chan struct{}))
+	return tx
 }
 
 // Joined reports whether tx is part of a distributed transaction, a step or a snapshot.
-func (tx *Tx) Joined() bool { return tx.access != nil }
-
-// route is [Route] for a statement of tx. Such a statement needs no context of its own.
-func (tx *Tx) route(ctx context.Context, r *Resource, statement string) (*Access, error) {
-	switch {
-	case Joins(ctx, r) && scopeOf(ctx) != scopeOf(tx.ctx):
-		return nil, preventCommit(ctx, errs.WithRemedy(errs.EarlierSession.With(r.name),
-			"begin it with the transaction's context, as in db.BeginTx(ctx, nil) or db.WithContext(ctx).Begin()"))
-	case tx.Joined():
-		return tx.access, nil
-	case scopeOf(ctx) == nil:
-		ctx = tx.ctx
-	}
-	return nil, r.checkOutside(ctx, statement)
-}
+func (tx *Tx) Joined() bool { return tx.Access != nil }
 
 // Commit keeps the work of a joined Tx for the enclosing transaction. After a failed statement on PostgreSQL,
 // it rolls the work back instead, as the server would.
 func (tx *Tx) Commit() (rolledBack bool, err error) {
 	defer tx.end()
 
-	a := tx.access
+	a := tx.Access
 	err = a.Do(context.Background(), func() error {
 		rolledBack = tx.hasFailed
 		if rolledBack {
@@ -110,19 +63,19 @@ func (tx *Tx) Commit() (rolledBack bool, err error) {
 // Rollback undoes the work of a joined Tx.
 func (tx *Tx) Rollback() error {
 	defer tx.end()
-	return tx.access.Do(context.Background(), func() error { return tx.access.undo(tx) })
+	return tx.Access.Do(context.Background(), func() error { return tx.Access.undo(tx) })
 }
 
-// end wakes the callers of awaitOpenTxs that wait for tx.
+// end wakes the callers of AwaitOpenTxs that wait for tx.
 func (tx *Tx) end() {
-	if ended, wasOpen := tx.access.openTxs.LoadAndDelete(tx); wasOpen {
+	if ended, wasOpen := tx.Access.openTxs.LoadAndDelete(tx); wasOpen {
 		close(ended.(chan struct{}))
 	}
 }
 
-// awaitOpenTxs waits until each Tx that is open now has ended. It returns false if ctx ends first, or if one of
+// AwaitOpenTxs waits until each Tx that is open now has ended. It returns false if ctx ends first, or if one of
 // them outlasts the lock timeout.
-func (a *Access) awaitOpenTxs(ctx context.Context) bool {
+func (a *Access) AwaitOpenTxs(ctx context.Context) bool {
 	var open []chan struct{}
 	for _, ended := range a.openTxs.Range {
 		open = append(open, ended.(chan struct{}))
@@ -133,7 +86,7 @@ func (a *Access) awaitOpenTxs(ctx context.Context) bool {
 		case <-ended:
 		case <-ctx.Done():
 			return false
-		case <-time.After(a.conn.resource.options.LockTimeout):
+		case <-time.After(a.DB.options.LockTimeout):
 			return false
 		}
 	}
@@ -145,7 +98,7 @@ func (a *Access) beforeStatement(tx *Tx, isWrite bool) error {
 	s := &a.savepoint
 	switch {
 	case isWrite && s.blocks(tx):
-		return a.fail(errs.SecondSession.With(a.conn.resource.name))
+		return a.Fail(errs.SecondSession.With(a.DB.Name))
 	case s.isOwned:
 		return nil
 	case tx == nil:
@@ -157,7 +110,7 @@ func (a *Access) beforeStatement(tx *Tx, isWrite bool) error {
 	if s.holder != tx {
 		statements := []string{"savepoint vow_app"}
 		if s.exists {
-			statements = a.conn.resource.dialect.text().moveSavepoint
+			statements = a.DB.Dialect.Text().MoveSavepoint
 		}
 		if err := a.execSavepoint(statements...); err != nil {
 			return err
@@ -175,7 +128,7 @@ func (a *Access) afterStatement(tx *Tx, err error) {
 
 	// An error of the driver alone changes nothing in the server. After an error of the server, only a return
 	// to one of the application's own savepoints can succeed.
-	if err == nil || sqlState(err) != "" {
+	if err == nil || sqlconn.SQLState(err) != "" {
 		tx.hasFailed = err != nil
 	}
 	if tx.hasFailed && a.savepoint.holder == tx {
@@ -188,7 +141,7 @@ func (a *Access) undo(tx *Tx) error {
 	if a.savepoint.holder != tx {
 		return nil
 	}
-	tx.isUndone = true
+	tx.IsUndone = true
 	a.letGo(tx)
 	return a.execSavepoint("rollback to savepoint vow_app")
 }
@@ -226,41 +179,35 @@ func (a *Access) doUnblocked(ctx context.Context, tx *Tx, fn func() error) error
 		case <-released:
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(a.conn.resource.options.LockTimeout):
+		case <-time.After(a.DB.options.LockTimeout):
 			return a.Do(ctx, fn)
 		}
 	}
 }
 
-// owners returns each Tx of the transaction that has uncommitted writes.
-func (t *transaction) owners(ctx context.Context) (owners []*Tx) {
-	t.mu.Lock()
-	accesses := t.accesses
-	t.mu.Unlock()
-
-	for _, a := range accesses {
-		_ = a.Do(context.WithoutCancel(ctx), func() error { // after an error, the transaction cannot commit
-			if a.savepoint.isOwned {
-				owners = append(owners, a.savepoint.holder)
-			}
-			return nil
-		})
-	}
-	return owners
-}
-
 // execSavepoint runs statements on the savepoint. A failure prevents the commit.
 func (a *Access) execSavepoint(statements ...string) error {
-	err := a.conn.execAll(context.Background(), statements...)
+	err := a.Conn.ExecAll(context.Background(), statements...)
 	if err == nil {
 		return nil
 	}
 
 	// Report an earlier deadlock or lock timeout, which has removed the savepoint or failed the transaction.
 	a.observe(err)
-	name := a.conn.resource.name
-	if cause := a.transientError(); cause != nil {
-		return a.fail(errs.Transient.With(name, cause))
+	name := a.DB.Name
+	if cause := a.TransientError(); cause != nil {
+		return a.Fail(errs.Transient.With(name, cause))
 	}
-	return a.fail(errs.SavepointFailed.With(name, err))
+	return a.Fail(errs.SavepointFailed.With(name, err))
+}
+
+// Owner returns the Tx that has uncommitted writes, or nil.
+func (a *Access) Owner(ctx context.Context) (tx *Tx) {
+	_ = a.Do(context.WithoutCancel(ctx), func() error { // after an error, the transaction cannot commit
+		if a.savepoint.isOwned {
+			tx = a.savepoint.holder
+		}
+		return nil
+	})
+	return tx
 }

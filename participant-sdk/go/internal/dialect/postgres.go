@@ -1,18 +1,16 @@
-package vow
+package dialect
 
 import (
 	"context"
 	"database/sql"
 	"encoding/base64"
-	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"vow.invalid/vow/internal/async"
 	"vow.invalid/vow/internal/errs"
-	"vow.invalid/vow/internal/session"
+	"vow.invalid/vow/internal/sqlconn"
 	"vow.invalid/vow/internal/sqltext"
 	"vow.invalid/vow/internal/wire"
 )
@@ -53,23 +51,30 @@ const upsertFence = `insert into %[1]s (name, token) values (%[2]s, %[3]d) on co
 const upsertBound = `insert into %s as e values (%d, %d)
 	on conflict (scope) do update set deadline = excluded.deadline where e.deadline < excluded.deadline`
 
+// DeadlineGrace lets a statement end through its context, with the clearer error, before its socket is
+// closed.
+const DeadlineGrace = 500 * time.Millisecond
+
+// busyPause separates the attempts to finish a branch that another session is finishing.
+const busyPause = 20 * time.Millisecond
+
 // lockCreation precedes the creation of a table in the same transaction, because concurrent creation can
 // fail.
 const lockCreation = "set local lock_timeout = 0; select pg_advisory_xact_lock(8534170860177681253);"
 
 // limitLockWait precedes a write on a control connection, which has no settings of its own behind a pooler.
-var limitLockWait = fmt.Sprintf("set local lock_timeout = %d;\n", defaultLockTimeout.Milliseconds())
+var limitLockWait = fmt.Sprintf("set local lock_timeout = %d;\n", sqlconn.DefaultLockTimeout.Milliseconds())
 
-var postgresText = statements{
-	now:        "(extract(epoch from clock_timestamp()) * 1000)::bigint",
-	onConflict: "on conflict do nothing",
-	forUpdate:  "for update",
-	arg1:       "$1",
-	arg2:       "$2",
-	hexPayload: "encode(payload, 'hex')",
-	findTable: `select relnamespace::regnamespace || '.' || relname
+var postgresText = Statements{
+	Now:        "(extract(epoch from clock_timestamp()) * 1000)::bigint",
+	OnConflict: "on conflict do nothing",
+	ForUpdate:  "for update",
+	Arg1:       "$1",
+	Arg2:       "$2",
+	HexPayload: "encode(payload, 'hex')",
+	FindTable: `select relnamespace::regnamespace || '.' || relname
 		from pg_catalog.pg_class where oid = to_regclass('%s')`,
-	createTable: map[string][]string{
+	CreateTable: map[string][]string{
 		"vow_branch": {lockCreation + `
 			create table if not exists vow_branch (xid text collate "C" not null, branch text not null,
 				nonce bigint not null, kind text not null, action text not null, state text not null, payload bytea,
@@ -97,90 +102,78 @@ var postgresText = statements{
 				duplicates bigint not null, primary key (consumer, id));
 			create index if not exists vow_inbox_created_at on vow_inbox (created_at)`},
 	},
-	commit:        "commit",
-	rollback:      []string{"rollback"},
-	moveSavepoint: []string{"release savepoint vow_app; savepoint vow_app"},
-	beginSnapshot: []string{"begin isolation level repeatable read read only"},
-	markSnapshot:  "set local vow.nonce = '1'", // pg_export_snapshot would reject a savepoint
-	checkSnapshot: "select " + currentNonce,
-	fence:         []string{upsertFence},
-	raiseBound:    limitLockWait + upsertBound,
-	deleteOldest: limitLockWait + `delete from %[1]s where ctid = any (array(
+	Commit:        "commit",
+	Rollback:      []string{"rollback"},
+	MoveSavepoint: []string{"release savepoint vow_app; savepoint vow_app"},
+	BeginSnapshot: []string{"begin isolation level repeatable read read only"},
+	MarkSnapshot:  "set local vow.nonce = '1'", // pg_export_snapshot would reject a savepoint
+	CheckSnapshot: "select " + currentNonce,
+	Fence:         []string{upsertFence},
+	RaiseBound:    limitLockWait + upsertBound,
+	DeleteOldest: limitLockWait + `delete from %[1]s where ctid = any (array(
 		select ctid from %[1]s where %[2]s order by %[3]s limit %[4]d))`,
-	upsertInbox: `insert into %s as i values (%s, %s, %s, 0)
+	UpsertInbox: `insert into %s as i values (%s, %s, %s, 0)
 		on conflict (consumer, id) do update set duplicates = i.duplicates + 1 returning duplicates`,
-	retention:  time.Hour,
-	quoteText:  func(text string) string { return fmt.Sprintf("convert_from(decode('%x', 'hex'), 'UTF8')", text) },
-	quoteBytes: func(data []byte) string { return fmt.Sprintf("decode('%x', 'hex')", data) },
+	Retention:  time.Hour,
+	QuoteText:  func(text string) string { return fmt.Sprintf("convert_from(decode('%x', 'hex'), 'UTF8')", text) },
+	QuoteBytes: func(data []byte) string { return fmt.Sprintf("decode('%x', 'hex')", data) },
 }
 
-func (postgres) text() *statements { return &postgresText }
+func (postgres) Text() *Statements { return &postgresText }
 
 func isTrue(text string) bool { return text == "t" || text == "true" }
 
-func sqlState(err error) string {
-	var e interface{ SQLState() string }
-	if errors.As(err, &e) {
-		return e.SQLState()
-	}
-	return ""
+func (postgres) IsLost(err error) bool {
+	return sqlconn.HasState(err, pgConnectionException, pgSessionTerminated, pgIdleTimeout, pgCompletionUnknown) ||
+		sqlconn.IsNetworkError(err)
 }
 
-func hasState(err error, prefixes ...string) bool {
-	state := sqlState(err)
-	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(state, prefix) })
-}
-
-func (postgres) isLost(err error) bool {
-	return hasState(err, pgConnectionException, pgSessionTerminated, pgIdleTimeout, pgCompletionUnknown) ||
-		isNetworkError(err)
-}
-
-func (p postgres) isTransient(err error) bool {
-	return p.isLost(err) || hasState(err, pgTransactionRollback, pgLockNotAvailable, pgReadOnlyTransaction)
+func (p postgres) IsTransient(err error) bool {
+	return p.IsLost(err) || sqlconn.HasState(err, pgTransactionRollback, pgLockNotAvailable, pgReadOnlyTransaction)
 }
 
 func (p postgres) isRetryable(err error) bool {
-	return p.isTransient(err) || hasState(err, pgInsufficientResources, pgOperatorIntervention, pgSystemError)
+	return p.IsTransient(err) || sqlconn.HasState(err, pgInsufficientResources, pgOperatorIntervention, pgSystemError)
 }
 
 func (p postgres) isInDoubt(err error) bool {
-	return p.isLost(err) || hasState(err, pgOperatorIntervention) || sqlState(err) == ""
+	return p.IsLost(err) || sqlconn.HasState(err, pgOperatorIntervention) || sqlconn.SQLState(err) == ""
 }
 
-func (p postgres) wrap(op operation, subject string, err error) error {
+func (p postgres) Wrap(op Operation, subject string, err error) error {
 	switch {
-	case op == opConnect:
+	case op == OpConnect:
 		return errs.PgConnectFailed.With(err)
-	case op == opWaitForPool:
-		return errs.WithRemedy(errs.PgPoolExhausted.With(subject), "raise pgxpool.Config.MaxConns for vowpgx "+
-			"or DBOptions.MaxConns for vowsql, or run fewer concurrent transactions")
-
-	case op == opQuery && hasState(err, pgSyntaxOrAccessError, pgInvalidSchemaName):
+	case op == OpQuery && sqlconn.HasState(err, pgSyntaxOrAccessError, pgInvalidSchemaName):
 		return errs.PgQueryRejected.With(subject, err)
-	case op == opQuery:
+	case op == OpQuery:
 		return errs.PgQueryFailed.With(subject, err)
-	case op == opCheck && isNonceMissing(err):
+	case op == OpCheck && isNonceMissing(err):
 		return errs.PgEndedByApplication.With(subject)
-	case op == opCommit && p.isInDoubt(err):
+	case op == OpCommit && p.isInDoubt(err):
 		return errs.PgLocalCommitInDoubt.With(subject, err)
 	}
 	return errs.PgLocalTransactionFailed.RetryableIf(p.isRetryable(err)).With(subject, err)
 }
 
-func (p postgres) checkSettings(ctx context.Context, r *Resource, conn *connection) error {
-	row, err := conn.queryRow(ctx, `select current_setting('server_version_num'),
+func (postgres) PoolExhausted(maxConns int, _ time.Duration) error {
+	return errs.WithRemedy(errs.PgPoolExhausted.With(maxConns), "raise pgxpool.Config.MaxConns for vowpgx "+
+		"or DBOptions.MaxConns for vowsql, or run fewer concurrent transactions")
+}
+
+func (p postgres) CheckSettings(ctx context.Context, conn *sqlconn.Conn, o CheckOptions) (xaError *errs.Error, err error) {
+	row, err := conn.QueryRow(ctx, `select current_setting('server_version_num'),
 		current_setting('max_prepared_transactions'), current_setting('fsync'), current_setting('full_page_writes'),
 		pg_is_in_recovery(), current_setting('default_transaction_read_only')::bool,
 		has_table_privilege('pg_catalog.pg_prepared_xacts', 'select'), current_setting('max_connections')`)
 	if err != nil {
-		return p.wrap(opConnect, r.name, err)
+		return nil, p.Wrap(OpConnect, o.Resource, err)
 	}
-	return checkPostgres(row, r.options.AllowNonDurable)
+	return nil, CheckPostgres(row, o.AllowNonDurable)
 }
 
-// checkPostgres checks the result of the query in checkSettings.
-func checkPostgres(row []string, allowNonDurable bool) error {
+// CheckPostgres checks the result of the query in CheckSettings.
+func CheckPostgres(row []string, allowNonDurable bool) error {
 	version, maxPrepared, fsync, fullPageWrites := sqltext.Number(row[0]), row[1], row[2], row[3]
 	isStandby, isReadOnly, canListPrepared := isTrue(row[4]), isTrue(row[5]), isTrue(row[6])
 	maxConnections := row[7]
@@ -223,10 +216,10 @@ func checkPostgres(row []string, allowNonDurable bool) error {
 	return errs.PgMisconfigured.With(strings.Join(problems, "; "), strings.Join(remedies, "; "))
 }
 
-// connect changes only a direct control connection, because the application or a pooler shares the other
+// Connect changes only a direct control connection, because the application or a pooler shares the other
 // sessions.
-func (postgres) connect(ctx context.Context, conn *connection) error {
-	row, err := conn.queryRow(ctx, "select pg_backend_pid(), current_setting('synchronous_commit')")
+func (postgres) Connect(ctx context.Context, conn *sqlconn.Conn) error {
+	row, err := conn.QueryRow(ctx, "select pg_backend_pid(), current_setting('synchronous_commit')")
 	if err != nil {
 		return err
 	}
@@ -237,12 +230,12 @@ func (postgres) connect(ctx context.Context, conn *connection) error {
 	if configuredLevel == "remote_apply" {
 		level = configuredLevel
 	}
-	conn.state.durable = "set local synchronous_commit = " + level +
+	conn.State.Durable = "set local synchronous_commit = " + level +
 		"; set local client_min_messages = warning"
 
 	// A pooler announces a process ID of its own in the handshake.
-	conn.state.direct = serverPID == int64(conn.state.PID)
-	if !conn.isControl || !conn.state.direct {
+	conn.State.Direct = serverPID == int64(conn.State.PID)
+	if !conn.IsControl || !conn.State.Direct {
 		return nil
 	}
 
@@ -250,13 +243,13 @@ func (postgres) connect(ctx context.Context, conn *connection) error {
 	settings := fmt.Sprintf("set session authorization default; reset role; "+
 		"set synchronous_commit = %s; set client_min_messages = warning; "+
 		"set statement_timeout = 0; set lock_timeout = %d",
-		level, conn.lockTimeout().Milliseconds())
-	return conn.execAll(ctx, settings)
+		level, conn.LockWait().Milliseconds())
+	return conn.ExecAll(ctx, settings)
 }
 
-// checkPrimary also checks that the driver suits the server, because a reload can add standbys.
-func (postgres) checkPrimary(ctx context.Context, conn *connection) error {
-	row, err := conn.queryRow(ctx, `select not pg_is_in_recovery()
+// CheckPrimary also checks that the driver suits the server, because a reload can add standbys.
+func (postgres) CheckPrimary(ctx context.Context, conn *sqlconn.Conn) error {
+	row, err := conn.QueryRow(ctx, `select not pg_is_in_recovery()
 		and not current_setting('default_transaction_read_only')::bool, current_setting('synchronous_standby_names')`)
 	if err != nil {
 		return err
@@ -265,8 +258,8 @@ func (postgres) checkPrimary(ctx context.Context, conn *connection) error {
 	acceptsWrites, hasStandbys := isTrue(row[0]), row[1] != ""
 	switch {
 	case !acceptsWrites:
-		return errReadOnly
-	case hasStandbys && !conn.state.ReportsCancelledWaits:
+		return sqlconn.ErrReadOnly
+	case hasStandbys && !conn.State.ReportsCancelledWaits:
 		return errs.PgMisconfigured.With(
 			"the server has synchronous standbys, but the driver hides the warning that a commit has not reached them",
 			"use the driver pgx, and pass its connector directly to vowsql.Connector")
@@ -285,10 +278,10 @@ const (
 
 func isNonceMissing(err error) bool {
 	// After the end of its transaction, the setting is empty. In another session, it does not exist.
-	if hasState(err, pgInvalidText) {
+	if sqlconn.HasState(err, pgInvalidText) {
 		return true
 	}
-	return hasState(err, pgUndefinedObject) && errs.Mentions(err, "vow.nonce")
+	return sqlconn.HasState(err, pgUndefinedObject) && errs.Mentions(err, "vow.nonce")
 }
 
 func postgresBegin(level sql.IsolationLevel, lockWait time.Duration, nonce uint64) string {
@@ -300,52 +293,52 @@ func postgresBegin(level sql.IsolationLevel, lockWait time.Duration, nonce uint6
 		begin, max(lockWait.Milliseconds(), 1), nonce)
 }
 
-func (postgres) beginLocal(ctx context.Context, conn *connection) (string, error) {
-	check := endWork + "; select " + currentNonce + "; " + conn.state.durable // accepts any nonce
-	return check, conn.execAll(ctx, postgresBegin(sql.LevelDefault, conn.lockTimeout(), 1))
+func (postgres) BeginLocal(ctx context.Context, conn *sqlconn.Conn) (string, error) {
+	check := endWork + "; select " + currentNonce + "; " + conn.State.Durable // accepts any nonce
+	return check, conn.ExecAll(ctx, postgresBegin(sql.LevelDefault, conn.LockWait(), 1))
 }
 
-func (p postgres) begin(ctx context.Context, conn *connection, b *branch, deadline time.Time) error {
+func (p postgres) Begin(ctx context.Context, conn *sqlconn.Conn, b Branch, deadline time.Time) error {
 	timeLeft := time.Until(deadline)
-	statements := postgresBegin(b.resource.options.Isolation, min(conn.lockTimeout(), timeLeft), b.Nonce)
+	statements := postgresBegin(b.Isolation, min(conn.LockWait(), timeLeft), b.Nonce)
 
 	// Make the server end the branch if this process freezes, because its own timer would not fire.
-	idleTimeout := max(timeLeft, 0) + deadlineGrace
+	idleTimeout := max(timeLeft, 0) + DeadlineGrace
 	statements += fmt.Sprint("; set local idle_in_transaction_session_timeout = ", idleTimeout.Milliseconds())
 
-	if err := conn.execAll(ctx, statements); err != nil {
+	if err := conn.ExecAll(ctx, statements); err != nil {
 		return errs.PgBeginFailed.RetryableIf(p.isRetryable(err)).With(b.Branch, err)
 	}
 	return nil
 }
 
-func (p postgres) prepare(ctx context.Context, b *branch) error {
+func (p postgres) Prepare(ctx context.Context, conn *sqlconn.Conn, b Branch) error {
 	name := b.BranchID.String()
 	marker := fmt.Sprintf("insert into %s values (%s, %s, 0)",
-		b.resource.tableName("vow_xa"), b.markerKey(), currentNonce)
+		b.MarkerTable, b.MarkerKey(), currentNonce)
 	statements := fmt.Sprintf("%s; %s; %s; prepare transaction '%s'",
-		endWork, marker, b.conn.state.durable, name)
-	err := b.conn.execAll(ctx, statements)
+		endWork, marker, conn.State.Durable, name)
+	err := conn.ExecAll(ctx, statements)
 
 	switch {
 	case err == nil:
 		return nil
 	case isNonceMissing(err):
 		return errs.PgEndedByApplication.With(b.Branch)
-	case hasState(err, pgUniqueViolation) && errs.Mentions(err, "vow_xa"):
+	case sqlconn.HasState(err, pgUniqueViolation) && errs.Mentions(err, "vow_xa"):
 		return errs.DuplicateBranch.With(b.Branch)
 	case errs.Mentions(err, "conn busy"):
 		return errs.BadOptions.With("cannot prepare "+name+": a result is still open",
 			"close all rows and batches")
 	case p.isInDoubt(err):
 		return errs.PgPrepareInDoubt.With(name, err)
-	case hasState(err, pgWrongObjectState) && !errs.Mentions(err, "session-level"):
+	case sqlconn.HasState(err, pgWrongObjectState) && !errs.Mentions(err, "session-level"):
 		return errs.PgPrepareDisabled.With(name)
-	case hasState(err, pgWrongObjectState, pgFeatureNotSupported):
+	case sqlconn.HasState(err, pgWrongObjectState, pgFeatureNotSupported):
 		return errs.PgCannotBePrepared.With(name, err, unpreparableRemedy(err.Error()))
-	case hasState(err, pgOutOfMemory):
+	case sqlconn.HasState(err, pgOutOfMemory):
 		return errs.PgTooManyPrepared.With(name, err)
-	case hasState(err, pgLockNotAvailable):
+	case sqlconn.HasState(err, pgLockNotAvailable):
 		// The marker of a repeated request waits for that of the first.
 		return errs.WithRemedy(errs.PgPrepareFailed.RetryableIf(true).With(name, err),
 			"if a proxy or an HTTP client has repeated the request, disable its retries; "+
@@ -370,9 +363,11 @@ func unpreparableRemedy(message string) string {
 	return "a branch must not use temporary tables, NOTIFY, LISTEN or cursors WITH HOLD, or export its snapshot"
 }
 
-func (postgres) abort(ctx context.Context, b *branch) error { return b.conn.execAll(ctx, "rollback") }
+func (postgres) Abort(ctx context.Context, conn *sqlconn.Conn, b Branch) error {
+	return conn.ExecAll(ctx, "rollback")
+}
 
-func (postgres) finish(ctx context.Context, conn *connection, id wire.BranchID, commit bool) (proven bool, err error) {
+func (postgres) Finish(ctx context.Context, conn *sqlconn.Conn, id wire.BranchID, commit bool) (proven bool, err error) {
 	verb := "rollback"
 	if commit {
 		verb = "commit"
@@ -380,28 +375,28 @@ func (postgres) finish(ctx context.Context, conn *connection, id wire.BranchID, 
 
 	// The branch is busy while another session finishes it. A longer wait would only occupy the connection.
 	for range 10 {
-		err = conn.execAll(ctx, verb+" prepared '"+id.String()+"'")
-		if !hasState(err, pgWrongObjectState) || !async.Sleep(ctx, session.RetryPause) {
+		err = conn.ExecAll(ctx, verb+" prepared '"+id.String()+"'")
+		if !sqlconn.HasState(err, pgWrongObjectState) || !async.Sleep(ctx, busyPause) {
 			break
 		}
 	}
-	if hasState(err, pgUndefinedObject) {
+	if sqlconn.HasState(err, pgUndefinedObject) {
 		return false, nil
 	}
 
 	// Do not trust a commit through a pooler, so that the caller probes its marker (proof by update). The
 	// pooler's session can have settings that skip the wait for the standbys.
-	return conn.state.direct || !commit, err
+	return conn.State.Direct || !commit, err
 }
 
-func (postgres) probe(ctx context.Context, conn *connection, b *branch) (uint64, error) {
+func (postgres) Probe(ctx context.Context, conn *sqlconn.Conn, b Branch) (uint64, error) {
 	upsert := fmt.Sprintf(`insert into %s as m values (%s, 0, 0)
 		on conflict (scope, deadline, xid, branch) do update set probes = m.probes + 1 returning nonce`,
-		b.resource.tableName("vow_xa"), b.markerKey())
+		b.MarkerTable, b.MarkerKey())
 
-	row, err := conn.queryRow(ctx, conn.state.durable+"; "+limitLockWait+upsert)
-	if hasState(err, pgInsufficientPrivilege, pgFeatureNotSupported) {
-		// Use %v to hide the SQLSTATE, which wrapFinish would take for that of phase two.
+	row, err := conn.QueryRow(ctx, conn.State.Durable+"; "+limitLockWait+upsert)
+	if sqlconn.HasState(err, pgInsufficientPrivilege, pgFeatureNotSupported) {
+		// Use %v to hide the SQLSTATE, which WrapFinish would take for that of phase two.
 		return 0, fmt.Errorf("the probe failed: %v", err)
 	}
 	if err != nil {
@@ -410,34 +405,34 @@ func (postgres) probe(ctx context.Context, conn *connection, b *branch) (uint64,
 	return uint64(sqltext.Number(row[0])), nil
 }
 
-func (postgres) wrapFinish(id wire.BranchID, commit bool, err error) error {
+func (postgres) WrapFinish(id wire.BranchID, commit bool, err error) error {
 	verb := "rolling back"
 	if commit {
 		verb = "committing"
 	}
 
 	switch {
-	case hasState(err, pgInsufficientPrivilege):
+	case sqlconn.HasState(err, pgInsufficientPrivilege):
 		return errs.PgNotPermitted.With(verb, id, err)
-	case hasState(err, pgFeatureNotSupported):
+	case sqlconn.HasState(err, pgFeatureNotSupported):
 		return errs.PgWrongDatabase.With(verb, id, err)
 	}
 	return errs.PgPhaseTwoFailed.With(verb, id, err)
 }
 
-func (postgres) listPrepared(ctx context.Context, conn *connection) (branches []preparedBranch, err error) {
-	rows, err := conn.query(ctx,
+func (postgres) ListPrepared(ctx context.Context, conn *sqlconn.Conn) (branches []PreparedBranch, err error) {
+	rows, err := conn.Query(ctx,
 		`select gid, greatest(0, extract(epoch from statement_timestamp() - prepared) * 1000)::bigint
 		from pg_catalog.pg_prepared_xacts where database = current_database() and left(gid, 4) = 'vow.'
 		order by prepared`)
 	for _, row := range rows {
-		branches = append(branches, preparedBranch{name: row[0], ageMs: sqltext.Number(row[1]), hasAge: true})
+		branches = append(branches, PreparedBranch{Name: row[0], AgeMs: sqltext.Number(row[1]), HasAge: true})
 	}
 	return branches, err
 }
 
-func (postgres) listSeataPrepared(ctx context.Context, conn *connection) (ids []string, err error) {
-	rows, err := conn.query(ctx, "select gid from pg_catalog.pg_prepared_xacts")
+func (postgres) ListSeataPrepared(ctx context.Context, conn *sqlconn.Conn) (ids []string, err error) {
+	rows, err := conn.Query(ctx, "select gid from pg_catalog.pg_prepared_xacts")
 	if err != nil {
 		return nil, err
 	}
@@ -456,13 +451,13 @@ func (postgres) listSeataPrepared(ctx context.Context, conn *connection) (ids []
 	}
 
 	// The query has taken a snapshot before it read the list, so start the transaction again.
-	return ids, conn.execAll(ctx, "rollback and chain")
+	return ids, conn.ExecAll(ctx, "rollback and chain")
 }
 
-func (postgres) openSnapshot(ctx context.Context, conn *connection) error {
-	row, err := conn.queryRow(ctx, "select pg_is_in_recovery()")
+func (postgres) OpenSnapshot(ctx context.Context, conn *sqlconn.Conn) error {
+	row, err := conn.QueryRow(ctx, "select pg_is_in_recovery()")
 	if err == nil && isTrue(row[0]) {
-		return errReadOnly
+		return sqlconn.ErrReadOnly
 	}
 	return err
 }

@@ -1,0 +1,123 @@
+package vow
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"vow.invalid/vow/internal/database"
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/wire"
+)
+
+// branch is work of a transaction on one resource. It is in use from its claim until release or finish.
+type branch struct {
+	wire.BranchID
+	resource      *Resource
+	released      bool
+	isFromListing bool // recovery found it, so it may belong to another resource
+
+	active *database.Branch // of an xa branch that this process began, until its prepare
+	access *database.Access // the application's use of that branch
+}
+
+// isActive reports whether the branch is an xa branch that is not yet prepared.
+func (b *branch) isActive() bool { return b.active != nil }
+
+// begin starts an xa branch, and claims it, so that recovery leaves it alone once it is prepared.
+func (b *branch) begin(ctx context.Context, deadline time.Time) (err error) {
+	b.active, err = b.resource.db.BeginBranch(ctx, b.BranchID, deadline)
+	if err != nil {
+		return err
+	}
+
+	b.access = b.active.OpenAccess()
+	b.resource.client.branches.claim(b.BranchID.String(), nil) // cannot fail, because the nonce is new
+	return nil
+}
+
+// prepare prepares an active branch. After a failure, it leaves the branch to recovery.
+func (b *branch) prepare(ctx context.Context) error {
+	err := b.active.Prepare(ctx)
+	b.active = nil
+	if err != nil {
+		b.release(unfinished)
+	}
+	return err
+}
+
+// abort rolls back an active branch, and releases it.
+func (b *branch) abort(ctx context.Context) {
+	b.active.Abort(ctx)
+	b.active = nil
+	b.release(unfinished)
+}
+
+// release ends the use of the branch, and rolls it back if it is active.
+func (b *branch) release(finishedBy string) {
+	if b.isActive() {
+		b.active.Drop()
+		b.active = nil
+	}
+	if !b.released {
+		b.released = true
+		b.resource.client.release(b.BranchID.String(), finishedBy)
+	}
+}
+
+// finish commits or rolls back the branch, and releases it.
+func (b *branch) finish(ctx context.Context, action, traceparent string) (err error) {
+	r := b.resource
+
+	// A branch that is not prepared can only roll back, on its own connection. abort also releases it.
+	if b.isActive() {
+		b.abort(ctx)
+	}
+	if b.released {
+		return nil
+	}
+
+	// Run phase two. Without support for xa, leave an xa branch to another process of the resource.
+	ctx, span := r.client.startSpan(ctx, "vow.phase_two", traceparent)
+	switch err = r.Ready(ctx); {
+	case err != nil:
+		err = reassign{err}
+	case b.IsBarrier():
+		err = b.finishBarrierIsolated(ctx, action == "commit")
+	case r.db.XAError != nil:
+		err = reassign{r.db.XAError}
+	default:
+		err = r.db.FinishPrepared(ctx, b.BranchID, action == "commit", b.isFromListing)
+	}
+
+	outcome := RolledBack
+	if action == "commit" {
+		outcome = Committed
+	}
+	span.set("vow.resource", r.name).end(b.XID, err, outcome, "failed")
+
+	// Release the branch even after a failure, so that a command or recovery can retry it.
+	if err == nil {
+		b.release(action)
+		return nil
+	}
+	b.release(unfinished)
+	if err != database.ErrUnproven {
+		r.client.log.WarnContext(ctx, "cannot finish a branch yet", "action", action, "error", err)
+	}
+	return err
+}
+
+// finishBarrierIsolated runs the confirm or cancel on its own goroutine. On the caller's, a callback that
+// calls runtime.Goexit would leave the branch in use.
+func (b *branch) finishBarrierIsolated(ctx context.Context, confirm bool) error {
+	err := errors.New("the callback called runtime.Goexit")
+
+	var group sync.WaitGroup
+	group.Go(func() {
+		err = errs.Protect(func() error { return b.resource.finishBarrier(ctx, b.BranchID, confirm) })
+	})
+	group.Wait()
+	return err
+}

@@ -1,0 +1,81 @@
+package vow
+
+import (
+	"context"
+
+	"vow.invalid/vow/adapter"
+	"vow.invalid/vow/internal/database"
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/wire"
+)
+
+// local is a local transaction, as the scope of a TCC callback, a step, or the function of [Resource.Local].
+type local struct {
+	*database.Local
+	resource         *Resource
+	isTry, isConfirm bool // the callback is that part of a TCC action
+}
+
+func localOf(ctx context.Context) *local {
+	l, _ := scopeOf(ctx).(*local)
+	return l
+}
+
+// Local runs fn in an ordinary transaction of this database alone, without the coordinator and without
+// retries. Use it for [Resource.Once] and [Resource.Publish] in work that involves no other database or
+// service, and for a write under [Resource.Fence] on a database without xa.
+func (r *Resource) Local(ctx context.Context, fn func(context.Context) error) error {
+	if localOf(ctx) != nil || transactionOf(ctx) != nil || snapshotOf(ctx) != nil {
+		return errs.Nested.With("a local transaction")
+	}
+
+	id := wire.BranchID{Preparation: wire.Preparation{Branch: "local"}}
+	err := r.transact(ctx, r.db.Pools.Work, id, func(l *local) error { return l.call(ctx, fn) })
+	if e, ok := err.(*Error); ok && e.Outcome == Unknown {
+		// Forbid a retry: no barrier row records the outcome, so a retry could apply the work twice.
+		errs.SetClass(e, ErrOutcomeUnknown)
+		e.Retryable = false
+		e.Remedy = "check in the database whether the work took effect"
+	}
+	return err
+}
+
+// transact runs body in a local transaction, and commits it.
+func (r *Resource) transact(ctx context.Context, pool adapter.Pool, id wire.BranchID, body func(*local) error) error {
+	return r.db.Transact(ctx, pool, id, func(tx *database.Local) error { return body(&local{Local: tx, resource: r}) })
+}
+
+// call runs a callback of the application, and verifies that its work is intact.
+func (l *local) call(ctx context.Context, fn func(context.Context) error) error {
+	err := l.Lend(withScope(withKey(ctx, l.ID), l), func(work context.Context) error { return callInside(ctx, work, fn) })
+	if err == nil {
+		return nil
+	}
+
+	// Make a transient error of the database retryable, even if the callback has described it in its own
+	// words. Other errors of the application pass unchanged.
+	isClassified := errs.As[*Error](err) != nil || errs.As[*refusal](err) != nil
+	if !isClassified && l.Access.TransientError() != nil {
+		return errs.Transient.With(l.resource.name, err)
+	}
+	return err
+}
+
+// Fail prevents the commit.
+func (l *local) Fail(err error) { l.Access.Fail(err) }
+
+type keyKey struct{}
+
+func withKey(ctx context.Context, id wire.BranchID) context.Context {
+	if id.XID == "" {
+		return ctx
+	}
+	return context.WithValue(ctx, keyKey{}, id.Key())
+}
+
+// IdempotencyKey returns a key that is the same in all attempts of all callbacks of one TCC branch or saga
+// step. Pass it to systems outside the database. It is "" outside such a callback.
+func IdempotencyKey(ctx context.Context) string {
+	key, _ := ctx.Value(keyKey{}).(string)
+	return key
+}

@@ -1,0 +1,239 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"vow.invalid/vow/adapter"
+	"vow.invalid/vow/internal/async"
+	"vow.invalid/vow/internal/dialect"
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/sqlconn"
+	"vow.invalid/vow/internal/sqltext"
+)
+
+// Access is the application's right to use a connection, which ends when the function of its transaction
+// returns. A goroutine that outlives the function would otherwise write outside the transaction.
+type Access struct {
+	DB        *DB
+	Conn      *sqlconn.Conn
+	turn      chan struct{} // held by the running statement
+	isCopying atomic.Bool   // that statement is a COPY
+
+	snapshot Scope // nil unless the function is that of a snapshot
+
+	ended    atomic.Bool
+	endOnce  sync.Once
+	lost     atomic.Bool // a statement has lost the connection
+	TimedOut atomic.Bool // the context of a statement has expired
+
+	transient atomic.Pointer[error] // the first transient error of a statement
+	failure   atomic.Pointer[error] // the first error that prevents the commit
+
+	savepoint savepoint // guarded by turn
+	openTxs   sync.Map  // for each *Tx that has not ended, a channel that its end closes
+}
+
+func newAccess(db *DB, conn *sqlconn.Conn) *Access {
+	return &Access{DB: db, Conn: conn, turn: make(chan struct{}, 1)}
+}
+
+// Scope is a transaction, a callback or a snapshot that a context carries under [adapter.ContextKey].
+type Scope interface {
+	// Fail prevents the success of the scope.
+	Fail(err error)
+}
+
+// PreventCommit fails the scope in ctx, even if the application ignores the returned error.
+func PreventCommit(ctx context.Context, err error) error {
+	if scope, ok := ctx.Value(adapter.ContextKey).(Scope); ok {
+		scope.Fail(err)
+	}
+	return err
+}
+
+// Run calls send, which must run the statement and read its whole result. Statements run one at a time. tx is
+// nil in autocommit mode.
+func (a *Access) Run(ctx context.Context, begun adapter.Tx, statement string,
+	send func(context.Context, adapter.Conn) error,
+) error {
+	tx, _ := begun.(*Tx)
+	if statement == tracedStatement {
+		recordRoute(ctx, a, tx)
+	}
+	if err := sqltext.CheckJoinable(statement, a.DB.Name); err != nil {
+		return PreventCommit(ctx, a.Fail(err))
+	}
+	if db := a.DB; a.snapshot != nil && db.Dialect == dialect.MySQL && sqltext.IsLockingRead(statement) {
+		err := errs.BadOptions.With("a locking read of "+db.Name+" would bypass the snapshot",
+			"remove FOR SHARE or LOCK IN SHARE MODE; instead of SET with a subquery, use SELECT INTO")
+		a.snapshot.Fail(err)
+		return err
+	}
+
+	isWrite := !sqltext.IsRead(statement)
+	run := func() error {
+		if err := a.beforeStatement(tx, isWrite); err != nil {
+			return err
+		}
+
+		a.isCopying.Store(strings.HasPrefix(statement, "COPY "))
+		defer a.isCopying.Store(false)
+
+		ctx, cancel := a.Conn.StatementContext(ctx)
+		defer cancel()
+		err := send(ctx, a.Conn.Native)
+		a.observe(err)
+		a.afterStatement(tx, err)
+		if err != nil && ctx.Err() == context.DeadlineExceeded {
+			a.TimedOut.Store(true)
+		}
+		return dialect.ExplainImplicitCommit(err)
+	}
+
+	if isWrite {
+		return a.doUnblocked(ctx, tx, run)
+	}
+	return a.Do(ctx, run)
+}
+
+// tracedStatement has no effect, even if it reaches a database outside Vow.
+const tracedStatement = "select 1 /* vow */"
+
+// tracedRoute is the place where a statement has run. The context of that statement has a pointer to one.
+type tracedRoute struct {
+	access *Access
+	tx     *Tx
+}
+
+type tracedRouteKey struct{}
+
+// ExecFunc runs a statement in a transaction of the application.
+type ExecFunc = func(ctx context.Context, statement string) error
+
+// TraceStatement runs a statement through exec, and returns its access and its Tx, either of which may be nil.
+// That is the only way to see through an sql.Tx, or a library's wrapper around a transaction.
+func TraceStatement(ctx context.Context, exec ExecFunc) (*Access, *Tx, error) {
+	var route tracedRoute
+	err := exec(context.WithValue(ctx, tracedRouteKey{}, &route), tracedStatement)
+	return route.access, route.tx, err
+}
+
+func recordRoute(ctx context.Context, a *Access, tx *Tx) {
+	if route, ok := ctx.Value(tracedRouteKey{}).(*tracedRoute); ok {
+		*route = tracedRoute{access: a, tx: tx}
+	}
+}
+
+// Do calls fn while no statement runs, unless the access has ended. An adapter uses it to decode a result
+// with the state of the connection.
+func (a *Access) Do(ctx context.Context, fn func() error) error {
+	// A free turn takes precedence over a context that has ended, so that the driver reports that itself.
+	select {
+	case a.turn <- struct{}{}:
+	default:
+		if err := a.awaitTurn(ctx); err != nil {
+			return err
+		}
+	}
+	defer func() { <-a.turn }()
+
+	if a.ended.Load() {
+		return a.endedError()
+	}
+	return fn()
+}
+
+func (a *Access) endedError() error {
+	name := a.DB.Name
+	err := errs.TransactionFinished.With(name)
+	if a.snapshot != nil {
+		err.Message = "cannot use " + name + ": the function of the snapshot has returned"
+		err.Remedy = "read all rows and wait for all goroutines inside the function passed to Client.Snapshot"
+	}
+	return err
+}
+
+// awaitTurn takes the turn. It does not wait long for a COPY, whose source of rows may be the caller itself.
+func (a *Access) awaitTurn(ctx context.Context) error {
+	db := a.DB
+	for {
+		wasCopying := a.isCopying.Load()
+		select {
+		case a.turn <- struct{}{}:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(db.options.LockTimeout):
+		}
+
+		if wasCopying && a.isCopying.Load() {
+			return PreventCommit(ctx, a.Fail(errs.BadOptions.With(
+				"cannot use "+db.Name+" while a COPY occupies the transaction's connection",
+				"collect the rows before CopyFrom, and run other statements after it")))
+		}
+	}
+}
+
+// IsBusy reports whether a statement is running.
+func (a *Access) IsBusy() bool { return len(a.turn) > 0 }
+
+// observe records what the result of a statement says about the connection and about a retry.
+func (a *Access) observe(err error) {
+	if err == nil {
+		return
+	}
+
+	a.Conn.Observe(err)
+	if a.DB.Dialect.IsLost(err) {
+		a.lost.Store(true)
+	}
+	if a.IsTransient(err) {
+		a.transient.CompareAndSwap(nil, &err)
+	}
+}
+
+// Fail prevents the commit, and returns err.
+func (a *Access) Fail(err error) error {
+	a.failure.CompareAndSwap(nil, &err)
+	return err
+}
+
+// Revoke rejects all further statements. It must precede the end of the function's context, upon which
+// database/sql rolls back a forgotten Tx. The rest of the transaction would then commit without that work.
+func (a *Access) Revoke() { a.ended.Store(true) }
+
+// End revokes the access, and waits for the running statement. An error prevents the commit.
+func (a *Access) End() error {
+	a.endOnce.Do(func() {
+		a.Revoke()
+		a.turn <- struct{}{}
+		defer func() { <-a.turn }()
+
+		if a.savepoint.isOwned {
+			a.Fail(errs.UncommittedWrites.With(a.DB.Name))
+		}
+	})
+	return async.LoadOrZero(&a.failure)
+}
+
+// TransientError returns the first transient error of a statement, or nil.
+func (a *Access) TransientError() error { return async.LoadOrZero(&a.transient) }
+
+// IsTransient reports whether this database caused an error of the application, and a retry may succeed.
+func (a *Access) IsTransient(err error) bool {
+	if a.Conn.Alive.Err() != nil && errors.Is(err, context.Canceled) {
+		return true // the SDK has interrupted the statement
+	}
+
+	// Any socket or parser of the application can return these errors, so they count only after a statement
+	// has lost the connection.
+	isAmbiguous := errs.As[*net.OpError](err) != nil || errors.Is(err, io.ErrUnexpectedEOF)
+	return a.DB.Dialect.IsTransient(err) && (!isAmbiguous || a.lost.Load())
+}

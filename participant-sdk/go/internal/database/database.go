@@ -1,0 +1,201 @@
+// Package database runs xa branches, local transactions and snapshots on one database, and lends their
+// connections to the application. It follows the primary, and knows nothing of the coordinator.
+package database
+
+import (
+	"context"
+	"database/sql"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"vow.invalid/vow/adapter"
+	"vow.invalid/vow/internal/async"
+	"vow.invalid/vow/internal/dialect"
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/sqlconn"
+)
+
+// warningInterval separates the warnings about a database that cannot be opened.
+const warningInterval = 10 * time.Second
+
+// Options configures a [DB]. vow.DBOptions describes the fields.
+type Options struct {
+	Dialect         dialect.Dialect
+	MaxConns        int
+	Isolation       sql.IsolationLevel
+	LockTimeout     time.Duration
+	SnapshotsOnly   bool
+	AllowNonDurable bool
+	IgnoredFindings []string
+}
+
+// DB is a database with its pools, and with Vow's tables in it.
+type DB struct {
+	Name    string
+	Dialect dialect.Dialect
+	Server  dialect.Server // nil on SQLite
+	Pools   Pools
+	options Options
+	XAError *errs.Error // the reason why xa is unsupported; valid once the database is ready
+	tables  sync.Map    // qualified names by plain name
+
+	lifetime context.Context // ends when the client is closed
+	log      *slog.Logger
+
+	opening atomic.Pointer[opening] // the successful attempt, or else the current or next one
+	openNow chan struct{}           // ends the pause between two attempts
+
+	Reconnected chan struct{} // notifies recovery of a new generation
+	generation  atomic.Int64
+	inUse       sync.Map // the generation of each *sqlconn.Conn
+
+	throttle       *throttle
+	ExpectsTableID atomic.Bool // an action or a step is registered
+}
+
+// New takes over the pools. Ready waits until the caller has called either KeepOpening or Reject.
+func New(lifetime context.Context, log *slog.Logger, name string, source adapter.Pools, options Options) *DB {
+	db := &DB{
+		Name:        name,
+		Dialect:     options.Dialect,
+		Pools:       newPools(source, options.MaxConns),
+		options:     options,
+		lifetime:    lifetime,
+		log:         log,
+		openNow:     make(chan struct{}, 1),
+		Reconnected: make(chan struct{}, 1),
+		throttle:    newThrottle(name),
+	}
+	db.Server, _ = db.Dialect.(dialect.Server)
+	db.opening.Store(newOpening())
+	return db
+}
+
+// Reject closes a database that must not be opened, and makes Ready return the reason.
+func (db *DB) Reject(reason error) {
+	db.Close()
+	attempt := db.opening.Load()
+	attempt.err = reason
+	close(attempt.done)
+}
+
+// opening is an attempt to open a database.
+type opening struct {
+	done chan struct{}
+	err  error // valid once done is closed
+}
+
+func newOpening() *opening { return &opening{done: make(chan struct{})} }
+
+// Ready waits until the database has passed its checks, or an attempt to open it has failed.
+func (db *DB) Ready(ctx context.Context) error {
+	attempt := db.opening.Load()
+	select {
+	case <-attempt.done:
+		return attempt.err
+	default:
+	}
+
+	async.Notify(db.openNow)
+	select {
+	case <-attempt.done:
+		return attempt.err
+	case <-ctx.Done():
+		return db.Dialect.Wrap(dialect.OpConnect, db.Name, ctx.Err())
+	case <-db.lifetime.Done():
+		return errs.BadOptions.With(errs.ErrClosed, "create a new client")
+	}
+}
+
+// Ping fails unless a snapshot could connect.
+func (db *DB) Ping(ctx context.Context) error {
+	conn, err := db.take(ctx, db.Pools.snapshots)
+	if err == nil {
+		conn.Release(sqlconn.Reuse)
+	}
+	return err
+}
+
+// KeepOpening repeats attempts until the database is open. It returns false if the client is closed first.
+func (db *DB) KeepOpening() bool {
+	var logged time.Time
+	for err := db.attemptOpen(); err != nil; err = db.attemptOpen() {
+		if db.lifetime.Err() == nil && time.Since(logged) > warningInterval {
+			logged = time.Now()
+			db.log.Warn("the database cannot take part in transactions yet", "resource", db.Name, "error", err)
+		}
+
+		select {
+		case <-db.lifetime.Done():
+			return false
+		case <-db.openNow:
+		case <-time.After(monitorInterval):
+		}
+	}
+	return true
+}
+
+// attemptOpen publishes the result of one attempt to the callers of Ready.
+func (db *DB) attemptOpen() error {
+	attempt := db.opening.Load()
+	attempt.err = db.open(db.lifetime)
+	if attempt.err != nil {
+		db.opening.Store(newOpening())
+	}
+	close(attempt.done)
+	return attempt.err
+}
+
+// open checks the database, and creates the tables that must exist from the start.
+func (db *DB) open(ctx context.Context) (err error) {
+	conn, err := db.take(ctx, db.Pools.monitor)
+	if err != nil {
+		return err
+	}
+	defer func() { conn.Release(err == nil) }()
+
+	// Check the settings before configure does. It would report a read-only server as a retryable failover,
+	// but at startup that is a misconfiguration.
+	db.XAError, err = db.Dialect.CheckSettings(ctx, conn, dialect.CheckOptions{
+		Resource:        db.Name,
+		AllowNonDurable: db.options.AllowNonDurable,
+		IgnoredFindings: db.options.IgnoredFindings,
+	})
+	if err != nil {
+		return err
+	}
+	if err := db.configure(ctx, conn); err != nil {
+		return err
+	}
+
+	for _, table := range []struct {
+		name   string
+		create bool
+	}{
+		{"vow_branch", FindOnly},
+		// Create these two now on SQLite, whose only connection will be in the transaction that needs them.
+		{"vow_fence", db.Dialect == dialect.SQLite},
+		{"vow_inbox", db.Dialect == dialect.SQLite},
+		{"vow_xa", db.XAError == nil},
+		{"vow_expiry", CreateIfMissing},
+	} {
+		if _, err := db.Table(ctx, conn, table.name, table.create); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Close closes the pools.
+func (db *DB) Close() { db.Pools.each(adapter.Pool.Close) }
+
+// SnapshotsOnlyError returns the error for work that the option SnapshotsOnly excludes.
+func (db *DB) SnapshotsOnlyError() error {
+	return errs.BadOptions.With("cannot use "+db.Name+" outside a snapshot, because it has the option SnapshotsOnly",
+		"pass the context that the function of Client.Snapshot receives, as in db.WithContext(ctx) or QueryContext")
+}
+
+// WriteError returns a message while the prepares and commits keep failing or hang, and otherwise "".
+func (db *DB) WriteError() string { return db.throttle.writeError() }

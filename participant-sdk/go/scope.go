@@ -1,0 +1,92 @@
+package vow
+
+import (
+	"context"
+	"sync"
+
+	"vow.invalid/vow/adapter"
+	"vow.invalid/vow/internal/database"
+	"vow.invalid/vow/internal/errs"
+)
+
+// outside is the scope of work that is known to belong to no transaction.
+type outside struct {
+	request string       // the name of the request that arrived without a transaction, if that is the reason
+	inner   *sync.Map    // the contexts of the transactions and snapshots that this request is running
+	hidden  *transaction // the one that WithoutTransaction has left, or nil
+}
+
+// running returns the contexts of the transactions and snapshots that the request is running.
+func (o outside) running() (contexts []context.Context) {
+	if o.inner == nil {
+		return nil
+	}
+	for inner := range o.inner.Range {
+		contexts = append(contexts, inner.(context.Context))
+	}
+	return contexts
+}
+
+// callInside calls the function of a transaction or a snapshot that has begun from the context outer.
+func callInside(outer, inner context.Context, fn func(context.Context) error) error {
+	if scope, _ := scopeOf(outer).(outside); scope.inner != nil {
+		scope.inner.Store(inner, nil)
+		defer scope.inner.Delete(inner)
+	}
+	return fn(inner)
+}
+
+// checkBypass rejects an effect with the context of a request that is running a transaction, and prevents that
+// commit. Usually a closure has captured the wrong context, and the effect would survive a rollback.
+func checkBypass(ctx context.Context, target string) (err error) {
+	scope, _ := scopeOf(ctx).(outside)
+	for _, inner := range scope.running() {
+		if snapshotOf(inner) != nil {
+			continue // a snapshot has no rollback that the effect could survive
+		}
+
+		bypass := errs.UnmarkedContext.With(target)
+		bypass.Message = "cannot use " + target + " with the context of a request that is running a transaction"
+		bypass.Remedy = "pass the context that the transaction's function or handler receives; " +
+			"for work that must take effect by itself, use vow.WithoutTransaction"
+		err = database.PreventCommit(inner, bypass)
+	}
+	return err
+}
+
+// scopeOf returns the *transaction, the *local, the *snapshot or the outside of a context. An unmarked context
+// yields nil.
+func scopeOf(ctx context.Context) any { return ctx.Value(adapter.ContextKey) }
+
+func withScope(ctx context.Context, scope any) context.Context {
+	return context.WithValue(ctx, adapter.ContextKey, scope)
+}
+
+func transactionOf(ctx context.Context) *transaction {
+	t, _ := scopeOf(ctx).(*transaction)
+	return t
+}
+
+// noTransaction returns the error for an operation that needs a transaction.
+func noTransaction(ctx context.Context, what string) error {
+	if scope, _ := scopeOf(ctx).(outside); scope.request != "" {
+		return errs.BadContext.With(scope.request)
+	}
+	return errs.BadOptions.With("cannot use "+what+": the context has no transaction for it",
+		"pass the context from Client.Run or the callback; in a handler, use Client.Middleware and r.Context()")
+}
+
+// XID returns the ID of the transaction in ctx, or "" if there is none.
+func XID(ctx context.Context) string {
+	if t := transactionOf(ctx); t != nil {
+		return t.xid
+	}
+	return ""
+}
+
+// WithoutTransaction returns a context for work that belongs to no transaction, even if ctx has one. Use it for
+// requests to third parties, and for the writes of jobs, migrations and tests, which then commit by themselves.
+// It also leaves a snapshot.
+func WithoutTransaction(ctx context.Context) context.Context {
+	return withScope(ctx, outside{hidden: transactionOf(ctx)})
+}
