@@ -1,0 +1,102 @@
+package vow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"vow.invalid/vow/internal/database"
+	"vow.invalid/vow/internal/errs"
+)
+
+// noteWriteBeside records a write to the resource with a context from [WithoutTransaction].
+func (t *transaction) noteWriteBeside(r *Resource) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	if slices.ContainsFunc(t.accesses, func(a *database.Access) bool { return a.DB == r.db }) {
+		t.wroteBeside.Store(true)
+	}
+}
+
+// explain names the application's likely mistake behind a failure that looks transient. It requires t.closed.
+func (t *transaction) explain(err error) error {
+	e, ok := err.(*Error)
+	if !ok || !e.Retryable {
+		return err
+	}
+
+	isLate := time.Now().After(t.deadline)
+	if isLate && t.wroteBeside.Load() {
+		t.hung.Store(true)
+		return errs.WithRemedy(e, "check whether a write with vow.WithoutTransaction waits for a row that the "+
+			"transaction has locked, and move it to vow.AfterCommit; otherwise "+e.Remedy)
+
+	}
+
+	wasInterrupted := slices.ContainsFunc(t.accesses, func(a *database.Access) bool { return a.TimedOut.Load() })
+	if !isLate && wasInterrupted {
+		return errs.WithRemedy(e, "a statement's timeout has closed the transaction's connection; raise it, "+
+			"or run an optional query with vow.WithoutTransaction")
+
+	}
+	return err
+}
+
+// classify makes an error of the application retryable if the deadline, a database or a service caused it.
+// Applications often replace such a cause with an error or a status of their own, so the recorded ones count too.
+func (t *transaction) classify(ctx context.Context, err error) error {
+	if err == nil || errs.As[*Error](err) != nil {
+		return err
+	}
+
+	if deadlock := t.selfDeadlock.Load(); deadlock != nil {
+		return fmt.Errorf("%w (%w)", deadlock, err)
+	}
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	for _, access := range t.accesses {
+		cause := err
+		isTransient := access.IsTransient(err)
+		if recorded := access.TransientError(); recorded != nil && !isTransient {
+			cause = fmt.Errorf("%w (%w)", err, recorded)
+			isTransient = true
+		}
+
+		mayBeTimeout := isTransient || errors.Is(err, context.DeadlineExceeded)
+		if mayBeTimeout && time.Now().After(t.deadline) {
+			return errs.DeadlinePassed.With(access.DB.Name, fmt.Errorf("continue (%w)", cause))
+		}
+		if ctx.Err() == nil && isTransient {
+			return errs.Transient.With(t.name, cause)
+		}
+	}
+
+	if t.recorded != nil {
+		return fmt.Errorf("%w (%w)", err, t.recorded)
+	}
+	return err
+}
+
+// transientError returns the first transient error of the application's statements. It requires t.closed.
+func (t *transaction) transientError() error {
+	for _, access := range t.accesses {
+		if err := access.TransientError(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// blameTransient explains a failure that follows the function's success. If the function has swallowed a
+// transient error, that error has probably broken the branch, and a retry may succeed.
+func (t *transaction) blameTransient(ctx context.Context, failure error) error {
+	if transient := t.transientError(); transient != nil && !canRetry(failure) {
+		return t.classify(ctx, transient)
+	}
+	return failure
+}

@@ -1,0 +1,208 @@
+package vow
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"vow.invalid/vow/internal/async"
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/session"
+	"vow.invalid/vow/internal/wire"
+)
+
+const defaultMaxAttempts = 12
+
+// Mode selects what a function or route does without a transaction. In every mode, it joins an existing one.
+type Mode string
+
+// The modes of functions and routes.
+const (
+	Supports  Mode = "supports"  // runs without a transaction; the default of routes
+	Required  Mode = "required"  // begins a transaction; the default of functions
+	Mandatory Mode = "mandatory" // fails
+)
+
+// RunOptions configures a transaction. The zero value of a field selects its default.
+type RunOptions struct {
+	Mode           Mode              // Required
+	Timeout        time.Duration     // limits each attempt, and its wait for a coordinator; 60 s
+	MaxAttempts    int               // 12
+	OutcomeTimeout time.Duration     // for which a lost outcome is queried after the deadline; 30 s
+	Labels         map[string]string // up to 15 search terms, such as {"order": "4711"}
+
+	// Registered begins a transaction that services with Seata's client can join. Its begin and each of its
+	// branches cost a log record. It cannot start sagas or share branches, and has no labels.
+	Registered bool
+}
+
+func (o RunOptions) timeout() time.Duration { return cmp.Or(o.Timeout, time.Minute) }
+
+// Run calls fn in a new transaction, and commits it if fn returns nil. It returns nil after the commit, once
+// the changes are visible in every database, or after 5 s if a participant does not confirm them.
+//
+// After a deadlock, a failover or another transient failure, Run rolls back and calls fn again, so fn must
+// have no effects outside the transaction. Other errors and panics of fn roll back the transaction and reach
+// the caller. An error that matches [ErrOutcomeUnknown] means that the transaction may have committed; after
+// any other, it has not.
+//
+// If ctx already has a transaction, fn joins it, and the options of that transaction apply. Run then calls fn
+// once and returns without a commit. An error or a panic of fn prevents the commit, even if the caller hides it.
+//
+// Cancelling ctx rolls back the transaction until the commit request is sent. From then on, Run waits for the
+// true outcome for two more seconds.
+func (c *Client) Run(ctx context.Context, name string, fn func(context.Context) error) error {
+	return c.RunWith(ctx, name, RunOptions{}, fn)
+}
+
+// errPanicked is the result that deferred cleanup sees while a panic of the application unwinds the stack.
+var errPanicked = errors.New("the function panicked")
+
+// RunWith is like [Client.Run], with options.
+func (c *Client) RunWith(ctx context.Context, name string, options RunOptions, fn func(context.Context) error) error {
+	labels, err := wire.FormatLabels(options.Labels)
+	if err != nil {
+		return err
+	}
+	if t := transactionOf(ctx); t != nil {
+		return t.join(ctx, name, fn)
+	}
+
+	switch cmp.Or(options.Mode, Required) {
+	case Supports:
+		return fn(ctx)
+	case Mandatory:
+		return errs.TransactionRequired.With("'" + name + "'")
+	case Required:
+		if localOf(ctx) != nil || snapshotOf(ctx) != nil {
+			return errs.Nested.With(name)
+		}
+		return c.runAttempts(ctx, name, options, labels, fn)
+	}
+	return errs.BadOptions.With(fmt.Sprintf("the mode %q is unknown", options.Mode),
+		"use vow.Supports, vow.Required or vow.Mandatory")
+}
+
+// runAttempts runs fn in new transactions, until one commits or must not be retried.
+func (c *Client) runAttempts(ctx context.Context, name string, options RunOptions, labels []string,
+	fn func(context.Context) error,
+) (err error) {
+	if c.config.Rehearse != nil && options.MaxAttempts != 1 {
+		c.config.Rehearse(name, func() { c.rehearse(ctx, name, options, fn) })
+	}
+
+	ctx, span := c.startSpan(ctx, "vow.transaction", "")
+	var xid string // the xid of the latest attempt
+	err = errPanicked
+	defer func() { span.set("vow.name", name).end(xid, err, Committed, errs.OutcomeOf(err)) }()
+
+	for attempt := 1; ; attempt++ {
+		t, beginErr := c.begin(ctx, name, options)
+		if beginErr != nil {
+			err = beginErr // not retried, because begin has waited for the whole timeout
+			return err
+		}
+
+		// Label all later attempts with the xid of the first.
+		xid = t.xid
+		t.labels = labels
+		t.mayRetry = attempt < cmp.Or(options.MaxAttempts, defaultMaxAttempts)
+		if attempt == 1 {
+			labels = append(labels, "retry_of="+xid)
+		}
+
+		err = t.run(ctx, "vow.attempt", "", fn, t.commit)
+		if err == nil {
+			t.runCallbacks(context.WithoutCancel(ctx))
+			return nil
+		}
+		if !t.willRetry(err) {
+			return err
+		}
+
+		c.log.DebugContext(ctx, "retrying the transaction", "name", name, "error", err)
+		if !async.Sleep(ctx, async.Backoff(attempt-1, 10*time.Millisecond, 2*time.Second)) {
+			return err
+		}
+	}
+}
+
+// rehearse runs an attempt that always rolls back. It ignores errors, because the real attempt follows.
+func (c *Client) rehearse(ctx context.Context, name string, options RunOptions, fn func(context.Context) error) {
+	if t, err := c.begin(ctx, name, options); err == nil {
+		refuse := func(context.Context) error { return errors.New("the attempt was a rehearsal") }
+		_ = t.run(ctx, "vow.attempt", "", fn, refuse)
+	}
+}
+
+// join runs a nested function or handler. Its failure prevents the commit, even if the outer code hides it.
+func (t *transaction) join(ctx context.Context, name string, fn func(context.Context) error) (err error) {
+	if err := t.enter(name, noUpdate); err != nil {
+		return err
+	}
+
+	err = errPanicked
+	defer func() { err = t.leave(name, t.classify(ctx, err), noUpdate) }()
+	return fn(ctx)
+}
+
+// willRetry reports whether another attempt follows this one, which has failed with err.
+func (t *transaction) willRetry(err error) bool { return t.mayRetry && canRetry(err) && !t.hung.Load() }
+
+// canRetry is false after an unknown outcome, because that attempt may have committed.
+func canRetry(err error) bool {
+	e := errs.As[*Error](err)
+	return e != nil && e.Retryable && e.Outcome == RolledBack
+}
+
+// begin starts an attempt. For a native one, it generates an xid from the current session, and sends no request.
+func (c *Client) begin(ctx context.Context, name string, options RunOptions) (*transaction, error) {
+	if options.Registered {
+		return c.beginRegistered(ctx, name, options)
+	}
+
+	for {
+		s, err := c.awaitSession(ctx, name, options.timeout())
+		if err != nil {
+			return nil, err
+		}
+
+		x := s.NextXID(options.timeout())
+		if x.Sequence > wire.MaxSequence {
+			s.End() // a new session starts a new sequence
+			continue
+		}
+
+		t := c.newTransaction(s, name, x)
+		t.options = options
+		t.origin = s
+		return t, nil
+	}
+}
+
+// awaitSession returns the current session, or after the timeout an Error for the transaction of this name.
+func (c *Client) awaitSession(ctx context.Context, name string, timeout time.Duration) (*session.Session, error) {
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+
+	s, err := c.cluster.Session(limited)
+	if err != nil {
+		return nil, beginFailure(name, err)
+	}
+	return s, nil
+}
+
+// beginFailure returns the Error for a transaction that got no session, or no xid from the coordinator.
+func beginFailure(name string, err error) error {
+	switch {
+	case session.IsDenied(err):
+		return errs.AccessDenied.With(name, err)
+	case errors.Is(err, context.Canceled):
+		stopped := errs.Stopped.With(name)
+		errs.SetCause(stopped, err)
+		return stopped
+	}
+	return errs.NoCoordinator.RetryableIf(err != errs.ErrClosed).With(name, err)
+}
