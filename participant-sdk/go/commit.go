@@ -45,7 +45,7 @@ func (t *transaction) rollBack(ctx context.Context, cause error) {
 
 	// Notify the leader, because the called services may have voted, and would otherwise hold their locks
 	// until the deadline. For a registered transaction, abort does that.
-	if t.origin != nil && t.calls > 0 && !t.registered {
+	if t.initiator != nil && t.calls > 0 && !t.registered {
 		t.requestRollback(ctx, errs.Brief(cause))
 	}
 }
@@ -63,11 +63,11 @@ func (t *transaction) rollbackRequest(ctx context.Context, body wire.Object) ses
 	return session.Request{Path: "/v1/transactions/" + t.xid + "/rollback", Body: t.describe(ctx, body)}
 }
 
-// describe adds the transaction's name, labels and trace to the body of a request.
+// describe adds the transaction's name, labels and trace to the body of an initiator's request.
 func (t *transaction) describe(ctx context.Context, body wire.Object) wire.Object {
 	traceparent := t.client.traceparent(ctx)
 	body.Set(t.name != "", "name", errs.Truncate(t.name, maxNameBytes)) // an end user can choose a route's name
-	body.Set(len(t.labels) > 0, "labels", t.labels)
+	body.Set(len(t.initiator.labels) > 0, "labels", t.initiator.labels)
 	body.Set(traceparent != "", "traceparent", traceparent)
 	return body
 }
@@ -123,7 +123,7 @@ func (t *transaction) requestCommit(ctx context.Context, body wire.Object) error
 	// Wait for the verdict even after ctx ends. Once the request may have been sent, only the coordinator can
 	// decide the outcome.
 	_, span := t.client.startSpan(ctx, "vow.decision", "")
-	outcomeTimeout := cmp.Or(t.options.OutcomeTimeout, defaultOutcomeTimeout)
+	outcomeTimeout := cmp.Or(t.initiator.options.OutcomeTimeout, defaultOutcomeTimeout)
 	deciding, cancel := outlive(ctx, t.deadline.Add(outcomeTimeout))
 	defer cancel()
 	v, err := t.client.cluster.Decide(deciding, t.commitRequest(body))
@@ -132,13 +132,13 @@ func (t *transaction) requestCommit(ctx context.Context, body wire.Object) error
 
 	// End the session that issued the xid, because its further xids would fail for the same reason.
 	if v.Reason == "leader_changed" || v.Reason == "unknown_session" || v.Reason == "session_retired" {
-		t.origin.End()
+		t.initiator.session.End()
 	}
 
 	// Roll back the branches that have voted only if the rollback is certain. After an unknown outcome they
 	// must stay prepared, because the transaction may have committed. Without a request, run cleans up.
 	if err != nil {
-		if t.requestedCommit && errs.OutcomeOf(err) == RolledBack {
+		if t.state == committing && errs.OutcomeOf(err) == RolledBack {
 			t.execute(ctx, "rollback")
 		}
 		return err
@@ -156,7 +156,7 @@ func (t *transaction) requestCommit(ctx context.Context, body wire.Object) error
 // each attempt, because a vote names the current session.
 func (t *transaction) commitRequest(body wire.Object) session.Request {
 	before := func(s *session.Session) {
-		t.requestedCommit = true
+		t.startCommitting()
 		if t.registered {
 			return
 		}
@@ -168,7 +168,6 @@ func (t *transaction) commitRequest(body wire.Object) session.Request {
 			votes[i].Session = s.ID
 		}
 		body["votes"] = votes
-		t.voted = true
 	}
 	return session.Request{Path: "/v1/transactions/" + t.xid + "/commit", Body: body, Before: before}
 }
@@ -177,7 +176,7 @@ func (t *transaction) commitRequest(body wire.Object) session.Request {
 // commit.
 func (t *transaction) resolveOutcome(ctx context.Context, v wire.Verdict, err error) error {
 	switch {
-	case !t.requestedCommit:
+	case t.state != committing:
 		return errs.NoCoordinator.With(t.name, cmp.Or[any](err, v))
 	case err != nil:
 		return errs.InDoubt.With(t.name, err)

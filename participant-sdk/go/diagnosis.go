@@ -5,11 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"vow.invalid/vow/internal/database"
 	"vow.invalid/vow/internal/errs"
 )
+
+// symptoms are observations that explain a failure, or rule out a retry. Any goroutine may record them.
+type symptoms struct {
+	hung         atomic.Bool           // the work was blocked until the deadline, as a retry would probably be
+	wroteBeside  atomic.Bool           // a write has left the transaction, on a database on which it has a branch
+	selfDeadlock atomic.Pointer[Error] // a statement has waited for an earlier call of this transaction
+}
 
 // noteWriteBeside records a write to the resource with a context from [WithoutTransaction].
 func (t *transaction) noteWriteBeside(r *Resource) {
@@ -17,11 +25,11 @@ func (t *transaction) noteWriteBeside(r *Resource) {
 	defer t.mu.Unlock()
 
 	if slices.ContainsFunc(t.accesses, func(a *database.Access) bool { return a.DB == r.db }) {
-		t.wroteBeside.Store(true)
+		t.symptoms.wroteBeside.Store(true)
 	}
 }
 
-// explain names the application's likely mistake behind a failure that looks transient. It requires t.closed.
+// explain names the application's likely mistake behind a failure that looks transient. The work must have stopped.
 func (t *transaction) explain(err error) error {
 	e, ok := err.(*Error)
 	if !ok || !e.Retryable {
@@ -29,8 +37,8 @@ func (t *transaction) explain(err error) error {
 	}
 
 	isLate := time.Now().After(t.deadline)
-	if isLate && t.wroteBeside.Load() {
-		t.hung.Store(true)
+	if isLate && t.symptoms.wroteBeside.Load() {
+		t.symptoms.hung.Store(true)
 		return errs.WithRemedy(e, "check whether a write with vow.WithoutTransaction waits for a row that the "+
 			"transaction has locked, and move it to vow.AfterCommit; otherwise "+e.Remedy)
 
@@ -52,7 +60,7 @@ func (t *transaction) classify(ctx context.Context, err error) error {
 		return err
 	}
 
-	if deadlock := t.selfDeadlock.Load(); deadlock != nil {
+	if deadlock := t.symptoms.selfDeadlock.Load(); deadlock != nil {
 		return fmt.Errorf("%w (%w)", deadlock, err)
 	}
 
@@ -82,7 +90,7 @@ func (t *transaction) classify(ctx context.Context, err error) error {
 	return err
 }
 
-// transientError returns the first transient error of the application's statements. It requires t.closed.
+// transientError returns the first transient error of the application's statements. The work must have stopped.
 func (t *transaction) transientError() error {
 	for _, access := range t.accesses {
 		if err := access.TransientError(); err != nil {

@@ -122,7 +122,7 @@ func (e *exchange) handle(ctx context.Context) (err error) {
 		return errs.ErrorsRenderedLater.With(t.name)
 	}
 
-	isInitiator := t.origin != nil
+	isInitiator := t.initiator != nil
 	if isInitiator && e.options.MaxAttempts > 1 {
 		if err := e.keepBody(t); err != nil {
 			return err
@@ -200,7 +200,7 @@ func (t *transaction) forward(headers []string) error {
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.closed { // a nested handler may outlive the transaction, which has then failed
+	if t.state == working { // a nested handler may outlive the transaction, which has then failed
 		t.relayed = true
 		t.addRemote(branches)
 	}

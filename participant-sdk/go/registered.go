@@ -81,8 +81,7 @@ func (c *Client) beginRegistered(ctx context.Context, name string, options RunOp
 
 	x, _ := wire.ParseXID(response.XID)
 	t := c.newTransaction(s, name, x)
-	t.options = options
-	t.origin = s
+	t.initiator = &initiator{session: s, options: options}
 	return t, nil
 }
 
@@ -120,7 +119,7 @@ func (t *transaction) register(ctx context.Context, b *branch) error {
 
 	// An initiator knows the outcome whatever the result is, because it will not request the commit.
 	switch {
-	case t.origin == nil || v.Verdict == "accepted":
+	case t.initiator == nil || v.Verdict == "accepted":
 		return t.checkAccepted(v, err)
 	case err != nil:
 		return errs.DeadlinePassed.With(b.resource.name, "vote")
@@ -140,7 +139,7 @@ func (t *transaction) commitRegistered(ctx context.Context) error {
 // abort keeps the work of a failed attempt or request from committing, and returns the error to report. The own
 // branches must have been released, because the leader's commands for them would wait for that.
 func (t *transaction) abort(ctx context.Context, failure error) error {
-	if t.origin != nil {
+	if t.initiator != nil {
 		return t.abortAttempt(ctx, failure)
 	}
 
@@ -194,14 +193,14 @@ func (t *transaction) anyResource() string {
 // abortAttempt rolls back the initiator's transaction, and waits until that has finished. Until then, the writes of
 // an AT branch stay visible and locked, so another attempt must not begin.
 func (t *transaction) abortAttempt(ctx context.Context, failure error) error {
-	if t.requestedCommit && errs.OutcomeOf(failure) == Unknown {
+	if t.state == committing && errs.OutcomeOf(failure) == Unknown {
 		return failure
 	}
 
 	willRetry := t.willRetry(failure)
 	timeout := confirmTimeout
 	if willRetry {
-		timeout = t.options.timeout()
+		timeout = t.initiator.options.timeout()
 	}
 	v := t.awaitRollback(ctx, errs.Brief(failure), timeout)
 

@@ -107,8 +107,8 @@ func (c *Client) runAttempts(ctx context.Context, name string, options RunOption
 
 		// Label all later attempts with the xid of the first.
 		xid = t.xid
-		t.labels = labels
-		t.mayRetry = attempt < cmp.Or(options.MaxAttempts, defaultMaxAttempts)
+		t.initiator.labels = labels
+		t.initiator.mayRetry = attempt < cmp.Or(options.MaxAttempts, defaultMaxAttempts)
 		if attempt == 1 {
 			labels = append(labels, "retry_of="+xid)
 		}
@@ -149,7 +149,9 @@ func (t *transaction) join(ctx context.Context, name string, fn func(context.Con
 }
 
 // willRetry reports whether another attempt follows this one, which has failed with err.
-func (t *transaction) willRetry(err error) bool { return t.mayRetry && canRetry(err) && !t.hung.Load() }
+func (t *transaction) willRetry(err error) bool {
+	return t.initiator.mayRetry && canRetry(err) && !t.symptoms.hung.Load()
+}
 
 // canRetry is false after an unknown outcome, because that attempt may have committed.
 func canRetry(err error) bool {
@@ -176,8 +178,7 @@ func (c *Client) begin(ctx context.Context, name string, options RunOptions) (*t
 		}
 
 		t := c.newTransaction(s, name, x)
-		t.options = options
-		t.origin = s
+		t.initiator = &initiator{session: s, options: options}
 		return t, nil
 	}
 }

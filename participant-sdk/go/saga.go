@@ -115,7 +115,7 @@ func (t *transaction) startSaga(body wire.Object, key string, failure error) (st
 	err = t.enter("a saga", func() {
 		if t.registered {
 			failure = errs.RegisteredSaga.With()
-		} else if t.origin == nil || key != "" || len(t.sagas) == maxSagasPerTransaction {
+		} else if t.initiator == nil || key != "" || len(t.sagas) == maxSagasPerTransaction {
 			failure = errs.BadOptions.With("cannot start this saga in '"+t.name+"'",
 				"start at most 16 sagas, without keys, and only in the service that began the transaction")
 		}

@@ -246,15 +246,15 @@ func (t *transaction) applyOptions(in Incoming) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	if t.origin != nil || t.closed {
+	if t.initiator != nil || t.state != working {
 		return nil
 	}
 	if in.Share && t.registered {
 		return errs.RegisteredShare.With(in.Name)
 	}
 
-	t.share = t.share || in.Share
-	t.allowUnused = t.allowUnused || in.Unused == AllowUnused
+	t.service.share = t.service.share || in.Share
+	t.service.allowUnused = t.service.allowUnused || in.Unused == AllowUnused
 	return nil
 }
 
@@ -322,7 +322,7 @@ func (t *transaction) serve(ctx context.Context, in Incoming, fn func(context.Co
 func (t *transaction) checkUsed(ctx context.Context, policy UnusedPolicy) {
 	t.mu.Lock()
 	isUsed := len(t.accesses) > 0 || t.tries > 0 || t.calls > 0 || t.relayed
-	isAllowed := t.allowUnused
+	isAllowed := t.service.allowUnused
 	t.mu.Unlock()
 
 	switch {
@@ -346,7 +346,7 @@ func (t *transaction) isCleanRejection(err error) bool {
 
 	// After a failure, a status such as 404 may be false.
 	hasFailed := t.recorded != nil || errs.As[*Error](err) != nil || t.transientError() != nil
-	mayHaveWork := t.voted || t.calls > 0 || t.relayed
+	mayHaveWork := t.state.mayHaveVoted() || t.calls > 0 || t.relayed
 
 	return isRejection && !hasFailed && !mayHaveWork
 }
@@ -356,8 +356,7 @@ func (t *transaction) vote(ctx context.Context) error {
 	voting, cancel := outlive(ctx, t.deadline.Add(session.CallTimeout))
 	defer cancel()
 
-	// From now on, only the coordinator's verdict allows a rollback.
-	t.voted = true
+	t.startVoting()
 	if t.registered {
 		// A cancellation still fails the request, because a caller that has given up on it could commit.
 		err := t.eachBranch(func(b *branch) error { return t.register(voting, b) })

@@ -127,7 +127,7 @@ func (t *transaction) enlistShared(ctx context.Context, r *Resource) (*database.
 
 	access := s.access
 	err = t.leave(r.name, nil, func() {
-		t.shared = append(t.shared, s)
+		t.service.shared = append(t.service.shared, s)
 		t.accesses = append(t.accesses, access)
 	})
 	if err != nil {
@@ -207,23 +207,23 @@ func (t *transaction) handOverShared(ctx context.Context, keep bool) (list []wir
 	if keep {
 		statements = []string{endCall}
 	}
-	for _, s := range t.shared {
+	for _, s := range t.service.shared {
 		if err := s.active.Exec(context.WithoutCancel(ctx), statements...); err != nil {
 			return nil, err
 		}
 	}
 
-	for _, s := range t.shared {
+	for _, s := range t.service.shared {
 		list = append(list, wire.Preparation{Branch: s.Branch}, wire.Preparation{Branch: t.receipt(s.resource)})
 		s.put()
 	}
-	t.shared = nil
+	t.service.shared = nil
 	return list, nil
 }
 
 // abandonShared rolls back the shared branches that the request has not handed over.
 func (t *transaction) abandonShared() {
-	for _, s := range t.shared {
+	for _, s := range t.service.shared {
 		s.remove()
 	}
 }
@@ -327,7 +327,7 @@ func (t *transaction) watchForSelfDeadlock(access *database.Access, pid uint32) 
 
 		// Best effort: without the result, the lock timeout is retried. A cancellation would close the connection.
 		if r.WaitsForTransaction(context.WithoutCancel(t.work), pid, t.xid, wire.BranchName(t.path, r.Name)) {
-			t.selfDeadlock.Store(errs.SelfDeadlock.With(r.Name))
+			t.symptoms.selfDeadlock.Store(errs.SelfDeadlock.With(r.Name))
 			return
 		}
 	}

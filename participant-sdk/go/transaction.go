@@ -14,47 +14,59 @@ import (
 	"vow.invalid/vow/internal/wire"
 )
 
-// transaction is this process's part of one attempt, as the initiator or as a called service.
+// transaction is this process's part of one attempt, as the initiator or as a called service. Its owner is the
+// goroutine that calls run.
 type transaction struct {
-	client    *Client
-	name, xid string
-	path      uint64
-	deadline  time.Time
-	options   RunOptions
-	labels    []string
-	origin    *session.Session // began the transaction; nil in a called service
-	work      context.Context  // ends when the function returns, or at the deadline
-	enlisting sync.Mutex       // held while an xa branch begins
-	hung      atomic.Bool      // the work was blocked until the deadline, so a retry would probably take as long
+	// These never change once the function runs.
+	client     *Client
+	name, xid  string
+	path       uint64
+	deadline   time.Time
+	registered bool            // the kind of the xid; see registered.go
+	initiator  *initiator      // nil in a called service
+	work       context.Context // ends when the function returns, or at the deadline
 
-	mayRetry        bool // this is not the last attempt
-	voted           bool // a vote may have been sent, so only the coordinator can decide
-	requestedCommit bool // the commit request may have been sent
+	enlisting sync.Mutex // held while an xa branch begins
+	symptoms  symptoms
 
-	registered        bool        // the kind of the xid; see registered.go
-	mayHaveRegistered atomic.Bool // a vote may have added a branch to the registered transaction
+	// mayHaveRegistered means that a vote may have added a branch to the registered transaction.
+	mayHaveRegistered atomic.Bool
 
-	wroteBeside  atomic.Bool           // a write has left the transaction, on a database on which it has a branch
-	selfDeadlock atomic.Pointer[Error] // a statement has waited for an earlier call of this transaction
+	mu    sync.Mutex // guards the fields below; after the state working, only the owner changes them
+	state state
+	effects
+	service service // unused by an initiator
+}
 
-	mu           sync.Mutex // guards the fields below until closed is set; then only the owner uses them
-	closed       bool
+// initiator is the part of a transaction that exists only in the process that has begun it.
+type initiator struct {
+	session  *session.Session // has issued the xid
+	options  RunOptions
+	labels   []string
+	mayRetry bool // this is not the last attempt
+}
+
+// service is the part of a transaction that only a called service uses.
+type service struct {
+	share, allowUnused bool // the options of its routes
+	shared             []*sharedBranch
+}
+
+// effects is everything that the function has done in the transaction.
+type effects struct {
 	pending      int // operations in progress
 	calls, tries uint32
 	failure      error  // prevents the commit
 	recorded     *Error // the first failure that the SDK has detected
-	branches     []*branch
-	accesses     []*database.Access // to the xa branches, including the shared ones
-	remote       []wire.Preparation
-	sagas        []wire.Object
-	callbacks    []func(context.Context) error // of AfterCommit
-	writtenHosts []string                      // hosts that hold writes in unshared branches
 
-	// Only a called service uses these.
-	share       bool
-	shared      []*sharedBranch
-	allowUnused bool
-	relayed     bool // the handler's response had branches of another service
+	branches  []*branch
+	accesses  []*database.Access // to the xa branches, including the shared ones
+	sagas     []wire.Object
+	callbacks []func(context.Context) error // of AfterCommit
+
+	remote       []wire.Preparation // the branches of other services
+	relayed      bool               // the handler's response had such branches
+	writtenHosts []string           // hosts that hold writes in unshared branches
 }
 
 // newTransaction returns this process's part of a transaction. The session converts the deadline to the local clock.
@@ -74,7 +86,7 @@ func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn,
 	// Release the branches on every return. If fn panics, err keeps this initial value, so they roll back.
 	err = errPanicked
 	defer func() {
-		t.close(cancel)
+		t.stopWork(cancel)
 		t.releaseBranches(ctx, err)
 		err = t.explain(err)
 		if err != nil && t.registered {
@@ -83,14 +95,14 @@ func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn,
 		err = errs.WithXID(err, t.xid)
 
 		success := Committed
-		if t.origin == nil {
+		if t.initiator == nil {
 			success = "prepared"
 		}
 		span.set("vow.name", t.name).end(t.xid, err, success, errs.OutcomeOf(err))
 	}()
 
 	failure := t.classify(work, callInside(ctx, work, fn))
-	t.close(cancel)
+	t.stopWork(cancel)
 	if failure != nil {
 		return failure
 	}
@@ -125,38 +137,11 @@ func (t *transaction) checkCancelled(ctx context.Context) error {
 
 // releaseBranches ends the use of all branches. After a failure before the vote, it rolls them back first.
 func (t *transaction) releaseBranches(ctx context.Context, failure error) {
-	if !t.voted && failure != nil {
+	if !t.state.mayHaveVoted() && failure != nil {
 		t.rollBack(context.WithoutCancel(ctx), failure)
 	}
 	for _, b := range t.branches {
 		b.release(unfinished)
-	}
-}
-
-// close rejects further work, and takes the connections back from the application.
-func (t *transaction) close(interrupt context.CancelFunc) {
-	t.mu.Lock()
-	if t.closed {
-		t.mu.Unlock()
-		return
-	}
-	if t.pending > 0 {
-		t.record(errs.IncompleteCall.With(t.name))
-	}
-	t.closed = true
-	t.mu.Unlock()
-
-	for _, access := range t.accesses {
-		access.Revoke()
-	}
-	interrupt()
-	for _, access := range t.accesses {
-		err := access.End()
-
-		// A goroutine that has outlived the function may still classify its errors.
-		t.mu.Lock()
-		t.record(err)
-		t.mu.Unlock()
 	}
 }
 
@@ -166,7 +151,7 @@ func (t *transaction) enter(what string, update func()) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	if t.closed {
+	if t.state != working {
 		return errs.TransactionFinished.With(what)
 	}
 	t.pending++
@@ -181,7 +166,7 @@ func noUpdate() {}
 func (t *transaction) Fail(err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.closed {
+	if t.state == working {
 		t.record(err)
 	}
 }
@@ -202,7 +187,7 @@ func (t *transaction) leave(what string, err error, update func()) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	if t.closed {
+	if t.state != working {
 		return cmp.Or[error](err, errs.TransactionFinished.With(what))
 	}
 
@@ -225,7 +210,7 @@ func (t *transaction) enlist(ctx context.Context, r *Resource) (*database.Access
 	var access *database.Access
 	var share bool
 	err := t.enter(r.name, func() {
-		share = t.share
+		share = t.service.share
 		for _, existing := range t.accesses {
 			if existing.DB == r.db {
 				access = existing
@@ -254,7 +239,7 @@ func (t *transaction) enlist(ctx context.Context, r *Resource) (*database.Access
 	}
 
 	// Watch only a direct connection, because behind a pooler the process ID does not identify the session.
-	if state := access.Conn.State; t.origin == nil && r.db.Dialect == dialect.Postgres && state.Direct {
+	if state := access.Conn.State; t.initiator == nil && r.db.Dialect == dialect.Postgres && state.Direct {
 		go t.watchForSelfDeadlock(access, state.PID)
 	}
 	return access, nil

@@ -411,7 +411,7 @@ func Call(ctx context.Context, target string,
 		unreachable.Message = "no response from %v: %v" // this SDK never repeats a call, so it counts no attempts
 		err = unreachable.With(target, err)
 		if !time.Now().Before(t.deadline) {
-			t.hung.Store(true)
+			t.symptoms.hung.Store(true)
 		}
 	} else if !valid && !isSeata {
 		err = errs.BadResponse.With(target + " sent no valid " + BranchesHeader + " header")
