@@ -131,7 +131,8 @@ class Bank:
 
     def perform(self, work: Json) -> None:
         if "xa" in work:
-            self.execute(self.database.connection(), work["xa"])
+            with ignoring_errors(work.get("ignore")):
+                self.execute(self.database.connection(), work["xa"])
         if "tcc" in work:
             self.transfer(work["tcc"])
         if "saga" in work:

@@ -270,7 +270,12 @@ class Bank {
   };
 
   void perform(vow::tx& tx, const Object& work, Sessions& sticky) {
-    if (work.has("xa")) run_in_branch_(tx, work.get("xa"));
+    try {
+      if (work.has("xa")) run_in_branch_(tx, work.get("xa"));
+    } catch (const std::exception&) {
+      if (!work.optValue("ignore", false)) throw;
+    }
+
     if (work.has("tcc")) transfer_(tx, to_json(work.get("tcc")));
     if (const auto saga = work.getObject("saga"))
       tx.start_saga(to_json(saga->get("saga")), to_json(saga->get("input")));

@@ -3,10 +3,10 @@ import json
 
 from conformance.calls import Caller, Journal, fixed_response, in_sequence, send
 from conformance.fixture import ConformanceTest, for_each_ambient_sdk, for_each_sdk, on_postgres
+from conformance.transfers import SERIALIZATION_FAILURE
 
 LOCK_ACCOUNT = "UPDATE account SET reserved = 0 WHERE id = 0"
 NO_CHANGE = "UPDATE account SET reserved = 0 WHERE id = -1"
-SERIALIZATION_FAILURE = "DO $$ BEGIN RAISE SQLSTATE '40001'; END $$"
 
 
 def run(initiator, work, attempts=12):

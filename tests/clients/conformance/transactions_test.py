@@ -1,15 +1,17 @@
 """Transactions through two services, without crashes."""
 import contextlib
 import functools
+import re
 import time
 
 from conformance.calls import fake_service
 from conformance.fixture import (SHORT_TIMEOUT_MS, ConformanceTest, databases_for, for_each_sdk, nightly,
-                                 on_each_database, with_fault)
-from conformance.transfers import MESSAGES, statements
+                                 on_each_database, on_postgres, with_fault)
+from conformance.transfers import MESSAGES, SERIALIZATION_FAILURE, statements
 from servers import request
 
 DUPLICATE_KEY = "INSERT INTO account VALUES (0, 0, 0)"
+BEGIN_SETTINGS = re.compile(rb"set local lock_timeout = \d+; set local vow\.nonce = '\d+'")
 
 
 @contextlib.contextmanager
@@ -29,6 +31,18 @@ def relay(service, copies):
 
     with fake_service(respond) as url:
         yield url, deliveries
+
+
+def fail_next_begin(program):
+    """Makes PostgreSQL reject one begin with a retryable error. An SDK would just replace a closed idle connection."""
+    def replace_settings(_channel, _connection, data, _is_request):
+        if not (settings := BEGIN_SETTINGS.search(data)):
+            return data
+
+        program.network.filter = None
+        return data.replace(settings[0], SERIALIZATION_FAILURE.encode().ljust(len(settings[0])))
+
+    program.network.filter = replace_settings
 
 
 @for_each_sdk
@@ -112,6 +126,22 @@ class Transactions(ConformanceTest):
         outcome = "rolled_back" if initiator.database.server.name == "postgres" else "committed"
         for response in self.run_with_extra_statements(bank, [f"-- ignore\n{DUPLICATE_KEY}"]):
             self.assert_outcome(response, outcome)
+
+    @on_postgres
+    def test_swallowed_failure_to_begin_prevents_the_commit(self, bank, initiator, service):
+        def run(victim, attempts):
+            transfer = bank.transfer("xa")
+            work = transfer.work()
+            (work if victim is initiator else work["call"]["work"])["ignore"] = True
+            fail_next_begin(victim)
+            return transfer.run(work, attempts=attempts)
+
+        for victim in (initiator, service):
+            with self.subTest(in_service=victim is service):
+                response = run(victim, attempts=1)
+                self.assert_outcome(response, "rolled_back")
+                self.assertIn("VOW-5249", response["code"] + response["message"])
+                self.assert_outcome(run(victim, attempts=2), "committed")
 
     @on_each_database
     def test_work_that_rolls_back_by_itself_is_not_committed(self, bank, *_):

@@ -9,6 +9,7 @@ EFFECTS = {"xa": (["update"], [[]]),
            "at": (["update"], [[]]),
            "tcc": (["confirm", "try"], [[], ["cancel", "try"]]),
            "saga": (["execute"], [[], ["compensate", "execute"]])}
+SERIALIZATION_FAILURE = "DO $$ BEGIN RAISE SQLSTATE '40001'; END $$"
 
 
 def _work(effect):

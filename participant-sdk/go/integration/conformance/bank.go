@@ -33,7 +33,7 @@ type work struct {
 	Saga         *struct{ Saga, Input json.RawMessage }
 	Call         *call
 	Joined, Then *work
-	Fail         bool
+	Ignore, Fail bool
 	Status       int
 	Catch        bool
 }
@@ -223,7 +223,7 @@ func runSaga(saga *vow.Saga, elements []sagaElement) (_ []json.RawMessage, err e
 }
 
 func (b *bank) perform(ctx context.Context, w work) error {
-	if err := b.execAll(ctx, w.XA); err != nil {
+	if err := b.execAll(ctx, w.XA); err != nil && !w.Ignore {
 		return err
 	}
 
