@@ -1,5 +1,6 @@
 """The deadlines of connections, and the threads that watch them."""
 
+import contextlib
 import os
 import signal
 import socket
@@ -48,6 +49,17 @@ def test_attempts_to_connect_to_mysql_share_a_tls_context(client, monkeypatch):
     monkeypatch.setattr(ssl, "create_default_context", lambda **_: pytest.fail("the certificates were loaded again"))
     with pytest.raises(vow.Error, match="connecting"):
         database.check()
+
+
+def test_caught_failure_of_the_first_connection_prevents_the_commit(bank):
+    absent = MySQL(bank.client, "absent", f"mysql://root@127.0.0.1:{free_port()}/absent")
+    with pytest.raises(vow.Error, match="connecting") as raised, bank.client.transaction():
+        bank.add(bank.east, 10)
+        with contextlib.suppress(vow.Error):
+            absent.connection()
+
+    assert raised.value.retryable
+    assert bank.balances() == [100, 100]
 
 
 def test_retention_has_a_minimum(client):

@@ -588,6 +588,21 @@ def test_full_pool_is_transient_and_dispose_keeps_the_enlistment(shop):
     assert shop.balances() == [110, 100]
 
 
+@drivers("postgresql+asyncpg")
+def test_cancelled_wait_for_a_connection_prevents_the_commit(shop):
+    shop.enlist(pool_size=1, max_overflow=0).check()
+
+    @shop.client.transactional(max_attempts=1)
+    async def give_up():
+        with contextlib.suppress(asyncio.TimeoutError):
+            await asyncio.wait_for(greenlet_spawn(shop.add, 1, 10), 0.2)
+
+    occupied = shop.call(shop.engine.connect)
+    with pytest.raises(vow.RolledBack, match=r"VOW-5023.*begin was cancelled"):
+        shop.wait(give_up())
+    shop.call(occupied.close)
+
+
 @some_drivers
 def test_message_gets_its_position_after_the_row_lock(shop):
     def overwrite(balance, prepare=lambda session: None):

@@ -35,6 +35,11 @@ class Enclosing(Protocol):
     def after_commit(self, callback: Callable[[], object]) -> None: ...
 
 
+def begin_failure(resource: str, error: BaseException) -> Exception:
+    """Returns the error of the commit after a failed begin. A cancellation that was caught must not be raised again."""
+    return error if isinstance(error, Exception) else fail("transient", resource, "the begin was cancelled")
+
+
 class Work(Generic[C]):
     """The base class of an xa branch and a local transaction. The application's statements run one at a time."""
 
@@ -76,9 +81,9 @@ class Work(Generic[C]):
     def _connect(self) -> None:
         try:
             self.link, _ = self.pool.acquire(self._begin)
-        except Error as error:
-            if error.retryable:
-                self._record_transient(error)
+        except BaseException as error:
+            # Prevent the commit, which would otherwise connect again and prepare a branch without the work.
+            self.fail(begin_failure(self.connector.name, error))
             raise
 
         if not self.connector.is_borrowed:
@@ -133,12 +138,9 @@ class Work(Generic[C]):
         if self.link.timed_out:
             self._check_deadline()
         if transient := self.connector.as_transient((self.enclosing or self.connector).name, error):
-            self._record_transient(transient)
-
-    def _record_transient(self, error: Error) -> None:
-        self._transient = self._transient or error
-        if self.enclosing:
-            self.enclosing.record_transient(error)
+            self._transient = self._transient or transient
+            if self.enclosing:
+                self.enclosing.record_transient(transient)
 
     def _check_usable(self) -> None:
         if self.revoked or self._is_interrupted:

@@ -7,9 +7,9 @@ import warnings
 from typing import Any
 
 from .._drivers.link import C
-from .._errors import Error, fail
+from .._errors import fail
 from .._resource.resource import Resource
-from .._resource.work import LOCAL, Work
+from .._resource.work import LOCAL, Work, begin_failure
 from .attempt import CURRENT, Attempt
 from .context import current_attempt, reject_in_local
 
@@ -26,7 +26,7 @@ def current_work(resource: Resource[C]) -> Work[C]:
     reject_in_local(f"work on {resource.name}")
 
     attempt = current_attempt()
-    work = attempt.find(resource) or resource.without_stalling(lambda: _enlist(resource, attempt))
+    work = attempt.find(resource) or _enlist(resource, attempt)
     work.open()
     return work
 
@@ -40,18 +40,20 @@ def find_work(resource: Resource[C]) -> Work[C] | None:
 
 
 def _enlist(resource: Resource[C], attempt: Attempt) -> Work[C]:
-    try:
+    """Adds the xa branch. A failure prevents the commit, even if the application catches it."""
+
+    def enlist() -> Work[C]:
         attempt.check_client(resource)
         resource.open()
         if resource.without_xa:
             raise fail("xa_unsupported", resource.name, resource.without_xa)
-    except Error as error:
-        if error.retryable:
-            attempt.record_transient(error)
-        else:
-            attempt.fail(error)
+        return attempt.enlist(resource)
+
+    try:
+        return resource.without_stalling(enlist)
+    except BaseException as error:
+        attempt.fail(begin_failure(resource.name, error))
         raise
-    return attempt.enlist(resource)
 
 
 def require_transaction(resource: Resource[Any], call: str) -> None:
