@@ -141,7 +141,7 @@ def test_each_client_calls_a_seata_host(bank, web_servers, new_client):
     url, xids = seata_service(web_servers, [200])
     http = new_client(seata_hosts=["127.0.0.1"])
 
-    with pytest.raises(vow.Misuse, match="VOW-5004.*Seata"), bank.client.transaction():
+    with pytest.raises(vow.Misuse, match=r"VOW-5004.*Seata"), bank.client.transaction():
         http.post(url)
     with bank.client.transaction(registered=True) as transaction:
         http.post(url)
