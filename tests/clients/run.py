@@ -3,6 +3,7 @@
 The last line of output is "N passed, N failed".
 """
 import argparse
+import collections
 import itertools
 import multiprocessing
 import os
@@ -15,6 +16,7 @@ from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
 from processes import suite_scope
+from servers import Sandbox
 
 
 def test_cases(suite):
@@ -29,7 +31,10 @@ def selected_tests(pattern):
 
 
 def suite_of(test):
-    return test.id().partition(".")[0]
+    """Returns the name of the test's directory. The conformance tests of each SDK form a suite of their own."""
+    directory = test.id().partition(".")[0]
+    sdk = re.search("(Cpp|Go|Python)$", type(test).__name__)
+    return f"{directory}-{sdk[1].lower()}" if directory == "conformance" and sdk else directory
 
 
 class Result(unittest.TestResult):
@@ -64,7 +69,8 @@ class Result(unittest.TestResult):
 
 
 def run_suite(name, pattern):
-    """Runs the tests of one directory. Returns the number that passed, and a report of each failure."""
+    """Runs the tests of one suite. Returns the number that passed, and a report of each failure."""
+    Sandbox.log_root /= name
     result = Result()
     with suite_scope:
         unittest.TestSuite(test for test in selected_tests(pattern) if suite_of(test) == name).run(result)
@@ -83,7 +89,7 @@ def main():
     parser.add_argument("--quick", action="store_true", help="skip the nightly tests")
     parser.add_argument("--filter", default="", help="run only the tests whose name matches this regular expression")
     parser.add_argument("--list", action="store_true", help="print the names of the tests instead of running them")
-    parser.add_argument("--jobs", type=int, default=2, help="the number of suites that run in parallel")
+    parser.add_argument("--jobs", type=int, default=4, help="the number of suites that run in parallel")
     options = parser.parse_args()
     if options.quick:
         os.environ["VOW_QUICK"] = "1"
@@ -93,7 +99,9 @@ def main():
         print(*(test.id() for test in tests), sep="\n")
         return 0
 
-    passed, failures = run_suites(sorted(set(map(suite_of, tests))), options.filter, options.jobs)
+    # Start with the largest suites, so that none of them runs alone at the end.
+    suites = [name for name, _ in collections.Counter(map(suite_of, tests)).most_common()]
+    passed, failures = run_suites(suites, options.filter, options.jobs)
     for report in failures:
         print(f"\n{report}")
 

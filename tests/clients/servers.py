@@ -17,11 +17,13 @@ VOW = os.environ.get("VOW_BINARY", ROOT / "build/dev/cli/vow")
 
 
 class Sandbox(contextlib.ExitStack):
-    """Owns processes and data directories until it is closed. The logs remain in build/clients/logs/NAME."""
+    """Owns processes and data directories until it is closed. The logs remain in `log_root`/NAME."""
+
+    log_root = BUILD / "logs"
 
     def __init__(self, name):
         super().__init__()
-        self.logs = BUILD / "logs" / name
+        self.logs = self.log_root / name
         shutil.rmtree(self.logs, ignore_errors=True)
         self.logs.mkdir(parents=True)
 

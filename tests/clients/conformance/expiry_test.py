@@ -258,7 +258,7 @@ class Expiry(ConformanceTest):
         self.on_new_databases(scenario)
 
     def test_rows_stay_until_a_restored_cluster_leaves_recovery_mode(self):
-        sandbox = self.enterContext(Sandbox(f"conformance/restore.{self.sdk.name}"))
+        sandbox = self.enterContext(Sandbox(f"restore.{self.sdk.name}"))
         cluster = Cluster(sandbox, 1)
         [node], before_restore, backup = cluster.nodes, old_xid(cluster), sandbox.directory() / "backup"
         node.process.kill()

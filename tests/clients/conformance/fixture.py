@@ -31,7 +31,7 @@ class Servers:
     """Three nodes and the four databases, which all tests share."""
 
     def __init__(self):
-        self.sandbox = sandbox = suite_scope.enter_context(Sandbox("conformance/servers"))
+        self.sandbox = sandbox = suite_scope.enter_context(Sandbox("servers"))
         starting = [background.submit(server, sandbox, durable=True) for server in (Postgres, Mysql, Mariadb)]
         self.cluster = Cluster(sandbox, flags=["--sessions.timeout=3s", "--delivery.report_timeout=2s",
                                                "--delivery.max_backoff=1s"])
@@ -46,7 +46,7 @@ class Bank:
 
     def __init__(self, name, cluster=None):
         self.cluster = cluster or servers().cluster
-        self.sandbox = Sandbox(f"conformance/{name}")
+        self.sandbox = Sandbox(f"{name}")
         self.programs, self.transfers = [], []
         self.is_checked = False  # true if no transfer has begun since the last successful check
 
@@ -138,7 +138,7 @@ class ConformanceTest(unittest.TestCase):
 
     def private_bank(self, name, *flags, secure=False):
         """Returns an empty bank on a new cluster of one node."""
-        sandbox = self.enterContext(Sandbox(f"conformance/cluster.{self._testMethodName}.{name}"))
+        sandbox = self.enterContext(Sandbox(f"cluster.{self._testMethodName}.{name}"))
         return self.new_bank(f".{name}", Cluster(sandbox, 1, ["--delivery.max_backoff=1s", *flags], secure))
 
     def in_parallel(self, scenario, databases=DATABASES):

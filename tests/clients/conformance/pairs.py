@@ -20,7 +20,7 @@ def _take_pair(setup):
             return sandbox, pair, uses
         sandbox.close()
 
-    sandbox = suite_scope.enter_context(Sandbox(f"conformance/pair{next(_numbers)}.{setup}"))
+    sandbox = suite_scope.enter_context(Sandbox(f"pair{next(_numbers)}.{setup}"))
     return sandbox, Pair(sandbox, "postgres" if setup == "pgbouncer" else setup), 0
 
 

@@ -64,7 +64,7 @@ class RecoveryCpp(ConformanceTest):
 
     def setUp(self):
         self.bank = self.private_bank("bank")
-        self.sandbox = self.enterContext(Sandbox("conformance/recovery"))  # for servers, which must outlive the bank
+        self.sandbox = self.enterContext(Sandbox("recovery"))  # for servers, which must outlive the bank
         self.addCleanup(self.bank.abandon)
         self.cluster, self.backup = self.bank.cluster, None
 

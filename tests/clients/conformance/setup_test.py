@@ -14,13 +14,13 @@ from servers import VOW, Cluster, Postgres, Sandbox, output_of, request
 @functools.cache
 def secure_cluster():
     """Returns a cluster with TLS, and the environment of a program that may use it."""
-    cluster = Cluster(suite_scope.enter_context(Sandbox("conformance/tls")), 1, secure=True)
+    cluster = Cluster(suite_scope.enter_context(Sandbox("tls")), 1, secure=True)
     return cluster, cluster.admit_services()
 
 
 @functools.cache
 def postgres_without_prepared_transactions():
-    return Postgres(suite_scope.enter_context(Sandbox("conformance/misconfigured")), durable=True,
+    return Postgres(suite_scope.enter_context(Sandbox("misconfigured")), durable=True,
                     flags=["--max_prepared_transactions=0", "--max_connections=100"])
 
 
@@ -155,7 +155,7 @@ class Setup(ConformanceTest):
     def test_locks_and_keys_need_the_home_cluster(self):
         if self.sdk.listener != "http.listen":
             self.skipTest("the SDK routes between clusters")
-        sandbox = self.enterContext(Sandbox(f"conformance/foreign-home.{self.sdk.name}"))
+        sandbox = self.enterContext(Sandbox(f"foreign-home.{self.sdk.name}"))
         bank = self.new_bank(cluster=Cluster(sandbox, 1, ["--cluster.home=7"]))
         program = bank.add(self.sdk, "postgres")
         self.assert_error(program.post("/lock", name="a", wait_ms=30_000), "VOW-5004",

@@ -16,7 +16,7 @@ class Primary(Postgres):
     """A server that hides warnings by default. Its synchronous standby is pg_receivewal."""
 
     def __init__(self):
-        sandbox = suite_scope.enter_context(Sandbox("conformance/primary"))
+        sandbox = suite_scope.enter_context(Sandbox("primary"))
         super().__init__(sandbox, durable=True, flags=["--client_min_messages=error"])
         self._standby = sandbox.spawn("standby", [self._psql.with_name("pg_receivewal"), "--synchronous",
                                                   "-d", self.url("postgres"), "-D", sandbox.directory()])

@@ -15,7 +15,7 @@ MODULES = sorted(path.parent for path in SDK.rglob("go.mod"))
 
 class Servers:
     def __init__(self):
-        self.sandbox = suite_scope.enter_context(Sandbox("go-sdk"))
+        self.sandbox = suite_scope.enter_context(Sandbox("servers"))
         self.postgres = Postgres(self.sandbox, durable=True)
         self.environment = {
             "VOW_BINARY": str(VOW),

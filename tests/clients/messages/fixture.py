@@ -18,7 +18,7 @@ FINDING_TIMEOUT = 60
 @functools.cache
 def shared(server_type):
     """Returns the suite's database server of a type, which starts when a test first needs it."""
-    return server_type(suite_scope.enter_context(Sandbox(f"messages/{server_type.name}")), durable=True)
+    return server_type(suite_scope.enter_context(Sandbox(f"{server_type.name}")), durable=True)
 
 
 class Service(Program):
@@ -56,7 +56,7 @@ class MessagesTest(unittest.TestCase):
     maxDiff = None
 
     def setUp(self):
-        self.sandbox = self.enterContext(Sandbox(f"messages/{type(self).__name__}.{self._testMethodName}"))
+        self.sandbox = self.enterContext(Sandbox(f"{type(self).__name__}.{self._testMethodName}"))
         self.cluster = Cluster(self.sandbox, self.nodes, ["--delivery.max_backoff=1s"], self.is_secure)
 
     def service(self, server, sdk=CPP, environment=()):

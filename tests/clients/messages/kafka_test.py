@@ -22,7 +22,7 @@ SMALL_MESSAGES = {"max.message.bytes": "2000"}
 
 @functools.cache
 def shared_kafka():
-    return Kafka(suite_scope.enter_context(Sandbox("messages/kafka")), secure=True)
+    return Kafka(suite_scope.enter_context(Sandbox("kafka")), secure=True)
 
 
 def java_partition(key, partitions):

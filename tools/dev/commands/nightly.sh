@@ -18,6 +18,7 @@
 #   disaster    12 minutes and 10 losses of all coordinator data, half of them without a backup, among the other faults
 #   amplify     15 minutes of requests that are expensive to serve, with kills of the leader
 #   patroni     12 minutes and 12 failovers of PostgreSQL under Patroni, behind HAProxy
+#   attacks     the latency and the memory of a node under the scripted attacks of amplify
 #   openapi     a node accepts the requests that Schemathesis generates from the OpenAPI document
 #   package     the installed SDK with gRPC, and beside a newer fmt and Thrift
 #   tracing     the traces of the example shop, with an OpenTelemetry Collector
@@ -58,6 +59,11 @@ nightly_snapshots() { run_chaos snapshots 12 snapshots --short-retentions --snap
 nightly_disaster() { run_chaos disaster 12 disaster --short-retentions --injections 24; } # one round of faults
 nightly_amplify() { run_chaos amplify 15 amplify --faults leader_kill; }
 nightly_patroni() { run_chaos patroni 12 bank --short-retentions --databases patroni --failovers 12 --rate 20; }
+nightly_attacks() {
+  local suite status=0
+  for suite in plaintext tls handshakes; do ./dev chaos amplify --attacks "$suite" || status=1; done
+  return "$status"
+}
 nightly_openapi() { ./dev openapi-test; }
 nightly_package() { ./dev package-test; }
 nightly_tracing() { ./dev trace-test; }
@@ -85,7 +91,7 @@ while [ $# -gt 0 ]; do
 done
 
 # Add a new check to tools/dev/nightly_paths.sh and to a group in .github/workflows/ci.yml too.
-select_checks "release heavy console clients chaos frameworks languages messages snapshots disaster amplify patroni openapi tracing package asan tsan headers plain tidy newest arm64 bench" "${requested[@]}"
+select_checks "release heavy console clients chaos frameworks languages messages snapshots disaster amplify patroni attacks openapi tracing package asan tsan headers plain tidy newest arm64 bench" "${requested[@]}"
 if [ -n "$revision" ]; then
   keep_affected_checks "$revision"
   ((${#checks[@]} > 0)) || { info "no selected check covers the changes" && exit 0; }
@@ -97,7 +103,7 @@ fi
 # Install first, so that sudo does not prompt hours later.
 declare -A package_lists=([clients]="test java go python" [package]=package-test [tracing]="trace-test go" [headers]=lint_headers
   [asan]="test sanitizers" [tsan]="test sanitizers" [tidy]=lint_tidy [newest]=nightly_newest [arm64]=nightly_arm64
-  [openapi]="openapi-test python" [amplify]=build [chaos]="chaos go python" [patroni]="chaos chaos_patroni go python"
+  [openapi]="openapi-test python" [amplify]=build [attacks]=build [chaos]="chaos go python" [patroni]="chaos chaos_patroni go python"
   [console]=console-test [frameworks]="chaos chaos_frameworks go python" [bench]="bench bench_compare bench_locks java go python"
   [languages]="chaos java go python" [messages]="chaos java go python" [snapshots]="chaos chaos_snapshots java go python"
   [disaster]="chaos go python")
