@@ -1,6 +1,6 @@
 // The markers in the column `error` of vow_outbox (docs/internals/relay.md).
 //
-// The column has no room for a code, so two texts at fixed positions serve as codes. The relay writes them, and the
+// The column has no field for a code, so two strings at fixed positions serve as codes. The relay writes them, and the
 // coordinator and the command line of adjacent releases read them, so they must never change.
 #pragma once
 

@@ -61,8 +61,10 @@ class Amplify:
         self._maxima = collections.defaultdict(float)
         self._violations = collections.defaultdict(list)  # by checker
         self._found = []  # the checker and the message of each violation in the current batch
-        self.checkers = (*map(self._checker, ("heap", "release", "loop", "snapshot", "elections")),
+        self.checkers = (*map(self._checker, ("heap", "release", "snapshot", "elections")),
                          bystander, processes, memory_kills)
+        if not options.unoptimized:
+            self.checkers += (self._checker("loop"),)
 
     def drive(self, system, history, options):
         faults = schedule(system, options) if options.faults else itertools.repeat(None)

@@ -28,7 +28,9 @@ class Attacks:
         self._periods = {}  # the start and the end of each attack, by its name
         self._max_resident_mib = 0
         self._exclusions = []  # the errors of the bystander's new processes
-        self.checkers = (self.latency, self.admission, self.memory, self.elections, bystander, processes, memory_kills)
+        self.checkers = (self.admission, self.memory, self.elections, bystander, processes, memory_kills)
+        if not options.unoptimized:
+            self.checkers += (self.latency,)
 
     def drive(self, system, history, options):
         for position, attack in enumerate(self._suite.attacks):
@@ -63,7 +65,7 @@ class Attacks:
 
     def latency(self, system, history, options):
         for name, p99_ms in self._p99_ms(history).items():
-            if p99_ms > MAX_P99_MS and not options.unoptimized:
+            if p99_ms > MAX_P99_MS:
                 yield f"{name}: the p99 latency was {p99_ms} ms"
 
     def admission(self, system, history, options):
