@@ -230,18 +230,6 @@ std::map<std::string, preparation> proven_preparations(const TransactionEvidence
 
 }  // namespace
 
-const char* name(PlannedOutcome outcome) {
-  switch (outcome) {
-    case PlannedOutcome::commit:
-      return "commit";
-    case PlannedOutcome::rollback:
-      return "rollback";
-    case PlannedOutcome::in_doubt:
-      break;
-  }
-  return "in_doubt";
-}
-
 bool RecoveryPlan::settles_everything() const {
   return missing.empty() && conflicts.empty() &&
          std::ranges::count(transactions, PlannedOutcome::in_doubt, &TransactionPlan::outcome) == 0;

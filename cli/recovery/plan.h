@@ -15,6 +15,7 @@
 
 #include "cli/recovery/evidence.h"
 #include "common/base/result.h"
+#include "common/types/named_enum.h"
 
 namespace vow::cli {
 
@@ -25,8 +26,7 @@ struct Confirmations {
   std::vector<std::string> resources{};  // each has no database, or has the right URL
 };
 
-enum class PlannedOutcome : std::uint8_t { commit, rollback, in_doubt };
-[[nodiscard]] const char* name(PlannedOutcome outcome);
+VOW_NAMED_ENUM(PlannedOutcome, commit, rollback, in_doubt);
 
 struct TransactionPlan {
   std::string xid;

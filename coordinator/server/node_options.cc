@@ -13,7 +13,7 @@ namespace vow::server {
 namespace {
 
 services::Policy parse_policy(const std::string& name) {
-  const auto policy = services::parse_policy(name);
+  const auto policy = parse_name<services::Policy>(name);
   VOW_CHECK(policy.has_value(), "unknown policy {} in a validated configuration", name);
   return *policy;
 }

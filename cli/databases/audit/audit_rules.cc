@@ -181,22 +181,6 @@ class AuditEvaluation {
 
 }  // namespace
 
-const char* name(Violation::Kind kind) {
-  switch (kind) {
-    case Violation::Kind::orphan:
-      return "orphan";
-    case Violation::Kind::partial_commit:
-      return "partial_commit";
-    case Violation::Kind::leaked_lock:
-      return "leaked_lock";
-    case Violation::Kind::outcome_mismatch:
-      return "outcome_mismatch";
-    case Violation::Kind::lost_branch:
-      return "lost_branch";
-  }
-  return "orphan";
-}
-
 std::string error_code(Violation::Kind kind) {
   return fmt::format("VOW-40{:02}", 10 + static_cast<int>(kind));
 }

@@ -25,6 +25,7 @@
 #include <vector>
 
 #include "cli/databases/outcome_query.h"
+#include "common/types/named_enum.h"
 #include "participant-sdk/cpp/inspection/participant_database.h"
 
 namespace vow::cli {
@@ -39,8 +40,10 @@ struct DatabaseSnapshot {
   std::vector<Outcome> finished_outcomes;  // parallel to `finished`
 };
 
+VOW_NAMED_ENUM(ViolationKind, orphan, partial_commit, leaked_lock, outcome_mismatch, lost_branch);
+
 struct Violation {
-  enum class Kind : std::uint8_t { orphan, partial_commit, leaked_lock, outcome_mismatch, lost_branch };
+  using Kind = ViolationKind;
   Kind kind = Kind::orphan;
   std::string database;
   preparation id;  // empty for a leaked lock
@@ -53,7 +56,6 @@ struct Violation {
            (kind == Kind::leaked_lock) == (other.kind == Kind::leaked_lock);
   }
 };
-[[nodiscard]] const char* name(Violation::Kind kind);
 [[nodiscard]] std::string error_code(Violation::Kind kind);
 
 struct AuditCounts {

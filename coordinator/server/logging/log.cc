@@ -98,9 +98,7 @@ ssize_t on_stderr_write(void*, const char* bytes, std::size_t size) {
 }  // namespace
 
 LogLevel parse_log_level(std::string_view name) {
-  if (name == "debug") return LogLevel::debug;
-  if (name == "error") return LogLevel::error;
-  return name == "warning" ? LogLevel::warning : LogLevel::info;
+  return parse_name<LogLevel>(name).value_or(LogLevel::info);
 }
 
 void init_log(LogLevel min_level, const std::string& directory, LogFormat format) {

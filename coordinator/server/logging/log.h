@@ -7,10 +7,11 @@
 #include <string_view>
 
 #include "common/base/log_line.h"
+#include "common/types/named_enum.h"
 
 namespace vow::server {
 
-enum class LogLevel { debug, info, warning, error };
+VOW_NAMED_ENUM(LogLevel, debug, info, warning, error);
 enum class LogFormat { text, json };
 
 // The mode of the files of the server log and the audit log. A log collector can read them through the group.

@@ -42,12 +42,6 @@ json::Object parse_audit_entry(std::string_view message) {
   return parsed ? *parsed : json::Object();
 }
 
-const char* level_name(LogLevel level) {
-  if (level == LogLevel::debug) return "debug";
-  if (level == LogLevel::error) return "error";
-  return level == LogLevel::warning ? "warning" : "info";
-}
-
 }  // namespace
 
 std::string escape_control_chars(std::string_view text) {
@@ -78,7 +72,7 @@ std::string json_log_line(std::uint64_t time_ms, LogLevel level, std::string_vie
   const json::Object audit = parse_audit_entry(message);
   std::string line = fmt::format(R"({{"time":"{:%Y-%m-%dT%H:%M:%S}.{:03}Z","level":"{}","message":{})",
                                  fmt::gmtime(static_cast<std::time_t>(time_ms / 1'000)), time_ms % 1'000,
-                                 level_name(level), json_string(audit.isNull() ? message : "audit"));
+                                 name(level), json_string(audit.isNull() ? message : "audit"));
 
   const auto add = [&line](const char* key, std::string_view value) {
     if (!value.empty()) line += fmt::format(R"(,"{}":{})", key, json_string(value));

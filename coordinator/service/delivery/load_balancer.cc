@@ -1,20 +1,10 @@
 #include "coordinator/service/delivery/load_balancer.h"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 namespace vow::services {
 namespace {
-
-constexpr std::array<std::pair<Policy, std::string_view>, 6> names = {{
-    {Policy::round_robin, "round_robin"},
-    {Policy::weighted, "weighted"},
-    {Policy::random, "random"},
-    {Policy::least_outstanding, "least_outstanding"},
-    {Policy::consistent_hash, "consistent_hash"},
-    {Policy::least_latency, "least_latency"},
-}};
 
 // A round-robin cursor that tolerates the removal of instances.
 class Rotation {
@@ -142,13 +132,6 @@ class ConsistentHash final : public Balancer {
 };
 
 }  // namespace
-
-std::optional<Policy> parse_policy(std::string_view name) {
-  for (const auto& [policy, text] : names) {
-    if (text == name) return policy;
-  }
-  return std::nullopt;
-}
 
 std::unique_ptr<Balancer> make_balancer(Policy policy, Random random) {
   switch (policy) {

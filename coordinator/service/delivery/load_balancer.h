@@ -14,23 +14,14 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
-#include <optional>
-#include <string_view>
 
 #include "common/base/random.h"
+#include "common/types/named_enum.h"
 #include "common/types/xid.h"
 
 namespace vow::services {
 
-enum class Policy : std::uint8_t {
-  round_robin,
-  weighted,
-  random,
-  least_outstanding,
-  consistent_hash,
-  least_latency,
-};
-[[nodiscard]] std::optional<Policy> parse_policy(std::string_view name);
+VOW_NAMED_ENUM(Policy, round_robin, weighted, random, least_outstanding, consistent_hash, least_latency);
 
 // The load of a session.
 struct Load {

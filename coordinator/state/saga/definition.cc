@@ -29,20 +29,6 @@ std::size_t option_bytes(const Boxed<HttpOptions>& options) {
 
 }  // namespace
 
-const char* name(StepKind kind) {
-  switch (kind) {
-    case StepKind::call:
-      return "call";
-    case StepKind::sleep:
-      return "sleep";
-    case StepKind::wait_for:
-      return "wait_for";
-    case StepKind::value:
-      return "value";
-  }
-  return "";
-}
-
 bool is_http_call(std::string_view call) { return call.find("://") != std::string_view::npos; }
 
 bool is_valid_name(std::string_view text) {

@@ -11,6 +11,7 @@
 
 #include "common/containers/boxed.h"
 #include "common/types/labels.h"
+#include "common/types/named_enum.h"
 
 namespace vow::sagas {
 
@@ -61,13 +62,13 @@ struct HttpOptions {
   bool operator==(const HttpOptions&) const = default;
 };
 
-enum class StepKind : std::uint8_t {
-  call,      // calls a service
-  sleep,     // completes after `duration_ms`, or after the duration or at the time in `input`
-  wait_for,  // completes with the body of `signal`; after `duration_ms`, with `input` or by aborting the saga
-  value,     // completes as soon as it is ready, with `input` as its output; it may have an HTTP compensation
-};
-[[nodiscard]] const char* name(StepKind kind);
+VOW_NAMED_ENUM(
+    StepKind,
+    call,      // calls a service
+    sleep,     // completes after `duration_ms`, or after the duration or at the time in `input`
+    wait_for,  // completes with the body of `signal`; after `duration_ms`, with `input` or by aborting the saga
+    value  // completes as soon as it is ready, with `input` as its output; it may have an HTTP compensation
+);
 
 // The treatment of a step whose outcome is unknown when the saga aborts.
 enum class InDoubt : std::uint8_t {

@@ -42,6 +42,7 @@
 #include <vector>
 
 #include "common/base/ids.h"
+#include "common/types/named_enum.h"
 #include "common/types/wire_states.h"
 #include "common/types/xid.h"
 #include "coordinator/state/saga/definition.h"
@@ -101,16 +102,16 @@ struct Signal {
   bool operator==(const Signal&) const = default;
 };
 
-enum class SignalResult : std::uint8_t {
-  accepted,       // the signal is stored, and completes its step now or when that becomes ready
-  duplicate,      // an earlier signal of this name was accepted
-  timed_out,      // its step has timed out
-  saga_finished,  // the saga has aborted or finished, or does not exist
-  unexpected,     // the saga has a fixed list of steps, and none waits for this name
-  too_many,       // a saga as code already keeps Saga::max_early_signals for steps that it has not added
-  too_large,      // the body would exceed Saga::max_received_bytes
-};
-[[nodiscard]] const char* name(SignalResult result);
+VOW_NAMED_ENUM(
+    SignalResult,
+    accepted,       // the signal is stored, and completes its step now or when that becomes ready
+    duplicate,      // an earlier signal of this name was accepted
+    timed_out,      // its step has timed out
+    saga_finished,  // the saga has aborted or finished, or does not exist
+    unexpected,     // the saga has a fixed list of steps, and none waits for this name
+    too_many,       // a saga as code already keeps Saga::max_early_signals for steps that it has not added
+    too_large       // the body would exceed Saga::max_received_bytes
+);
 
 // The execution or the compensation of a step.
 struct Task {

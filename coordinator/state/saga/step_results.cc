@@ -24,22 +24,6 @@ bool may_have_been_sent(const Saga& saga, const Attempt& attempt) {
 
 }  // namespace
 
-std::string_view name(AttemptResult::Kind kind) {
-  switch (kind) {
-    case AttemptResult::Kind::completed:
-      return "completed";
-    case AttemptResult::Kind::refused:
-      return "refused";
-    case AttemptResult::Kind::pending:
-      return "pending";
-    case AttemptResult::Kind::unresolved:
-      return "unresolved";
-    case AttemptResult::Kind::error:
-      break;
-  }
-  return "error";
-}
-
 std::optional<std::uint64_t> StepScheduler::on_result(const Attempt& attempt, AttemptResult result,
                                                       std::uint64_t now_ms) {
   const Saga* const saga = sagas_.find(attempt.saga);

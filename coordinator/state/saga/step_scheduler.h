@@ -29,6 +29,7 @@
 #include <vector>
 
 #include "common/base/random.h"
+#include "common/types/named_enum.h"
 #include "coordinator/state/saga/inputs.h"
 #include "coordinator/state/saga/saga_table.h"
 #include "coordinator/state/saga/work_pacer.h"
@@ -57,24 +58,25 @@ struct Attempt {
 // Applies check_request() to the attempt.
 [[nodiscard]] RequestCheck check_attempt(const Saga& saga, const Attempt& attempt);
 
-struct AttemptResult {
-  enum class Kind : std::uint8_t {
+VOW_NAMED_ENUM(
+    AttemptResultKind,
     completed,  // `text` is the output, or the reason if `is_unusable`
     // `text` is the reason. From an SDK step: no attempt has taken or will take effect. From an HTTP service:
     // this attempt had no effect.
     refused,
-    pending,     // still in progress; retry later
-    error,       // the step may have taken effect; `text` is the error
-    unresolved,  // a reference failed, so no leader can send this task; `text` is the error
-  };
+    pending,    // still in progress; retry later
+    error,      // the step may have taken effect; `text` is the error
+    unresolved  // a reference failed, so no leader can send this task; `text` is the error
+);
+
+struct AttemptResult {
+  using Kind = AttemptResultKind;
   Kind kind = Kind::completed;
   std::string text;
   std::uint64_t retry_after_ms = 0;  // the minimum delay that the service requested
   bool is_unusable = false;
   std::size_t scanned_bytes = 0;  // the work of interpreting the response
 };
-
-[[nodiscard]] std::string_view name(AttemptResult::Kind kind);
 
 class StepScheduler {
  public:

@@ -27,26 +27,6 @@ std::size_t derived_growth(const StepOutput& value, std::string_view source) {
 
 }  // namespace
 
-const char* name(SignalResult result) {
-  switch (result) {
-    case SignalResult::accepted:
-      return "accepted";
-    case SignalResult::duplicate:
-      return "duplicate";
-    case SignalResult::timed_out:
-      return "timed_out";
-    case SignalResult::saga_finished:
-      return "saga_finished";
-    case SignalResult::unexpected:
-      return "unexpected";
-    case SignalResult::too_many:
-      return "too_many";
-    case SignalResult::too_large:
-      return "too_large";
-  }
-  return "";
-}
-
 void Saga::settle(const Stamp& stamp) {
   ValueIndex values(scan_limit());
   settle(stamp, values);

@@ -148,13 +148,13 @@ TEST_F(BalancingTest, ConsistentHashSplitsAmongEqualNames) {
 }
 
 TEST(PolicyNames, AreParsed) {
-  EXPECT_EQ(parse_policy("round_robin"), Policy::round_robin);
-  EXPECT_EQ(parse_policy("weighted"), Policy::weighted);
-  EXPECT_EQ(parse_policy("random"), Policy::random);
-  EXPECT_EQ(parse_policy("least_outstanding"), Policy::least_outstanding);
-  EXPECT_EQ(parse_policy("consistent_hash"), Policy::consistent_hash);
-  EXPECT_EQ(parse_policy("least_latency"), Policy::least_latency);
-  EXPECT_EQ(parse_policy("fastest"), std::nullopt);
+  EXPECT_EQ(parse_name<Policy>("round_robin"), Policy::round_robin);
+  EXPECT_EQ(parse_name<Policy>("weighted"), Policy::weighted);
+  EXPECT_EQ(parse_name<Policy>("random"), Policy::random);
+  EXPECT_EQ(parse_name<Policy>("least_outstanding"), Policy::least_outstanding);
+  EXPECT_EQ(parse_name<Policy>("consistent_hash"), Policy::consistent_hash);
+  EXPECT_EQ(parse_name<Policy>("least_latency"), Policy::least_latency);
+  EXPECT_EQ(parse_name<Policy>("fastest"), std::nullopt);
 }
 
 }  // namespace

@@ -188,7 +188,7 @@ class ScriptRunner {
     const State old_state = last_->state();
     const SagaTable::Effect effect = sagas_.apply(record, term_);
     if (std::holds_alternative<SignalSaga>(record)) {
-      print(name(effect.signal));
+      print(std::string(name(effect.signal)));
     } else if (!effect.changed) {
       print("ignored");
     }
