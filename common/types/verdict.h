@@ -4,9 +4,11 @@
 #include <cstdint>
 #include <string_view>
 
+#include "common/types/named_enum.h"
+
 namespace vow::txn {
 
-enum class Verdict : std::uint8_t {
+VOW_NUMBERED_ENUM(Verdict, "unknown",
   // Final.
   committed = 1,          // `unfinished` branches have not confirmed the commit yet
   rolled_back = 2,        // can never commit; `unfinished` branches have not confirmed the rollback yet
@@ -23,11 +25,11 @@ enum class Verdict : std::uint8_t {
   // Rejected without effect.
   overloaded = 11,
   invalid = 12,
-  denied = 13,  // the caller is not authenticated or lacks a right; says nothing about the outcome
-};
+  denied = 13  // the caller is not authenticated or lacks a right; says nothing about the outcome
+);
 
 // The reason for a verdict.
-enum class Reason : std::uint8_t {
+VOW_NUMBERED_ENUM(Reason, "none",
   none = 0,
   // rolled_back
   requested = 1,  // by the initiator or an operator
@@ -59,8 +61,8 @@ enum class Reason : std::uint8_t {
   commit_mismatch = 25,       // an earlier commit request listed different preparations
   reserved_branch_name = 26,  // the name is reserved for saga steps
   unknown_destination = 27,   // a saga calls an unknown service or a host that is not allowed
-  registered_transaction =
-      28,  // a registered transaction has no shared branches, sagas or listed preparations
+  // A registered transaction has no shared branches, sagas or listed preparations.
+  registered_transaction = 28,
   // overloaded: a per-session or global limit was reached
   too_many_open = 30,
   // 31 is retired
@@ -69,8 +71,8 @@ enum class Reason : std::uint8_t {
   backlog_full = 34,  // the resource's backlog
   state_quota_full = 35,
   too_many_sagas = 36,
-  members_too_old = 37,  // some members do not support the cluster version
-};
+  members_too_old = 37  // some members do not support the cluster version
+);
 
 struct Response {
   Verdict verdict = Verdict::unknown;
@@ -80,8 +82,6 @@ struct Response {
   bool operator==(const Response&) const = default;
 };
 
-[[nodiscard]] std::string_view name(Verdict verdict);
-[[nodiscard]] std::string_view name(Reason reason);
 // Returns the setting that controls the limit behind `reason`, or an empty string.
 [[nodiscard]] std::string_view limit_setting(Reason reason);
 

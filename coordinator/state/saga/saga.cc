@@ -13,24 +13,6 @@
 
 namespace vow::sagas {
 
-const char* name(AdminAction::Kind kind) {
-  switch (kind) {
-    case AdminAction::Kind::pause:
-      return "pause";
-    case AdminAction::Kind::resume:
-      return "resume";
-    case AdminAction::Kind::abort:
-      return "abort";
-    case AdminAction::Kind::skip:
-      return "skip";
-    case AdminAction::Kind::force:
-      return "force";
-    case AdminAction::Kind::new_key:
-      return "new_key";
-  }
-  return "";
-}
-
 Saga::Saga(Definition definition, std::uint64_t start_time_ms, Stored stored)
     : definition_(std::move(definition)),
       start_time_ms_(start_time_ms),

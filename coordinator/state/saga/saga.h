@@ -72,16 +72,18 @@ struct AbortReason {
   bool operator==(const AbortReason&) const = default;
 };
 
+VOW_NUMBERED_ENUM(AdminActionKind, "",
+  pause = 1,  // holds attempts, timers and signals until resumed; the deadline still applies
+  resume = 2,
+  abort = 3,    // if the saga can still abort
+  skip = 4,     // marks a step completed with this output, or compensated if the saga has aborted
+  force = 5,    // ends the saga in its current state
+  new_key = 6   // changes the idempotency key of an HTTP step that was rejected after the pivot
+);
+
 // An operator's action on a saga.
 struct AdminAction {
-  enum class Kind : std::uint8_t {
-    pause = 1,  // holds attempts, timers and signals until resumed; the deadline still applies
-    resume = 2,
-    abort = 3,    // if the saga can still abort
-    skip = 4,     // marks a step completed with this output, or compensated if the saga has aborted
-    force = 5,    // ends the saga in its current state
-    new_key = 6,  // changes the idempotency key of an HTTP step that was rejected after the pivot
-  };
+  using Kind = AdminActionKind;
   Kind kind = Kind::pause;
   std::size_t step = 0;       // for skip and new_key
   std::string output{};       // for skip
@@ -93,7 +95,6 @@ struct AdminAction {
 
   bool operator==(const AdminAction&) const = default;
 };
-[[nodiscard]] const char* name(AdminAction::Kind kind);
 
 struct Signal {
   std::string name;

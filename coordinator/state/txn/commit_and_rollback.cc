@@ -405,24 +405,6 @@ wire::TransactionState shown_state(State state) {
   return wire::TransactionState::unknown;
 }
 
-std::string_view name(Action action) {
-  switch (action) {
-    case Action::prepare:
-      return "prepare";
-    case Action::commit:
-      return "commit";
-    case Action::rollback:
-      return "rollback";
-    case Action::execute_step:
-      return "execute_step";
-    case Action::compensate_step:
-      return "compensate_step";
-    case Action::run_saga:
-      return "run_saga";
-  }
-  return "?";
-}
-
 void OpenTransactions::check_invariants() const {
   std::array<std::size_t, 6> counted{};
   std::unordered_map<std::uint32_t, SessionCounts> sessions;

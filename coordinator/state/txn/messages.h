@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "common/types/branch.h"
+#include "common/types/named_enum.h"
 #include "common/types/xid.h"
 
 namespace vow::txn {
@@ -31,15 +32,14 @@ struct Enlistment {
 };
 
 // The action of a command to a participant. Saga steps are delivered in the same way as phase two.
-enum class Action : std::uint8_t {
+VOW_NUMBERED_ENUM(Action, "?",
   prepare = 1,
   commit = 2,
   rollback = 3,
   execute_step = 4,
   compensate_step = 5,
   run_saga = 6
-};
-[[nodiscard]] std::string_view name(Action action);
+);
 
 struct Instruction {
   Action action = Action::commit;
