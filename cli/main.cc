@@ -1,17 +1,16 @@
 // The `vow` binary.
 #include <iostream>
-#include <random>
 
 #include <unistd.h>
 
 #include "cli/command_line.h"
 #include "common/base/checksum.h"
+#include "common/base/random.h"
 #include "coordinator/server/logging/log.h"
 #include "coordinator/server/serve.h"
 
 int main(int argc, char** argv) {
-  std::random_device device;
-  vow::set_hash_key(std::uniform_int_distribution<std::uint64_t>()(device));
+  vow::set_hash_key(vow::random_seed());
 
   vow::cli::Context context{std::cout, std::cerr};
   for (char** entry = environ; *entry != nullptr; ++entry) {

@@ -1,11 +1,11 @@
 #include "testkit/coordinator.h"
 
 #include <future>
-#include <random>
 #include <stdexcept>
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/random.h"
 #include "common/net/server.h"
 #include "coordinator/api/thrift/handler.h"
 #include "coordinator/node/boot.h"
@@ -24,11 +24,6 @@ constexpr NodeId self{1};
 constexpr std::size_t io_threads = 1;
 // Short, for a fast election and frequent deadline checks.
 constexpr auto tick = 5ms;
-
-std::uint64_t random_u64() {
-  std::random_device device;
-  return std::uint64_t{device()} << 32 | device();
-}
 
 template <class T>
 T or_throw(storage::Result<T> result) {
@@ -59,7 +54,7 @@ node::Options node_options() {
 // The state that survives a restart.
 struct Coordinator::Durable {
   // A random cluster id keeps clusters from recovering each other's branches.
-  const std::uint32_t cluster_id = static_cast<std::uint32_t>(random_u64() | 1);
+  const std::uint32_t cluster_id = static_cast<std::uint32_t>(random_seed() | 1);
   storage::MemoryLogStore log{storage::Identity{ClusterId(cluster_id), self}};
   storage::MemoryDisk disk;
 
@@ -86,7 +81,7 @@ struct Coordinator::Running {
   Running(Durable& durable, const VirtualClock& clock, std::uint16_t listen_port)
       : snapshots(or_throw(storage::FileSnapshotStore::open_on(durable.disk))),
         restored(or_throw(node::recover(durable.log, *snapshots, replica))),
-        coordinator(coordinator_options(), replica, Random(random_u64())),
+        coordinator(coordinator_options(), replica, Random(random_seed())),
         loop({.tick = tick}, coordinator, [&clock] { return clock.moment(); }),
         disk(durable.log, *snapshots, [this](node::DiskEvent event) { loop.report(std::move(event)); }),
         server(server_options(listen_port),
@@ -112,7 +107,7 @@ struct Coordinator::Running {
 
     loop.start(std::make_unique<node::Node>(node_options(), std::move(restored),
                                             node::Node::Dependencies{transport, disk, replica},
-                                            Random(random_u64())));
+                                            Random(random_seed())));
     elected->get_future().get();
   }
 

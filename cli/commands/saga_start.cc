@@ -5,7 +5,6 @@
 #include <iostream>
 #include <memory>
 #include <optional>
-#include <random>
 #include <sstream>
 #include <thread>
 
@@ -18,6 +17,7 @@
 #include "cli/format/saga.h"
 #include "cli/format/table.h"
 #include "cli/format/time.h"
+#include "common/base/random.h"
 #include "common/base/strings.h"
 #include "common/json/text.h"
 #include "common/types/generated_key.h"
@@ -149,9 +149,7 @@ Exit wait_for_saga(const Context& context, const Client& client, wire::SagaStatu
 }
 
 std::string generate_start_key(std::uint32_t cluster_id) {
-  std::random_device random;
-  std::uniform_int_distribution<std::uint64_t> bits;
-  return format_generated_key(cluster_id, bits(random), bits(random));
+  return format_generated_key(cluster_id, random_seed(), random_seed());
 }
 
 // Returns the request without its key.

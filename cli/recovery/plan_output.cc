@@ -60,12 +60,6 @@ const char* next_recovery_step(const RecoveryPlan& plan, bool has_unfinished, bo
   return "Nothing is left in doubt. `vow recover status` shows the remaining steps.";
 }
 
-Poco::JSON::Array strings_to_json(const std::vector<std::string>& strings) {
-  Poco::JSON::Array array;
-  for (const std::string& text : strings) array.add(text);
-  return array;
-}
-
 JsonObject branch_to_json(const FoundBranch& found) {
   return json_object({{"name", branch_label(found.id)},
                       {"state", std::string(record::name(found.state))},
@@ -115,11 +109,11 @@ JsonObject plan_to_json(const RecoveryPlan& plan, const std::vector<UnfinishedBr
   for (const UnfinishedBranch& entry : unfinished) waiting.add(branch_to_json(entry.branch));
 
   return json_object({{"transactions", transactions},
-                      {"missing", strings_to_json(plan.missing)},
-                      {"rolled_back", strings_to_json(plan.rolled_back)},
+                      {"missing", json_array(plan.missing)},
+                      {"rolled_back", json_array(plan.rolled_back)},
                       {"unfinished", waiting},
-                      {"conflicts", strings_to_json(plan.conflicts)},
-                      {"notes", strings_to_json(notes)}});
+                      {"conflicts", json_array(plan.conflicts)},
+                      {"notes", json_array(notes)}});
 }
 
 std::string describe_unfinished(const UnfinishedBranch& unfinished) {

@@ -1,6 +1,7 @@
 #include "common/base/random.h"
 
 #include <bit>
+#include <random>
 
 namespace vow {
 namespace {
@@ -54,6 +55,11 @@ bool Random::chance(double probability) {
   // The top 53 bits are a uniform fraction in [0, 1) that a double represents exactly.
   const double fraction = static_cast<double>(next() >> 11) * 0x1.0p-53;
   return fraction < probability;
+}
+
+std::uint64_t random_seed() {
+  std::random_device device;
+  return std::uint64_t{device()} << 32 | device();
 }
 
 }  // namespace vow

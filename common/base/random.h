@@ -27,4 +27,7 @@ class Random {
   std::array<std::uint64_t, 4> state_;
 };
 
+// Returns 64 bits from the random device. Code that runs in the simulator must not call this.
+[[nodiscard]] std::uint64_t random_seed();
+
 }  // namespace vow

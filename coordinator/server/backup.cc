@@ -2,13 +2,13 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <random>
 #include <set>
 #include <vector>
 
 #include <fcntl.h>
 #include <fmt/format.h>
 
+#include "common/base/random.h"
 #include "coordinator/node/version_check.h"
 #include "coordinator/server/node_options.h"
 #include "coordinator/server/node_store.h"
@@ -18,11 +18,6 @@
 
 namespace vow::server {
 namespace {
-
-Random unpredictable_random() {
-  std::random_device device;
-  return Random(std::uint64_t{device()} << 32 | device());
-}
 
 // The remedy for a member's corrupt store does not apply to a backup.
 Failure<storage::Error> backup_error(storage::Error error) {
@@ -133,7 +128,7 @@ storage::Result<void> Backup::read_directory(const std::string& path) {
   std::error_code ignored;
   if (!std::filesystem::exists(path + "/node", ignored)) return not_a_member;
 
-  const auto store = NodeStore::open(path, unpredictable_random());
+  const auto store = NodeStore::open(path, Random(random_seed()));
   if (!store) return Failure{store.error()};
   if (!(*store)->has_cluster()) return not_a_member;
   if (auto opened = (*store)->open_log(); !opened) return opened;
@@ -152,7 +147,7 @@ std::uint64_t Backup::reencoded_digest() const {
 }
 
 storage::Result<NodeId> Backup::restore_to(const std::string& directory, machine::Restore restore) {
-  Random random = unpredictable_random();
+  Random random(random_seed());
   const auto store = NodeStore::open(directory, random.fork());
   if (!store) return Failure{store.error()};
 

@@ -1,9 +1,9 @@
 #include "coordinator/server/node_process.h"
 
 #include <future>
-#include <random>
 #include <thread>
 
+#include "common/base/random.h"
 #include "common/base/strings.h"
 #include "common/net/server.h"
 #include "coordinator/api/http/forwarder.h"
@@ -30,11 +30,6 @@ namespace vow::server {
 namespace {
 
 using namespace std::chrono_literals;
-
-std::uint64_t random_seed() {
-  std::random_device device;
-  return std::uint64_t{device()} << 32 | device();
-}
 
 std::string with_code(const std::string& message, const char* code) {
   return fmt::format("{} (`vow explain {}`)", message, code);

@@ -109,12 +109,6 @@ JsonObject to_json_object(const Violation& violation) {
                       {"remedy", violation.remedy}});
 }
 
-Poco::JSON::Array to_json_array(const auto& strings) {
-  Poco::JSON::Array array;
-  for (const std::string& text : strings) array.add(text);
-  return array;
-}
-
 void print_json(const Context& context, const AuditResult& result, const LostWork& lost,
                 const OutcomeRouter& clusters, const std::vector<preparation>& branches, bool passed) {
   const JsonObject checked = json_object({{"databases", result.counts.databases},
@@ -126,7 +120,7 @@ void print_json(const Context& context, const AuditResult& result, const LostWor
                                           {"lost", result.counts.lost},
                                           {"unknown", result.counts.unknown},
                                           {"from_history", lost.checked},
-                                          {"resources", to_json_array(lost.resources)}});
+                                          {"resources", json_array(lost.resources)}});
 
   Poco::JSON::Array violations;
   for (const Violation& violation : result.violations) {
@@ -140,7 +134,7 @@ void print_json(const Context& context, const AuditResult& result, const LostWor
   JsonObject report = json_object({{"passed", passed},
                                    {"cluster_id", clusters.only_cluster_id()},
                                    {"checked", checked},
-                                   {"not_checked", to_json_array(lost.unchecked)},
+                                   {"not_checked", json_array(lost.unchecked)},
                                    {"violations", violations}});
   if (clusters.has_several()) clusters.add_summary(report, branches);
   context.out << pretty(report);

@@ -1,21 +1,16 @@
 #include "participant-sdk/cpp/support/runtime.h"
 
 #include <algorithm>
-#include <random>
 
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include "common/base/random.h"
 #include "common/types/branch.h"
 #include "participant-sdk/cpp/support/errors.h"
 
 namespace vow::sdk {
 namespace {
-
-std::uint64_t random_seed() {
-  std::random_device device;
-  return static_cast<std::uint64_t>(device()) << 32 | device();
-}
 
 client_options validate_options(client_options options) {
   if (options.workers == 0 || options.workers > 1'000) {
