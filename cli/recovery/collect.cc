@@ -292,7 +292,9 @@ std::vector<UnfinishedBranch> EvidenceCollector::select_unfinished(
 }
 
 void EvidenceCollector::add_transactions(const std::vector<ListedBranch>& listed, Evidence& evidence) {
-  for (const std::string& xid : frozen_transactions(client_)) evidence.transactions[xid].is_frozen = true;
+  // A registered transaction that was open in the backup needs an outcome even if no branch is found.
+  for (const std::string& xid : frozen_transactions(client_)) evidence.transactions.try_emplace(xid);
+
   for (const auto& [branch, outcome] : listed) {
     if (outcome == Outcome::history_lost) evidence.transactions[branch.id.xid].branches.push_back(branch);
 

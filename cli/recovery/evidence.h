@@ -33,7 +33,6 @@ struct ForcedOutcome {
 struct TransactionEvidence {
   std::vector<FoundBranch> branches{};
   std::optional<ForcedOutcome> forced{};  // since the restore, or in the backup
-  bool is_frozen = false;                 // a registered transaction that was open in the backup
 
   // From the histories of old members.
   std::optional<std::vector<preparation>> logged_commit{};

@@ -176,10 +176,6 @@ const wire::Error* Call::error(std::size_t index) const {
   return it == errors_.end() ? nullptr : &it->second;
 }
 
-std::string Call::result_text() const {
-  return error() ? to_string(error()->code) + ": " + error()->message : "done";
-}
-
 void Call::explain_overload(const services::Coordinator& coordinator, std::size_t index) {
   overloads_[index] = coordinator.describe_overload();
 }

@@ -59,8 +59,6 @@ class Call : public std::enable_shared_from_this<Call> {
   [[nodiscard]] virtual std::string response_json() const = 0;
   // Returns the error of a request, or null if it succeeded.
   [[nodiscard]] const wire::Error* error(std::size_t index = 0) const;
-  // Returns "done" or the error, for display.
-  [[nodiscard]] std::string result_text() const;
 
   const Method& method;
   services::RequestContext context;

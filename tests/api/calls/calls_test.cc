@@ -266,9 +266,9 @@ TEST(Calls, FollowerIgnoresReportsAndSessionClose) {
   for (const auto& [name, request] : {std::pair("report", to_json(reports)),
                                       std::pair("close_session", to_json(wire::CloseSessionRequest()))}) {
     const auto call = all_calls().at(name).from_json(*json::parse_object(request));
-    ASSERT_FALSE(call->is_complete()) << call->result_text();
+    ASSERT_FALSE(call->is_complete()) << (call->error() ? call->error()->message : "done");
     call->execute(follower, [] {});
-    EXPECT_EQ(call->result_text(), "done");
+    EXPECT_EQ(call->error(), nullptr) << call->error()->message;
   }
 }
 
