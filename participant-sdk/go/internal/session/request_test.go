@@ -1,6 +1,7 @@
 package session
 
 import (
+	"encoding/json"
 	"net/http"
 	"net/http/httptest"
 	"sync/atomic"
@@ -22,5 +23,11 @@ func TestUnknownErrorCodeLeavesTheRequestInDoubt(t *testing.T) {
 		if inDoubt, err := c.Call(t.Context(), Request{Path: "/v1/sagas"}, nil); inDoubt != want || err != nil {
 			t.Errorf("after %s, the result is %v and %v, want %v and nil", code, inDoubt, err, want)
 		}
+	}
+}
+
+func TestSessionIgnoresUnknownFields(t *testing.T) {
+	if err := json.Unmarshal([]byte(`{"session": "7", "ctx": 1, "end": 2}`), new(Session)); err != nil {
+		t.Error(err)
 	}
 }

@@ -25,8 +25,8 @@ type Session struct {
 	sequence uint64
 
 	endpoint string
-	Ctx      context.Context
-	End      context.CancelFunc // makes the client replace the session
+	Ctx      context.Context    `json:"-"`
+	End      context.CancelFunc `json:"-"` // makes the client replace the session
 }
 
 // nowMs estimates the time on the leader's clock. It requires s.mu.
