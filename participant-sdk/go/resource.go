@@ -54,22 +54,17 @@ type DBOptions struct {
 }
 
 // Dialect is a kind of database: [Postgres], [MySQL] or [SQLite].
-type Dialect interface{ sql() dialect.Dialect }
+type Dialect = dialect.Dialect
 
 // The dialects.
 var (
 	// Postgres is the dialect of PostgreSQL 12 or later.
-	Postgres Dialect = builtin{dialect.Postgres}
+	Postgres Dialect = dialect.Postgres
 	// MySQL is the dialect of MySQL and MariaDB. Only MySQL 8.0.29 or later supports xa branches.
-	MySQL Dialect = builtin{dialect.MySQL}
+	MySQL Dialect = dialect.MySQL
 	// SQLite is the dialect of SQLite, which supports no xa branches. Open each file only once in a process.
-	SQLite Dialect = builtin{dialect.SQLite}
+	SQLite Dialect = dialect.SQLite
 )
-
-// builtin hides the methods of a dialect from applications.
-type builtin struct{ implementation dialect.Dialect }
-
-func (b builtin) sql() dialect.Dialect { return b.implementation }
 
 // Resource is a database that takes part in transactions. The types of the packages vowsql and vowpgx
 // embed it.
@@ -105,34 +100,22 @@ func checkName(name string) error {
 // each transaction that uses the resource.
 func NewResource(c *Client, name string, source adapter.Pools, options DBOptions) (*Resource, adapter.Router) {
 	options.LockTimeout = cmp.Or(options.LockTimeout, sqlconn.DefaultLockTimeout)
-	r := &Resource{
-		client:  c,
-		name:    name,
-		options: options,
-		db:      database.New(c.ctx, c.log, name, source, options.forDatabase()),
-		rescan:  make(chan struct{}, 1),
-	}
+	db := database.New(c.ctx, c.log, name, source, database.Options{
+		Dialect:         options.Dialect,
+		MaxConns:        options.MaxConns,
+		Isolation:       options.Isolation,
+		LockTimeout:     options.LockTimeout,
+		SnapshotsOnly:   options.SnapshotsOnly,
+		AllowNonDurable: options.AllowNonDurable,
+		IgnoredFindings: options.IgnoredFindings,
+	})
+	r := &Resource{client: c, name: name, options: options, db: db, rescan: make(chan struct{}, 1)}
 
 	if err := r.start(); err != nil {
 		c.log.Error("the database cannot take part in transactions", "resource", name, "error", err)
 		r.db.Reject(err)
 	}
 	return r, router{r}
-}
-
-func (o DBOptions) forDatabase() database.Options {
-	options := database.Options{
-		MaxConns:        o.MaxConns,
-		Isolation:       o.Isolation,
-		LockTimeout:     o.LockTimeout,
-		SnapshotsOnly:   o.SnapshotsOnly,
-		AllowNonDurable: o.AllowNonDurable,
-		IgnoredFindings: o.IgnoredFindings,
-	}
-	if o.Dialect != nil {
-		options.Dialect = o.Dialect.sql()
-	}
-	return options
 }
 
 // start begins the resource's background work, unless its options or its name are unusable.

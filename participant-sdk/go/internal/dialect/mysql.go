@@ -17,7 +17,7 @@ import (
 	"vow.invalid/vow/internal/wire"
 )
 
-// MySQL is the dialect of MySQL and MariaDB. Only MySQL 8.0.29 or later supports xa branches.
+// MySQL is the dialect of MySQL and MariaDB.
 var MySQL Dialect = mysql{}
 
 type mysql struct{}

@@ -10,7 +10,7 @@ import (
 	"vow.invalid/vow/internal/sqlconn"
 )
 
-// SQLite is the dialect of SQLite, which supports no xa branches. Open each file only once in a process.
+// SQLite is the dialect of SQLite.
 var SQLite Dialect = sqlite{}
 
 type sqlite struct{}
