@@ -23,7 +23,7 @@ const (
 // keep its locks until recovery.
 func (t *transaction) prepare(ctx context.Context) error {
 	ctx = context.WithoutCancel(ctx)
-	return t.eachBranch(func(b *branch) error {
+	return inParallel(t.branches, func(b *branch) error {
 		if !b.isActive() {
 			return nil
 		}
@@ -41,7 +41,7 @@ func (t *transaction) prepare(ctx context.Context) error {
 // rollBack ends a transaction whose own branches have not voted.
 func (t *transaction) rollBack(ctx context.Context, cause error) {
 	// Best effort: if a rollback fails, recovery rolls the branch back.
-	_ = t.eachBranch(func(b *branch) error { return b.finish(ctx, "rollback", "") })
+	_ = inParallel(t.branches, func(b *branch) error { return b.finish(ctx, "rollback", "") })
 
 	// Notify the leader, because the called services may have voted, and would otherwise hold their locks
 	// until the deadline. For a registered transaction, abort does that.
@@ -211,7 +211,7 @@ func (t *transaction) awaitConfirmation(ctx context.Context, body wire.Object) {
 
 // execute applies a final verdict to the own branches, and reports whether it finished all of them.
 func (t *transaction) execute(ctx context.Context, action string) bool {
-	err := t.eachBranch(func(b *branch) error { return t.finishAndReport(ctx, b, action) })
+	err := inParallel(t.branches, func(b *branch) error { return t.finishAndReport(ctx, b, action) })
 	return err == nil
 }
 

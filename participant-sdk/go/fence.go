@@ -35,7 +35,7 @@ func (r *Resource) fence(ctx context.Context, name string, token uint64, err err
 
 // raiseFence records the token in the transaction in ctx, and fails if the database has seen a later one.
 func (r *Resource) raiseFence(ctx context.Context, name string, token uint64) error {
-	table, err := r.db.EnsureTable(ctx, "vow_fence")
+	table, err := r.db.OpenTable(ctx, "vow_fence", database.CreateIfMissing)
 	if err != nil {
 		return err
 	}

@@ -215,7 +215,7 @@ func (w messageWriter) addToInbox(ctx context.Context, consumer, id string) (isN
 
 // openTable creates a table if necessary.
 func (w messageWriter) openTable(ctx context.Context, name string) error {
-	_, err := w.db.EnsureTable(ctx, name)
+	_, err := w.db.OpenTable(ctx, name, database.CreateIfMissing)
 	if e := errs.As[*Error](err); err != nil && (e == nil || !e.Retryable) {
 		return errs.MessageTableFailed.With(name, w.name, err)
 	}

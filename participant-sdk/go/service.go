@@ -359,11 +359,11 @@ func (t *transaction) vote(ctx context.Context) error {
 	t.startVoting()
 	if t.registered {
 		// A cancellation still fails the request, because a caller that has given up on it could commit.
-		err := t.eachBranch(func(b *branch) error { return t.register(voting, b) })
+		err := inParallel(t.branches, func(b *branch) error { return t.register(voting, b) })
 		return cmp.Or(t.checkCancelled(ctx), err)
 	}
 
-	err := t.eachBranch(func(b *branch) error { return t.voteFor(voting, b) })
+	err := inParallel(t.branches, func(b *branch) error { return t.voteFor(voting, b) })
 	if errors.Is(err, ErrRolledBack) {
 		t.execute(ctx, "rollback")
 	}

@@ -12,7 +12,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -77,7 +76,7 @@ func (c *Client) SnapshotWith(ctx context.Context, databases []Database, options
 	if err := async.LoadOrZero(&s.failure); err != nil {
 		return err
 	}
-	return s.inParallel((*database.Reader).Verify)
+	return inParallel(s.readers, (*database.Reader).Verify)
 }
 
 // isInTransaction reports whether ctx has a transaction of any kind, or belongs to a request that is running one.
@@ -227,7 +226,7 @@ func (s *snapshot) attempt(ctx context.Context) error {
 		return err
 	}
 
-	return s.inParallel(func(r *database.Reader) error { return r.Explain(r.Mark(ctx)) })
+	return inParallel(s.readers, func(r *database.Reader) error { return r.Explain(r.Mark(ctx)) })
 }
 
 // awaitLeader waits only briefly, so that a denial of access ends the snapshot before its timeout.
@@ -318,7 +317,7 @@ func (s *snapshot) openReaders(ctx context.Context, unconfirmed []database.Uncon
 	limited, cancel := context.WithTimeout(ctx, s.options.PauseLimit)
 	defer cancel()
 
-	return s.inParallel(func(r *database.Reader) error {
+	return inParallel(s.readers, func(r *database.Reader) error {
 		err := r.Open(limited, unconfirmed)
 		if err != nil && limited.Err() != nil && ctx.Err() == nil {
 			err = fmt.Errorf("no response within the pause limit of %v", s.options.PauseLimit)
@@ -371,21 +370,10 @@ func isInSnapshotFunction() bool {
 
 // rollBack ends the database transactions, and releases their connections.
 func (s *snapshot) rollBack() {
-	_ = s.inParallel(func(r *database.Reader) error {
+	_ = inParallel(s.readers, func(r *database.Reader) error {
 		r.RollBack()
 		return nil
 	})
-}
-
-// inParallel calls fn for all readers, and returns the first error.
-func (s *snapshot) inParallel(fn func(*database.Reader) error) error {
-	results := make([]error, len(s.readers))
-	var group sync.WaitGroup
-	for i, r := range s.readers {
-		group.Go(func() { results[i] = errs.Protect(func() error { return fn(r) }) })
-	}
-	group.Wait()
-	return cmp.Or(results...)
 }
 
 // readerOf returns nil if the database is not part of the snapshot.

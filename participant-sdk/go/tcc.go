@@ -76,7 +76,7 @@ func (a *Action[P]) Try(ctx context.Context, payload *P) (err error) {
 		return noTransaction(ctx, a.name)
 	}
 
-	b := &branch{BranchID: wire.BranchID{XID: t.xid, Preparation: wire.Preparation{Nonce: wire.NewNonce()}}, resource: r}
+	b := &branch{BranchID: wire.NewBranchID(t.xid, ""), resource: r} // enter names it
 	pool := r.db.Pools.Work
 	err = t.enter(r.name, func() {
 		if slices.ContainsFunc(t.branches, (*branch).isActive) {
@@ -174,7 +174,7 @@ func (l *local) explainRejectedTry(ctx context.Context) error {
 
 // finishBarrier confirms or cancels a try.
 func (r *Resource) finishBarrier(ctx context.Context, id wire.BranchID, confirm bool) error {
-	if _, err := r.db.EnsureTable(ctx, "vow_branch"); err != nil {
+	if _, err := r.db.OpenTable(ctx, "vow_branch", database.CreateIfMissing); err != nil {
 		return err
 	}
 	return r.transact(ctx, r.db.Pools.Barriers, id, func(l *local) error { return l.finishTry(ctx, confirm) })

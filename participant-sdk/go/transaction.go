@@ -261,15 +261,15 @@ func (t *transaction) adopt(ctx context.Context, b *branch, err error) error {
 	return late
 }
 
-// eachBranch calls fn for all branches in parallel, and returns the first error.
-func (t *transaction) eachBranch(fn func(*branch) error) error {
-	results := make([]error, len(t.branches))
+// inParallel calls fn for all items concurrently, and returns the first error. A panic counts as an error.
+func inParallel[T any](items []T, fn func(T) error) error {
+	results := make([]error, len(items))
 	var group sync.WaitGroup
-	for i, b := range t.branches {
-		call := func() { results[i] = errs.Protect(func() error { return fn(b) }) }
+	for i, item := range items {
+		call := func() { results[i] = errs.Protect(func() error { return fn(item) }) }
 
-		// The last branch uses this goroutine, because a new one must first grow its stack.
-		if i == len(t.branches)-1 {
+		// The last item uses this goroutine, because a new one must first grow its stack.
+		if i == len(items)-1 {
 			call()
 		} else {
 			group.Go(call)

@@ -151,3 +151,12 @@ func (db *DB) WithControl(ctx context.Context, fn func(*sqlconn.Conn) error) err
 	}
 	return err
 }
+
+// Query formats an idempotent statement, and runs it on a control connection.
+func (db *DB) Query(ctx context.Context, format string, args ...any) (rows [][]string, err error) {
+	err = db.WithControl(ctx, func(conn *sqlconn.Conn) (err error) {
+		rows, err = conn.Query(ctx, fmt.Sprintf(format, args...))
+		return err
+	})
+	return rows, err
+}

@@ -11,7 +11,7 @@ import (
 	"vow.invalid/vow/internal/wire"
 )
 
-// The last argument of [DB.Table].
+// The last argument of [DB.Table] and [DB.OpenTable].
 const (
 	CreateIfMissing = true
 	FindOnly        = false
@@ -57,13 +57,13 @@ func (db *DB) Table(ctx context.Context, conn *sqlconn.Conn, name string, create
 	return qualified, nil
 }
 
-// EnsureTable is like table, on a connection outside any transaction.
-func (db *DB) EnsureTable(ctx context.Context, name string) (qualified string, err error) {
+// OpenTable is like [DB.Table], on a connection outside any transaction.
+func (db *DB) OpenTable(ctx context.Context, name string, create bool) (qualified string, err error) {
 	if qualified := db.TableName(name); qualified != "" {
 		return qualified, nil
 	}
 	err = db.WithControl(ctx, func(conn *sqlconn.Conn) (err error) {
-		qualified, err = db.Table(ctx, conn, name, CreateIfMissing)
+		qualified, err = db.Table(ctx, conn, name, create)
 		return err
 	})
 	return qualified, err
@@ -77,7 +77,7 @@ const (
 
 // EnsureTableID creates vow_branch and its permanent row.
 func (db *DB) EnsureTableID(ctx context.Context) error {
-	table, err := db.EnsureTable(ctx, "vow_branch")
+	table, err := db.OpenTable(ctx, "vow_branch", CreateIfMissing)
 	if err != nil || db.ExpectsTableID.Load() {
 		return err
 	}

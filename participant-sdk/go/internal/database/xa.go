@@ -3,7 +3,6 @@ package database
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"vow.invalid/vow/internal/dialect"
@@ -166,10 +165,6 @@ const selfDeadlockQuery = `with locks as materialized (select * from pg_catalog.
 // WaitsForTransaction reports whether a session of PostgreSQL, which runs the named branch, waits for a lock of
 // another branch of the same transaction. It is false after an error.
 func (db *DB) WaitsForTransaction(ctx context.Context, pid uint32, xid, branch string) bool {
-	var rows [][]string
-	_ = db.WithControl(ctx, func(conn *sqlconn.Conn) (err error) {
-		rows, err = conn.Query(ctx, fmt.Sprintf(selfDeadlockQuery, xid, pid, branch))
-		return err
-	})
+	rows, _ := db.Query(ctx, selfDeadlockQuery, xid, pid, branch)
 	return len(rows) > 0
 }

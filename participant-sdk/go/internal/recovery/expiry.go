@@ -11,7 +11,6 @@ import (
 
 	"vow.invalid/vow/internal/database"
 	"vow.invalid/vow/internal/dialect"
-	"vow.invalid/vow/internal/sqlconn"
 	"vow.invalid/vow/internal/sqltext"
 	"vow.invalid/vow/internal/wire"
 )
@@ -39,15 +38,6 @@ type expiryBatch struct {
 	next  string   // the xid after which the next batch starts; empty at the cluster's end
 }
 
-// query runs an idempotent statement on a control connection.
-func (s *scanner) query(ctx context.Context, format string, args ...any) (rows [][]string, err error) {
-	err = s.WithControl(ctx, func(conn *sqlconn.Conn) (err error) {
-		rows, err = conn.Query(ctx, fmt.Sprintf(format, args...))
-		return err
-	})
-	return rows, err
-}
-
 // deleteExpired deletes the cluster's markers and barrier rows whose retention has ended. Its work is
 // limited, and the next call continues it. hasBacklog means that it reached the limit while it was changing
 // rows.
@@ -66,7 +56,7 @@ func (s *scanner) deleteExpired(ctx context.Context, cluster uint64, finishedBef
 
 // expireInbox is like deleteExpired, for the rows of vow_inbox. They belong to no cluster.
 func (s *scanner) expireInbox(ctx context.Context) (hasBacklog bool, err error) {
-	table, err := s.findTable(ctx, "vow_inbox")
+	table, err := s.OpenTable(ctx, "vow_inbox", database.FindOnly)
 	if table == "" {
 		return false, err
 	}
@@ -83,18 +73,9 @@ func (s *scanner) expireInbox(ctx context.Context) (hasBacklog bool, err error) 
 	return hasBacklog, err
 }
 
-// findTable returns the qualified name of a table that any process has created, or "".
-func (s *scanner) findTable(ctx context.Context, name string) (table string, err error) {
-	err = s.WithControl(ctx, func(conn *sqlconn.Conn) (err error) {
-		table, err = s.Table(ctx, conn, name, database.FindOnly)
-		return err
-	})
-	return table, err
-}
-
 // timeAgo returns an earlier time on the database's clock, in Unix milliseconds.
 func (s *scanner) timeAgo(ctx context.Context, age time.Duration) (int64, error) {
-	now, err := s.query(ctx, "select %s limit 1", s.Dialect.Text().Now)
+	now, err := s.Query(ctx, "select %s limit 1", s.Dialect.Text().Now)
 	if err != nil {
 		return 0, err
 	}
@@ -106,14 +87,14 @@ func (s *scanner) timeAgo(ctx context.Context, age time.Duration) (int64, error)
 func (e *expiry) delete(ctx context.Context, format string, args ...any) error {
 	if e.cluster != 0 && !e.boundRaised {
 		raiseBound := e.Dialect.Text().RaiseBound
-		_, err := e.query(ctx, raiseBound, e.TableName("vow_expiry"), wire.ResourceScope(e.cluster, e.Name), e.cutoff)
+		_, err := e.Query(ctx, raiseBound, e.TableName("vow_expiry"), wire.ResourceScope(e.cluster, e.Name), e.cutoff)
 		if err != nil {
 			return err
 		}
 		e.boundRaised = true
 	}
 
-	_, err := e.query(ctx, format, args...)
+	_, err := e.Query(ctx, format, args...)
 	return err
 }
 
@@ -131,7 +112,7 @@ func (e *expiry) deleteMarkers(ctx context.Context) (hasBacklog bool, err error)
 // deleteOldest deletes the rows that meet a condition, in batches and in the order of a column.
 func (e *expiry) deleteOldest(ctx context.Context, table, isExpired, column string) (hasBacklog bool, err error) {
 	for range maxExpiryBatches {
-		rows, err := e.query(ctx,
+		rows, err := e.Query(ctx,
 			"select count(*) from (select 1 from %s where %s limit %d) as expired limit 1",
 			table, isExpired, oldestBatchRows)
 		if err != nil || rows[0][0] == "0" {
@@ -205,7 +186,7 @@ func (e *expiry) findExpired(ctx context.Context, after string) (batch expiryBat
 
 	// Select by the xid alone, and filter below. Any further condition could make the database use the state
 	// index, or read more rows than the limit.
-	rows, err := e.query(ctx, `select xid, state, created_at, deadline from %s
+	rows, err := e.Query(ctx, `select xid, state, created_at, deadline from %s
 		where xid > '%s' and xid <= '%s' order by xid limit %d`,
 		e.TableName("vow_branch"), start, end, expiryBatchRows)
 
@@ -256,7 +237,7 @@ func (s *scanner) releaseSteps(ctx context.Context, sagas []found) (released, ke
 	}
 
 	if finished != nil {
-		_, err = s.query(ctx,
+		_, err = s.Query(ctx,
 			`update /*+ INDEX(vow_branch PRIMARY) */ %s set deadline = %[2]s, created_at = %[2]s
 			where xid in ('%s') and kind = 'step' and deadline = %d`,
 			s.TableName("vow_branch"), s.Dialect.Text().Now,

@@ -206,12 +206,12 @@ func (s *scanner) reportFailure(ctx context.Context, err error) error {
 
 // readOutbox returns the state of the oldest messages, or nil if the database has no outbox.
 func (s *scanner) readOutbox(ctx context.Context) (*outboxReport, error) {
-	table, err := s.findTable(ctx, "vow_outbox")
+	table, err := s.OpenTable(ctx, "vow_outbox", database.FindOnly)
 	if table == "" {
 		return nil, err
 	}
 
-	rows, err := s.query(ctx, `select count(*), coalesce(%s - min(created_at), 0), count(error),
+	rows, err := s.Query(ctx, `select count(*), coalesce(%s - min(created_at), 0), count(error),
 		min(case when error is not null then seq end)
 		from (select seq, created_at, error from %s order by seq limit 10000) as oldest limit 1`,
 		s.Dialect.Text().Now, table)
@@ -233,7 +233,7 @@ func (s *scanner) readOutbox(ctx context.Context) (*outboxReport, error) {
 	}
 
 	// Describe the oldest blocked message, unless the relay has delivered it meanwhile.
-	rows, err = s.query(ctx, "select id, topic, error from %s where seq = %s limit 1", table, blockedSeq)
+	rows, err = s.Query(ctx, "select id, topic, error from %s where seq = %s limit 1", table, blockedSeq)
 	if err != nil {
 		return nil, err
 	}

@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	digits   = "0123456789abcdefghijklmnopqrstuv"
-	maxNonce = 1<<40 - 1
+	digits    = "0123456789abcdefghijklmnopqrstuv"
+	nonceBits = 40
+	maxNonce  = 1<<nonceBits - 1
 
 	xidBytes          = 25
 	xidDigits         = 40
@@ -145,18 +146,16 @@ func ParseBranches(header string) (list []Preparation, ok bool) {
 
 	for item := range strings.SplitSeq(header, ",") {
 		parts := branchPattern.FindStringSubmatch(item)
-		if parts == nil || number(parts[2]) > maxNonce || len(list) == maxHeaderBranches {
+		if parts == nil || len(list) == maxHeaderBranches {
 			return nil, false
 		}
-		list = append(list, Preparation{parts[1], uint64(number(parts[2]))})
+		nonce, err := strconv.ParseUint(parts[2], 10, nonceBits)
+		if err != nil {
+			return nil, false
+		}
+		list = append(list, Preparation{parts[1], nonce})
 	}
 	return list, true
-}
-
-// number returns the value of a decimal integer, or 0.
-func number(text string) int64 {
-	value, _ := strconv.ParseInt(text, 10, 64)
-	return value
 }
 
 // CallPath returns the path of the call with this index, made by the service at path.
