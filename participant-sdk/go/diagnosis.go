@@ -41,14 +41,12 @@ func (t *transaction) explain(err error) error {
 		t.symptoms.hung.Store(true)
 		return errs.WithRemedy(e, "check whether a write with vow.WithoutTransaction waits for a row that the "+
 			"transaction has locked, and move it to vow.AfterCommit; otherwise "+e.Remedy)
-
 	}
 
 	wasInterrupted := slices.ContainsFunc(t.accesses, func(a *database.Access) bool { return a.TimedOut.Load() })
 	if !isLate && wasInterrupted {
 		return errs.WithRemedy(e, "a statement's timeout has closed the transaction's connection; raise it, "+
 			"or run an optional query with vow.WithoutTransaction")
-
 	}
 	return err
 }

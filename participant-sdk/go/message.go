@@ -148,7 +148,6 @@ func (w messageWriter) identifyTx(ctx context.Context, exec database.ExecFunc) (
 		return nil, errs.WithRemedy(
 			w.notAllowed("the transaction given to In belongs to another database, or bypasses Vow"),
 			"begin that transaction on "+w.name+", through Vow's connector or pool")
-
 	}
 	return nil, nil
 }
@@ -233,7 +232,6 @@ func (w messageWriter) write(ctx context.Context, name string, insert func(conte
 	if w.tx == nil && !w.access.AwaitOpenTxs(ctx) {
 		stillOpen := errs.WithRemedy(w.notAllowed("a transaction of the application, such as an sql.Tx, is open"),
 			"pass it, as in In(tx)."+w.method+" or with GORM In(tx.Statement.ConnPool), or end it first")
-
 		return cmp.Or[error](ctx.Err(), stillOpen)
 	}
 

@@ -318,7 +318,7 @@ const (
 // watchForSelfDeadlock detects that a statement waits for a lock of an earlier, unshared call. Its lock timeout
 // is then VOW-5060, because every retry would wait again. It returns when the handler does.
 func (t *transaction) watchForSelfDeadlock(access *database.Access, pid uint32) {
-	r := access.DB
+	db := access.DB
 
 	for pause := firstDeadlockCheck; async.Sleep(t.work, pause); pause = min(2*pause, maxDeadlockCheck) {
 		if !access.IsBusy() {
@@ -326,8 +326,8 @@ func (t *transaction) watchForSelfDeadlock(access *database.Access, pid uint32) 
 		}
 
 		// Best effort: without the result, the lock timeout is retried. A cancellation would close the connection.
-		if r.WaitsForTransaction(context.WithoutCancel(t.work), pid, t.xid, wire.BranchName(t.path, r.Name)) {
-			t.symptoms.selfDeadlock.Store(errs.SelfDeadlock.With(r.Name))
+		if db.WaitsForTransaction(context.WithoutCancel(t.work), pid, t.xid, wire.BranchName(t.path, db.Name)) {
+			t.symptoms.selfDeadlock.Store(errs.SelfDeadlock.With(db.Name))
 			return
 		}
 	}

@@ -58,8 +58,7 @@ func PreventCommit(ctx context.Context, err error) error {
 	return err
 }
 
-// Run calls send, which must run the statement and read its whole result. Statements run one at a time. tx is
-// nil in autocommit mode.
+// Run implements [adapter.Access].
 func (a *Access) Run(ctx context.Context, begun adapter.Tx, statement string,
 	send func(context.Context, adapter.Conn) error,
 ) error {
@@ -70,8 +69,8 @@ func (a *Access) Run(ctx context.Context, begun adapter.Tx, statement string,
 	if err := sqltext.CheckJoinable(statement, a.DB.Name); err != nil {
 		return PreventCommit(ctx, a.Fail(err))
 	}
-	if db := a.DB; a.snapshot != nil && db.Dialect == dialect.MySQL && sqltext.IsLockingRead(statement) {
-		err := errs.BadOptions.With("a locking read of "+db.Name+" would bypass the snapshot",
+	if a.snapshot != nil && a.DB.Dialect == dialect.MySQL && sqltext.IsLockingRead(statement) {
+		err := errs.BadOptions.With("a locking read of "+a.DB.Name+" would bypass the snapshot",
 			"remove FOR SHARE or LOCK IN SHARE MODE; instead of SET with a subquery, use SELECT INTO")
 		a.snapshot.Fail(err)
 		return err
@@ -131,8 +130,7 @@ func recordRoute(ctx context.Context, a *Access, tx *Tx) {
 	}
 }
 
-// Do calls fn while no statement runs, unless the access has ended. An adapter uses it to decode a result
-// with the state of the connection.
+// Do implements [adapter.Access].
 func (a *Access) Do(ctx context.Context, fn func() error) error {
 	// A free turn takes precedence over a context that has ended, so that the driver reports that itself.
 	select {
@@ -162,7 +160,6 @@ func (a *Access) endedError() error {
 
 // awaitTurn takes the turn. It does not wait long for a COPY, whose source of rows may be the caller itself.
 func (a *Access) awaitTurn(ctx context.Context) error {
-	db := a.DB
 	for {
 		wasCopying := a.isCopying.Load()
 		select {
@@ -170,12 +167,12 @@ func (a *Access) awaitTurn(ctx context.Context) error {
 			return nil
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(db.options.LockTimeout):
+		case <-time.After(a.DB.options.LockTimeout):
 		}
 
 		if wasCopying && a.isCopying.Load() {
 			return PreventCommit(ctx, a.Fail(errs.BadOptions.With(
-				"cannot use "+db.Name+" while a COPY occupies the transaction's connection",
+				"cannot use "+a.DB.Name+" while a COPY occupies the transaction's connection",
 				"collect the rows before CopyFrom, and run other statements after it")))
 		}
 	}

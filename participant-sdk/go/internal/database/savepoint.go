@@ -40,11 +40,10 @@ func (a *Access) Begin(ctx context.Context) *Tx {
 	return tx
 }
 
-// Joined reports whether tx is part of a distributed transaction, a step or a snapshot.
+// Joined implements [adapter.Tx].
 func (tx *Tx) Joined() bool { return tx.Access != nil }
 
-// Commit keeps the work of a joined Tx for the enclosing transaction. After a failed statement on PostgreSQL,
-// it rolls the work back instead, as the server would.
+// Commit implements [adapter.Tx].
 func (tx *Tx) Commit() (rolledBack bool, err error) {
 	defer tx.end()
 
@@ -60,7 +59,7 @@ func (tx *Tx) Commit() (rolledBack bool, err error) {
 	return rolledBack, err
 }
 
-// Rollback undoes the work of a joined Tx.
+// Rollback implements [adapter.Tx].
 func (tx *Tx) Rollback() error {
 	defer tx.end()
 	return tx.Access.Do(context.Background(), func() error { return tx.Access.undo(tx) })

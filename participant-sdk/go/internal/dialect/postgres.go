@@ -343,7 +343,6 @@ func (p postgres) Prepare(ctx context.Context, conn *sqlconn.Conn, b Branch) err
 		return errs.WithRemedy(errs.PgPrepareFailed.RetryableIf(true).With(name, err),
 			"if a proxy or an HTTP client has repeated the request, disable its retries; "+
 				"otherwise a deferred constraint has waited for a lock")
-
 	}
 	return errs.PgPrepareFailed.RetryableIf(p.isRetryable(err)).With(name, err)
 }

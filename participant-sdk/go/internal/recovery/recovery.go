@@ -156,7 +156,7 @@ func (s *scanner) reconcile(ctx context.Context, body wire.Object) (response res
 func (s *scanner) scan(ctx context.Context) (repeatSoon bool, err error) {
 	current, err := s.leader.Session(ctx)
 	if err != nil {
-		return false, nil // keepSession logs it
+		return false, nil // the session's client logs it
 	}
 
 	// List the open branches.

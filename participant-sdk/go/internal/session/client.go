@@ -25,7 +25,7 @@ const (
 
 	// While there is no session, the client logs warnings.
 	firstWarningDelay = time.Second
-	WarningInterval   = 10 * time.Second
+	warningInterval   = 10 * time.Second
 )
 
 // Config configures a [Client]. It has no defaults.
@@ -51,7 +51,6 @@ type Handler interface {
 type Client struct {
 	config    Config
 	handler   Handler
-	log       *slog.Logger
 	transport *http.Transport
 	workers   *async.Group
 	ctx       context.Context // of the workers
@@ -76,7 +75,6 @@ func NewClient(workers *async.Group, handler Handler, config Config) *Client {
 	return &Client{
 		config:    config,
 		handler:   handler,
-		log:       config.Log,
 		transport: transport,
 		workers:   workers,
 		ctx:       workers.Context(),
@@ -158,8 +156,8 @@ func (c *Client) keepSession() {
 		s, err := c.openAny(order, superseded)
 		if err != nil {
 			if time.Now().After(warnAt) && c.ctx.Err() == nil {
-				warnAt = time.Now().Add(WarningInterval)
-				c.log.Warn("cannot reach the cluster's leader", "error", err)
+				warnAt = time.Now().Add(warningInterval)
+				c.config.Log.Warn("cannot reach the cluster's leader", "error", err)
 			}
 			async.Sleep(c.ctx, async.Backoff(failures, 50*time.Millisecond, 100*time.Millisecond))
 			failures++
@@ -308,7 +306,7 @@ func (c *Client) poll(s *Session) {
 			Commands []*wire.Command
 		}
 		if err := c.send(s.Ctx, s.endpoint, r, &response); err != nil {
-			c.log.Debug("replacing the session", "error", err)
+			c.config.Log.Debug("replacing the session", "error", err)
 			return
 		}
 

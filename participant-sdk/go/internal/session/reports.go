@@ -76,7 +76,7 @@ func (c *Client) sendReports(ctx context.Context, s *Session) bool {
 	// A lost batch is not retried, because the leader resends its commands.
 	r := Request{Path: "/v1/sessions/" + s.ID + "/reports", Body: wire.Object{"reports": batch}}
 	if err := c.CallOn(ctx, s, r, nil); IsRejected(err) {
-		c.log.Warn("the coordinator rejected reports", "error", err)
+		c.config.Log.Warn("the coordinator rejected reports", "error", err)
 	}
 	return true
 }

@@ -34,7 +34,7 @@ var (
 	preparedPattern = regexp.MustCompile(`^vow\.([0-9a-v]{40})\.([0-9a-z_-]{1,10})\.([0-9a-v]{8})$`)
 )
 
-// XID are the parts of a transaction ID.
+// XID is a transaction ID, as its parts.
 type XID struct{ Cluster, Term, BeginMs, TimeoutS, Epoch, Session, Sequence uint64 }
 
 // String packs the fields, most significant bit first, and encodes them in base 32.
