@@ -7,7 +7,7 @@ import inspect
 from collections.abc import Callable
 from typing import Any, Generic, TypeVar, cast
 
-from ._actions import Action, DatabaseStep
+from ._actions import Action, Callback, DatabaseStep
 from ._client import Client
 from ._drivers.link import C
 from ._errors import fail, misuse
@@ -23,7 +23,6 @@ from ._transaction.enlistment import current_work, require_transaction
 
 T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any])
-Callback = Callable[..., object]
 
 
 class Database(Generic[C]):

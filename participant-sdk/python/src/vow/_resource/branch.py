@@ -25,7 +25,7 @@ class Branch:
         work, self.work = self.work, None
         try:
             if work:
-                work.prepare(self.preparation)
+                work.prepare()
                 self.prepared = True
         finally:
             span.end("prepared" if self.prepared else "failed")

@@ -350,14 +350,14 @@ class BranchWork(Work[C]):
             self._has_call_savepoint = False
             self.send_savepoints(statements)
 
-    def prepare(self, preparation: Preparation) -> None:
+    def prepare(self) -> None:
         """Prepares the branch, and gives up the connection. After a failure, the branch is left to recovery."""
         try:
             self._end_statements()
             if not self._has_link:
                 self._connect()
         except BaseException as error:
-            self.roll_back(preparation, error)
+            self.roll_back(self._preparation, error)
             raise
 
         prepared = False
@@ -365,7 +365,7 @@ class BranchWork(Work[C]):
             self._check_deadline()  # slow work must not count as a failure of the database
             with self.pool.pools.throttle.admit(self.link):
                 self._check_deadline()
-                self._markers.prepare(self.link, preparation)
+                self._markers.prepare(self.link, self._preparation)
             prepared = True
         finally:
             self.close(reuse=prepared)

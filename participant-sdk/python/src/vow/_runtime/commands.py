@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import time
+from dataclasses import dataclass
 from typing import Any
 
 from .._errors import fail
@@ -22,22 +23,14 @@ _SAGA_THREADS = 64
 _SHARED_THREADS = 16  # for each resource, once for prepares and once for rollbacks
 
 
+@dataclass
 class Commands:
-    def __init__(
-        self,
-        registry: Registry,
-        scheduler: Scheduler,
-        reports: Reports,
-        shared: SharedBranches,
-        loop: EventLoop,
-        step_threads: int,
-    ) -> None:
-        self._registry = registry
-        self._scheduler = scheduler
-        self._reports = reports
-        self._shared = shared
-        self._loop = loop
-        self._step_threads = step_threads
+    registry: Registry
+    scheduler: Scheduler
+    reports: Reports
+    shared: SharedBranches
+    loop: EventLoop
+    step_threads: int
 
     def dispatch(self, session: Session, commands: list[Command]) -> None:
         started = [self._dispatch(session, command) for command in commands]
@@ -46,7 +39,7 @@ class Commands:
 
     def _dispatch(self, session: Session, command: Command) -> bool:
         """Returns true if the command was passed to a thread."""
-        if self._scheduler.closing:
+        if self.scheduler.closing:
             return False
 
         action, resource = command["action"], command["resource"]
@@ -54,53 +47,53 @@ class Commands:
 
         if action == "run_saga":
             run = command["run"]
-            function = self._registry.sagas[run["name"]]
+            function = self.registry.sagas[run["name"]]
             key = (session.id, run["saga"], preparation.nonce)
-            task = functools.partial(run_saga, session, function, run, self._loop, lambda: self._scheduler.closing)
-            return self._scheduler.submit("sagas", _SAGA_THREADS, key, task)
+            task = functools.partial(run_saga, session, function, run, self.loop, lambda: self.scheduler.closing)
+            return self.scheduler.submit("sagas", _SAGA_THREADS, key, task)
 
         if action in ("execute_step", "compensate_step"):
             service, _, _ = resource.partition("/")
             task = functools.partial(self._run_step, preparation, command)
             key = (preparation.xid, preparation.branch, action)
-            return self._scheduler.submit(f"steps-{service}", self._step_threads, key, task)
+            return self.scheduler.submit(f"steps-{service}", self.step_threads, key, task)
 
-        if action not in ("prepare", "commit", "rollback") or resource not in self._registry.databases:
-            self._reports.add_failure(preparation, action, fail("action_unknown", f" for {resource}", name=preparation))
+        if action not in ("prepare", "commit", "rollback") or resource not in self.registry.databases:
+            self.reports.add_failure(preparation, action, fail("action_unknown", f" for {resource}", name=preparation))
             return False
 
         # The nonce 0 denotes a shared branch. Its prepare may wait for locks, so it has other threads than phase two.
         if action == "prepare" or (action == "rollback" and preparation.nonce == 0):
             task = functools.partial(self._end_shared, preparation, command)
-            return self._scheduler.submit(f"{action}-shared-{resource}", _SHARED_THREADS, (preparation, action), task)
+            return self.scheduler.submit(f"{action}-shared-{resource}", _SHARED_THREADS, (preparation, action), task)
 
         task = functools.partial(self._finish, preparation, command)
-        return self._scheduler.submit_phase_two(resource, preparation, action, task)
+        return self.scheduler.submit_phase_two(resource, preparation, action, task)
 
     def _finish(self, preparation: Preparation, command: Command) -> None:
         action, resource = command["action"], command["resource"]
         with Span.start("phase_two", command.get("traceparent"), xid=preparation.xid, resource=resource) as span:
             try:
-                self._registry.databases[resource].finish(preparation.validated(), action)
+                self.registry.databases[resource].finish(preparation.validated(), action)
             except Exception as error:
                 span.end("failed", error)
-                self._reports.add_failure(preparation, action, error)
+                self.reports.add_failure(preparation, action, error)
             else:
                 span.end("committed" if action == "commit" else "rolled_back")
-                self._scheduler.finished(preparation, action)
+                self.scheduler.finished(preparation, action)
 
     def _end_shared(self, preparation: Preparation, command: Command) -> None:
-        action, resource = command["action"], self._registry.databases[command["resource"]]
+        action, resource = command["action"], self.registry.databases[command["resource"]]
         try:
             xid, name, _ = preparation.validated()
             if action == "prepare":
-                self._shared.prepare(xid, name, resource, command.get("traceparent"))
+                self.shared.prepare(xid, name, resource, command.get("traceparent"))
             else:
-                self._shared.roll_back(xid, name, resource)
+                self.shared.roll_back(xid, name, resource)
         except Exception as error:
-            self._reports.add_failure(preparation, action, error)
+            self.reports.add_failure(preparation, action, error)
         else:
-            self._reports.add(preparation, action, {"completed": True})
+            self.reports.add(preparation, action, {"completed": True})
 
     def _run_step(self, preparation: Preparation, command: Command) -> None:
         action, resource, task = command["action"], command["resource"], command["step"]
@@ -108,13 +101,13 @@ class Commands:
 
         with Span.start("saga_step", command.get("traceparent"), **attributes) as span:
             try:
-                if resource not in self._registry.steps:
+                if resource not in self.registry.steps:
                     raise fail("step_unknown", resource)
-                outcome, result = self._registry.steps[resource].run(action, preparation.validated(), task, self._loop)
+                outcome, result = self.registry.steps[resource].run(action, preparation.validated(), task, self.loop)
             except Exception as error:
                 span.end("failed", error)
-                self._reports.add_failure(preparation, action, error)
+                self.reports.add_failure(preparation, action, error)
             else:
                 span.end(outcome)
                 if result:
-                    self._reports.add(preparation, action, result)
+                    self.reports.add(preparation, action, result)
