@@ -2,12 +2,12 @@
 #include "agent/relay_config.h"
 
 #include <fstream>
-#include <sstream>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "tests/cli/terminal.h"
+#include "tests/support/read_file.h"
 #include "tests/support/temporary_directory.h"
 
 namespace vow::cli {
@@ -53,9 +53,7 @@ topics = "order-*"
 };
 
 TEST_F(RelayConfigFile, AcceptsTheExampleOfTheGuide) {
-  std::stringstream content;
-  content << std::ifstream("docs/operate/relay.md").rdbuf();
-  const std::string page = content.str();
+  const std::string page = read_file("docs/operate/relay.md");
   const std::size_t begin = page.find('\n', page.find("```toml"));
   const std::string example = page.substr(begin, page.find("```", begin) - begin);
   ASSERT_EQ(errors_of(example), "");

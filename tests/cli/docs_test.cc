@@ -9,6 +9,7 @@
 
 #include "coordinator/server/config/config.h"
 #include "coordinator/server/config/config_keys.h"
+#include "tests/support/read_file.h"
 
 namespace vow::cli {
 namespace {
@@ -43,9 +44,7 @@ std::string first_difference(const std::string& text, const std::string& other) 
 }
 
 void expect_generated_section(const std::string& path, const std::string& generated) {
-  std::stringstream content;
-  content << std::ifstream(path).rdbuf();
-  const std::string page = content.str();
+  const std::string page = read_file(path);
   const std::size_t begin = page.find('\n', page.find("<!-- begin: "));
   const std::size_t end = page.find("<!-- end -->");
   ASSERT_TRUE(begin < end && end != std::string::npos)
@@ -63,9 +62,7 @@ TEST(Docs, ConfigurationReferenceIsCurrent) {
 }
 
 TEST(Docs, ExampleConfigurationIsValid) {
-  std::stringstream content;
-  content << std::ifstream("docs/reference/configuration.md").rdbuf();
-  const std::string page = content.str();
+  const std::string page = read_file("docs/reference/configuration.md");
   const std::size_t begin = page.find('\n', page.find("```toml"));
   const config::ParsedSettings example =
       config::parse_config_file(page.substr(begin, page.find("```", begin) - begin), "example");

@@ -1,10 +1,6 @@
 // Checks that each injected bug violates an invariant, and prints a shortest counterexample.
-#include <filesystem>
-#include <fstream>
 #include <ostream>
-#include <regex>
 #include <set>
-#include <sstream>
 #include <string>
 
 #include <fmt/format.h>
@@ -14,6 +10,7 @@
 #include "common/base/check.h"
 #include "tests/explore/bug_catalog.h"
 #include "tests/explore/search.h"
+#include "tests/support/bugs_in_sources.h"
 
 namespace vow::explore {
 
@@ -48,21 +45,6 @@ INSTANTIATE_TEST_SUITE_P(Catalog, InjectedBugTest,
 TEST(InjectedBugs, NoViolationWhenDisabled) {
   make_checks_throw();
   for (const Scope& scope : quick_scopes()) EXPECT_FALSE(explore(scope, {}).counterexample) << scope.name;
-}
-
-// Returns the names of the bugs in the directory's sources. The path is relative to the repository root.
-std::set<std::string> bugs_in(const std::string& directory) {
-  const std::regex pattern("VOW_INJECTED_BUG\\((\\w+)\\)");
-  std::set<std::string> names;
-  for (const auto& file : std::filesystem::directory_iterator(directory)) {
-    if (file.path().extension() != ".cc" && file.path().extension() != ".h") continue;
-    std::ostringstream text;
-    text << std::ifstream(file.path()).rdbuf();
-    const std::string content = text.str();
-    for (std::sregex_iterator it(content.begin(), content.end(), pattern), end; it != end; ++it)
-      names.insert((*it)[1]);
-  }
-  return names;
 }
 
 TEST(InjectedBugs, CatalogMatchesSources) {

@@ -1,13 +1,13 @@
 // Runs the seeds and the committed corpus through the fuzz targets, without libFuzzer.
 #include <algorithm>
 #include <filesystem>
-#include <fstream>
 #include <iterator>
 
 #include <gtest/gtest.h>
 
 #include "common/base/check.h"
 #include "tests/fuzz/target.h"
+#include "tests/support/read_file.h"
 
 namespace vow::fuzz {
 namespace {
@@ -35,8 +35,7 @@ TEST(Fuzz, CorpusHasNoFinding) {
     const Target* target = std::ranges::find(targets, directory.path().filename().string(), &Target::name);
     ASSERT_NE(target, std::end(targets)) << directory.path() << " is not named after a target";
     for (const auto& entry : std::filesystem::directory_iterator(directory)) {
-      std::ifstream file(entry.path(), std::ios::binary);
-      const std::string input(std::istreambuf_iterator<char>(file), {});
+      const std::string input = read_file(entry.path());
       EXPECT_NO_THROW(target->run(input)) << entry.path();
     }
   }

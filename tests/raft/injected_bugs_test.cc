@@ -1,12 +1,10 @@
 // Tests the scripts themselves: each injected bug must change the trace of the script that covers it.
-#include <filesystem>
-#include <fstream>
-#include <sstream>
 
 #include <gtest/gtest.h>
 
 #include "common/base/bug_injection.h"
 #include "tests/raft/script.h"
+#include "tests/support/read_file.h"
 
 namespace vow::raft {
 namespace {
@@ -22,14 +20,8 @@ void PrintTo(const BugCase& bug_case, std::ostream* out) {
 
 class InjectedScriptBug : public testing::TestWithParam<BugCase> {};
 
-std::string read(const std::string& name) {
-  std::stringstream text;
-  text << std::ifstream(std::filesystem::path("tests/raft/scripts") / (name + ".txt")).rdbuf();
-  return text.str();
-}
-
 TEST_P(InjectedScriptBug, IsDetected) {
-  const std::string expected = read(GetParam().script);
+  const std::string expected = read_file(std::string("tests/raft/scripts/") + GetParam().script + ".txt");
   ASSERT_EQ(run_script(expected), expected) << "the script must pass without the bug";
   bugs::active = GetParam().bug;
   const std::string actual = run_script(expected);

@@ -7,9 +7,10 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
-#include <sstream>
 
 #include <gtest/gtest.h>
+
+#include "tests/support/read_file.h"
 
 namespace vow::raft {
 namespace {
@@ -28,14 +29,13 @@ class Script : public testing::TestWithParam<std::string> {};
 
 TEST_P(Script, MatchesRecordedTrace) {
   const auto path = scripts() / (GetParam() + ".txt");
-  std::stringstream expected;
-  expected << std::ifstream(path).rdbuf();
-  const std::string actual = run_script(expected.str());
+  const std::string expected = read_file(path);
+  const std::string actual = run_script(expected);
   if (std::getenv("VOW_REWRITE_SCRIPTS") != nullptr) {
     std::ofstream(path) << actual;
     return;
   }
-  EXPECT_EQ(actual, expected.str());
+  EXPECT_EQ(actual, expected);
 }
 
 INSTANTIATE_TEST_SUITE_P(Raft, Script, testing::ValuesIn(script_names()),

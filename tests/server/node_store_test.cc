@@ -14,6 +14,7 @@
 #include "storage/raft_snapshot/snapshot_format.h"
 #include "storage/raft_snapshot/snapshot_names.h"
 #include "tests/state/machine/digest.h"
+#include "tests/support/read_file.h"
 #include "tests/support/temporary_directory.h"
 
 namespace vow::server {
@@ -120,15 +121,13 @@ TEST_F(NodeStoreTest, RejectsLogWithoutIdentity) {
 TEST_F(NodeStoreTest, IdentityFileNamesTheCluster) {
   replica.initialize({7, 3}, {});
   ASSERT_TRUE(open()->init_cluster(7, 3, replica, single_voter(NodeId(1))).ok());
-  std::ifstream in(directory() + "/node");
-  const std::string text((std::istreambuf_iterator<char>(in)), {});
+  const std::string text = read_file(directory() + "/node");
   EXPECT_NE(text.find("\ncluster 7 3\n"), std::string::npos) << text;
 }
 
 TEST_F(NodeStoreTest, RejectsCorruptIdentity) {
   (void)open();
-  std::ifstream in(directory() + "/node");
-  const std::string text((std::istreambuf_iterator<char>(in)), {});
+  const std::string text = read_file(directory() + "/node");
   for (std::size_t i = 0; i < text.size(); ++i) {
     std::string corrupt = text;
     corrupt[i] = static_cast<char>(corrupt[i] ^ 1);

@@ -2,7 +2,6 @@
 #include <atomic>
 #include <filesystem>
 #include <fstream>
-#include <sstream>
 #include <thread>
 
 #include <gmock/gmock.h>
@@ -16,6 +15,7 @@
 #include "tests/cli/terminal.h"
 #include "tests/support/eventually.h"
 #include "tests/support/in_process_cluster.h"
+#include "tests/support/read_file.h"
 #include "tests/support/temporary_directory.h"
 
 namespace vow::server {
@@ -73,10 +73,7 @@ class SecureCluster : public ::testing::Test {
       EXPECT_TRUE(eventually([&] { return run_at(node, environment, {"whoami"}).exit == expected; })) << node;
   }
   [[nodiscard]] bool is_audited(const std::string& text) const {
-    return eventually([&] {
-      return (std::ostringstream() << std::ifstream(audit_file_).rdbuf()).str().find(text) !=
-             std::string::npos;
-    });
+    return eventually([&] { return read_file(audit_file_).find(text) != std::string::npos; });
   }
   [[nodiscard]] std::string make_database(const std::string& name) const {
     std::string path = directory_.path() + "/" + name + ".db";

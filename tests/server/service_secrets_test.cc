@@ -1,13 +1,12 @@
 // Tests named services through the API of a real node.
 #include <filesystem>
-#include <fstream>
-#include <sstream>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "tests/api/http/wire.h"
 #include "tests/support/in_process_cluster.h"
+#include "tests/support/read_file.h"
 #include "tests/support/rest_service.h"
 
 namespace vow::server {
@@ -49,7 +48,7 @@ TEST_F(ServiceSecretsTest, EchoedSecretIsNeitherStoredNorShown) {
   cluster_.stop(0);  // flushes the history
   std::string stored;
   for (const auto& file : std::filesystem::recursive_directory_iterator(cluster_.data_directory(0)))
-    if (file.is_regular_file()) stored += (std::ostringstream() << std::ifstream(file.path()).rdbuf()).str();
+    if (file.is_regular_file()) stored += read_file(file.path());
   EXPECT_NE(stored.find("Bearer [redacted]"), std::string::npos);
   const std::string tail =
       std::string(RestService::secret).substr(8);  // has no character that JSON may escape

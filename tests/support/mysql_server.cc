@@ -4,8 +4,6 @@
 #include <chrono>
 #include <csignal>
 #include <cstdlib>
-#include <fstream>
-#include <sstream>
 #include <stdexcept>
 #include <thread>
 #include <utility>
@@ -18,6 +16,7 @@
 #include <unistd.h>
 
 #include "tests/support/free_ports.h"
+#include "tests/support/read_file.h"
 
 namespace vow::testing {
 namespace {
@@ -61,12 +60,6 @@ pid_t spawn(const std::vector<std::string>& command, const std::string& log, con
   drop_privileges(user, parent);
   ::execv(arguments[0], arguments.data());
   ::_exit(127);
-}
-
-std::string read_file(const std::string& path) {
-  std::ostringstream text;
-  text << std::ifstream(path).rdbuf();
-  return text.str();
 }
 
 }  // namespace

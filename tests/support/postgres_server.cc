@@ -20,6 +20,7 @@
 
 #include "common/base/check.h"
 #include "tests/support/free_ports.h"
+#include "tests/support/read_file.h"
 
 namespace vow::testing {
 namespace {
@@ -265,12 +266,7 @@ std::string PostgresServer::new_database() {
   return name;
 }
 
-std::string PostgresServer::log() const {
-  std::ifstream file(log_path());
-  std::ostringstream text;
-  text << file.rdbuf();
-  return text.str();
-}
+std::string PostgresServer::log() const { return read_file(log_path()); }
 
 PgBouncer::PgBouncer(const PostgresServer& server, unsigned pool_size) : port_(free_port()) {
   constexpr const char* binary = "/usr/sbin/pgbouncer";

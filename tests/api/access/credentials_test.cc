@@ -6,6 +6,7 @@
 #include "coordinator/server/logging/audit_writer.h"
 #include "tests/api/access/fixture.h"
 #include "tests/common/rpc/served.h"
+#include "tests/support/read_file.h"
 
 namespace vow::api {
 namespace {
@@ -126,9 +127,7 @@ TEST_F(AccessTest, SecretIsReturnedOnceAndNeverStored) {
               ::testing::AllOf(HasSubstr(ci.token_id), Not(HasSubstr(secret))));
   for (const auto& file : std::filesystem::recursive_directory_iterator(directory_.path())) {
     if (!file.is_regular_file()) continue;
-    std::ifstream stream(file.path());
-    EXPECT_EQ(std::string(std::istreambuf_iterator<char>(stream), {}).find(secret), std::string::npos)
-        << file.path();
+    EXPECT_EQ(read_file(file.path()).find(secret), std::string::npos) << file.path();
   }
   (void)cluster_.restart_ms();
   EXPECT_EQ(request(ci, "GET", "/v1/grants").status, 200);

@@ -1,7 +1,6 @@
 // Checks that Thrift and HTTP behave identically, and that the IDL agrees with the code.
 #include <cstdlib>
 #include <fstream>
-#include <sstream>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -15,6 +14,7 @@
 #include "coordinator/api/calls/openapi.h"
 #include "coordinator/api/calls/wire.h"
 #include "tests/api/http/fake_coordinator.h"
+#include "tests/support/read_file.h"
 #include "thrift/gen/client/Coordinator.h"
 
 namespace vow::api {
@@ -77,9 +77,7 @@ TEST(Interface, LimitsMatchInternalTypes) {
 TEST(Interface, OpenApiDocumentIsCurrent) {
   const std::string path = "docs/reference/openapi.json";
   if (std::getenv("VOW_REWRITE_DOCS") != nullptr) std::ofstream(path) << openapi;
-  std::stringstream page;
-  page << std::ifstream(path).rdbuf();
-  EXPECT_TRUE(page.str() == openapi)
+  EXPECT_TRUE(read_file(path) == openapi)
       << "docs/reference/openapi.json is out of date; regenerate it with VOW_REWRITE_DOCS=1";
 }
 

@@ -2,11 +2,11 @@
 #include <array>
 #include <cstdio>
 #include <fstream>
-#include <sstream>
 
 #include <gtest/gtest.h>
 
 #include "tests/api/http/test_server.h"
+#include "tests/support/read_file.h"
 #include "tests/support/temporary_directory.h"
 
 namespace vow::http {
@@ -15,10 +15,7 @@ namespace {
 using txn::Verdict;
 
 std::string documented_script() {
-  std::ifstream file("docs/reference/http-api.md");
-  std::ostringstream text;
-  text << file.rdbuf();
-  const std::string page = text.str();
+  const std::string page = read_file("docs/reference/http-api.md");
   const std::string begin = "```sh\n";
   const auto from = page.find(begin) + begin.size();
   return page.substr(from, page.find("```", from) - from);

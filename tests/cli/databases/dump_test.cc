@@ -3,7 +3,6 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
-#include <sstream>
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -18,6 +17,7 @@
 #include "tests/cli/json_view.h"
 #include "tests/cli/sqlite_fixture.h"
 #include "tests/support/eventually.h"
+#include "tests/support/read_file.h"
 
 namespace vow::cli {
 namespace {
@@ -33,11 +33,7 @@ class Dumps : public DatabaseServersTest {
   Dumps() { fs::create_directory(path("bin")); }
 
   [[nodiscard]] std::string path(const std::string& entry) const { return scratch_.path() + "/" + entry; }
-  [[nodiscard]] std::string contents(const std::string& entry) const {
-    std::ostringstream text;
-    text << std::ifstream(path(entry)).rdbuf();
-    return text.str();
-  }
+  [[nodiscard]] std::string contents(const std::string& entry) const { return read_file(path(entry)); }
   [[nodiscard]] std::vector<std::string> dumped_files() const {
     std::vector<std::string> names;
     for (const auto& entry : fs::directory_iterator(path("dump"))) names.push_back(entry.path().filename());

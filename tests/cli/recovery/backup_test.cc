@@ -8,6 +8,7 @@
 #include "tests/cli/json_view.h"
 #include "tests/cli/terminal.h"
 #include "tests/support/eventually.h"
+#include "tests/support/read_file.h"
 
 #include "vow/client.h"
 
@@ -27,10 +28,6 @@ class Backups : public ::testing::Test {
                            std::vector<std::string> more = {}) {
     more.insert(more.begin(), {"backup", "restore", "--from", from, "--node.data", to, "--reason", "test"});
     return run_vow(more);
-  }
-  static std::string read_file(const std::string& file) {
-    std::ifstream in(file, std::ios::binary);
-    return {std::istreambuf_iterator<char>(in), {}};
   }
 
   const vow::testing::TemporaryDirectory directory_{vow::testing::TemporaryDirectory::Location::memory};

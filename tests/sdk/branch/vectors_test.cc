@@ -1,11 +1,9 @@
 // Checks the SDK against participant-sdk/vectors.json, which the SDKs of other languages also use, and the tables in
 // the specification against the SDK's own.
-#include <fstream>
 #include <functional>
 #include <map>
 #include <regex>
 #include <set>
-#include <sstream>
 
 #include <gtest/gtest.h>
 
@@ -22,6 +20,7 @@
 #include "participant-sdk/cpp/propagation/context.h"
 #include "participant-sdk/cpp/saga/step_json.h"
 #include "participant-sdk/cpp/support/errors.h"
+#include "tests/support/read_file.h"
 #include "thrift/gen/client/client_types.h"
 
 #include "vow/record.h"
@@ -31,12 +30,6 @@ namespace {
 
 using json::Text;
 using std::chrono::milliseconds;
-
-std::string read_file(const std::string& path) {
-  std::ostringstream content;
-  content << std::ifstream(path).rdbuf();
-  return content.str();
-}
 
 // Calls `check` for each vector of a section, which must not be empty.
 void for_each_vector(std::string_view section, const std::function<void(const Text&)>& check) {

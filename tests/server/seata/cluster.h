@@ -2,9 +2,7 @@
 #pragma once
 
 #include <chrono>
-#include <fstream>
 #include <memory>
-#include <sstream>
 #include <string>
 #include <vector>
 
@@ -14,6 +12,7 @@
 #include "bench/processes.h"
 #include "tests/support/eventually.h"
 #include "tests/support/free_ports.h"
+#include "tests/support/read_file.h"
 #include "tests/support/seata_client.h"
 #include "tests/support/temporary_directory.h"
 
@@ -109,11 +108,7 @@ class Cluster {
     if (!eventually(transfer, 50ms)) throw std::runtime_error("cannot transfer leadership");
   }
 
-  [[nodiscard]] std::string log(std::size_t node) const {
-    std::ostringstream contents;
-    contents << std::ifstream(processes_.log_file(node)).rdbuf();
-    return contents.str();
-  }
+  [[nodiscard]] std::string log(std::size_t node) const { return read_file(processes_.log_file(node)); }
   // Waits for the text to appear in the node's log.
   [[nodiscard]] bool logs(std::size_t node, std::string_view text) const {
     return eventually([&] { return log(node).find(text) != std::string::npos; }, 10ms, 10s);
