@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "common/base/check.h"
+#include "tests/support/eventually.h"
 #include "tests/support/free_ports.h"
 #include "tests/support/read_file.h"
 
@@ -28,14 +29,8 @@ namespace {
 constexpr std::chrono::seconds wait_timeout{60};
 constexpr std::chrono::milliseconds poll_interval{10};
 
-template <class Condition>
-bool wait_until(Condition condition) {
-  const auto deadline = std::chrono::steady_clock::now() + wait_timeout;
-  while (!condition()) {
-    if (std::chrono::steady_clock::now() >= deadline) return false;
-    std::this_thread::sleep_for(poll_interval);
-  }
-  return true;
+bool wait_until(const std::function<bool()>& condition) {
+  return eventually(condition, poll_interval, wait_timeout);
 }
 
 // Returns an empty string if pg_config is not installed.

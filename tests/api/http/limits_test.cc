@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/api/http/test_server.h"
+#include "tests/support/eventually.h"
 #include "tests/support/fd_exhaustion.h"
 
 namespace vow::http {
@@ -121,9 +122,7 @@ TEST(Limits, LongPollEndsOnDisconnect) {
     EXPECT_TRUE(in_progress("3"));
     EXPECT_EQ(polls.cancelled(), 0u);
   }
-  const auto deadline = std::chrono::steady_clock::now() + wait_limit;
-  while (!in_progress("1") && std::chrono::steady_clock::now() < deadline) std::this_thread::yield();
-  EXPECT_TRUE(in_progress("1")) << "only the /metrics request should remain";
+  EXPECT_TRUE(eventually([&] { return in_progress("1"); })) << "only the /metrics request should remain";
   EXPECT_EQ(polls.cancelled(), 2u);
 }
 
@@ -229,12 +228,7 @@ TEST(Limits, ClosesClientsThatDoNotRead) {
   RawClient wire(server.port(), 4096);
   wire.send(request_text("GET", "/v1/transactions?limit=1000"));
   const std::string cut_off = "vow_http_connections_dropped_total{reason=\"slow\"} 1\n";
-  const auto deadline = std::chrono::steady_clock::now() + wait_limit;
-  std::string metrics;
-  while (metrics.find(cut_off) == std::string::npos && std::chrono::steady_clock::now() < deadline) {
-    metrics = server.get("/metrics").body;
-  }
-  EXPECT_THAT(metrics, HasSubstr(cut_off));
+  EXPECT_TRUE(eventually([&] { return server.get("/metrics").body.find(cut_off) != std::string::npos; }));
 }
 
 TEST(Limits, EvictsSlowClients) {

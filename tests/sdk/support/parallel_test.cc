@@ -9,6 +9,7 @@
 #include <gtest/gtest.h>
 
 #include "participant-sdk/cpp/support/thread_pool.h"
+#include "tests/support/eventually.h"
 
 namespace vow::sdk {
 namespace {
@@ -30,9 +31,7 @@ TEST(Parallel, RunsTasksConcurrently) {
   std::atomic<int> met{0};
   const auto meet = [&] {
     rendezvous.count_down();
-    const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(10);
-    while (!rendezvous.try_wait() && std::chrono::steady_clock::now() < until) std::this_thread::yield();
-    met += rendezvous.try_wait();
+    met += eventually([&] { return rendezvous.try_wait(); });
   };
   run_parallel(threads, {meet, meet, meet});
   EXPECT_EQ(met, 3);

@@ -120,7 +120,7 @@ TEST_F(ExamineOnPostgres, TableCreationMayLoseARace) {
   pqxx::work migration(other);
   migration.exec(std::string(sql::branch_schema.postgres));
   auto created = std::async(std::launch::async, [&] { adapter().records()->create_table(); });
-  EXPECT_TRUE(eventually_true([&] { return waits("transactionid"); }));
+  EXPECT_TRUE(eventually([&] { return waits("transactionid"); }));
   migration.commit();
   EXPECT_NO_THROW(created.get());
   EXPECT_TRUE(adapter().records()->table_exists());

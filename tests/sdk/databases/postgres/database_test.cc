@@ -124,7 +124,7 @@ TEST_F(NamesOnPostgres, ListsOnlyValidNamesWithAge) {
   EXPECT_EQ(found[1].id, other_cluster);
   EXPECT_GE(found[0].age, found[1].age);
   EXPECT_LT(found[0].age, std::chrono::minutes(1));
-  ASSERT_TRUE(eventually_true([&] { return adapter().list_prepared()[1].age > milliseconds(20); }));
+  ASSERT_TRUE(eventually([&] { return adapter().list_prepared()[1].age > milliseconds(20); }));
   ours->commit();
   EXPECT_EQ(prepared(), "5");
 }
@@ -137,7 +137,7 @@ TEST_F(NamesOnPostgres, RecoveryLockIsExclusive) {
     EXPECT_FALSE(other->try_run_exclusive([&] { ++runs; }));
   }));
   EXPECT_EQ(runs, 1);
-  EXPECT_TRUE(eventually_true([&] { return other->try_run_exclusive([&] { ++runs; }); }));
+  EXPECT_TRUE(eventually([&] { return other->try_run_exclusive([&] { ++runs; }); }));
   EXPECT_EQ(runs, 2);
 }
 

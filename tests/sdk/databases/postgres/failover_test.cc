@@ -24,7 +24,7 @@ class FailoverOnPostgres : public OnPostgres {
 
   void start_monitor() {
     adapter().attach("orders", [this] { ++failovers_; });
-    ASSERT_TRUE(eventually_true([&] {
+    ASSERT_TRUE(eventually([&] {
       return query(
                  "select count(*) from pg_stat_activity where datname = current_database() and "
                  "query like 'select not pg_is_in_recovery%'") == "1";
@@ -82,7 +82,7 @@ TEST_F(FailoverOnPostgres, LeavesFrozenPrimaryBeforeTheDeadline) {
   EXPECT_ANY_THROW(work_of(*stuck).exec("select 1"));
 
   EXPECT_LT(std::chrono::steady_clock::now() - start, std::chrono::seconds(30));
-  EXPECT_TRUE(eventually_true([&] { return failovers_ == 1; }));
+  EXPECT_TRUE(eventually([&] { return failovers_ == 1; }));
   EXPECT_TRUE(uses_new_primary());
 }
 
@@ -99,14 +99,14 @@ TEST_F(FailoverOnPostgres, LeavesPrimaryThatBecomesReadOnly) {
     query("alter system reset default_transaction_read_only");
     server_.restart(default_settings());
   });
-  EXPECT_TRUE(eventually_true([&] {
+  EXPECT_TRUE(eventually([&] {
     const std::string failure = thrown_text([&] { begin(some_preparation)->rollback(); });
     return failure.starts_with("VOW-5230: connecting to PostgreSQL");
   }));
   EXPECT_EQ(failovers_, 0);
 
   has_moved_ = true;
-  EXPECT_TRUE(eventually_true([&] { return failovers_ == 1; }));
+  EXPECT_TRUE(eventually([&] { return failovers_ == 1; }));
   EXPECT_TRUE(uses_new_primary());
 }
 
@@ -116,13 +116,13 @@ TEST_F(FailoverOnPostgres, PreparesOneBranchAtATimeAfterATimeout) {
 
   const auto admitted = begin(preparation_of("b"));
   auto waiting = std::async(std::launch::async, [&] { return admitted->prepare(); });
-  EXPECT_TRUE(eventually_true([&] { return prepared() == "2"; }));
+  EXPECT_TRUE(eventually([&] { return prepared() == "2"; }));
   EXPECT_EQ(code_of([&] { return begin(preparation_of("c"))->prepare(); }), "VOW-5216");
   EXPECT_EQ(prepared(), "2");
 
   set_standby("");
   EXPECT_EQ(waiting.get(), prepare_result::prepared);
-  EXPECT_TRUE(eventually_true([&] { return !waits("SyncRep"); }));
+  EXPECT_TRUE(eventually([&] { return !waits("SyncRep"); }));
 }
 
 }  // namespace

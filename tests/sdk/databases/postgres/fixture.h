@@ -15,6 +15,7 @@
 
 #include "common/types/xid.h"
 #include "participant-sdk/cpp/databases/postgres/server.h"
+#include "tests/support/eventually.h"
 #include "tests/support/postgres_server.h"
 
 #include "vow/postgres.h"
@@ -24,16 +25,6 @@ namespace vow::postgres {
 using std::chrono::milliseconds;
 
 inline const preparation some_preparation = {"00000000060r1rtcqgs000001000000u0001g002", "orders_1", 77};
-
-inline bool eventually_true(const std::function<bool()>& condition,
-                            milliseconds within = milliseconds(20'000)) {
-  const auto until = std::chrono::steady_clock::now() + within;
-  while (!condition()) {
-    if (std::chrono::steady_clock::now() >= until) return false;
-    std::this_thread::sleep_for(milliseconds(5));
-  }
-  return true;
-}
 
 // Returns the code of the vow::error that `work` throws, or an empty string.
 template <class Work>
@@ -146,19 +137,19 @@ class OnPostgres : public ::testing::Test {
   void set_standby(const std::string& name) const {
     query("alter system set synchronous_standby_names = '" + name + "'");
     query("select pg_reload_conf()");
-    ASSERT_TRUE(eventually_true([&] { return query("show synchronous_standby_names") == name; }));
+    ASSERT_TRUE(eventually([&] { return query("show synchronous_standby_names") == name; }));
   }
   // Configures a synchronous standby that does not exist, so that commits block after the local flush. The
   // setting is applied asynchronously, so this waits until a commit blocks.
   void block_commits() const {
     set_standby("absent");
-    ASSERT_TRUE(eventually_true([&] {
+    ASSERT_TRUE(eventually([&] {
       auto commit =
           std::async(std::launch::async, [&] { return query("comment on table account is 'a write'"); });
       const auto is_over = [&] {
         return commit.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
       };
-      const bool is_blocked = eventually_true([&] { return waits("SyncRep") || is_over(); }) && !is_over();
+      const bool is_blocked = eventually([&] { return waits("SyncRep") || is_over(); }) && !is_over();
       query("select pg_cancel_backend(pid) from pg_stat_activity where wait_event = 'SyncRep'");
       commit.wait();
       return is_blocked;

@@ -35,7 +35,7 @@ TEST_F(MarkerOnPostgres, TwoBranchesTakeEightRoundTrips) {
       east.enlist(txn).exec("update account set balance = balance - 1 where id = 1");
       west.enlist(txn).exec("update account set balance = balance + 1 where id = 2");
     });
-    ASSERT_TRUE(eventually_true([&] { return prepared() == "0"; }));
+    ASSERT_TRUE(eventually([&] { return prepared() == "0"; }));
     fewest = std::min(fewest, proxy.requests() - before);
   }
   EXPECT_EQ(fewest, 8);

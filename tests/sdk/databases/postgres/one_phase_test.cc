@@ -90,7 +90,7 @@ TEST_F(OnePhase, ResolvesLostCommitResponse) {
   bool is_committed = false;
   {
     std::jthread committing([&] { branch->commit_one_phase(id_), is_committed = true; });
-    EXPECT_TRUE(eventually_true([&] { return waits("SyncRep"); }));
+    EXPECT_TRUE(eventually([&] { return waits("SyncRep"); }));
     query("alter system reset synchronous_standby_names");
     kill("wait_event = 'SyncRep'");
     query("select pg_reload_conf()");
@@ -109,7 +109,7 @@ TEST_F(OnePhase, AnotherProcessReportsCommitOnlyOnceReplicated) {
   auto lookup =
       std::async(std::launch::async, [&] { return other->records()->has_committed_branch(id_.xid); });
   const auto is_over = [&] { return lookup.wait_for(milliseconds(0)) == std::future_status::ready; };
-  EXPECT_TRUE(eventually_true([&] { return waits("SyncRep") || is_over(); }));
+  EXPECT_TRUE(eventually([&] { return waits("SyncRep") || is_over(); }));
   query("select pg_cancel_backend(pid) from pg_stat_activity where wait_event = 'SyncRep'");
   EXPECT_THROW((void)lookup.get(), error);
 
@@ -127,7 +127,7 @@ TEST_F(OnePhase, ReportsUnknownOutcomeWhenServerIsDown) {
   std::string code;
   {
     std::jthread committing([&] { code = code_of([&] { branch->commit_one_phase(id_); }); });
-    EXPECT_TRUE(eventually_true([&] { return waits("SyncRep"); }));
+    EXPECT_TRUE(eventually([&] { return waits("SyncRep"); }));
     server_.kill();
   }
   EXPECT_EQ(code, "VOW-5228");

@@ -46,7 +46,7 @@ TEST_F(PoolOnPostgres, FailedConnectFreesSlot) {
 TEST_F(PoolOnPostgres, ClosesUnreleasedSession) {
   const auto backend = adapter().connections().acquire_for_action()->backend_pid();
   EXPECT_EQ(idle_sessions(), 0u);
-  EXPECT_TRUE(eventually_true([&] {
+  EXPECT_TRUE(eventually([&] {
     return query("select count(*) from pg_stat_activity where pid = " + std::to_string(backend)) == "0";
   }));
 }
@@ -180,7 +180,7 @@ TEST_F(PoolOnPostgres, StatementTimeoutDoesNotEndWaitForStandby) {
   Server impatient(connecting_to(dsn_ + " options=-cstatement_timeout=500"), {});
   auto commit = std::async(std::launch::async, [&] { impatient.commit_prepared(id); });
   const auto is_over = [&] { return commit.wait_for(milliseconds(0)) == std::future_status::ready; };
-  EXPECT_TRUE(eventually_true([&] {
+  EXPECT_TRUE(eventually([&] {
     return is_over() || query(
                             "select count(*) from pg_stat_activity where wait_event = 'SyncRep' and "
                             "query_start < now() - interval '1 s'") == "1";
@@ -193,7 +193,7 @@ TEST_F(PoolOnPostgres, StatementTimeoutDoesNotEndWaitForStandby) {
 TEST_F(PoolOnPostgres, RecoveryLockOutlastsIdleTimeout) {
   Server owner(connecting_to(dsn_ + " options=-cidle_in_transaction_session_timeout=100"), {});
   EXPECT_TRUE(owner.try_run_exclusive([&] {
-    EXPECT_TRUE(eventually_true([&] {
+    EXPECT_TRUE(eventually([&] {
       return query(
                  "select count(*) from pg_stat_activity where datname = current_database() and state = "
                  "'idle in transaction' and state_change < now() - interval '300 ms'") == "1";

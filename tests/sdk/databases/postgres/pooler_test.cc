@@ -110,7 +110,7 @@ TEST_F(ThroughPgBouncer, WaitsForStandbyDespiteAsynchronousBackends) {
   const auto error_after_cancel = [&](const std::function<void()>& step) {
     auto running_step = std::async(std::launch::async, [&] { return thrown_text(step); });
     const auto is_over = [&] { return running_step.wait_for(milliseconds(0)) == std::future_status::ready; };
-    EXPECT_TRUE(eventually_true([&] { return waits("SyncRep") || is_over(); }) && !is_over());
+    EXPECT_TRUE(eventually([&] { return waits("SyncRep") || is_over(); }) && !is_over());
     query("select pg_cancel_backend(pid) from pg_stat_activity where wait_event = 'SyncRep'");
     return running_step.get();
   };

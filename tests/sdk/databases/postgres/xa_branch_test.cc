@@ -75,7 +75,7 @@ TEST_F(XaOnPostgres, DestructorKeepsOnlyPreparedBranch) {
   adapter().commit_prepared(left);
   EXPECT_EQ(balances(), "1=10");
   // The server has rolled back the unprepared branch and released its locks.
-  EXPECT_TRUE(eventually_true(
+  EXPECT_TRUE(eventually(
       [&] { return query("select count(*) from pg_locks where locktype = 'transactionid'") == "0"; }));
 }
 

@@ -95,7 +95,7 @@ class DoubtOnPostgres : public OnPostgres {
   // The retry finds the branch committed, which does not prove that the standby has the commit.
   void expect_commit_awaits_standby(std::future<std::string>& commit) {
     const auto is_over = [&] { return commit.wait_for(milliseconds(0)) == std::future_status::ready; };
-    EXPECT_TRUE(eventually_true([&] { return is_over() || (prepared() == "0" && waits("SyncRep")); }));
+    EXPECT_TRUE(eventually([&] { return is_over() || (prepared() == "0" && waits("SyncRep")); }));
     EXPECT_FALSE(is_over());
 
     open_gate_after();
@@ -122,7 +122,7 @@ TEST_F(DoubtOnPostgres, ConnectionLostAfterPrepare) {
   auto branch = active_branch();
   shut_gate_after();
   auto prepared_as = preparing(*branch);
-  ASSERT_TRUE(eventually_true([&] { return waits("SyncRep"); }));
+  ASSERT_TRUE(eventually([&] { return waits("SyncRep"); }));
   query("select pg_terminate_backend(" + backend_ + ")");
   EXPECT_EQ(prepared_as.get(), "VOW-5219");
   open_gate_after();
@@ -135,7 +135,7 @@ TEST_F(DoubtOnPostgres, CancelledWaitFailsPrepareEvenIfWorkHidesWarnings) {
   work_of(*branch).exec("set client_min_messages = error; set synchronous_commit = off");
   shut_gate_after();
   auto prepared_as = preparing(*branch);
-  ASSERT_TRUE(eventually_true([&] { return waits("SyncRep"); }));
+  ASSERT_TRUE(eventually([&] { return waits("SyncRep"); }));
   query("select pg_cancel_backend(" + backend_ + ")");
   EXPECT_EQ(prepared_as.get(), "VOW-5219");
   open_gate_after();
@@ -147,7 +147,7 @@ TEST_F(DoubtOnPostgres, ServerKilledAfterPrepare) {
   auto branch = active_branch();
   shut_gate_after();
   auto prepared_as = preparing(*branch);
-  ASSERT_TRUE(eventually_true([&] { return waits("SyncRep"); }));
+  ASSERT_TRUE(eventually([&] { return waits("SyncRep"); }));
   server_.kill();
   server_.start(default_settings());
   EXPECT_EQ(prepared_as.get(), "VOW-5219");
@@ -159,7 +159,7 @@ TEST_F(DoubtOnPostgres, ServerKilledBeforePrepare) {
   use_gate_before();
   auto branch = active_branch();
   auto prepared_as = preparing(*branch);
-  ASSERT_TRUE(eventually_true([&] { return waits("advisory"); }));
+  ASSERT_TRUE(eventually([&] { return waits("advisory"); }));
   server_.kill();
   server_.start(default_settings());
   EXPECT_EQ(prepared_as.get(), "VOW-5219");
@@ -172,12 +172,12 @@ TEST_F(DoubtOnPostgres, UnresolvedPrepareIsLeftToRecovery) {
   use_gate_before();
   auto branch = active_branch();
   auto prepared_as = preparing(*branch);
-  ASSERT_TRUE(eventually_true([&] { return waits("advisory"); }));
+  ASSERT_TRUE(eventually([&] { return waits("advisory"); }));
   ::shutdown(socket_, SHUT_RDWR);
   EXPECT_EQ(prepared_as.get(), "VOW-5219");
   branch->rollback();  // nothing is prepared yet
   gate_.reset();
-  ASSERT_TRUE(eventually_true([&] { return prepared() == "1"; }));
+  ASSERT_TRUE(eventually([&] { return prepared() == "1"; }));
   expect_left_to_recovery(*branch);
 }
 
@@ -187,7 +187,7 @@ TEST_F(DoubtOnPostgres, ConnectionLostAfterCommit) {
   ASSERT_EQ(branch->prepare(), prepare_result::prepared);
   shut_gate_after();
   auto end = committing(*branch);
-  ASSERT_TRUE(eventually_true([&] { return waits("SyncRep"); }));
+  ASSERT_TRUE(eventually([&] { return waits("SyncRep"); }));
   query("select pg_terminate_backend(pid) from pg_stat_activity where wait_event = 'SyncRep'");
   expect_commit_awaits_standby(end);
 }
@@ -198,7 +198,7 @@ TEST_F(DoubtOnPostgres, ServerKilledInCommit) {
   ASSERT_EQ(branch->prepare(), prepare_result::prepared);
   shut_gate_after();
   auto end = committing(*branch);
-  ASSERT_TRUE(eventually_true([&] { return waits("SyncRep"); }));
+  ASSERT_TRUE(eventually([&] { return waits("SyncRep"); }));
   server_.kill();
   server_.start(default_settings());
   expect_commit_awaits_standby(end);

@@ -53,8 +53,8 @@ TEST_F(RepeatOnPostgres, DuplicateDoesNotCountAsSelfDeadlock) {
   const auto second = begin_on(*patient, preparation_of("b", 2));
   const std::jthread waiting([&] { work_of(*second).exec("insert into account values (1, 10)"); });
 
-  EXPECT_TRUE(eventually_true(
-      [&] { return adapter().is_blocked_by(second->session_id(), preparation_of("other"), {}); }));
+  EXPECT_TRUE(
+      eventually([&] { return adapter().is_blocked_by(second->session_id(), preparation_of("other"), {}); }));
   EXPECT_FALSE(adapter().is_blocked_by(second->session_id(), preparation_of("b", 2), {}));
   first->rollback();
 }
