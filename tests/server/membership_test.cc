@@ -2,6 +2,7 @@
 #include <vow/client.h>
 
 #include "coordinator/cluster/discovery/peer_query.h"
+#include "tests/sdk/support/error_text.h"
 #include "tests/server/membership_nodes.h"
 
 namespace vow::server {
@@ -65,12 +66,7 @@ TEST_F(Membership, ReplacesOneLostVolumeButNeverBootstrapsAfterMore) {
   options.cert_file = admin_.cert_file;
   options.key_file = admin_.key_file;
   const auto error_of = [](client& sdk) {
-    try {
-      (void)sdk.begin("probe", {.timeout = std::chrono::seconds(1)});
-      return std::string();
-    } catch (const error& failure) {
-      return std::string(failure.what());
-    }
+    return thrown_text([&] { return sdk.begin("probe", {.timeout = std::chrono::seconds(1)}); });
   };
   const auto allow_sessions = [&] {
     EXPECT_TRUE(eventually([&] {

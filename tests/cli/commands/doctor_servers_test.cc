@@ -3,6 +3,7 @@
 
 #include "tests/cli/database_fixture.h"
 #include "tests/cli/json_view.h"
+#include "tests/sdk/support/error_text.h"
 
 #include "vow/client.h"
 
@@ -163,13 +164,9 @@ class RestrictedUser : public ServerDoctor {
                               const std::function<std::unique_ptr<resource>()>& open,
                               const std::function<void(const std::string&)>& run_as_owner) {
     const auto expect_remedy = [&](const std::function<void()>& operation) {
-      try {
-        operation();
-        ADD_FAILURE() << "it succeeded without its table";
-      } catch (const error& cause) {
-        EXPECT_THAT(cause.remedy(), HasSubstr("vow doctor --print-sql " + dialect));
-        EXPECT_FALSE(cause.retryable());
-      }
+      const error cause = error_of([&] { operation(); });
+      EXPECT_THAT(cause.remedy(), HasSubstr("vow doctor --print-sql " + dialect));
+      EXPECT_FALSE(cause.retryable());
     };
     expect_remedy([&] { open(); });
     EXPECT_EQ(check(url, "VOW-5167").result, "warning");

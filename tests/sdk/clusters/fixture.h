@@ -11,6 +11,7 @@
 
 #include "common/types/xid.h"
 #include "tests/sdk/client/fake_resource.h"
+#include "tests/sdk/support/error_text.h"
 #include "tests/support/eventually.h"
 #include "tests/support/in_process_cluster.h"
 #include "tests/support/temporary_directory.h"
@@ -110,15 +111,5 @@ class ClustersTest : public ::testing::Test {
   std::mutex mutex_;
   std::string errors_;  // guarded by mutex_
 };
-
-// Returns the error that `work` throws.
-inline error error_of(const std::function<void()>& work) {
-  try {
-    work();
-  } catch (const error& cause) {
-    return cause;
-  }
-  throw std::logic_error("expected a vow::error");
-}
 
 }  // namespace vow::sdk

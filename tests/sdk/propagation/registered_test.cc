@@ -8,6 +8,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/sdk/client/fake_resource.h"
+#include "tests/sdk/support/error_text.h"
 #include "tests/support/eventually.h"
 
 #include "vow/testing.h"
@@ -79,12 +80,7 @@ class JoinTest : public RegisteredTest {
   void pay() { pay_in(order_); }
   // Returns the code of the commit's error, or an empty string.
   std::string commit() {
-    try {
-      shop_.commit(order_);
-      return {};
-    } catch (const error& cause) {
-      return cause.code();
-    }
+    return code_of([&] { shop_.commit(order_); });
   }
 
   client shop_{cluster_.options("shop")};

@@ -10,6 +10,7 @@
 
 #include "tests/sdk/client/fake_resource.h"
 #include "tests/sdk/client/fixture.h"
+#include "tests/sdk/support/error_text.h"
 
 namespace vow::sdk {
 namespace {
@@ -436,12 +437,8 @@ TEST_F(ServeTest, RejectsTransactionOfAnotherClusterBeforeAnyWork) {
   request.erase("tx_xid");
   char& cluster_digit = request.at("vow-context").at(2);
   cluster_digit = cluster_digit == '1' ? '2' : '1';
-  try {
-    (void)pay(request);
-    FAIL() << "expected vow::rolled_back";
-  } catch (const rolled_back& e) {
-    EXPECT_EQ(e.code(), "VOW-2010");
-  }
+  const auto cause = error_of<rolled_back>([&] { (void)pay(request); });
+  EXPECT_EQ(cause.code(), "VOW-2010");
   EXPECT_EQ(payments_made_, 0);
   shop_.rollback(txn);
 }
@@ -449,12 +446,8 @@ TEST_F(ServeTest, RejectsTransactionOfAnotherClusterBeforeAnyWork) {
 TEST_F(ServeTest, RejectsInvalidContext) {
   for (const headers& request :
        {headers{}, headers{{"vow-context", "1.nonsense"}}, headers{{"vow-context", ""}}}) {
-    try {
-      (void)payments_.serve("pay", request, [](tx&) {});
-      FAIL() << "expected vow::misuse";
-    } catch (const misuse& e) {
-      EXPECT_EQ(e.code(), "VOW-5008");
-    }
+    const auto cause = error_of<misuse>([&] { (void)payments_.serve("pay", request, [](tx&) {}); });
+    EXPECT_EQ(cause.code(), "VOW-5008");
   }
 }
 

@@ -11,6 +11,7 @@
 
 #include "tests/sdk/client/fixture.h"
 #include "tests/sdk/databases/rows/all_databases.h"
+#include "tests/sdk/support/error_text.h"
 
 namespace vow::sdk {
 namespace {
@@ -204,12 +205,9 @@ TEST_F(SagasInSqlite, SupportResourceWithoutDatabase) {
   });
   EXPECT_EQ(client_.wait_for_saga(id, std::chrono::seconds(20)).state, saga_state::compensated);
   EXPECT_EQ(sent, R"(send 1; take back 1"sent"; )");
-  try {
-    client_.run("work there", [&](tx& txn) { (void)mails.branch_for(txn); });
-    FAIL() << "expected vow::misuse";
-  } catch (const misuse& e) {
-    EXPECT_THAT(e.what(), ::testing::HasSubstr("resource 'mails': it has no database"));
-  }
+  const auto cause =
+      error_of<misuse>([&] { client_.run("work there", [&](tx& txn) { (void)mails.branch_for(txn); }); });
+  EXPECT_THAT(cause.what(), ::testing::HasSubstr("resource 'mails': it has no database"));
 }
 
 TEST_F(SagasInSqlite, ResumeAfterCoordinatorRestart) {
@@ -274,16 +272,14 @@ TEST_F(SagasInSqlite, PassLargePayloads) {
 }
 
 TEST_F(SagasInSqlite, InvalidDefinitionRollsBackTransaction) {
-  try {
+  const auto cause = error_of<rolled_back>([&] {
     this->client_.run("begin", [&](tx& txn) {
       InSqlite::query(this->prices_->enlist(txn), "update price set cents = 100 where item = 'tea'");
       txn.start_saga(R"({"name": "sale", "steps": [{"name": "a"}]})");
     });
-    FAIL() << "the transaction committed";
-  } catch (const rolled_back& e) {
-    EXPECT_THAT(e.what(), ::testing::HasSubstr("step \"a\" has no \"call\""));
-    EXPECT_FALSE(e.retryable());
-  }
+  });
+  EXPECT_THAT(cause.what(), ::testing::HasSubstr("step \"a\" has no \"call\""));
+  EXPECT_FALSE(cause.retryable());
   EXPECT_EQ(this->cents(), "0");
 }
 

@@ -14,6 +14,7 @@
 
 #include "common/types/xid.h"
 #include "participant-sdk/cpp/tcc/actions.h"
+#include "tests/sdk/support/error_text.h"
 
 namespace vow::sdk {
 
@@ -77,15 +78,6 @@ class ActionsContract : public ::testing::TestWithParam<std::unique_ptr<Ledger> 
   static std::unique_ptr<vow::branch> begin_action_in(Actions& actions, const preparation& id,
                                                       std::string_view payload = {}) {
     return actions.begin(actions.find("take"), id, payload);
-  }
-  template <class Work>
-  static std::string error_code(Work work) {
-    try {
-      (void)work();
-    } catch (const error& e) {
-      return e.code();
-    }
-    return {};
   }
   template <class Work>
   static void run_on_threads(int count, Work work) {

@@ -1,4 +1,5 @@
 // Contract tests for saga steps: each takes effect once despite duplicate and late requests.
+#include "tests/sdk/support/error_text.h"
 #include "tests/sdk/tcc/contract.h"
 
 namespace vow::sdk {
@@ -75,12 +76,8 @@ TEST_P(StepsContract, RefusalIsFinal) {
   is_sold_out_ = true;
   EXPECT_THROW((void)actions_.execute_step(step_request()), refused);
   is_sold_out_ = false;
-  try {
-    (void)actions_.execute_step(step_request());
-    FAIL() << "the step ran after its refusal";
-  } catch (const refused& e) {
-    EXPECT_STREQ(e.what(), "sold out") << "the reason must be persisted";
-  }
+  const auto cause = error_of<refused>([&] { (void)actions_.execute_step(step_request()); });
+  EXPECT_STREQ(cause.what(), "sold out") << "the reason must be persisted";
   EXPECT_EQ(ledger_->balance(), 0);
 }
 

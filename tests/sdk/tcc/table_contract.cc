@@ -1,4 +1,5 @@
 // Contract tests for the branch table.
+#include "tests/sdk/support/error_text.h"
 #include "tests/sdk/tcc/contract.h"
 
 namespace vow::sdk {
@@ -76,12 +77,12 @@ TEST_P(ActionsContract, CreatesTableConcurrently) {
 }
 
 TEST_P(ActionsContract, RejectsInvalidActions) {
-  EXPECT_EQ(error_code([&] { return actions_.add({}); }), "VOW-5004");
+  EXPECT_EQ(code_of([&] { return actions_.add({}); }), "VOW-5004");
   ActionDefinition incomplete = debit_action(1);
   incomplete.on_cancel = nullptr;
-  EXPECT_EQ(error_code([&] { return actions_.add(incomplete); }), "VOW-5004");
+  EXPECT_EQ(code_of([&] { return actions_.add(incomplete); }), "VOW-5004");
   (void)actions_.add(debit_action(1));
-  EXPECT_EQ(error_code([&] { return actions_.add(debit_action(2)); }), "VOW-5004");
+  EXPECT_EQ(code_of([&] { return actions_.add(debit_action(2)); }), "VOW-5004");
 }
 
 }  // namespace vow::sdk

@@ -35,7 +35,7 @@ TEST_P(ActionsContract, ConfirmIsIdempotent) {
   EXPECT_EQ(confirmed_, 1);
   EXPECT_EQ(ledger_->balance(), -10);
   EXPECT_EQ(ledger_->row_state(id), "committed");
-  EXPECT_EQ(error_code([&] { actions_.rollback(id); }), "VOW-5017");
+  EXPECT_EQ(code_of([&] { actions_.rollback(id); }), "VOW-5017");
 }
 
 TEST_P(ActionsContract, CancelIsIdempotent) {
@@ -48,7 +48,7 @@ TEST_P(ActionsContract, CancelIsIdempotent) {
   EXPECT_EQ(cancelled_, 1);
   EXPECT_EQ(ledger_->balance(), 0);
   EXPECT_EQ(ledger_->row_state(id), "cancelled");
-  EXPECT_EQ(error_code([&] { actions_.commit(id); }), "VOW-5016");
+  EXPECT_EQ(code_of([&] { actions_.commit(id); }), "VOW-5016");
 }
 
 // Fault 13.
@@ -74,13 +74,9 @@ TEST_P(ActionsContract, RejectsRetriedTryAfterCancel) {
 TEST_P(ActionsContract, RetriedTryReportsExistingBranch) {
   (void)actions_.add(debit_action(10));
   const auto first = begin_action(branch(1));
-  try {
-    (void)begin_action(branch(2));
-    FAIL() << "the try ran twice";
-  } catch (const already_prepared& e) {
-    EXPECT_EQ(e.existing(), branch(1));
-    EXPECT_EQ(e.code(), "VOW-5012");
-  }
+  const auto cause = error_of<already_prepared>([&] { (void)begin_action(branch(2)); });
+  EXPECT_EQ(cause.existing(), branch(1));
+  EXPECT_EQ(cause.code(), "VOW-5012");
   first->commit();
   EXPECT_THAT(thrown_text([&] { return begin_action(branch(2)); }),
               error_with("VOW-5012", "is already committed"));
@@ -91,14 +87,14 @@ TEST_P(ActionsContract, IgnoresOtherPreparationOfSameBranch) {
   (void)actions_.add(debit_action(10));
   const auto active = begin_action(branch(1));
   actions_.rollback(branch(2));
-  EXPECT_EQ(error_code([&] { actions_.commit(branch(2)); }), "VOW-5016");
+  EXPECT_EQ(code_of([&] { actions_.commit(branch(2)); }), "VOW-5016");
   EXPECT_EQ(ledger_->row_state(branch(1)), "prepared");
   EXPECT_EQ(ledger_->balance(), -10);
 }
 
 TEST_P(ActionsContract, RejectsCommitOfUnknownBranch) {
   (void)actions_.add(debit_action(10));
-  EXPECT_EQ(error_code([&] { actions_.commit(branch()); }), "VOW-5016");
+  EXPECT_EQ(code_of([&] { actions_.commit(branch()); }), "VOW-5016");
   EXPECT_EQ(ledger_->row_state(branch()), "");
 }
 
@@ -218,7 +214,7 @@ TEST_P(ActionsContract, SerializesConcurrentTryAndCancel) {
     ++sequence_;
     run_on_threads(2, [&](int i) {
       if (i == 0) return actions_.rollback(branch());
-      (void)error_code([&] { return begin_action(branch()); });
+      (void)code_of([&] { return begin_action(branch()); });
     });
     // The later of the two saw the other's row, so one more rollback leaves no effect.
     actions_.rollback(branch());
@@ -263,13 +259,9 @@ TEST_P(ActionsContract, CancelsInDoubtTry) {
     InDoubtStore doubtful(*store_, commits);
     Actions actions(&doubtful);
     (void)actions.add(debit_action(10));
-    try {
-      (void)begin_action_in(actions, branch());
-      FAIL() << "an in-doubt try was reported as successful";
-    } catch (const rolled_back& e) {
-      EXPECT_EQ(e.code(), "VOW-5019");
-      EXPECT_TRUE(e.retryable());
-    }
+    const auto cause = error_of<rolled_back>([&] { (void)begin_action_in(actions, branch()); });
+    EXPECT_EQ(cause.code(), "VOW-5019");
+    EXPECT_TRUE(cause.retryable());
     EXPECT_EQ(ledger_->row_state(branch()), "cancelled");
     EXPECT_EQ(ledger_->balance(), 0);
   }
@@ -280,7 +272,7 @@ TEST_P(ActionsContract, PropagatesExceptionFromTry) {
   ActionDefinition doubtful = debit_action(10);
   doubtful.on_try = [](void*, const branch_info&, std::string&) { throw error(InDoubtStore::unknown); };
   (void)actions_.add(std::move(doubtful));
-  EXPECT_EQ(error_code([&] { return begin_action(branch()); }), "VOW-0000");
+  EXPECT_EQ(code_of([&] { return begin_action(branch()); }), "VOW-0000");
   EXPECT_EQ(ledger_->row_state(branch()), "");
 }
 
@@ -291,7 +283,7 @@ TEST_P(ActionsContract, AnotherProcessCanFinishBranch) {
   }
   const auto other_store = ledger_->open(milliseconds(3'600'000));
   Actions other(&*other_store);
-  EXPECT_EQ(error_code([&] { other.rollback(branch()); }), "VOW-5010");
+  EXPECT_EQ(code_of([&] { other.rollback(branch()); }), "VOW-5010");
   EXPECT_EQ(ledger_->row_state(branch()), "prepared");
   (void)other.add(debit_action(10));
   other.rollback(branch());

@@ -13,6 +13,7 @@
 
 #include "tests/sdk/client/fixture.h"
 #include "tests/sdk/databases/mixed/shop.h"
+#include "tests/sdk/support/error_text.h"
 #include "tests/support/mysql_server.h"
 #include "tests/support/postgres_server.h"
 
@@ -187,12 +188,8 @@ TEST_F(MixedTest, DuplicateOnAnotherProcessCommitsOnce) {
         return server.client().serve("buy", call.headers(), [&](tx& part) { server.buy(part, index); });
       };
       const reply response = serve(first);
-      try {
-        (void)serve(second);
-        ADD_FAILURE() << "the purchase ran twice";
-      } catch (const error& cause) {
-        EXPECT_TRUE(cause.retryable()) << cause.what();
-      }
+      const error cause = error_of([&] { (void)serve(second); });
+      EXPECT_TRUE(cause.retryable()) << cause.what();
       call.complete(response.headers);
     });
   }

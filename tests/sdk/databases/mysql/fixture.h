@@ -18,6 +18,7 @@
 #include "participant-sdk/cpp/databases/mysql/error_mapping.h"
 #include "participant-sdk/cpp/databases/mysql/names.h"
 #include "participant-sdk/cpp/databases/mysql/server.h"
+#include "tests/sdk/support/error_text.h"
 #include "tests/support/eventually.h"
 #include "tests/support/mysql_server.h"
 
@@ -44,17 +45,6 @@ inline preparation new_preparation(const preparation& like = {}) {
   xid.sequence = ++sequence;
   return {like.xid.empty() ? to_string(xid) : like.xid, like.branch.empty() ? "payments" : like.branch,
           random() % ((std::uint64_t{1} << 40) - 1) + 1};
-}
-
-// Returns the error that `operation` throws. Fails the test if it does not throw.
-inline error error_of(const std::function<void()>& operation) {
-  try {
-    operation();
-  } catch (const error& thrown) {
-    return thrown;
-  }
-  ADD_FAILURE() << "nothing was thrown";
-  return error({.code = {}, .message = {}, .remedy = {}, .xid = {}});
 }
 
 // Returns the application's handle.

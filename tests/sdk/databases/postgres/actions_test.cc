@@ -1,5 +1,6 @@
 // Runs the action contract tests on PostgreSQL.
 #include "tests/sdk/databases/postgres/fixture.h"
+#include "tests/sdk/support/error_text.h"
 #include "tests/sdk/tcc/contract.h"
 
 namespace vow::postgres {
@@ -65,7 +66,7 @@ class CallbackEndsTransaction : public sdk::ActionsContract {
     ++sequence_;
     const preparation id = branch();
     const auto active = begin_action_in(actions, id);
-    EXPECT_EQ(error_code([&] { (actions.*finish)(id); }), "VOW-5217");
+    EXPECT_EQ(code_of([&] { (actions.*finish)(id); }), "VOW-5217");
     (actions.*finish)(id);
     return ledger_->balance() - before;
   }

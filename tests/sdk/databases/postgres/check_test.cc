@@ -4,6 +4,7 @@
 
 #include "participant-sdk/cpp/databases/sql/schema.h"
 #include "tests/sdk/databases/postgres/fixture.h"
+#include "tests/sdk/support/error_text.h"
 
 namespace vow::postgres {
 namespace {
@@ -35,14 +36,10 @@ TEST_F(CheckOnPostgres, RejectsDisabledPreparedTransactions) {
   settings.max_prepared = 0;
   server_.restart(settings);
   EXPECT_EQ(found(), "VOW-5114!");
-  try {
-    throw_if_unusable(check(connecting()));
-    ADD_FAILURE();
-  } catch (const error& cause) {
-    EXPECT_EQ(cause.code(), "VOW-5110");
-    EXPECT_THAT(cause.remedy(), HasSubstr("max_prepared_transactions = 100"));
-    EXPECT_FALSE(cause.retryable());
-  }
+  const error cause = error_of([&] { throw_if_unusable(check(connecting())); });
+  EXPECT_EQ(cause.code(), "VOW-5110");
+  EXPECT_THAT(cause.remedy(), HasSubstr("max_prepared_transactions = 100"));
+  EXPECT_FALSE(cause.retryable());
 }
 
 TEST_F(CheckOnPostgres, WarnsOfLowPreparedLimit) {

@@ -15,6 +15,7 @@
 
 #include "common/types/xid.h"
 #include "participant-sdk/cpp/databases/postgres/server.h"
+#include "tests/sdk/support/error_text.h"
 #include "tests/support/eventually.h"
 #include "tests/support/postgres_server.h"
 
@@ -25,17 +26,6 @@ namespace vow::postgres {
 using std::chrono::milliseconds;
 
 inline const preparation some_preparation = {"00000000060r1rtcqgs000001000000u0001g002", "orders_1", 77};
-
-// Returns the code of the vow::error that `work` throws, or an empty string.
-template <class Work>
-std::string code_of(const Work& work) {
-  try {
-    (void)work();
-  } catch (const error& cause) {
-    return cause.code();
-  }
-  return {};
-}
 
 class OnPostgres : public ::testing::Test {
  protected:

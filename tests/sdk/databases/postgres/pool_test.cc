@@ -263,13 +263,9 @@ TEST_F(PoolOnPostgres, ReplacesSessionThatDiedWhileIdle) {
 
 TEST_F(PoolOnPostgres, ConnectFailureIsRetryable) {
   server_.kill();
-  try {
-    (void)begin(preparation_of("b"));
-    ADD_FAILURE();
-  } catch (const error& cause) {
-    EXPECT_THAT(cause.what(), error_with("VOW-5230", "connecting to PostgreSQL"));
-    EXPECT_TRUE(cause.retryable());
-  }
+  const error cause = error_of([&] { (void)begin(preparation_of("b")); });
+  EXPECT_THAT(cause.what(), error_with("VOW-5230", "connecting to PostgreSQL"));
+  EXPECT_TRUE(cause.retryable());
 }
 
 TEST_F(PoolOnPostgres, PreparesUnderLoginRole) {

@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 
 #include "tests/sdk/databases/postgres/fixture.h"
+#include "tests/sdk/support/error_text.h"
 
 namespace vow::postgres {
 namespace {
@@ -209,13 +210,9 @@ TEST_F(DoubtOnPostgres, CommitCanBeRepeatedAfterOutage) {
   auto branch = active_branch();
   ASSERT_EQ(branch->prepare(), prepare_result::prepared);
   server_.kill();
-  try {
-    branch->commit();
-    ADD_FAILURE();
-  } catch (const error& cause) {
-    EXPECT_EQ(cause.code(), "VOW-5221");
-    EXPECT_FALSE(cause.retryable()) << "the transaction has its outcome; it must not be run again";
-  }
+  const error cause = error_of([&] { branch->commit(); });
+  EXPECT_EQ(cause.code(), "VOW-5221");
+  EXPECT_FALSE(cause.retryable()) << "the transaction has its outcome; it must not be run again";
   server_.start(default_settings());
   branch->commit();
   EXPECT_EQ(balances(), "1=10");

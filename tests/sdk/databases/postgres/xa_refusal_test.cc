@@ -1,5 +1,6 @@
 // Tests that work that cannot be prepared is rolled back with a descriptive error.
 #include "tests/sdk/databases/postgres/fixture.h"
+#include "tests/sdk/support/error_text.h"
 
 namespace vow::postgres {
 namespace {
@@ -15,15 +16,11 @@ class PrepareErrorOnPostgres : public OnPostgres {
     auto branch = begin(preparation_of("b"));
     work_of(*branch).exec("insert into account values (1, 10)");
     work_of(*branch).exec(sql);
-    try {
-      (void)branch->prepare();
-      ADD_FAILURE() << "it was prepared";
-    } catch (const error& cause) {
-      EXPECT_EQ(cause.code(), code) << cause.what();
-      EXPECT_THAT(cause.remedy(), HasSubstr(hint));
-      EXPECT_EQ(cause.retryable(), retryable);
-      EXPECT_EQ(cause.xid(), preparation_of("b").xid);
-    }
+    const error cause = error_of([&] { (void)branch->prepare(); });
+    EXPECT_EQ(cause.code(), code) << cause.what();
+    EXPECT_THAT(cause.remedy(), HasSubstr(hint));
+    EXPECT_EQ(cause.retryable(), retryable);
+    EXPECT_EQ(cause.xid(), preparation_of("b").xid);
     branch->rollback();
     EXPECT_EQ(balances(), "");
     EXPECT_EQ(prepared(), "0");
@@ -113,13 +110,9 @@ TEST_F(PrepareErrorOnPostgres, PreparedLimitIsRetryable) {
   const auto first = prepare(preparation_of("a"), 2, 20);
   auto second = begin(preparation_of("b"));
   work_of(*second).exec("insert into account values (1, 10)");
-  try {
-    (void)second->prepare();
-    ADD_FAILURE();
-  } catch (const error& cause) {
-    EXPECT_EQ(cause.code(), "VOW-5114") << cause.what();
-    EXPECT_TRUE(cause.retryable());
-  }
+  const error cause = error_of([&] { (void)second->prepare(); });
+  EXPECT_EQ(cause.code(), "VOW-5114") << cause.what();
+  EXPECT_TRUE(cause.retryable());
   first->commit();
   EXPECT_EQ(balances(), "2=20");
   server_.restart(default_settings());

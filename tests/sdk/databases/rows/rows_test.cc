@@ -10,6 +10,7 @@
 #include "common/types/xid.h"
 #include "tests/sdk/client/fixture.h"
 #include "tests/sdk/databases/rows/all_databases.h"
+#include "tests/sdk/support/error_text.h"
 
 namespace vow::sdk {
 namespace {
@@ -151,13 +152,8 @@ TYPED_TEST(RowsTest, ActionDoesNotBlockOnRetriedTransaction) {
 }
 
 TYPED_TEST(RowsTest, ActionReportsRowErrors) {
-  const auto code_of = [&](const action& step) {
-    try {
-      this->client_.run("ask", {.retry = retry::never()}, [&](tx& txn) { step(txn); });
-    } catch (const error& cause) {
-      return cause.code();
-    }
-    return std::string("nothing");
+  const auto step_error = [&](const action& step) {
+    return code_of([&] { this->client_.run("ask", {.retry = retry::never()}, [&](tx& txn) { step(txn); }); });
   };
   const auto done = [](auto&&, const branch_info&, std::string&) {};
   const auto old = [this](auto&&, const branch_info& txn, std::string&) {
@@ -175,10 +171,10 @@ TYPED_TEST(RowsTest, ActionReportsRowErrors) {
     (void)this->prices_->lock(txn, "price", tea);
   };
   const auto nothing = [](const branch_info&, std::string&) {};
-  EXPECT_EQ(code_of(this->prices_->tcc("old", old, done, done)), "VOW-5026");
-  EXPECT_EQ(code_of(this->prices_->tcc("wrong", wrong, done, done)), "VOW-5028");
-  EXPECT_EQ(code_of(this->prices_->tcc("elsewhere", elsewhere, done, done)), "VOW-5028");
-  EXPECT_EQ(code_of(this->prices_->hooks("nowhere", nowhere, nothing, nothing)), "VOW-5028");
+  EXPECT_EQ(step_error(this->prices_->tcc("old", old, done, done)), "VOW-5026");
+  EXPECT_EQ(step_error(this->prices_->tcc("wrong", wrong, done, done)), "VOW-5028");
+  EXPECT_EQ(step_error(this->prices_->tcc("elsewhere", elsewhere, done, done)), "VOW-5028");
+  EXPECT_EQ(step_error(this->prices_->hooks("nowhere", nowhere, nothing, nothing)), "VOW-5028");
 }
 
 TYPED_TEST(RowsTest, RetriesAfterVersionMismatch) {
@@ -197,17 +193,15 @@ TYPED_TEST(RowsTest, RetriesAfterVersionMismatch) {
 // For example, a version shown in a form. The retry locks the row, which proves that the version is stale.
 TYPED_TEST(RowsTest, StaleExternalVersionFailsAfterOneRetry) {
   int attempts = 0;
-  try {
+  const auto cause = error_of<conflict>([&] {
     this->client_.run("save", [&](tx& txn) {
       ++attempts;
       this->write(txn, 5);
       this->prices_->advance_version(txn, "price", tea, 17);
     });
-    FAIL() << "it was committed";
-  } catch (const conflict& cause) {
-    EXPECT_EQ(cause.code(), "VOW-5026");
-    EXPECT_THAT(cause.what(), HasSubstr("price with item = tea in prices does not have version 17"));
-  }
+  });
+  EXPECT_EQ(cause.code(), "VOW-5026");
+  EXPECT_THAT(cause.what(), HasSubstr("price with item = tea in prices does not have version 17"));
   EXPECT_EQ(attempts, 2);
   EXPECT_EQ(this->cents(), "0");
 }

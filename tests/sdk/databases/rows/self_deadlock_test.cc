@@ -6,6 +6,7 @@
 
 #include "tests/sdk/client/fixture.h"
 #include "tests/sdk/databases/rows/all_databases.h"
+#include "tests/sdk/support/error_text.h"
 
 namespace vow::sdk {
 namespace {
@@ -29,17 +30,15 @@ class SelfDeadlockTest : public ClusterFixture {
   // Checks that `second` fails on its only attempt after a call has changed the price of tea.
   void expect_self_deadlock(const std::function<void(tx&)>& second) {
     int attempts = 0;
-    try {
+    const auto cause = error_of<misuse>([&] {
       client_.run("twice", [&](tx& txn) {
         ++attempts;
         call_raise(txn, "tea");
         second(txn);
       });
-      ADD_FAILURE() << "the transaction committed";
-    } catch (const misuse& cause) {
-      EXPECT_EQ(cause.code(), "VOW-5060");
-      EXPECT_THAT(cause.remedy(), ::testing::HasSubstr("share"));
-    }
+    });
+    EXPECT_EQ(cause.code(), "VOW-5060");
+    EXPECT_THAT(cause.remedy(), ::testing::HasSubstr("share"));
     EXPECT_EQ(attempts, 1);
   }
   [[nodiscard]] std::string cents() const { return in_.outside("select sum(cents) from price"); }

@@ -84,14 +84,10 @@ TEST_F(HoldOnSqlite, SchemaIsStableAcrossBranches) {
 
 TEST_F(HoldOnSqlite, SecondBranchTimesOut) {
   const preparation id = prepare(db_, "UPDATE t SET a=10");
-  try {
-    const XaBranch second(db_, new_preparation(), soon());
-    FAIL() << "the second branch began while the database was held";
-  } catch (const vow::error& cause) {
-    EXPECT_EQ(cause.code(), "VOW-5250");
-    EXPECT_TRUE(cause.retryable());
-    EXPECT_THAT(cause.what(), HasSubstr(id.name()));
-  }
+  const error cause = error_of([&] { const XaBranch second(db_, new_preparation(), soon()); });
+  EXPECT_EQ(cause.code(), "VOW-5250");
+  EXPECT_TRUE(cause.retryable());
+  EXPECT_THAT(cause.what(), HasSubstr(id.name()));
   commit_prepared(db_, id);
   commit_prepared(db_, prepare(db_, "UPDATE t SET a=11"));
 }
@@ -149,14 +145,10 @@ TEST_F(HoldOnSqlite, BlockedPhaseTwoHasUnknownOutcome) {
   const preparation id = prepare(db_, "UPDATE t SET a=10");
   plain writer(path_);
   ASSERT_EQ(writer.run("BEGIN IMMEDIATE"), "");
-  try {
-    commit_prepared(db_, id);
-    FAIL() << "two concurrent writers";
-  } catch (const vow::error& cause) {
-    EXPECT_EQ(cause.code(), "VOW-5263");
-    EXPECT_TRUE(cause.retryable());
-    EXPECT_EQ(cause.outcome(), outcome::unknown);
-  }
+  const error cause = error_of([&] { commit_prepared(db_, id); });
+  EXPECT_EQ(cause.code(), "VOW-5263");
+  EXPECT_TRUE(cause.retryable());
+  EXPECT_EQ(cause.outcome(), outcome::unknown);
   ASSERT_EQ(writer.run("COMMIT"), "");
   commit_prepared(db_, id);
   const XaBranch active(db_, new_preparation(), soon());
@@ -165,14 +157,10 @@ TEST_F(HoldOnSqlite, BlockedPhaseTwoHasUnknownOutcome) {
 
 TEST_F(HoldOnSqlite, ListingFailsWhileBranchIsActive) {
   const XaBranch active(db_, new_preparation(), soon());
-  try {
-    (void)list_prepared(db_);
-    FAIL() << "the connection was shared";
-  } catch (const vow::error& cause) {
-    EXPECT_EQ(cause.code(), "VOW-5263");
-    EXPECT_THAT(cause.what(), ::testing::HasSubstr("cannot list prepared branches in " + path_ +
-                                                   ": a branch of this process is active in it"));
-  }
+  const error cause = error_of([&] { (void)list_prepared(db_); });
+  EXPECT_EQ(cause.code(), "VOW-5263");
+  EXPECT_THAT(cause.what(), ::testing::HasSubstr("cannot list prepared branches in " + path_ +
+                                                 ": a branch of this process is active in it"));
 }
 
 TEST_F(HoldOnSqlite, LeakedStatementCannotWrite) {

@@ -24,13 +24,9 @@ TEST_F(RepeatsOnSqlite, DuplicateFindsPreparedBranch) {
   const preparation id = prepare(db_, "INSERT INTO t VALUES (10)");
   preparation again = id;
   again.nonce += 1;
-  try {
-    const XaBranch branch(db_, again, soon());
-    FAIL() << "the duplicate began";
-  } catch (const already_prepared& cause) {
-    EXPECT_EQ(cause.code(), "VOW-5012");
-    EXPECT_EQ(cause.existing(), id);
-  }
+  const auto cause = error_of<already_prepared>([&] { const XaBranch branch(db_, again, soon()); });
+  EXPECT_EQ(cause.code(), "VOW-5012");
+  EXPECT_EQ(cause.existing(), id);
   commit_prepared(db_, id);
   EXPECT_EQ(sum(), "11");
 }
