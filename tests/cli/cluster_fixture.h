@@ -12,6 +12,7 @@
 #include "common/rpc/client.h"
 #include "common/types/xid.h"
 #include "tests/support/in_process_cluster.h"
+#include "tests/support/new_xid.h"
 #include "tests/support/temporary_directory.h"
 
 #include "vow/branch.h"
@@ -115,17 +116,8 @@ class TestCluster {
   // Returns a preparation whose transaction another cluster began `age_ms` ago.
   [[nodiscard]] static preparation foreign_preparation(std::uint32_t cluster_id,
                                                        std::uint64_t age_ms = 600'000) {
-    static std::uint32_t sequence = 0;
-    txn::Xid xid;
-    xid.cluster_id = cluster_id;
-    xid.epoch = xid.term = xid.session = 1;
-    xid.timeout_s = 60;
-    xid.sequence = ++sequence;
-    const auto now = std::chrono::system_clock::now().time_since_epoch();
-    xid.begin_ms =
-        static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(now).count()) -
-        age_ms;
-    return {to_string(xid), "a", sequence + std::uint64_t{5'000}};
+    const txn::Xid xid = new_xid(cluster_id, std::chrono::milliseconds(age_ms));
+    return {to_string(xid), "a", xid.sequence + std::uint64_t{5'000}};
   }
 
  private:

@@ -21,6 +21,7 @@
 #include "tests/sdk/support/error_text.h"
 #include "tests/support/eventually.h"
 #include "tests/support/mysql_server.h"
+#include "tests/support/new_xid.h"
 
 #include "vow/mysql.h"
 
@@ -33,16 +34,9 @@ inline constexpr auto view_age = 150ms;
 
 // Returns a preparation with a new nonce, and with a new xid unless `like` provides one.
 inline preparation new_preparation(const preparation& like = {}) {
-  static std::atomic<std::uint32_t> sequence = 0;
   static thread_local std::mt19937_64 random(std::random_device{}());
-  txn::Xid xid;
-  xid.cluster_id = 1;
-  xid.epoch = 1;
-  xid.term = 1;
+  txn::Xid xid = new_xid(/*cluster_id=*/1);
   xid.begin_ms = 1'700'000'000'000;
-  xid.timeout_s = 60;
-  xid.session = 1;
-  xid.sequence = ++sequence;
   return {like.xid.empty() ? to_string(xid) : like.xid, like.branch.empty() ? "payments" : like.branch,
           random() % ((std::uint64_t{1} << 40) - 1) + 1};
 }

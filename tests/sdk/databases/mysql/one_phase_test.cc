@@ -7,6 +7,7 @@
 #include "tests/sdk/databases/mysql/cutting_proxy.h"
 #include "tests/sdk/databases/mysql/fixture.h"
 #include "tests/sdk/support/error_text.h"
+#include "tests/support/new_xid.h"
 
 namespace vow::mysql {
 namespace {
@@ -21,17 +22,7 @@ class MysqlOnePhase : public OnSharedServer {
  protected:
   MysqlOnePhase() { database_.adapter().records()->create_table(); }
   static preparation current_preparation(std::chrono::milliseconds timeout = 60s) {
-    static std::uint32_t sequence = 0;
-    txn::Xid xid;
-    xid.cluster_id = 1;
-    xid.epoch = 1;
-    xid.term = 2;
-    const auto now = std::chrono::system_clock::now().time_since_epoch() - 60s + timeout;
-    xid.begin_ms = static_cast<std::uint64_t>(std::chrono::floor<std::chrono::milliseconds>(now).count());
-    xid.timeout_s = 60;
-    xid.session = 1;
-    xid.sequence = ++sequence;
-    return {to_string(xid), "payments", 7};
+    return {to_string(new_xid(/*cluster_id=*/1, 60s - timeout)), "payments", 7};
   }
   // Returns the state of the branch's row, or an empty string if there is none.
   [[nodiscard]] std::string row(const preparation& id) const {

@@ -17,6 +17,7 @@
 #include "participant-sdk/cpp/databases/postgres/server.h"
 #include "tests/sdk/support/error_text.h"
 #include "tests/support/eventually.h"
+#include "tests/support/new_xid.h"
 #include "tests/support/postgres_server.h"
 
 #include "vow/postgres.h"
@@ -93,17 +94,7 @@ class OnPostgres : public ::testing::Test {
   std::unique_ptr<branch> begin_reader(const preparation& xa_id) {
     return adapter().begin({.id = xa_id, .deadline = sql::Instant::max(), .mode = access_mode::read_only});
   }
-  static std::string current_xid() {
-    static std::uint32_t sequence = 0;
-    const auto now = std::chrono::system_clock::now().time_since_epoch();
-    txn::Xid xid;
-    xid.begin_ms = static_cast<std::uint64_t>(std::chrono::duration_cast<milliseconds>(now).count());
-    xid.timeout_s = 60;
-    xid.term = 1;
-    xid.session = 1;
-    xid.sequence = ++sequence;
-    return txn::to_string(xid);
-  }
+  static std::string current_xid() { return txn::to_string(new_xid(/*cluster_id=*/0)); }
   std::unique_ptr<branch> begin(const preparation& xa_id, milliseconds time_left = milliseconds(20'000)) {
     return begin_on(adapter(), xa_id, time_left);
   }

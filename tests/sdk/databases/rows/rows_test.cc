@@ -11,6 +11,7 @@
 #include "tests/sdk/client/fixture.h"
 #include "tests/sdk/databases/rows/all_databases.h"
 #include "tests/sdk/support/error_text.h"
+#include "tests/support/new_xid.h"
 
 namespace vow::sdk {
 namespace {
@@ -45,19 +46,7 @@ class RowsTest : public ClusterFixture {
       });
     }
   }
-  static preparation new_preparation() {
-    static std::uint32_t sequence = 0;
-    const auto now = std::chrono::system_clock::now().time_since_epoch();
-    txn::Xid xid;
-    xid.cluster_id = 7;
-    xid.epoch = 1;
-    xid.term = 1;
-    xid.session = 3;
-    xid.sequence = ++sequence;
-    xid.timeout_s = 60;
-    xid.begin_ms = static_cast<std::uint64_t>(std::chrono::floor<std::chrono::milliseconds>(now).count());
-    return {txn::to_string(xid), "b1", 5};
-  }
+  static preparation new_preparation() { return {txn::to_string(new_xid(/*cluster_id=*/7)), "b1", 5}; }
 
   Database in_;
   client client_{options()};

@@ -12,6 +12,7 @@
 #include "participant-sdk/cpp/databases/sqlite/encoding.h"
 #include "participant-sdk/cpp/databases/sqlite/xa/phase_two.h"
 #include "participant-sdk/cpp/databases/sqlite/xa/xa_branch.h"
+#include "tests/support/new_xid.h"
 #include "tests/support/temporary_directory.h"
 
 #include "vow/sqlite.h"
@@ -25,16 +26,8 @@ inline const bool is_linked = [] {
 }();
 
 inline preparation new_preparation(std::chrono::milliseconds begun_ago = {}, std::uint32_t timeout_s = 60) {
-  static std::atomic<std::uint32_t> sequence{0};
-  txn::Xid xid;
-  xid.cluster_id = 7;
-  xid.epoch = 1;
-  xid.term = 1;
-  xid.session = 3;
-  xid.sequence = ++sequence;
+  txn::Xid xid = new_xid(/*cluster_id=*/7, begun_ago);
   xid.timeout_s = timeout_s;
-  const auto now = std::chrono::system_clock::now().time_since_epoch() - begun_ago;
-  xid.begin_ms = static_cast<std::uint64_t>(std::chrono::floor<std::chrono::milliseconds>(now).count());
   return {to_string(xid), "b1", xid.sequence + std::uint64_t{1000}};
 }
 
