@@ -1,14 +1,9 @@
 // `vow doctor --orphans` and `vow audit` on real servers.
-#include <csignal>
-
-#include <fcntl.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 #include "tests/cli/database_fixture.h"
 #include "tests/cli/json_view.h"
 #include "tests/cli/sqlite_fixture.h"
-#include "tests/sdk/databases/mixed/shop.h"
+#include "tests/sdk/databases/mixed/buyer_process.h"
 
 namespace vow::cli {
 namespace {
@@ -156,39 +151,6 @@ TEST_F(ServerAudit, ReportsMismatchAndPartialCommit) {
   EXPECT_THAT(kinds(), UnorderedElementsAre("orphan", "outcome_mismatch", "outcome_mismatch"));
 }
 
-// Runs the buyer of tests/sdk/databases/mixed, which prints "." per purchase until it is killed.
-class Buyer {
- public:
-  explicit Buyer(const sdk::ShopAddresses& places) {
-    int ends[2] = {-1, -1};
-    EXPECT_EQ(::pipe2(ends, O_CLOEXEC), 0);
-    process_ = ::fork();
-    if (process_ == 0) {
-      ::dup2(ends[1], 1);
-      ::execl(VOW_BUYER, VOW_BUYER, places.coordinators.c_str(), places.orders.c_str(),
-              places.money_socket.c_str(), places.money_database.c_str(), places.stock.c_str(), nullptr);
-      ::_exit(127);
-    }
-    ::close(ends[1]);
-    output_fd_ = ends[0];
-  }
-  ~Buyer() {
-    ::kill(process_, SIGKILL);
-    ::waitpid(process_, nullptr, 0);
-    ::close(output_fd_);
-  }
-  Buyer(const Buyer&) = delete;
-  Buyer& operator=(const Buyer&) = delete;
-  void wait_for(int remaining) const {
-    for (char byte = 0; remaining > 0 && ::read(output_fd_, &byte, 1) == 1;) --remaining;
-    EXPECT_EQ(remaining, 0);
-  }
-
- private:
-  ::pid_t process_ = 0;
-  int output_fd_ = -1;
-};
-
 TEST_F(ServerAudit, PassesAfterPurchasesAndCrashes) {
   TestSqlite stock;
   query_postgres("drop table purchase; create table purchase (id serial primary key, price_cents int)");
@@ -202,15 +164,15 @@ TEST_F(ServerAudit, PassesAfterPurchasesAndCrashes) {
                                   stock.url().substr(7)};
   const auto audit = [&] { return run_cli({"audit", "--grace-period", "30s", "--db", stock.url()}); };
   for (int round = 0; round < 4; ++round) {
-    const Buyer buyer(places);
-    buyer.wait_for(50);
+    sdk::Buyer buyer(places);
+    EXPECT_TRUE(buyer.wait_for(50));
     const CliResult during = audit();
     EXPECT_EQ(during.exit, Exit::ok) << during.out << during.err;
   }
   // The next process recovers the branches of the last one. Until then the audit may report them.
   {
-    const Buyer last(places);
-    last.wait_for(10);
+    sdk::Buyer last(places);
+    EXPECT_TRUE(last.wait_for(10));
   }
   const sdk::Shop next(places);
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(30);

@@ -10,10 +10,8 @@
 #include <unistd.h>
 
 #include "common/types/xid.h"
-#include "tests/sdk/client/fixture.h"
+#include "tests/sdk/databases/mixed/fixture.h"
 #include "tests/sdk/databases/mixed/stores.h"
-#include "tests/support/mysql_server.h"
-#include "tests/support/postgres_server.h"
 
 #include "vow/service.h"
 
@@ -22,14 +20,9 @@ namespace {
 
 using namespace std::chrono_literals;
 
-class ActionsInAllDatabases : public ClusterFixture {
+class ActionsInAllDatabases : public ShopFixture {
  protected:
-  ActionsInAllDatabases() {
-    places_.coordinators = cluster_.addresses()[0];
-    places_.orders = orders_server().dsn(orders_server().new_database());
-    places_.money_socket = money_server().socket();
-    places_.money_database = money_server().new_database();
-    places_.stock = directory_.path() + "/stock.db";
+  ActionsInAllDatabases() : ShopFixture(orders_server(), money_server()) {
     for (const char* sql : {"create table goods (free int not null, reserved int not null)",
                             "create table note (what int)", "insert into goods values (100, 0)"}) {
       (void)query_orders(sql);
@@ -38,29 +31,6 @@ class ActionsInAllDatabases : public ClusterFixture {
     }
   }
 
-  std::string query_orders(const std::string& sql) {
-    pqxx::connection conn(places_.orders);
-    const pqxx::result found = pqxx::nontransaction(conn).exec(sql);
-    return found.empty() || found[0][0].is_null() ? "" : found[0][0].c_str();
-  }
-  std::string query_money(const std::string& sql) {
-    const mysql::connection conn(mysql::connect_to(money_parameters(places_))());
-    const mysql::rows found = mysql::run(conn.get(), sql);
-    return found.empty() ? "" : found[0][0];
-  }
-  std::string query_stock(const std::string& sql) {
-    sqlite3* conn = nullptr;
-    EXPECT_EQ(sqlite3_open(places_.stock.c_str(), &conn), SQLITE_OK);
-    sqlite3_busy_timeout(conn, 10'000);
-    std::string found;
-    const auto take = [](void* out, int, char** row, char**) {
-      *static_cast<std::string*>(out) = row[0] == nullptr ? "" : row[0];
-      return 0;
-    };
-    EXPECT_EQ(sqlite3_exec(conn, sql.c_str(), take, &found, nullptr), SQLITE_OK);
-    sqlite3_close(conn);
-    return found;
-  }
   // Runs the query in all databases. Returns the common result, or all three if they differ.
   std::string query_all(const std::string& sql) {
     const std::string orders = query_orders(sql), money = query_money(sql), stock = query_stock(sql);
@@ -116,7 +86,6 @@ class ActionsInAllDatabases : public ClusterFixture {
     static testing::MysqlServer server;
     return server;
   }
-  ShopAddresses places_;
 };
 
 TEST_F(ActionsInAllDatabases, ConfirmWithXaBranches) {

@@ -1,21 +1,15 @@
 // Tests that purchases across PostgreSQL, MariaDB and SQLite are atomic under process and server crashes.
 #include <atomic>
-#include <csignal>
 #include <mutex>
 #include <thread>
 #include <vector>
 
-#include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
-#include "tests/sdk/client/fixture.h"
-#include "tests/sdk/databases/mixed/shop.h"
+#include "tests/sdk/databases/mixed/buyer_process.h"
+#include "tests/sdk/databases/mixed/fixture.h"
 #include "tests/sdk/support/error_text.h"
-#include "tests/support/mysql_server.h"
-#include "tests/support/postgres_server.h"
 
 namespace vow::sdk {
 namespace {
@@ -25,14 +19,9 @@ using namespace std::chrono_literals;
 constexpr int initial_balance = 1'000'000;
 constexpr int initial_quantity = 1'000'000;
 
-class MixedTest : public ClusterFixture {
+class MixedTest : public ShopFixture {
  protected:
-  MixedTest() {
-    places_.coordinators = cluster_.addresses()[0];
-    places_.orders = orders_.dsn(orders_.new_database());
-    places_.money_socket = money_.socket();
-    places_.money_database = money_.new_database();
-    places_.stock = directory_.path() + "/stock.db";
+  MixedTest() : ShopFixture(orders_server(), money_server()) {
     pqxx::connection orders(places_.orders);
     pqxx::nontransaction(orders).exec("create table purchase (id serial primary key, price_cents int)");
     query_money("CREATE TABLE account (id INT PRIMARY KEY, balance INT NOT NULL) ENGINE=InnoDB");
@@ -41,35 +30,6 @@ class MixedTest : public ClusterFixture {
                   std::to_string(initial_balance) + ")");
     query_stock("CREATE TABLE shelf (id INTEGER PRIMARY KEY, quantity INTEGER)");
     query_stock("INSERT INTO shelf (quantity) VALUES (" + std::to_string(initial_quantity) + ")");
-  }
-
-  std::string query_money(const std::string& sql, int column = 0) {
-    const std::unique_ptr<MYSQL, void (*)(MYSQL*)> server(money_.connect(places_.money_database),
-                                                          mysql_close);
-    EXPECT_EQ(mysql_query(server.get(), sql.c_str()), 0) << mysql_error(server.get());
-    const std::unique_ptr<MYSQL_RES, void (*)(MYSQL_RES*)> rows(mysql_store_result(server.get()),
-                                                                mysql_free_result);
-    if (!rows) return {};
-    MYSQL_ROW row = mysql_fetch_row(rows.get());
-    return row == nullptr || row[column] == nullptr ? "" : row[column];
-  }
-  std::string query_stock(const std::string& sql) {
-    sqlite3* file = nullptr;
-    EXPECT_EQ(sqlite3_open(places_.stock.c_str(), &file), SQLITE_OK);
-    sqlite3_busy_timeout(file, 10'000);
-    std::string first;
-    const auto keep = [](void* out, int, char** values, char**) {
-      if (static_cast<std::string*>(out)->empty() && values[0] != nullptr)
-        *static_cast<std::string*>(out) = values[0];
-      return 0;
-    };
-    EXPECT_EQ(sqlite3_exec(file, sql.c_str(), keep, &first, nullptr), SQLITE_OK) << sqlite3_errmsg(file);
-    sqlite3_close(file);
-    return first;
-  }
-  std::string query_orders(const std::string& sql) {
-    pqxx::connection orders(places_.orders);
-    return pqxx::nontransaction(orders).exec(sql)[0][0].c_str();
   }
 
   // Succeeds if no database has a prepared branch, and otherwise names one.
@@ -114,10 +74,6 @@ class MixedTest : public ClusterFixture {
     static testing::MysqlServer server;
     return server;
   }
-
-  testing::PostgresServer& orders_ = orders_server();
-  testing::MysqlServer& money_ = money_server();
-  ShopAddresses places_;
 };
 
 TEST_F(MixedTest, CommitsInAllDatabases) {
@@ -217,49 +173,6 @@ TEST_F(MixedTest, ConcurrentPurchasesAreAtomic) {
   EXPECT_EQ(purchases(), bought);
   EXPECT_GT(bought, 10);
 }
-
-// A child process that runs a workload until it is killed.
-class Buyer {
- public:
-  explicit Buyer(const ShopAddresses& places, const char* program = VOW_BUYER, const char* mode = nullptr) {
-    int ends[2] = {-1, -1};
-    if (::pipe2(ends, O_CLOEXEC) != 0) throw std::runtime_error("no pipe");
-    process_ = ::fork();
-    if (process_ == 0) {
-      ::dup2(ends[1], 1);
-      ::execl(program, program, places.coordinators.c_str(), places.orders.c_str(),
-              places.money_socket.c_str(), places.money_database.c_str(), places.stock.c_str(), mode,
-              nullptr);
-      ::_exit(127);
-    }
-    ::close(ends[1]);
-    output_fd_ = ends[0];
-  }
-  ~Buyer() { kill(); }
-  Buyer(const Buyer&) = delete;
-  Buyer& operator=(const Buyer&) = delete;
-
-  // Waits for `more` further purchases.
-  void wait_for(int more) {
-    for (char byte = 0; more > 0 && ::read(output_fd_, &byte, 1) == 1; --more) ++bought_;
-  }
-  // Sends SIGKILL. Returns the number of acknowledged purchases.
-  int kill() {
-    if (process_ > 0) {
-      ::kill(process_, SIGKILL);
-      ::waitpid(process_, nullptr, 0);
-      process_ = 0;
-      for (char byte = 0; ::read(output_fd_, &byte, 1) == 1;) ++bought_;
-      ::close(output_fd_);
-    }
-    return bought_;
-  }
-
- private:
-  ::pid_t process_ = 0;
-  int output_fd_ = -1;
-  int bought_ = 0;
-};
 
 TEST_F(MixedTest, RecoversBranchesOfKilledProcess) {
   int known = 0;

@@ -1,0 +1,56 @@
+// Fixture with a cluster and a private database in each of PostgreSQL, MariaDB and SQLite.
+#pragma once
+
+#include "tests/sdk/client/fixture.h"
+#include "tests/sdk/databases/mixed/shop.h"
+#include "tests/support/mysql_server.h"
+#include "tests/support/postgres_server.h"
+
+namespace vow::sdk {
+
+class ShopFixture : public ClusterFixture {
+ protected:
+  ShopFixture(testing::PostgresServer& orders, testing::MysqlServer& money) : orders_(orders), money_(money) {
+    places_.coordinators = cluster_.addresses()[0];
+    places_.orders = orders_.dsn(orders_.new_database());
+    places_.money_socket = money_.socket();
+    places_.money_database = money_.new_database();
+    places_.stock = directory_.path() + "/stock.db";
+  }
+
+  std::string query_orders(const std::string& sql) {
+    pqxx::connection conn(places_.orders);
+    const pqxx::result found = pqxx::nontransaction(conn).exec(sql);
+    return found.empty() || found[0][0].is_null() ? "" : found[0][0].c_str();
+  }
+  std::string query_money(const std::string& sql, int column = 0) {
+    const std::unique_ptr<MYSQL, void (*)(MYSQL*)> server(money_.connect(places_.money_database),
+                                                          mysql_close);
+    EXPECT_EQ(mysql_query(server.get(), sql.c_str()), 0) << mysql_error(server.get());
+    const std::unique_ptr<MYSQL_RES, void (*)(MYSQL_RES*)> rows(mysql_store_result(server.get()),
+                                                                mysql_free_result);
+    if (!rows) return {};
+    MYSQL_ROW row = mysql_fetch_row(rows.get());
+    return row == nullptr || row[column] == nullptr ? "" : row[column];
+  }
+  std::string query_stock(const std::string& sql) {
+    sqlite3* file = nullptr;
+    EXPECT_EQ(sqlite3_open(places_.stock.c_str(), &file), SQLITE_OK);
+    sqlite3_busy_timeout(file, 10'000);
+    std::string first;
+    const auto keep = [](void* out, int, char** values, char**) {
+      if (static_cast<std::string*>(out)->empty() && values[0] != nullptr)
+        *static_cast<std::string*>(out) = values[0];
+      return 0;
+    };
+    EXPECT_EQ(sqlite3_exec(file, sql.c_str(), keep, &first, nullptr), SQLITE_OK) << sqlite3_errmsg(file);
+    sqlite3_close(file);
+    return first;
+  }
+
+  testing::PostgresServer& orders_;
+  testing::MysqlServer& money_;
+  ShopAddresses places_;
+};
+
+}  // namespace vow::sdk
