@@ -9,7 +9,6 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include "bench/calls.h"
@@ -47,15 +46,6 @@ Options parse(int argc, char** argv) {
   return {flags.seconds(),        flags.count("connections"),  flags.count("calls-in-flight"),
           flags.count("clients"), flags.text("tls") == "true", flags.text("dir"),
           flags.text("json")};
-}
-
-double cpu_seconds() {
-  rusage usage{};
-  getrusage(RUSAGE_SELF, &usage);
-  const auto to_seconds = [](const timeval& t) {
-    return static_cast<double>(t.tv_sec) + static_cast<double>(t.tv_usec) / 1e6;
-  };
-  return to_seconds(usage.ru_utime) + to_seconds(usage.ru_stime);
 }
 
 // Blocking clients, each with its own connection.

@@ -6,7 +6,6 @@
 #include <sstream>
 #include <string>
 
-#include <sys/resource.h>
 #include <unistd.h>
 
 namespace vow::bench {
@@ -49,15 +48,6 @@ double server_cpu_seconds(pid_t process) {
     if (candidate == process || stat.parent == process) ticks += stat.ticks;
   }
   return ticks / static_cast<double>(::sysconf(_SC_CLK_TCK));
-}
-
-double cpu_seconds() {
-  rusage usage{};
-  getrusage(RUSAGE_SELF, &usage);
-  const auto to_seconds = [](const timeval& t) {
-    return static_cast<double>(t.tv_sec) + static_cast<double>(t.tv_usec) / 1e6;
-  };
-  return to_seconds(usage.ru_utime) + to_seconds(usage.ru_stime);
 }
 
 }  // namespace vow::bench

@@ -7,7 +7,5 @@ namespace vow::bench {
 
 // Returns the CPU time of a process and its children.
 [[nodiscard]] double server_cpu_seconds(pid_t process);
-// Returns the CPU time of this process.
-[[nodiscard]] double cpu_seconds();
 
 }  // namespace vow::bench

@@ -8,12 +8,12 @@
 #include <linux/magic.h>
 #include <sys/vfs.h>
 
+#include "bench/measure.h"
 #include "bench/options.h"
 #include "bench/processes.h"
 #include "bench/xa/called_service.h"
 #include "bench/xa/comparison.h"
 #include "bench/xa/floor.h"
-#include "bench/xa/server_cpu.h"
 #include "bench/xa/traffic.h"
 #include "tests/support/temporary_directory.h"
 

@@ -1,26 +1,18 @@
 // Checks the test client against frames that Seata's Java client encoded, so that the other tests measure the listener
 // against the real protocol.
-#include <fstream>
 #include <map>
 
 #include <gtest/gtest.h>
 
+#include "tests/api/seata/golden.h"
 #include "tests/support/seata_frames.h"
 
 namespace vow::seata_client {
 namespace {
 
-constexpr std::int64_t golden_branch = 0x0102030405060708;
+using seata::golden;
 
-std::string golden(const std::string& name) {
-  std::ifstream file("tests/server/seata/golden_frames.txt");
-  std::map<std::string, std::string> frames;
-  for (std::string key, hex; file >> key >> hex;) {
-    for (std::size_t i = 0; i < hex.size(); i += 2)
-      frames[key] += static_cast<char>(std::stoi(hex.substr(i, 2), nullptr, 16));
-  }
-  return frames.at(name);
-}
+constexpr std::int64_t golden_branch = 0x0102030405060708;
 
 Message golden_message(const std::string& name) { return decode_message(decode_frame(golden(name))); }
 
