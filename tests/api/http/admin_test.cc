@@ -9,8 +9,6 @@ namespace {
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 
-const std::string signed_by_ann = R"({"operator_name":"ann","reason":"disk lost"})";
-
 struct AdminCall {
   std::string method;
   std::string path;
