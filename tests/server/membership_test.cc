@@ -65,7 +65,7 @@ TEST_F(Membership, ReplacesOneLostVolumeButNeverBootstrapsAfterMore) {
   options.ca_file = admin_.ca_file;
   options.cert_file = admin_.cert_file;
   options.key_file = admin_.key_file;
-  const auto error_of = [](client& sdk) {
+  const auto begin_error = [](client& sdk) {
     return thrown_text([&] { return sdk.begin("probe", {.timeout = std::chrono::seconds(1)}); });
   };
   const auto allow_sessions = [&] {
@@ -78,7 +78,7 @@ TEST_F(Membership, ReplacesOneLostVolumeButNeverBootstrapsAfterMore) {
   };
   allow_sessions();
   client running(options);
-  EXPECT_TRUE(eventually([&] { return error_of(running).empty(); }));
+  EXPECT_TRUE(eventually([&] { return begin_error(running).empty(); }));
 
   wipe(2);
   start(2, peers(3));
@@ -97,14 +97,14 @@ TEST_F(Membership, ReplacesOneLostVolumeButNeverBootstrapsAfterMore) {
   for (const std::size_t node : {0, 1, 2}) await_readyz(node, "503 ", "vow cluster init");
   const std::string output = administer({"init"});
   allow_sessions();
-  EXPECT_TRUE(eventually([&] { return error_of(running).find("VOW-1018") != std::string::npos; }))
-      << error_of(running);
+  EXPECT_TRUE(eventually([&] { return begin_error(running).find("VOW-1018") != std::string::npos; }))
+      << begin_error(running);
   options.cluster_id = static_cast<std::uint32_t>(std::stoul(output.substr(output.find(' '))));
   client repinned(options);
-  EXPECT_TRUE(eventually([&] { return error_of(repinned).empty(); }));
+  EXPECT_TRUE(eventually([&] { return begin_error(repinned).empty(); }));
   options.cluster_id ^= 1;
   client mispinned(options);
-  EXPECT_TRUE(eventually([&] { return error_of(mispinned).find("VOW-1018") != std::string::npos; }));
+  EXPECT_TRUE(eventually([&] { return begin_error(mispinned).find("VOW-1018") != std::string::npos; }));
 }
 
 TEST_F(Membership, RejectsAndLogsUndeclaredAddressesAndWrongCertificates) {

@@ -1,5 +1,4 @@
 // `vow doctor --orphans` and `vow audit` on real servers.
-
 #include "tests/cli/database_fixture.h"
 #include "tests/cli/json_view.h"
 #include "tests/cli/sqlite_fixture.h"

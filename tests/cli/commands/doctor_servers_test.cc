@@ -164,7 +164,7 @@ class RestrictedUser : public ServerDoctor {
                               const std::function<std::unique_ptr<resource>()>& open,
                               const std::function<void(const std::string&)>& run_as_owner) {
     const auto expect_remedy = [&](const std::function<void()>& operation) {
-      const error cause = error_of([&] { operation(); });
+      const error cause = error_of(operation);
       EXPECT_THAT(cause.remedy(), HasSubstr("vow doctor --print-sql " + dialect));
       EXPECT_FALSE(cause.retryable());
     };
