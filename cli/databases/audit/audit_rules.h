@@ -1,5 +1,5 @@
 // Pure rules that compare the coordinator's decisions with the state of participant databases.
-// commands/audit.cc collects the input.
+// audit.cc collects the input.
 //
 //    State in the database            Outcome                  Result
 //    prepared                         open                     in flight
