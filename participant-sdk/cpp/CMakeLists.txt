@@ -19,7 +19,7 @@ vow_library(sdk
     databases/sqlite/xa/guard_triggers.cc databases/sqlite/xa/phase_two.cc databases/sqlite/xa/row_images.cc databases/sqlite/xa/xa_branch.cc
     messages/validation.cc client/messages.cc databases/sql/messages.cc
     databases/mysql/outbox.cc databases/postgres/outbox.cc databases/sql/outbox.cc databases/sqlite/adapter/outbox.cc
-    relay/completions.cc relay/postponements.cc relay/relay.cc relay/sink_worker.cc
+    message_relay/completions.cc message_relay/postponements.cc message_relay/relay.cc message_relay/sink_worker.cc
     client/snapshots.cc databases/mysql/snapshot_reader.cc databases/postgres/snapshot_reader.cc databases/sql/snapshot_reader.cc databases/sql/seata.cc
     databases/sqlite/adapter/snapshot_reader.cc
   PRECOMPILED sdk

@@ -1,5 +1,5 @@
 // Tests which rows the relay postpones and when it retries them, in virtual time and on a model of the outbox.
-#include "participant-sdk/cpp/relay/postponements.h"
+#include "participant-sdk/cpp/message_relay/postponements.h"
 
 #include <algorithm>
 #include <functional>

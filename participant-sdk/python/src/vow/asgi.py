@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 from ._client import Client
 from ._errors import Error
 from ._propagation.headers import asgi_has_context, asgi_headers
-from ._propagation.incoming import MAX_BODY, Exchange, Response, Service
 from ._propagation.lifespan import Application, Message, Receive, Send, serve_lifespan
+from ._propagation.middleware import MAX_BODY, Exchange, Response, Service
 from ._propagation.routes import Request, RouteOptions
 from ._propagation.starlette import RouteTable, Task, deferring_background_tasks
 from ._transaction.context import current_attempt, forget_ended_attempt

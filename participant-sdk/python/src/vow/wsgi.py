@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 from ._client import Client
 from ._errors import Error
 from ._propagation.headers import wsgi_has_context
-from ._propagation.incoming import MAX_BODY, Exchange, Response, Service
+from ._propagation.middleware import MAX_BODY, Exchange, Response, Service
 from ._propagation.routes import (
     Request,
     Route,

@@ -17,7 +17,7 @@ from django.utils.module_loading import import_string
 
 from .._names import SEATA_HEADERS
 from .._propagation.headers import asgi_has_context, asgi_headers, wsgi_has_context
-from .._propagation.incoming import MAX_BODY, Body, Exchange, Response, Service
+from .._propagation.middleware import MAX_BODY, Body, Exchange, Response, Service
 from .._propagation.routes import Request, Route, RouteOptions, declared_route, is_any_declared
 from .._transaction.context import forget_ended_attempt
 from ._databases import client

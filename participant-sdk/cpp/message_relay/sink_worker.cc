@@ -1,4 +1,4 @@
-#include "participant-sdk/cpp/relay/sink_worker.h"
+#include "participant-sdk/cpp/message_relay/sink_worker.h"
 
 #include <algorithm>
 #include <set>
@@ -10,8 +10,8 @@
 #include "common/base/strings.h"
 #include "common/types/outbox_error.h"
 #include "common/types/xid.h"
+#include "participant-sdk/cpp/message_relay/completions.h"
 #include "participant-sdk/cpp/messages/validation.h"
-#include "participant-sdk/cpp/relay/completions.h"
 #include "participant-sdk/cpp/support/errors.h"
 
 namespace vow::sdk {

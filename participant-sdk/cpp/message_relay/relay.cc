@@ -20,8 +20,8 @@
 
 #include "common/base/scope_exit.h"
 #include "participant-sdk/cpp/lock/locks.h"
+#include "participant-sdk/cpp/message_relay/sink_worker.h"
 #include "participant-sdk/cpp/messages/validation.h"
-#include "participant-sdk/cpp/relay/sink_worker.h"
 #include "participant-sdk/cpp/support/errors.h"
 
 #include "vow/client.h"

@@ -1,4 +1,4 @@
-#include "participant-sdk/cpp/relay/completions.h"
+#include "participant-sdk/cpp/message_relay/completions.h"
 
 #include <map>
 #include <string>

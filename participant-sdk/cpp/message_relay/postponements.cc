@@ -1,4 +1,4 @@
-#include "participant-sdk/cpp/relay/postponements.h"
+#include "participant-sdk/cpp/message_relay/postponements.h"
 
 #include <algorithm>
 #include <string_view>

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "participant-sdk/cpp/core/client_core.h"
-#include "participant-sdk/cpp/relay/postponements.h"
+#include "participant-sdk/cpp/message_relay/postponements.h"
 
 namespace vow::sdk {
 

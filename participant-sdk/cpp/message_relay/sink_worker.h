@@ -19,7 +19,7 @@
 
 #include "participant-sdk/cpp/core/client_core.h"
 #include "participant-sdk/cpp/databases/sql/outbox.h"
-#include "participant-sdk/cpp/relay/postponements.h"
+#include "participant-sdk/cpp/message_relay/postponements.h"
 
 #include "vow/lock.h"
 #include "vow/relay.h"
