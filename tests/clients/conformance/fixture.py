@@ -46,7 +46,7 @@ class Bank:
 
     def __init__(self, name, cluster=None):
         self.cluster = cluster or servers().cluster
-        self.sandbox = Sandbox(f"{name}")
+        self.sandbox = Sandbox(name)
         self.programs, self.transfers = [], []
         self.is_checked = False  # true if no transfer has begun since the last successful check
 

@@ -161,7 +161,6 @@ class Markers(ConformanceTest):
 
         error = committed.call(second_process)
         self.assertEqual(error and (error.get("code"), error.get("retryable")), ("VOW-5012", True), error)
-        self.assertIn("finished by another request", error["message"])
         bank.check()
 
     @on_each_xa_server

@@ -18,7 +18,7 @@ FINDING_TIMEOUT = 60
 @functools.cache
 def shared(server_type):
     """Returns the suite's database server of a type, which starts when a test first needs it."""
-    return server_type(suite_scope.enter_context(Sandbox(f"{server_type.name}")), durable=True)
+    return server_type(suite_scope.enter_context(Sandbox(server_type.name)), durable=True)
 
 
 class Service(Program):

@@ -24,7 +24,7 @@ class MixedTest(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.sandbox = cls.enterClassContext(Sandbox(f"{cls.__name__}"))
+        cls.sandbox = cls.enterClassContext(Sandbox(cls.__name__))
         with ThreadPoolExecutor(2 * len(LANGUAGES)) as pool:
             starting = [pool.submit(server_type, cls.sandbox, durable=True) for server_type in cls.server_types]
             cls._start_cluster()
