@@ -206,6 +206,7 @@ class Expiry(ConformanceTest):
         self.new_bank().add(self.sdk, database)
         Rows(database, xid(0, term=int("99999", 32))).await_deletion()  # sorts after 0000003v by number
 
+    @nightly
     def test_backlog_expires_without_waiting_for_the_recovery_interval(self):
         def scenario(bank, database, own):
             for cluster_id in (0, own):

@@ -168,6 +168,8 @@ class ConformanceTest(unittest.TestCase):
                 error.add_note(f"The programs' logs are in {bank.sandbox.logs}")
                 raise
 
+        if QUICK and self.sdk:
+            databases = [name for name in databases if name in self.sdk.quick_databases] or databases
         self.in_parallel(run, databases)
 
     def assert_outcome(self, response, outcome):

@@ -13,6 +13,7 @@ class Sdk:
     command: tuple
     listener: str = "http.listen"  # the port of a node that the SDK uses
     xa_databases: tuple = ("postgres", "mysql")
+    quick_databases: tuple = ("postgres", "mysql")  # the quick run repeats a scenario only on these
     is_ambient: bool = True  # the transaction travels in a context, and not in an argument of its own
 
     @property
@@ -28,7 +29,7 @@ CPP_BANK = os.environ.get("VOW_CPP_BANK", ROOT / "build/dev/tests/clients/confor
 
 PYTHON_BANK = (BUILD / "venv/bin/python", ROOT / "participant-sdk/python/conformance/main.py")
 
-CPP = Sdk("Cpp", (CPP_BANK,), "client.listen", DATABASES, is_ambient=False)
+CPP = Sdk("Cpp", (CPP_BANK,), "client.listen", DATABASES, quick_databases=("postgres", "mariadb"), is_ambient=False)
 PYTHON = Sdk("Python", PYTHON_BANK)
 GO = Sdk("Go", (BUILD / "conformance-go",))
 SDKS = (CPP, PYTHON, GO)
