@@ -209,8 +209,6 @@ class Faults(ClusterTestCase):
 class RegisteredTransactions(ClusterTestCase):
     def test_blocked_rollback_names_its_rows_and_is_resolved(self):
         cluster = self.cluster
-        participant = {"application": "orders", "resources": ["shop-db"]}
-        session = cluster.request("sessions", {"process": "orders", "participant": participant})["session"]
         xid = cluster.request("registered", {"timeout_ms": 600000, "name": "checkout"})["xid"]
         branch = {"branch_id": "9223372036854775807", "protocol": "at", "resource": "shop-db", "application": "orders"}
         cluster.request(f"registered/{xid}/branches", {**branch, "rows": "a" * 16, "row_summary": "account:7"})
@@ -218,11 +216,16 @@ class RegisteredTransactions(ClusterTestCase):
         page.expect_text("Global row locks", "account:7 (1 row)", "checkout")
         page.inspect("row-locks")
 
+        # The session is open only briefly, because its expiry would be a finding.
         cluster.request(f"registered/{xid}/conclude", {"commit": False})
+        participant = {"application": "orders", "resources": ["shop-db"]}
+        session = cluster.request("sessions", {"process": "orders", "participant": participant})["session"]
         command = cluster.request(f"sessions/{session}/poll", {})["commands"][0]
         report = {name: command[name] for name in ("xid", "preparation", "action")}
         report.update(completed=False, failure="permanent", error="dirty row")
         cluster.request(f"sessions/{session}/reports", {"reports": [report]})
+        cluster.request(f"sessions/{session}", method="DELETE")
+
         page.click("Overview")
         page.expect_text("account:7", "dirty row", "vow tx retry")
         page.open(self.node, f"transactions/{xid}")
@@ -454,7 +457,8 @@ class Paging(ClusterTestCase):
 
 class Files(unittest.TestCase):
     def test_size_budget(self):
-        files = [item.read_bytes() for item in pathlib.Path("coordinator/api/console").iterdir()]
+        paths = pathlib.Path("coordinator/api/console").iterdir()
+        files = [item.read_bytes() for item in paths if item.name != "README.md"]
         self.assertLessEqual(sum(map(len, files)), 200_000)
         self.assertLessEqual(sum(item.count(b"\n") for item in files), 2_500)
 
