@@ -1,5 +1,4 @@
-// API client. Keeps the cluster status current and fails over to another member if the serving node goes
-// down.
+// API client. Keeps the cluster status current and fails over to another member if the serving node goes down.
 //
 // All calls go to the node that served the page, which forwards them to the requested member, so a single
 // tunnel or container port is enough.

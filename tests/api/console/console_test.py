@@ -457,8 +457,7 @@ class Paging(ClusterTestCase):
 
 class Files(unittest.TestCase):
     def test_size_budget(self):
-        paths = pathlib.Path("coordinator/api/console").iterdir()
-        files = [item.read_bytes() for item in paths if item.name != "README.md"]
+        files = [item.read_bytes() for item in pathlib.Path("coordinator/api/console").iterdir()]
         self.assertLessEqual(sum(map(len, files)), 200_000)
         self.assertLessEqual(sum(item.count(b"\n") for item in files), 2_500)
 

@@ -4,6 +4,8 @@ import re
 import schemathesis
 
 MAX_WAIT_MS = 10
+# A nonzero wait_finished_ms also limits the wait for the decision, which must be durable even on a busy machine.
+FINISH_WAIT_MS = 1000
 
 # The errors of the rules that a schema cannot express, in the order of docs/reference/http-api.md.
 RULES = [
@@ -50,17 +52,17 @@ def before_call(context, case, kwargs):
     if case.method == "POST" and case.path.endswith(("/poll", "/locks/{number}", "/holds")):
         case.body = {"wait_ms": MAX_WAIT_MS, **(case.body if isinstance(case.body, dict) else {})}
     for fields in (case.query, case.body):
-        for name in ("wait_ms", "wait_finished_ms"):
-            if isinstance(fields, dict) and isinstance(fields.get(name), int):
-                fields[name] = min(fields[name], MAX_WAIT_MS)
+        if not isinstance(fields, dict):
+            continue
+        if isinstance(fields.get("wait_ms"), int):
+            fields["wait_ms"] = min(fields["wait_ms"], MAX_WAIT_MS)
+        if fields.get("wait_finished_ms"):
+            fields["wait_finished_ms"] = FINISH_WAIT_MS
 
 
 @schemathesis.check
 def accepts_valid_request(context, response, case):
-    # On a busy machine, the shortened wait can end before the decision is durable.
-    if response.status_code == 500:
-        has_short_wait = isinstance(case.body, dict) and case.body.get("wait_finished_ms")
-        assert has_short_wait and response.json()["code"] == "unknown", response.text
+    assert response.status_code != 500, response.text
     if response.status_code != 400:
         return
 
