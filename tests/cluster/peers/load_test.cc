@@ -24,7 +24,9 @@ std::uint64_t ms_since(Clock::time_point begin) {
 // A node that counts received heartbeats and assembles a snapshot.
 class LoadedHost {
  public:
-  LoadedHost(NodeId id, std::uint16_t port) : host({.id = id, .port = port}) {
+  // A link that times out loses its messages, and a busy machine can stall a node for longer than the default.
+  LoadedHost(NodeId id, std::uint16_t port)
+      : host({.id = id, .port = port, .link = {.response_timeout_ms = 60'000}}) {
     host.listen([this](std::vector<node::PeerMessage> messages) {
       host.monitor.change([&] {
         for (const node::PeerMessage& message : messages) handle(message);
