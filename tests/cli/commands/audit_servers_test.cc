@@ -163,14 +163,14 @@ TEST_F(ServerAudit, PassesAfterPurchasesAndCrashes) {
                                   stock.url().substr(7)};
   const auto audit = [&] { return run_cli({"audit", "--grace-period", "30s", "--db", stock.url()}); };
   for (int round = 0; round < 4; ++round) {
-    sdk::Buyer buyer(places);
+    sdk::Buyer buyer(VOW_BUYER, places);
     EXPECT_TRUE(buyer.wait_for(50));
     const CliResult during = audit();
     EXPECT_EQ(during.exit, Exit::ok) << during.out << during.err;
   }
   // The next process recovers the branches of the last one. Until then the audit may report them.
   {
-    sdk::Buyer last(places);
+    sdk::Buyer last(VOW_BUYER, places);
     EXPECT_TRUE(last.wait_for(10));
   }
   const sdk::Shop next(places);

@@ -20,8 +20,7 @@ inline std::vector<std::string> with_addresses(std::vector<std::string> command,
 // The program prints one line for each purchase.
 class Buyer {
  public:
-  explicit Buyer(const ShopAddresses& places, const char* program = VOW_BUYER)
-      : process_(with_addresses({program}, places)) {}
+  Buyer(const char* program, const ShopAddresses& places) : process_(with_addresses({program}, places)) {}
 
   // Waits for `more` further purchases. Returns false if the process ends first.
   bool wait_for(int more) {

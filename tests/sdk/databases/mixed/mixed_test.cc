@@ -172,7 +172,7 @@ TEST_F(MixedTest, ConcurrentPurchasesAreAtomic) {
 TEST_F(MixedTest, RecoversBranchesOfKilledProcess) {
   int known = 0;
   for (int round = 0; round < 8; ++round) {
-    Buyer buyer(places_);
+    Buyer buyer(VOW_BUYER, places_);
     buyer.wait_for(3 + round % 3);
     known += buyer.kill();
   }
@@ -194,7 +194,7 @@ TEST_F(MixedTest, SagasAreAtomicAcrossCrashes) {
   const int kills = kills_env == nullptr ? 12 : std::atoi(kills_env);
   int begun = 0;
   for (int round = 0; round < kills; ++round) {
-    Buyer worker(places_, VOW_TRAVELLER);
+    Buyer worker(VOW_TRAVELLER, places_);
     worker.wait_for((kills_env == nullptr ? 20 : 400) + 7 * (round % 4));
     if (round % 4 == 3) cluster_.start(cluster_.stop_leader());
     begun += worker.kill();
