@@ -25,7 +25,7 @@ std::string explanation_text(const Explanation& entry) {
                      entry.cause, entry.remedy);
 }
 
-const Explanation& find_or_fail(const std::string& code) {
+const Explanation& find_or_fail(std::string_view code) {
   if (const Explanation* entry = find_explanation(code)) return *entry;
 
   std::vector<std::string> codes;
@@ -50,7 +50,7 @@ Exit explain_all(const Context& context) {
 }
 
 Exit explain_retired(const Context& context, const RetiredCode& retired) {
-  const Explanation& successor = find_or_fail(std::string(retired.successor));
+  const Explanation& successor = find_or_fail(retired.successor);
   JsonObject object = to_json_object(successor);
   object.set("retired_code", std::string(retired.code));
 
