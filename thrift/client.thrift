@@ -101,6 +101,7 @@ enum Reason {
   reserved_branch_name = 26,
   unknown_destination = 27,
   registered_transaction = 28,
+  resource_unserved = 29,
   too_many_open = 30,
   too_many_undelivered = 32,
   too_many_resources = 33,
@@ -120,6 +121,12 @@ struct TransactionResponse {
   4: optional string message,
   /** Thrift address of the leader, if the verdict is `not_leader` and the leader is known. */
   5: optional string leader,
+  /** Error code, such as "VOW-2102", if the transaction is rolled back or forgotten, or the request is rejected. */
+  6: optional string code,
+  /** Set with `code`. True if a new transaction may succeed, once this one is known to be rolled back. */
+  7: optional bool retryable,
+  /** Set with `code`: human-readable advice. */
+  8: optional string remedy,
 }
 
 /** Class of an error. */
@@ -194,6 +201,11 @@ struct Vote {
   6: i64 session = 0 (max = "72057594037927935", as_string = "true"),
   /** Value from the branch's enlistment; 0 if the branch was not enlisted. */
   7: i64 enlistment = 0 (as_string = "true"),
+  /**
+   * True if the voter never commits a branch itself. Unless a session serves the resource, a new `prepared` vote then
+   * rolls the transaction back with `resource_unserved`.
+   */
+  8: optional bool needs_instance,
 }
 
 /** Registration of a branch that is shared by several calls and is prepared only at commit. */
@@ -492,6 +504,8 @@ struct OpenSessionRequest {
   4: optional KnownEpoch known_epoch,
   /** Names of the sagas as code that the process defines. It serves each as the resource "saga:NAME". */
   5: list<string> sagas = [] (count = "1000", check = "name", max = "64"),
+  /** True if the process can only commit and roll back prepared `xa` branches. It receives no other commands. */
+  6: optional bool is_agent,
   /** Set if the process serves branches of registered transactions. */
   30: optional RegisteredParticipant participant,
 }
@@ -740,6 +754,8 @@ struct ReconcileRequest {
   10: i64 table_id = 0 (min = "-1"),
   /** Set in the first page of a scan, if the database has an outbox. */
   11: optional OutboxReport outbox,
+  /** True if the scan lists only `xa` branches. It then clears no finding about other branches. */
+  12: optional bool is_agent,
 }
 
 /** Operation that a participant must perform on a branch that it has found. Clients treat unknown values as `keep`. */
@@ -777,6 +793,11 @@ struct ReconcileResponse {
    * later transactions.
    */
   3: i64 finished_before = 0,
+  /**
+   * For an agent: true if the resource is known under another `table_id`. The leader has ignored the scan, and the agent
+   * must not serve the resource.
+   */
+  4: optional bool wrong_database,
 }
 
 // Operators
@@ -1269,6 +1290,8 @@ struct SessionInfo {
   7: i64 in_flight,
   /** Number of commands waiting for the next poll. */
   8: i64 queued,
+  /** True if the process is an agent. */
+  9: bool is_agent = false,
 }
 
 /** Sessions known to one node. Only the leader has sessions. */
@@ -1304,6 +1327,8 @@ struct ResourceInfo {
   10: string lost_process = "",
   /** Time since `lost_process` disappeared. */
   11: i64 lost_for_ms = 0,
+  /** Number of the instances that are agents. */
+  12: i64 agents = 0,
 }
 
 /** Resources known to one node. Only the leader tracks resources. */

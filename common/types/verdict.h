@@ -46,7 +46,8 @@ VOW_NUMBERED_ENUM(Reason, "none",
   all_read_only = 12,         // accompanies nothing_to_commit rather than rolled_back
   step_obsolete = 15,         // the saga step was completed by another attempt, or the saga was aborted
   duplicate_key = 19,         // the transaction would have started a saga whose idempotency key is taken
-  session_retired = 16,       // the session in the xid closed so long ago that its principal is forgotten
+  session_retired = 16,       // the session in the xid has expired, or closed long ago
+  resource_unserved = 29,     // no process could have finished the branch of a stateless participant
   forced = 18,                // by an admin, after the history was lost; also accompanies committed
   // forgotten
   history_lost = 17,         // the cluster was restored from a state that may lack the decision

@@ -341,6 +341,7 @@ var Reasons = map[string]struct {
 	"reserved_branch_name":   {2126, permanent},
 	"unknown_destination":    {2127, permanent},
 	"registered_transaction": {2128, permanent},
+	"resource_unserved":      {2129, retryable},
 	"too_many_open":          {2130, retryable},
 	"too_many_undelivered":   {2132, retryable},
 	"too_many_resources":     {2133, retryable},

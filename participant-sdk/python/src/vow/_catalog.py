@@ -399,6 +399,7 @@ REASONS = {
     "reserved_branch_name": ("VOW-2126", False),
     "unknown_destination": ("VOW-2127", False),
     "registered_transaction": ("VOW-2128", False),
+    "resource_unserved": ("VOW-2129", True),
     "too_many_open": ("VOW-2130", True),
     "too_many_undelivered": ("VOW-2132", True),
     "too_many_resources": ("VOW-2133", True),
