@@ -1329,6 +1329,8 @@ struct ResourceInfo {
   11: i64 lost_for_ms = 0,
   /** Number of the instances that are agents. */
   12: i64 agents = 0,
+  /** True if the oldest command is one that an agent cannot execute. */
+  13: bool needs_service = false,
 }
 
 /** Resources known to one node. Only the leader tracks resources. */

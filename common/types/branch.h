@@ -33,9 +33,11 @@ class BranchName {
   }
 
   [[nodiscard]] std::string_view view() const { return {text_.data(), size_}; }
+  // Returns true if the branch is a row of vow_branch, which only its service's callbacks can finish.
+  [[nodiscard]] bool is_barrier() const { return view().starts_with('-'); }
   // Returns true for names such as "-0_12", which are reserved for saga steps.
   [[nodiscard]] bool is_saga_step() const {
-    return view().starts_with('-') && view().find('_') != std::string_view::npos;
+    return is_barrier() && view().find('_') != std::string_view::npos;
   }
   bool operator==(const BranchName&) const = default;
   auto operator<=>(const BranchName&) const = default;

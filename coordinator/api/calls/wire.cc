@@ -160,7 +160,8 @@ Result<txn::Vote, std::string> from_wire(wire::Vote& from) {
                    .resource = std::move(from.resource),
                    .vote_kind = static_cast<txn::VoteKind>(from.vote_kind),
                    .session = to_session(from.session),
-                   .enlistment = static_cast<std::uint64_t>(from.enlistment)};
+                   .enlistment = static_cast<std::uint64_t>(from.enlistment),
+                   .needs_instance = from.needs_instance};
 }
 
 Result<txn::Enlistment, std::string> from_wire(wire::Enlistment& from) {

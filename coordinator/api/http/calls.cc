@@ -1,5 +1,6 @@
 // Translates HTTP requests to API calls, and their results to responses.
 #include <algorithm>
+#include <atomic>
 
 #include <fmt/format.h>
 
@@ -126,6 +127,23 @@ std::shared_ptr<Exchange> make_exchange(const RouteContext& context, const std::
   return exchange;
 }
 
+// Returns a function that notifies the leader that the poll's connection has closed. The poll's own cancellation
+// would miss a process that dies just after a response, whose commands would then wait for their timeout.
+std::function<void()> track_poll(const RouteContext& context, api::Call& call) {
+  // These stay below the IDs of Thrift connections.
+  static std::atomic<std::uint64_t> last_id = 0;
+  call.poll->connection_id = ++last_id;
+  call.poll->is_pooled = true;
+
+  const auto notify = [session = call.poll->session, id = call.poll->connection_id](auto& coordinator) {
+    if (coordinator.is_leader()) coordinator.sessions().on_disconnect(session, id);
+    return node::TaskProgress();
+  };
+  return [&loop = context.loop, client = std::string(call.context.client()), notify] {
+    (void)loop.post_steps({client}, notify);  // in the client's queue, so that it follows the poll
+  };
+}
+
 // Posts an admitted call to the loop, which executes or forwards it.
 RouteResult submit_exchange(const RouteContext& context, const std::shared_ptr<Exchange>& exchange) {
   const std::shared_ptr<api::Call>& call = exchange->call;
@@ -151,10 +169,18 @@ RouteResult submit_exchange(const RouteContext& context, const std::shared_ptr<E
     }
     return node::TaskProgress{.request_bytes = bytes};
   };
+  std::function<void()> on_disconnect;
+  if (call->poll != nullptr) on_disconnect = track_poll(context, *call);
+
   const bool is_posted = context.loop.post_steps({call->context.client()}, step);
-  if (is_posted) return defer(context, exchange, timeout);
-  return error_response(Code::overloaded,
-                        "too many pending requests; this request was not executed, retry later");
+  if (!is_posted) {
+    return error_response(Code::overloaded,
+                          "too many pending requests; this request was not executed, retry later");
+  }
+
+  DeferredResponse deferred = defer(context, exchange, timeout);
+  deferred.on_disconnect = std::move(on_disconnect);
+  return deferred;
 }
 
 }  // namespace

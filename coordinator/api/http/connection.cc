@@ -124,6 +124,9 @@ void Connection::on_data(std::span<const std::uint8_t> input) {
 }
 
 void Connection::on_end(const std::string& error) {
+  // Without keep-alive, the end of the connection says nothing about the client.
+  if (keep_alive_ && on_disconnect_) std::exchange(on_disconnect_, {})();
+
   if (error.empty()) {
     on_eof();
   } else {
@@ -213,6 +216,7 @@ void Connection::serve(Request& request) {
   if (const Response* response = std::get_if<Response>(&result)) return respond(*response);
 
   deferred_ = std::get<DeferredResponse>(std::move(result));
+  if (deferred_->on_disconnect) on_disconnect_ = std::move(deferred_->on_disconnect);
   deadline_ms_ = net::steady_ms() + static_cast<std::uint64_t>(deferred_->timeout.count());
   if (has_eof_) on_eof();
 }

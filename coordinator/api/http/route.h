@@ -25,6 +25,8 @@ struct DeferredResponse {
   std::chrono::milliseconds timeout{0};
   std::function<Response()> on_complete;          // called when the loop has finished
   std::function<Response(AbortReason)> on_abort;  // called otherwise; the loop may still be working
+  // Called if the client closes the connection, even after the response, unless a later request replaces it.
+  std::function<void()> on_disconnect{};
 };
 using RouteResult = std::variant<Response, DeferredResponse>;
 

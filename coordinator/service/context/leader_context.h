@@ -33,6 +33,7 @@ class LeaderContext {
         history(*node_context.history),
         delivery(options, random),
         ledger(limits, *node_context.call_budget),
+        start_ms_(node_context.now.monotonic_ms),
         now_(node_context.now),
         clock_(node_context.now, machine.decisions().time_ms()) {}
 
@@ -58,6 +59,16 @@ class LeaderContext {
     return clock_.now_ms(now_.monotonic_ms);
   }
   [[nodiscard]] bool clock_has_drifted() const { return clock_.has_drifted(now_); }
+  // Returns true during the first seconds of the term, when a live process may not have its session yet.
+  [[nodiscard]] bool awaits_sessions() const {
+    constexpr std::uint64_t reconnect_ms = 5'000;
+    return monotonic_ms() < start_ms_ + reconnect_ms;
+  }
+  // Returns true if no process could finish the branch of this vote.
+  [[nodiscard]] bool is_unserved(const txn::Vote& vote) const {
+    return vote.needs_instance && vote.vote_kind == txn::VoteKind::prepared &&
+           !delivery.is_served(vote.resource, vote.preparation);
+  }
 
   // Returns the status of a registered xid. A deposed leader may apply entries of a later term before it is
   // destroyed.
@@ -125,6 +136,7 @@ class LeaderContext {
   }
 
   const std::shared_ptr<void> lifetime_ = std::make_shared<char>();
+  const std::uint64_t start_ms_;
   txn::ClockTime now_;
   txn::TermClock clock_;
   std::vector<std::shared_ptr<Proposal>> rejected_;

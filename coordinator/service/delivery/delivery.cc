@@ -223,16 +223,17 @@ void Delivery::count_failure(PendingCommand& record, std::string error) {
 
 bool Delivery::has_other_instance(const PendingCommand& record) const {
   const auto& instances = resources_[record.resource].instances;
-  return std::any_of(instances.begin(), instances.end(),
-                     [&](const Instance& instance) { return instance.session.value() != record.holder; });
+  return std::ranges::any_of(instances, [&](const Instance& instance) {
+    return instance.session.value() != record.holder &&
+           sessions_.find(instance.session)->can_execute(record.key);
+  });
 }
 
 Session* Delivery::choose(const PendingCommand& record) {
   // The voter comes first. Its capacity counts only if it is an instance of the resource.
-  if (record.voter != 0) {
-    Session* voter = sessions_.find(txn::SessionNumber(record.voter));
-    if (voter != nullptr && (has_capacity(voter->load) || voter->find_instance(record.resource) == nullptr))
-      return voter;
+  Session* const voter = record.voter != 0 ? sessions_.find(txn::SessionNumber(record.voter)) : nullptr;
+  if (voter != nullptr && voter->can_execute(record.key)) {
+    if (has_capacity(voter->load) || voter->find_instance(record.resource) == nullptr) return voter;
   }
 
   // Otherwise take the first instance with capacity, starting at first_choice().
@@ -241,7 +242,10 @@ Session* Delivery::choose(const PendingCommand& record) {
   std::size_t index = first_choice(record, resource);
   for (std::size_t n = 0; n < resource.instances.size(); ++n) {
     const Instance& instance = resource.instances[index];
-    if (has_capacity(*instance.load)) return sessions_.find(instance.session);
+    if (has_capacity(*instance.load)) {
+      Session* const session = sessions_.find(instance.session);
+      if (session->can_execute(record.key) || VOW_INJECTED_BUG(agent_gets_any_command)) return session;
+    }
     index = (index + 1) % resource.instances.size();
   }
   return nullptr;
@@ -263,15 +267,15 @@ void Delivery::assign(Slot slot) {
   }
 
   record.state = CommandState::waiting;
-  resources_[record.resource].waiting.push_back(table_, slot);
+  resources_[record.resource].waiting_list(record.key).push_back(table_, slot);
 }
 
-void Delivery::assign_waiting(Resource& resource) {
-  for (; !resource.waiting.empty() && has_budget(); consume_budget()) {
-    const Slot slot = resource.waiting.front();
+void Delivery::assign_waiting(StateList& waiting) {
+  for (; !waiting.empty() && has_budget(); consume_budget()) {
+    const Slot slot = waiting.front();
     Session* session = choose(table_[slot]);
     if (session == nullptr) return;
-    resource.waiting.erase(table_, slot);
+    waiting.erase(table_, slot);
     assign_to(slot, *session);
   }
 }
@@ -291,7 +295,7 @@ void Delivery::assign_to(Slot slot, Session& session) {
 void Delivery::unlink(Slot slot) {
   const PendingCommand& record = table_[slot];
   if (record.state == CommandState::waiting) {
-    resources_[record.resource].waiting.erase(table_, slot);
+    resources_[record.resource].waiting_list(record.key).erase(table_, slot);
     return;
   }
   if (record.state == CommandState::backing_off) {
@@ -398,7 +402,10 @@ void Delivery::assign_to_freed() {
   reset_budget();
   while (!freed_.empty() && has_budget()) {
     if (Session* session = sessions_.find(freed_.front())) {
-      for (const InstanceRef& served : session->resources) assign_waiting(resources_[served.resource]);
+      for (const InstanceRef& served : session->resources) {
+        assign_waiting(resources_[served.resource].waiting_for_any);
+        assign_waiting(resources_[served.resource].waiting_for_service);
+      }
       if (!has_budget()) return;  // the session may have capacity left
       session->is_freed = false;
       consume_budget(session->resources.size());

@@ -21,6 +21,7 @@
 //      sessions get the excess. (A voter that does not serve the resource is exempt.)
 //    - No command stays queued at a slow session beyond `max_queued_ms` if another session can take it.
 //    - After take_output(), a command waits only if every instance of its resource is full, or has_more().
+//    - An agent gets only the commits and rollbacks of prepared `xa` branches, and is no instance for the others.
 //    - Retries rotate through the instances, so a command succeeds if any instance can execute it. The voter
 //      gets the first few attempts, or only the first for a Seata client's branch.
 //    - An attempt at a saga step ends with its first report; SagaService decides on retries. Steps may run
@@ -108,10 +109,16 @@ class Delivery : public DeliveryState {
     txn::Action action = txn::Action::commit;
     bool operator==(const Confirmed&) const = default;
   };
+  struct ExpiredSession {
+    txn::SessionNumber number;
+    std::string process;
+    std::vector<std::string> resources;
+  };
   struct Output {
     std::vector<PollResult> polls;
     std::vector<Confirmed> confirmed;
     std::vector<Report> steps;  // results of saga step attempts, and runs whose process was lost
+    std::vector<ExpiredSession> expired;
   };
   // Returns the accumulated output. Call once per batch of calls, so that commands share poll responses.
   [[nodiscard]] Output take_output();
@@ -126,7 +133,7 @@ class Delivery : public DeliveryState {
 
   // State transitions of a record (delivery.cc).
   void assign(Slot slot);
-  void assign_waiting(Resource& resource);
+  void assign_waiting(StateList& waiting);
   [[nodiscard]] Session* choose(const PendingCommand& record);
   [[nodiscard]] std::size_t first_choice(const PendingCommand& record, const Resource& resource);
   void assign_to(Slot slot, Session& session);
@@ -163,8 +170,9 @@ class Delivery : public DeliveryState {
   void schedule(Session& session);
   // `lost` is true if the session expired instead of being closed.
   void remove(Session& session, bool lost = false);
+  void expire(Session& session);
   void add_instances(Session& session, const OpenSessionRequest& request);
-  void remove_instance(const InstanceRef& served);
+  void remove_instance(const Session& session, const InstanceRef& served);
 
   Random random_;
   std::deque<txn::SessionNumber> ready_;  // sessions whose poll may be ready to complete

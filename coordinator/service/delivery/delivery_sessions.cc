@@ -15,6 +15,7 @@ void Delivery::open(txn::SessionNumber number, const OpenSessionRequest& request
 
   Session& session = sessions_.add(number);
   session.process = request.process;
+  session.is_agent = request.is_agent;
   session.participant_id = request.participant_id.value_or(0);
   if (session.participant_id != 0) participants_[session.participant_id] = number;
   session.report_timeout_ms =
@@ -56,7 +57,8 @@ void Delivery::add_instances(Session& session, const OpenSessionRequest& request
     session.resources.push_back({resource, static_cast<std::uint32_t>(instances.size())});
     if (instances.empty()) ++served_count_;
     instances.push_back({session.number, weight, index, process_hash, &session.load});
-    if (!resources_[resource].waiting.empty()) mark_freed(session);
+    if (session.is_agent) ++resources_[resource].agents;
+    if (!resources_[resource].backlog.empty()) mark_freed(session);
   }
 }
 
@@ -68,6 +70,15 @@ void Delivery::close(txn::SessionNumber number, std::uint64_t now_ms) {
   remove(*session);
 }
 
+void Delivery::expire(Session& session) {
+  ExpiredSession expired{session.number, session.process, {}};
+  for (const InstanceRef& served : session.resources)
+    expired.resources.push_back(resources_[served.resource].name);
+  output_.expired.push_back(std::move(expired));
+
+  remove(session, /*lost=*/true);
+}
+
 void Delivery::remove(Session& session, bool lost) {
   // A resource that loses its last instance remembers a lost process, for display.
   for (const InstanceRef& served : session.resources) {
@@ -76,7 +87,7 @@ void Delivery::remove(Session& session, bool lost) {
       resource.lost_process = lost ? session.process : std::string();
       resource.lost_at_ms = now_ms_;
     }
-    remove_instance(served);
+    remove_instance(session, served);
   }
   consume_budget(session.resources.size());
 
@@ -99,13 +110,14 @@ void Delivery::remove(Session& session, bool lost) {
 }
 
 // Swaps with the last instance, for removal in constant time.
-void Delivery::remove_instance(const InstanceRef& served) {
+void Delivery::remove_instance(const Session& session, const InstanceRef& served) {
   Instances& instances = resources_[served.resource].instances;
   instances[served.index] = instances.back();
   const Instance& moved = instances[served.index];
   sessions_.find(moved.session)->resources[moved.resource_index].index = served.index;
   instances.pop_back();
   if (instances.empty()) --served_count_;
+  if (session.is_agent) --resources_[served.resource].agents;
 
   const bool keep_for_diagnostics =
       !resources_[served.resource].lost_process.empty() && resources_.size() <= Resources::max_unused;
@@ -231,7 +243,7 @@ void Delivery::on_timer(Session& session) {
   if (session.poll && session.poll->deadline_ms <= now_ms_)
     complete_poll(session, PollResult::Status::commands);
   if (!session.poll && expires_at_ms(session) <= now_ms_)
-    remove(session, /*lost=*/true);
+    expire(session);
   else
     schedule(session);
 }

@@ -48,6 +48,14 @@ std::size_t DeliveryState::instance_count(const std::string& name) const {
   return number ? resources_[*number].instances.size() : 0;
 }
 
+bool DeliveryState::is_served(const std::string& name, const WorkKey& key) const {
+  const auto number = resources_.find(name);
+  if (!number) return false;
+
+  const Resource& resource = resources_[*number];
+  return resource.instances.size() > (key.is_prepared_xa() ? 0 : resource.agents);
+}
+
 std::size_t DeliveryState::served_count_with(const std::vector<ServedResource>& resources) const {
   const auto is_new = [&](const ServedResource& served) { return instance_count(served.resource) == 0; };
   return served_count_ + static_cast<std::size_t>(std::ranges::count_if(resources, is_new));
@@ -66,6 +74,7 @@ std::vector<SessionInfo> DeliveryState::sessions(std::uint64_t now_ms) const {
     SessionInfo& info = infos.emplace_back();
     info.session = number(session.number.value());
     info.process = session.process;
+    info.is_agent = session.is_agent;
     info.idle_ms = number(session.poll ? 0 : now_ms - session.last_heartbeat_ms);
     info.polling = session.poll.has_value();
     info.in_flight = number(session.in_flight.size());
@@ -99,6 +108,8 @@ std::vector<ResourceInfo> DeliveryState::resources(std::uint64_t now_ms) const {
     ResourceInfo& info = infos.emplace_back();
     info.resource = resource.name;
     info.instances = number(resource.instances.size());
+    info.agents = number(resource.agents);
+    info.needs_service = oldest != nullptr && !oldest->key.is_prepared_xa();
     info.backlog = number(resource.backlog.size());
     info.failing = number(resource.failing);
     info.oldest_ms = number(now_ms - since_ms);
@@ -123,7 +134,6 @@ void DeliveryState::check_lists() const {
   std::size_t waiting = 0;
   resources_.for_each([&](const Resource& resource) {
     backlog_size += resource.backlog.size();
-    waiting += resource.waiting.size();
 
     std::uint64_t since_ms = 0;
     std::size_t failing = 0;
@@ -136,9 +146,12 @@ void DeliveryState::check_lists() const {
     VOW_CHECK(failing == resource.failing, "{} has {} failing commands but its counter is {}", resource.name,
               failing, resource.failing);
 
-    for (Slot slot = resource.waiting.front(); slot != no_slot; slot = StateList::next(table_, slot)) {
-      VOW_CHECK(table_[slot].state == CommandState::waiting,
-                "slot {} is in a waiting list but has another state", slot);
+    for (const StateList* list : {&resource.waiting_for_any, &resource.waiting_for_service}) {
+      waiting += list->size();
+      for (Slot slot = list->front(); slot != no_slot; slot = StateList::next(table_, slot)) {
+        VOW_CHECK(table_[slot].state == CommandState::waiting,
+                  "slot {} is in a waiting list but has another state", slot);
+      }
     }
   });
 
@@ -213,12 +226,18 @@ void DeliveryState::check_instances() const {
   // Check that no command waits while an instance has capacity.
   resources_.for_each([&](const Resource& resource) {
     instances += resource.instances.size();
-    const bool has_free_instance =
-        std::any_of(resource.instances.begin(), resource.instances.end(),
-                    [&](const Instance& instance) { return has_capacity(*instance.load); });
-    VOW_CHECK(resource.waiting.empty() || !has_free_instance || !freed_.empty(),
-              "{} commands for {} wait while an instance could take them", resource.waiting.size(),
-              resource.name);
+    std::size_t agents = 0;
+    for (const Instance& instance : resource.instances) {
+      const bool is_agent = sessions_.find(instance.session)->is_agent;
+      agents += is_agent ? 1 : 0;
+
+      const std::size_t waiting =
+          resource.waiting_for_any.size() + (is_agent ? 0 : resource.waiting_for_service.size());
+      VOW_CHECK(waiting == 0 || !has_capacity(*instance.load) || !freed_.empty(),
+                "{} commands for {} wait while an instance could take them", waiting, resource.name);
+    }
+    VOW_CHECK(agents == resource.agents, "{} has {} agents, but its counter is {}", resource.name, agents,
+              resource.agents);
   });
 
   // Check the totals.

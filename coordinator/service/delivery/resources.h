@@ -17,9 +17,13 @@ namespace vow::services {
 struct Resource {
   std::string name;
   Instances instances;
+  std::size_t agents = 0;  // among the instances
   std::unique_ptr<Balancer> balancer;
-  StateList waiting;  // commands for which no instance has capacity
-  AgeList backlog;    // all pending commands, oldest first
+  // The commands for which no instance has capacity. Those that an agent cannot execute have their own list,
+  // so that they do not hold up the others while the service is down.
+  StateList waiting_for_any;
+  StateList waiting_for_service;
+  AgeList backlog;  // all pending commands, oldest first
   std::size_t failing = 0;
   std::uint64_t completed = 0;
   // For display only.
@@ -35,6 +39,9 @@ struct Resource {
     confirm_latency_ms += (static_cast<double>(duration_ms) - confirm_latency_ms) / samples;
   }
 
+  [[nodiscard]] StateList& waiting_list(const WorkKey& key) {
+    return key.is_prepared_xa() ? waiting_for_any : waiting_for_service;
+  }
   [[nodiscard]] bool is_unused() const { return instances.empty() && backlog.empty(); }
 };
 

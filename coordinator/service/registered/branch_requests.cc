@@ -364,11 +364,28 @@ void RegisteredService::register_vote(const txn::Vote& vote, OutcomeCallback don
                               .connection_id = vote.session.value(),
                               .preparation = preparation};
 
+  const registered::Transaction* const entry = table().find(vote.xid);
+  const bool is_repeated = entry != nullptr && entry->find(record.branch_id) != nullptr;
+  if (leader_.is_unserved(vote) && !is_repeated) return refuse_unserved(vote, std::move(done));
+
   const RequestContext* const context = done.context();
   auto respond = [this, vote, done = std::move(done)](const BranchResult& result) {
     on_vote_registered(vote, result, done);
   };
   admit(std::move(record), /*may_wait=*/false, with_context(context, std::move(respond)));
+}
+
+// The record has the reason of any refused vote, which every release can read.
+void RegisteredService::refuse_unserved(const txn::Vote& vote, OutcomeCallback done) {
+  if (leader_.awaits_sessions()) return done({txn::Verdict::unknown});
+
+  const RequestContext* const context = done.context();
+  auto respond = [done = std::move(done)](const txn::Response& response) {
+    const bool has_won = response.reason == txn::Reason::vote_refused;
+    done(has_won ? txn::Response{response.verdict, txn::Reason::resource_unserved, response.unfinished}
+                 : response);
+  };
+  refuse(vote, txn::Reason::vote_refused, with_context(context, std::move(respond)));
 }
 
 // No commit request lists the branches, so a vote that can never be registered must roll the transaction

@@ -126,6 +126,7 @@ class RegisteredService final : public RegisteredApi {
   void wake(const txn::Xid& holder);
   void retry_waiters(const txn::Xid& holder);
   void on_vote_registered(const txn::Vote& vote, const BranchResult& result, const OutcomeCallback& done);
+  void refuse_unserved(const txn::Vote& vote, OutcomeCallback done);
   void refuse(const txn::Vote& vote, txn::Reason reason, OutcomeCallback done);
   // Returns the response to a request that needs an open transaction.
   [[nodiscard]] BranchResult not_open(const txn::Xid& xid);

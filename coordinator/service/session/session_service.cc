@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "common/base/bug_injection.h"
 #include "common/base/check.h"
 #include "common/base/strings.h"
 
@@ -157,6 +158,23 @@ void SessionService::close_session(txn::SessionNumber session) {
   const txn::SessionNumber local_session = leader_.local_session(session);
   leader_.delivery.close(local_session, leader_.monotonic_ms());
   leader_.owners.close(txn::session_index(local_session), leader_.monotonic_ms());
+  if (!VOW_INJECTED_BUG(late_close_ignored)) lost_.erase(local_session);
+}
+
+// Rolls back the undecided transactions of dead processes. A rollback before the decision is always safe, so
+// suspecting a live process only costs it a retry.
+void SessionService::retire_lost_sessions() {
+  for (auto it = lost_.begin(); it != lost_.end();) {
+    if (leader_.monotonic_ms() < it->second.retire_at_ms) {
+      ++it;
+      continue;
+    }
+
+    if (!VOW_INJECTED_BUG(dead_initiator_awaited))
+      transactions_.retire_session(txn::session_index(it->first));
+    recovery_.on_session_expired(it->second.session);
+    it = lost_.erase(it);
+  }
 }
 
 void SessionService::poll(const PollRequest& poll, PollCallback done) {
@@ -167,7 +185,8 @@ void SessionService::poll(const PollRequest& poll, PollCallback done) {
   // A poll of a closed connection can still be queued when its client has reconnected. It must not take the
   // session back, or the session would count as disconnected.
   const bool may_wait = !done.is_cancelled();
-  if (!may_wait && leader_.delivery.uses_other_connection(local_poll.session, poll.connection_id))
+  const bool may_be_stale = !may_wait && !poll.is_pooled;
+  if (may_be_stale && leader_.delivery.uses_other_connection(local_poll.session, poll.connection_id))
     return done(make_response({}));
 
   polls_.emplace_hint(polls_.end(), last_poll_,
@@ -176,6 +195,7 @@ void SessionService::poll(const PollRequest& poll, PollCallback done) {
 }
 
 void SessionService::tick() {
+  retire_lost_sessions();
   recovery_.tick();
   deadlocks_.expire(leader_.monotonic_ms());
 
@@ -240,6 +260,10 @@ void SessionService::deliver() {
 
   for (const Delivery::Confirmed& confirmed : output.confirmed) router_.on_confirmed(confirmed);
   for (const Report& report : output.steps) sagas_.on_report(report);
+  for (Delivery::ExpiredSession& expired : output.expired) {
+    const txn::SessionNumber session = expired.number;
+    lost_[session] = {std::move(expired), leader_.monotonic_ms() + retire_delay_ms};
+  }
 }
 
 Result<PollResponse, Error> SessionService::make_response(Delivery::PollResult poll) {

@@ -13,6 +13,9 @@ namespace vow::services {
 
 class SessionService final : public SessionApi {
  public:
+  // The time after the expiry of a session in which a live client can close it through its new one.
+  static constexpr std::uint64_t retire_delay_ms = 1'500;
+
   SessionService(LeaderContext& leader, TxnService& transactions, SagaService& sagas, TxnRouter& router)
       : leader_(leader), transactions_(transactions), sagas_(sagas), router_(router) {}
 
@@ -27,7 +30,7 @@ class SessionService final : public SessionApi {
     return recovery_.reconcile(request);
   }
 
-  // Ends the polls that are cancelled or outdated, and expires scan reports.
+  // Ends the polls that are cancelled or outdated, retires lost sessions, and expires scan reports.
   void tick();
   // Takes the output of Delivery and dispatches it.
   void deliver();
@@ -41,6 +44,13 @@ class SessionService final : public SessionApi {
     bool may_wait = true;  // false if an overloaded node has cancelled the wait, rather than the client
     std::optional<bool> drained;  // as the client knows it
   };
+  // A session that has expired, and that its client may still close.
+  struct LostSession {
+    Delivery::ExpiredSession session;
+    std::uint64_t retire_at_ms = 0;
+  };
+
+  void retire_lost_sessions();
   [[nodiscard]] std::optional<Error> check_limits(const OpenSessionRequest& request);
   // Checks that the client is within its share of a limit before it takes the last unit of `amount`. `added`
   // is the part of the amount by which the total grows.
@@ -56,6 +66,7 @@ class SessionService final : public SessionApi {
   RecoveryService recovery_{leader_, router_};
   std::map<PollToken, Poll> polls_;
   PollToken last_poll_;
+  std::map<txn::SessionNumber, LostSession> lost_;
 };
 
 }  // namespace vow::services

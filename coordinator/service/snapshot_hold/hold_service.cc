@@ -18,8 +18,6 @@ namespace {
 constexpr std::uint64_t hold_ration_factor = 9;
 // A longer pause means that the process was suspended, which must not prevent holds for hours.
 constexpr std::uint64_t max_rationed_pause_ms = 2'000;
-// Time that services get to open their sessions with a new leader, before their resources count as unknown.
-constexpr std::uint64_t hold_reconnect_ms = 5'000;
 constexpr std::size_t max_ended_holds = 64;
 constexpr std::size_t max_served_clients = 64;
 
@@ -44,10 +42,7 @@ std::optional<Error> check_held_name(const std::string& name) {
 
 HoldService::HoldService(LeaderContext& leader, const TxnService& native,
                          const RegisteredService& registered_service, Random random)
-    : leader_(leader),
-      sources_{leader, native, registered_service},
-      random_(random),
-      term_started_ms_(leader.monotonic_ms()) {}
+    : leader_(leader), sources_{leader, native, registered_service}, random_(random) {}
 
 // Rule 1: admission
 
@@ -84,7 +79,7 @@ std::optional<Error> HoldService::check_admission(const wire::AcquireHoldRequest
     if (std::optional<Error> error = check_held_name(resource)) return error;
     if (request.allow_unknown || is_known(resource)) continue;
 
-    const Code code = now_ms() < term_started_ms_ + hold_reconnect_ms ? Code::not_ready : Code::not_found;
+    const Code code = leader_.awaits_sessions() ? Code::not_ready : Code::not_found;
     return Error{code,
                  fmt::format("no connected process serves the resource {}; compare the name with `vow "
                              "participants`, or set allow_unknown if its service is stopped",

@@ -118,7 +118,6 @@ class HoldService final : public HoldApi {
   LeaderContext& leader_;
   const CommitDrain::Sources sources_;
   Random random_;
-  const std::uint64_t term_started_ms_;
   bool has_resumed_ = false;  // the tables contain all unfinished commits of earlier terms
   std::list<Request> requests_;
   Request* active_ = nullptr;  // the request that is pausing or granted

@@ -238,10 +238,11 @@ bool diagnose_backlog(const ResourceInfo& resource, Findings& findings) {
       "{} waited for {}{}", subject, resource.backlog == 1 ? "" : "up to ", format_age(resource.oldest_ms));
 
   // Report the most specific cause. A missing participant is critical only for branches, which hold locks.
-  if (resource.instances == 0) {
+  if (resource.instances == (resource.needs_service ? resource.agents : 0)) {
+    const char* const absent = resource.agents > 0 ? "Only an agent, which runs no callbacks," : "No process";
     add_finding(
         findings, "participant_down", is_step ? Severity::warning : Severity::critical,
-        fmt::format("No process serves {}: {}.", resource.resource, waiting),
+        fmt::format("{} serves {}: {}.", absent, resource.resource, waiting),
         fmt::format("Start {}, or check its connection to the coordinators. Pending work then completes "
                     "automatically{}.",
                     resource.lost_process.empty() ? "its service" : resource.lost_process + " again",

@@ -51,8 +51,19 @@ void TxnService::on_outcome(txn::OutcomeEvent event) {
     ended.reason = std::move(details.mapped().reason);
     ended.labels = std::move(details.mapped().labels);
   }
-  if (is_rollback) leader_.history.rolled_back(ended);
+  if (is_rollback) store_rollback(ended);
   recent_.add(std::move(ended));
+}
+
+void TxnService::store_rollback(const RecentTransactions::Entry& ended) {
+  const bool is_too_new = ended.response.reason == txn::Reason::resource_unserved &&
+                          leader_.node.raft().configuration().version < 2;
+  if (!is_too_new) return leader_.history.rolled_back(ended);
+
+  // The previous release may have to read this history, and does not know the reason.
+  RecentTransactions::Entry compatible = ended;
+  compatible.response.reason = txn::Reason::vote_refused;
+  leader_.history.rolled_back(compatible);
 }
 
 void TxnService::record_finished() {

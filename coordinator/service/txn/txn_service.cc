@@ -130,7 +130,21 @@ txn::Response TxnService::vote(const txn::Vote& vote) {
     return {txn::Verdict::invalid, txn::Reason::reserved_branch_name};
   if (vote.vote_kind == txn::VoteKind::prepared && is_overloaded(vote.xid, vote.resource))
     return finish_response(vote.xid, backlog_full);
+
+  // A repeated commit repeats its votes, which keep their response even if the agent has died since.
+  if (leader_.is_unserved(vote) && (is_new_vote(vote) || VOW_INJECTED_BUG(unserved_before_outcome))) {
+    if (leader_.awaits_sessions()) return {txn::Verdict::unknown};
+    if (VOW_INJECTED_BUG(unserved_before_outcome))
+      return {txn::Verdict::rolled_back, txn::Reason::resource_unserved};
+    return finish_response(vote.xid,
+                           table_.rollback(vote.xid, leader_.clock_ms(), txn::Reason::resource_unserved));
+  }
   return finish_response(vote.xid, table_.vote(vote, leader_.clock_ms()));
+}
+
+bool TxnService::is_new_vote(const txn::Vote& vote) const {
+  const txn::Transaction* const transaction = table_.find(vote.xid);
+  return is_open_or_new(vote.xid) && (transaction == nullptr || !transaction->includes(vote.preparation));
 }
 
 void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
@@ -178,8 +192,9 @@ std::optional<txn::Response> TxnService::record_own_votes(const CommitRequest& c
       return txn::Response{txn::Verdict::invalid, txn::Reason::commit_mismatch};
 
     // A transaction that is no longer open has an outcome, which takes precedence over the rejection.
-    const bool is_rejected =
-        response.verdict == txn::Verdict::invalid || response.verdict == txn::Verdict::overloaded;
+    const bool is_rejected = response.verdict == txn::Verdict::invalid ||
+                             response.verdict == txn::Verdict::overloaded ||
+                             response.verdict == txn::Verdict::unknown;
     if (is_rejected && is_open_or_new(commit.xid)) return response;
   }
   return std::nullopt;
@@ -350,7 +365,7 @@ void TxnService::tick() {
   table_.tick(leader_.clock_ms());
   table_.sweep(leader_.clock_ms(), [this](const txn::OpenBranch& branch) {
     return leader_.delivery.has_session(leader_.local_session(branch.session)) ||
-           leader_.delivery.instance_count(branch.resource) > 0;
+           leader_.delivery.is_served(branch.resource, branch.preparation);
   });
   waiters_.tick(leader_.monotonic_ms());
 

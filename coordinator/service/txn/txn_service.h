@@ -125,11 +125,14 @@ class TxnService {
   void await_commit(const CommitRequest& commit, const txn::Response& response, OutcomeCallback done);
   [[nodiscard]] bool is_overloaded(const txn::Xid& xid, const std::string& resource) const;
   [[nodiscard]] bool is_open_or_new(const txn::Xid& xid) const;
+  // Returns true if the vote would add a branch.
+  [[nodiscard]] bool is_new_vote(const txn::Vote& vote) const;
   void save_details(const txn::Xid& xid, RequestDetails&& details);
   void charge_or_drop_labels(const txn::Xid& xid, RequestDetails& details);
   void propose(txn::Decide decide);
   // Counts an overload rejection, and resolves an xid of a later term. Returns the response for the caller.
   [[nodiscard]] txn::Response finish_response(const txn::Xid& xid, const txn::Response& response);
+  void store_rollback(const RecentTransactions::Entry& ended);
   void record_finished();
   void propose_advance_time();
   // Resumes a decision of an earlier term ahead of the scan. Must precede any response about the transaction.

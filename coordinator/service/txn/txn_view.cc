@@ -76,7 +76,9 @@ std::string format_seconds(std::int64_t ms) {
 std::string describe_blocker(const TransactionInfo& info, txn::State state, const LeaderContext& leader) {
   const auto describe = [&](const BranchInfo* branch, std::string_view action) {
     if (branch == nullptr) return std::string();
-    const bool is_served = leader.delivery.instance_count(branch->resource) > 0;
+    const txn::Preparation preparation{txn::BranchName::parse(branch->branch).value(),
+                                       txn::Nonce(static_cast<std::uint64_t>(branch->nonce))};
+    const bool is_served = leader.delivery.is_served(branch->resource, preparation);
     return describe_blocking_branch(*branch, action, is_served);
   };
 

@@ -70,7 +70,8 @@ struct OpenSessionRequest {
   // For a participant in registered transactions, whose `resources` are routes (routes.h): its connection id,
   // or 0.
   std::optional<std::uint64_t> participant_id{};
-  std::string host{};  // of such a participant, for its quotas
+  std::string host{};     // of such a participant, for its quotas
+  bool is_agent = false;  // the process can only finish prepared `xa` branches
 };
 
 struct ReconcileRequest {
@@ -124,6 +125,7 @@ struct PollRequest {
   std::uint32_t wait_ms = 20'000;   // maximum wait for the first command
   std::uint64_t connection_id = 0;  // 0 if the closing of the connection is not reported
   std::optional<bool> drained{};    // the value that the client knows; the poll ends if it is outdated
+  bool is_pooled = false;           // each poll of the session has another `connection_id`
 };
 
 struct Command {

@@ -65,6 +65,11 @@ class WorkKey {
   [[nodiscard]] bool is_branch(const txn::BranchName& name) const {
     return is_preparation() && std::get<Prepared>(key_).name == name;
   }
+  // Returns true for the only work that an agent can do. A shared branch has no nonce until it is prepared.
+  [[nodiscard]] bool is_prepared_xa() const {
+    const Prepared* const prepared = std::get_if<Prepared>(&key_);
+    return prepared != nullptr && prepared->nonce != Halves() && !prepared->name.is_barrier();
+  }
   bool operator==(const WorkKey&) const = default;
 
  private:

@@ -170,7 +170,7 @@ void OpenTransactions::resume(const Decision& decision) {
   finish_if_done(decision.xid, transaction);
 }
 
-Response OpenTransactions::rollback(const Xid& xid, std::uint64_t now_ms) {
+Response OpenTransactions::rollback(const Xid& xid, std::uint64_t now_ms, Reason reason) {
   if (const auto known = known_response(xid, std::nullopt)) {
     Transaction* transaction = table_.find(xid);
     if (VOW_INJECTED_BUG(aborts_deciding_by_rollback) && transaction != nullptr &&
@@ -180,8 +180,8 @@ Response OpenTransactions::rollback(const Xid& xid, std::uint64_t now_ms) {
     return *known;
   }
 
-  if (Transaction* transaction = table_.find(xid)) return abort(xid, *transaction, Reason::requested);
-  return add_tombstone(xid, Reason::requested, now_ms);
+  if (Transaction* transaction = table_.find(xid)) return abort(xid, *transaction, reason);
+  return add_tombstone(xid, reason, now_ms);
 }
 
 Response OpenTransactions::outcome(const Xid& xid, const std::optional<Preparation>& preparation,

@@ -20,6 +20,7 @@ struct Vote {
   VoteKind vote_kind = VoteKind::prepared;
   SessionNumber session;         // the voter, which may hold the connection; 0 if it does not poll
   std::uint64_t enlistment = 0;  // the enlistment number, if the branch is shared
+  bool needs_instance = false;   // the voter leaves phase two to other processes
 };
 
 // A branch that several calls share. It votes when it receives a prepare command.

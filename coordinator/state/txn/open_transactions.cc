@@ -403,6 +403,9 @@ bool OpenTransactions::needs_sweep(const Xid& xid, const Transaction& transactio
                        [&](const OpenBranch& branch) { return branch.has_work() && is_reachable(branch); });
   };
 
+  // The rollbacks of a dead process get the usual time, unless tombstones are scarce.
+  const bool has_usual_time = is_retired(xid.session) && 2 * total_.tombstones <= options_.max_tombstones;
+
   switch (transaction.state) {
     case State::open:
     case State::preparing:
@@ -411,7 +414,7 @@ bool OpenTransactions::needs_sweep(const Xid& xid, const Transaction& transactio
       return is_expired(xid, now_ms) || is_below_watermark(xid);
     case State::rolling_back:
       // Stop waiting early for a session that exceeds its tombstone quota and does not confirm its rollbacks.
-      if (is_below_watermark(xid))
+      if (is_below_watermark(xid) && !has_usual_time)
         return now_ms >= xid.begin_ms + options_.unserved_timeout_ms || !is_served();
       return now_ms >= xid.deadline_ms() + options_.unserved_timeout_ms && !is_served();
     case State::deciding:

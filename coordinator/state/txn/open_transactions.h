@@ -34,7 +34,7 @@
 // principal whose tombstones keep growing beyond its share has its new transactions rejected.
 //
 // A *retired* session has a watermark that never ends, and its open transactions are aborted.
-// The leader retires a closed session when it forgets the session's principal.
+// The leader retires a session soon after it has expired, and a closed one when it forgets its principal.
 #pragma once
 
 #include <algorithm>
@@ -189,7 +189,7 @@ class OpenTransactions {
   [[nodiscard]] Response enlist(const Enlistment& enlistment, std::uint64_t now_ms);
   [[nodiscard]] Response commit(const Xid& xid, const std::vector<Preparation>& listed, std::uint64_t now_ms,
                                 bool involves_saga = false);
-  [[nodiscard]] Response rollback(const Xid& xid, std::uint64_t now_ms);
+  [[nodiscard]] Response rollback(const Xid& xid, std::uint64_t now_ms, Reason reason = Reason::requested);
   // Returns the outcome of a transaction, or of one of its preparations.
   [[nodiscard]] Response outcome(const Xid& xid, const std::optional<Preparation>& preparation,
                                  CallerRole role, std::uint64_t now_ms);
