@@ -1405,7 +1405,7 @@ struct MemberVersion {
 
 /** The cluster version, which determines the replicated records that the leader may write. */
 struct VersionInfo {
-  /** Version in use. Only finalize_cluster raises it. */
+  /** Version in use. After the bootstrap, only finalize_cluster raises it. */
   1: i64 cluster_version,
   2: list<MemberVersion> members,
 }

@@ -25,6 +25,7 @@ struct Cluster {
   1: i32 cluster_id,
   2: i32 incarnation,
   3: map<i64, string> members,  // peer addresses by node id
+  4: i32 version = 1,           // the cluster version; 0.1.0 omits it
 }
 
 // See coordinator/cluster/discovery/discovery.h for the protocol.
@@ -35,6 +36,7 @@ struct DiscoveryResponse {
   4: map<string, i64> view,  // the node id that last responded at each address
   5: optional Cluster formed,   // set if the node belongs to a cluster
   6: string leader,             // the peer address of that cluster's leader, if known
+  7: i32 supported_version = 1,  // the highest cluster version that an empty node supports; 0.1.0 omits it
 }
 
 // An empty node's request to become a member.

@@ -82,6 +82,7 @@ Backup Backup::empty(std::uint32_t cluster_id, const ServeConfig& config, std::u
   Backup backup;
   backup.replica_ = std::make_unique<services::Replica>(decision_options(config));
   backup.replica_->substitute_for_backup(cluster_id, now_ms, declared);
+  backup.source_.configuration.version = supported_version();
   return backup;
 }
 

@@ -23,6 +23,7 @@
 #include "coordinator/server/node_store.h"
 #include "coordinator/server/peer_network.h"
 #include "coordinator/server/process_memory.h"
+#include "coordinator/server/supported_version.h"
 #include "coordinator/service/coordinator_loop.h"
 #include "coordinator/service/iteration_timer.h"
 
@@ -224,6 +225,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_discovery() {
                                   .standbys = std::move(standbys),
                                   .is_manual = config.cluster.bootstrap == "manual",
                                   .process_id = process_id,
+                                  .supported_version = supported_version(),
                                   .tls = tls,
                                   .log = log_at(log, LogLevel::info)},
       network->service());
@@ -256,6 +258,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::ensure_cluster(const std::atomi
       members[node].peer = address;
       configuration.voters.insert(node);
     }
+    configuration.version = cluster.version;
     initial_replica.initialize({cluster.identity.cluster_id, cluster.identity.incarnation}, members);
   }
 

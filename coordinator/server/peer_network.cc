@@ -173,7 +173,8 @@ std::map<NodeId, std::string> PeerNetwork::peer_addresses(const machine::Members
 // Announces only applied addresses, because an empty node takes its own as proof of its admission.
 void PeerNetwork::announce_cluster() {
   const discovery::FormedCluster cluster{{identity_.cluster_id, identity_.incarnation},
-                                         peer_addresses(replica_->machine().members())};
+                                         peer_addresses(replica_->machine().members()),
+                                         configuration_.version};
   const auto leader = cluster.members.find(leader_);
   service_->set_discovery_response(discovery::formed_response(
       options_.self, cluster, leader == cluster.members.end() ? "" : leader->second));

@@ -253,5 +253,22 @@ TEST_F(Upgrade, RollsBackUntilFinalized) {
   EXPECT_FALSE(fs::exists(path("restored")));
 }
 
+TEST_F(Upgrade, NewClusterNeedsNoFinalization) {
+  for (std::size_t node = 0; node < node_count; ++node) start(node, new_release);
+  await_healthy();
+  expect_output({"cluster", "versions"}, "No finalization is pending");
+
+  nodes_[0]->stop();
+  expect_rejection_of_data(0);
+}
+
+TEST_F(Upgrade, NewClusterStartsAtTheVersionOfItsOldestMember) {
+  start(0, old_release);
+  start(1, new_release);
+  start(2, new_release);
+  await_healthy();
+  expect_output({"cluster", "versions"}, "Rollback to a release that supports version 2 is still possible");
+}
+
 }  // namespace
 }  // namespace vow

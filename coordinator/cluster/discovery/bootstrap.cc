@@ -30,7 +30,8 @@ std::string describe_join_wait(bool has_leader, const std::string& join_error) {
 ClusterDiscovery::ClusterDiscovery(DiscoveryOptions options, peers::PeerService& service)
     : options_(std::move(options)),
       service_(service),
-      discovery_(options_.self, options_.process_id, options_.initial, bootstrap_mode(options_)) {
+      discovery_(options_.self, options_.process_id, options_.initial, bootstrap_mode(options_),
+                 options_.supported_version) {
   service_.set_discovery_response(to_wire(discovery_.response()));
 
   // A standby blocks the bootstrap until its first query has ended.

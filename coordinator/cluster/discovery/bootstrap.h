@@ -33,6 +33,7 @@ struct DiscoveryOptions {
   peers::PeerList standbys{};    // one that holds a cluster prevents a bootstrap
   bool is_manual = false;        // a bootstrap needs request_init()
   std::uint64_t process_id = 0;  // random, generated at each start
+  std::uint32_t supported_version = 1;
   std::uint64_t query_interval_ms = 200;
   std::uint64_t query_timeout_ms = 1'000;
   std::uint64_t progress_interval_ms = 5'000;

@@ -1,5 +1,6 @@
 #include "coordinator/cluster/discovery/discovery.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -42,8 +43,13 @@ ClusterIdentity derive_identity(const std::set<NodeId>& initial_members) {
   return {cluster_id == 0 ? 1 : cluster_id, incarnation == 0 ? 1 : incarnation};
 }
 
-Discovery::Discovery(NodeId self, std::uint64_t process_id, peers::PeerList initial, BootstrapMode mode)
-    : self_(self), process_(process_id), initial_(std::move(initial)), mode_(mode) {
+Discovery::Discovery(NodeId self, std::uint64_t process_id, peers::PeerList initial, BootstrapMode mode,
+                     std::uint32_t supported_version)
+    : self_(self),
+      process_(process_id),
+      initial_(std::move(initial)),
+      mode_(mode),
+      supported_version_(supported_version) {
   VOW_CHECK(!self.is_zero(), "discovery requires a node id");
 }
 
@@ -57,7 +63,8 @@ DiscoveryResponse Discovery::response() const {
           .process_id = process_,
           .initial = mode_ == BootstrapMode::never ? peers::PeerList() : initial_,
           .view = view(),
-          .formed = {}};
+          .formed = {},
+          .supported_version = supported_version_};
 }
 
 bool Discovery::approve() {
@@ -212,6 +219,10 @@ FormedCluster Discovery::new_cluster() const {
     for (const auto& [address, response] : responses_) cluster.members.emplace(response.node, address);
   }
   cluster.identity = derive_identity(member_ids(cluster));
+
+  cluster.version = supported_version_;
+  for (const auto& [address, response] : responses_)
+    cluster.version = std::min(cluster.version, response.supported_version);
   return cluster;
 }
 

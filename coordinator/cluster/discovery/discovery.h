@@ -26,6 +26,10 @@
 // bootstrapped the older set still has its disk. It then belongs to the newer set too, but, having a cluster,
 // it never reported the newer set: a contradiction. For a node that adopts a cluster, the same follows from
 // the node that it adopted from. The argument assumes that an address reaches one node at a time.
+//
+// A new cluster has the highest cluster version that all initial members support, and a node that adopts a
+// cluster takes its version. As with Raft::raise_version(), a member that is rolled back after its response
+// stops at the first record that it cannot read.
 #pragma once
 
 #include <cstdint>
@@ -53,6 +57,7 @@ struct ClusterIdentity {
 struct FormedCluster {
   ClusterIdentity identity;
   std::map<NodeId, std::string> members;
+  std::uint32_t version = 1;  // the cluster version
   bool operator==(const FormedCluster&) const = default;
 };
 
@@ -63,7 +68,8 @@ struct DiscoveryResponse {
   peers::PeerList initial;       // empty if the node never bootstraps
   std::map<std::string, NodeId> view;
   std::optional<FormedCluster> formed;
-  std::string leader{};  // the peer address of the leader of `formed`, if known
+  std::string leader{};                 // the peer address of the leader of `formed`, if known
+  std::uint32_t supported_version = 1;  // unless `formed` is set
   bool operator==(const DiscoveryResponse&) const = default;
 };
 
@@ -91,7 +97,7 @@ class Discovery {
   // `self` is the persistent node id. If the node may bootstrap, a list of at most one address needs no
   // responses.
   Discovery(NodeId self, std::uint64_t process_id, peers::PeerList initial,
-            BootstrapMode mode = BootstrapMode::automatic);
+            BootstrapMode mode = BootstrapMode::automatic, std::uint32_t supported_version = 1);
 
   // Approves a manual bootstrap. Returns true if the step is now InitCluster. Otherwise the approval is
   // discarded, so that it cannot take effect after a later loss of data.
@@ -116,6 +122,7 @@ class Discovery {
   std::uint64_t process_;
   peers::PeerList initial_;
   BootstrapMode mode_;
+  std::uint32_t supported_version_;
   std::map<std::string, DiscoveryResponse> responses_;
   std::set<std::string> occupied_standbys_;
 };

@@ -16,7 +16,9 @@ bool is_address(const std::string& text) {
 std::optional<FormedCluster> from_wire(const wire::peer::Cluster& message) {
   FormedCluster cluster{.identity = {.cluster_id = static_cast<std::uint32_t>(message.cluster_id),
                                      .incarnation = static_cast<std::uint32_t>(message.incarnation)},
-                        .members = {}};
+                        .members = {},
+                        .version = static_cast<std::uint32_t>(message.version)};
+  if (message.version < 1) return std::nullopt;
   if (cluster.identity.cluster_id == 0 || cluster.identity.incarnation == 0) return std::nullopt;
 
   for (const auto& [node, address] : message.members) {
@@ -34,12 +36,14 @@ wire::peer::DiscoveryResponse to_wire(const DiscoveryResponse& response) {
   message.process_id = static_cast<std::int64_t>(response.process_id);
   message.initial = response.initial;
   message.leader = response.leader;
+  message.supported_version = static_cast<std::int32_t>(response.supported_version);
   for (const auto& [address, node] : response.view) message.view.emplace(address, to_wire(node));
 
   if (response.formed) {
     wire::peer::Cluster cluster;
     cluster.cluster_id = static_cast<std::int32_t>(response.formed->identity.cluster_id);
     cluster.incarnation = static_cast<std::int32_t>(response.formed->identity.incarnation);
+    cluster.version = static_cast<std::int32_t>(response.formed->version);
     for (const auto& [node, address] : response.formed->members) {
       cluster.members.emplace(to_wire(node), address);
     }
@@ -49,13 +53,14 @@ wire::peer::DiscoveryResponse to_wire(const DiscoveryResponse& response) {
 }
 
 std::optional<DiscoveryResponse> from_wire(const wire::peer::DiscoveryResponse& message) {
-  if (message.node == 0) return std::nullopt;
+  if (message.node == 0 || message.supported_version < 1) return std::nullopt;
 
   DiscoveryResponse response{.node = node_id_from_wire(message.node),
                              .process_id = static_cast<std::uint64_t>(message.process_id),
                              .initial = {},
                              .view = {},
-                             .formed = {}};
+                             .formed = {},
+                             .supported_version = static_cast<std::uint32_t>(message.supported_version)};
   if (is_address(message.leader)) response.leader = message.leader;
 
   for (const std::string& address : message.initial) {

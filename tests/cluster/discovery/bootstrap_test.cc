@@ -184,15 +184,29 @@ TEST(DiscoveryWire, RoundTrips) {
                                .process_id = ~0ull,
                                .initial = {"a:7401", "b:7401"},
                                .view = {{"a:7401", NodeId(~0ull)}},
-                               .formed = {}};
+                               .formed = {},
+                               .supported_version = 3};
   EXPECT_EQ(from_wire(to_wire(open)), open);
-  const DiscoveryResponse formed{.node = NodeId(1),
-                                 .process_id = 0,
-                                 .initial = {},
-                                 .view = {},
-                                 .formed = FormedCluster{{0xffffffff, 0xffffff}, {{NodeId(~0ull), "a:7401"}}},
-                                 .leader = "a:7401"};
+  const DiscoveryResponse formed{
+      .node = NodeId(1),
+      .process_id = 0,
+      .initial = {},
+      .view = {},
+      .formed = FormedCluster{{0xffffffff, 0xffffff}, {{NodeId(~0ull), "a:7401"}}, 2},
+      .leader = "a:7401"};
   EXPECT_EQ(from_wire(to_wire(formed)), formed);
+}
+
+TEST(DiscoveryWire, ResponseWithoutVersionsMeansVersionOne) {
+  wire::peer::DiscoveryResponse message;
+  message.node = 1;
+  message.formed.cluster_id = 7;
+  message.formed.incarnation = 3;
+  message.__isset.formed = true;
+
+  const DiscoveryResponse response = from_wire(message).value();
+  EXPECT_EQ(response.supported_version, 1u);
+  EXPECT_EQ(response.formed.value().version, 1u);
 }
 
 TEST(DiscoveryWire, RejectsInvalidResponses) {

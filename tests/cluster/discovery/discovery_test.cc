@@ -111,6 +111,34 @@ TEST(Discovery, SingleNodeBootstrapsImmediately) {
   EXPECT_EQ(without_list->cluster, (FormedCluster{derive_identity({a}), {{a, ""}}}));
 }
 
+TEST(Discovery, BootstrapsTheHighestVersionThatAllMembersSupport) {
+  const auto version_with = [](std::uint32_t version_of_c) {
+    Discovery discovery(a, a.value(), abc, BootstrapMode::automatic, /*supported_version=*/3);
+    discovery.on_response("a:7401", discovery.response());
+
+    DiscoveryResponse from_b = response_from(b, full_view);
+    from_b.supported_version = 4;
+    discovery.on_response("b:7401", from_b);
+    DiscoveryResponse from_c = response_from(c, full_view);
+    from_c.supported_version = version_of_c;
+    discovery.on_response("c:7401", from_c);
+    return init_step(discovery).value().cluster.version;
+  };
+  EXPECT_EQ(version_with(1), 1u);
+  EXPECT_EQ(version_with(4), 3u);
+
+  const Discovery alone(a, 1, {"a:7401"}, BootstrapMode::automatic, /*supported_version=*/3);
+  EXPECT_EQ(init_step(alone).value().cluster.version, 3u);
+}
+
+TEST(Discovery, AdoptsTheVersionOfAnExistingCluster) {
+  Discovery discovery(a, a.value(), abc, BootstrapMode::automatic, /*supported_version=*/3);
+  FormedCluster older = existing_cluster;
+  older.version = 2;
+  discovery.on_response("b:7401", formed_response_from(b, older));
+  EXPECT_EQ(init_step(discovery).value().cluster.version, 2u);
+}
+
 TEST(Discovery, AdoptsExistingCluster) {
   Discovery discovery = node_a();
   discovery.on_response("b:7401", formed_response_from(b, existing_cluster));
