@@ -72,6 +72,10 @@ enum CommandKind {
   /** Followed by a Placement. */
   set_placement = 37,
   record_backup = 38,
+  /** Version 2. Followed by a RememberedResource. */
+  remember_resource = 39,
+  /** Version 2. */
+  forget_resource = 40,
 }
 
 /** The first byte of a snapshot chunk. Structs of the given type follow until the chunk ends. */
@@ -104,6 +108,8 @@ enum ChunkKind {
   registered_branches = 13,
   /** FinishedTransaction */
   finished = 14,
+  /** Version 2. RememberedResource */
+  remembered_resources = 15,
 }
 
 /** Sets the identity of the cluster. Only the first one takes effect. */
@@ -192,6 +198,24 @@ struct FinishRecovery {
 /** Records that a backup was saved and verified. */
 struct RecordBackup {
   1: i64 timestamp_ms,
+}
+
+/** A resource that later leaders must know. As a command, it replaces the previous record of that name. Version 2. */
+struct RememberedResource {
+  1: string name,
+  /** The principal that is charged for the record; empty if authentication was disabled. */
+  2: string principal,
+  /** The ID of its table vow_branch; 0 if no scan has reported one. */
+  3: i64 table_id,
+  /** It has been served, and may have prepared branches. */
+  4: bool active,
+  /** An agent has scanned it with this ID or an earlier one, so the record stays while it is not active. */
+  5: bool pinned,
+}
+
+/** Version 2. */
+struct ForgetResource {
+  1: string name,
 }
 
 /** Records that an operator has finished a branch manually. */

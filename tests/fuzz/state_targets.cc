@@ -23,7 +23,9 @@ Inputs apply_random(Machine& state, std::uint64_t seed, std::size_t count) {
   Generator generator(seed, &state);
   Inputs records;
   while (records.size() < count) {
-    const machine::Command command = records.empty() ? generator.bootstrap() : generator.command();
+    machine::Command command = generator.bootstrap();
+    if (!records.empty())
+      command = records.size() % 7 == 0 ? generator.version_2_command() : generator.command();
     state.apply(generator.position(), command);
     records.push_back(machine::encode(command));
   }

@@ -66,6 +66,8 @@ constexpr std::tuple struct_commands{
     KindOf<registered::Conclude>{CommandKind::conclude},
     KindOf<registered::ReleaseRows>{CommandKind::release_rows},
     KindOf<registered::Force>{CommandKind::force_registered},
+    KindOf<RememberedResource>{CommandKind::remember_resource},
+    KindOf<ForgetResource>{CommandKind::forget_resource},
 };
 
 // The encoding of a struct without fields. Most decisions have no extension, and bypass Thrift.
@@ -160,6 +162,8 @@ std::string describe_alternative([[maybe_unused]] const T& command) {
     return fmt::format("lease {}", command.lease_id.value());
   } else if constexpr (Is<T, locks::RevokeLock>) {
     return "lock " + command.name;
+  } else if constexpr (Is<T, RememberedResource> || Is<T, ForgetResource>) {
+    return "resource " + command.name;
   } else if constexpr (requires { command.id; }) {
     return "token " + command.id;
   } else if constexpr (requires { command.principal; }) {

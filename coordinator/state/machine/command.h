@@ -11,6 +11,7 @@
 #include "coordinator/state/access/access_table.h"
 #include "coordinator/state/lock/records.h"
 #include "coordinator/state/machine/members.h"
+#include "coordinator/state/machine/resources.h"
 #include "coordinator/state/machine/restore.h"
 #include "coordinator/state/registered/records.h"
 #include "coordinator/state/saga/key_table.h"
@@ -64,7 +65,8 @@ using Command =
                  txn::ResetTime, txn::BeginEpoch, txn::ForceOutcome, FinishRecovery, sagas::CompleteStep,
                  sagas::CompensateStep, sagas::AbortSaga, sagas::AdministerSaga, sagas::AddStep,
                  sagas::CloseSaga, sagas::FireTimer, sagas::SignalSaga, sagas::ExpireKeys, locks::Record,
-                 access::Record, DeclareMembers, RemoveMember, registered::Record, Placement, RecordBackup>;
+                 access::Record, DeclareMembers, RemoveMember, registered::Record, Placement, RecordBackup,
+                 RememberedResource, ForgetResource>;
 
 [[nodiscard]] std::string encode(const Command& command);
 // Returns nothing if the bytes are malformed, or use a command or field that this binary does not know.

@@ -107,6 +107,14 @@ struct Machine::CommandVisitor {
     return Effect::applied;
   }
 
+  Effect operator()(const RememberedResource& resource) const {
+    return effect_if(machine.remember(resource));
+  }
+
+  Effect operator()(const ForgetResource& forget) const {
+    return effect_if(machine.resources_.erase(forget.name) > 0);
+  }
+
   Effect operator()(const txn::ResetTime& reset) const {
     machine.decisions_.reset_time(reset, position.term);
     machine.registered_.reschedule(machine.decisions_);
@@ -191,6 +199,12 @@ void Machine::remove_member(NodeId node) {
   if (roster_.is_removed(node)) return;
   roster_.removed.push_back(node);
   if (roster_.removed.size() > Roster::max_removed) roster_.removed.erase(roster_.removed.begin());
+}
+
+bool Machine::remember(const RememberedResource& resource) {
+  if (resources_.size() >= max_remembered_resources && !resources_.contains(resource.name)) return false;
+  resources_[resource.name] = resource;
+  return true;
 }
 
 }  // namespace vow::machine

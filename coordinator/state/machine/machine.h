@@ -1,5 +1,5 @@
 // The replicated state machine: cluster identity, member addresses, decisions, registered transactions,
-// running sagas, idempotency keys, locks and grants.
+// running sagas, idempotency keys, locks, grants and remembered resources.
 //
 // All replicas apply the same commands in the same order and reach the same state.
 #pragma once
@@ -72,6 +72,7 @@ class Machine {
   }
   // Returns the grants and tokens. The table is immutable; a change replaces the pointer.
   [[nodiscard]] const std::shared_ptr<const access::AccessTable>& access() const { return access_; }
+  [[nodiscard]] const RememberedResources& resources() const { return resources_; }
   // Returns the position of the last applied entry.
   [[nodiscard]] storage::LogPosition applied() const { return applied_; }
 
@@ -100,11 +101,12 @@ class Machine {
     registered::Table::Frozen registered;
     Placement placement;
     std::uint64_t last_backup_ms = 0;
+    RememberedResources resources;
   };
   [[nodiscard]] Frozen freeze() {
     return {
-        members_, decisions_.freeze(), sagas_.freeze(),      locks_.freeze(), access_,        restore_info_,
-        roster_,  keys_.freeze(),      registered_.freeze(), placement_,      last_backup_ms_};
+        members_, decisions_.freeze(), sagas_.freeze(),      locks_.freeze(), access_,         restore_info_,
+        roster_,  keys_.freeze(),      registered_.freeze(), placement_,      last_backup_ms_, resources_};
   }
   void restore(Members members) { members_ = std::move(members); }
   void restore(RestoreInfo info) { restore_info_ = std::move(info); }
@@ -117,6 +119,9 @@ class Machine {
   [[nodiscard]] txn::Decisions& mutable_decisions() { return decisions_; }
   [[nodiscard]] bool restore(sagas::SagaTable::Entry saga) { return sagas_.restore(std::move(saga)); }
   [[nodiscard]] bool restore(sagas::KeyTable::Entry key) { return keys_.insert(std::move(key)); }
+  [[nodiscard]] bool restore(const RememberedResource& resource) {
+    return !resources_.contains(resource.name) && remember(resource);
+  }
   [[nodiscard]] registered::Table& mutable_registered() { return registered_; }
   [[nodiscard]] locks::LockTable& mutable_locks() { return locks_; }
 
@@ -127,6 +132,8 @@ class Machine {
   void start_saga(const sagas::StartSaga& start, Term term);
   void update_member(const UpdateMember& update);
   void remove_member(NodeId node);
+  // Returns false if the resource is new and the table is full.
+  [[nodiscard]] bool remember(const RememberedResource& resource);
 
   storage::LogPosition applied_;
   Members members_;
@@ -142,6 +149,7 @@ class Machine {
   locks::Effect lock_effect_;
   RestoreInfo restore_info_;
   std::uint64_t last_backup_ms_ = 0;
+  RememberedResources resources_;
   std::shared_ptr<const access::AccessTable> access_ = std::make_shared<access::AccessTable>();
 };
 

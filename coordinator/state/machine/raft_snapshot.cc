@@ -92,6 +92,7 @@ SnapshotWriter::SnapshotWriter(Machine::Frozen frozen)
       forced_outcomes_(std::move(frozen_.decisions.header.forced_outcomes)) {
   for (const auto& [principal, grant] : frozen_.access->grants()) grants_.push_back(grant.get());
   for (const auto& [id, token] : frozen_.access->tokens()) tokens_.push_back(token.get());
+  for (const auto& [name, resource] : frozen_.resources) resources_.push_back(&resource);
 }
 
 std::optional<std::string> SnapshotWriter::next_chunk() {
@@ -117,6 +118,7 @@ std::optional<std::string> SnapshotWriter::next_chunk() {
   if (!chunk) chunk = encode_chunk(ChunkKind::registered, frozen_.registered.unfinished, next_slots_[10]);
   if (!chunk) chunk = encode_chunk(ChunkKind::registered_branches, VectorTable(branches_), next_slots_[11]);
   if (!chunk) chunk = encode_chunk(ChunkKind::finished, frozen_.registered.finished, next_slots_[12]);
+  if (!chunk) chunk = encode_chunk(ChunkKind::remembered_resources, VectorTable(resources_), next_slots_[13]);
   return chunk;
 }
 
@@ -166,6 +168,9 @@ bool SnapshotReader::add_chunk(std::string_view chunk) {
       return restore_each<access::Grant>(bytes, add_to_access);
     case ChunkKind::tokens:
       return restore_each<access::Token>(bytes, add_to_access);
+    case ChunkKind::remembered_resources:
+      return restore_each<RememberedResource>(
+          bytes, [this](const RememberedResource& resource) { return machine_->restore(resource); });
     case ChunkKind::forced_outcomes:
       return restore_each<txn::ForceOutcome>(bytes, [this](const auto& outcome) {
         return machine_->mutable_decisions().add_forced_outcome(outcome);

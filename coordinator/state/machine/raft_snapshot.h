@@ -29,8 +29,9 @@ class SnapshotWriter {
   std::vector<const access::Grant*> grants_;
   std::vector<const access::Token*> tokens_;
   std::vector<const registered::Branch*> branches_;
+  std::vector<const RememberedResource*> resources_;
   bool header_written_ = false;
-  std::array<std::size_t, 13> next_slots_{};  // one for each table
+  std::array<std::size_t, 14> next_slots_{};  // one for each table
 };
 
 class SnapshotReader {

@@ -47,6 +47,10 @@ void map_fields(auto& codec, Is<txn::ForceOutcome> auto& v) {
 }
 void map_fields(auto& codec, Is<FinishRecovery> auto& v) { schema::FinishRecovery(codec, v.timestamp_ms); }
 void map_fields(auto& codec, Is<RecordBackup> auto& v) { schema::RecordBackup(codec, v.timestamp_ms); }
+void map_fields(auto& codec, Is<RememberedResource> auto& v) {
+  schema::RememberedResource(codec, v.name, v.principal, v.table_id, v.is_active, v.is_pinned);
+}
+void map_fields(auto& codec, Is<ForgetResource> auto& v) { schema::ForgetResource(codec, v.name); }
 void map_fields(auto& codec, Is<RestoreInfo> auto& v) {
   schema::RestoreInfo(codec, v.restored_ms, v.backup_ms, v.operator_name, v.reason, v.is_recovering,
                       v.resources);

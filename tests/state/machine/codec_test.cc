@@ -48,6 +48,31 @@ TEST(RecordFormat, WritesEachXidOfAListOnce) {
   EXPECT_EQ(encode(txn::Finish{0, {sample_xid, sample_xid}}), "\2\x29\x28" + element + element + '\0');
 }
 
+TEST(RecordFormat, RememberedResourcesAreStable) {
+  const RememberedResource resource{.name = "db", .principal = "p", .table_id = 7, .is_active = true};
+  const std::string fields = "\x18\2db\x18\1p\x16\x0e\x11\0"s;
+  EXPECT_EQ(encode(resource), "\x27" + fields);
+  EXPECT_EQ(encode(ForgetResource{"db"}), "\x28\x18\2db\0"s);
+
+  Machine machine;
+  machine.apply({}, resource);
+  const std::vector<std::string> chunks = snapshot_chunks(machine);
+  EXPECT_EQ(chunks.back(), "\x0f" + fields);
+
+  SnapshotReader reader({});
+  for (const std::string& chunk : chunks) ASSERT_TRUE(reader.add_chunk(chunk));
+  EXPECT_FALSE(reader.add_chunk(chunks.back())) << "a repeated resource";
+}
+
+TEST(RecordFormat, RememberedResourcesAreBounded) {
+  Machine machine;
+  for (std::size_t i = 0; i < max_remembered_resources; ++i)
+    ASSERT_EQ(machine.apply({}, RememberedResource{.name = std::to_string(i)}), Effect::applied);
+
+  EXPECT_EQ(machine.apply({}, RememberedResource{.name = "new"}), Effect::ignored);
+  EXPECT_EQ(machine.apply({}, RememberedResource{.name = "0", .table_id = 7}), Effect::applied);
+}
+
 // Round trips cannot detect two fields that are swapped in both directions. If this test fails, either stored
 // records have become unreadable, or the generator produces other values, for example for a new field.
 TEST(RecordFormat, IsStable) {

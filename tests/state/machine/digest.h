@@ -29,6 +29,7 @@ inline std::uint64_t digest_of(const Machine& machine) {
   encoder.write(machine.roster().removed);
   for (const auto& [principal, grant] : machine.access()->grants()) encoder.write(*grant);
   for (const auto& [id, token] : machine.access()->tokens()) encoder.write(*token);
+  for (const auto& [name, resource] : machine.resources()) encoder.write(resource);
   encoder.write(machine.restore_info());
   encoder.write(machine.placement());
   encoder.write(tables + machine.locks().counter());

@@ -27,6 +27,7 @@ class Generator {
   // Returns the log position at which to apply the latest command.
   [[nodiscard]] storage::LogPosition position() const { return {Index(1), Term(term_)}; }
 
+  // Returns a command of cluster version 1. The sequence is fixed, because RecordFormat.IsStable has its checksum.
   Command command() {
     now_ms_ += random_.chance(0.002) ? 7'200'000 : random_.below(2'000);
     if (random_.chance(0.25)) return registered_command();
@@ -37,6 +38,12 @@ class Generator {
     if (random_.chance(0.2)) return make<sagas::CompleteStep>();
     if (random_.chance(0.1)) return make<sagas::FireTimer>();
     return make<Command>();
+  }
+
+  // Returns one of the commands that cluster version 2 has added.
+  Command version_2_command() {
+    if (random_.chance(0.3)) return make<ForgetResource>();
+    return make<RememberedResource>();
   }
 
   template <class T>
@@ -56,6 +63,8 @@ class Generator {
   }
 
  private:
+  static constexpr std::size_t version_1_commands = 26;  // the first alternatives of Command
+
   std::uint32_t between(std::uint32_t low, std::uint32_t high) {
     return static_cast<std::uint32_t>(random_.between(low, high));
   }
@@ -147,7 +156,8 @@ class Generator {
   }
   template <class... T>
   void fill(std::variant<T...>& value) {
-    std::uint64_t index = random_.below(sizeof...(T));
+    constexpr bool is_command = std::is_same_v<std::variant<T...>, Command>;
+    std::uint64_t index = random_.below(is_command ? version_1_commands : sizeof...(T));
     ((index-- == 0 ? void(value = make<T>()) : void()), ...);
   }
 

@@ -41,6 +41,7 @@ std::multiset<std::string> print_state(Machine& machine, Printer& printer) {
   for (const auto& [id, token] : state.access->tokens()) lines.insert(printer.print(*token));
   lines.insert(printer.field("grants", state.access->grants().size()));
   lines.insert(printer.field("tokens", state.access->tokens().size()));
+  lines.insert(printer.field("resources", state.resources));
   std::erase(state.decisions.header.resources, "");
   std::ranges::sort(state.decisions.header.resources);
   lines.insert(printer.print(state.decisions.header));
@@ -64,8 +65,8 @@ TEST(RoundTrip, PreservesEveryFieldOfEveryCommand) {
   Printer printer;
   std::set<std::size_t> kinds;
   std::set<std::size_t> lock_kinds;
-  for (int i = 0; i < 3'000; ++i) {
-    const Command command = generator.command();
+  for (int i = 0; i < 3'100; ++i) {
+    const Command command = i < 3'000 ? generator.command() : generator.version_2_command();
     const std::string text = printer.print(command);
     ASSERT_TRUE(decode(encode(command)) == command) << text;
     kinds.insert(command.index());
@@ -83,6 +84,7 @@ TEST(RoundTrip, PreservesEveryFieldOfTheStateAndItsBehavior) {
     SCOPED_TRACE(seed);
     Machine original({.grace_period_ms = 1'000 * seed});
     Generator generator(seed, &original);
+    Generator newer(seed, &original);
     original.apply(generator.position(), generator.bootstrap());
     std::unique_ptr<Machine> restored = restore_from_snapshot(original);
     for (int i = 1; i <= 900; ++i) {
@@ -96,6 +98,10 @@ TEST(RoundTrip, PreservesEveryFieldOfTheStateAndItsBehavior) {
       }
       if (std::holds_alternative<registered::Record>(command)) {
         ASSERT_EQ(restored->registered().effect().result, original.registered().effect().result);
+      }
+      if (i % 10 == 0) {
+        const Command added = newer.version_2_command();
+        ASSERT_EQ(restored->apply(generator.position(), added), original.apply(generator.position(), added));
       }
       if (i % 100 != 0) continue;
       if (i % 300 == 0) {
