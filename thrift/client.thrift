@@ -1441,6 +1441,15 @@ struct ForceBranchRequest {
   5: string reason (min = "1", max = "1024"),
 }
 
+/** Request to forget a resource. */
+struct RetireResourceRequest {
+  1: string resource (check = "name", max = "64"),
+  /** Name of the operator, for the audit log. With authentication, the principal replaces it. */
+  2: string operator_name (min = "1", max = "128"),
+  /** Justification, for the audit log. */
+  3: string reason (min = "1", max = "1024"),
+}
+
 /** Admin action without parameters. */
 struct AdminRequest {
   /** Name of the operator, for the audit log. With authentication, the principal replaces it. */
@@ -2237,6 +2246,12 @@ service Coordinator {
   /** Lists resources and their command backlogs. */
   ListResourcesResponse list_resources(1: Empty request) throws (1: Error error)
     (http = "GET /v1/resources", role = "viewer", expensive = "true", prefer_leader = "true"),
+  /**
+   * Forgets a resource, with its findings and its table ID. This finishes no branch. Fails while a process serves the
+   * resource.
+   */
+  Empty retire_resource(1: RetireResourceRequest request) throws (1: Error error)
+    (http = "POST /v1/resources/{resource}/retire", role = "operator", leader_only = "true"),
   /** Returns this node's view of the cluster. */
   ClusterInfo show_cluster(1: Empty request) throws (1: Error error)
     (http = "GET /v1/cluster", role = "participant, initiator, viewer"),

@@ -150,6 +150,14 @@ groups:
           summary: "{{ $value | printf \"%.0f\" }} requests for global row locks are rejected per second"
           runbook: docs/operate/alerts.md#vowrowlockconflicts
 
+      - alert: VowResourceAbandoned
+        expr: max by (cluster, resource) (max_over_time(vow_resource_abandoned[1m])) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.resource }} has no instance, and may have prepared branches that keep rows locked"
+          runbook: docs/operate/alerts.md#vowresourceabandoned
+
       - alert: VowStuckBranchesUnreported
         expr: >-
           last_over_time(max by (cluster, resource) (vow_recovery_stuck_branches)[1d:1m]) > 0

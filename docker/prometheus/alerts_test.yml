@@ -72,6 +72,29 @@ tests:
         exp_samples:
           - {labels: '{alertname="VowStuckBranchesUnreported"}', value: 1}
 
+  - name: an abandoned resource is reported across a leader change, but a slow restart is not
+    interval: 15s
+    input_series:
+      - {series: 'vow_is_leader{instance="a"}', values: "1x90"}
+      - {series: 'vow_resource_abandoned{instance="a",resource="dead"}', values: "1x11 stale"}
+      - {series: 'vow_resource_abandoned{instance="b",resource="dead"}', values: "_x12 0 1x11 0x60"}
+      - {series: 'vow_resource_abandoned{instance="a",resource="restarted"}', values: "0x5 1 1 0x3 stale"}
+    promql_expr_test:
+      - expr: count by (alertname, resource) (ALERTS{alertstate="firing"})
+        eval_time: 105s
+        exp_samples: []
+      - expr: count by (alertname, resource) (ALERTS{alertstate="firing"})
+        eval_time: 2m
+        exp_samples:
+          - {labels: '{alertname="VowResourceAbandoned",resource="dead"}', value: 1}
+      - expr: count by (alertname, resource) (ALERTS{alertstate="firing"})
+        eval_time: 210s
+        exp_samples:
+          - {labels: '{alertname="VowResourceAbandoned",resource="dead"}', value: 1}
+      - expr: count by (alertname, resource) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples: []
+
   - name: a branch needs an operator, and scans fail
     interval: 15s
     input_series:

@@ -17,7 +17,9 @@ using txn::Verdict;
 
 class NodeCoordinatorTest : public ::testing::Test {
  protected:
-  explicit NodeCoordinatorTest(const CoordinatorOptions& config = options()) : node(config) {
+  explicit NodeCoordinatorTest(const CoordinatorOptions& config = options(),
+                               std::uint32_t cluster_version = 1)
+      : node(config, cluster_version) {
     node.run_until_leader();
     node.turn();
   }

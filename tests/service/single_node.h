@@ -23,11 +23,14 @@ class SingleNode final : private node::Transport, private node::Disk {
   static constexpr std::uint64_t memory_budget_bytes = 1u << 30;
   static constexpr std::uint64_t start_ms = 1'700'000'000'000;
 
-  explicit SingleNode(const CoordinatorOptions& options = {})
-      : options_(options), snapshots_(*storage::FileSnapshotStore::open_on(disk_)) {
+  explicit SingleNode(const CoordinatorOptions& options = {}, std::uint32_t cluster_version = 1)
+      : options_(options),
+        cluster_version_(cluster_version),
+        supported_version_(cluster_version),
+        snapshots_(*storage::FileSnapshotStore::open_on(disk_)) {
     Replica initial(decisions);
     initial.initialize({cluster_id, incarnation}, {});
-    EXPECT_TRUE(node::bootstrap(*snapshots_, initial, {.voters = {id}}).ok());
+    EXPECT_TRUE(node::bootstrap(*snapshots_, initial, configuration()).ok());
     start();
   }
 
@@ -41,6 +44,11 @@ class SingleNode final : private node::Transport, private node::Disk {
   void restart_as_leader() {
     restart();
     run_until_leader();
+  }
+  // Restarts as a release that supports a later cluster version.
+  void upgrade(std::uint32_t supported_version) {
+    supported_version_ = supported_version;
+    restart_as_leader();
   }
   // Returns the log, which a test may copy and rewind. No test writes enough for a snapshot.
   [[nodiscard]] storage::MemoryLogStore& log() { return log_; }
@@ -125,6 +133,10 @@ class SingleNode final : private node::Transport, private node::Disk {
     std::optional<std::string> next_chunk() override { throw std::bad_alloc(); }
   };
 
+  [[nodiscard]] raft::Configuration configuration() const {
+    return {.voters = {id}, .version = cluster_version_};
+  }
+
   void restore_from(Replica& state) {
     machine::Restore parameters;
     parameters.timestamp_ms = now_.wall_ms;
@@ -132,7 +144,7 @@ class SingleNode final : private node::Transport, private node::Disk {
     parameters.node = id;
     state.restore_from_backup(parameters);
     (void)node::execute(
-        node::SaveSnapshot{state.machine().applied(), raft::encode({.voters = {id}}), state.freeze(), {}},
+        node::SaveSnapshot{state.machine().applied(), raft::encode(configuration()), state.freeze(), {}},
         *snapshots_);
     log_ = storage::MemoryLogStore(log_.identity());
     restart_as_leader();
@@ -145,6 +157,7 @@ class SingleNode final : private node::Transport, private node::Disk {
     coordinator_ = std::make_unique<NodeCoordinator>(options_, *replica_, Random(++starts_));
     node::Options options;
     options.raft.self = id;
+    options.raft.version = supported_version_;
     options.memory_budget_bytes = memory_budget_bytes;
     if (snapshots_hang_) options.snapshot_entries = options.max_log_bytes = 1;
     node_ = std::make_unique<node::Node>(options, *std::move(recovered),
@@ -171,6 +184,8 @@ class SingleNode final : private node::Transport, private node::Disk {
   void retry_log() override {}
 
   CoordinatorOptions options_;
+  std::uint32_t cluster_version_;  // of the bootstrap
+  std::uint32_t supported_version_;
   txn::ClockTime now_{.monotonic_ms = 5'000, .wall_ms = start_ms};
   storage::MemoryLogStore log_{storage::Identity{ClusterId(cluster_id), id}};
   testing::FaultyDisk disk_{Random(3)};

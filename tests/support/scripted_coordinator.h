@@ -235,6 +235,7 @@ class ScriptedCoordinator : public services::Coordinator,
                    services::Callback<void> done) override {
     done({});
   }
+  void retire_resource(const std::string&, services::Callback<void> done) override { done({}); }
   void set_members(machine::DeclareMembers, services::Callback<void> done) override { done({}); }
   void add_member(NodeId, const std::string&, services::Callback<void> done) override { done({}); }
   Result<void, Problem> transfer_leadership(NodeId) override { return {}; }

@@ -368,6 +368,10 @@ void force_branch(Coordinator& coordinator, const wire::ForceBranchRequest& requ
   coordinator.transactions().force_branch(request, std::move(done));
 }
 
+void retire_resource(AdminApi& service, const wire::RetireResourceRequest& request, Callback<void> done) {
+  service.retire_resource(request.resource, std::move(done));
+}
+
 // The loop runs only once the node has a cluster. Before that, the HTTP server passes the call to discovery.
 wire::Empty init_cluster(Coordinator&, const wire::AdminRequest&) { return {}; }
 void set_members(AdminApi& service, const wire::SetMembersRequest& request, Callback<void> done) {

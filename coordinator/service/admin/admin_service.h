@@ -1,21 +1,26 @@
-// Executes admin actions on the leader: on transactions, on sagas, on the cluster's membership, and on grants
+// Executes admin actions on the leader: on transactions, on sagas, on resources, on the cluster's membership, and on grants
 // and tokens.
 #pragma once
 
 #include "coordinator/service/membership/membership_service.h"
+#include "coordinator/service/recovery/recovery_service.h"
 #include "coordinator/service/saga/saga_service.h"
 
 namespace vow::services {
 
 class AdminService final : public AdminApi {
  public:
-  AdminService(LeaderContext& leader, SagaService& sagas, MembershipService& membership)
-      : leader_(leader), sagas_(sagas), membership_(membership) {}
+  AdminService(LeaderContext& leader, SagaService& sagas, MembershipService& membership,
+               RecoveryService& recovery)
+      : leader_(leader), sagas_(sagas), membership_(membership), recovery_(recovery) {}
 
   Result<void, Error> retry(const txn::Xid& xid) override;
   Result<void, Error> retry(const sagas::SagaId& saga) override;
   void manage_saga(const sagas::SagaId& id, sagas::AdminAction action, const std::string& step,
                    Callback<void> done) override;
+  void retire_resource(const std::string& resource, Callback<void> done) override {
+    recovery_.retire(resource, std::move(done));
+  }
   void set_members(machine::DeclareMembers declared, Callback<void> done) override;
   void add_member(NodeId node, const std::string& address, Callback<void> done) override;
   Result<void, Error> transfer_leadership(NodeId target) override;
@@ -33,6 +38,7 @@ class AdminService final : public AdminApi {
   LeaderContext& leader_;
   SagaService& sagas_;
   MembershipService& membership_;
+  RecoveryService& recovery_;
 };
 
 }  // namespace vow::services

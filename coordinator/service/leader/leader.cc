@@ -49,7 +49,7 @@ Leader::Leader(const LeaderOptions& options, Term term, NodeContext& local, Rand
       holds_(context_, transactions_, registered_, random.fork()),
       sessions_(context_, transactions_, sagas_, router_),
       membership_(options.replace_after_ms, context_),
-      admin_(context_, sagas_, membership_),
+      admin_(context_, sagas_, membership_, sessions_.recovery()),
       access_(options.max_closed_sessions, options.admins, context_, transactions_, router_, holds_) {
   context_.http_steps = options.http_step_client;
 }

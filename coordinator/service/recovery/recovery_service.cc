@@ -1,14 +1,34 @@
 #include "coordinator/service/recovery/recovery_service.h"
 
+#include <algorithm>
+#include <utility>
 #include <vector>
 
 #include <fmt/format.h>
+
+#include "common/base/bug_injection.h"
+#include "common/base/strings.h"
+#include "coordinator/service/context/command_callback.h"
 
 namespace vow::services {
 namespace {
 
 constexpr std::uint64_t report_sweep_interval_ms = 1'000;
-constexpr std::uint64_t resource_census_interval_ms = 10'000;
+constexpr std::uint64_t min_report_sweep_interval_ms = 100;
+constexpr std::size_t searched_pages_per_tick = 8;
+
+bool can_replicate_resources(const LeaderContext& leader) {
+  return leader.node.raft().configuration().version >= machine::remembered_resources_version;
+}
+
+// Returns the response to an agent on the wrong database, which must change nothing there.
+wire::ReconcileResponse wrong_database_response(const wire::ReconcileRequest& scan) {
+  wire::ReconcileResponse response;
+  response.resolutions.resize(scan.branches.size());  // `keep`
+  response.keep_rows = true;
+  response.__set_wrong_database(true);
+  return response;
+}
 
 wire::BranchResolution to_branch_resolution(const Ruling& ruling) {
   wire::BranchResolution resolution;
@@ -34,7 +54,17 @@ std::string describe_operator_cause(const Ruling& ruling) {
   return fmt::format("its outcome is no longer known ({})", ruling.stuck->reason);
 }
 
+// The instances of the previous term may have died with it.
+RecoveryService::RecoveryService(LeaderContext& leader, TxnRouter& transactions)
+    : leader_(leader), transactions_(transactions) {
+  for (const auto& [resource, record] : leader_.machine.resources())
+    reports_.inherit(record, need_from_now());
+}
+
 wire::ReconcileResponse RecoveryService::reconcile(const ReconcileRequest& request) {
+  if (reports_.rejects_agent(request.scan, leader_.monotonic_ms()))
+    return wrong_database_response(request.scan);
+
   wire::ReconcileResponse response;
   response.keep_rows = leader_.machine.restore_info().is_recovering;
   response.finished_before = static_cast<std::int64_t>(expiry_bounds_.finished_before(request.scan.resource));
@@ -51,29 +81,141 @@ wire::ReconcileResponse RecoveryService::reconcile(const ReconcileRequest& reque
   return response;
 }
 
+void RecoveryService::retire(const std::string& resource, Callback<void> done) {
+  if (leader_.delivery.instance_count(resource) > 0) {
+    done(reject(Code::invalid,
+                fmt::format("{} is still served; stop the processes that `vow participants` lists for it",
+                            vow::quoted(resource))));
+    return;
+  }
+
+  const bool had_report = reports_.erase(resource);
+  if (!had_report && !leader_.machine.resources().contains(resource)) {
+    done(reject(
+        Code::not_found,
+        fmt::format("the cluster does not remember a resource {}; `vow status` names the abandoned ones",
+                    vow::quoted(resource))));
+    return;
+  }
+
+  if (!can_replicate_resources(leader_)) return done({});
+  leader_.node.submit(Payload(machine::encode(machine::ForgetResource{resource})),
+                      to_command_callback(std::move(done), NodeId()));
+}
+
+void RecoveryService::on_session_opened(const OpenSessionRequest& request) {
+  ++expected_sessions_;
+
+  const std::string principal = request.caller ? request.caller->principal : std::string();
+  for (const ServedResource& served : request.resources) {
+    // A name with a slash is a saga step or a route of a Seata client, unless a participant has scanned it.
+    const bool is_step =
+        served.resource.find('/') != std::string::npos && reports_.find(served.resource) == nullptr;
+    if (is_step || is_saga_resource(served.resource)) continue;
+
+    reports_.on_served(served.resource, principal, leader_.monotonic_ms());
+    sweep_soon();
+  }
+}
+
+void RecoveryService::on_session_closed() {
+  --expected_sessions_;
+  sweep_soon();
+}
+
+void RecoveryService::on_session_expired(const Delivery::ExpiredSession& session) {
+  if (VOW_INJECTED_BUG(expiry_needs_no_scan)) return;
+
+  ScanNeed need = need_from_now();
+  need.lost_process = session.process;
+  for (const std::string& resource : session.resources) reports_.require_scan(resource, need);
+}
+
 void RecoveryService::tick() {
   expiry_bounds_.advance(transactions_.open(), leader_.machine.decisions(), leader_.machine.registered(),
                          leader_.clock_ms());
 
-  const std::uint64_t now_ms = leader_.monotonic_ms();
-  if (now_ms < next_sweep_ms_) return;
-  next_sweep_ms_ = now_ms + report_sweep_interval_ms;
+  if (leader_.monotonic_ms() >= next_sweep_ms_) {
+    last_sweep_ms_ = leader_.monotonic_ms();
+    next_sweep_ms_ = last_sweep_ms_ + report_sweep_interval_ms;
+    replicate();
+    sweep();
+  }
+  if (!search_.has_branch.empty()) continue_search();
+}
 
-  const auto is_served = [this](const std::string& resource) {
-    return leader_.delivery.instance_count(resource) > 0;
+void RecoveryService::sweep_soon() {
+  next_sweep_ms_ = std::min(next_sweep_ms_, last_sweep_ms_ + min_report_sweep_interval_ms);
+}
+
+// Proposes the differences between the reports and the replicated table. A later sweep repeats a rejected proposal.
+void RecoveryService::replicate() {
+  const std::uint64_t now_ms = leader_.monotonic_ms();
+  if (!can_replicate_resources(leader_) || proposals_in_flight_ > 0 || now_ms < next_proposal_ms_) return;
+
+  // Propose one record per millisecond on average, because a single session can change a thousand.
+  const std::vector<machine::Command> changes = reports_.changes_to(leader_.machine.resources());
+  next_proposal_ms_ = now_ms + changes.size();
+  proposals_in_flight_ = changes.size();
+
+  const auto on_result = [this, alive = leader_.lifetime()](const node::CommandResult&) {
+    if (alive.expired()) return;
+    --proposals_in_flight_;
+    sweep_soon();
+  };
+  for (const machine::Command& change : changes)
+    leader_.node.submit(Payload(machine::encode(change)), on_result);
+}
+
+void RecoveryService::sweep() {
+  const std::uint64_t now_ms = leader_.monotonic_ms();
+  reports_.sweep(
+      now_ms, [this](const std::string& resource) { return leader_.delivery.instance_count(resource) > 0; });
+
+  // The resources of an expired session are named only later, so any that has recently lost its last instance may
+  // be among them. Without an expiry, release them promptly: a new leader would take them for abandoned.
+  const std::size_t sessions = leader_.delivery.session_count();
+  if (sessions < expected_sessions_) expiries_known_at_ms_ = now_ms + release_delay_ms;
+  expected_sessions_ = sessions;
+
+  if (!search_.has_branch.empty()) return;
+  search_.idle_since_ms =
+      now_ms >= expiries_known_at_ms_ ? now_ms : now_ms - std::min(now_ms, release_delay_ms);
+  for (const std::string& resource : reports_.idle_since(search_.idle_since_ms))
+    search_.has_branch[resource] = false;
+}
+
+// A transaction stays in the table until its branches have confirmed, so this also finds the pending commands.
+void RecoveryService::continue_search() {
+  const auto visit = [this](const txn::Xid&, const txn::Transaction& transaction) {
+    for (const txn::OpenBranch& branch : transaction.branches) {
+      if (branch.state != txn::OpenBranch::BranchState::prepared) continue;
+      const auto candidate = search_.has_branch.find(branch.resource);
+      if (candidate != search_.has_branch.end()) candidate->second = true;
+    }
   };
 
-  // Expect a scan of each served resource, so that one that is never scanned is also reported as stalled.
-  if (now_ms >= next_census_ms_) {
-    next_census_ms_ = now_ms + resource_census_interval_ms;
-    for (const ResourceInfo& info : leader_.delivery.resources(now_ms)) {
-      const bool is_step = info.resource.find('/') != std::string::npos;
-      if (is_step || is_saga_resource(info.resource)) continue;
-      if (is_served(info.resource)) reports_.expect(info.resource, now_ms);
+  const txn::OpenTransactions& open = transactions_.open();
+  const std::size_t end = std::min(open.page_count(), search_.page + searched_pages_per_tick);
+  for (; search_.page < end; ++search_.page) open.for_each_in_page(search_.page, visit);
+
+  if (search_.page >= open.page_count()) release_idle(std::exchange(search_, BranchSearch()));
+}
+
+void RecoveryService::release_idle(const BranchSearch& finished) {
+  for (const auto& [resource, has_branch] : finished.has_branch) {
+    // An instance that has come and gone during the pass may have voted in a page that was already visited.
+    const ScanReport* const report = reports_.find(resource);
+    if (report == nullptr || !report->is_idle_since(finished.idle_since_ms)) continue;
+
+    if (!has_branch) {
+      reports_.release(resource);
+      sweep_soon();
+    } else if (leader_.monotonic_ms() >= *report->unserved_at_ms + release_delay_ms) {
+      // The leader eventually drops a rollback that no process executes, and its branch stays prepared.
+      reports_.require_scan(resource, need_from_now());
     }
   }
-
-  reports_.sweep(now_ms, is_served);
 }
 
 }  // namespace vow::services

@@ -1,7 +1,10 @@
-// Serves the call `reconcile` on the leader: applies the rules to each branch, and records the stuck ones.
+// Serves the call `reconcile` on the leader: applies the rules to each branch, and records the stuck ones. Also
+// keeps the replicated table of resources in step with the reports, so that the next leader knows which resources
+// need a scan.
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 
@@ -13,15 +16,39 @@ namespace vow::services {
 
 class RecoveryService final : private RecoveryState {
  public:
+  // The time in which an unserved resource may still be named by on_session_expired(), or have its last branches
+  // confirmed.
+  static constexpr std::uint64_t release_delay_ms = 3'000;
+
   // Both arguments must outlive this object.
-  RecoveryService(LeaderContext& leader, TxnRouter& transactions)
-      : leader_(leader), transactions_(transactions) {}
+  RecoveryService(LeaderContext& leader, TxnRouter& transactions);
 
   [[nodiscard]] wire::ReconcileResponse reconcile(const ReconcileRequest& request);
+  // Forgets an unserved resource, with its findings and its table ID.
+  void retire(const std::string& resource, Callback<void> done);
+
+  void on_session_opened(const OpenSessionRequest& request);
+  // Handles the orderly close of a session that has not expired.
+  void on_session_closed();
+  void on_session_expired(const Delivery::ExpiredSession& session);
   void tick();
   [[nodiscard]] const ScanReports& reports() const { return reports_; }
 
  private:
+  // A pass over the open transactions, for the prepared branches of the resources that are otherwise idle.
+  struct BranchSearch {
+    std::map<std::string, bool> has_branch;  // by resource; empty between passes
+    std::uint64_t idle_since_ms = 0;
+    std::size_t page = 0;
+  };
+
+  [[nodiscard]] ScanNeed need_from_now() const { return {leader_.monotonic_ms(), leader_.clock_ms()}; }
+  void sweep_soon();
+  void replicate();
+  void sweep();
+  void continue_search();
+  void release_idle(const BranchSearch& finished);
+
   txn::Response outcome(const txn::Xid& xid, const std::optional<txn::Preparation>& preparation,
                         txn::CallerRole role) override {
     return transactions_.outcome(xid, preparation, role);
@@ -33,8 +60,13 @@ class RecoveryService final : private RecoveryState {
   TxnRouter& transactions_;
   ExpiryBounds expiry_bounds_;
   ScanReports reports_{leader_.ledger};
+  BranchSearch search_;
+  std::uint64_t last_sweep_ms_ = 0;
   std::uint64_t next_sweep_ms_ = 0;
-  std::uint64_t next_census_ms_ = 0;
+  std::size_t expected_sessions_ = 0;  // the number of sessions, unless one has expired since the last sweep
+  std::uint64_t expiries_known_at_ms_ = 0;
+  std::size_t proposals_in_flight_ = 0;
+  std::uint64_t next_proposal_ms_ = 0;
 };
 
 // Returns a human-readable cause of the action needs_operator.

@@ -74,6 +74,8 @@ Ruling reconcile_branch(const wire::FoundBranch& found, const ReconcileRequest& 
   // Query the outcome. In the role `involved`, the query may roll back the transaction.
   const auto role = may_abort ? txn::CallerRole::involved : txn::CallerRole::watcher;
   Ruling ruling{.outcome = state.outcome(xid, parsed->preparation, role), .xid = xid, .age_ms = age_ms};
+  ruling.is_unattended =
+      found.state == wire::FoundState::prepared && ruling.outcome.verdict != txn::Verdict::wrong_cluster;
 
   const std::string_view reason = operator_reason(ruling.outcome, expired_for_ms);
   if (!reason.empty()) {
@@ -89,6 +91,7 @@ Ruling reconcile_branch(const wire::FoundBranch& found, const ReconcileRequest& 
   const bool lists_resources =
       verdict == txn::Verdict::committed && ruling.outcome.reason != txn::Reason::forced;
   if (lists_resources && request.foreign_branches.contains(found.name)) {
+    ruling.is_unattended = false;
     if (is_expired && age_ms >= overdue_branch_ms) ruling.stuck = StuckCause{StuckCause::Kind::foreign};
     return ruling;
   }

@@ -11,13 +11,15 @@ void add_stuck_branches(ScanReport::Groups& groups, const std::vector<wire::Foun
                         const std::vector<Ruling>& rulings, std::uint64_t now_ms) {
   for (std::size_t i = 0; i < rulings.size(); ++i) {
     if (!rulings[i].stuck) continue;
-    StuckBranches& group = groups[*rulings[i].stuck];
+    const auto parsed = txn::parse_prepared_name(branches[i].name);
+    StuckCause cause = *rulings[i].stuck;
+    cause.is_barrier = parsed && parsed->preparation.branch.is_barrier();
+    StuckBranches& group = groups[cause];
     ++group.count;
 
-    const bool needs_operator = rulings[i].stuck->kind == StuckCause::Kind::needs_operator;
-    if (!needs_operator && group.listed.size() < StuckBranches::max_listed) {
-      if (const auto parsed = txn::parse_prepared_name(branches[i].name)) group.listed.push_back(*parsed);
-    }
+    const bool needs_operator = cause.kind == StuckCause::Kind::needs_operator;
+    if (parsed && !needs_operator && group.listed.size() < StuckBranches::max_listed)
+      group.listed.push_back(*parsed);
 
     const bool is_oldest = group.count == 1 || rulings[i].age_ms > group.age_ms(now_ms);
     if (!is_oldest) continue;
@@ -36,14 +38,17 @@ void record_health(ScanReport& report, const wire::ReconcileRequest& scan, std::
   if (scan.table_id == 0) return;
   if (scan.table_id < 0 || (report.table_id != 0 && report.table_id != scan.table_id))
     report.table_change = {scan.process, now_ms};
+  if (scan.table_id < 0) return;
+
   report.table_id = scan.table_id;
+  if (scan.is_agent) report.is_pinned = true;
 }
 
-// A failed scan keeps the last known state. A successful one without an outbox shows that the table is gone.
+// A failed scan keeps the last known state. A service's successful one without an outbox shows that the table is gone.
 void record_outbox(ScanReport& report, const wire::ReconcileRequest& scan, std::uint64_t now_ms) {
   if (scan.__isset.outbox) {
     report.outbox = OutboxScan{scan.outbox, now_ms};
-  } else if (scan.page == 1 && scan.error.empty()) {
+  } else if (scan.page == 1 && scan.error.empty() && !scan.is_agent) {
     report.outbox.reset();
   }
 }
@@ -62,6 +67,45 @@ void merge_partial_scan(ScanReport& report, ScanReport::Groups&& seen) {
   }
 }
 
+// Returns false if the page shows that a branch from before the need may still be prepared.
+bool meets_need(const ScanNeed& need, const wire::ReconcileRequest& scan,
+                const std::vector<Ruling>& rulings) {
+  const auto is_left_over = [&](const Ruling& ruling) {
+    return ruling.is_unattended && ruling.xid.begin_ms <= need.clock_ms;
+  };
+  return scan.error.empty() && std::ranges::none_of(rulings, is_left_over);
+}
+
+// Replaces the findings with those of a complete scan.
+void finish_scan(ScanReport& report, const wire::ReconcileRequest& scan, ScanReport::Groups&& seen,
+                 std::uint64_t now_ms) {
+  // An agent lists no barrier rows, so it cannot know whether they are still stuck.
+  std::erase_if(report.stuck, [&](const auto& group) { return !scan.is_agent || !group.first.is_barrier; });
+  merge_partial_scan(report, std::move(seen));
+  report.error = scan.error;
+  report.scanned_at_ms = now_ms;
+  report.is_stalled = false;
+
+  if (report.pending.meets_need) {
+    report.need.reset();
+    report.is_abandoned = false;
+  }
+  report.pending = {};
+}
+
+void update_presence(ScanReport& report, bool is_served, std::uint64_t now_ms) {
+  if (is_served) {
+    report.is_active = true;
+    report.unserved_at_ms.reset();
+  } else if (!report.unserved_at_ms) {
+    report.unserved_at_ms = now_ms;
+  }
+
+  report.is_abandoned =
+      !is_served && report.need &&
+      now_ms >= std::max(report.need->at_ms, *report.unserved_at_ms) + ScanReports::abandoned_after_ms;
+}
+
 // Returns a lower number for a report that is more urgent.
 int scan_report_rank(const ScanReport& report) {
   if (!report.stuck.empty()) return 0;
@@ -71,29 +115,60 @@ int scan_report_rank(const ScanReport& report) {
 
 }  // namespace
 
-ScanReport* ScanReports::find_or_add(const ReconcileRequest& request, bool has_problem,
-                                     std::uint64_t now_ms) {
-  if (const auto it = reports_.find(request.scan.resource); it != reports_.end()) return &it->second;
+ScanReport& ScanReports::add(const std::string& resource, const std::string& principal,
+                             std::uint64_t now_ms) {
+  ScanReport& report = reports_[resource];
+  report.principal = principal;
+  report.charge = ledger_.charge(Limit::scan_reports, ledger_.account(principal), 1);
+  report.scanned_at_ms = now_ms;
+  report.interval_ms = static_cast<std::uint64_t>(wire::ReconcileRequest().interval_ms);
+  return report;
+}
+
+ScanReport* ScanReports::find_or_add(const std::string& resource, const std::string& principal,
+                                     bool has_problem, std::uint64_t now_ms) {
+  if (const auto it = reports_.find(resource); it != reports_.end()) return &it->second;
 
   // Healthy resources leave half of the capacity to those with problems.
   LimitUsage usage = ledger_.usage(Limit::scan_reports);
   if (!has_problem) usage.max /= 2;
-  Account* const account = ledger_.account(request.principal);
-  if (!ledger_.fits(usage, account)) return nullptr;
-
-  ScanReport& report = reports_[request.scan.resource];
-  report.principal = request.principal;
-  report.charge = ledger_.charge(Limit::scan_reports, account, 1);
-  report.scanned_at_ms = now_ms;
-  return &report;
+  if (!ledger_.fits(usage, ledger_.account(principal))) return nullptr;
+  return &add(resource, principal, now_ms);
 }
 
-void ScanReports::expect(const std::string& resource, std::uint64_t now_ms) {
-  ReconcileRequest request;
-  request.scan.resource = resource;
-  ScanReport* const report = find_or_add(request, /*has_problem=*/false, now_ms);
-  if (report != nullptr && report->process.empty())
-    report->interval_ms = static_cast<std::uint64_t>(request.scan.interval_ms);
+void ScanReports::inherit(const machine::RememberedResource& resource, const ScanNeed& need) {
+  ScanReport& report = add(resource.name, resource.principal, need.at_ms);
+  report.table_id = resource.table_id;
+  report.is_pinned = resource.is_pinned;
+  report.is_active = resource.is_active;
+  if (resource.is_active && !VOW_INJECTED_BUG(new_leader_needs_no_scan)) report.need = need;
+}
+
+void ScanReports::on_served(const std::string& resource, const std::string& principal, std::uint64_t now_ms) {
+  ScanReport* const report = find_or_add(resource, principal, /*has_problem=*/false, now_ms);
+  if (report != nullptr) update_presence(*report, /*is_served=*/true, now_ms);
+}
+
+void ScanReports::require_scan(const std::string& resource, const ScanNeed& need) {
+  const auto it = reports_.find(resource);
+  if (it == reports_.end()) return;
+
+  ScanReport& report = it->second;
+  report.is_active = true;
+  report.need = need;
+  report.pending.meets_need = false;  // the scan in progress has listed its branches too early
+}
+
+bool ScanReports::erase(const std::string& resource) { return reports_.erase(resource) > 0; }
+
+bool ScanReports::rejects_agent(const wire::ReconcileRequest& scan, std::uint64_t now_ms) {
+  const auto it = reports_.find(scan.resource);
+  if (!scan.is_agent || scan.table_id == 0 || it == reports_.end()) return false;
+
+  ScanReport& report = it->second;
+  if (report.table_id == 0 || report.table_id == scan.table_id) return false;
+  report.misplaced_agent = {scan.process, now_ms};
+  return true;
 }
 
 bool ScanReports::record(const ReconcileRequest& request, const std::vector<Ruling>& rulings,
@@ -104,7 +179,7 @@ bool ScanReports::record(const ReconcileRequest& request, const std::vector<Ruli
 
   const bool has_problem = !seen.empty() || !scan.error.empty() || !scan.write_error.empty() ||
                            scan.table_id < 0 || reports_waiting_messages(scan);
-  ScanReport* const report = find_or_add(request, has_problem, now_ms);
+  ScanReport* const report = find_or_add(scan.resource, request.principal, has_problem, now_ms);
   if (report == nullptr) {
     if (!has_problem) return true;
     dropped_resource_ = scan.resource;
@@ -112,7 +187,7 @@ bool ScanReports::record(const ReconcileRequest& request, const std::vector<Ruli
     return false;
   }
 
-  // A report that expect() created has no principal until the first request.
+  // A report from before authentication was enabled has no principal.
   if (report->principal.empty() && !request.principal.empty()) {
     report->principal = request.principal;
     report->charge = ledger_.charge(Limit::scan_reports, ledger_.account(request.principal), 1);
@@ -126,27 +201,23 @@ bool ScanReports::record(const ReconcileRequest& request, const std::vector<Ruli
 
   // A scan consists of the consecutive pages of one process. A first page replaces the scan in progress.
   auto& pending = report->pending;
-  if (scan.page == 1) pending = {.stuck = {}, .process = scan.process, .next_page = 1};
+  if (scan.page == 1) pending = {.stuck = {}, .process = scan.process, .next_page = 1, .meets_need = true};
   const bool continues_scan =
       scan.page != 0 && scan.page == pending.next_page && scan.process == pending.process;
   if (continues_scan) {
     ++pending.next_page;
     add_stuck_branches(pending.stuck, scan.branches, rulings, now_ms);
     seen = pending.stuck;
+    if (report->need && !meets_need(*report->need, scan, rulings)) pending.meets_need = false;
   }
 
   // Replace the report only after the last page of a complete scan. A partial scan could miss a stuck branch,
   // and would clear its finding.
   if (continues_scan && (!scan.has_more || VOW_INJECTED_BUG(partial_scan_clears_findings))) {
-    pending = {};
-    report->stuck = std::move(seen);
-    report->error = scan.error;
-    report->scanned_at_ms = now_ms;
-    report->is_stalled = false;
-    return true;
+    finish_scan(*report, scan, std::move(seen), now_ms);
+  } else {
+    merge_partial_scan(*report, std::move(seen));
   }
-
-  merge_partial_scan(*report, std::move(seen));
   return true;
 }
 
@@ -156,21 +227,55 @@ void ScanReports::sweep(std::uint64_t now_ms, const std::function<bool(const std
   for (auto it = reports_.begin(); it != reports_.end();) {
     ScanReport& report = it->second;
     const bool served = is_served(it->first);
+    update_presence(report, served, now_ms);
+
     const std::uint64_t three_intervals_ms = 3 * report.interval_ms;
     report.is_stalled = served && now_ms >= report.scanned_at_ms + three_intervals_ms + stall_margin_ms;
 
     if (now_ms >= report.writes.at_ms + three_intervals_ms + write_error_margin_ms) report.writes = {};
     if (report.table_change && now_ms >= report.table_change->at_ms + table_change_retention_ms)
       report.table_change.reset();
+    if (report.misplaced_agent && now_ms >= report.misplaced_agent->at_ms + misplaced_agent_retention_ms)
+      report.misplaced_agent.reset();
 
     const std::uint64_t keep_for_ms = report.stuck.empty() ? retention_ms : stuck_retention_ms;
     const bool is_recent = now_ms < report.heard_at_ms + keep_for_ms;
-    if (served || report.table_change || is_recent) {
+    if (report.is_remembered() || report.table_change || is_recent) {
       ++it;
     } else {
       it = reports_.erase(it);
     }
   }
+}
+
+std::vector<std::string> ScanReports::idle_since(std::uint64_t time_ms) const {
+  std::vector<std::string> idle;
+  for (const auto& [resource, report] : reports_) {
+    if (report.is_idle_since(time_ms)) idle.push_back(resource);
+  }
+  return idle;
+}
+
+std::vector<machine::Command> ScanReports::changes_to(const machine::RememberedResources& replicated) const {
+  // The removals come first, because they make room in a full table.
+  std::vector<machine::Command> changes;
+  for (const auto& [resource, record] : replicated) {
+    const ScanReport* const report = find(resource);
+    if (report == nullptr || !report->is_remembered())
+      changes.emplace_back(machine::ForgetResource{resource});
+  }
+
+  for (const auto& [resource, report] : reports_) {
+    if (!report.is_remembered()) continue;
+    const machine::RememberedResource wanted{.name = resource,
+                                             .principal = report.principal,
+                                             .table_id = report.table_id,
+                                             .is_active = report.is_active,
+                                             .is_pinned = report.is_pinned};
+    const auto known = replicated.find(resource);
+    if (known == replicated.end() || known->second != wanted) changes.emplace_back(wanted);
+  }
+  return changes;
 }
 
 const ScanReport* ScanReports::find(const std::string& resource) const {

@@ -4,6 +4,15 @@
 // A report has a bounded size: a count, the oldest branch and a few more names for each cause. Only a complete
 // scan, whose pages one process has sent in order, can lower a count or clear an error. Silence, a failed scan
 // and a partial scan never do.
+//
+// A resource is *active* while it may have prepared branches. Its report then never expires, and is the source
+// of its replicated record (docs/protocol.md, "Remembered resources").
+//
+//                 served                 an instance expires, a term starts, or branches are left behind
+//    inactive ─────────────▶ active ───────────────────────────────────────────────────▶ needs a scan
+//             ◀─────────────        ◀───────────────────────────────────────────────────       │ unserved for 10 s
+//                release()            a complete scan lists no branch from before that         ▼
+//                                                                                          abandoned
 #pragma once
 
 #include <cstddef>
@@ -18,6 +27,7 @@
 #include "common/types/prepared_name.h"
 #include "coordinator/service/quota/ledger.h"
 #include "coordinator/service/recovery/rules.h"
+#include "coordinator/state/machine/command.h"
 
 namespace vow::services {
 
@@ -53,6 +63,13 @@ struct OutboxScan {
   [[nodiscard]] bool is_failing() const { return state.blocked > 0 || state.oldest_ms >= delayed_after_ms; }
 };
 
+// The moment since which a resource may have prepared branches that no process knows.
+struct ScanNeed {
+  std::uint64_t at_ms = 0;
+  std::uint64_t clock_ms = 0;  // the same moment on the term clock, which xids use
+  std::string lost_process{};  // set if the cause is an expired session
+};
+
 struct ScanReport {
   using Groups = std::map<StuckCause, StuckBranches>;
 
@@ -65,11 +82,16 @@ struct ScanReport {
   std::uint64_t scanned_at_ms = 0;  // time of the last complete scan, or else of the first request
   std::uint64_t interval_ms = 0;
   bool is_stalled = false;  // the resource is served, but its scans are overdue
+  bool is_active = false;
+  bool is_abandoned = false;
+  std::optional<std::uint64_t> unserved_at_ms;  // absent while the resource is served
+  std::optional<ScanNeed> need;                 // only if active
   // The scan in progress.
   struct {
     Groups stuck;
     std::string process;
     std::int64_t next_page = 0;
+    bool meets_need = false;  // as far as its pages have arrived
   } pending;
   // The latest report of failing writes. Other processes of the resource may be idle, so they cannot clear
   // it.
@@ -78,18 +100,27 @@ struct ScanReport {
     std::string process;
     std::uint64_t at_ms = 0;
   } writes;
-  std::int64_t table_id = 0;  // the latest one
-  // The latest scan whose table ID was missing or differed from the one before.
+  std::int64_t table_id = 0;  // the latest valid one
+  bool is_pinned = false;     // an agent has reported a table ID, so the report never expires
+  // A scan whose table ID was missing or differed from the one before.
   struct TableChange {
     std::string process;
     std::uint64_t at_ms = 0;
   };
-  std::optional<TableChange> table_change;
+  std::optional<TableChange> table_change;     // the latest one that was accepted
+  std::optional<TableChange> misplaced_agent;  // the latest one that was ignored
   std::optional<OutboxScan> outbox;
 
   [[nodiscard]] bool is_failing() const { return is_stalled || !error.empty(); }
   [[nodiscard]] bool is_unhealthy() const {
-    return is_failing() || !writes.error.empty() || table_change || (outbox && outbox->is_failing());
+    return is_failing() || is_abandoned || !writes.error.empty() || table_change || misplaced_agent ||
+           (outbox && outbox->is_failing());
+  }
+  [[nodiscard]] bool is_remembered() const { return is_active || is_pinned; }
+  // Returns true if the resource is active, has been unserved since `time_ms`, and has no known reason to stay
+  // active.
+  [[nodiscard]] bool is_idle_since(std::uint64_t time_ms) const {
+    return is_active && unserved_at_ms && *unserved_at_ms <= time_ms && !need && stuck.empty();
   }
 };
 
@@ -110,7 +141,10 @@ class ScanReports {
   // A report of failing writes expires after three intervals plus this time.
   static constexpr std::uint64_t write_error_margin_ms = 15'000;
   static constexpr std::uint64_t table_change_retention_ms = 3'600'000;
-  // The time after the last request for which the report of an unserved resource is kept.
+  static constexpr std::uint64_t misplaced_agent_retention_ms = 30'000;
+  // Allows for a restart of the service, and for its reconnect after a leader change.
+  static constexpr std::uint64_t abandoned_after_ms = 10'000;
+  // The time after the last request for which the report of a resource that is not remembered is kept.
   static constexpr std::uint64_t retention_ms = 600'000;
   static constexpr std::uint64_t stuck_retention_ms = 24 * 3'600'000;
 
@@ -120,11 +154,27 @@ class ScanReports {
   // error or waiting messages, but there is no capacity for its report.
   [[nodiscard]] bool record(const ReconcileRequest& request, const std::vector<Ruling>& rulings,
                             std::uint64_t now_ms);
-  // Starts waiting for the first scan of a served resource.
-  void expect(const std::string& resource, std::uint64_t now_ms);
-  // Detects stalled scans and drops expired reports.
+  // Returns true, and notes the agent, if the scan is an agent's and has another table ID than the resource.
+  [[nodiscard]] bool rejects_agent(const wire::ReconcileRequest& scan, std::uint64_t now_ms);
+
+  // Adds the report of a resource that an earlier leader has remembered, regardless of the quota.
+  void inherit(const machine::RememberedResource& resource, const ScanNeed& need);
+  // Activates a resource that has gained an instance, unless the principal has no capacity for its report.
+  void on_served(const std::string& resource, const std::string& principal, std::uint64_t now_ms);
+  // Keeps the resource active until it has been scanned. Has no effect on a resource without a report.
+  void require_scan(const std::string& resource, const ScanNeed& need);
+  // Deactivates a resource, which must have a report.
+  void release(const std::string& resource) { reports_.at(resource).is_active = false; }
+  // Returns false if the resource has no report.
+  bool erase(const std::string& resource);
+  // Detects stalled scans and abandoned resources, and drops expired reports.
   void sweep(std::uint64_t now_ms, const std::function<bool(const std::string& resource)>& is_served);
 
+  // Returns the resources for which ScanReport::is_idle_since() holds.
+  [[nodiscard]] std::vector<std::string> idle_since(std::uint64_t time_ms) const;
+  // Returns the commands after which `replicated` has exactly the remembered resources.
+  [[nodiscard]] std::vector<machine::Command> changes_to(
+      const machine::RememberedResources& replicated) const;
   // Returns null if the resource has no report.
   [[nodiscard]] const ScanReport* find(const std::string& resource) const;
   // Returns the reported branches of a transaction, except those that need an operator. A branch may appear more
@@ -139,8 +189,9 @@ class ScanReports {
 
  private:
   // Returns null if the resource has no report, and there is no capacity for one.
-  [[nodiscard]] ScanReport* find_or_add(const ReconcileRequest& request, bool has_problem,
-                                        std::uint64_t now_ms);
+  [[nodiscard]] ScanReport* find_or_add(const std::string& resource, const std::string& principal,
+                                        bool has_problem, std::uint64_t now_ms);
+  ScanReport& add(const std::string& resource, const std::string& principal, std::uint64_t now_ms);
 
   Ledger& ledger_;
   std::map<std::string, ScanReport> reports_;

@@ -119,6 +119,7 @@ Result<OpenSessionResponse, Error> SessionService::open_session(const OpenSessio
   transactions_.on_session_opened(local_session);
   leader_.delivery.open(local_session, request, leader_.monotonic_ms());
   if (request.caller) leader_.owners.open(index, request.caller, request.resources.size());
+  recovery_.on_session_opened(request);
 
   // Give the client an id that also contains the term. With the index alone, a later leader would mistake
   // this session for one of its own.
@@ -156,6 +157,7 @@ void SessionService::close_session(txn::SessionNumber session) {
     debug(fmt::format("session {} closed by its client", session.value()));
 
   const txn::SessionNumber local_session = leader_.local_session(session);
+  if (leader_.delivery.has_session(local_session)) recovery_.on_session_closed();
   leader_.delivery.close(local_session, leader_.monotonic_ms());
   leader_.owners.close(txn::session_index(local_session), leader_.monotonic_ms());
   if (!VOW_INJECTED_BUG(late_close_ignored)) lost_.erase(local_session);

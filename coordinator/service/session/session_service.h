@@ -15,6 +15,7 @@ class SessionService final : public SessionApi {
  public:
   // The time after the expiry of a session in which a live client can close it through its new one.
   static constexpr std::uint64_t retire_delay_ms = 1'500;
+  static_assert(retire_delay_ms < RecoveryService::release_delay_ms);
 
   SessionService(LeaderContext& leader, TxnService& transactions, SagaService& sagas, TxnRouter& router)
       : leader_(leader), transactions_(transactions), sagas_(sagas), router_(router) {}
@@ -35,6 +36,7 @@ class SessionService final : public SessionApi {
   // Takes the output of Delivery and dispatches it.
   void deliver();
   [[nodiscard]] const DeadlockDetector& deadlocks() const { return deadlocks_; }
+  [[nodiscard]] RecoveryService& recovery() { return recovery_; }
   [[nodiscard]] const ScanReports& scan_reports() const { return recovery_.reports(); }
 
  private:

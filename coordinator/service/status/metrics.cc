@@ -1,5 +1,6 @@
 // The metrics that a node exports.
 #include <algorithm>
+#include <map>
 
 #include "coordinator/service/registered/registered_view.h"
 #include "coordinator/service/status/diagnostics.h"
@@ -24,13 +25,17 @@ void add_recovery_metrics(const Leader& leader, std::vector<Metric>& result) {
     const MetricLabels label{{"resource", *resource}};
     std::size_t stuck = 0;
     std::uint64_t oldest_ms = 0;
+    std::map<std::string_view, std::size_t> operator_branches;  // by reason
     for (const auto& [cause, group] : report->stuck) {
       stuck += group.count;
       oldest_ms = std::max(oldest_ms, group.age_ms(now_ms));
-      if (cause.kind != StuckCause::Kind::needs_operator) continue;
+      if (cause.kind == StuckCause::Kind::needs_operator) operator_branches[cause.reason] += group.count;
+    }
+
+    for (const auto& [reason, count] : operator_branches) {
       result.push_back(gauge("vow_recovery_operator_branches",
-                             "Number of prepared branches whose outcome the cluster cannot determine",
-                             group.count, {{"resource", *resource}, {"reason", std::string(cause.reason)}}));
+                             "Number of prepared branches whose outcome the cluster cannot determine", count,
+                             {{"resource", *resource}, {"reason", std::string(reason)}}));
     }
 
     result.push_back(gauge("vow_recovery_stuck_branches",
@@ -40,7 +45,10 @@ void add_recovery_metrics(const Leader& leader, std::vector<Metric>& result) {
                            static_cast<double>(oldest_ms) / 1000.0, label));
     result.push_back(gauge("vow_recovery_failing",
                            "1 if the scans for prepared branches fail or have stopped, otherwise 0",
-                           report->is_failing() ? 1 : 0, label));
+                           report->is_failing() || report->misplaced_agent ? 1 : 0, label));
+    result.push_back(gauge("vow_resource_abandoned",
+                           "1 if the resource has no instance and may have prepared branches, otherwise 0",
+                           report->is_abandoned ? 1 : 0, label));
 
     const bool is_database_failing = !report->writes.error.empty() || report->table_change.has_value();
     result.push_back(

@@ -129,6 +129,39 @@ void add_table_change(const std::string& resource, const ScanReport::TableChange
       .__set_resource(resource);
 }
 
+void add_abandoned_resource(const std::string& resource, const ScanNeed& need, std::uint64_t now_ms,
+                            Findings& findings) {
+  const std::string age = humanize_duration(now_ms - need.at_ms);
+  const std::string cause =
+      need.lost_process.empty()
+          ? fmt::format("it has waited {} for a scan, and has no instance", age)
+          : fmt::format("{} was lost {} ago, and no instance remains", need.lost_process, age);
+
+  add_finding(
+      findings, "resource_abandoned", Severity::critical,
+      fmt::format("{} may have prepared branches that keep rows locked: {}.", resource, cause),
+      fmt::format(
+          "Start its service again, or `vow agent` with `serve = true` for its database. If the service "
+          "is gone for good, run `vow participants retire {}` as described in "
+          "docs/operate/runbooks/retire-a-service.md.",
+          resource))
+      .__set_resource(resource);
+}
+
+// This is only a warning, because the agent does not serve the resource.
+void add_misplaced_agent(const std::string& resource, const std::string& agent, Findings& findings) {
+  add_finding(
+      findings, "agent_wrong_database", Severity::warning,
+      fmt::format("The agent {} does not serve {}, because it is connected to another database than the one "
+                  "that the cluster knows under that name.",
+                  agent, resource),
+      fmt::format("Correct the URL in the agent's file. If the database was replaced on purpose, stop the "
+                  "processes that use the old one, and run `vow participants retire {}`; see "
+                  "docs/operate/runbooks/retire-a-service.md.",
+                  resource))
+      .__set_resource(resource);
+}
+
 void add_untracked_resource(const std::string& resource, Findings& findings) {
   add_finding(
       findings, "recovery_failing", Severity::critical,
@@ -194,9 +227,11 @@ void diagnose_recovery(const Leader& leader, std::vector<wire::Finding>& finding
   for (const auto& [resource, report] : leader.scan_reports().worst(max_findings + 1)) {
     for (const auto& [cause, group] : report->stuck)
       findings.push_back(stuck_finding(*resource, *report, group, now_ms));
+    if (report->is_abandoned) add_abandoned_resource(*resource, *report->need, now_ms, findings);
     if (report->is_failing()) findings.push_back(failing_scan_finding(*resource, *report, now_ms));
     if (!report->writes.error.empty()) add_failing_writes(*resource, *report, findings);
     if (report->table_change) add_table_change(*resource, *report->table_change, now_ms, findings);
+    if (report->misplaced_agent) add_misplaced_agent(*resource, report->misplaced_agent->process, findings);
   }
 }
 

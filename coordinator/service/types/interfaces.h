@@ -135,6 +135,8 @@ class AdminApi {
   // Applies an admin action to a saga. `step` names the step if the action needs one.
   virtual void manage_saga(const sagas::SagaId& saga, sagas::AdminAction action, const std::string& step,
                            Callback<void> done) = 0;
+  // Forgets a resource that no process serves.
+  virtual void retire_resource(const std::string& resource, Callback<void> done) = 0;
   virtual void set_members(machine::DeclareMembers declared, Callback<void> done) = 0;
   // Admits the node at a declared peer address as a learner.
   virtual void add_member(NodeId node, const std::string& address, Callback<void> done) = 0;

@@ -137,6 +137,8 @@ const std::map<std::string, Example>& examples() {
       {"GET /v1/status", {"/v1/status?after=1f&wait_ms=1", ""}},
       {"GET /v1/samples", {"/v1/samples?since_ms=1", ""}},
       {"GET /v1/resources", {"/v1/resources", ""}},
+      {"POST /v1/resources/{resource}/retire",
+       {"/v1/resources/eu%2Forders/retire", "{" + audit_fields + "}"}},
       {"GET /v1/cluster", {"/v1/cluster", ""}},
       {"GET /v1/cluster/versions", {"/v1/cluster/versions", ""}},
       {"POST /v1/cluster/members",

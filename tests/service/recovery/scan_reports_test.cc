@@ -75,15 +75,48 @@ TEST_F(ScanReportsTest, StuckBranchesOutliveTheirReporterByADay) {
   send(1);
   pass(24 * 3'600'000 - 1, false);
   EXPECT_EQ(stuck(), 1u);
-  pass(1, true);
-  EXPECT_EQ(stuck(), 1u) << "the resource is served";
-  pass(0, false);
+  EXPECT_FALSE(reports.find("db")->is_remembered());
+  pass(1, false);
   EXPECT_EQ(reports.find("db"), nullptr);
   send(0);
   pass(599'999, false);
   EXPECT_NE(reports.find("db"), nullptr);
   pass(1, false);
   EXPECT_EQ(reports.find("db"), nullptr);
+}
+
+TEST_F(ScanReportsTest, StuckBranchesOfAServedResourceNeverExpire) {
+  send(1);
+  pass(0, true);
+  pass(2 * ScanReports::stuck_retention_ms, false);
+  EXPECT_EQ(stuck(), 1u);
+  EXPECT_THAT(reports.idle_since(now_ms), ::testing::IsEmpty());
+
+  send(0);
+  EXPECT_THAT(reports.idle_since(now_ms), ::testing::ElementsAre("db"));
+}
+
+TEST_F(ScanReportsTest, ResourceIsAbandonedAfterTenSecondsWithoutAnInstance) {
+  reports.on_served("db", "", now_ms);
+  reports.require_scan("db", {.at_ms = now_ms});
+  pass(60'000, true);
+  pass(0, false);
+  pass(9'999, false);
+  EXPECT_FALSE(reports.find("db")->is_abandoned);
+  pass(1, false);
+  EXPECT_TRUE(reports.find("db")->is_abandoned);
+}
+
+TEST_F(ScanReportsTest, ScanThatBeganBeforeTheNeedDoesNotMeetIt) {
+  send(0, 1, true);
+  reports.require_scan("db", {.at_ms = now_ms});
+  send(0, 2);
+  EXPECT_TRUE(reports.find("db")->need.has_value());
+
+  send(0, 1, true);
+  EXPECT_TRUE(reports.find("db")->need.has_value());
+  send(0, 2);
+  EXPECT_FALSE(reports.find("db")->need.has_value());
 }
 
 TEST_F(ScanReportsTest, ServedResourceWithoutScansIsFailing) {

@@ -65,7 +65,8 @@ TEST_F(StatusTest, ReportsLostProcessButNotClosedSession) {
   EXPECT_THAT(findings_after(15'000), IsEmpty());
   open_session({{"c"}, {"d"}});
   EXPECT_THAT(findings_after(15'000), ElementsAre(StartsWith("No process serves c: test disconnected")));
-  EXPECT_THAT(findings_after(600'000), IsEmpty());
+  EXPECT_THAT(findings_after(600'000), ElementsAre(StartsWith("! c may have prepared branches"),
+                                                   StartsWith("! d may have prepared branches")));
 }
 
 TEST_F(StatusTest, ReportsRollbackErrorOfDatabase) {
