@@ -1785,6 +1785,8 @@ struct Status {
   14: list<OutboxInfo> outboxes = [],
   /** Time of the latest recorded backup; 0 if there was none since the bootstrap or restore. */
   15: i64 last_backup_ms = 0,
+  /** Process names of up to 100 connected agents, in alphabetical order. */
+  16: list<string> agents = [],
 }
 
 /** Selects the samples since a given time. */

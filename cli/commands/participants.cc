@@ -1,4 +1,4 @@
-// vow participants
+// vow participants [retire]
 #include <fmt/format.h>
 
 #include "cli/commands/commands.h"
@@ -10,11 +10,22 @@
 namespace vow::cli {
 namespace {
 
+struct ParticipantFlags {
+  std::string resource;
+};
+
+// Returns "3", or "3 (2 agents)".
+std::string describe_instances(const wire::ResourceInfo& resource) {
+  if (resource.agents == 0) return std::to_string(resource.instances);
+  return fmt::format("{} ({} {})", resource.instances, resource.agents,
+                     resource.agents == 1 ? "agent" : "agents");
+}
+
 Table resources_table(const std::vector<wire::ResourceInfo>& resources) {
   Table table({"RESOURCE", "INSTANCES", "BACKLOG", "FAILING", "OLDEST", "COMPLETED"},
               "No resources found.\n");
   for (const wire::ResourceInfo& resource : resources) {
-    table.row({resource.resource, std::to_string(resource.instances), std::to_string(resource.backlog),
+    table.row({resource.resource, describe_instances(resource), std::to_string(resource.backlog),
                std::to_string(resource.failing), humanize_duration(resource.oldest_ms),
                std::to_string(resource.completed)});
   }
@@ -30,7 +41,9 @@ Table sessions_table(const std::vector<wire::SessionInfo>& sessions) {
       names += (names.empty() ? "" : " ") + served.resource;
     }
     if (session.resources_omitted > 0) names += fmt::format(" and {} more", session.resources_omitted);
-    table.row({std::to_string(session.session), session.process, names, session.polling ? "yes" : "no",
+
+    const std::string process = session.is_agent ? session.process + " (agent)" : session.process;
+    table.row({std::to_string(session.session), process, names, session.polling ? "yes" : "no",
                humanize_duration(session.idle_ms), std::to_string(session.in_flight),
                std::to_string(session.queued)});
   }
@@ -68,12 +81,40 @@ Listing participants(const Context& context) {
           .exit = warning_text.empty() ? Exit::ok : Exit::degraded};
 }
 
+Exit retire_resource(const Context& context, const ParticipantFlags& flags) {
+  auto request = context.admin_request<wire::RetireResourceRequest>("retire a resource");
+  request.resource = flags.resource;
+
+  const auto reply =
+      context.client().call("cannot retire " + flags.resource, calls::retire_resource, request);
+  context.print(
+      reply.json,
+      fmt::format("{} is retired. Branches that are still prepared in its database keep their locks; "
+                  "`vow doctor --db URL --orphans` lists them.\n",
+                  flags.resource));
+  return Exit::ok;
+}
+
 }  // namespace
 
 void add_participants(CLI::App& app, Context& context) {
-  add_subcommand(app, context, "participants",
-                 "List resources, their backlogs and sessions (exit 2 if delivery is failing)",
-                 "vow participants -o json", [&context] { return print_listing(context, participants); });
+  const auto list = [&context] { return print_listing(context, participants); };
+  CLI::App* group =
+      add_subcommand(app, context, "participants",
+                     "List resources, their backlogs and sessions (exit 2 if delivery is failing)",
+                     "vow participants -o json", list);
+
+  const auto flags = std::make_shared<ParticipantFlags>();
+  CLI::App* retire = subcommand_adder(*group, context, flags)(
+      "retire", "Forget a resource whose service is gone for good; this releases no lock",
+      "vow participants retire orders-db --reason 'the service is deleted'", retire_resource);
+  retire->add_option("resource", flags->resource, "Resource name")->required()->option_text("NAME");
+  as_admin_action(retire, context);
+
+  // This callback runs after that of `retire`, and must not replace its selection.
+  group->callback([&context, list, retire] {
+    if (!retire->parsed()) context.selected = list;
+  });
 }
 
 }  // namespace vow::cli

@@ -3,6 +3,7 @@
 #include <sstream>
 
 #include <fmt/ostream.h>
+#include <fmt/ranges.h>
 
 #include "cli/commands/commands.h"
 #include "cli/commands/flags.h"
@@ -75,6 +76,8 @@ Listing show_findings(const Context& context) {
   } else {
     out << "No leader responded; the state of transactions and participants is unknown.\n";
   }
+  if (!status->agents.empty())
+    fmt::print(out, "Agents: {}.\n", sanitize(fmt::format("{}", fmt::join(status->agents, ", "))));
   for (const wire::OutboxInfo& outbox : status->outboxes) print_outbox_summary(out, outbox);
   if (status->last_backup_ms != 0) fmt::print(out, "Latest backup: {}.\n", ago(status->last_backup_ms));
   if (status->state_quota_bytes > 0) {

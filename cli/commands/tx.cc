@@ -200,9 +200,12 @@ Exit force_branch(const Context& context, const TransactionFlags& flags) {
   const std::string error_prefix =
       fmt::format("cannot force branch {} of transaction {}", flags.branch, request.xid);
   const auto reply = owner.client().call(error_prefix, calls::force_branch, request);
-  context.print(reply.json,
-                fmt::format("Branch {} of {} is recorded as {}, forced by {}.\n", flags.branch, request.xid,
-                            flags.committed ? "committed" : "rolled back", request.operator_name));
+  context.print(
+      reply.json,
+      fmt::format("Branch {} of {} is recorded as {}, forced by {}.\n"
+                  "This releases no lock: a branch that is still prepared in its database stays prepared.\n",
+                  flags.branch, request.xid, flags.committed ? "committed" : "rolled back",
+                  request.operator_name));
   return Exit::ok;
 }
 
@@ -247,8 +250,7 @@ void add_transactions(CLI::App& app, Context& context) {
   as_admin_action(rollback_command, context);
 
   CLI::App* force_command = with_xid(add_command(
-      "force-branch",
-      "Record the outcome of a branch that is lost, or that you have finished in its database",
+      "force-branch", "Record the outcome of a lost or manually finished branch; this releases no lock",
       "vow tx force-branch 0p3k2e00001g8002nq4v6s1f00g000001000000a 2 --committed --reason 'applied'",
       force_branch));
   force_command

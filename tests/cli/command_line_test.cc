@@ -44,6 +44,7 @@ TEST(CommandLine, EverySubcommandHasHelpWithExample) {
                                                           {"cluster", "members", "set"},
                                                           {"cluster", "transfer-leadership"},
                                                           {"participants"},
+                                                          {"participants", "retire"},
                                                           {"config", "print"},
                                                           {"config", "validate"},
                                                           {"explain"},

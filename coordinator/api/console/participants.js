@@ -9,6 +9,8 @@ const maxRows = 100;
 const rateWindowMs = 5000;
 const findingLabels = {
   participant_down: "not served",
+  resource_abandoned: "abandoned",
+  agent_wrong_database: "agent on wrong database",
   resource_failing: "failing",
   resource_slow: "slow",
   hot_row: "contended",
@@ -73,6 +75,7 @@ export function participantsPage(query) {
     Resource: (row) => untrusted(row.resource),
     State: health,
     "#Processes": (row) => row.instances,
+    "#Agents": (row) => row.agents > 0 && row.agents,
     "#Backlog": backlog,
     "#Oldest": (row) => row.backlog > 0 && duration(row.oldest_ms),
     "#Confirmed": rate,
@@ -81,6 +84,7 @@ export function participantsPage(query) {
   };
   const sessionColumns = {
     Process: (row) => untrusted(row.process),
+    Agent: (row) => row.is_agent && "yes",
     State: (row) => (row.idle_ms < 2000 ? "connected" : `idle for ${duration(row.idle_ms)}`),
     Serves: served,
     "#In flight": (row) => number(row.in_flight),

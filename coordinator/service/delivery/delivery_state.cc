@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <map>
+#include <set>
 #include <span>
 
 namespace vow::services {
@@ -92,6 +93,15 @@ std::vector<SessionInfo> DeliveryState::sessions(std::uint64_t now_ms) const {
     }
   }
   return infos;
+}
+
+std::vector<std::string> DeliveryState::agent_names(std::size_t limit) const {
+  std::set<std::string> names;
+  for (const auto& [number, session] : sessions_.all()) {
+    if (session.is_agent) names.insert(session.process);
+    if (names.size() > limit) names.erase(std::prev(names.end()));
+  }
+  return {names.begin(), names.end()};
 }
 
 std::vector<ResourceInfo> DeliveryState::resources(std::uint64_t now_ms) const {

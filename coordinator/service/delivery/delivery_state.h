@@ -89,6 +89,8 @@ class DeliveryState {
   // Maximum total number of resource names in the result of sessions(), which is sorted by session number.
   static constexpr std::size_t max_listed_resources = 50'000;
   [[nodiscard]] std::vector<SessionInfo> sessions(std::uint64_t now_ms) const;
+  // Returns the first `limit` of the agents' distinct process names, in alphabetical order.
+  [[nodiscard]] std::vector<std::string> agent_names(std::size_t limit) const;
   [[nodiscard]] std::vector<ResourceInfo> resources(std::uint64_t now_ms) const;  // sorted by name
   void check_invariants() const;
 

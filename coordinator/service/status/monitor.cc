@@ -104,6 +104,7 @@ void Monitor::refresh(txn::ClockTime now) {
                                   service_.machine().registered().unfinished());
     status_.hot_rows = term_state_.hot_rows.top();
     status_.outboxes = list_outboxes(*leader, max_outboxes);
+    status_.agents = leader->delivery().agent_names(max_listed_agents);
     add_deadlocks(*leader, now);
     trends = {
         .past_commit_index = term_state_.committed.back(),

@@ -17,6 +17,7 @@ class Monitor {
  public:
   static constexpr std::size_t max_waiters = 1'000;
   static constexpr std::size_t max_outboxes = 100;
+  static constexpr std::size_t max_listed_agents = 100;
 
   explicit Monitor(const StatusService& service) : service_(service) {}
 

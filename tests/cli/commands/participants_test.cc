@@ -1,4 +1,5 @@
 // vow participants
+#include "coordinator/api/calls/json.h"
 #include "tests/cli/commands/fixture.h"
 
 namespace vow::cli {
@@ -35,6 +36,45 @@ TEST_F(Participants, ReportsFailingAndUnservedResources) {
   EXPECT_THAT(run_cli({"participants"}).out, HasSubstr("2 commands for payments-db failed"));
   EXPECT_THAT(run_cli({"participants", "-o", "json"}).out,
               AllOf(HasSubstr("\"resources\""), HasSubstr("\"sessions\"")));
+}
+
+TEST_F(Participants, MarksAgents) {
+  wire::ListResourcesResponse resources;
+  resources.is_leader = true;
+  wire::ResourceInfo& resource = resources.resources.emplace_back();
+  resource.resource = "payments-db";
+  resource.instances = 3;
+  resource.agents = 2;
+  node_.set_response("GET", "/v1/resources", api::to_json(resources));
+
+  wire::ListSessionsResponse sessions;
+  sessions.is_leader = true;
+  wire::SessionInfo& session = sessions.sessions.emplace_back();
+  session.process = "vow/7@host";
+  session.is_agent = true;
+  node_.set_response("GET", "/v1/sessions", api::to_json(sessions));
+
+  EXPECT_THAT(run_cli({"participants"}).out,
+              AllOf(HasSubstr("3 (2 agents)"), HasSubstr("vow/7@host (agent)")));
+}
+
+TEST_F(Participants, StatusNamesTheAgents) {
+  wire::Status status;
+  status.is_leader = true;
+  status.agents = {"vow/7@a", "vow/9@b"};
+  node_.set_response("GET", "/v1/status", api::to_json(status));
+  EXPECT_THAT(run_cli({"status"}).out, HasSubstr("Agents: vow/7@a, vow/9@b.\n"));
+}
+
+TEST_F(Participants, RetiresAResourceOnlyWithAReason) {
+  node_.set_response("POST", "/v1/resources/payments-db/retire", "{}");
+  EXPECT_EQ(run_cli({"participants", "retire", "payments-db"}).exit, Exit::error);
+  EXPECT_THAT(node_.changes(), IsEmpty());
+
+  const CliResult result = run_cli({"participants", "retire", "payments-db", "--reason", "deleted"});
+  EXPECT_EQ(result.exit, Exit::ok) << result.err;
+  EXPECT_THAT(result.out, AllOf(HasSubstr("payments-db is retired"), HasSubstr("keep their locks")));
+  EXPECT_EQ(Json::parse(node_.changes().at(0).body).text("reason"), "deleted");
 }
 
 }  // namespace

@@ -165,6 +165,12 @@ TEST_F(Subcommands, ForceBranchSendsBranchOutcome) {
   EXPECT_TRUE(Json::parse(node_.changes().at(1).body).boolean("committed"));
 }
 
+TEST_F(Subcommands, ForceBranchSaysThatItReleasesNoLock) {
+  node_.set_response("POST", path + "/branches/b-1/force", "{}");
+  EXPECT_THAT(run_cli({"tx", "force-branch", xid, "b-1", "--committed", "--reason", "booked"}).out,
+              HasSubstr("releases no lock"));
+}
+
 TEST_F(Subcommands, ForceBranchAcceptsNameThatStartsWithHyphen) {
   node_.set_response("POST", path + "/branches/-b1/force", "{}");
   EXPECT_EQ(run_cli({"tx", "force-branch", "--committed", "--reason", "x", "--", xid, "-b1"}).exit, Exit::ok);

@@ -69,6 +69,16 @@ TEST_F(StatusTest, ReportsLostProcessButNotClosedSession) {
                                                    StartsWith("! d may have prepared branches")));
 }
 
+TEST_F(StatusTest, NamesTheAgents) {
+  open_session({{"a"}});
+  ASSERT_TRUE(coordinator()
+                  .sessions()
+                  .open_session({.process = "agent/7", .resources = {{"a"}}, .is_agent = true})
+                  .ok());
+  node.advance(1'000);
+  EXPECT_THAT(status().agents, ElementsAre("agent/7"));
+}
+
 TEST_F(StatusTest, ReportsRollbackErrorOfDatabase) {
   const auto session = open_session({{"a"}, {"b"}});
   const txn::Xid xid = begin_with_votes(session);
