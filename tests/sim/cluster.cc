@@ -15,7 +15,7 @@ Cluster::Cluster(World& world, Network& network, ProgramFactory& programs, Rando
 }
 
 void Cluster::bootstrap(std::size_t nodes) {
-  raft::Configuration configuration;
+  raft::Configuration configuration{.version = world_.options.node.raft.version};
   for (std::size_t i = 0; i < nodes; ++i) configuration.voters.insert(next_id_ + i);
   for (const NodeId id : configuration.voters) {
     Host& host = create(id);
@@ -34,7 +34,7 @@ Host& Cluster::add_joiner() {
 
 void Cluster::restore(node::StateMachine& machine, storage::LogPosition start) {
   while (!hosts_.empty()) retire(hosts_.begin()->first);
-  raft::Configuration configuration;
+  raft::Configuration configuration{.version = world_.options.node.raft.version};
   configuration.voters = {next_id_};
   create(next_id_).format(configuration, machine, start);
   checker_.bootstrap(configuration, start);

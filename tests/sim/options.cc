@@ -115,6 +115,7 @@ Options draw_options(std::uint64_t seed, const Restrictions& restrictions) {
   options.safety = random.between(50, 80) * second;
   options.liveness = (options.kind == ScenarioKind::coordinator ? 60 : 30) * second;
   options.node.raft.write_timeout_ticks = static_cast<std::uint32_t>(random.between(10, 40));
+  if (options.kind == ScenarioKind::coordinator) options.node.raft.version = 2;
   options.until = restrictions.until;
   if (seed % 3 == 1) options.max_slice_commands = 2 + seed % 7;
   options.declares_members = options.kind == ScenarioKind::coordinator && seed % 4 == 3;

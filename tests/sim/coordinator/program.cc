@@ -19,6 +19,7 @@ bool CoordinatorProgram::run_iteration(node::Node& node) {
     access_checker_.check(node.self(), replica_.machine().applied().index, *published_);
   const services::Leader* leader = coordinator_.leader_state();
   if (leader != nullptr) check_leader(*leader, node.self());
+  if (leader != nullptr && on_leader_iteration_) on_leader_iteration_(*leader);
   check_memory(node.self());
   const bool was_skewed = std::exchange(clock_skewed_, leader != nullptr && leader->clock_has_drifted());
   if (was_skewed && leader == nullptr) world_.record_event(Rare::skewed_leader_stepped_down);

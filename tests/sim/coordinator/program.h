@@ -42,6 +42,10 @@ class CoordinatorProgram final : public Program {
   [[nodiscard]] services::NodeCoordinator& coordinator() { return coordinator_; }
   // Sets a callback that runs once per term, as soon as this node serves requests as leader.
   void on_leader_ready(std::function<void(NodeId)> callback) { on_leader_ready_ = std::move(callback); }
+  // Sets a callback that runs after each iteration as leader.
+  void on_leader_iteration(std::function<void(const services::Leader&)> callback) {
+    on_leader_iteration_ = std::move(callback);
+  }
 
  private:
   void check_memory(NodeId node);
@@ -52,6 +56,7 @@ class CoordinatorProgram final : public Program {
   const AccessChecker& access_checker_;
   std::shared_ptr<const access::AccessTable> published_;
   std::function<void(NodeId)> on_leader_ready_;
+  std::function<void(const services::Leader&)> on_leader_iteration_;
   services::Replica replica_;
   services::NodeCoordinator coordinator_;
   NodeHttpClient http_;

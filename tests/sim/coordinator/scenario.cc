@@ -69,6 +69,10 @@ std::unique_ptr<Program> CoordinatorScenario::make(NodeId node, Random random) {
     for (const auto& process : initiators_) process->retry_at(leader);
     if (holds_) holds_->on_leader_ready(leader);
   });
+  program->on_leader_iteration([this](const services::Leader& leader) {
+    for (const auto& database : databases_)
+      abandonment_checker_.check(leader, cluster_->checker().highest_term(), *database);
+  });
   return program;
 }
 
@@ -117,6 +121,7 @@ void CoordinatorScenario::start(const Context& context) {
       Restorer::Configuration{identity.cluster_id, options_.decisions}, victims.processes, databases,
       random.fork());
   restorer_->on_restored([this](services::Replica& state) {
+    abandonment_checker_.restored();
     if (registered_) registered_->restored(state);
     if (holds_) holds_->checker().restored();
     if (placement_) placement_->restored(state.machine());
@@ -129,6 +134,10 @@ void CoordinatorScenario::start(const Context& context) {
   operator_->start();
   if (membership_) membership_->start(context);
   if (placement_) placement_->start(context.cluster);
+  if (has_service_outages(world_.options)) {
+    outages_.emplace(world_, context.cluster, registry_.participants, random.fork());
+    outages_->start();
+  }
 }
 
 void CoordinatorScenario::add_participants(const Client::Environment& env, Random& random) {
@@ -170,6 +179,7 @@ void CoordinatorScenario::settle() {
   restorer_->settle();
   if (membership_) membership_->settle();
   if (placement_) placement_->settle();
+  if (outages_) outages_->settle();
   nemesis_->heal_all();
 }
 

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "tests/sim/coordinator/abandonment_checker.h"
 #include "tests/sim/coordinator/access_checker.h"
 #include "tests/sim/coordinator/lock_client.h"
 #include "tests/sim/coordinator/membership_operator.h"
@@ -15,6 +16,7 @@
 #include "tests/sim/coordinator/options.h"
 #include "tests/sim/coordinator/placement_operator.h"
 #include "tests/sim/coordinator/restorer.h"
+#include "tests/sim/coordinator/service_outages.h"
 #include "tests/sim/coordinator/watcher.h"
 #include "tests/sim/registered/registered_workload.h"
 #include "tests/sim/saga/saga_workload.h"
@@ -59,6 +61,7 @@ class CoordinatorScenario final : public Scenario {
   OutcomeChecker checker_;
   LockChecker lock_checker_{world_, checker_};
   AccessChecker access_checker_{world_};
+  AbandonmentChecker abandonment_checker_{world_};
   SagaWorkload saga_workload_;
   std::optional<RegisteredWorkload> registered_;
   std::optional<HoldWorkload> holds_;
@@ -75,6 +78,7 @@ class CoordinatorScenario final : public Scenario {
   std::unique_ptr<Restorer> restorer_;
   std::optional<MembershipOperator> membership_;  // set if the run declares its members
   std::optional<PlacementOperator> placement_;
+  std::optional<ServiceOutages> outages_;
   NodeId next_process_;
   std::optional<Time> skipped_at_;  // when time last skipped past all deadlines to trigger compaction
   std::optional<std::pair<Time, Index>> idle_since_;
