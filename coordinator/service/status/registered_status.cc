@@ -2,6 +2,8 @@
 // replicated state.
 #include <algorithm>
 #include <map>
+#include <optional>
+#include <string_view>
 
 #include "coordinator/service/registered/registered_view.h"
 #include "coordinator/service/status/status_service.h"
@@ -9,15 +11,28 @@
 #include "coordinator/service/types/routes.h"
 
 namespace vow::services {
+namespace {
+
+// Returns the branch's resource for display, unless it cannot start with `prefix`. Redacting scans the
+// resource, which adds to the `cost` of a list. It changes nothing before its first "*", so the resources of
+// other clients are rarely scanned.
+std::optional<std::string> display_if_candidate(const registered::Branch& branch, std::string_view prefix,
+                                                std::size_t& cost) {
+  if (!branch.resource.starts_with(prefix.substr(0, prefix.find('*')))) return std::nullopt;
+  cost += branch.resource.size() / 32;
+  return display_resource(branch.resource);
+}
+
+}  // namespace
 
 std::vector<txn::Xid> StatusService::find_oldest_registered(const TransactionFilter& filter) const {
   std::vector<txn::Xid> found;
   if (!filter.label.empty()) return found;  // they have no labels
 
-  const auto is_wanted = [&](const registered::Branch& branch) {
-    return display_resource(branch.resource) == filter.resource;
-  };
   std::size_t cost = 0;
+  const auto is_wanted = [&](const registered::Branch& branch) {
+    return display_if_candidate(branch, filter.resource, cost) == filter.resource;
+  };
   machine().registered().for_each_after(filter.after, [&](const registered::Transaction& entry) {
     cost += 1 + (filter.resource.empty() ? 0 : entry.branches.size());
     const bool has_wanted_state = filter.state.empty() || filter.state == state_name(entry.state);
@@ -59,11 +74,15 @@ std::vector<wire::RowLockInfo> StatusService::list_row_locks(const wire::ListLoc
     for (const registered::Branch& branch : entry.branches) {
       if (std::ssize(found) >= request.limit) return false;
       if (branch.row_hashes.empty()) continue;
-      const std::string resource = display_resource(branch.resource);
-      if (!resource.starts_with(request.prefix) && !branch.row_summary.starts_with(request.prefix)) continue;
+
+      const std::string_view prefix = branch.row_summary.starts_with(request.prefix)
+                                          ? std::string_view()
+                                          : std::string_view(request.prefix);
+      const std::optional<std::string> resource = display_if_candidate(branch, prefix, cost);
+      if (!resource || !resource->starts_with(prefix)) continue;
 
       wire::RowLockInfo& lock = found.emplace_back();
-      lock.resource = resource;
+      lock.resource = *resource;
       lock.row_summary = branch.row_summary;
       lock.locked_rows = number(branch.row_hashes.size());
       lock.xid = to_string(entry.xid);

@@ -2,7 +2,7 @@
 #pragma once
 
 #include <algorithm>
-#include <cctype>
+#include <cstddef>
 #include <string>
 #include <string_view>
 
@@ -14,27 +14,53 @@ inline constexpr std::string_view any_route = "*";
 // an application's routes (app:APPLICATION/*) never covers it.
 inline constexpr std::string_view overflow_route = "app:(unserved)";
 
-// Returns a resource id for views, metrics and logs, with any password replaced by "***". Some clients use a
-// connection string as the id.
-[[nodiscard]] inline std::string display_resource(std::string_view resource) {
-  std::string text(resource);
-  // Redact parameters such as password=VALUE. Routes use the result, so the rest of the id must remain.
-  for (std::size_t at = text.find('='); at != text.npos; at = text.find('=', at + 1)) {
-    const std::size_t key_size = std::min(at, std::string_view("password").size());
-    std::string key = text.substr(at - key_size, key_size);
-    for (char& c : key) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-    if (key != "password" && !key.ends_with("pwd")) continue;
-    // Find the end of the value. It may be quoted, and libpq separates its parameters with spaces.
-    const char opening = text[at + 1];
-    const std::size_t closing = opening == '{'    ? text.find('}', at)
-                                : opening == '\'' ? text.find('\'', at + 2)
-                                                  : at;
-    // Use three calls of find(), because this runs for each parameter and find_first_of() is many times
-    // slower.
-    const std::size_t delimiter = std::min({text.find(';'), text.find('&'), text.find('?')});
-    const bool has_spaces = delimiter == text.npos || (delimiter > at && text.find(' ') < at);
-    text.replace(at + 1, text.find_first_of(has_spaces ? " " : ";&", closing) - at - 1, "***");
+// Returns true if the text ends with "password" or "pwd", in any case.
+[[nodiscard]] inline bool ends_with_password_key(std::string_view text) {
+  const auto is_same_letter = [](char c, char lower) { return c == lower || c == lower - 'a' + 'A'; };
+  const auto ends_with = [&](std::string_view key) {
+    return text.size() >= key.size() &&
+           std::equal(text.end() - key.size(), text.end(), key.begin(), is_same_letter);
+  };
+  return ends_with("password") || ends_with("pwd");
+}
+
+// Replaces the values of parameters such as password=VALUE. Clients choose the ids, so this takes linear time.
+[[nodiscard]] inline std::string redact_password_parameters(std::string_view id) {
+  std::string text;  // replaces the first `copied` bytes
+  std::size_t copied = 0;
+  bool is_after_delimiter = false;
+  bool is_after_space = false;
+
+  for (std::size_t at = 0; at < id.size(); ++at) {
+    const char c = id[at];
+    if (c == ';' || c == '&' || c == '?') is_after_delimiter = true;
+    if (c == ' ') is_after_space = true;
+    if (c != '=' || !ends_with_password_key(id.substr(0, at))) continue;
+
+    // Find the end of the value. It may be quoted, and libpq separates its parameters with spaces. The value
+    // ends at a space or a delimiter, so the rest of the id is searched for a delimiter at most once.
+    const std::string_view value = id.substr(at + 1);
+    const std::size_t closing = value.starts_with('{')    ? value.find('}')
+                                : value.starts_with('\'') ? value.find('\'', 1)
+                                                          : 0;
+    const bool has_spaces =
+        !is_after_delimiter && (is_after_space || value.find_first_of(";&?") == value.npos);
+    const std::size_t size = std::min(value.find_first_of(has_spaces ? " " : ";&", closing), value.size());
+
+    text.append(id.substr(copied, at + 1 - copied)).append("***");
+    at += size;
+    copied = at + 1;
   }
+
+  text.append(id.substr(copied));
+  return text;
+}
+
+// Returns a resource id for views, metrics and logs, with any password replaced by "***". Some clients use a
+// connection string as the id. Routes use the result, so the rest of the id must remain.
+[[nodiscard]] inline std::string display_resource(std::string_view resource) {
+  std::string text = redact_password_parameters(resource);
+
   // Redact a password before "@". The forms are scheme://user:password@host,
   // jdbc:oracle:thin:user/password@host and user:password@tcp(host).
   const std::size_t tcp = text.find("@tcp("), first_at = text.find('@');

@@ -261,11 +261,36 @@ TEST(RegisteredRoutes, DisplayOmitsPasswords) {
     EXPECT_EQ(display_resource(plain), plain);
 }
 
+TEST(RegisteredRoutes, DisplayOmitsEveryPasswordParameter) {
+  EXPECT_EQ(display_resource("PWD=a b;x=1&Password='c;d'&pwd="), "PWD=***;x=1&Password=***&pwd=***");
+  EXPECT_EQ(display_resource("pwd=a password=b;c x=1"), "pwd=***;c x=1");
+  EXPECT_EQ(display_resource("x=1 pwd=a;b password=c y=2"), "x=1 pwd=*** password=*** y=2");
+  EXPECT_EQ(display_resource("db?pwd={a;b"), "db?pwd=***");
+}
+
+// In quadratic time, this would take far longer than a test may run.
+TEST(RegisteredRoutes, DisplayTakesLinearTime) {
+  std::string resource;
+  std::string shown;
+  for (int n = 0; n < 2'000'000; ++n) {
+    resource += "pwd=;";
+    shown += "pwd=***;";
+  }
+  EXPECT_TRUE(display_resource(resource) == shown);
+}
+
 TEST_F(RegisteredTest, PasswordInAResourceReachesOnlyItsParticipant) {
   const std::string resource = "root:secret@tcp(db)/shop", shown = "root:***@tcp(db)/shop";
   const txn::Xid xid = open_with({{.rows = "a", .resource = resource}});
   EXPECT_EQ(service().show(xid)->branches.at(0).resource, shown);
   EXPECT_EQ(coordinator().status().list_row_locks({}).at(0).resource, shown);
+
+  wire::ListLocksRequest by_prefix;
+  by_prefix.prefix = "root:***@tcp";
+  EXPECT_EQ(coordinator().status().list_row_locks(by_prefix).size(), 1u);
+  by_prefix.prefix = "root:s";
+  EXPECT_EQ(coordinator().status().list_row_locks(by_prefix).size(), 0u) << "a filter reveals no password";
+
   const txn::SessionNumber session = connect("orders", {resource});
   EXPECT_EQ(conclude(xid, false)->verdict, wire::Verdict::rolled_back);
   for (const ResourceInfo& route : coordinator().status().list_resources())
