@@ -32,6 +32,6 @@ vow_library(service
     status/contention.cc status/diagnostics.cc status/metrics.cc status/monitor.cc status/recovery_findings.cc status/registered_findings.cc status/registered_status.cc status/saga_findings.cc status/status_service.cc status/time_series.cc
     txn/commit_admission.cc txn/deadlock_detector.cc txn/decision_proposal.cc txn/outcome_waiters.cc txn/phase_two.cc txn/txn_service.cc txn/txn_view.cc
     status/outbox_findings.cc
-    context/commit_pause.cc snapshot_hold/commit_drain.cc snapshot_hold/hold_service.cc
+    context/commit_pause.cc context/registered_index.cc snapshot_hold/commit_drain.cc snapshot_hold/hold_service.cc
   PRECOMPILED services
   DEPENDS delivery service_types machine node)

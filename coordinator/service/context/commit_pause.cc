@@ -3,22 +3,22 @@
 #include <algorithm>
 #include <utility>
 
-#include "coordinator/service/types/routes.h"
+#include "coordinator/state/txn/commit_index.h"
 
 namespace vow::services {
 
-std::string seata_database(std::string_view resource) {
-  return display_resource(resource.substr(0, resource.find('?')));
+HeldResources::HeldResources(const std::vector<std::string>& names) : names_(names) {
+  std::ranges::sort(names_);
+  names_.erase(std::unique(names_.begin(), names_.end()), names_.end());
+
+  for (const std::string& held : names_) {
+    keys_.push_back(RegisteredIndex::key_of(held));
+    by_seata_database_.emplace(seata_database(held), held);
+  }
 }
 
-HeldResources::HeldResources(const std::vector<std::string>& names) : names_(names.begin(), names.end()) {
-  for (const std::string& held : names_) by_seata_database_.emplace(seata_database(held), held);
-}
-
-// The name of a `tcc` or `hooks` branch starts with "-". Its callback can wait for a row of a paused
-// transaction, so a hold must not wait for it.
 bool HeldResources::covers(const txn::BranchName& branch, const std::string& resource) const {
-  return !branch.view().starts_with('-') && names_.contains(resource);
+  return txn::CommitIndex::includes(branch) && std::ranges::binary_search(names_, resource);
 }
 
 bool HeldResources::covers(const registered::Branch& branch) const {
@@ -44,6 +44,14 @@ std::vector<std::string> HeldResources::names_of(const registered::Branch& branc
   const auto [first, last] = by_seata_database_.equal_range(seata_database(branch.resource));
   for (auto it = first; it != last; ++it) names.push_back(it->second);
   return names;
+}
+
+// Consults the index first, so that the branches of unrelated transactions are not examined during a pause.
+bool CommitPause::applies_to(const registered::Transaction& entry) const {
+  if (resources_ == nullptr) return false;
+
+  const auto is_listed = [&](RegisteredIndex::Key key) { return index_.contains(key, entry.xid); };
+  return std::ranges::any_of(resources_->keys(), is_listed) && resources_->covers(entry);
 }
 
 void CommitPause::enqueue(const txn::Xid& xid, const machine::Command& command) {

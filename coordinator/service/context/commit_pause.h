@@ -2,25 +2,25 @@
 #pragma once
 
 #include <map>
-#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "common/base/payload.h"
+#include "coordinator/service/context/registered_index.h"
 #include "coordinator/service/quota/ledger.h"
 #include "coordinator/state/machine/command.h"
 
 namespace vow::services {
 
-// Returns the part of a Seata resource id that holds compare. Users see an id only without its password, and
-// clients drop most parameters of their JDBC URL from it.
-[[nodiscard]] std::string seata_database(std::string_view resource);
-
 // The resources that a hold names. It *covers* their `xa` branches, and the transactions that have one.
 class HeldResources {
  public:
   explicit HeldResources(const std::vector<std::string>& names);
+
+  // These two are parallel, and have no duplicate names.
+  [[nodiscard]] const std::vector<std::string>& names() const { return names_; }
+  [[nodiscard]] const std::vector<RegisteredIndex::Key>& keys() const { return keys_; }
 
   [[nodiscard]] bool covers(const txn::BranchName& branch, const std::string& resource) const;
   [[nodiscard]] bool covers(const registered::Branch& branch) const;
@@ -31,7 +31,8 @@ class HeldResources {
   [[nodiscard]] std::vector<std::string> names_of(const registered::Branch& branch) const;
 
  private:
-  std::set<std::string> names_;
+  std::vector<std::string> names_;  // sorted
+  std::vector<RegisteredIndex::Key> keys_;
   std::multimap<std::string, std::string> by_seata_database_;
 };
 
@@ -41,7 +42,7 @@ class CommitPause {
   static constexpr std::string_view blocked_on =
       "the end of a hold, which pauses commits while a snapshot of the databases is opened";
 
-  explicit CommitPause(Ledger& ledger) : ledger_(ledger) {}
+  CommitPause(Ledger& ledger, const RegisteredIndex& index) : ledger_(ledger), index_(index) {}
 
   // `resources` must stay valid until end().
   void start(const HeldResources& resources) { resources_ = &resources; }
@@ -49,10 +50,11 @@ class CommitPause {
   [[nodiscard]] std::vector<Payload> end();
   [[nodiscard]] bool is_active() const { return resources_ != nullptr; }
 
-  // Returns true if the commit of a txn::Decide or a registered::Transaction must be queued.
-  [[nodiscard]] bool applies_to(const auto& transaction) const {
-    return resources_ != nullptr && resources_->covers(transaction);
+  // These return true if the commit must be queued.
+  [[nodiscard]] bool applies_to(const txn::Decide& decide) const {
+    return resources_ != nullptr && resources_->covers(decide);
   }
+  [[nodiscard]] bool applies_to(const registered::Transaction& entry) const;
   void enqueue(const txn::Xid& xid, const machine::Command& command);
   [[nodiscard]] bool is_queued(const txn::Xid& xid) const { return queue_.contains(xid); }
 
@@ -63,6 +65,7 @@ class CommitPause {
   };
 
   Ledger& ledger_;
+  const RegisteredIndex& index_;
   const HeldResources* resources_ = nullptr;
   std::map<txn::Xid, QueuedCommit> queue_;
 };

@@ -45,7 +45,8 @@ class LeaderContext {
   Delivery delivery;
   Ledger ledger;
   SessionOwners owners{ledger};
-  CommitPause pause{ledger};
+  RegisteredIndex registered_index;  // maintained by RegisteredService
+  CommitPause pause{ledger, registered_index};
   const HttpStepClient* http_steps = nullptr;  // for check_destinations()
 
   // Returns a token that expires with the leader, for callbacks that may outlive it.

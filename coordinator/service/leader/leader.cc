@@ -142,6 +142,7 @@ void Leader::shutdown() {
 
 void Leader::check_invariants() const {
   transactions_.check_invariants();
+  registered_.check_invariants();
   delivery().check_invariants();
 }
 

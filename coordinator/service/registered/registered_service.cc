@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "common/base/bug_injection.h"
+#include "common/base/check.h"
 #include "common/base/strings.h"
 #include "common/base/units.h"
 #include "coordinator/service/registered/registered_view.h"
@@ -241,6 +242,7 @@ void RegisteredService::on_applied(const machine::Command& command) {
   if (force != nullptr && force->xid.is_registered()) on_concluded(force->xid);
 
   for (const registered::Transaction& entry : table().effect().finished) {
+    leader_.registered_index.remove(entry);
     phase_two_.on_finished(entry.xid);
     leader_.local.recent_transactions.add(entry, leader_.clock_ms());
     wake(entry.xid);
@@ -254,6 +256,8 @@ void RegisteredService::on_record(const registered::Record& record) {
   const bool is_applied = result == registered::Result::applied;
 
   if (std::holds_alternative<registered::Open>(record) && is_applied) resume(*table().find(xid));
+  if (const auto* branch = std::get_if<registered::Register>(&record); branch != nullptr && is_applied)
+    leader_.registered_index.add(*branch);
   if (std::holds_alternative<registered::Conclude>(record)) {
     concluding_.erase(xid);
     if (is_applied) {
@@ -285,6 +289,7 @@ void RegisteredService::on_concluded(const txn::Xid& xid) {
 }
 
 void RegisteredService::resume(const registered::Transaction& entry) {
+  leader_.registered_index.add(entry);
   if (entry.is_concluded())
     phase_two_.start(entry);
   else if (entry.state == registered::State::open)
@@ -351,6 +356,18 @@ void RegisteredService::shutdown() {
         response.verdict == txn::Verdict::committed || response.verdict == txn::Verdict::rolled_back;
     return is_final ? response : txn::Response{txn::Verdict::unknown};
   });
+}
+
+void RegisteredService::check_invariants() const {
+  if (is_resuming()) return;
+
+  RegisteredIndex expected;
+  table().for_each_after(txn::Xid(), [&](const registered::Transaction& entry) {
+    expected.add(entry);
+    return true;
+  });
+  VOW_CHECK(leader_.registered_index == expected, "the index does not match the {} registered transactions",
+            table().unfinished());
 }
 
 // Participants delete all undo records of a certain age, and resource ids can share a table, so one overdue

@@ -54,7 +54,7 @@ class RegisteredService final : public RegisteredApi {
 
   // Handles an applied command of any type.
   void on_applied(const machine::Command& command);
-  // Scans a batch of the entries of earlier terms, and resumes their deadlines and phase two.
+  // Scans a batch of the entries of earlier terms, indexes them, and resumes their deadlines and phase two.
   void resume_batch();
   [[nodiscard]] bool is_resuming() const { return resumed_to_.has_value(); }
   // Retries the requests whose holder has changed, and starts the paced requests that are due.
@@ -65,6 +65,7 @@ class RegisteredService final : public RegisteredApi {
   [[nodiscard]] std::optional<std::uint64_t> timer_delay_ms() const;
   void tick();
   void shutdown();
+  void check_invariants() const;
 
   [[nodiscard]] PhaseTwo& phase_two() { return phase_two_; }
   [[nodiscard]] const PhaseTwo& phase_two() const { return phase_two_; }

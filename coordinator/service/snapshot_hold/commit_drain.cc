@@ -16,16 +16,14 @@ void CommitDrain::add(const txn::Xid& xid) {
 
 std::size_t CommitDrain::advance(std::size_t budget) {
   cost_ = 0;
-  while (cost_ < budget && can_scan()) {
-    if (progress_.has_scanned_native)
-      scan_registered_slot();
-    else
-      scan_native_page();
-  }
+  if (!progress_.end_position) progress_.end_position = sources_.native.open().commit_index().next_position();
+  while (cost_ < budget && can_scan()) scan_next_registered();
 
   // All commits have to finish, so checking them can stop at the first one that has not.
   progress_.is_blocked = false;
-  while (cost_ < budget && !progress_.awaited.empty() && !progress_.is_blocked) {
+  while (cost_ < budget && !progress_.is_blocked) {
+    if (progress_.awaited.empty() && !await_next_native()) break;
+
     const Status status = examine(progress_.awaited.back(), budget);
     progress_.is_blocked = status == Status::blocked;
     if (status == Status::finished) progress_.awaited.pop_back();
@@ -33,33 +31,31 @@ std::size_t CommitDrain::advance(std::size_t budget) {
   return cost_;
 }
 
-void CommitDrain::scan_native_page() {
-  // The approximate cost of a page whose slots are all empty.
-  constexpr std::size_t page_cost = 32;
-
-  const txn::OpenTransactions& table = sources_.native.open();
-  progress_.has_scanned_native = progress_.next_page >= table.page_count();
-  if (progress_.has_scanned_native) return;
-
-  cost_ += page_cost;
-  table.for_each_in_page(progress_.next_page,
-                         [this](const txn::Xid& xid, const txn::Transaction& transaction) {
-                           ++cost_;
-                           Awaited commit{xid};
-                           if (examine(commit, transaction) == Status::blocked)
-                             progress_.awaited.push_back(commit);
-                         });
-  ++progress_.next_page;
-}
-
-void CommitDrain::scan_registered_slot() {
-  progress_.has_scanned_registered = progress_.next_slot >= registered_table().slots();
-  if (progress_.has_scanned_registered) return;
+void CommitDrain::scan_next_registered() {
+  const RegisteredIndex::Key key = resources_.keys()[progress_.next_key];
+  const std::optional<txn::Xid> xid = sources_.leader.registered_index.next(key, progress_.scanned_to);
+  progress_.scanned_to = xid.value_or(txn::Xid());
+  if (!xid) {
+    ++progress_.next_key;
+    return;
+  }
 
   ++cost_;
-  const registered::Transaction* const entry = registered_table().at(progress_.next_slot);
-  if (entry != nullptr && may_commit(*entry)) progress_.awaited.push_back({entry->xid});
-  ++progress_.next_slot;
+  const registered::Transaction* const entry = registered_table().find(*xid);
+  if (entry != nullptr && may_commit(*entry)) progress_.awaited.push_back({*xid});
+}
+
+// The commits that this hold has queued come after `end_position`, because its pause began before them.
+bool CommitDrain::await_next_native() {
+  const txn::CommitIndex& index = sources_.native.open().commit_index();
+  for (; progress_.next_name < resources_.names().size(); ++progress_.next_name) {
+    const txn::CommitIndex::Entry* const oldest = index.oldest(resources_.names()[progress_.next_name]);
+    if (oldest == nullptr || oldest->position >= *progress_.end_position) continue;
+
+    progress_.awaited.push_back({oldest->xid});
+    return true;
+  }
+  return false;
 }
 
 bool CommitDrain::may_commit(const registered::Transaction& entry) const {
@@ -82,14 +78,10 @@ CommitDrain::Status CommitDrain::examine(Awaited& commit, std::size_t budget) {
 }
 
 CommitDrain::Status CommitDrain::examine(Awaited& commit, const txn::Transaction& transaction) {
-  const bool is_in_flight =
-      transaction.state == txn::State::deciding && !sources_.leader.pause.is_queued(commit.xid);
-  if (!is_in_flight && transaction.state != txn::State::committing) return Status::finished;
-
   cost_ += transaction.branches.size();
   for (commit.branch = 0; commit.branch < transaction.branches.size(); ++commit.branch) {
     const txn::OpenBranch& branch = transaction.branches[commit.branch];
-    if (branch.has_work() && resources_.covers(branch.preparation.branch, branch.resource))
+    if (branch.is_indexed && resources_.covers(branch.preparation.branch, branch.resource))
       return Status::blocked;
   }
   return Status::finished;

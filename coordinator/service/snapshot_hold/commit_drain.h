@@ -1,11 +1,13 @@
 // Waits until the commits that exist now have confirmed their branches on the resources of a hold.
 //
-// The drain scans the slots of the native and the registered transactions once, in batches. A transaction
-// keeps its slot until it has finished, so the scan misses only commits that began after it.
+// The drain finds them in two indexes by resource, txn::CommitIndex and RegisteredIndex, so the transactions
+// on other resources cost it nothing. A commit stays in its index until it has confirmed, so the drain misses
+// only commits that began after its first advance().
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -28,14 +30,17 @@ class CommitDrain {
   CommitDrain(const Sources& sources, const std::vector<std::string>& resources)
       : sources_(sources), resources_(resources) {}
 
-  // Starts again, with the commits that exist now.
+  // Starts again, with the commits that exist at the next advance().
   void restart() { progress_ = Progress(); }
   // Adds a commit that the scan may have passed.
   void add(const txn::Xid& xid);
   // Examines about `budget` transactions and branches. Returns their number.
   std::size_t advance(std::size_t budget);
 
-  [[nodiscard]] bool is_done() const { return is_scan_complete() && progress_.awaited.empty(); }
+  [[nodiscard]] bool is_done() const {
+    return is_scan_complete() && progress_.next_name == resources_.names().size() &&
+           progress_.awaited.empty();
+  }
   // Returns true if advance() can make progress without a further confirmation.
   [[nodiscard]] bool has_more() const { return can_scan() || (!is_done() && !progress_.is_blocked); }
 
@@ -46,7 +51,7 @@ class CommitDrain {
   [[nodiscard]] std::vector<wire::UnconfirmedBranch> unconfirmed() const;
 
  private:
-  // The scan stops while this many commits are awaited.
+  // The scan of the registered transactions stops while this many commits are awaited.
   static constexpr std::size_t max_awaited = 1'000;
   // Further unconfirmed branches are awaited like any other, which bounds the size of a grant.
   static constexpr std::size_t max_unconfirmed = 1'000;
@@ -60,10 +65,12 @@ class CommitDrain {
   enum class Status : std::uint8_t { finished, blocked, out_of_budget };
 
   struct Progress {
-    std::size_t next_page = 0;  // of the native transactions
-    std::size_t next_slot = 0;  // of the registered transactions
-    bool has_scanned_native = false;
-    bool has_scanned_registered = false;
+    // The native commits before this position are awaited, for one resource after the other.
+    std::optional<std::uint64_t> end_position;
+    std::size_t next_name = 0;
+    // The scan of the registered transactions.
+    std::size_t next_key = 0;
+    txn::Xid scanned_to;
     std::vector<Awaited> awaited;
     bool is_blocked = false;  // the last of `awaited` was unfinished at the last advance()
     std::set<std::pair<txn::Xid, std::uint64_t>> unconfirmed;
@@ -72,14 +79,13 @@ class CommitDrain {
   [[nodiscard]] const registered::Table& registered_table() const {
     return sources_.leader.machine.registered();
   }
-  [[nodiscard]] bool is_scan_complete() const {
-    return progress_.has_scanned_native && progress_.has_scanned_registered;
-  }
+  [[nodiscard]] bool is_scan_complete() const { return progress_.next_key == resources_.keys().size(); }
   [[nodiscard]] bool can_scan() const {
     return !is_scan_complete() && progress_.awaited.size() < max_awaited;
   }
-  void scan_native_page();
-  void scan_registered_slot();
+  void scan_next_registered();
+  // Awaits the oldest remaining native commit of a resource. Returns false if no resource has one.
+  bool await_next_native();
 
   // Returns true if the transaction commits, or may commit without passing the queue.
   [[nodiscard]] bool may_commit(const registered::Transaction& entry) const;

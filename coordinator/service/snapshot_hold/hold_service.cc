@@ -224,7 +224,7 @@ void HoldService::start_next_pause() {
   active_->deadline_ms = now_ms() + active_->limit_ms;
   leader_.pause.start(active_->drain.resources());
 
-  // Further commits have begun since the first scan.
+  // Further commits have begun during the wait.
   if (!VOW_INJECTED_BUG(hold_granted_before_phase_two)) active_->drain.restart();
 }
 

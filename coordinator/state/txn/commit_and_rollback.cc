@@ -105,6 +105,7 @@ Response OpenTransactions::decide(const Xid& xid, Transaction& transaction, std:
   // From here on, neither the deadline nor a rollback request may abort the transaction, because the entry
   // may be committed even by a later leader.
   set_state(xid, transaction, State::deciding);
+  add_to_index(xid, transaction);
   output_.proposals.push_back(std::move(decide));
   return {Verdict::pending};
 }
@@ -167,6 +168,7 @@ void OpenTransactions::resume(const Decision& decision) {
                                     .state = branch.forced ? BranchState::finished : BranchState::prepared});
     if (!branch.forced) instruct(Action::commit, decision.xid, transaction.branches.back());
   }
+  add_to_index(decision.xid, transaction);
   finish_if_done(decision.xid, transaction);
 }
 
@@ -214,7 +216,8 @@ Response OpenTransactions::abort(const Xid& xid, Transaction& transaction, Reaso
   // presumes the abort.
   transaction.reason = reason;
   transaction.decided = {xid, event_ms_};
-  for (const OpenBranch& branch : transaction.branches) {
+  for (OpenBranch& branch : transaction.branches) {
+    remove_from_index(branch);
     if (branch.has_work()) instruct(Action::rollback, xid, branch);
   }
 
@@ -244,6 +247,7 @@ void OpenTransactions::confirm(const Xid& xid, const Preparation& preparation, A
     if (branch.preparation != preparation || !branch.has_work()) continue;
     branch.state = BranchState::finished;
     branch.confirmed = {xid, event_ms_};
+    remove_from_index(branch);
     finish_if_done(xid, *transaction);
     return;
   }
@@ -254,13 +258,31 @@ void OpenTransactions::force(const Xid& xid, const BranchName& name) {
   if (transaction == nullptr || !is_in_phase_two(transaction->state)) return;
 
   for (OpenBranch& branch : transaction->branches) {
-    if (branch.preparation.branch == name && branch.has_work()) branch.state = BranchState::finished;
+    if (branch.preparation.branch != name || !branch.has_work()) continue;
+    branch.state = BranchState::finished;
+    remove_from_index(branch);
   }
   finish_if_done(xid, *transaction);
 }
 
+void OpenTransactions::add_to_index(const Xid& xid, Transaction& transaction) {
+  for (OpenBranch& branch : transaction.branches) {
+    branch.is_indexed = branch.has_work() && CommitIndex::includes(branch.preparation.branch);
+    if (branch.is_indexed) branch.index_handle = commit_index_.add(branch.resource, xid);
+  }
+}
+
+void OpenTransactions::remove_from_index(OpenBranch& branch) {
+  if (!branch.is_indexed) return;
+  branch.is_indexed = false;
+  commit_index_.remove(branch.resource, std::exchange(branch.index_handle, CommitIndex::Handle()));
+}
+
 void OpenTransactions::finish_if_done(const Xid& xid, Transaction& transaction) {
-  if (transaction.unfinished() > 0 && !VOW_INJECTED_BUG(decision_finished_with_branch_open)) return;
+  if (transaction.unfinished() > 0) {
+    if (!VOW_INJECTED_BUG(decision_finished_with_branch_open)) return;
+    for (OpenBranch& branch : transaction.branches) remove_from_index(branch);
+  }
 
   // Remove a committed transaction. It needs no tombstone, because its replicated decision supplies the
   // outcome.
@@ -410,6 +432,7 @@ void OpenTransactions::check_invariants() const {
   std::unordered_map<std::uint32_t, SessionCounts> sessions;
   std::map<std::string, std::size_t> pending_names;
   std::size_t weight = 0;
+  std::size_t indexed = 0;
   table_.for_each([&](const Xid& xid, const Transaction& transaction) {
     // Recompute the counters.
     ++counted[static_cast<std::size_t>(transaction.state)];
@@ -428,6 +451,14 @@ void OpenTransactions::check_invariants() const {
     }
     for (const OpenBranch& branch : transaction.branches) {
       if (branch.has_pending_name) ++pending_names[branch.resource];
+    }
+
+    const bool may_commit = transaction.state == State::deciding || transaction.state == State::committing;
+    for (const OpenBranch& branch : transaction.branches) {
+      const bool is_awaited =
+          may_commit && branch.has_work() && CommitIndex::includes(branch.preparation.branch);
+      VOW_CHECK(branch.is_indexed == is_awaited, "the index of commits does not match {}", to_string(xid));
+      if (branch.is_indexed) ++indexed;
     }
 
     // Check the invariants of the state. A bit does not count as a decision here, because it may belong to
@@ -461,6 +492,8 @@ void OpenTransactions::check_invariants() const {
             "state counters do not match the {} transactions", table_.size());
   VOW_CHECK(pending_names == pending_names_, "the {} pending resource names do not match the table",
             pending_names_.size());
+  VOW_CHECK(indexed == commit_index_.count_entries(), "the index of commits does not have {} entries",
+            indexed);
   VOW_CHECK(sessions == sessions_, "the counters of {} sessions do not match the table", sessions_.size());
 }
 

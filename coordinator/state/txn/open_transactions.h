@@ -51,6 +51,7 @@
 #include "common/containers/slot_map.h"
 #include "common/types/verdict.h"
 #include "common/types/wire_states.h"
+#include "coordinator/state/txn/commit_index.h"
 #include "coordinator/state/txn/decisions.h"
 #include "coordinator/state/txn/messages.h"
 
@@ -134,8 +135,10 @@ struct OpenBranch {
   std::uint64_t enlistment = 0;
   BranchState state = BranchState::prepared;
   bool has_pending_name = false;  // the transaction's decision would add the resource's name
+  bool is_indexed = false;        // `index_handle` is valid
   EventTime voted{};
   EventTime confirmed{};
+  CommitIndex::Handle index_handle{};
 
   [[nodiscard]] bool awaits_vote() const {
     return state == BranchState::enlisted || state == BranchState::preparing;
@@ -254,6 +257,8 @@ class OpenTransactions {
   void for_each_in_page(std::size_t page, Visitor visit) const {
     table_.for_each_in_page(page, visit);
   }
+  // Has every `xa` branch with work of the transactions in deciding and committing.
+  [[nodiscard]] const CommitIndex& commit_index() const { return commit_index_; }
   [[nodiscard]] Term own_term() const { return own_term_; }
   void check_invariants() const;
 
@@ -319,6 +324,8 @@ class OpenTransactions {
   Response decide(const Xid& xid, Transaction& transaction, std::uint64_t now_ms);
   void prepare(const Xid& xid, Transaction& transaction);
   void instruct(Action action, const Xid& xid, const OpenBranch& branch);
+  void add_to_index(const Xid& xid, Transaction& transaction);
+  void remove_from_index(OpenBranch& branch);
   void finish_if_done(const Xid& xid, Transaction& transaction);
   void report_outcome(const Xid& xid, const Transaction& transaction, const Response& response,
                       std::optional<std::vector<OpenBranch>> finished = {});
@@ -329,6 +336,7 @@ class OpenTransactions {
   std::uint32_t last_session_ = 0;
   std::uint64_t event_ms_ = 0;
   SlotMap<Xid, Transaction> table_;
+  CommitIndex commit_index_;
   std::array<std::size_t, 6> counts_{};
   // The new resource names of transactions in preparing or deciding, with the number of their branches.
   std::map<std::string, std::size_t> pending_names_;

@@ -169,6 +169,40 @@ TEST_F(HoldTest, GrantAwaitsTheCommitsThatBeganWhileTheRequestWaitedForItsTurn) 
   EXPECT_TRUE(release(hold)->intact);
 }
 
+TEST_F(HoldTest, WaitEndsAlthoughLaterCommitsAreUnfinished) {
+  const txn::Xid earlier = commit_on("a");
+  const auto hold = acquire({"a"});
+  (void)commit_on("a");
+  EXPECT_FALSE(is_paused());
+
+  coordinator().sessions().report({}, {earlier, preparation("x"), txn::Action::commit, true, {}});
+  node.turn();
+  EXPECT_TRUE(is_paused());
+  EXPECT_TRUE(hold.is_pending());
+
+  // The grant awaits the later commit, but not one that the pause has queued.
+  const txn::Xid queued = commit_on("a");
+  confirm("a");
+  ASSERT_FALSE(hold.is_pending());
+  EXPECT_EQ(outcome(queued), Verdict::pending);
+  EXPECT_TRUE(release(hold)->intact);
+}
+
+TEST_F(HoldTest, AwaitsTheCommitsOfEveryResource) {
+  (void)commit_on("a");
+  (void)commit_on("b");
+  (void)conclude(open_with({{.protocol = xa, .resource = "other"}}), true);
+  restart();
+
+  const auto hold = acquire({"other", "b", "db", "a", "b"});
+  confirm("a");
+  confirm("b");
+  EXPECT_FALSE(is_paused());
+
+  EXPECT_EQ(serve(connect()), Ids{1});
+  EXPECT_TRUE(release(hold)->intact);
+}
+
 TEST_F(HoldTest, ExpiryBeforeTheGrantNamesTheBranch) {
   (void)acquire({"b"}, {.limit_ms = 50});
   const auto hold = acquire({"a"});
@@ -407,6 +441,31 @@ TEST_F(SlowResumeHoldTest, NewLeaderAwaitsTheCommitsThatItHasNotResumed) {
   confirm("b");
   node.advance(400);
   EXPECT_TRUE(release(hold)->intact);
+}
+
+// An iteration examines one transaction or branch here, so a hold that examined these would take many ticks.
+TEST_F(SlowResumeHoldTest, RegisteredBranchesOnOtherResourcesCostNothing) {
+  const BranchSpec hostile{.protocol = xa, .resource = "bad-" + std::string(508, '=')};
+  for (int i = 0; i < 20; ++i) (void)conclude(open_with(std::vector<BranchSpec>(8, hostile)), true);
+
+  const auto hold = acquire({"db"});
+  ASSERT_FALSE(hold.is_pending());
+  const auto released = release(hold);
+  EXPECT_TRUE(released->intact);
+  EXPECT_EQ(released->paused_ms, 0);
+}
+
+TEST_F(SlowResumeHoldTest, NativeTransactionsOnOtherResourcesCostNothing) {
+  for (int i = 0; i < 50; ++i) (void)commit_on("b");
+  for (int i = 0; i < 1'000; ++i) ASSERT_EQ(vote(begin(), "c"), Verdict::accepted);
+  node.advance(5'000);
+  ASSERT_FALSE(coordinator().leader_state()->transactions().is_resuming());
+
+  const auto hold = acquire({"a"});
+  ASSERT_FALSE(hold.is_pending());
+  const auto released = release(hold);
+  EXPECT_TRUE(released->intact);
+  EXPECT_EQ(released->paused_ms, 0);
 }
 
 TEST_F(SlowResumeHoldTest, FindsTheCoveredBranchAfterSeveralBatchesOfOthers) {
