@@ -403,7 +403,7 @@ enum PhaseOne {
 struct UpdateBranchRequest {
   1: string xid (check = "xid"),
   2: i64 branch_id (min = "1", max = "9223372036854775807", as_string = "true"),
-  /** Replaces the data of the branch. */
+  /** Replaces the data of the branch. A withdrawal whose data exceeds a quota takes effect without it. */
   3: optional string data (max = "131072"),
   4: PhaseOne phase_one = PhaseOne.unchanged,
 }

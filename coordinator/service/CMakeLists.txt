@@ -17,7 +17,7 @@ vow_library(service
     coordinator_loop.cc node_coordinator.cc
     access/access_service.cc
     admin/admin_service.cc
-    context/command_callback.cc context/node_context.cc context/replica.cc context/session_owners.cc
+    context/command_callback.cc context/node_context.cc context/proposal_queue.cc context/replica.cc context/session_owners.cc
     leader/leader.cc
     lock/lock_service.cc lock/waiters_and_expiry.cc
     membership/membership_checks.cc membership/membership_service.cc membership/plan.cc

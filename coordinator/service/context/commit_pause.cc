@@ -61,10 +61,10 @@ void CommitPause::enqueue(const txn::Xid& xid, const machine::Command& command) 
   queue_.emplace(xid, QueuedCommit{std::move(encoded), std::move(charge)});
 }
 
-std::vector<Payload> CommitPause::end() {
-  std::vector<Payload> commands;
+std::vector<std::pair<txn::Xid, Payload>> CommitPause::end() {
+  std::vector<std::pair<txn::Xid, Payload>> commands;
   commands.reserve(queue_.size());
-  for (auto& [xid, queued] : queue_) commands.push_back(std::move(queued.command));
+  for (auto& [xid, queued] : queue_) commands.emplace_back(xid, std::move(queued.command));
 
   queue_.clear();
   resources_ = nullptr;

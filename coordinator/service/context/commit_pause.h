@@ -4,6 +4,7 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "common/base/payload.h"
@@ -47,7 +48,7 @@ class CommitPause {
   // `resources` must stay valid until end().
   void start(const HeldResources& resources) { resources_ = &resources; }
   // Returns the queued commands, which the caller must propose.
-  [[nodiscard]] std::vector<Payload> end();
+  [[nodiscard]] std::vector<std::pair<txn::Xid, Payload>> end();
   [[nodiscard]] bool is_active() const { return resources_ != nullptr; }
 
   // These return true if the commit must be queued.

@@ -13,6 +13,7 @@
 #include "common/base/bug_injection.h"
 #include "coordinator/service/context/commit_pause.h"
 #include "coordinator/service/context/node_context.h"
+#include "coordinator/service/context/proposal_queue.h"
 #include "coordinator/service/context/session_owners.h"
 #include "coordinator/service/delivery/delivery.h"
 #include "coordinator/service/quota/ledger.h"
@@ -44,6 +45,7 @@ class LeaderContext {
   HistorySink& history;
   Delivery delivery;
   Ledger ledger;
+  ProposalQueue proposals{node, ledger};
   SessionOwners owners{ledger};
   RegisteredIndex registered_index;  // maintained by RegisteredService
   CommitPause pause{ledger, registered_index};
@@ -97,18 +99,12 @@ class LeaderContext {
     });
   }
 
-  void propose(const machine::Command& command) { propose(Payload(machine::encode(command))); }
   // Replicates the command, after which Leader::on_applied() is called. A command is never withdrawn: if the
   // log has no capacity for it, it is proposed again at the next tick. An unknown outcome means that
-  // leadership is lost.
-  void propose(const Payload& command) {
-    submit(std::make_shared<Proposal>(command, ledger.charge(Limit::state, nullptr, command.size())));
+  // leadership is lost. If a client chooses the size of the command, `proposer` must be its account.
+  void propose(const machine::Command& command, Account* proposer = nullptr) {
+    proposals.propose(Payload(machine::encode(command)), proposer);
   }
-  void retry_rejected() {
-    for (const std::shared_ptr<Proposal>& proposal : std::exchange(rejected_, {})) submit(proposal);
-  }
-  // Returns true if a command was proposed since the last call.
-  [[nodiscard]] bool take_proposed_flag() { return std::exchange(has_proposed_, false); }
 
   // Session numbers are unique within the term.
   [[nodiscard]] bool has_session_number_left() const { return last_session_ < txn::Xid::max_native_session; }
@@ -122,26 +118,10 @@ class LeaderContext {
   }
 
  private:
-  struct Proposal {
-    Proposal(Payload encoded, Charge memory) : command(std::move(encoded)), charge(std::move(memory)) {}
-    Payload command;
-    Charge charge;
-  };
-
-  void submit(const std::shared_ptr<Proposal>& proposal) {
-    has_proposed_ = true;
-    node.submit(proposal->command, [this, alive = lifetime(), proposal](const node::CommandResult& result) {
-      if (alive.expired()) return;
-      if (result.outcome == node::Outcome::rejected) rejected_.push_back(proposal);
-    });
-  }
-
   const std::shared_ptr<void> lifetime_ = std::make_shared<char>();
   const std::uint64_t start_ms_;
   txn::ClockTime now_;
   txn::TermClock clock_;
-  std::vector<std::shared_ptr<Proposal>> rejected_;
-  bool has_proposed_ = false;
   std::uint32_t last_session_ = 0;
 };
 

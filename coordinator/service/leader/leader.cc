@@ -88,6 +88,7 @@ void Leader::on_applied(const machine::Command& command, machine::Effect effect)
 }
 
 bool Leader::pump() {
+  context_.proposals.submit_waiting();
   transactions_.resume_batch();
   registered_.resume_batch();
   registered_.resume_requests();
@@ -104,7 +105,7 @@ bool Leader::pump() {
 
   if (!holds_.is_idle()) holds_.advance();
   registered_.phase_two().propose_finish();
-  return context_.take_proposed_flag();
+  return context_.proposals.take_proposed_flag();
 }
 
 std::optional<std::uint64_t> Leader::timer_delay_ms() const {
@@ -115,7 +116,7 @@ std::optional<std::uint64_t> Leader::timer_delay_ms() const {
 }
 
 void Leader::tick() {
-  context_.retry_rejected();
+  context_.proposals.retry_rejected();
   context_.ledger.tick();
   transactions_.tick();
   registered_.tick();
@@ -138,6 +139,7 @@ void Leader::shutdown() {
   sagas_.shutdown();
   saga_starts_.shutdown();
   locks_.shutdown();
+  context_.proposals.shutdown();
 }
 
 void Leader::check_invariants() const {

@@ -80,12 +80,11 @@ void LockService::replicate(locks::Record record, Callback<Response> done, OnApp
 
         if (result.outcome == node::Outcome::applied && !alive.expired())
           return on_applied(leader_.machine.lock_effect(), done);
-        if (result.reject_reason == raft::RejectReason::overloaded)
-          return done(reject(Code::overloaded, "too many proposals are pending; retry later"));
         done(reject(result.reject_reason ? Code::not_ready : Code::unknown,
                     "leadership is changing; retry the same request"));
       };
-  leader_.node.submit(Payload(machine::encode(machine::Command(std::move(record)))), std::move(on_result));
+  leader_.proposals.propose_and_report(Payload(machine::encode(machine::Command(std::move(record)))),
+                                       std::move(on_result));
 }
 
 void LockService::open_lease(const wire::OpenLeaseRequest& request, Callback<wire::Lease> done) {

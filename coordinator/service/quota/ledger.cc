@@ -6,6 +6,7 @@
 
 #include "common/base/bug_injection.h"
 #include "common/base/fair_share.h"
+#include "common/base/limits.h"
 #include "common/base/strings.h"
 
 namespace vow::services {
@@ -60,6 +61,7 @@ Ledger::Ledger(const Amounts& max, CallBudget& overloads)
 
   max_[Limit::session_numbers] = txn::Xid::max_native_session;
   max_[Limit::saga_work] = sagas::WorkPacer::max_debt;
+  max_[Limit::proposals] = limits::max_unpersisted_bytes;  // beyond which the log rejects all records
   max_[Limit::lock_waits] = 20'000;
   max_[Limit::scan_reports] = 4'096;
   max_[Limit::holds] = 64;
@@ -91,6 +93,14 @@ Account* Ledger::account(const std::string& principal) {
 Account& Ledger::registered_account(const std::string& name) {
   const std::string host = registered::host_account_of(name);
   return find_or_add(name, host.empty() ? nullptr : &find_or_add(host, nullptr));
+}
+
+Account* Ledger::caller_account(const RequestContext* context) {
+  if (context == nullptr || !context->caller) return nullptr;
+
+  const Caller& caller = *context->caller;
+  if (caller.grant && caller.principal != access::network_principal) return account(caller.principal);
+  return &find_or_add("host " + caller.host(), nullptr);
 }
 
 Account* Ledger::owner_of(std::uint32_t session) const {
@@ -237,6 +247,17 @@ std::optional<Error> Ledger::admit_saga_work(const std::string& principal) {
   const LimitUsage work{Limit::saga_work, pacer_->debt(principal), max_[Limit::saga_work]};
   if (work.used < work.max) return std::nullopt;
   return reject(work, principal);
+}
+
+// One record may have a quarter of the limit, so a few accounts can use up all of it. Every account may
+// therefore have one record in flight.
+bool Ledger::fits_proposal(const Account& account) const {
+  return account.charged[Limit::proposals] == 0 || fits(usage(Limit::proposals), &account);
+}
+
+std::optional<Error> Ledger::admit_proposal(const Account* account, std::size_t bytes) {
+  if (account == nullptr || bytes <= max_small_record_bytes || fits_proposal(*account)) return std::nullopt;
+  return reject(usage(Limit::proposals), client_name(account));
 }
 
 std::optional<Error> Ledger::admit_output(const sagas::SagaId& id, std::size_t bytes) {

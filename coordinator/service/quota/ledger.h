@@ -42,6 +42,10 @@ class Ledger final : public txn::SharedQuotas {
     const std::atomic<std::size_t>* heap_bytes = nullptr;
   };
 
+  // Records up to this size need no share of Limit::proposals. They include ordinary decisions, and the
+  // records that only finish work. The budget for calls limits their number.
+  static constexpr std::size_t max_small_record_bytes = 1'024;
+
   // `max` has the configurable limits, with the whole state quota; the others are derived or fixed.
   // Rejections that name an account are counted in `overloads`, where they raise a finding.
   Ledger(const Amounts& max, CallBudget& overloads);
@@ -55,6 +59,9 @@ class Ledger final : public txn::SharedQuotas {
   // Returns the account with a name from registered::account_of(). Unless it is charged, it lasts until
   // tick().
   [[nodiscard]] Account& registered_account(const std::string& name);
+  // Returns the account of the caller's principal or, if it has no credentials, of its host. The latter lasts
+  // as above. Returns null for a call that the coordinator makes itself.
+  [[nodiscard]] Account* caller_account(const RequestContext* context);
   // Returns a new account without a name, whose charges also count for `parent`.
   [[nodiscard]] std::shared_ptr<Account> subaccount(Account* parent);
 
@@ -79,6 +86,12 @@ class Ledger final : public txn::SharedQuotas {
   // Returns an error, and counts it, if the principal's sagas have done too much work to get new sagas or
   // signals.
   [[nodiscard]] std::optional<Error> admit_saga_work(const std::string& principal);
+
+  // Returns whether the account may put another large record in flight. Counts nothing.
+  [[nodiscard]] bool fits_proposal(const Account& account) const;
+  // Returns an error, and counts it, if a record with this much data would have to wait for the account's
+  // share. For requests that no other quota limits.
+  [[nodiscard]] std::optional<Error> admit_proposal(const Account* account, std::size_t bytes);
 
   // Charges unconditionally, because admitted work must be able to finish.
   [[nodiscard]] Charge charge(Limit limit, Account* account, std::size_t amount);

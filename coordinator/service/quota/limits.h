@@ -22,6 +22,7 @@ enum class Limit : std::uint8_t {
   registered,
   committed_bits,
   saga_work,  // the scans of one principal's sagas beyond its share of the CPU time
+  proposals,  // the large records that are in flight to the log
 
   // In the weights of native transactions.
   open,

@@ -221,7 +221,8 @@ bool RegisteredService::try_register(Registration request) {
 
   request.record.timestamp_ms = leader_.clock_ms();
   registered::Record record(std::move(request.record));
-  proposals_.propose(std::move(record),
+  Account* const proposer = leader_.ledger.caller_account(request.done.context());
+  proposals_.propose(std::move(record), proposer,
                      [this, request = std::move(request)](registered::Record applied,
                                                           std::optional<registered::Result> result) mutable {
                        if (!result) return request.done(leadership_lost());
@@ -444,20 +445,26 @@ void RegisteredService::update_branch(const wire::UpdateBranchRequest& request,
                                        options_.max_data_bytes, "seata.max_branch_data")});
   }
 
-  // Check the quota only if the data grows, so that a full quota cannot block other updates.
+  // Data passes through the log, which is the caller's share, and needs the initiator's quota if it grows.
+  Ledger& ledger = leader_.ledger;
+  Account* const proposer = ledger.caller_account(done.context());
   Account& account = account_of(*entry);
-  const std::size_t bytes = request.data.size();
-  if (bytes > branch->data.size()) {
-    if (auto error = leader_.ledger.admit_registered(account, bytes)) return done(Failure{*std::move(error)});
-  }
+  std::optional<Error> error = ledger.admit_proposal(proposer, request.data.size());
+  if (!error && request.data.size() > branch->data.size())
+    error = ledger.admit_registered(account, request.data.size());
+
+  // No quota may block a withdrawal, so it loses its data instead. An XA branch needs none to finish.
+  if (error && record.withdrawal == registered::Withdrawal::none) return done(Failure{*std::move(error)});
+  if (error) record.data.reset();
+  const std::size_t bytes = record.data ? record.data->size() : 0;
 
   auto on_applied = [this, done = std::move(done)](const registered::Record& applied,
                                                    std::optional<registered::Result> result) {
     if (!result) return done(leadership_lost());
     done(on_updated(std::get<registered::UpdateBranch>(applied), *result));
   };
-  proposals_.propose(std::move(record), std::move(on_applied),
-                     leader_.ledger.charge(Limit::registered, &account, bytes));
+  proposals_.propose(std::move(record), proposer, std::move(on_applied),
+                     ledger.charge(Limit::registered, &account, bytes));
 }
 
 RegisteredService::BranchResult RegisteredService::on_updated(const registered::UpdateBranch& update,

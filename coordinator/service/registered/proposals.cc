@@ -18,10 +18,11 @@ RegisteredProposals::Key RegisteredProposals::key_of(const registered::Record& r
   return std::visit(to_key, record);
 }
 
-void RegisteredProposals::propose(registered::Record record, OnApplied done, Charge charge) {
+void RegisteredProposals::propose(registered::Record record, Account* proposer, OnApplied done,
+                                  Charge charge) {
   const Key key = key_of(record);
   machine::Command command(std::move(record));
-  leader_.propose(command);
+  leader_.propose(command, proposer);
   pending_.emplace(
       key, Pending{std::get<registered::Record>(std::move(command)), std::move(done), std::move(charge)});
 }

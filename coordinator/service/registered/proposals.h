@@ -21,8 +21,9 @@ class RegisteredProposals {
 
   explicit RegisteredProposals(LeaderContext& leader) : leader_(leader) {}
 
-  // Calls `done` exactly once, and never before returning. `charge` is held until then.
-  void propose(registered::Record record, OnApplied done, Charge charge = {});
+  // Calls `done` exactly once, and never before returning. `charge` is held until then. `proposer` is as for
+  // LeaderContext::propose().
+  void propose(registered::Record record, Account* proposer, OnApplied done, Charge charge = {});
   // Completes the proposal of this record, if there is one. The log may reorder proposals.
   void on_applied(const registered::Record& record, registered::Result result);
   void shutdown();

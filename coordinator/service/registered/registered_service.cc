@@ -102,7 +102,7 @@ void RegisteredService::begin_registered(const wire::BeginRegisteredRequest& req
     done(std::move(response));
   };
   record.xid = next_xid(timeout_s);
-  proposals_.propose(std::move(record), std::move(on_opened),
+  proposals_.propose(std::move(record), ledger.caller_account(origin), std::move(on_opened),
                      ledger.charge(Limit::registered, &account, bytes));
 }
 
@@ -419,7 +419,7 @@ void RegisteredService::force_branch(const wire::ForceBranchRequest& request, Ca
                                        .committed = request.committed,
                                        .operator_name = request.operator_name,
                                        .reason = request.reason},
-                     std::move(on_forced));
+                     /*proposer=*/nullptr, std::move(on_forced));
 }
 
 std::optional<TransactionInfo> RegisteredService::show(const txn::Xid& xid) const {

@@ -250,12 +250,15 @@ void SagaService::on_result(const sagas::Attempt& attempt, sagas::AttemptResult 
 }
 
 void SagaService::propose(sagas::Record record) {
+  const sagas::Saga* const saga = leader_.machine.sagas().find(saga_of(record));
+  Account* const owner = saga != nullptr ? leader_.ledger.account(saga->definition().principal) : nullptr;
+
   std::visit(
       [&](auto& entry) {
         if constexpr (requires { entry.timestamp_ms; }) entry.timestamp_ms = leader_.clock_ms();
         // The other record types are embedded in a decision.
         if constexpr (std::is_constructible_v<machine::Command, decltype(std::move(entry))>)
-          leader_.propose(machine::Command(std::move(entry)));
+          leader_.propose(machine::Command(std::move(entry)), owner);
       },
       record);
 }

@@ -100,6 +100,7 @@ void SagaStarter::signal_saga(SignalRequest request, Callback<wire::SignalRespon
 
   // Propose the signal, and respond only once it is applied. A leader change could otherwise lose a signal
   // that was reported as accepted.
+  Account* const proposer = leader_.ledger.caller_account(done.context());
   PendingSignal& pending = signals_[{id, request.name}];
   pending.body = request.body;
   if (VOW_INJECTED_BUG(signal_accepted_before_apply)) {
@@ -107,8 +108,9 @@ void SagaStarter::signal_saga(SignalRequest request, Callback<wire::SignalRespon
   } else {
     pending.calls.push_back({.is_proposer = true, .done = std::move(done)});
   }
-  leader_.propose(machine::Command(
-      sagas::SignalSaga{id, std::move(request.name), std::move(request.body), leader_.clock_ms()}));
+  leader_.propose(machine::Command(sagas::SignalSaga{id, std::move(request.name), std::move(request.body),
+                                                     leader_.clock_ms()}),
+                  proposer);
 }
 
 void SagaStarter::on_signal_applied(const sagas::SignalSaga& record) {

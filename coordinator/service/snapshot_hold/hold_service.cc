@@ -349,7 +349,8 @@ void HoldService::end_overdue_pause() {
 
 wire::ReleaseHoldResponse HoldService::end_pause(std::uint64_t Counters::* result,
                                                  const std::string& reason) {
-  for (const Payload& command : leader_.pause.end()) leader_.propose(command);
+  for (const auto& [xid, command] : leader_.pause.end())
+    leader_.proposals.propose(command, leader_.ledger.owner_of(xid.session));
 
   // A failed hold has delayed commits just as much, so it is rationed too.
   const std::uint64_t paused_ms = now_ms() - paused_since_ms_;

@@ -48,11 +48,10 @@ void TxnService::propose(txn::Decide decide) {
   }
 
   // The transaction is already deciding, so a queued decision is as final as a proposed one.
-  if (leader_.pause.applies_to(record)) {
-    const txn::Xid xid = record.xid;
+  const txn::Xid xid = record.xid;
+  if (leader_.pause.applies_to(record))
     return leader_.pause.enqueue(xid, machine::Command(std::move(record)));
-  }
-  leader_.propose(machine::Command(std::move(record)));
+  leader_.propose(machine::Command(std::move(record)), leader_.ledger.owner_of(xid.session));
 }
 
 void TxnService::on_decided(const txn::Decide& decide) {

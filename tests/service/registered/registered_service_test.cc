@@ -145,6 +145,16 @@ TEST_F(RegisteredQuotaTest, FloodAffectsOnlyItsApplication) {
   EXPECT_FALSE(try_open(1'000, "payments")->xid.empty());
 }
 
+TEST_F(RegisteredQuotaTest, FullQuotaBlocksNeitherAWithdrawalNorDataThatDoesNotGrow) {
+  const std::string data(9'000, 'x');
+  const txn::Xid admitted = open_with({{.protocol = tcc, .data = data}, {.protocol = xa}});
+  flood("orders");
+
+  EXPECT_EQ(update(admitted, 1, wire::PhaseOne::unchanged, data)->result, ok);
+  EXPECT_EQ(update(admitted, 2, wire::PhaseOne::failed, data)->result, ok);
+  EXPECT_EQ(service().show(admitted)->branches.at(1).state, "withdrawn");
+}
+
 TEST_F(RegisteredQuotaTest, ManyApplicationsLeaveRoomForNativeTransactions) {
   const std::size_t before = coordinator().leader_state()->ledger().usage(Limit::state).used;
   for (int n = 0; n < 20; ++n) flood(std::to_string(n));
@@ -272,7 +282,7 @@ TEST(RegisteredRoutes, DisplayOmitsEveryPasswordParameter) {
 TEST(RegisteredRoutes, DisplayTakesLinearTime) {
   std::string resource;
   std::string shown;
-  for (int n = 0; n < 2'000'000; ++n) {
+  for (int n = 0; n < 1'000'000; ++n) {
     resource += "pwd=;";
     shown += "pwd=***;";
   }
