@@ -30,7 +30,8 @@ declare -A covered_paths=(
     $chaos/*disaster*"
   [amplify]="common/net common/json coordinator/api coordinator/service thrift/client.thrift $chaos/*amplify*"
   [patroni]="$cpp_sdk/databases/postgres $cpp_sdk/databases/sql participant-sdk/*postgres* $chaos/patroni.py"
-  [attacks]="common/net common/tls coordinator/api coordinator/service/quota coordinator/server $chaos/amplify $chaos/*attacks.py"
+  [attacks]="common/net common/tls coordinator/api coordinator/service/quota coordinator/server $chaos/amplify $chaos/*attacks.py
+    coordinator/service/context coordinator/service/registered coordinator/service/snapshot_hold"
   [openapi]="coordinator/api/http coordinator/api/calls thrift docs/reference/openapi.json tests/api/openapi"
   [package]="$cpp_sdk/package $cpp_sdk/include/vow/grpc* $cpp_sdk/include/vow/thrift* examples/grpc examples/drogon tests/package"
   [tracing]="participant-sdk/*trac* coordinator/*trac* $cpp_sdk/include/vow/opentelemetry.h tests/tracing"

@@ -12,8 +12,8 @@
 #   --seconds S       inject faults, or send batches, for this long (default: 120, or 0 with --injections,
 #                     --failovers or --kills)
 #   --batches LIST    instead, send only these batches of amplify, such as 3,7-9
-#   --attacks SUITE   instead, run the scripted attacks of amplify, each for --seconds (default: 5): plaintext, tls or
-#                     handshakes; --only TEXT selects them by name
+#   --attacks SUITE   instead, run the scripted attacks of amplify, each for --seconds (default: 5): plaintext, tls,
+#                     handshakes or tenant; --only TEXT selects them by name
 #   --unoptimized     skip the limits of amplify on CPU time and latency, which only an optimized binary can meet
 #   --injections N    inject at least this many faults
 #   --failovers N     inject faults until the databases have failed over this many times in total

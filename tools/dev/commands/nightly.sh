@@ -61,7 +61,7 @@ nightly_amplify() { run_chaos amplify 15 amplify --faults leader_kill; }
 nightly_patroni() { run_chaos patroni 12 bank --short-retentions --databases patroni --failovers 12 --rate 20; }
 nightly_attacks() {
   local suite status=0
-  for suite in plaintext tls handshakes; do ./dev chaos amplify --attacks "$suite" || status=1; done
+  for suite in plaintext tls handshakes tenant; do ./dev chaos amplify --attacks "$suite" || status=1; done
   return "$status"
 }
 nightly_openapi() { ./dev openapi-test; }

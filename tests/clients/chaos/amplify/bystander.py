@@ -1,6 +1,7 @@
-"""The principal that commits ordinary transactions during the attack."""
+"""The principal that commits ordinary transactions, takes snapshots and uses locks during the attack."""
 import asyncio
 import contextlib
+import itertools
 import math
 import statistics
 import threading
@@ -12,22 +13,43 @@ from servers import client_context, request
 BYSTANDER = "bystander"  # the name of the principal, and the prefix of its resources
 COMMIT_TIMEOUT_SECONDS = 30
 RESOURCES = (f"{BYSTANDER}-orders", f"{BYSTANDER}-payments")
+LEASE_TTL_MS = 600_000
+# The attacker may take holds too, and each of them postpones the next one by up to 13.5 s.
+HOLD_WAIT_MS = 60_000
+# Like the SDKs, the bystander repeats a hold that has expired, which a busy machine can cause.
+HOLD_ATTEMPTS = 3
 
 
 class Bystander:
-    def __init__(self, cluster, interface):
-        self._cluster, self._interface = cluster, interface
+    def __init__(self, cluster, interface, hold_limit_ms):
+        self._cluster, self._interface, self._hold_limit_ms = cluster, interface, hold_limit_ms
+        self._lock_numbers = itertools.count(1)
+        self.is_taking_snapshot = False
         self._tls = cluster.certificates and client_context(cluster.certificates, BYSTANDER)
         self._ports = self._connection = None
 
         self._loop = asyncio.new_event_loop()
         threading.Thread(target=self._loop.run_forever, daemon=True).start()
         self._run(self._connect()).result()
+        self._lease = self._run(self._open_lease()).result()
         self._participant = self._run(self._participate())
 
     def commit(self):
         """Commits a transaction with two branches, and retries no failure. Raises an error if it cannot."""
         return self._run(self._commit()).result(timeout=COMMIT_TIMEOUT_SECONDS)
+
+    def take_snapshot(self):
+        """Acquires a hold on its resources, and releases it. Raises an error unless it was intact."""
+        self.is_taking_snapshot = True
+        try:
+            timeout = HOLD_ATTEMPTS * HOLD_WAIT_MS / 1000 + COMMIT_TIMEOUT_SECONDS
+            return self._run(self._take_snapshot()).result(timeout=timeout)
+        finally:
+            self.is_taking_snapshot = False
+
+    def use_lease(self):
+        """Renews its lease, and acquires and releases a lock, without any retry. Raises an error if it cannot."""
+        return self._run(self._use_lease()).result(timeout=COMMIT_TIMEOUT_SECONDS)
 
     def start_process(self):
         """Does what a new process of the service does, on new connections. Raises an error if it is rejected."""
@@ -76,6 +98,37 @@ class Bystander:
         assert outcome_of(response) == "committed", f"cannot commit: {response}"
         return "committed"
 
+    async def _take_snapshot(self):
+        failures = []
+        for _ in range(HOLD_ATTEMPTS):
+            connection = self._connection
+            response = await connection.call("acquire_hold", resources=list(RESOURCES), allow_unknown=True,
+                                             limit_ms=self._hold_limit_ms, wait_ms=HOLD_WAIT_MS)
+            if "hold" in response:
+                response = await connection.call("release_hold", hold=response["hold"])
+            if response.get("intact"):
+                return "committed"
+            failures.append(response)
+        raise AssertionError(f"cannot take a snapshot: {failures}")
+
+    async def _open_lease(self):
+        response = await self._connection.call("open_lease", process=BYSTANDER, ttl_ms=LEASE_TTL_MS)
+        assert "lease" in response, f"cannot open a lease: {response}"
+        return response["lease"]
+
+    async def _use_lease(self):
+        connection, number = self._connection, next(self._lock_numbers)
+        response = await connection.call("renew_lease", lease=self._lease)
+        assert "lease" in response, f"cannot renew the lease: {response}"
+
+        # Unlike the renewal, these calls need room in the log. A fault may leave a lock held, so each is new.
+        response = await connection.call("acquire_lock", lease=self._lease, number=number,
+                                         name=f"{BYSTANDER}-lock-{number}")
+        assert response.get("state") == "held", f"cannot acquire a lock: {response}"
+        response = await connection.call("release_lock", lease=self._lease, number=number)
+        assert outcome_of(response) == "ok", f"cannot release a lock: {response}"
+        return "committed"
+
     async def _open_session_and_lease(self):
         connection = await ThriftConnection.open(self._interface, self._ports, self._tls)
         async with contextlib.aclosing(connection):
@@ -102,7 +155,7 @@ class Bystander:
 
 
 def bystander(system, history, options):
-    """The checker that requires every transaction to commit, except during a fault."""
+    """The checker that requires every operation to succeed, except during a fault."""
     for operation in history.operations:
         is_excused = any(injection.start <= operation.end and operation.start <= injection.end
                          for injection in history.injections)
@@ -113,7 +166,8 @@ def bystander(system, history, options):
 def latency_percentiles(history, start=0, end=math.inf):
     """Returns the percentiles of the commits that began in a period, or nothing if there were fewer than two."""
     latencies = [1000 * (operation.end - operation.start) for operation in history.operations
-                 if operation.outcome == "committed" and start <= operation.start < end]
+                 if operation.kind == "ordinary" and operation.outcome == "committed"
+                 and start <= operation.start < end]
     if len(latencies) < 2:
         return {}
 

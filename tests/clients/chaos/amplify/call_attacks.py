@@ -1,8 +1,10 @@
 """Scripted attacks that consist of valid calls."""
 import asyncio
 import itertools
+import time
 
 from chaos.amplify.batch import PENDING
+from chaos.amplify.connections import outcome_of
 from chaos.amplify.encoding import Items, ThriftEncoder, Variable, render
 from chaos.amplify.requests import Xids
 
@@ -12,6 +14,8 @@ PREPARATION = {"branch": "a", "nonce": 1}
 # The fields of the requests for a branch that no participant ever finishes.
 VOTE = PREPARATION | {"resource": "unserved", "vote_kind": "prepared"}
 COMMIT = {"preparations": [PREPARATION]}
+UNKNOWN_BRANCH = {"completed": False, "failure": "unknown_branch"}
+MIN_UNCONFIRMED_SECONDS = 5
 
 _resource_names = (f"pod-{number}" for number in itertools.count())
 
@@ -123,6 +127,61 @@ async def list_many_locks(target):
             responses = [connection.send(target.calls["list_locks"], request) for _ in range(1000)]
             done, _ = await asyncio.wait(responses, timeout=1)
             target.count(*(response.result() for response in done))
+
+
+async def begin_registered(connection):
+    response = await connection.call("begin_registered", timeout_ms=HOUR_MS, application=PROCESS)
+    if "xid" not in response:
+        raise ConnectionRefusedError(response)
+    return response["xid"]
+
+
+async def update_branches(target):
+    """Replaces the data of a branch with data of the same size, which adds nothing to the state."""
+    async with target.connect() as connection:
+        branch = {"xid": await begin_registered(connection), "branch_id": 1, "data": "x" * 65_536}
+        await connection.call("register_branch", protocol="tcc", resource="bad-action", **branch)
+
+        request = render(connection.template("update_branch", branch))
+        while not target.is_over.is_set() and not connection.is_closed():
+            responses = [connection.send(target.calls["update_branch"], request) for _ in range(64)]
+            target.count(*await asyncio.gather(*responses))
+
+
+async def commit_many_branches(connection, call, resource):
+    """Commits a registered transaction with up to 1,000 XA branches. Returns false if the quota rejects any."""
+    xid = await begin_registered(connection)
+    template = connection.template(call.name, {"xid": xid, "branch_id": Variable(int), "protocol": "xa",
+                                               "resource": resource, "application": PROCESS})
+    outcomes = set()
+    for first in range(1, 1001, 250):
+        responses = [connection.send(call, render(template, number)) for number in range(first, first + 250)]
+        outcomes.update(map(outcome_of, await asyncio.gather(*responses)))
+
+    await connection.call("conclude", xid=xid, commit=True)
+    return outcomes == {"ok"}
+
+
+async def leave_unconfirmed_branches(target):
+    """Fills the quota with committed branches that their database does not know, under a name that is slow to show."""
+    resource = "bad-" + "=" * 508
+    async with target.connect() as connection:
+        with target.counting_errors():
+            for _ in range(53):
+                if not await commit_many_branches(connection, target.calls["register_branch"], resource):
+                    break
+
+        participant = {"application": PROCESS, "resources": [resource]}
+        session = (await open_or_raise(connection, "session", participant=participant))["session"]
+
+        # The registrations may have used up the time of the attack, and the bystander needs some for its snapshots.
+        end = time.monotonic() + MIN_UNCONFIRMED_SECONDS
+        while (time.monotonic() < end or not target.is_over.is_set()) and not connection.is_closed():
+            response = await connection.call("poll", session=session, max_commands=2000, wait_ms=100)
+            reports = [{key: command[key] for key in ("xid", "preparation", "action")} | UNKNOWN_BRANCH
+                       for command in response.get("commands", ())]
+            if reports and outcome_of(await connection.call("report", session=session, reports=reports)) == "ok":
+                target.outcomes["unconfirmed"] += len(reports)
 
 
 async def search_continuously(target):

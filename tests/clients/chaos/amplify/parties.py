@@ -1,5 +1,6 @@
 """Connects the attacker and the bystander to a cluster."""
 import multiprocessing
+import time
 
 from chaos.amplify.attacker import serve_requests
 from chaos.amplify.batch import ROLES
@@ -9,19 +10,22 @@ from chaos.history import Operation
 from processes import ROOT, free_port
 from servers import output_of
 
+SNAPSHOT_INTERVAL_SECONDS, LEASE_INTERVAL_SECONDS = 0.5, 0.2
+
 
 class Parties:
-    def __init__(self, sandbox, cluster, service_port=None):
+    def __init__(self, sandbox, cluster, service_port=None, hold_limit_ms=500):
         """The attacker serves the HTTP steps of its sagas on `service_port`."""
         self._cluster = cluster
+        self._next_snapshot = self._next_lease = 0
         if cluster.certificates:
             for name, roles in ROLES.items():
                 cluster.admit_certificate(name, roles, "*")
-            cluster.admit_certificate(BYSTANDER, (*ROLES["service"], "viewer"), f"{BYSTANDER}-*")
+            cluster.admit_certificate(BYSTANDER, (*ROLES["service"], "viewer"), f"{BYSTANDER}-*,hold:{BYSTANDER}-*")
 
         directory = sandbox.directory()
         output_of("thrift", "--gen", "xml", "-out", directory, ROOT / "thrift/client.thrift")
-        self.bystander = Bystander(cluster, load_interface(directory))
+        self.bystander = Bystander(cluster, load_interface(directory), hold_limit_ms)
         sandbox.callback(self.bystander.stop)
 
         spawner = multiprocessing.get_context("spawn")
@@ -34,6 +38,13 @@ class Parties:
         self._pipe.recv()  # Otherwise the start of the process would count as a part of the first attack.
 
     def next_operation(self, chooser):
+        now = time.monotonic()
+        if now >= self._next_snapshot and not self.bystander.is_taking_snapshot:
+            self._next_snapshot = now + SNAPSHOT_INTERVAL_SECONDS
+            return Operation("snapshot", [BYSTANDER], ["xa"], self.bystander.take_snapshot)
+        if now >= self._next_lease:
+            self._next_lease = now + LEASE_INTERVAL_SECONDS
+            return Operation("lease", [BYSTANDER], ["xa"], self.bystander.use_lease)
         return Operation("ordinary", [BYSTANDER], ["xa"], self.bystander.commit)
 
     def ask(self, method, *arguments):

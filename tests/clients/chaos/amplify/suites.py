@@ -10,6 +10,7 @@ class Suite:
     nodes: int
     has_tls: bool
     attacks: tuple
+    node_flags: tuple = ()
 
 
 LONG_COMMITS = Attack("day-long commits on an unserved resource", calls.commit_long_lived, "committed", 2)
@@ -43,4 +44,8 @@ SUITES = {
         Attack("all sessions and leases", calls.hoard_sessions_and_leases, "overloaded"))),
     "handshakes": Suite(nodes=3, has_tls=True, attacks=(
         Attack("handshakes on all ports", sockets.flood_handshakes, "handshakes", 6),)),
+    # The second attack leaves its principal's quota full. The budget keeps the log below the limit on memory.
+    "tenant": Suite(nodes=3, has_tls=True, node_flags=(f"--memory.budget={512 << 20}",), attacks=(
+        Attack("pipelined updates of 64 KiB", calls.update_branches, "overloaded", 4),
+        Attack("unconfirmed branches with a long name", calls.leave_unconfirmed_branches, "unconfirmed"))),
 }

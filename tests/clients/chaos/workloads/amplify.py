@@ -28,6 +28,7 @@ KEPT_FRACTION = 1 / 3  # of the highest accounted bytes so far
 MAX_ITERATION_SECONDS = 0.1
 
 RELEASE_TIMEOUT_SECONDS = 10
+HOLD_LIMIT_MS = 1500  # of the bystander; the maximum, because a batch saturates the leader
 # Short retentions let the work of a batch end soon.
 NODE_FLAGS = (f"--memory.budget={BUDGET}", "--transactions.default_timeout=10s",
               "--transactions.max_timeout=10s", "--transactions.grace_period=1s", "--sessions.timeout=3s",
@@ -45,7 +46,7 @@ class Amplify:
             f"--services={SERVICE_NAME}.allowed_headers={headers}", f"--sagas.allowed_headers={headers}"])
         self._cluster = cluster = self.system.cluster
         self.system.spared_node = cluster.nodes[0]
-        self._parties = Parties(sandbox, cluster, service_port)
+        self._parties = Parties(sandbox, cluster, service_port, HOLD_LIMIT_MS)
         self.next_operation = self._parties.next_operation
         self._directory = sandbox.directory()
 

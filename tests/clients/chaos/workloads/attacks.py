@@ -1,4 +1,4 @@
-"""`amplify --attacks`: scripted attacks on nodes with the default settings, beside ordinary transactions."""
+"""`amplify --attacks`: scripted attacks on nodes with mostly default settings, beside ordinary transactions."""
 import concurrent.futures
 import math
 
@@ -18,7 +18,8 @@ class Attacks:
 
     def __init__(self, sandbox, options):
         self._suite = SUITES[options.attacks]
-        self.system = System(sandbox, options, [], nodes=self._suite.nodes, has_tls=self._suite.has_tls)
+        self.system = System(sandbox, options, list(self._suite.node_flags), nodes=self._suite.nodes,
+                             has_tls=self._suite.has_tls)
         self._cluster = self.system.cluster
         self._parties = Parties(sandbox, self._cluster)
         self.next_operation = self._parties.next_operation
