@@ -31,7 +31,7 @@ void log_from_sdk(log_level level, std::string_view text) {
 }
 
 // Returns routes with new sinks, because a sink belongs to one relay. Routes to the same destination share one.
-std::vector<route> make_routes(const RelayConfig& settings, const NamedServices& named_services,
+std::vector<route> make_routes(const AgentConfig& settings, const NamedServices& named_services,
                                client& owner) {
   std::map<std::tuple<std::string, std::string, std::string, std::string>, std::shared_ptr<sink>> sinks;
   std::vector<route> routes;
@@ -62,7 +62,7 @@ RelayStatuses statuses_of(const Relays& relays) {
 
 }  // namespace
 
-void run(const RelayConfig& settings, client_options options, const std::atomic<bool>& stop_requested) {
+void run(const AgentConfig& settings, client_options options, const std::atomic<bool>& stop_requested) {
   NamedServices named_services;
   std::vector<server::CertificateWatcher::Watched> watched;
   for (const auto& [service_name, service] : settings.services) {
@@ -84,7 +84,7 @@ void run(const RelayConfig& settings, client_options options, const std::atomic<
                                                     make_routes(settings, named_services, owner));
   }
 
-  std::optional<RelayMonitor> monitor;
+  std::optional<Monitor> monitor;
   if (settings.listen.is_set()) {
     monitor.emplace(settings.listen, [&relays] { return statuses_of(relays); });
     server::log(server::LogLevel::info, "serving /metrics, /livez and /readyz on " + monitor->address());

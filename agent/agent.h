@@ -1,9 +1,9 @@
-// The daemon beside the databases, which `vow relay` runs.
+// The daemon beside the databases, which `vow agent` runs.
 #pragma once
 
 #include <atomic>
 
-#include "agent/relay_config.h"
+#include "agent/agent_config.h"
 
 #include "vow/client.h"
 
@@ -11,6 +11,6 @@ namespace vow::agent {
 
 // Relays the messages of each configured database until a stop is requested. `options` select the cluster.
 // Throws vow::error if the agent cannot start.
-void run(const RelayConfig& settings, client_options options, const std::atomic<bool>& stop_requested);
+void run(const AgentConfig& settings, client_options options, const std::atomic<bool>& stop_requested);
 
 }  // namespace vow::agent

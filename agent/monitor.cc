@@ -124,7 +124,7 @@ Poco::Net::ServerSocket monitor_socket(const Endpoint& address) {
 
 }  // namespace
 
-struct RelayMonitor::Server {
+struct Monitor::Server {
   Server(const Endpoint& address, std::function<RelayStatuses()> statuses)
       : listener(monitor_socket(address)),
         http_server(new MonitorHandlerFactory(std::move(statuses)), threads, listener, monitor_parameters()) {
@@ -135,16 +135,16 @@ struct RelayMonitor::Server {
   Poco::Net::HTTPServer http_server;
 };
 
-RelayMonitor::RelayMonitor(const Endpoint& address, std::function<RelayStatuses()> statuses)
+Monitor::Monitor(const Endpoint& address, std::function<RelayStatuses()> statuses)
     : server_(std::make_unique<Server>(address, std::move(statuses))) {
   server_->http_server.start();
 }
 
-RelayMonitor::~RelayMonitor() {
+Monitor::~Monitor() {
   server_->http_server.stopAll(/*abortCurrent=*/true);
   server_->threads.joinAll();
 }
 
-std::string RelayMonitor::address() const { return server_->listener.address().toString(); }
+std::string Monitor::address() const { return server_->listener.address().toString(); }
 
 }  // namespace vow::agent

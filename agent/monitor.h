@@ -1,4 +1,4 @@
-// The HTTP server of `vow relay`, with /metrics, /livez and /readyz. It has no authentication.
+// The HTTP server of `vow agent`, with /metrics, /livez and /readyz. It has no authentication.
 #pragma once
 
 #include <functional>
@@ -14,11 +14,11 @@ namespace vow::agent {
 
 using RelayStatuses = std::map<std::string, relay_status>;  // by resource
 
-class RelayMonitor {
+class Monitor {
  public:
   // Calls `statuses` on the server's threads. Throws vow::error if it cannot listen.
-  RelayMonitor(const Endpoint& address, std::function<RelayStatuses()> statuses);
-  ~RelayMonitor();
+  Monitor(const Endpoint& address, std::function<RelayStatuses()> statuses);
+  ~Monitor();
 
   [[nodiscard]] std::string address() const;
 

@@ -1,10 +1,10 @@
-// The sinks of `vow relay`. Each belongs to the relay of one database.
+// The sinks of `vow agent`. Each belongs to the relay of one database.
 #pragma once
 
 #include <memory>
 #include <string>
 
-#include "agent/relay_config.h"
+#include "agent/agent_config.h"
 #include "coordinator/server/named_service.h"
 
 #include "vow/relay.h"

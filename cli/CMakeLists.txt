@@ -5,9 +5,9 @@ find_package(CURL REQUIRED)
 vow_library(cli
   SOURCES
     # These include CLI11, which takes long to parse, so they should share few unity units.
-    command_line.cc commands/access.cc commands/cert.cc commands/cluster.cc commands/cluster_placement.cc commands/completion.cc
+    command_line.cc commands/access.cc commands/agent.cc commands/cert.cc commands/cluster.cc commands/cluster_placement.cc commands/completion.cc
     commands/config.cc commands/config_flags.cc commands/explain.cc commands/flags.cc commands/history.cc commands/lock.cc
-    commands/outbox.cc commands/participants.cc commands/relay.cc commands/saga.cc commands/saga_start.cc commands/serve.cc
+    commands/outbox.cc commands/participants.cc commands/saga.cc commands/saga_start.cc commands/serve.cc
     commands/status.cc commands/tx.cc commands/version.cc
     databases/audit/audit.cc databases/audit/lost_work.cc databases/database_flags.cc databases/doctor/doctor.cc
     databases/doctor/doctor_orphans.cc databases/dump/dump.cc databases/orphans.cc

@@ -124,7 +124,7 @@ void add_help(CLI::App& app, Context& context, const ServeFunction& serve) {
 
 void add_subcommands(CLI::App& app, Context& context, const ServeFunction& serve) {
   add_serve(app, context, serve);
-  add_relay(app, context);
+  add_agent(app, context);
   add_transactions(app, context);
   add_sagas(app, context);
   add_locks(app, context);

@@ -1,4 +1,4 @@
-# A three-node cluster, the shop of examples/order-payment on MariaDB, PostgreSQL and SQLite, its relay, and monitoring.
+# A three-node cluster, the shop of examples/order-payment on MariaDB, PostgreSQL and SQLite, its agent, and monitoring.
 #
 #   ./dev image && docker compose -p vow -f docker/compose.yaml up -d --wait
 #   docker compose -p vow -f docker/compose.yaml run --rm cli status
@@ -100,7 +100,7 @@ services:
       - inventory-tls:/issued/inventory
       - payments-tls:/issued/payments
       - orders-tls:/issued/orders
-      - relay-tls:/issued/relay
+      - agent-tls:/issued/agent
       - audit-tls:/issued/audit
       - prometheus-tls:/issued/prometheus
 
@@ -284,14 +284,14 @@ services:
     volumes: ["payments-tls:/etc/vow/tls:ro"]
     ports: ["127.0.0.1:${PAYMENTS_PORT:-7502}:7500"]
 
-  # Delivers the messages of payments to couriers. `up -d --scale relay=2` adds a standby.
-  relay:
+  # Delivers the messages of payments to couriers. `up -d --scale agent=2` adds a standby.
+  agent:
     <<: *unprivileged
     image: ${VOW_IMAGE:-vow}
-    command: [relay, --config, /etc/vow/relay.toml]
+    command: [agent, --config, /etc/vow/agent.toml]
     environment:
       <<: [*client, *passwords]
-    volumes: ["./relay.toml:/etc/vow/relay.toml:ro", "relay-tls:/etc/vow/tls:ro"]
+    volumes: ["./agent.toml:/etc/vow/agent.toml:ro", "agent-tls:/etc/vow/tls:ro"]
     depends_on: *once-prepared
     healthcheck:
       test: [CMD, healthy, "7490", /readyz]
@@ -390,6 +390,6 @@ volumes:
   inventory-tls:
   payments-tls:
   orders-tls:
-  relay-tls:
+  agent-tls:
   audit-tls:
   prometheus-tls:

@@ -23,7 +23,7 @@ void add_sagas(CLI::App& app, Context& context);
 // Adds start, validate and signal to the group `vow saga`.
 void add_saga_starts(CLI::App& group, Context& context);
 void add_locks(CLI::App& app, Context& context);
-void add_relay(CLI::App& app, Context& context);
+void add_agent(CLI::App& app, Context& context);
 void add_outbox(CLI::App& app, Context& context);
 void add_history(CLI::App& app, Context& context);
 void add_search(CLI::App& app, Context& context);

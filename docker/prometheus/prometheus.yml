@@ -15,8 +15,8 @@ scrape_configs:
       - targets: ["coordinator-1:7480", "coordinator-2:7480", "coordinator-3:7480"]
         labels: {cluster: vow}  # give the targets of each cluster their own value
 
-  - job_name: vow-relay
+  - job_name: vow-agent
     dns_sd_configs:
-      - {names: [relay], type: A, port: 7490, refresh_interval: 5s}  # finds every replica
+      - {names: [agent], type: A, port: 7490, refresh_interval: 5s}  # finds every replica
     relabel_configs:
       - {target_label: cluster, replacement: vow}

@@ -13,7 +13,7 @@ import (
 	"vow.invalid/vow/internal/wire"
 )
 
-// Publish adds a message to the transaction in ctx, and returns its ID. `vow relay` delivers the message if and
+// Publish adds a message to the transaction in ctx, and returns its ID. `vow agent` delivers the message if and
 // only if that work commits. The messages of one topic and key arrive in order, so publish after the write that
 // a message describes. headers may be nil.
 //

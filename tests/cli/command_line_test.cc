@@ -30,7 +30,7 @@ TEST(CommandLine, EverySubcommandHasHelpWithExample) {
                                                           {"saga", "abort"},
                                                           {"saga", "signal"},
                                                           {"search"},
-                                                          {"relay"},
+                                                          {"agent"},
                                                           {"dump"},
                                                           {"backup", "save"},
                                                           {"outbox", "list"},

@@ -96,7 +96,7 @@ recover_and_verify() {
   runbook "Leave recovery mode"
 
   check "new orders are placed" within 60 has_placed $(($(placed) + 20))
-  check "the relay becomes healthy" within 60 is_healthy relay
+  check "the agent becomes healthy" within 60 is_healthy agent
   stop_customers
   verify_books
 }

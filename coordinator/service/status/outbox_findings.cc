@@ -61,7 +61,7 @@ std::string_view safe_message_id(std::string_view id) {
 void add_relay_missing(const Leader& leader, const std::string& resource, const wire::OutboxReport& outbox,
                        Findings& findings) {
   std::string remedy = fmt::format(
-      "Start `vow relay` with [databases.{0}] in its configuration; a C++ service on SQLite creates a "
+      "Start `vow agent` with [databases.{0}] in its configuration; a C++ service on SQLite creates a "
       "vow::relay instead. If a relay is running, its log shows why it does not hold the lock relay/{0}.",
       resource);
   if (leader.context().machine.restore_info().is_recovering)

@@ -136,18 +136,18 @@ restore:
   clusterId: 0  # required with `empty`
   minToken: 0  # makes all later fencing tokens higher than this
 
-# `vow relay`, which delivers the messages that services publish.
-relay:
+# `vow agent`, which delivers the messages that services publish.
+agent:
   enabled: false
   replicas: 2  # for each database, one is active
-  # The relay's configuration file: `databases`, `services`, `kafka` and `routes`; see docs/operate/relay.md. The chart sets
+  # The agent's configuration file: `databases`, `services`, `kafka` and `routes`; see docs/operate/relay.md. The chart sets
   # `listen`. A change restarts the pods.
   config:
     log:
       format: json
   # Secrets with the files that `config` names, such as passwords. Each is mounted at /etc/vow/secrets/SECRET.
   secrets: []
-  # A Secret with the relay's client certificate. The default is FULLNAME-relay-tls.
+  # A Secret with the agent's client certificate. The default is FULLNAME-agent-tls.
   tlsSecret: ""
   # The value of VOW_ENDPOINTS. The default is this cluster.
   endpoints: ""
@@ -180,7 +180,7 @@ metrics:
     enabled: false
     labels: {}
 
-# The timing of the probes. The startup probe allows ten minutes for loading the data. The relay uses the other two.
+# The timing of the probes. The startup probe allows ten minutes for loading the data. The agent uses the other two.
 startupProbe: {periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 300}
 livenessProbe: {periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
 readinessProbe: {periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 3}

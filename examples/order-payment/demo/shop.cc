@@ -92,10 +92,10 @@ topics = "payment-received"
 service = "couriers"
 path = "/events"
 )";
-  const std::string path = dir + "/relay.toml";
+  const std::string path = dir + "/agent.toml";
   std::ofstream(path) << fmt::format(config, database, local(ports_[3]));
 
-  relay_.emplace(Process::Command{.args = {VOW_BINARY, "relay", "--config", path},
+  relay_.emplace(Process::Command{.args = {VOW_BINARY, "agent", "--config", path},
                                   .environment = {{"VOW_ENDPOINTS", coordinators}},
                                   .log = dir + "/relay.log"});
   relay_->start();

@@ -70,7 +70,7 @@ class Shop {
   }
   // Adds the next service, and starts it.
   void add(Process::Command command);
-  // Starts `vow relay` for the messages of the payments service.
+  // Starts `vow agent` for the messages of the payments service.
   void start_relay(const std::string& dir, const std::string& database, const std::string& coordinators);
 
   const std::vector<std::uint16_t> ports_;

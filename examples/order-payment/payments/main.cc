@@ -4,7 +4,7 @@
 //   GET /accounts/ada                                  returns the account
 //   POST /charges      {"owner": "ada", "amount": 6}   charges the account in the caller's transaction
 //
-// Each charge also publishes a message, which `vow relay` delivers. With SQLite, this process delivers it.
+// Each charge also publishes a message, which `vow agent` delivers. With SQLite, this process delivers it.
 //
 // Environment: LISTEN, DATABASE, EVENTS, VOW_ENDPOINTS, VOW_PROCESS, CHARGES (see charger.h).
 #include <chrono>
@@ -116,7 +116,7 @@ int main() {
     const auto charger = shop::make_charger(shop::setting("CHARGES", "xa"), *accounts);
     Payments payments(client, *accounts, *charger);
 
-    // No other process may write to an SQLite database, so `vow relay` cannot serve it.
+    // No other process may write to an SQLite database, so `vow agent` cannot serve it.
     std::optional<vow::relay> relay;
     if (url.starts_with("sqlite:")) relay.emplace(accounts->resource(), event_routes());
 

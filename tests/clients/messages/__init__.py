@@ -1,1 +1,1 @@
-"""Messages from the SDKs through `vow relay` to Kafka, HTTP services and sagas."""
+"""Messages from the SDKs through `vow agent` to Kafka, HTTP services and sagas."""

@@ -32,7 +32,7 @@ class Operations(MessagesTest):
         service.publish("order-placed", "42", "paid")
         finding = self.wait_for_finding("relay_missing")
         self.assertEqual(finding["resource"], service.name)
-        self.assertIn("vow relay", finding["remedy"])
+        self.assertIn("vow agent", finding["remedy"])
 
         relay.start()
         receiver.wait_for("42", "paid")

@@ -1,4 +1,4 @@
-"""A `vow relay` process and its configuration."""
+"""A `vow agent` process and its configuration."""
 import json
 import re
 
@@ -35,11 +35,11 @@ class Relay:
 
     def __init__(self, sandbox, cluster, databases, *routes, environment=()):
         self.port = free_port()
-        self.file = sandbox.directory() / "relay.toml"
+        self.file = sandbox.directory() / "agent.toml"
         self.configure(databases, *routes)
 
         variables = inherited_environment() | {"VOW_ENDPOINTS": cluster.addresses("client.listen"), **dict(environment)}
-        self.process = sandbox.spawn(f"relay-{self.port}", [VOW, "relay", "--config", self.file], environment=variables)
+        self.process = sandbox.spawn(f"relay-{self.port}", [VOW, "agent", "--config", self.file], environment=variables)
         self.process.wait_for_port(self.port)
 
     def configure(self, databases, *routes):

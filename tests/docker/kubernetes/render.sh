@@ -9,8 +9,8 @@ is_invalid() { prints schema render --set "$1"; } # ASSIGNMENT
 lints() { command helm lint --strict "$@" >lint.txt 2>&1 || { cat lint.txt && false; }; }
 pod_template() { render --show-only templates/statefulsets.yaml "$@" 2>/dev/null | sed -n '/^  template:/,$p'; }
 rule_names() { sed -n 's/^ *- alert: //p'; }
-# Parses the relay's configuration, and prints the settings that the Compose stack and the shop's chart share.
-relay_settings() {
+# Parses the agent's configuration, and prints the settings that the Compose stack and the shop's chart share.
+agent_settings() {
   python3 -c '
 import json, sys, tomllib
 config = tomllib.loads(sys.stdin.read())
@@ -89,20 +89,20 @@ test_rendering() {
   check "the access keys are mounted" renders statefulsets 'secretName: "keys"' "${seata[@]}"
   check "a NetworkPolicy restricts it" renders network-policy 'app: orders' "${seata[@]}" "${restricted[@]}"
 
-  local relay=(--values docker/helm/shop/relay-values.yaml)
-  check "the chart passes with the relay" lints docker/helm/vow "${relay[@]}" "${managed[@]}" "${monitored[@]}"
-  check "the relay is off by default" fails prints relay render "${managed[@]}" "${monitored[@]}"
-  check "its settings are those of the Compose stack" cmp <(relay_settings <docker/relay.toml) \
-    <(render --show-only templates/relay.yaml "${relay[@]}" 2>/dev/null | sed -n '/relay.toml: |/,/^---/s/^    //p' | relay_settings)
-  check "its Secrets are mounted" renders relay 'mountPath: /etc/vow/secrets/shop,' "${relay[@]}"
+  local agent=(--values docker/helm/shop/agent-values.yaml)
+  check "the chart passes with the agent" lints docker/helm/vow "${agent[@]}" "${managed[@]}" "${monitored[@]}"
+  check "the agent is off by default" fails prints agent render "${managed[@]}" "${monitored[@]}"
+  check "its settings are those of the Compose stack" cmp <(agent_settings <docker/agent.toml) \
+    <(render --show-only templates/agent.yaml "${agent[@]}" 2>/dev/null | sed -n '/agent.toml: |/,/^---/s/^    //p' | agent_settings)
+  check "its Secrets are mounted" renders agent 'mountPath: /etc/vow/secrets/shop,' "${agent[@]}"
   check "cert-manager issues its certificate" \
-    renders certificates 'commonName: vow-relay.prod' "${relay[@]}" "${managed[@]}" --set relay.tlsSecret=
-  check "its metrics have their own job" renders relay 'replacement: vow-relay' "${relay[@]}" "${monitored[@]}"
+    renders certificates 'commonName: vow-agent.prod' "${agent[@]}" "${managed[@]}" --set agent.tlsSecret=
+  check "its metrics have their own job" renders agent 'replacement: vow-agent' "${agent[@]}" "${monitored[@]}"
 
   for assignment in voters=2 voter=3 resources.limits.memory=256Mi spread.zones=always config.cluster.initial=a:7401 \
     config.peer.advertise=a:7401 backup.keep=0 seata.enabled=true config.seata.listen=a:8091 home=-1 \
     config.cluster.home=7 consoles.b=https://b consoles.7=javascript:x config.http.consoles=x config.http.listen=a:1 \
-    relay.enabled=true relay.config.listen=a:1 initializeBefore=tomorrow restore.from=latest 'grants.a.roles={viewer}' \
+    agent.enabled=true agent.config.listen=a:1 initializeBefore=tomorrow restore.from=latest 'grants.a.roles={viewer}' \
     'grants.cert:a.roles={root}' config.backup.max_age=1h; do
     check "the schema rejects $assignment" is_invalid "$assignment"
   done

@@ -17,9 +17,9 @@ install_shop() {
   orders_continue "after the installation" 60
 }
 
-start_relay() {
-  runbook docker/helm/shop/README.md "Start the relay"
-  check "the relay delivers the payment's message" within 60 prints '"ada"' tools curl --silent http://couriers:7500/receipts
+start_agent() {
+  runbook docker/helm/shop/README.md "Start the agent"
+  check "the agent delivers the payment's message" within 60 prints '"ada"' tools curl --silent http://couriers:7500/receipts
 }
 
 tools() { kubectl exec deploy/shop-tools -- "$@"; }

@@ -70,8 +70,8 @@ labels:
 {{ .Values.metrics.serviceMonitor.tlsSecret | default (printf "%s-metrics-tls" (include "vow.fullname" .)) }}
 {{- end -}}
 
-{{- define "vow.relaySecret" -}}
-{{ .Values.relay.tlsSecret | default (printf "%s-relay-tls" (include "vow.fullname" .)) }}
+{{- define "vow.agentSecret" -}}
+{{ .Values.agent.tlsSecret | default (printf "%s-agent-tls" (include "vow.fullname" .)) }}
 {{- end -}}
 
 {{/* The label `cluster` of the metrics. */}}

@@ -175,11 +175,11 @@ kustomize.toolkit.fluxcd.io/prune: disabled
 {{- include "vow.toml" (list "" (mergeOverwrite $config (dict "tls" $tls "auth" $auth "http" $http))) | trim -}}
 {{- end -}}
 
-{{/* The relay's configuration file. The routes come last, because each starts a table. */}}
-{{- define "vow.relayConfig" -}}
+{{/* The agent's configuration file. The routes come last, because each starts a table. */}}
+{{- define "vow.agentConfig" -}}
 listen = "0.0.0.0:7490"
-{{- include "vow.toml" (list "" (omit .Values.relay.config "routes")) }}
-{{- range .Values.relay.config.routes }}
+{{- include "vow.toml" (list "" (omit .Values.agent.config "routes")) }}
+{{- range .Values.agent.config.routes }}
 [[routes]]
 {{- include "vow.toml" (list "" .) }}
 {{- end }}

@@ -37,9 +37,9 @@ spec:
 {{- $metrics := dict "secretName" (include "vow.metricsSecret" .) "commonName" (include "vow.issuedName" (list . "metrics")) }}
 {{- $_ := set $certificates "metrics" (merge $metrics $client) }}
 {{- end }}
-{{- if and .Values.relay.enabled (not .Values.relay.tlsSecret) }}
-{{- $relay := dict "secretName" (include "vow.relaySecret" .) "commonName" (include "vow.issuedName" (list . "relay")) }}
-{{- $_ := set $certificates "relay" (merge $relay $client) }}
+{{- if and .Values.agent.enabled (not .Values.agent.tlsSecret) }}
+{{- $agent := dict "secretName" (include "vow.agentSecret" .) "commonName" (include "vow.issuedName" (list . "agent")) }}
+{{- $_ := set $certificates "agent" (merge $agent $client) }}
 {{- end }}
 {{- range $holder, $spec := $certificates }}
 ---

@@ -1,5 +1,5 @@
 /// @file
-/// The relay, which delivers the messages of resource::publish() to sinks. `vow relay` runs it for PostgreSQL,
+/// The relay, which delivers the messages of resource::publish() to sinks. `vow agent` runs it for PostgreSQL,
 /// MySQL and MariaDB. A service that uses SQLite runs it in its own process:
 ///
 /// @code

@@ -1,4 +1,4 @@
-// The configuration of `vow relay`; see docs/operate/relay.md. It holds the locations of secrets, never the
+// The configuration of `vow agent`; see docs/operate/relay.md. It holds the locations of secrets, never the
 // secrets.
 #pragma once
 
@@ -34,7 +34,7 @@ struct RouteConfig {
   std::string saga_name{};
 };
 
-struct RelayConfig {
+struct AgentConfig {
   Endpoint listen{};  // unset if there is no HTTP server
   std::string log_level = "info";
   std::string log_format = "text";
@@ -46,7 +46,7 @@ struct RelayConfig {
 
 // Returns the configuration, or all of its errors. Reads the files of saga definitions. A later setting
 // overrides an earlier one.
-[[nodiscard]] Result<RelayConfig, std::vector<Diagnostic>> resolve_relay_config(
+[[nodiscard]] Result<AgentConfig, std::vector<Diagnostic>> resolve_agent_config(
     const std::vector<config::RawSetting>& settings);
 
 }  // namespace vow::agent

@@ -1,5 +1,5 @@
-// The configuration file of `vow relay`.
-#include "agent/relay_config.h"
+// The configuration file of `vow agent`.
+#include "agent/agent_config.h"
 
 #include <fstream>
 
@@ -13,15 +13,15 @@
 namespace vow::cli {
 namespace {
 
-using agent::RelayConfig;
-using agent::resolve_relay_config;
+using agent::AgentConfig;
+using agent::resolve_agent_config;
 using agent::RouteConfig;
 using ::testing::AllOf;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::Not;
 
-class RelayConfigFile : public ::testing::Test {
+class AgentConfigFile : public ::testing::Test {
  protected:
   // Six valid lines. Further settings belong to the route.
   static constexpr const char* valid_lines = R"([databases.orders-db]
@@ -32,8 +32,8 @@ url = "http://billing:8080"
 topics = "order-*"
 )";
 
-  static Result<RelayConfig, std::vector<Diagnostic>> resolve(const std::string& text) {
-    return resolve_relay_config(config::parse_config_file(text, "relay.toml").settings);
+  static Result<AgentConfig, std::vector<Diagnostic>> resolve(const std::string& text) {
+    return resolve_agent_config(config::parse_config_file(text, "agent.toml").settings);
   }
   static std::string errors_of(const std::string& text) {
     const auto resolved = resolve(text);
@@ -52,13 +52,13 @@ topics = "order-*"
   const vow::testing::TemporaryDirectory directory_;
 };
 
-TEST_F(RelayConfigFile, AcceptsTheExampleOfTheGuide) {
+TEST_F(AgentConfigFile, AcceptsTheExampleOfTheGuide) {
   const std::string page = read_file("docs/operate/relay.md");
   const std::size_t begin = page.find('\n', page.find("```toml"));
   const std::string example = page.substr(begin, page.find("```", begin) - begin);
   ASSERT_EQ(errors_of(example), "");
 
-  const RelayConfig settings = *resolve(example);
+  const AgentConfig settings = *resolve(example);
   EXPECT_EQ(settings.listen.port, 7490);
   EXPECT_EQ(settings.databases.at("orders-db").password_file, "/run/secrets/orders-db");
   ASSERT_EQ(settings.routes.size(), 3u);
@@ -67,16 +67,16 @@ TEST_F(RelayConfigFile, AcceptsTheExampleOfTheGuide) {
   EXPECT_THAT(settings.routes[2].topics, ElementsAre("order-*", "stock-changed"));
 }
 
-TEST_F(RelayConfigFile, KeepsTheOrderOfMoreThanNineRoutes) {
+TEST_F(AgentConfigFile, KeepsTheOrderOfMoreThanNineRoutes) {
   std::string text = std::string(valid_lines) + "service = 'billing'\n";
   for (int i = 1; i <= 11; ++i) text += "[[routes]]\nsaga = 'a'\ntopics = 't" + std::to_string(i) + "'\n";
 
-  const RelayConfig settings = *resolve(text);
+  const AgentConfig settings = *resolve(text);
   for (std::size_t i = 1; i <= 11; ++i)
     EXPECT_THAT(settings.routes.at(i).topics, ElementsAre("t" + std::to_string(i)));
 }
 
-TEST_F(RelayConfigFile, ReadsAndValidatesASagaDefinition) {
+TEST_F(AgentConfigFile, ReadsAndValidatesASagaDefinition) {
   const std::string definition =
       R"({"name": "ship", "steps": [{"name": "pack", "call": "stock/pack", "input": "$.input"}]})";
   const auto with_file = [&](const std::string& text) {
@@ -87,10 +87,10 @@ TEST_F(RelayConfigFile, ReadsAndValidatesASagaDefinition) {
   EXPECT_EQ(entry.saga, definition);
   EXPECT_EQ(entry.saga_name, "ship");
   EXPECT_THAT(errors_of(with_file(R"({"name": "ship", "stpes": []})")),
-              AllOf(HasSubstr("relay.toml:7"), HasSubstr("stpes")));
+              AllOf(HasSubstr("agent.toml:7"), HasSubstr("stpes")));
 }
 
-TEST_F(RelayConfigFile, ReportsEachMistakeWithItsLineAndNoSecret) {
+TEST_F(AgentConfigFile, ReportsEachMistakeWithItsLineAndNoSecret) {
   struct Case {
     std::string lines;
     int line;
@@ -125,15 +125,15 @@ TEST_F(RelayConfigFile, ReportsEachMistakeWithItsLineAndNoSecret) {
 
   for (const Case& each : cases) {
     EXPECT_THAT(errors_of(valid_lines + each.lines),
-                AllOf(HasSubstr("(relay.toml:" + std::to_string(each.line) + ")"), HasSubstr(each.expected),
+                AllOf(HasSubstr("(agent.toml:" + std::to_string(each.line) + ")"), HasSubstr(each.expected),
                       Not(HasSubstr("s3cret"))))
         << each.lines;
   }
 }
 
-TEST_F(RelayConfigFile, CommandReportsAllErrorsAndStartsNothing) {
+TEST_F(AgentConfigFile, CommandReportsAllErrorsAndStartsNothing) {
   const CliResult result =
-      run_vow({"relay", "--config", write_file("relay.toml", "lisen = '127.0.0.1:7490'\n")},
+      run_vow({"agent", "--config", write_file("agent.toml", "lisen = '127.0.0.1:7490'\n")},
               {{"VOW_LOG_LEVEL", "loud"}});
   EXPECT_EQ(result.exit, Exit::error);
   EXPECT_THAT(result.err, AllOf(HasSubstr("Did you mean listen?"), HasSubstr("(VOW_LOG_LEVEL)"),

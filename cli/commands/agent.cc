@@ -1,4 +1,4 @@
-// vow relay
+// vow agent
 #include <atomic>
 #include <chrono>
 #include <memory>
@@ -22,7 +22,7 @@
 namespace vow::cli {
 namespace {
 
-agent::RelayConfig load_relay_config(const Context& context, const std::string& path) {
+agent::AgentConfig load_agent_config(const Context& context, const std::string& path) {
   config::ParsedSettings parsed = read_config_file(path);
   if (!parsed.errors.empty()) fail_with_all(context, parsed.errors);
 
@@ -32,7 +32,7 @@ agent::RelayConfig load_relay_config(const Context& context, const std::string& 
     if (!value.empty()) parsed.settings.push_back({key, value, variable});
   }
 
-  auto resolved = agent::resolve_relay_config(parsed.settings);
+  auto resolved = agent::resolve_agent_config(parsed.settings);
   if (!resolved) fail_with_all(context, resolved.error());
 
   for (auto& [resource_name, url] : resolved->databases) {
@@ -43,7 +43,7 @@ agent::RelayConfig load_relay_config(const Context& context, const std::string& 
 }
 
 // Returns the client ports of each cluster, in the form of client_options::endpoints.
-std::vector<std::string> relay_endpoints(const Context& context) {
+std::vector<std::string> agent_endpoints(const Context& context) {
   std::vector<std::string> endpoints;
   for (const Context& cluster : context.clusters()) {
     const std::vector<Endpoint> addresses =
@@ -58,12 +58,12 @@ std::vector<std::string> relay_endpoints(const Context& context) {
 }
 
 // Returns nothing after a stop request. A node that is given by its HTTP address must be asked for its client
-// port, and may start later than the relay.
-std::optional<std::vector<std::string>> await_relay_endpoints(const Context& context,
+// port, and may start later than the agent.
+std::optional<std::vector<std::string>> await_agent_endpoints(const Context& context,
                                                               const std::atomic<bool>& stop_requested) {
   while (!stop_requested) {
     try {
-      return relay_endpoints(context);
+      return agent_endpoints(context);
     } catch (const CommandFailed& failed) {
       const std::string& code = failed.diagnostic().code;
       if (code != "VOW-4001" && code != "VOW-4003") throw;
@@ -75,7 +75,7 @@ std::optional<std::vector<std::string>> await_relay_endpoints(const Context& con
   return std::nullopt;
 }
 
-client_options relay_client_options(const Context& context, std::vector<std::string> endpoints) {
+client_options agent_client_options(const Context& context, std::vector<std::string> endpoints) {
   const std::string id_text = context.variable("VOW_CLUSTER_ID");
   const auto cluster_id = id_text.empty() ? std::optional<std::uint64_t>(0) : parse_number(id_text);
   if (!cluster_id || *cluster_id > UINT32_MAX) {
@@ -90,8 +90,8 @@ client_options relay_client_options(const Context& context, std::vector<std::str
   return options;
 }
 
-Exit run_relay(const Context& context, const std::string& config_path) {
-  const agent::RelayConfig settings = load_relay_config(context, config_path);
+Exit run_agent(const Context& context, const std::string& config_path) {
+  const agent::AgentConfig settings = load_agent_config(context, config_path);
 
   const std::atomic<bool>& stop_requested = server::handle_stop_signals();
   const auto log_format = settings.log_format == "json" ? server::LogFormat::json : server::LogFormat::text;
@@ -99,12 +99,12 @@ Exit run_relay(const Context& context, const std::string& config_path) {
   server::raise_fd_limit();
 
   try {
-    if (auto endpoints = await_relay_endpoints(context, stop_requested)) {
-      agent::run(settings, relay_client_options(context, *std::move(endpoints)), stop_requested);
+    if (auto endpoints = await_agent_endpoints(context, stop_requested)) {
+      agent::run(settings, agent_client_options(context, *std::move(endpoints)), stop_requested);
     }
   } catch (const error& failure) {
     throw CommandFailed(
-        {"cannot start the relay", "", failure.info().message, failure.remedy(), failure.code()});
+        {"cannot start the agent", "", failure.info().message, failure.remedy(), failure.code()});
   }
 
   server::log(server::LogLevel::info, "stopped");
@@ -113,11 +113,11 @@ Exit run_relay(const Context& context, const std::string& config_path) {
 
 }  // namespace
 
-void add_relay(CLI::App& app, Context& context) {
+void add_agent(CLI::App& app, Context& context) {
   const auto path = std::make_shared<std::string>();
   CLI::App* subcommand = add_subcommand(
-      app, context, "relay", "Deliver published messages to HTTP services, Kafka and sagas",
-      "vow relay --config /etc/vow/relay.toml", [&context, path] { return run_relay(context, *path); });
+      app, context, "agent", "Deliver published messages to HTTP services, Kafka and sagas",
+      "vow agent --config /etc/vow/agent.toml", [&context, path] { return run_agent(context, *path); });
   subcommand->add_option("--config", *path, "File with the databases, sinks and routes")
       ->required()
       ->option_text("FILE");

@@ -1,4 +1,4 @@
-#include "agent/relay_config.h"
+#include "agent/agent_config.h"
 
 #include <algorithm>
 #include <fstream>
@@ -42,7 +42,7 @@ bool covers_topics(std::string_view pattern, std::string_view other) {
 }
 
 // Collects the configuration and its errors. No error quotes a value that might be a misplaced secret.
-class RelayConfigReader {
+class AgentConfigReader {
  public:
   void read(const std::vector<config::RawSetting>& settings) {
     SettingsTable general;
@@ -78,7 +78,7 @@ class RelayConfigReader {
     if (routes.empty()) add_conflict({}, "no route is configured", "Add [[routes]] with topics and a sink.");
   }
 
-  RelayConfig resolved;
+  AgentConfig resolved;
   std::vector<Diagnostic> errors;
 
  private:
@@ -286,9 +286,9 @@ class RelayConfigReader {
 
 }  // namespace
 
-Result<RelayConfig, std::vector<Diagnostic>> resolve_relay_config(
+Result<AgentConfig, std::vector<Diagnostic>> resolve_agent_config(
     const std::vector<config::RawSetting>& settings) {
-  RelayConfigReader reader;
+  AgentConfigReader reader;
   reader.read(settings);
   if (!reader.errors.empty()) return Failure{std::move(reader.errors)};
   return std::move(reader.resolved);

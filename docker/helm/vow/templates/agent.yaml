@@ -1,44 +1,44 @@
-{{- if .Values.relay.enabled }}
+{{- if .Values.agent.enabled }}
 {{- $name := include "vow.fullname" . }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  {{- include "vow.metadata" (list . "-relay" "relay") | nindent 2 }}
+  {{- include "vow.metadata" (list . "-agent" "agent") | nindent 2 }}
 data:
-  relay.toml: |
-    {{- include "vow.relayConfig" . | nindent 4 }}
+  agent.toml: |
+    {{- include "vow.agentConfig" . | nindent 4 }}
 ---
 # For each database, the holder of its lock delivers, and the other pods stand by. Both kinds are ready.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  {{- include "vow.metadata" (list . "-relay" "relay") | nindent 2 }}
+  {{- include "vow.metadata" (list . "-agent" "agent") | nindent 2 }}
 spec:
   # A restore requires that all holders of locks restart.
-  replicas: {{ ternary (int .Values.relay.replicas) 0 (empty .Values.restore.from) }}
+  replicas: {{ ternary (int .Values.agent.replicas) 0 (empty .Values.restore.from) }}
   selector:
     matchLabels:
-      {{- include "vow.selector" (list . "relay") | nindent 6 }}
+      {{- include "vow.selector" (list . "agent") | nindent 6 }}
   template:
     metadata:
       labels:
-        {{- include "vow.labels" (list . "relay") | nindent 8 }}
+        {{- include "vow.labels" (list . "agent") | nindent 8 }}
       annotations:
-        checksum/config: {{ include "vow.relayConfig" . | sha256sum }}
+        checksum/config: {{ include "vow.agentConfig" . | sha256sum }}
     spec:
-      {{- include "vow.pod" (list . .Values.relay) | nindent 6 }}
+      {{- include "vow.pod" (list . .Values.agent) | nindent 6 }}
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels:
-              {{- include "vow.selector" (list . "relay") | nindent 14 }}
+              {{- include "vow.selector" (list . "agent") | nindent 14 }}
       containers:
-        - name: relay
-          args: [relay, --config, /etc/vow/config/relay.toml]
+        - name: agent
+          args: [agent, --config, /etc/vow/config/agent.toml]
           {{- include "vow.container" . | nindent 10 }}
-          resources: {{- toYaml .Values.relay.resources | nindent 12 }}
+          resources: {{- toYaml .Values.agent.resources | nindent 12 }}
           ports:
             - {name: http, containerPort: 7490}
           {{- range $probe, $path := dict "livenessProbe" "/livez" "readinessProbe" "/readyz" }}
@@ -47,63 +47,63 @@ spec:
             {{- get $.Values $probe | toYaml | nindent 12 }}
           {{- end }}
           env:
-            - {name: VOW_ENDPOINTS, value: {{ .Values.relay.endpoints | default $name | quote }}}
+            - {name: VOW_ENDPOINTS, value: {{ .Values.agent.endpoints | default $name | quote }}}
             - {name: VOW_CA_FILE, value: /etc/vow/tls/ca.crt}
             - {name: VOW_CERT_FILE, value: /etc/vow/tls/tls.crt}
             - {name: VOW_KEY_FILE, value: /etc/vow/tls/tls.key}
-            {{- with .Values.relay.extraEnv }}
+            {{- with .Values.agent.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
           volumeMounts:
             - {name: config, mountPath: /etc/vow/config, readOnly: true}
             - {name: tls, mountPath: /etc/vow/tls, readOnly: true}
             - {name: tmp, mountPath: /tmp}
-            {{- range $index, $secret := .Values.relay.secrets }}
+            {{- range $index, $secret := .Values.agent.secrets }}
             - {name: secret-{{ $index }}, mountPath: /etc/vow/secrets/{{ $secret }}, readOnly: true}
             {{- end }}
       volumes:
         - name: config
-          configMap: {name: {{ $name }}-relay}
+          configMap: {name: {{ $name }}-agent}
         - name: tls
-          secret: {secretName: {{ include "vow.relaySecret" . }}, defaultMode: 288}  # 0440
+          secret: {secretName: {{ include "vow.agentSecret" . }}, defaultMode: 288}  # 0440
         - name: tmp
           emptyDir: {}
-        {{- range $index, $secret := .Values.relay.secrets }}
+        {{- range $index, $secret := .Values.agent.secrets }}
         - name: secret-{{ $index }}
           secret: {secretName: {{ $secret | quote }}, defaultMode: 288}  # 0440
         {{- end }}
 {{- with .Values.metrics.serviceMonitor }}
 {{- if .enabled }}
 ---
-# Only the ServiceMonitor uses this Service. The relay serves no requests.
+# Only the ServiceMonitor uses this Service. The agent serves no requests.
 apiVersion: v1
 kind: Service
 metadata:
-  {{- include "vow.metadata" (list $ "-relay" "relay") | nindent 2 }}
+  {{- include "vow.metadata" (list $ "-agent" "agent") | nindent 2 }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
   selector:
-    {{- include "vow.selector" (list $ "relay") | nindent 4 }}
+    {{- include "vow.selector" (list $ "agent") | nindent 4 }}
   ports:
     - {name: http, port: 7490, targetPort: http}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  {{- include "vow.metadata" (list $ "-relay" "metrics") | nindent 2 }}
+  {{- include "vow.metadata" (list $ "-agent" "metrics") | nindent 2 }}
     {{- with .labels }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
   selector:
     matchLabels:
-      {{- include "vow.selector" (list $ "relay") | nindent 6 }}
+      {{- include "vow.selector" (list $ "agent") | nindent 6 }}
   endpoints:
     - port: http
       interval: {{ .interval }}
       relabelings:
-        - {action: replace, targetLabel: job, replacement: vow-relay}  # the alerts would count the job vow as nodes
+        - {action: replace, targetLabel: job, replacement: vow-agent}  # the alerts would count the job vow as nodes
         - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
         - {action: replace, targetLabel: cluster, replacement: {{ include "vow.clusterLabel" $ | quote }}}
 {{- end }}

@@ -1,7 +1,7 @@
-# Values for the Vow chart: the relay that delivers the messages of the payments service to the couriers service.
-relay:
+# Values for the Vow chart: the agent that delivers the messages of the payments service to the couriers service.
+agent:
   enabled: true
-  tlsSecret: relay-tls
+  tlsSecret: agent-tls
   secrets: [shop]
   config:
     databases:
