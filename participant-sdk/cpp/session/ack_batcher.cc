@@ -20,7 +20,7 @@ void CoordinatorSession::report(wire::Report report) {
   {
     const std::lock_guard lock(mutex_);
     reports_.push_back(std::move(report));
-    if (reporting_ || !connection_) return;
+    if (!connection_) return;
     if (clock_.now() < next_report_at_) {
       if (reports_.size() == 1) changed_.notify_all();  // The session thread sends it.
       return;
@@ -32,19 +32,12 @@ void CoordinatorSession::report(wire::Report report) {
 }
 
 void CoordinatorSession::send_reports(Connection& connection) {
-  {
-    const std::lock_guard lock(mutex_);
-    if (reports_.empty() || reporting_) return;
-    reporting_ = true;
-  }
-  send_all_reports(connection);
-}
-
-void CoordinatorSession::send_all_reports(Connection& connection) {
   wire::ReportRequest batch;
   batch.session = connection.session();
   {
     const std::lock_guard lock(mutex_);
+    if (reports_.empty()) return;
+
     std::size_t bytes = 0;
     std::size_t count = 0;
     while (count < reports_.size() && count < max_reports && bytes < max_outputs_bytes) {
@@ -57,17 +50,9 @@ void CoordinatorSession::send_all_reports(Connection& connection) {
     reports_.erase(reports_.begin(), end);
     next_report_at_ = clock_.now() + batch_window;
   }
-  if (batch.reports.empty()) return;
 
-  // The session thread sends the reports that arrive while this batch is in flight.
-  connection.client().report(batch, options_.call_timeout, [this](const auto&) {
-    {
-      const std::lock_guard lock(mutex_);
-      reporting_ = false;
-      if (reports_.empty()) return;
-    }
-    changed_.notify_all();
-  });
+  // The next batch does not wait for this response, which would cost a commit of two branches a round trip.
+  connection.client().report(batch, options_.call_timeout, [](const auto&) {});
 }
 
 }  // namespace vow::sdk

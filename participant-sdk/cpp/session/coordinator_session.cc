@@ -495,7 +495,7 @@ void CoordinatorSession::poll(const std::shared_ptr<Connection>& connection) {
 }
 
 void CoordinatorSession::end_session(Connection& connection) {
-  send_all_reports(connection);  // the last chance on this session
+  send_reports(connection);  // the last chance on this session
   const auto closed = close_session(connection, connection.session());
   if (!closed && closed.error().failure() != nullptr) {
     unresponsive_ = connection.address;
@@ -512,7 +512,7 @@ CoordinatorSession::PollResult CoordinatorSession::wait_for(PollResult& polling,
   while (!polling) {
     if (stopping_ || reopen_ || connection_ != connection) return std::nullopt;
 
-    if (reports_.empty() || reporting_) {
+    if (reports_.empty()) {
       changed_.wait(lock);
     } else if (clock_.now() < next_report_at_) {
       changed_.wait_until(lock, clock_.to_steady(next_report_at_));

@@ -248,9 +248,7 @@ class CoordinatorSession {
   // or the session is outdated.
   [[nodiscard]] PollResult wait_for(PollResult& polling, const std::shared_ptr<Connection>& connection);
   void publish(const std::shared_ptr<Connection>& connection);
-  // Does nothing while another batch is in flight.
   void send_reports(Connection& connection);
-  void send_all_reports(Connection& connection);
   void wait_until(Instant until, const std::stop_token& stop = {});
 
   Runtime& runtime_;
@@ -285,7 +283,6 @@ class CoordinatorSession {
   std::string wrong_cluster_;  // set if another cluster has responded since the last session
   std::vector<std::weak_ptr<Send>> sends_;
   std::vector<wire::Report> reports_;
-  bool reporting_ = false;       // a batch is in flight
   Instant next_report_at_ = {};  // the earliest time for the next batch
 
   Random random_;                   // session thread only
