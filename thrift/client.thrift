@@ -620,6 +620,11 @@ struct Command {
   7: optional RunTask run,
   /** W3C trace context of the saga step, or of the commit or rollback request if this leader received it. */
   8: optional string traceparent,
+  /**
+   * True for the rollback of a branch that was voted without a session. Such a voter has prepared in a database that
+   * an agent has registered, so an agent needs no other evidence that it looks for the branch in the right place.
+   */
+  9: optional bool is_stateless,
   /** Set for a branch that register_branch has added. `preparation` is then opaque. */
   30: optional BranchTask registered,
 }

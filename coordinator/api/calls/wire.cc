@@ -333,6 +333,7 @@ wire::PollResponse to_wire(const services::PollResponse& from) {
     command.attempt = static_cast<std::int32_t>(item.attempt & 0x7fffffff);
 
     if (!item.traceparent.empty()) command.__set_traceparent(item.traceparent);
+    if (item.is_stateless) command.__set_is_stateless(true);
     if (item.branch) command.__set_registered(*item.branch);
     if (item.run) command.__set_run(*item.run);
     if (item.step) command.__set_step(*item.step);

@@ -25,6 +25,10 @@ void Delivery::enqueue(const txn::Instruction& instruction, std::uint64_t now_ms
 
   enqueue(instruction.xid, instruction.preparation, instruction.action, instruction.resource, now_ms,
           instruction.session);
+
+  // Only a rollback tells whether its voter had a session, because a commit may be from an earlier term.
+  if (instruction.action == txn::Action::rollback && instruction.session == txn::SessionNumber())
+    table_[table_.find(instruction.xid, instruction.preparation)].is_stateless = true;
 }
 
 void Delivery::enqueue(const txn::Xid& xid, const WorkKey& key, txn::Action action,
