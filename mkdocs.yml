@@ -123,6 +123,7 @@ nav:
           - operate/scaling-out.md
       - Connect:
           - operate/databases.md
+          - operate/agent.md
           - operate/relay.md
           - operate/http-services.md
       - Monitor:

@@ -4,7 +4,6 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <thread>
 #include <tuple>
 
 #include <fmt/format.h>
@@ -14,6 +13,7 @@
 #include "coordinator/server/certificate_watcher.h"
 #include "coordinator/server/logging/log.h"
 #include "participant-sdk/cpp/inspection/participant_database.h"
+#include "participant-sdk/cpp/inspection/served_database.h"
 
 #include "vow/relay.h"
 
@@ -21,7 +21,6 @@ namespace vow::agent {
 namespace {
 
 using NamedServices = std::map<std::string, std::shared_ptr<server::NamedService>>;
-using Relays = std::map<std::string, std::unique_ptr<relay>>;  // by resource
 
 // A standby takes over about this long after the active relay has died.
 constexpr std::chrono::seconds relay_lease_ttl{3};
@@ -54,47 +53,64 @@ std::unique_ptr<database> outbox_adapter(const DatabaseUrl& url) {
   return is_mysql ? mysql_database(url).adapter : postgres_database(url).adapter;
 }
 
-RelayStatuses statuses_of(const Relays& relays) {
-  RelayStatuses statuses;
-  for (const auto& [resource_name, running] : relays) statuses[resource_name] = running->status();
-  return statuses;
-}
-
-}  // namespace
-
-void run(const AgentConfig& settings, client_options options, const std::atomic<bool>& stop_requested) {
-  NamedServices named_services;
+std::vector<server::CertificateWatcher::Watched> load_services(const AgentConfig& settings,
+                                                               NamedServices& named_services) {
   std::vector<server::CertificateWatcher::Watched> watched;
   for (const auto& [service_name, service] : settings.services) {
     named_services[service_name] = std::make_shared<server::NamedService>(service_name, service);
     watched.push_back(server::load_service(named_services[service_name], server::log));
   }
-  const server::CertificateWatcher watcher(std::move(watched), server::log);
+  return watched;
+}
 
+}  // namespace
+
+struct Agent::Parts {
+  Parts(const AgentConfig& settings, const client_options& options)
+      : watcher(load_services(settings, named_services), server::log), owner(options) {}
+
+  [[nodiscard]] AgentStatus status() const {
+    AgentStatus current;
+    for (const auto& [resource_name, running] : served) current.served[resource_name] = running->status();
+    for (const auto& [resource_name, running] : relays) current.relays[resource_name] = running->status();
+    return current;
+  }
+
+  NamedServices named_services;
+  const server::CertificateWatcher watcher;
+  client owner;
+  std::map<std::string, std::unique_ptr<ServedDatabase>> served;  // by resource
+  // Destroyed before `served`, so that a database that does not respond cannot delay the release of the locks.
+  std::map<std::string, std::unique_ptr<relay>> relays;
+  std::optional<Monitor> monitor;
+};
+
+Agent::Agent(const AgentConfig& settings, client_options options) {
+  options.is_agent = true;
   options.lease_ttl = relay_lease_ttl;
   options.log = log_from_sdk;
   options.tracer = make_message_tracer();
-  client owner(options);
+  parts_ = std::make_unique<Parts>(settings, options);
+  client& owner = parts_->owner;
 
-  Relays relays;
   for (const auto& [resource_name, url] : settings.databases) {
+    if (settings.served.contains(resource_name)) {
+      parts_->served[resource_name] = serve_database(owner, resource_name, url);
+    }
+    if (settings.routes.empty()) continue;
+
     server::log(server::LogLevel::info,
                 fmt::format("relaying the messages of {} from {}", resource_name, url.redacted));
-    relays[resource_name] = std::make_unique<relay>(owner, resource_name, outbox_adapter(url),
-                                                    make_routes(settings, named_services, owner));
+    parts_->relays[resource_name] = std::make_unique<relay>(
+        owner, resource_name, outbox_adapter(url), make_routes(settings, parts_->named_services, owner));
   }
 
-  std::optional<Monitor> monitor;
-  if (settings.listen.is_set()) {
-    monitor.emplace(settings.listen, [&relays] { return statuses_of(relays); });
-    server::log(server::LogLevel::info, "serving /metrics, /livez and /readyz on " + monitor->address());
-  }
-
-  while (!stop_requested) {
-    server::log_suppressed_messages();
-    std::this_thread::sleep_for(std::chrono::milliseconds(50));
-  }
-  server::log(server::LogLevel::info, "shutting down: releasing the locks");
+  if (!settings.listen.is_set()) return;
+  parts_->monitor.emplace(settings.listen, [parts = parts_.get()] { return parts->status(); });
+  server::log(server::LogLevel::info,
+              "serving /metrics, /livez and /readyz on " + parts_->monitor->address());
 }
+
+Agent::~Agent() = default;
 
 }  // namespace vow::agent

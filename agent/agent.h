@@ -1,7 +1,7 @@
-// The daemon beside the databases, which `vow agent` runs.
+// The daemon beside the databases, which `vow agent` and `vow serve --dev --db` run.
 #pragma once
 
-#include <atomic>
+#include <memory>
 
 #include "agent/agent_config.h"
 
@@ -9,8 +9,17 @@
 
 namespace vow::agent {
 
-// Relays the messages of each configured database until a stop is requested. `options` select the cluster.
-// Throws vow::error if the agent cannot start.
-void run(const AgentConfig& settings, client_options options, const std::atomic<bool>& stop_requested);
+// Serves the configured resources and relays their messages on threads of its own, until it is destroyed.
+class Agent {
+ public:
+  // `options` select the cluster. Waits neither for it nor for a database. Throws vow::error if the agent cannot
+  // start.
+  Agent(const AgentConfig& settings, client_options options);
+  ~Agent();
+
+ private:
+  struct Parts;
+  std::unique_ptr<Parts> parts_;
+};
 
 }  // namespace vow::agent

@@ -19,7 +19,7 @@
 namespace vow::agent {
 namespace {
 
-constexpr const char* see_relay_guide = "See docs/operate/relay.md.";
+constexpr const char* see_agent_guide = "See docs/operate/agent.md.";
 
 // The settings of one table, such as [kafka.main].
 struct SettingsTable {
@@ -67,7 +67,7 @@ class AgentConfigReader {
     }
 
     read_general(general);
-    for (const SettingsTable& table : databases) read_database(table);
+    for (const SettingsTable& table : databases) read_database(table, !routes.empty());
     for (const SettingsTable& table : clusters) read_kafka(table);
     for (Diagnostic& problem : config::check_services(resolved.services))
       errors.push_back(std::move(problem));
@@ -75,7 +75,6 @@ class AgentConfigReader {
 
     if (databases.empty())
       add_conflict({}, "no database is configured", "Add [databases.RESOURCE] with its url.");
-    if (routes.empty()) add_conflict({}, "no route is configured", "Add [[routes]] with topics and a sink.");
   }
 
   AgentConfig resolved;
@@ -91,12 +90,12 @@ class AgentConfigReader {
 
   void add_unknown(const config::RawSetting& setting, const std::string& suggestion) {
     errors.push_back({"unknown setting " + setting.key, setting.origin, "",
-                      fmt::format("Did you mean {}? {}", suggestion, see_relay_guide), "VOW-1001"});
+                      fmt::format("Did you mean {}? {}", suggestion, see_agent_guide), "VOW-1001"});
   }
   void add_invalid(const SettingsTable& table, const std::string& field, std::string cause) {
     const config::RawSetting& setting = table.fields.at(field);
     errors.push_back(
-        {"invalid setting " + setting.key, setting.origin, std::move(cause), see_relay_guide, "VOW-1001"});
+        {"invalid setting " + setting.key, setting.origin, std::move(cause), see_agent_guide, "VOW-1001"});
   }
   void add_conflict(const std::string& origin, std::string text, std::string remedy) {
     errors.push_back({std::move(text), origin, "", std::move(remedy), "VOW-1001"});
@@ -132,19 +131,20 @@ class AgentConfigReader {
     }
   }
 
-  void read_database(const SettingsTable& table) {
-    if (!check_fields(table, {"url", "password_file"})) return;
+  void read_database(const SettingsTable& table, bool has_routes) {
+    if (!check_fields(table, {"url", "password_file", "serve"})) return;
     if (!table.has("url")) {
       return add_conflict(table.origin, table.name() + " has no url",
-                          "Set it, as in postgresql://relay@db/orders.");
+                          "Set it, as in postgresql://orders@db/orders.");
     }
 
     auto url = parse_database_url(table.value("url"));
     if (!url) return add_invalid(table, "url", url.error());
     if (url->kind == DatabaseUrl::Kind::sqlite) {
-      errors.push_back({"cannot relay the messages of an SQLite database", table.fields.at("url").origin,
-                        "the relay deletes rows, and two writing processes can corrupt the database",
-                        "Create a vow::relay in the C++ service that publishes them.", "VOW-5083"});
+      errors.push_back({"cannot use an SQLite database", table.fields.at("url").origin,
+                        "the agent writes, and two writing processes can corrupt the database",
+                        "For messages, create a vow::relay in the C++ service that publishes them.",
+                        "VOW-5083"});
       return;
     }
     if (url->redacted != table.value("url")) {
@@ -152,8 +152,19 @@ class AgentConfigReader {
     }
 
     url->password_file = table.value("password_file");
-    const std::string name = table.name();
-    resolved.databases[name.substr(name.find('.') + 1)] = *std::move(url);
+    const std::string name = table.name().substr(table.prefix.find('.') + 1);
+    resolved.databases[name] = *std::move(url);
+
+    if (table.value("serve") == "true") {
+      const std::string problem = check_resource_name(name);
+      if (!problem.empty()) add_invalid(table, "serve", problem);
+      resolved.served.insert(name);
+    } else if (table.has("serve") && table.value("serve") != "false") {
+      add_invalid(table, "serve", "expected true or false");
+    } else if (!has_routes) {
+      add_conflict(table.origin, table.name() + " is not used",
+                   "Set serve = true to finish its branches, or add [[routes]] to relay its messages.");
+    }
   }
 
   void read_kafka(const SettingsTable& table) {
@@ -285,6 +296,12 @@ class AgentConfigReader {
 };
 
 }  // namespace
+
+std::string check_resource_name(const std::string& name) {
+  if (name.empty() || name.size() > 64) return "a resource name must have 1 to 64 bytes";
+  const bool has_control = std::ranges::any_of(name, [](unsigned char c) { return c < ' ' || c == 0x7f; });
+  return has_control ? "a resource name must not contain control characters" : "";
+}
 
 Result<AgentConfig, std::vector<Diagnostic>> resolve_agent_config(
     const std::vector<config::RawSetting>& settings) {

@@ -1,8 +1,9 @@
-// The configuration of `vow agent`; see docs/operate/relay.md. It holds the locations of secrets, never the
+// The configuration of `vow agent`; see docs/operate/agent.md. It holds the locations of secrets, never the
 // secrets.
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -39,10 +40,14 @@ struct AgentConfig {
   std::string log_level = "info";
   std::string log_format = "text";
   std::map<std::string, DatabaseUrl> databases{};  // by resource
+  std::set<std::string> served{};                  // the resources with `serve = true`
   config::ServiceConfigs services{};
   std::map<std::string, KafkaConfig> kafka{};
-  std::vector<RouteConfig> routes{};
+  std::vector<RouteConfig> routes{};  // if there are none, no messages are relayed
 };
+
+// Returns why an agent cannot serve a resource of this name, or an empty string.
+[[nodiscard]] std::string check_resource_name(const std::string& name);
 
 // Returns the configuration, or all of its errors. Reads the files of saga definitions. A later setting
 // overrides an earlier one.

@@ -21,10 +21,22 @@ namespace {
 
 constexpr int max_monitor_threads = 8;
 
-std::string relay_metrics(const RelayStatuses& statuses) {
+std::string agent_metrics(const AgentStatus& statuses) {
   using Kind = services::Metric::Kind;
   std::vector<services::Metric> metrics;
-  for (const auto& entry : statuses) {
+  for (const auto& entry : statuses.served) {
+    const auto add = [&](Kind kind, const char* metric, const char* help, auto value) {
+      metrics.push_back({metric, help, kind, {{"resource", entry.first}}, static_cast<double>(value)});
+    };
+
+    const ServingStatus& status = entry.second;
+    add(Kind::gauge, "vow_agent_serving", "1 if this agent serves the resource", status.error.empty());
+    add(Kind::counter, "vow_agent_commits_total", "Completed commit commands", status.commits);
+    add(Kind::counter, "vow_agent_rollbacks_total", "Completed rollback commands", status.rollbacks);
+    add(Kind::counter, "vow_agent_failures_total", "Failed commands", status.failures);
+  }
+
+  for (const auto& entry : statuses.relays) {
     const auto add = [&](Kind kind, const char* metric, const char* help, auto value) {
       metrics.push_back({metric, help, kind, {{"resource", entry.first}}, static_cast<double>(value)});
     };
@@ -45,10 +57,13 @@ std::string relay_metrics(const RelayStatuses& statuses) {
   return http::metrics_text(metrics);
 }
 
-// Returns one line for each relay that can neither deliver nor stand by.
-std::string relay_errors(const RelayStatuses& statuses) {
+// Returns one line for each resource that is not served, and each relay that can neither deliver nor stand by.
+std::string agent_errors(const AgentStatus& statuses) {
   std::string lines;
-  for (const auto& [resource_name, status] : statuses) {
+  for (const auto& [resource_name, status] : statuses.served) {
+    if (!status.error.empty()) lines += fmt::format("{}: {}\n", resource_name, status.error);
+  }
+  for (const auto& [resource_name, status] : statuses.relays) {
     if (!status.error.empty()) lines += fmt::format("{}: {}\n", resource_name, status.error);
   }
   return lines;
@@ -56,7 +71,7 @@ std::string relay_errors(const RelayStatuses& statuses) {
 
 class MonitorHandler final : public Poco::Net::HTTPRequestHandler {
  public:
-  explicit MonitorHandler(const std::function<RelayStatuses()>& statuses) : statuses_(statuses) {}
+  explicit MonitorHandler(const std::function<AgentStatus()>& statuses) : statuses_(statuses) {}
 
   void handleRequest(Poco::Net::HTTPServerRequest& request,
                      Poco::Net::HTTPServerResponse& response) override {
@@ -67,26 +82,26 @@ class MonitorHandler final : public Poco::Net::HTTPRequestHandler {
 
     if (path == "/metrics") {
       response.setContentType("text/plain; version=0.0.4; charset=utf-8");
-      body = relay_metrics(statuses_());
+      body = agent_metrics(statuses_());
     } else if (path == "/readyz") {
-      if (const std::string errors = relay_errors(statuses_()); !errors.empty()) {
+      if (const std::string errors = agent_errors(statuses_()); !errors.empty()) {
         response.setStatusAndReason(Poco::Net::HTTPResponse::HTTP_SERVICE_UNAVAILABLE);
         body = errors;
       }
     } else if (path != "/livez") {
       response.setStatusAndReason(Poco::Net::HTTPResponse::HTTP_NOT_FOUND);
-      body = "The relay serves /metrics, /livez and /readyz.\n";
+      body = "The agent serves /metrics, /livez and /readyz.\n";
     }
     response.sendBuffer(body.data(), body.size());
   }
 
  private:
-  const std::function<RelayStatuses()>& statuses_;
+  const std::function<AgentStatus()>& statuses_;
 };
 
 class MonitorHandlerFactory final : public Poco::Net::HTTPRequestHandlerFactory {
  public:
-  explicit MonitorHandlerFactory(std::function<RelayStatuses()> statuses) : statuses_(std::move(statuses)) {}
+  explicit MonitorHandlerFactory(std::function<AgentStatus()> statuses) : statuses_(std::move(statuses)) {}
 
   Poco::Net::HTTPRequestHandler* createRequestHandler(
       const Poco::Net::HTTPServerRequest& /*request*/) override {
@@ -94,7 +109,7 @@ class MonitorHandlerFactory final : public Poco::Net::HTTPRequestHandlerFactory 
   }
 
  private:
-  const std::function<RelayStatuses()> statuses_;
+  const std::function<AgentStatus()> statuses_;
 };
 
 // Each connection occupies a thread, so none may stay idle for long.
@@ -108,7 +123,7 @@ Poco::Net::HTTPServerParams::Ptr monitor_parameters() {
 
 Poco::Net::ServerSocket monitor_socket(const Endpoint& address) {
   try {
-    // The constructor that binds would set SO_REUSEPORT, and so share the port with a second relay.
+    // The constructor that binds would set SO_REUSEPORT, and so share the port with a second agent.
     Poco::Net::ServerSocket listener;
     listener.bind(Poco::Net::SocketAddress(address.host, address.port), /*reuseAddress=*/true,
                   /*reusePort=*/false);
@@ -125,7 +140,7 @@ Poco::Net::ServerSocket monitor_socket(const Endpoint& address) {
 }  // namespace
 
 struct Monitor::Server {
-  Server(const Endpoint& address, std::function<RelayStatuses()> statuses)
+  Server(const Endpoint& address, std::function<AgentStatus()> statuses)
       : listener(monitor_socket(address)),
         http_server(new MonitorHandlerFactory(std::move(statuses)), threads, listener, monitor_parameters()) {
   }
@@ -135,7 +150,7 @@ struct Monitor::Server {
   Poco::Net::HTTPServer http_server;
 };
 
-Monitor::Monitor(const Endpoint& address, std::function<RelayStatuses()> statuses)
+Monitor::Monitor(const Endpoint& address, std::function<AgentStatus()> statuses)
     : server_(std::make_unique<Server>(address, std::move(statuses))) {
   server_->http_server.start();
 }

@@ -7,17 +7,21 @@
 #include <string>
 
 #include "common/base/endpoint.h"
+#include "participant-sdk/cpp/inspection/served_database.h"
 
 #include "vow/relay.h"
 
 namespace vow::agent {
 
-using RelayStatuses = std::map<std::string, relay_status>;  // by resource
+struct AgentStatus {
+  std::map<std::string, ServingStatus> served{};  // by resource
+  std::map<std::string, relay_status> relays{};   // by resource
+};
 
 class Monitor {
  public:
   // Calls `statuses` on the server's threads. Throws vow::error if it cannot listen.
-  Monitor(const Endpoint& address, std::function<RelayStatuses()> statuses);
+  Monitor(const Endpoint& address, std::function<AgentStatus()> statuses);
   ~Monitor();
 
   [[nodiscard]] std::string address() const;

@@ -1,4 +1,6 @@
 // vow agent
+#include "agent/agent.h"
+
 #include <atomic>
 #include <chrono>
 #include <memory>
@@ -7,7 +9,6 @@
 
 #include <fmt/format.h>
 
-#include "agent/agent.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/config_flags.h"
 #include "cli/databases/database_flags.h"
@@ -100,7 +101,12 @@ Exit run_agent(const Context& context, const std::string& config_path) {
 
   try {
     if (auto endpoints = await_agent_endpoints(context, stop_requested)) {
-      agent::run(settings, agent_client_options(context, *std::move(endpoints)), stop_requested);
+      const agent::Agent running(settings, agent_client_options(context, *std::move(endpoints)));
+      while (!stop_requested) {
+        server::log_suppressed_messages();
+        std::this_thread::sleep_for(std::chrono::milliseconds(50));
+      }
+      server::log(server::LogLevel::info, "shutting down: releasing the locks and the resources");
     }
   } catch (const error& failure) {
     throw CommandFailed(
@@ -116,7 +122,7 @@ Exit run_agent(const Context& context, const std::string& config_path) {
 void add_agent(CLI::App& app, Context& context) {
   const auto path = std::make_shared<std::string>();
   CLI::App* subcommand = add_subcommand(
-      app, context, "agent", "Deliver published messages to HTTP services, Kafka and sagas",
+      app, context, "agent", "Finish branches while their services are down, and deliver messages",
       "vow agent --config /etc/vow/agent.toml", [&context, path] { return run_agent(context, *path); });
   subcommand->add_option("--config", *path, "File with the databases, sinks and routes")
       ->required()

@@ -21,7 +21,7 @@ vow_library(sdk
     databases/mysql/outbox.cc databases/postgres/outbox.cc databases/sql/outbox.cc databases/sqlite/adapter/outbox.cc
     message_relay/completions.cc message_relay/postponements.cc message_relay/relay.cc message_relay/sink_worker.cc
     client/snapshots.cc databases/mysql/snapshot_reader.cc databases/postgres/snapshot_reader.cc databases/sql/snapshot_reader.cc databases/sql/seata.cc
-    databases/sqlite/adapter/snapshot_reader.cc
+    databases/sqlite/adapter/snapshot_reader.cc databases/sql/agent_rows.cc
   PRECOMPILED sdk
   DEPENDS json_text rpc_client types)
 find_path(VOW_SQLITE_HEADER sqlite3.h REQUIRED)

@@ -43,6 +43,12 @@ topics = "order-*"
     for (const Diagnostic& problem : resolved.error()) lines += to_string(problem) + "\n";
     return lines;
   }
+  // Returns the first configuration on a page of the documentation.
+  static std::string example_in(const std::string& path) {
+    const std::string page = read_file(path);
+    const std::size_t begin = page.find('\n', page.find("```toml"));
+    return page.substr(begin, page.find("```", begin) - begin);
+  }
   std::string write_file(const std::string& file, const std::string& text) const {
     const std::string path = directory_.path() + "/" + file;
     std::ofstream(path) << text;
@@ -52,15 +58,29 @@ topics = "order-*"
   const vow::testing::TemporaryDirectory directory_;
 };
 
-TEST_F(AgentConfigFile, AcceptsTheExampleOfTheGuide) {
-  const std::string page = read_file("docs/operate/relay.md");
-  const std::size_t begin = page.find('\n', page.find("```toml"));
-  const std::string example = page.substr(begin, page.find("```", begin) - begin);
+TEST_F(AgentConfigFile, ServesWithoutRoutesAsInTheGuide) {
+  const std::string example = example_in("docs/operate/agent.md");
+  ASSERT_EQ(errors_of(example), "");
+
+  const AgentConfig settings = *resolve(example);
+  EXPECT_THAT(settings.served, ElementsAre("orders-db", "stock-db"));
+  EXPECT_TRUE(settings.routes.empty());
+}
+
+TEST_F(AgentConfigFile, RejectsADatabaseThatIsNeitherServedNorRelayed) {
+  const std::string table = "[databases.orders-db]\nurl = 'postgresql://db/orders'\n";
+  for (const char* line : {"", "serve = false\n"})
+    EXPECT_THAT(errors_of(table + line), AllOf(HasSubstr("is not used"), HasSubstr("serve = true")));
+}
+
+TEST_F(AgentConfigFile, RelaysWithoutServingAsInTheGuide) {
+  const std::string example = example_in("docs/operate/relay.md");
   ASSERT_EQ(errors_of(example), "");
 
   const AgentConfig settings = *resolve(example);
   EXPECT_EQ(settings.listen.port, 7490);
   EXPECT_EQ(settings.databases.at("orders-db").password_file, "/run/secrets/orders-db");
+  EXPECT_TRUE(settings.served.empty());
   ASSERT_EQ(settings.routes.size(), 3u);
   EXPECT_EQ(settings.routes[0].path, "/events");
   EXPECT_EQ(settings.routes[1].saga, "refund");
@@ -115,6 +135,9 @@ TEST_F(AgentConfigFile, ReportsEachMistakeWithItsLineAndNoSecret) {
       {sink_line + "[databases.b]\nurl = 'sqlite:b.db'", 9, "VOW-5083"},
       {sink_line + "[databases.b]\nurl = 'mysql://relay:s3cret@db/b'", 9, "use password_file"},
       {sink_line + "[databases.b]\nurl = 'postgresql://db/b?password=s3cret'", 9, "use password_file"},
+      {sink_line + "[databases.b]\nurl = 'mysql://u@db/b'\nserve = 'yes'", 10, "expected true or false"},
+      {sink_line + "[databases." + std::string(65, 'b') + "]\nurl = 'mysql://u@db/b'\nserve = true", 10,
+       "1 to 64 bytes"},
       {sink_line + "[databases.b]\npassword = 's3cret'", 9, "Did you mean password_file?"},
       {sink_line + "[services.b.headers]\nauthorization = 's3cret'", 9, "header_files"},
       {kafka_lines + "password = 's3cret'", 10, "Did you mean password_file?"},
@@ -137,7 +160,7 @@ TEST_F(AgentConfigFile, CommandReportsAllErrorsAndStartsNothing) {
               {{"VOW_LOG_LEVEL", "loud"}});
   EXPECT_EQ(result.exit, Exit::error);
   EXPECT_THAT(result.err, AllOf(HasSubstr("Did you mean listen?"), HasSubstr("(VOW_LOG_LEVEL)"),
-                                HasSubstr("no database is configured"), HasSubstr("no route is configured")));
+                                HasSubstr("no database is configured")));
 }
 
 }  // namespace

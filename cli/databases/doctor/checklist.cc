@@ -50,6 +50,7 @@ std::vector<Check> checklist(DatabaseUrl::Kind kind, const std::vector<finding>&
   const bool has_markers = kind != DatabaseUrl::Kind::sqlite;
   checks.push_back({"VOW-5168", has_markers ? "tables vow_xa and vow_expiry" : "table vow_expiry"});
   checks.push_back({"VOW-5082", "tables vow_outbox and vow_inbox"});
+  if (has_markers) checks.push_back({"VOW-5171", "table vow_resource"});
 
   for (const finding& item : findings) {
     auto it = std::ranges::find(checks, item.code, &Check::code);

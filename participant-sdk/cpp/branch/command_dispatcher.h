@@ -33,6 +33,7 @@ class CommandDispatcher {
 
  private:
   void execute(const wire::Command& command);
+  void execute_as_agent(const wire::Command& command);
   void execute_step(const wire::Command& command);
   // Calls the step's action or its compensation, and adds the output to `report`.
   void invoke_step(const wire::Command& command, ResourceRegistry::Entry& resource, wire::Report& report);

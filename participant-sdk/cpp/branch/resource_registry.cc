@@ -71,18 +71,20 @@ std::vector<std::string> ResourceRegistry::names() const {
 
 void ResourceRegistry::announce() {
   const std::lock_guard announce_lock(announce_mutex_);
-  std::vector<std::string> resources;
-  std::vector<std::string> steps;
-  {
-    const auto lock = runtime_.lock();
+  for (CoordinatorSession& session : clusters_.sessions()) {
+    std::vector<std::string> resources;
+    std::vector<std::string> steps;
+    auto lock = runtime_.lock();
     for (const auto& [name, entry] : entries_) {
       if (entry.is_removing) continue;
+      if (entry.agent != nullptr && !entry.agent->is_served_in(session.cluster_id())) continue;
       resources.push_back(name);
       steps.insert(steps.end(), entry.steps.begin(), entry.steps.end());
     }
-  }
+    lock.unlock();
 
-  for (CoordinatorSession& session : clusters_.sessions()) session.serve(resources, steps);
+    session.serve(std::move(resources), std::move(steps));
+  }
 }
 
 }  // namespace vow::sdk

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <map>
 
+#include "participant-sdk/cpp/branch/agent_resource.h"
 #include "participant-sdk/cpp/session/clusters.h"
 #include "participant-sdk/cpp/support/runtime.h"
 #include "participant-sdk/cpp/support/thread_pool.h"
@@ -19,6 +20,7 @@ struct ResourceRef {
   database& db;
   Actions& actions;
   const std::atomic<bool>& has_actions;
+  AgentResource* agent = nullptr;  // set in an agent
 };
 
 // Thread-safe.
@@ -66,11 +68,10 @@ class ResourceRegistry {
   // Returns null if this process does not serve the resource.
   [[nodiscard]] Pin pin(const std::string& name);
   [[nodiscard]] std::vector<std::string> names() const;
-
- private:
-  // Sends the current resources and saga steps to every cluster.
+  // Sends the current resources and saga steps to every cluster for which they have changed.
   void announce();
 
+ private:
   Runtime& runtime_;
   Clusters& clusters_;
   Entries entries_;            // guarded by the client mutex

@@ -1,5 +1,6 @@
 #include "participant-sdk/cpp/recovery/recovery.h"
 
+#include <algorithm>
 #include <set>
 
 #include <fmt/format.h>
@@ -144,7 +145,9 @@ std::size_t Recovery::scan_all() {
 
 void Recovery::try_scan(const Resource& resource, State& state) {
   try {
-    const bool has_scanned = resource.db.try_run_exclusive([&] { scan(resource, state); });
+    const bool has_scanned = resource.agent != nullptr
+                                 ? try_agent_scan(resource, state)
+                                 : resource.db.try_run_exclusive([&] { scan(resource, state); });
     if (!state.scan_error.empty()) {
       state.scan_error.clear();
       state.delay = std::min(state.delay, follow_up_delay);
@@ -160,6 +163,32 @@ void Recovery::try_scan(const Resource& resource, State& state) {
   reconcile(resource, state, /*found=*/{}, /*is_scan=*/false);
 }
 
+bool Recovery::try_agent_scan(const Resource& resource, State& state) {
+  const AgentResource::Condition condition = resource.agent->condition();
+  state.table_id = condition.table_id;
+
+  // Finish the branches of an unusable database too, because the agent's checks may be waiting for a table
+  // lock that waits for these branches. This is no scan: the database may be another one, and must then
+  // clear no findings.
+  if (state.table_id == 0) {
+    Found old;
+    for (const auto& [id, age] : resource.db.list_prepared()) {
+      if (age >= runtime_.options().recovery_age) old.push_back(found_branch(id.name()));
+    }
+    if (!old.empty()) reconcile(resource, state, old, /*is_scan=*/false);
+    if (!condition.setup_error.empty()) throw std::runtime_error(condition.setup_error);
+    return false;
+  }
+
+  // A cluster gets the resource only after it has accepted a scan, which the lock must not delay.
+  const bool awaits_scan = std::ranges::any_of(clusters_.sessions(), [&](const CoordinatorSession& session) {
+    return session.is_connected() && !resource.agent->is_served_in(session.cluster_id());
+  });
+  if (!awaits_scan) return resource.db.try_run_exclusive([&] { scan(resource, state); });
+  scan(resource, state);
+  return true;
+}
+
 void Recovery::scan(const Resource& resource, State& state) {
   // List the prepared transactions, followed by the open barrier rows.
   const std::uint64_t finished_earlier = phase_two_.finished(runtime_.lock()).added();
@@ -167,7 +196,7 @@ void Recovery::scan(const Resource& resource, State& state) {
   record::store* const store = resource.db.records();
   const std::size_t first_row = listed.size();
   const bool has_table = store != nullptr && (resource.has_actions || store->table_exists());
-  if (has_table) {
+  if (has_table && resource.agent == nullptr) {
     for (auto& row : list_open_rows(*store, clusters_)) listed.push_back({std::move(row.id), row.age});
   }
   if (has_table && resource.has_actions) state.table_id = store->table_id();
@@ -190,8 +219,9 @@ void Recovery::scan(const Resource& resource, State& state) {
     state.branch_errors.insert(errors.extract(id.name()));  // keeps only the errors of listed branches
 
     // Scan again when a young branch reaches the minimum age. It may be left by a process that has just died,
-    // perhaps this one before it was restarted.
-    if (state.startup_scans > 0 && age < runtime_.options().recovery_age) {
+    // perhaps this one before it was restarted. An agent exists for such branches, and always returns.
+    const bool awaits_young_branches = state.startup_scans > 0 || resource.agent != nullptr;
+    if (awaits_young_branches && age < runtime_.options().recovery_age) {
       state.delay = std::min(state.delay, runtime_.options().recovery_age - age);
     }
   }
@@ -199,6 +229,7 @@ void Recovery::scan(const Resource& resource, State& state) {
   const std::exception_ptr outbox_error = store != nullptr ? read_outbox(*store, state) : nullptr;
   const Consents consents = reconcile(resource, state, found, /*is_scan=*/true);
   if (store == nullptr) return;
+  if (resource.agent != nullptr && consents.empty()) return;  // The database may be another one.
 
   // Expire only the rows of the clusters that have consented. Those of any other may be the only evidence of
   // its commits, should it have to be restored.
@@ -233,7 +264,8 @@ bool Recovery::remove_expired(CoordinatorSession& session, const record::store::
     reconcile_share(session, resource, state, share, /*is_scan=*/false);
     return share.may_delete_rows ? std::optional(std::move(share.expired)) : std::nullopt;
   };
-  return resource.db.records()->remove_expired(scope, resource.has_actions ? finished_sagas : nullptr);
+  const bool releases_steps = resource.has_actions || resource.agent != nullptr;
+  return resource.db.records()->remove_expired(scope, releases_steps ? finished_sagas : nullptr);
 }
 
 Recovery::Consents Recovery::reconcile(const Resource& resource, State& state, const Found& found,
@@ -280,7 +312,9 @@ void Recovery::reconcile_share(CoordinatorSession& session, const Resource& reso
   request.resource = resource.name;
   request.process = options.process;
   request.error = state.scan_error.substr(0, max_reported_error_bytes);
-  request.write_error = resource.db.write_error().substr(0, max_reported_error_bytes);
+  request.write_error = reported_text(resource.agent != nullptr ? resource.agent->condition().write_error
+                                                                : resource.db.write_error());
+  if (resource.agent != nullptr) request.__set_is_agent(true);
   request.table_id = is_scan ? state.table_id : 0;
   request.min_age_ms = is_scan ? options.recovery_age.count() : 0;
   request.interval_ms = options.recovery_interval.count();
@@ -303,11 +337,18 @@ void Recovery::reconcile_share(CoordinatorSession& session, const Resource& reso
 
     const auto response = session.request_idempotent<wire::ReconcileResponse>(
         call, runtime_.clock().now() + options.call_timeout, resource.removal.get_token());
-    share.may_delete_rows = response && !response->keep_rows;
+    const auto notify_agent = [&] {
+      if (resource.agent == nullptr || !is_scan) return;
+      resource.agent->on_scan(session.cluster_id(), request.table_id, response);
+    };
+
+    const bool is_accepted = response && !response->wrong_database;
+    share.may_delete_rows = is_accepted && !response->keep_rows;
     if (response) share.finished_before = response->finished_before;
-    if (!response || response->resolutions.size() != request.branches.size()) {
+    if (!is_accepted || response->resolutions.size() != request.branches.size()) {
       if (!response) log_reconcile_rejection(runtime_, resource.name, response.error().server_error());
       ++share.found;
+      notify_agent();
       break;
     }
 
@@ -316,6 +357,7 @@ void Recovery::reconcile_share(CoordinatorSession& session, const Resource& reso
       if (is_scan && resolution.verdict != wire::Verdict::wrong_cluster) ++share.found;
       apply_resolution(resource, share, request.branches[i].name, resolution);
     }
+    if (!request.has_more) notify_agent();  // Last, because it may wait for a table lock.
   }
 }
 

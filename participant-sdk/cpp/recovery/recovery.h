@@ -50,6 +50,8 @@ class Recovery {
   // Reconciles the unclaimed branches of this process, scans the resource, and sets `state.delay`.
   void run_round(const Resource& resource, State& state);
   void try_scan(const Resource& resource, State& state);
+  // Returns false if the resource was not scanned.
+  [[nodiscard]] bool try_agent_scan(const Resource& resource, State& state);
   void scan(const Resource& resource, State& state);
   // Sets `state.outbox`. Returns its error instead of throwing it, because the branches must be finished
   // anyway.

@@ -120,6 +120,7 @@ void CoordinatorSession::time_jumped() {
 void CoordinatorSession::serve(std::vector<std::string> resources, std::vector<std::string> steps) {
   {
     const std::lock_guard lock(mutex_);
+    if (resources == resources_ && steps == steps_) return;
     resources_ = std::move(resources);
     steps_ = std::move(steps);
     reopen_ = true;
@@ -355,6 +356,7 @@ std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& 
 
   wire::OpenSessionRequest request;
   request.process = options_.process;
+  if (options_.is_agent) request.__set_is_agent(true);
   if (known_epoch_) request.__set_known_epoch(*known_epoch_);
   {
     const std::lock_guard lock(mutex_);

@@ -102,7 +102,7 @@ class CoordinatorSession {
   [[nodiscard]] bool is_overloaded() const { return clock_.now() < overloaded_until_.load(); }
   void mark_overloaded() { overloaded_until_ = clock_.now() + std::chrono::seconds(1); }
 
-  // Sets the resources and saga steps that this process serves, and opens a new session to announce them.
+  // Sets the resources and saga steps that this process serves. A change opens a new session to announce them.
   void serve(std::vector<std::string> resources, std::vector<std::string> steps);
   // Adds a saga as code that this process defines, and opens a new session to announce it.
   void define_saga(std::string name);

@@ -170,6 +170,7 @@ class RestrictedUser : public ServerDoctor {
     };
     expect_remedy([&] { open(); });
     EXPECT_EQ(check(url, "VOW-5167").result, "warning");
+    EXPECT_EQ(check(url, "VOW-5171").result, "info");
     const CliResult fixed = run_vow({"doctor", "--fix", "--db", url});
     EXPECT_EQ(fixed.exit, Exit::error);
     EXPECT_THAT(fixed.out,
@@ -182,7 +183,8 @@ class RestrictedUser : public ServerDoctor {
       run_as_owner(comment.substr(3, comment.find(" to ") - 3) + " to migrated");
     }
     EXPECT_THAT(run_vow({"doctor", "--db", url}).out,
-                AllOf(HasSubstr("  ok    table vow_branch"), HasSubstr("  ok    table vow_fence")));
+                AllOf(HasSubstr("  ok    table vow_branch"), HasSubstr("  ok    table vow_fence"),
+                      HasSubstr("  ok    table vow_resource")));
     auto target = open();
     app_.run("fence", [&](tx& txn) { target->fence(txn, "job", 7); });
     EXPECT_THROW(app_.run("stale", [&](tx& txn) { target->fence(txn, "job", 6); }), lock_lost);

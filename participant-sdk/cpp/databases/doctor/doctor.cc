@@ -53,6 +53,16 @@ std::vector<finding> check_table(const TableInfo& table) {
   const severity unusable = schema.is_written_by_work ? severity::warning : severity::error;
   const std::string fix = table.statement.empty() ? "run `vow doctor --fix`" : "run: " + table.statement;
 
+  // Most users of a database never read this table, so lacking it is no problem in itself.
+  if (schema.is_for_agents && !(table.exists && table.can_access)) {
+    return {{severity::info, code,
+             fmt::format("the table {} is missing, or this user cannot read it; only {} need it", schema.name,
+                         schema.needed_by),
+             fmt::format("`vow agent` creates it; grant {} on {} to the users of stateless participants",
+                         schema.privileges, schema.name),
+             table.exists ? std::string() : std::string(schema.name)}};
+  }
+
   if (!table.exists && table.can_create) {
     return {{severity::info, code,
              fmt::format("there is no table {} yet; it is created on first use", schema.name),

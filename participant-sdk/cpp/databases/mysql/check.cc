@@ -220,7 +220,9 @@ std::vector<finding> check_own_table(Session& conn, const sql::TableSchema& sche
   const auto may_run = [&](const std::string& pattern) {
     return !conn.try_run(sql::substitute(pattern, schema.name));
   };
-  if (table.exists) {
+  if (table.exists && schema.privileges == "select") {
+    table.can_access = may_run("SELECT 1 FROM {} WHERE 1 = 0");
+  } else if (table.exists) {
     const std::string column(schema.columns.substr(0, schema.columns.find(' ')));
     table.can_access = may_run("INSERT INTO {0} SELECT * FROM {0} WHERE 1 = 0") &&
                        may_run("UPDATE {} SET " + column + " = " + column + " WHERE 1 = 0") &&

@@ -92,6 +92,17 @@ class Store : public record::store {
   // Handles a branch that phase two did not find. Throws unless it durably has the requested outcome.
   void confirm_missing(const preparation& id, bool is_commit, const RunFunction& run_replicated);
 
+  // The remaining functions are for an agent; see agent_rows.cc.
+
+  // Makes probes fail in a database in which the resource is not registered. Must precede all concurrent use.
+  void require_registration() { requires_registration_ = true; }
+  // Inserts the resource's row into vow_resource, unless it exists. Throws if the database has another table ID.
+  void register_resource(std::uint32_t cluster_id, std::int64_t id);
+  // Commits a change to the row of the table ID. Returns false if the database has another ID, or none.
+  [[nodiscard]] bool update_table_id_row(std::int64_t id);
+  // Returns true if vow_xa shows a commit of this resource in the cluster.
+  [[nodiscard]] bool has_committed_marker(std::uint32_t cluster_id);
+
  protected:
   // with_table() calls `use` outside a transaction, possibly more than once. A missing table is a no-op.
   using TableUse = std::function<void(const RunFunction& run)>;
@@ -119,6 +130,8 @@ class Store : public record::store {
   // limit, InnoDB would wait for the next row, which may be prepared.
   [[nodiscard]] static std::int64_t count_batch(const RunFunction& run, const std::string& name,
                                                 const std::string& condition);
+  // Returns a query for the resource's scope in vow_resource.
+  [[nodiscard]] std::string registered_scope_sql(std::uint32_t cluster_id);
   [[nodiscard]] std::int64_t now_ms(const RunFunction& run) const;
   // Returns the time before which rows have expired.
   [[nodiscard]] std::int64_t cutoff(const RunFunction& run, const expiry_scope& scope) const;
@@ -129,6 +142,7 @@ class Store : public record::store {
   const Dialect& dialect_;
   const std::chrono::milliseconds retention_;
   std::string resource_;
+  bool requires_registration_ = false;
   std::mutex tables_mutex_;  // guards tables_
   std::map<std::string_view, std::string> tables_;
   std::mutex expiry_mutex_;                                // held during remove_expired()

@@ -55,11 +55,18 @@ std::string Store::insert_marker_sql(const preparation& id, std::string_view non
 void Store::confirm_missing(const preparation& id, bool is_commit, const RunFunction& run_replicated) {
   if (is_below_expiry_bound(id)) return;
 
+  // An agent reads the scope in the probe's own statement. If its address has begun to lead to another
+  // database, the probe then fails, instead of confirming a rollback there.
+  std::string key = marker_key(resource_, id);
+  if (requires_registration_) {
+    key.replace(0, key.find(','), fmt::format("({})", registered_scope_sql(xid_of(id).cluster_id)));
+  }
+
   // Update the marker instead of reading it, because a failover could lose a marker that only the primary has
   // (proof by update, docs/internals/participant-sql.md). The probe waits for a marker that is still prepared. If there
   // is none, it inserts a row that keeps the branch from ever committing.
-  const query_result probed = run_replicated(
-      fmt::format(fmt::runtime(dialect_.probe), table(marker_schema), marker_key(resource_, id)));
+  const query_result probed =
+      run_replicated(fmt::format(fmt::runtime(dialect_.probe), table(marker_schema), key));
   const std::uint64_t nonce =
       probed.rows.empty() ? probed.last_insert_id : static_cast<std::uint64_t>(number(probed.rows[0].at(0)));
 

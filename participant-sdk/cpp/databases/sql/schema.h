@@ -21,6 +21,7 @@ struct TableSchema {
   // True if the table is written in the application's branches, under its role. Only the calls that use such
   // a table need it.
   bool is_written_by_work = false;
+  bool is_for_agents = false;  // a resource that no agent serves does not need the table
   // Idempotent statements that create the table and its indexes. Empty if the database does not use it.
   std::string_view postgres;
   std::string_view mysql;
@@ -144,8 +145,23 @@ inline constexpr TableSchema inbox_schema{
         "created_at INTEGER NOT NULL, duplicates INTEGER NOT NULL, PRIMARY KEY(consumer, id)); "
         "CREATE INDEX IF NOT EXISTS main.vow_inbox_created_at ON vow_inbox(created_at)"};
 
-inline constexpr std::array table_schemas{&branch_schema, &fence_schema,  &marker_schema,
-                                          &expiry_schema, &outbox_schema, &inbox_schema};
+inline constexpr TableSchema resource_schema{
+    .name = "vow_resource",
+    .columns = "name cluster_id scope",
+    .privileges = "select",
+    .needed_by = "agents and stateless participants",
+    .code = "VOW-5171",
+    .is_for_agents = true,
+    .postgres =
+        "create table if not exists vow_resource (name text collate \"C\", cluster_id bigint, "
+        "scope bigint not null, primary key (name, cluster_id))",
+    .mysql =
+        "CREATE TABLE IF NOT EXISTS vow_resource (name VARBINARY(64), cluster_id BIGINT, "
+        "scope BIGINT NOT NULL, PRIMARY KEY (name, cluster_id)) ENGINE=InnoDB",
+    .sqlite = ""};
+
+inline constexpr std::array table_schemas{&branch_schema, &fence_schema, &marker_schema,  &expiry_schema,
+                                          &outbox_schema, &inbox_schema, &resource_schema};
 
 // Returns the table of a fence, publish or once request.
 [[nodiscard]] constexpr const TableSchema& schema_for(row_request::kind operation) {

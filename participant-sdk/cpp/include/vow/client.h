@@ -114,6 +114,9 @@ struct VOW_EXPORT client_options {
   /// Set only by vow::testing. Creates the probe through which a test controls the client.
   /// @private
   std::function<std::shared_ptr<sdk::Probe>(const std::string& process)> probe{};
+  /// Set only by `vow agent`, whose sessions receive only the commits and rollbacks of prepared branches.
+  /// @private
+  bool is_agent = false;
 
   /// Returns the options that a client constructed from these would use; see `endpoints`.
   [[nodiscard]] client_options resolved() const;

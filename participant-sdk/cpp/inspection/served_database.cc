@@ -1,0 +1,326 @@
+#include "participant-sdk/cpp/inspection/served_database.h"
+
+#include <atomic>
+#include <chrono>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <stdexcept>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "common/types/xid.h"
+#include "participant-sdk/cpp/core/client_core.h"
+#include "participant-sdk/cpp/databases/sql/branch_table.h"
+#include "participant-sdk/cpp/inspection/participant_database.h"
+#include "participant-sdk/cpp/support/errors.h"
+#include "participant-sdk/cpp/support/periodic_task.h"
+
+namespace vow {
+namespace {
+
+constexpr std::chrono::seconds agent_monitor_interval{1};
+constexpr std::chrono::seconds agent_withdrawal_delay{5};
+
+// Returns true if the finding prevents serving. Without prepared transactions, the agent still has tables to
+// create and rows to expire.
+bool prevents_serving(const finding& item) {
+  if (!item.missing_table.empty()) return item.level != severity::info;  // This user cannot create it.
+  return item.level == severity::error && item.code != "VOW-5114";
+}
+
+class AgentDatabase final : public ServedDatabase, private sdk::AgentResource {
+ public:
+  AgentDatabase(client& owner, std::string resource_name, const DatabaseUrl& url);
+  ~AgentDatabase() override;
+
+  [[nodiscard]] ServingStatus status() const override;
+
+ private:
+  [[nodiscard]] Condition condition() const override;
+  [[nodiscard]] bool is_served_in(std::uint32_t cluster_id) const override;
+  void on_scan(std::uint32_t cluster_id, std::int64_t table_id,
+               const rpc::CallResult<wire::ReconcileResponse>& response) override;
+  void finish(const wire::Command& command, const preparation& id) override;
+
+  void finish_missing(const wire::Command& command, const preparation& id, std::uint32_t cluster_id);
+  // Returns the error for a missing branch that may be prepared in another database.
+  [[nodiscard]] error unproven_database(const preparation& id, const std::string& consequence) const;
+
+  void check_database();
+  // Checks the settings and creates the tables. Returns the table ID.
+  [[nodiscard]] std::int64_t set_up();
+  void set_condition(const Condition& current);
+  // Serves the resource in a cluster if `rejection` is empty, and otherwise withdraws it.
+  void set_rejection(std::uint32_t cluster_id, std::int64_t table_id, const std::string& rejection);
+  [[nodiscard]] std::string describe(const std::string& cause) const {
+    return fmt::format("cannot serve {} in {}: {}", name_, url_, cause);
+  }
+
+  const std::shared_ptr<sdk::ClientCore> core_;
+  const std::string name_;
+  const std::string url_;  // without the password
+  const std::unique_ptr<database> adapter_;
+  sql::Store& store_ = dynamic_cast<sql::Store&>(*adapter_->records());
+  sdk::Actions no_actions_{nullptr};
+  const std::atomic<bool> has_actions_{false};
+
+  std::atomic<std::uint64_t> commits_{0};
+  std::atomic<std::uint64_t> rollbacks_{0};
+  std::atomic<std::uint64_t> failures_{0};
+
+  mutable std::mutex mutex_;  // guards the next two members; never held during a call of the client
+  Condition condition_;
+  // By cluster ID, for the clusters that have responded to a scan with the current table ID. The resource is
+  // served where the string is empty.
+  std::map<std::uint32_t, std::string> rejections_;
+
+  // Only the monitor's thread uses the next two members.
+  std::int64_t found_table_id_ = 0;  // 0 until set_up() has succeeded
+  std::optional<std::chrono::steady_clock::time_point> failing_since_;
+  std::optional<sdk::PeriodicTask> monitor_;
+};
+
+AgentDatabase::AgentDatabase(client& owner, std::string resource_name, const DatabaseUrl& url)
+    : core_(owner.core()),
+      name_(std::move(resource_name)),
+      url_(url.redacted),
+      adapter_(url.kind == DatabaseUrl::Kind::mysql ? mysql_database(url).adapter
+                                                    : postgres_database(url).adapter) {
+  store_.require_registration();
+  adapter_->attach(name_, [core = core_.get()] { core->on_connected(); });
+  core_->add({name_, *adapter_, no_actions_, has_actions_, this});
+
+  monitor_.emplace(agent_monitor_interval, [this] {
+    check_database();
+
+    // A session is denied as a whole if the grant lacks one of its resources. After a session without any,
+    // the scans find out which ones remain.
+    for (const sdk::CoordinatorSession& session : core_->clusters().sessions()) {
+      const std::string denial = session.denial();
+      if (denial.empty() || !is_served_in(session.cluster_id())) continue;
+      set_rejection(session.cluster_id(), found_table_id_, describe(denial));
+    }
+  });
+}
+
+AgentDatabase::~AgentDatabase() {
+  monitor_.reset();
+  core_->remove(name_);
+  adapter_->detach();
+}
+
+ServingStatus AgentDatabase::status() const {
+  std::unique_lock lock(mutex_);
+  const Condition current = condition_;
+  const std::map<std::uint32_t, std::string> rejections = rejections_;
+  lock.unlock();
+
+  std::string problem = current.setup_error + current.write_error;  // at most one is set
+  for (const sdk::CoordinatorSession& session : core_->clusters().sessions()) {
+    if (!problem.empty()) break;
+    if (!session.is_connected()) {
+      problem = describe("no session with the cluster: " + session.last_error());
+    } else if (const auto found = rejections.find(session.cluster_id()); found != rejections.end()) {
+      problem = found->second;
+    } else {
+      problem = describe("the first scan has not finished");
+    }
+  }
+  return {.error = problem, .commits = commits_, .rollbacks = rollbacks_, .failures = failures_};
+}
+
+sdk::AgentResource::Condition AgentDatabase::condition() const {
+  const std::lock_guard lock(mutex_);
+  return condition_;
+}
+
+bool AgentDatabase::is_served_in(std::uint32_t cluster_id) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = rejections_.find(cluster_id);
+  return found != rejections_.end() && found->second.empty();
+}
+
+// Commands
+
+void AgentDatabase::finish(const wire::Command& command, const preparation& id) {
+  const bool commits = command.action == wire::Action::commit;
+  try {
+    // A command may have been sent before the withdrawal.
+    const std::uint32_t cluster_id = txn::parse_xid(id.xid).value().cluster_id;
+    if (!is_served_in(cluster_id)) throw std::runtime_error("this agent no longer serves " + name_);
+
+    // The statement's own success needs no other evidence, and waits for no table.
+    const bool is_finished = adapter_->finish_listed(id, commits);
+    if (!is_finished) finish_missing(command, id, cluster_id);
+  } catch (const std::exception&) {
+    ++failures_;
+    throw;
+  }
+  ++(commits ? commits_ : rollbacks_);
+}
+
+// A probe speaks only for the database that it runs in, and the cluster may have accepted the wrong one: a
+// service without actions sends no table ID.
+void AgentDatabase::finish_missing(const wire::Command& command, const preparation& id,
+                                   std::uint32_t cluster_id) {
+  // In the wrong database, a branch looks rolled back. So require that the voter has checked the registration,
+  // or that a branch of the resource has committed here.
+  if (command.action == wire::Action::rollback) {
+    if (!command.is_stateless && !store_.has_committed_marker(cluster_id)) {
+      throw unproven_database(id, "its rollback cannot be confirmed");
+    }
+    adapter_->rollback_prepared(id);
+    return;
+  }
+
+  // Only its own marker confirms a commit. But a branch that is prepared elsewhere looks lost.
+  try {
+    adapter_->commit_prepared(id);
+  } catch (const error& cause) {
+    if (cause.code() != sdk::branch_lost.code() || store_.has_committed_marker(cluster_id)) throw;
+    throw unproven_database(id, fmt::format("it is elsewhere, or lost ({})", cause.code()));
+  }
+}
+
+error AgentDatabase::unproven_database(const preparation& id, const std::string& consequence) const {
+  return error(
+      {.code = "VOW-5170",
+       .message = fmt::format("{} is not prepared in {}, which has no recent commit of {}: {}", id.name(),
+                              url_, name_, consequence),
+       .remedy = "compare the agent's url for this resource with the service's, or start the service",
+       .xid = id.xid,
+       .outcome = outcome::unknown});
+}
+
+// Scans
+
+void AgentDatabase::on_scan(std::uint32_t cluster_id, std::int64_t table_id,
+                            const rpc::CallResult<wire::ReconcileResponse>& response) {
+  if (!response) {
+    const wire::Error* const failure = response.error().server_error();
+    if (sdk::is_denial(failure)) set_rejection(cluster_id, table_id, describe(failure->message));
+    return;
+  }
+
+  if (response->wrong_database) {
+    const error cause(
+        {.code = "VOW-5170",
+         .message = fmt::format("cluster {} knows this resource in another database", cluster_id),
+         .remedy = fmt::format("correct the url; or, if the resource has moved here, run "
+                               "`vow participants retire {} --reason ...`",
+                               name_),
+         .xid = {}});
+    set_rejection(cluster_id, table_id, describe(cause.what()));
+    return;
+  }
+
+  // Register only now, because the row lets stateless participants prepare in this database. Repeating it
+  // restores a row that a failover has lost.
+  try {
+    store_.register_resource(cluster_id, table_id);
+  } catch (const std::exception& cause) {
+    const std::string problem = sdk::without_retry_advice(cause);
+    if (is_served_in(cluster_id)) {
+      core_->log(log_level::warning, fmt::format("cannot check the registration of {}: {}", name_, problem));
+    } else {
+      set_rejection(cluster_id, table_id, describe("cannot register it in vow_resource: " + problem));
+    }
+    return;
+  }
+  set_rejection(cluster_id, table_id, {});
+}
+
+void AgentDatabase::set_rejection(std::uint32_t cluster_id, std::int64_t table_id,
+                                  const std::string& rejection) {
+  const bool was_served = is_served_in(cluster_id);
+  {
+    const std::lock_guard lock(mutex_);
+    if (table_id != condition_.table_id) return;  // The database has failed or changed since the scan.
+    rejections_[cluster_id] = rejection;
+  }
+  core_->resources().announce();
+
+  if (!rejection.empty()) {
+    core_->log(log_level::error, rejection);
+  } else if (!was_served) {
+    core_->log(log_level::info, fmt::format("serving {} in {} for cluster {}", name_, url_, cluster_id));
+  }
+}
+
+// The monitor
+
+void AgentDatabase::check_database() {
+  try {
+    if (found_table_id_ == 0) found_table_id_ = set_up();
+  } catch (const std::exception& cause) {
+    set_condition({.setup_error = describe(sdk::without_retry_advice(cause))});
+    return;
+  }
+
+  // Commit a write, because a server that waits for its standby still responds to reads.
+  const auto began_at = std::chrono::steady_clock::now();
+  try {
+    if (store_.update_table_id_row(found_table_id_)) {
+      set_condition({.table_id = found_table_id_});
+    } else {
+      found_table_id_ = 0;
+      set_condition({.setup_error = describe("its table vow_branch has been dropped or replaced")});
+    }
+    failing_since_.reset();
+  } catch (const std::exception& cause) {
+    if (!failing_since_) failing_since_ = began_at;
+    if (std::chrono::steady_clock::now() < *failing_since_ + agent_withdrawal_delay) return;
+    set_condition({.write_error = describe("writes fail: " + sdk::without_retry_advice(cause))});
+  }
+}
+
+std::int64_t AgentDatabase::set_up() {
+  store_.detect_table();  // First, because unlike diagnose() it gives up on a frozen server.
+  const std::vector<finding> findings = adapter_->diagnose();
+  for (const finding& item : findings) {
+    if (!prevents_serving(item)) continue;
+    throw misuse({.code = item.code, .message = item.message, .remedy = item.remedy, .xid = {}});
+  }
+
+  for (const sql::TableSchema* schema : sql::table_schemas) store_.create(*schema);
+  store_.detect_table();
+  store_.create_table_id(core_->random_nonce());
+  const std::int64_t id = store_.table_id();
+  if (id <= 0) throw std::runtime_error("its table vow_branch has been dropped");
+
+  // An agent holds no locks of its own, so it does not need the privilege to detect deadlocks.
+  for (const finding& item : findings) {
+    if (item.level == severity::info || item.code == "VOW-5127") continue;
+    core_->log(log_level::warning,
+               fmt::format("{} in {}: {} ({}); {}", name_, url_, item.message, item.code, item.remedy));
+  }
+  return id;
+}
+
+void AgentDatabase::set_condition(const Condition& current) {
+  std::unique_lock lock(mutex_);
+  const Condition previous = std::exchange(condition_, current);
+  if (previous.table_id != current.table_id) rejections_.clear();
+  lock.unlock();
+
+  const std::string problem = current.setup_error + current.write_error;
+  const std::string previous_problem = previous.setup_error + previous.write_error;
+  if (!problem.empty() && problem != previous_problem) core_->log(log_level::error, problem);
+
+  // Withdraw the resource, and start a scan, which reports the error or offers the database.
+  if (previous.table_id != current.table_id || previous_problem.empty() != problem.empty()) {
+    core_->resources().announce();
+    core_->on_connected();
+  }
+}
+
+}  // namespace
+
+std::unique_ptr<ServedDatabase> serve_database(client& owner, const std::string& resource_name,
+                                               const DatabaseUrl& url) {
+  return std::make_unique<AgentDatabase>(owner, resource_name, url);
+}
+
+}  // namespace vow
