@@ -113,6 +113,8 @@ int serve(const ServeConfig& config) {
 
   NodeProcess& node = **started;
   log_listeners(config, node);
+  std::shared_ptr<void> embedded_agent;
+  if (config.start_agent) embedded_agent = config.start_agent(node.addresses().client);
   if (config.dev) print_welcome(node, config.tls.is_enabled(), format);
 
   // Wait until a signal arrives or the node fails. The node runs on its own threads.
@@ -123,6 +125,7 @@ int serve(const ServeConfig& config) {
     std::this_thread::sleep_for(50ms);
   }
 
+  embedded_agent.reset();  // First, so that it can close its session.
   const std::string reason = node.stop_reason();
   if (reason.empty()) {
     log(LogLevel::info, "shutting down: transferring leadership and draining requests");

@@ -3,7 +3,9 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -147,6 +149,8 @@ struct ServeConfig {
   } memory;
   // --dev: a single node that stores its data in ./.vow-dev and prints example commands.
   bool dev = false;
+  // --db: starts an agent for the node's client address. Destroying the result stops it.
+  std::function<std::shared_ptr<void>(const std::string& client_address)> start_agent{};
 };
 
 }  // namespace vow::server

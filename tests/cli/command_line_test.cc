@@ -195,6 +195,21 @@ TEST_F(Serve, DoesNotStartWithoutADataDirectory) {
   EXPECT_THAT(result.err, AllOf(HasSubstr("node.data is not set"), HasSubstr("VOW-1001")));
 }
 
+TEST_F(Serve, EmbedsAnAgentOnlyInDevMode) {
+  const std::string flag = "--db=orders-db=postgresql://db/orders";
+  EXPECT_TRUE(run_vow({"serve", "--dev", flag}).served.at(0).start_agent != nullptr);
+  EXPECT_TRUE(run_vow({"serve", "--dev"}, {{"VOW_DB", "a=postgresql://db/a"}}).served.at(0).start_agent ==
+              nullptr);
+
+  const CliResult production = run_vow({"serve", "--node.data", "/data", flag});
+  EXPECT_TRUE(production.served.empty());
+  EXPECT_THAT(production.err, AllOf(HasSubstr("--db requires --dev"), HasSubstr("vow agent")));
+
+  EXPECT_THAT(run_vow({"serve", "--dev", "--db=postgresql://db/orders"}).err, HasSubstr("RESOURCE=URL"));
+  EXPECT_THAT(run_vow({"serve", "--dev", "--db=a=sqlite:a.db"}).err, HasSubstr("cannot serve SQLite"));
+  EXPECT_THAT(run_vow({"serve", "--dev", flag, flag + "2"}).err, HasSubstr("orders-db has two URLs"));
+}
+
 TEST_F(Serve, DevModeUsesLocalDataDirectory) {
   ASSERT_THAT(run_vow({"serve", "--dev"}).served, SizeIs(1));
   EXPECT_EQ(run_vow({"serve", "--dev"}).served[0].node.data, ".vow-dev");
