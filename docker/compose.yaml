@@ -284,7 +284,7 @@ services:
     volumes: ["payments-tls:/etc/vow/tls:ro"]
     ports: ["127.0.0.1:${PAYMENTS_PORT:-7502}:7500"]
 
-  # Delivers the messages of payments to couriers. `up -d --scale agent=2` adds a standby.
+  # Finishes the branches of payments, and delivers its messages to couriers. `up -d --scale agent=2` adds a second one.
   agent:
     <<: *unprivileged
     image: ${VOW_IMAGE:-vow}

@@ -58,15 +58,16 @@ test_backups() {
   check "failing backups make their service unhealthy" within 30 fails is_healthy backup
 }
 
-# Pauses payments, and succeeds if an order has then committed in MariaDB but not in PostgreSQL. Otherwise resumes it.
+# Pauses payments and its agent, and succeeds if an order has then committed in MariaDB but not in PostgreSQL. Otherwise
+# resumes them.
 pause_in_half_commit() {
   local charged allocated
-  docker pause "$(compose ps -q payments)" >/dev/null
+  docker pause "$(compose ps -q agent)" "$(compose ps -q payments)" >/dev/null
   charged=$((customers * initial_balance - $(total_balance)))
   allocated=$((initial_stock - $(total_stock)))
   ((3 * allocated > charged)) && ((customers * initial_balance - $(total_balance) == charged)) && return
 
-  docker unpause "$(compose ps -q payments)" >/dev/null
+  docker unpause "$(compose ps -q agent)" "$(compose ps -q payments)" >/dev/null
   return 1
 }
 
@@ -77,9 +78,9 @@ destroy_under_load() { # SERVICE...
   within 60 has_placed $(($(placed) + 20)) || die "no orders are placed"
   poll_interval=1 within 180 pause_in_half_commit || die "no order was caught between its commits"
 
-  # Payments dies too, or it would apply the commit that waits in its socket.
+  # Payments and the agent die too, or they would apply the commit that waits in a socket.
   # shellcheck disable=SC2046  # one word for each container
-  docker rm --force --volumes $(compose ps -q "$@" payments) >/dev/null
+  docker rm --force --volumes $(compose ps -q "$@" payments agent) >/dev/null
   for service in "$@"; do docker volume rm "vow-test_$service" >/dev/null; done
   log "destroyed during a commit: $*"
 }

@@ -1,4 +1,4 @@
-# Values for the Vow chart: the agent that delivers the messages of the payments service to the couriers service.
+# Values for the Vow chart: the agent that finishes the branches of the payments service, and delivers its messages.
 agent:
   enabled: true
   tlsSecret: agent-tls
@@ -8,6 +8,7 @@ agent:
       payments-db:
         url: postgresql://shop@postgres/payments
         password_file: /etc/vow/secrets/shop/password
+        serve: true
     services:
       couriers:
         url: http://couriers:7500

@@ -11,5 +11,5 @@ grants:
     roles: [initiator, participant]
     serves: [orders-db, orders-db/assign-courier, "saga:approved-delivery"]
     uses: [inventory-db, payments-db, delivery, approved-delivery, "http://couriers:7500/*"]
-  # The agent needs only its lock.
-  cert:agent: {roles: [initiator], uses: [relay/payments-db]}
+  # The agent finishes the branches of payments, and takes the lock of its relay.
+  cert:agent: {roles: [initiator, participant], serves: [payments-db], uses: [relay/payments-db]}

@@ -136,11 +136,11 @@ restore:
   clusterId: 0  # required with `empty`
   minToken: 0  # makes all later fencing tokens higher than this
 
-# `vow agent`, which delivers the messages that services publish.
+# `vow agent`, which finishes branches in place of the services, and delivers their messages.
 agent:
   enabled: false
-  replicas: 2  # for each database, one is active
-  # The agent's configuration file: `databases`, `services`, `kafka` and `routes`; see docs/operate/relay.md. The chart sets
+  replicas: 2  # all finish branches; for each database, one delivers the messages
+  # The agent's configuration file: `databases`, `services`, `kafka` and `routes`; see docs/operate/agent.md. The chart sets
   # `listen`. A change restarts the pods.
   config:
     log:

@@ -14,7 +14,8 @@ agent_settings() {
   python3 -c '
 import json, sys, tomllib
 config = tomllib.loads(sys.stdin.read())
-print(json.dumps([config["listen"], config["databases"]["payments-db"]["url"], config["services"], config["routes"]], sort_keys=True))'
+payments = config["databases"]["payments-db"]
+print(json.dumps([config["listen"], payments["url"], payments["serve"], config["services"], config["routes"]], sort_keys=True))'
 }
 
 job_names() { render "$@" 2>/dev/null | grep -E '^  name: vow-(setup|pre|restore)-'; } # HELM_FLAG...
@@ -91,9 +92,11 @@ test_rendering() {
 
   local agent=(--values docker/helm/shop/agent-values.yaml)
   check "the chart passes with the agent" lints docker/helm/vow "${agent[@]}" "${managed[@]}" "${monitored[@]}"
-  check "the agent is off by default" fails prints agent render "${managed[@]}" "${monitored[@]}"
+  check "the agent is off by default" fails prints vow-agent render "${managed[@]}" "${monitored[@]}"
   check "its settings are those of the Compose stack" cmp <(agent_settings <docker/agent.toml) \
     <(render --show-only templates/agent.yaml "${agent[@]}" 2>/dev/null | sed -n '/agent.toml: |/,/^---/s/^    //p' | agent_settings)
+  check "it needs no routes" renders agent 'databases.db.serve = true' \
+    --set agent.enabled=true,agent.config.databases.db.url=postgresql://db/db,agent.config.databases.db.serve=true
   check "its Secrets are mounted" renders agent 'mountPath: /etc/vow/secrets/shop,' "${agent[@]}"
   check "cert-manager issues its certificate" \
     renders certificates 'commonName: vow-agent.prod' "${agent[@]}" "${managed[@]}" --set agent.tlsSecret=

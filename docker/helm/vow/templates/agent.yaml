@@ -8,7 +8,7 @@ data:
   agent.toml: |
     {{- include "vow.agentConfig" . | nindent 4 }}
 ---
-# For each database, the holder of its lock delivers, and the other pods stand by. Both kinds are ready.
+# All pods finish branches. For each database, the holder of its lock delivers the messages, and the others stand by.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
