@@ -69,6 +69,7 @@ test_clients() { # dev|quick|release FILTER
 
   required_step "build vow" need_vow "$build_preset" || return 0
   if selects '^(conformance|mixed|messages|\w+_sdk)\.'; then build_sdk_programs "$build_preset" || return 0; fi
+  if selects '^agents\.'; then need_mysql; fi
   if selects '^(seata|mixed)\.'; then build_seata_programs "$1" || return 0; fi
   if selects_kafka "$1"; then
     required_step "download Kafka" need_kafka || return 0

@@ -1,0 +1,1 @@
+"""`vow agent` as the server of resources, against real nodes and databases."""

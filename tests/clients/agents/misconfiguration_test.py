@@ -1,0 +1,144 @@
+"""A misconfigured agent names the database and the remedy, serves its other databases, and confirms nothing wrongly."""
+import re
+
+from agent import Agent
+from agents.fixture import AgentTest, create_tables, shared
+from conformance.fixture import nightly
+from conformance.program import Database
+from processes import ROOT, wait_until
+from servers import Mariadb, Mysql, Postgres
+
+
+def documented_grants(server, user):
+    """Returns the statements of the guide for a server."""
+    page = (ROOT / "docs/operate/agent.md").read_text()
+    on_postgres, on_mysql = re.findall(r"```sql\n(.*?)```", page, re.DOTALL)
+    statements = (on_postgres if server.name == "postgres" else on_mysql).splitlines()
+    if server.name == "mariadb":
+        del statements[0]
+    return [re.sub(r"\w+;$", f"{user};", statement) for statement in statements]
+
+
+def new_user(database):
+    """Creates a user without privileges, and returns its name and URL."""
+    user = f"agent_{database.name}"
+    database.query(f"CREATE USER {user}")
+    return user, re.sub(r"//\w+@", f"//{user}@", database.url)
+
+
+class WrongDatabase(AgentTest):
+    def test_known_resource_is_not_served_elsewhere(self):
+        orders, stock = Database(shared(Postgres)), Database(shared(Postgres))
+        self.agent(orders)
+
+        for wrong in (Database(shared(Postgres)), Database(shared(Mysql))):
+            agent = Agent(self.sandbox, self.cluster, {orders.name: wrong.url, stock.name: stock.url})
+            texts = ("VOW-5170", wrong.url, f"vow participants retire {orders.name}")
+            self.wait_for_error(agent, *texts)
+            self.wait_for_log(agent, *texts)
+            agent.wait_until_serving(stock.name)
+
+            self.assertEqual(agent.announced_resources(), {stock.name})
+            self.assertEqual(wrong.query("SELECT name FROM vow_resource"), [])
+            self.assert_commits(stock)
+
+    def test_retired_resource_can_move(self):
+        old, new = Database(shared(Postgres)), Database(shared(Postgres))
+        self.agent(old).process.kill()
+        agent = Agent(self.sandbox, self.cluster, {old.name: new.url})
+        self.wait_for_error(agent, "VOW-5170")
+
+        wait_until("the resource is retired",
+                   lambda: self.cluster.vow("participants", "retire", old.name, "--reason=moved"), interval=0.5)
+        agent.wait_until_serving()
+
+    def test_first_agent_on_the_wrong_server_confirms_nothing(self):
+        for right_type, wrong_type in ((Postgres, Mysql), (Mysql, Postgres)):
+            orders, wrong = Database(shared(right_type)), Database(shared(wrong_type))
+            create_tables(orders)
+            agent = Agent(self.sandbox, self.cluster, {orders.name: wrong.url})
+            agent.wait_until_serving()
+
+            # The commit comes first, because the row of its probe must not count as evidence.
+            committed = self.prepare(orders).vote_as_service().commit()
+            self.wait_for_log(agent, "VOW-5170", committed.name, wrong.url)
+            rolled_back = self.prepare(orders).vote_as_service().roll_back()
+            self.wait_for_log(agent, "VOW-5170", rolled_back.name, wrong.url, "compare the agent's url")
+
+            self.assertEqual(agent.total("vow_agent_commits_total") + agent.total("vow_agent_rollbacks_total"), 0)
+            self.assertTrue(committed.is_prepared() and rolled_back.is_prepared())
+            agent.process.kill()  # On MySQL, its scans would list the branches of the next round.
+
+    def test_probe_fails_in_a_database_without_the_registration(self):
+        database = Database(shared(Postgres))
+        agent = self.agent(database)
+        branch = self.prepare(database).vote()
+        branch.finish_manually("ROLLBACK")
+
+        database.query("LOCK vow_resource; DELETE FROM vow_resource;"
+                       "ALTER TABLE vow_resource ADD CONSTRAINT closed CHECK (cluster_id < 0)")
+        branch.roll_back()
+        self.wait_for_count(agent, "failures", 1)
+        self.assertEqual(agent.total("vow_agent_rollbacks_total"), 0)
+
+        database.query("ALTER TABLE vow_resource DROP CONSTRAINT closed")
+        self.wait_for_count(agent, "rollbacks", 1)
+
+    def test_replaced_database_is_withdrawn(self):
+        database = Database(shared(Postgres))
+        agent = self.agent(database)
+
+        database.query("UPDATE vow_branch SET nonce = nonce + 1 WHERE branch = 'id'")
+        self.wait_for_error(agent, "VOW-5170", database.url)
+        wait_until("the resource is withdrawn", lambda: not agent.announced_resources())
+
+
+class Privileges(AgentTest):
+    def test_postgres_role_without_tables_and_of_another_service(self):
+        orders, stock = Database(shared(Postgres)), Database(shared(Postgres))
+        orders.query("REVOKE CREATE ON SCHEMA public FROM PUBLIC")
+        user, url = new_user(orders)
+        agent = Agent(self.sandbox, self.cluster, {orders.name: url, stock.name: stock.url})
+        self.wait_for_error(agent, url, "cannot create it", "as the owner of the database")
+        agent.wait_until_serving(stock.name)
+
+        create_tables(orders)
+        self.wait_for_error(agent, url, "grant select, insert, update, delete on vow_branch")
+        orders.query("".join(documented_grants(orders.server, user)))
+        agent.wait_until_serving()
+        self.assert_commits(orders, prologue=f"SET LOCAL ROLE {user};")
+
+        of_another_role = self.prepare(orders).vote().roll_back()
+        self.wait_for_log(agent, "VOW-5112", of_another_role.name, "as the same role")
+        self.assertEqual(agent.total("vow_agent_rollbacks_total"), 0)
+
+    def test_mysql_user_needs_only_the_documented_privileges(self):
+        for server_type in (Mysql, Mariadb):
+            database = Database(shared(server_type))
+            create_tables(database)
+            user, url = new_user(database)
+            first, *others = documented_grants(database.server, user)
+            database.query("".join(others))
+
+            agent = Agent(self.sandbox, self.cluster, {database.name: url})
+            self.wait_for_error(agent, url, "XA_RECOVER_ADMIN" if server_type is Mysql else "vow_branch")
+            database.query(first)
+            agent.wait_until_serving()
+            self.assert_commits(database)
+
+
+@nightly
+class Grants(AgentTest):
+    is_secure = True
+
+    def test_missing_grant_affects_only_its_resource(self):
+        orders, stock = Database(shared(Postgres)), Database(shared(Postgres))
+        environment = self.cluster.admit_token("agent", serves=stock.name, uses=stock.name)
+        agent = Agent(self.sandbox, self.cluster, {orders.name: orders.url, stock.name: stock.url},
+                      environment=environment)
+        self.wait_for_error(agent, orders.url, "may not serve")
+        agent.wait_until_serving(stock.name)
+
+        self.cluster.vow("grant", "set", "token:agent", "--role=participant", f"--serves={orders.name}", "--reason=test")
+        self.wait_for_error(agent, stock.url, "may not serve")
+        agent.wait_until_serving(orders.name)
