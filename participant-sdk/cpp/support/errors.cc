@@ -47,6 +47,7 @@ bool is_retryable_reason(Reason reason) {
     case Reason::begin_time_in_future:
     case Reason::unknown_session:
     case Reason::session_retired:
+    case Reason::resource_unserved:
       return true;
     default:
       return false;
