@@ -248,6 +248,7 @@ std::shared_ptr<CoordinatorSession::Send> CoordinatorSession::on_each_connection
 
 void CoordinatorSession::run() {
   while (const auto connection = find_leader()) {
+    close_replaced_sessions(*connection);
     publish(connection);
     poll(connection);
     abandon(connection);
@@ -260,6 +261,29 @@ void CoordinatorSession::run() {
       const std::lock_guard lock(mutex_);
       leader_hint_ = std::move(successor);
     }
+  }
+}
+
+// A session that expires makes the leader roll back the transactions that began in it, which may still be running.
+// The close in end_session() does not suffice, because the connection that it uses has usually just failed.
+void CoordinatorSession::close_replaced_sessions(Connection& connection) {
+  std::set<std::int64_t> replaced;
+  {
+    const std::lock_guard lock(mutex_);
+    replaced = unclosed_;
+    unclosed_.insert(connection.session());
+  }
+
+  for (const std::int64_t session : replaced) {
+    const auto on_response = [this, session](const rpc::CallResult<wire::Empty>& closed) {
+      if (!closed.ok() && closed.error().failure() != nullptr) return;  // The next connection repeats it.
+      const std::lock_guard lock(mutex_);
+      unclosed_.erase(session);
+    };
+
+    wire::CloseSessionRequest request;
+    request.session = session;
+    connection.client().close_session(request, options_.call_timeout, on_response);
   }
 }
 
@@ -401,6 +425,14 @@ void CoordinatorSession::adopt_session(Connection& connection, const wire::OpenS
   superseded_.insert(opened.superseded_incarnations.begin(), opened.superseded_incarnations.end());
   expires_after_ = std::chrono::milliseconds(opened.expires_after_ms);
 
+  // Sessions end with their term.
+  const bool is_same_term =
+      known_epoch_ && known_epoch_->incarnation == opened.incarnation && known_epoch_->term == opened.term;
+  if (!is_same_term) {
+    const std::lock_guard lock(mutex_);
+    unclosed_.clear();
+  }
+
   known_epoch_.emplace();
   known_epoch_->incarnation = opened.incarnation;
   known_epoch_->term = opened.term;
@@ -505,6 +537,7 @@ void CoordinatorSession::end_session(Connection& connection) {
   }
 
   const std::lock_guard lock(mutex_);
+  unclosed_.erase(connection.session());
   if (leader_hint_.empty()) leader_hint_ = connection.address;
 }
 

@@ -244,6 +244,8 @@ class CoordinatorSession {
   void poll(const std::shared_ptr<Connection>& connection);
   // Closes the session of a connection that is no longer polled, and notes where to look for the leader.
   void end_session(Connection& connection);
+  // Closes the earlier sessions of this term through a new connection, without waiting for the responses.
+  void close_replaced_sessions(Connection& connection);
   // Waits for the poll's response and sends reports meanwhile. Returns nullopt if the connection is abandoned
   // or the session is outdated.
   [[nodiscard]] PollResult wait_for(PollResult& polling, const std::shared_ptr<Connection>& connection);
@@ -279,8 +281,9 @@ class CoordinatorSession {
   bool reopen_ = false;      // the served resources changed after the session opened
   std::string leader_hint_;  // the presumed leader's address
   std::string last_error_ = "no coordinator has responded yet";
-  std::string denial_;         // the access error of the current or last round of discovery, if any
-  std::string wrong_cluster_;  // set if another cluster has responded since the last session
+  std::string denial_;               // the access error of the current or last round of discovery, if any
+  std::string wrong_cluster_;        // set if another cluster has responded since the last session
+  std::set<std::int64_t> unclosed_;  // the sessions of this term whose close the leader has not confirmed
   std::vector<std::weak_ptr<Send>> sends_;
   std::vector<wire::Report> reports_;
   Instant next_report_at_ = {};  // the earliest time for the next batch

@@ -15,4 +15,7 @@ vow_test(sdk_outage IN sdk
   LABELS slow
   SHARDS 4)
 
-vow_test(sdk_denied IN sdk SOURCES ../session/denied_test.cc ../session/saga_requests_test.cc DEPENDS sdk thrift_api LABELS asan tsan)
+vow_test(sdk_denied IN sdk
+  SOURCES ../session/denied_test.cc ../session/replacement_test.cc ../session/saga_requests_test.cc
+  DEPENDS sdk thrift_api
+  LABELS asan tsan)
