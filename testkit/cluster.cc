@@ -150,6 +150,8 @@ client_options cluster::options(const std::string& process) const {
   client_options options;
   options.endpoints = {impl_->node().address()};
   options.process = process;
+  // A jump of the clock while the client reconnects would otherwise count as an outage.
+  options.coordinator_timeout = std::chrono::milliseconds::max();
   options.probe = [state = impl_->state()](const std::string& name) -> std::shared_ptr<sdk::Probe> {
     return std::make_shared<Process>(name, state);
   };

@@ -1,6 +1,6 @@
 vow_test(sdk_testing IN sdk
   SOURCES cluster_test.cc crash_test.cc reserved_port_test.cc delayed_calls_test.cc network_test.cc time_test.cc faulty_channel_test.cc
-    ../sdk/propagation/registered_test.cc
+    ../sdk/propagation/registered_test.cc ../sdk/session/coordinator_timeout_test.cc
   DEPENDS sdk_testing
   LABELS asan tsan)
 

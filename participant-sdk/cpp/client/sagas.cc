@@ -75,7 +75,7 @@ struct SagaAttempts {
 // Calls `method(connection, timeout, done)` on one cluster, until the result is final or `until` has passed.
 template <class Response>
 void attempt_saga_request(sdk::ClientCore& core, const SagaRequest& request, const auto& method,
-                          sdk::Instant until, SagaAttempts<Response>& attempts) {
+                          sdk::Instant until, sdk::OnOutage on_outage, SagaAttempts<Response>& attempts) {
   using Retry = sdk::CoordinatorSession::Retry;
   const auto send = [&](sdk::Connection& connection, const rpc::Done<Response>& done) {
     if (core.clock().now() > request.until) return false;
@@ -99,7 +99,8 @@ void attempt_saga_request(sdk::ClientCore& core, const SagaRequest& request, con
                  .delay = delay};
   };
 
-  attempts.result = attempts.session->template call_leader<Response>(send, next_attempt, until, request.stop);
+  attempts.result =
+      attempts.session->template call_leader<Response>(send, next_attempt, until, request.stop, on_outage);
 }
 
 // A start that may have arrived stays on its cluster, because only that cluster can detect the duplicate.
@@ -110,21 +111,26 @@ SagaAttempts<Response> route_saga_request(sdk::ClientCore& core, const SagaReque
   const sdk::Target& target = request.target;
   if (!clusters.await_connection(target, request.stop)) clusters.throw_if_denied(target, "the saga request");
 
+  // The caller of a query has chosen how long to wait, whatever keeps the saga from finishing.
+  const sdk::OnOutage on_outage = request.is_query ? sdk::OnOutage::wait : sdk::OnOutage::fail;
   const bool is_fixed = !clusters.has_several() || target.cluster_id || target.home;
   SagaAttempts<Response> attempts;
-  while (true) {
-    attempts.session = clusters.resolve(target, request.until, request.stop);
-    if (attempts.session == nullptr) break;
+  const auto is_over = [&] {
+    return attempts.is_final || request.stop.stop_requested() || core.clock().now() >= request.until;
+  };
 
-    // Choose a cluster again after a short time, for as long as no attempt can have taken effect.
-    if (!is_fixed) {
-      attempt_saga_request(core, request, method, core.clock().now() + saga_placement_interval, attempts);
-      if (attempts.is_final || request.stop.stop_requested() || core.clock().now() >= request.until) break;
-      if (attempts.settled == attempts.sent) continue;
-    }
+  // Choose a cluster again after a short time, for as long as no attempt can have taken effect.
+  do {
+    attempts.session = clusters.resolve(target, request.until, request.stop, on_outage);
+    if (attempts.session == nullptr) return attempts;
 
-    attempt_saga_request(core, request, method, request.until, attempts);
-    break;
+    const sdk::Instant until = is_fixed ? request.until : core.clock().now() + saga_placement_interval;
+    attempt_saga_request(core, request, method, until, on_outage, attempts);
+  } while (!is_fixed && !is_over() && attempts.settled == attempts.sent);
+
+  // Repeat an attempt that may have taken effect throughout an outage, so that the caller learns the result.
+  if (!is_over() && attempts.settled < attempts.sent) {
+    attempt_saga_request(core, request, method, request.until, sdk::OnOutage::wait, attempts);
   }
   return attempts;
 }

@@ -134,9 +134,10 @@ class SnapshotAttempt {
   // Waits only briefly, so that a denial of access is reported without waiting for the timeout.
   void await_leader(Instant until) {
     const Instant next_check = std::min<Instant>(until, core_.clock().now() + std::chrono::seconds(1));
-    if (session_.connection(next_check, options_.stop) != nullptr) return;
+    if (session_.connection(next_check, options_.stop, OnOutage::fail) != nullptr) return;
 
     session_.throw_if_denied("snapshot");
+    if (session_.is_unreachable()) throw no_coordinator("snapshot", session_.last_error());
     throw AttemptFailure("no leader is reachable: " + session_.last_error());
   }
 
@@ -189,7 +190,7 @@ class SnapshotAttempt {
                               release_if_stopped(rpc_client, std::move(done)));
     };
 
-    auto granted = session_.request_idempotent<wire::Hold>(call, until, options_.stop);
+    auto granted = session_.request_idempotent<wire::Hold>(call, until, options_.stop, OnOutage::fail);
     if (!granted) throw_hold_error(granted.error());
     return *std::move(granted);
   }

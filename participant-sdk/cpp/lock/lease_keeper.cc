@@ -39,7 +39,8 @@ Result<LockRequest, std::string> LeaseKeeper::begin(CoordinatorSession& home, In
     if (waiters_ == 1) changed_.notify_all();
     const std::uint64_t earlier_denials = denials_;  // The grant may have changed since.
     const auto is_denied = [&] { return !is_open() && denials_ != earlier_denials; };
-    clock_.wait(changed_, lock, stop, until, [&] { return is_open() || is_not_home_ || is_denied(); });
+    const auto has_failed = [&] { return is_not_home_ || is_denied() || home.is_unreachable(); };
+    clock_.wait(changed_, lock, stop, until, [&] { return is_open() || has_failed(); });
     --waiters_;
     if (is_denied()) throw access_denied("a lease for named locks", last_error_);
   }
@@ -140,7 +141,7 @@ void LeaseKeeper::open() {
     rpc_client.open_lease(request, options_.call_timeout, std::move(done));
   };
   const auto opened = session_->request_idempotent<wire::Lease>(call, clock_.now() + options_.call_timeout,
-                                                                finishing_.get_token());
+                                                                finishing_.get_token(), OnOutage::fail);
 
   // Publish the lease, or the reason for the failure, to the threads that wait in begin().
   const std::string session_denial = session_->denial();

@@ -43,8 +43,8 @@ rpc::CallResult<wire::AcquireLockResponse> wait_in_queue(CoordinatorSession& ses
       request.wait_ms = static_cast<std::int32_t>(wait.count());
       rpc_client.acquire_lock(request, wait + call_timeout, std::move(done));
     };
-    auto response =
-        session.request_idempotent<wire::AcquireLockResponse>(call, hard_deadline, cancel.get_token());
+    auto response = session.request_idempotent<wire::AcquireLockResponse>(call, hard_deadline,
+                                                                          cancel.get_token(), OnOutage::fail);
     if (may_wait) held.leases.long_polls.release();
 
     const wire::Error* const cause = response ? nullptr : response.error().server_error();
@@ -76,11 +76,13 @@ CoordinatorSession& await_home(const Runtime& runtime, Clusters& clusters,
   };
   do {
     const Instant next_check = std::min<Instant>(until, runtime.clock().now() + lock_retry_delay);
-    if (CoordinatorSession* const home = clusters.resolve({.home = true}, next_check, stop)) return *home;
+    CoordinatorSession* const home = clusters.resolve({.home = true}, next_check, stop, OnOutage::fail);
+    if (home != nullptr) return *home;
     if (std::ranges::none_of(clusters.sessions(), may_appear)) {
       clusters.throw_if_denied({.home = true}, "lock " + request.name);
     }
-  } while (runtime.clock().now() < until && !stop.stop_requested() && !clusters.is_stopping());
+  } while (runtime.clock().now() < std::min(until, clusters.outage_deadline()) && !stop.stop_requested() &&
+           !clusters.is_stopping());
 
   if (stop.stop_requested()) throw stopped("lock " + request.name);
   throw lock_unavailable(request.xid, request.name, clusters.last_error({.home = true}));
@@ -143,6 +145,7 @@ std::unique_ptr<HeldLock> acquire_lock(Runtime& runtime, Clusters& clusters, Lea
     const auto ticket = leases.begin(session, hard_deadline, options.stop);
     if (!ticket) {
       if (options.stop.stop_requested()) throw stopped("lock " + request.name);
+      session.throw_if_denied("lock " + request.name);
       throw lock_unavailable(request.xid, request.name, ticket.error());
     }
     auto held = std::make_unique<HeldLock>(runtime, leases, request.name, *ticket);
@@ -154,6 +157,7 @@ std::unique_ptr<HeldLock> acquire_lock(Runtime& runtime, Clusters& clusters, Lea
     // Even a granted lock is void if its lease was lost meanwhile.
     if (leases.time_left(held->request).count() == 0) continue;
     if (!response) {
+      session.throw_if_denied("lock " + request.name);
       throw_unless_lease_missing(request, response.error());
       leases.mark_expired(request.lease);
       continue;

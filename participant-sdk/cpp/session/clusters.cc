@@ -155,10 +155,11 @@ std::shared_ptr<Connection> Clusters::deadlock_connection() {
 
 // Waits on the sessions in turn, because a waiting caller makes a session search for its leader more often.
 CoordinatorSession* Clusters::await_selection(const Target& target, std::uint64_t turn, Instant until,
-                                              const std::stop_token& stop) {
+                                              const std::stop_token& stop, OnOutage on_outage) {
   for (std::size_t next = 0; !stopping_; ++next) {
     if (CoordinatorSession* const session = select(target, turn)) return session;
     if (stop.stop_requested() || clock_.now() >= until) break;
+    if (on_outage == OnOutage::fail && clock_.now() >= outage_deadline()) break;
 
     const Instant end = std::min<Instant>(until, clock_.now() + selection_interval);
     const bool is_connected = sessions_[next % sessions_.size()].connection(end, stop) != nullptr;
@@ -167,20 +168,27 @@ CoordinatorSession* Clusters::await_selection(const Target& target, std::uint64_
   return nullptr;
 }
 
-CoordinatorSession* Clusters::resolve(const Target& target, Instant until, const std::stop_token& stop) {
+CoordinatorSession* Clusters::resolve(const Target& target, Instant until, const std::stop_token& stop,
+                                      OnOutage on_outage) {
   if (!has_several()) return &sessions_.front();
   const bool takes_turn = !target.cluster_id && !target.home && target.routing_key.empty();
   const std::uint64_t turn = takes_turn ? next_turn_++ : 0;
-  return await_selection(target, turn, until, stop);
+  return await_selection(target, turn, until, stop, on_outage);
 }
 
 Clusters::Route Clusters::connect(const Target& target, Instant until, const std::stop_token& stop) {
   const bool is_fixed = !has_several() || target.cluster_id || target.home;
-  while (CoordinatorSession* const session = resolve(target, until, stop)) {
-    auto connection = session->connection(is_fixed ? until : clock_.now(), stop);
+  while (CoordinatorSession* const session = resolve(target, until, stop, OnOutage::fail)) {
+    auto connection = session->connection(is_fixed ? until : clock_.now(), stop, OnOutage::fail);
     if (connection || is_fixed) return {session, std::move(connection)};
   }
   return {};
+}
+
+Instant Clusters::outage_deadline() const {
+  Instant latest;
+  for (const CoordinatorSession& session : sessions_) latest = std::max(latest, session.outage_deadline());
+  return latest;
 }
 
 bool Clusters::await_connection(const Target& target, const std::stop_token& stop) {
@@ -188,7 +196,7 @@ bool Clusters::await_connection(const Target& target, const std::stop_token& sto
   if (session == nullptr) {
     Instant until;
     for (const CoordinatorSession& item : sessions_) until = std::max(until, item.election_deadline());
-    session = await_selection(target, 0, until, stop);
+    session = await_selection(target, 0, until, stop, OnOutage::fail);
   }
   return session != nullptr && session->await_connection(stop);
 }

@@ -57,13 +57,16 @@ class Clusters {
 
   // Returns the target's session, which may have no connection. Waits until the target is identified or, if
   // any cluster will do, until one is usable. Returns null on timeout, `stop` or shutdown.
-  [[nodiscard]] CoordinatorSession* resolve(const Target& target, Instant until, const std::stop_token& stop);
+  [[nodiscard]] CoordinatorSession* resolve(const Target& target, Instant until, const std::stop_token& stop,
+                                            OnOutage on_outage = OnOutage::wait);
   struct Route {
     CoordinatorSession* session = nullptr;
-    std::shared_ptr<Connection> connection{};  // null on timeout, `stop` or shutdown
+    std::shared_ptr<Connection> connection{};  // null on timeout, outage, `stop` or shutdown
   };
-  // Same as resolve(), but also waits for a connection.
+  // Same as resolve() with OnOutage::fail, but also waits for a connection.
   [[nodiscard]] Route connect(const Target& target, Instant until, const std::stop_token& stop);
+  // Returns the latest outage deadline of all clusters. Until then, a target without a session may still get one.
+  [[nodiscard]] Instant outage_deadline() const;
 
   // Same as the functions of CoordinatorSession, for all clusters that may be the target.
   [[nodiscard]] bool await_connection(const Target& target, const std::stop_token& stop);
@@ -78,7 +81,7 @@ class Clusters {
   [[nodiscard]] CoordinatorSession* find(std::uint32_t cluster_id);
   [[nodiscard]] CoordinatorSession* place(std::string_view routing_key, std::uint64_t turn);
   [[nodiscard]] CoordinatorSession* await_selection(const Target& target, std::uint64_t turn, Instant until,
-                                                    const std::stop_token& stop);
+                                                    const std::stop_token& stop, OnOutage on_outage);
 
   Runtime& runtime_;
   const Clock& clock_ = runtime_.clock();

@@ -147,8 +147,12 @@ void CoordinatorSession::undefine_saga(const std::string& name) {
   changed_.notify_all();
 }
 
-std::shared_ptr<Connection> CoordinatorSession::connection(Instant until, const std::stop_token& stop) {
+std::shared_ptr<Connection> CoordinatorSession::connection(Instant until, const std::stop_token& stop,
+                                                           OnOutage on_outage) {
   std::unique_lock lock(mutex_);
+  if (on_outage == OnOutage::fail)
+    until = std::min<Instant>(until, down_since_ + options_.coordinator_timeout);
+
   ++waiters_;
   if (waiters_ == 1 && !connection_) changed_.notify_all();  // shortens back_off()
   clock_.wait(changed_, lock, stop, until, [&] { return stopping_ || connection_; });
@@ -158,7 +162,17 @@ std::shared_ptr<Connection> CoordinatorSession::connection(Instant until, const 
 
 Instant CoordinatorSession::election_deadline() const {
   const std::lock_guard lock(mutex_);
-  return down_since_ + std::chrono::seconds(1);
+  return down_since_ + std::min<std::chrono::milliseconds>(1s, options_.coordinator_timeout);
+}
+
+Instant CoordinatorSession::outage_deadline() const {
+  const std::lock_guard lock(mutex_);
+  return down_since_ + options_.coordinator_timeout;
+}
+
+bool CoordinatorSession::is_unreachable() const {
+  const std::lock_guard lock(mutex_);
+  return !connection_ && clock_.now() >= down_since_ + options_.coordinator_timeout;
 }
 
 bool CoordinatorSession::await_connection(const std::stop_token& stop) {

@@ -37,6 +37,10 @@ namespace vow::sdk {
 // The maximum number of branches in one outcome query or page of a scan.
 inline constexpr std::size_t max_outcome_queries = 1'000;
 
+// What a caller does once there has been no connection for client_options::coordinator_timeout. New work fails, so
+// that an outage does not occupy the application's threads. A request that may already have taken effect waits.
+enum class OnOutage : std::uint8_t { wait, fail };
+
 // Must not be destroyed on the I/O thread, since callbacks that run there may hold a plain pointer.
 struct Connection {
   Connection(net::EventLoop& io_loop, const rpc::ChannelOptions& options, LeaderMonitor::Options monitoring,
@@ -109,9 +113,15 @@ class CoordinatorSession {
   void undefine_saga(const std::string& name);
 
   // Returns the current connection, waiting if necessary. Returns null on timeout, `stop` or shutdown.
-  [[nodiscard]] std::shared_ptr<Connection> connection(Instant until, const std::stop_token& stop);
-  // Returns the time at which the last outage has lasted one second, which covers a leader election.
+  [[nodiscard]] std::shared_ptr<Connection> connection(Instant until, const std::stop_token& stop,
+                                                       OnOutage on_outage = OnOutage::wait);
+  // Returns the time at which the last outage has lasted one second, which covers a leader election, but not later
+  // than outage_deadline().
   [[nodiscard]] Instant election_deadline() const;
+  // Returns the time at which the last outage has lasted client_options::coordinator_timeout.
+  [[nodiscard]] Instant outage_deadline() const;
+  // Returns whether there is no connection, and outage_deadline() has passed.
+  [[nodiscard]] bool is_unreachable() const;
   // Returns whether there is a connection. Waits until election_deadline().
   [[nodiscard]] bool await_connection(const std::stop_token& stop);
   // Abandons a failed connection and restarts discovery, unless it was already replaced. `leader` is a
@@ -142,7 +152,8 @@ class CoordinatorSession {
   // `stop`, returns the last error.
   template <class Response>
   [[nodiscard]] rpc::CallResult<Response> request_idempotent(const auto& call, Instant until,
-                                                             const std::stop_token& stop) {
+                                                             const std::stop_token& stop,
+                                                             OnOutage on_outage = OnOutage::wait) {
     const auto send = [&](Connection& connection, rpc::Done<Response> done) {
       call(connection.client(), std::move(done));
       return true;
@@ -151,7 +162,7 @@ class CoordinatorSession {
       return result.ok() ? std::nullopt : retry_after(result.error());
     };
 
-    if (auto result = call_leader<Response>(send, retry, until, stop)) return *std::move(result);
+    if (auto result = call_leader<Response>(send, retry, until, stop, on_outage)) return *std::move(result);
     return Failure{rpc::CallError{rpc::CallFailure{rpc::CallFailure::Kind::no_response, last_error()}}};
   }
 
@@ -167,8 +178,9 @@ class CoordinatorSession {
   template <class Response>
   [[nodiscard]] std::optional<rpc::CallResult<Response>> call_leader(const auto& send, const auto& retry,
                                                                      Instant until,
-                                                                     const std::stop_token& stop) {
-    while (const auto connection = this->connection(until, stop)) {
+                                                                     const std::stop_token& stop,
+                                                                     OnOutage on_outage = OnOutage::wait) {
+    while (const auto connection = this->connection(until, stop, on_outage)) {
       auto result = call_once<Response>(send, *connection, stop);
       if (!result) break;
 

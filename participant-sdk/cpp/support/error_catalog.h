@@ -18,7 +18,7 @@ inline constexpr sdk::ErrorTemplate<vow::misuse, 1> home_not_configured{
     "VOW-3011", "{}",
     "add that cluster to client_options::endpoints or VOW_ENDPOINTS", {}};
 inline constexpr sdk::ErrorTemplate<vow::unavailable, 2> no_coordinator{
-    "VOW-5001", "cannot begin '{}': timed out waiting for the cluster's leader ({})",
+    "VOW-5001", "cannot run '{}': timed out waiting for the cluster's leader ({})",
     "check that the cluster is running (`vow cluster status`) and that client_options::endpoints or VOW_ENDPOINTS lists its members", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::unavailable, 1> saga_unavailable{
     "VOW-5001", "no coordinator accepted the saga request, so it had no effect: {}",

@@ -27,6 +27,13 @@ client_options validate_options(client_options options) {
     throw bad_options(fmt::format("a lease of {} ms is not allowed", options.lease_ttl.count()),
                       "choose 100 ms to 10 minutes; the default is 10 s");
   }
+  if (options.coordinator_timeout.count() <= 0) {
+    throw bad_options("coordinator_timeout must be positive", "allow for an election; the default is 5 s");
+  }
+
+  // The timeout is added to points in time, which must not overflow.
+  constexpr std::chrono::milliseconds forever = std::chrono::years(30);
+  options.coordinator_timeout = std::min(options.coordinator_timeout, forever);
 
   if (options.process.empty()) {
     char host[256] = {};

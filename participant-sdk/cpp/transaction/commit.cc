@@ -52,6 +52,7 @@ std::vector<preparation> Transaction::vote() {
   if (is_unused && !options_.allow_unused) throw handler_unused(xid_, name_);
 
   end_shared_calls(/*keep=*/true);
+  if (may_prepare()) await_session();
   const std::vector<Enlisted*> prepared = prepare();
   defer_callbacks();
 
@@ -152,18 +153,20 @@ void Transaction::run_commit() {
     return;
   }
 
-  // Phase one. A prepared branch can be finished only by a decision, so it needs a coordinator.
+  // Phase one. A prepared branch can be finished only by a decision, so it needs a coordinator. During an outage,
+  // it would keep its locks, and the caller would wait for the outcome.
   if (!branches_.empty() || involves_saga()) require_coordinator();
-  const std::vector<Enlisted*> prepared = prepare();
   const std::vector<preparation> remote = remote_branches();
+  const bool needs_decision = !remote.empty() || is_registered_ || involves_saga() || lock_requested_;
+  if (needs_decision || may_prepare()) await_session();
+  const std::vector<Enlisted*> prepared = prepare();
 
   // A registered commit covers the votes that were replicated before it, so it can carry none.
   if (is_registered_) {
     for (const Enlisted* enlisted : prepared) vote_for(enlisted, prepared);
   }
 
-  const bool is_read_only = prepared.empty() && remote.empty() && !is_registered_;
-  if (is_read_only && !involves_saga() && !lock_requested_) {
+  if (prepared.empty() && !needs_decision) {
     state_ = State::finished;
     return;
   }
@@ -236,6 +239,12 @@ void Transaction::for_each(const std::function<void(Enlisted&)>& task) {
   for (Enlisted& enlisted : branches_) {
     if (enlisted.id.is_barrier()) task(enlisted);
   }
+}
+
+bool Transaction::may_prepare() const {
+  return std::ranges::any_of(branches_, [](const Enlisted& enlisted) {
+    return !enlisted.shared && enlisted.mode == access_mode::read_write;
+  });
 }
 
 // Prepares all branches. If one fails, rolls back all of them.

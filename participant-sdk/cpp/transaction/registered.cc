@@ -52,7 +52,8 @@ txn::Xid Transaction::request_registered_xid(const wire::BeginRegisteredRequest&
   };
 
   for (std::uint32_t failures = 1;; ++failures) {
-    const auto response = session_->request_idempotent<wire::BeginResponse>(call, deadline_, options_.stop);
+    const auto response =
+        session_->request_idempotent<wire::BeginResponse>(call, deadline_, options_.stop, OnOutage::fail);
     if (response) return txn::parse_xid(response->xid).value();
 
     core_.throw_if_forked();  // A test may have crashed the client meanwhile.

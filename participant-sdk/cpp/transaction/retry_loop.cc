@@ -28,6 +28,7 @@ bool should_retry(const ClientCore& core, const std::exception_ptr& thrown) {
     std::rethrow_exception(thrown);
   } catch (const error& cause) {
     if (!cause.retryable() || cause.outcome() != outcome::rolled_back) return false;
+    if (cause.code() == no_coordinator.code()) return false;  // Retries would last as long as the outage.
     core.log(log_level::info, without_retry_advice(cause));
     return true;
   } catch (...) {

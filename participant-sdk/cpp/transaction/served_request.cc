@@ -25,6 +25,7 @@ bool makes_caller_retry(const std::exception_ptr& thrown) {
 }  // namespace
 
 branch& Transaction::enlist_shared(resource& target, const std::string& name, const MakeBranch& make) {
+  await_session();
   send_enlistment(target.name(), branch_name(path_, target.name()), receipt_enlistment);
   std::unique_ptr<SharedBranch> taken = take_shared(target, name, make);
 

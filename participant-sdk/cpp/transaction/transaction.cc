@@ -144,17 +144,26 @@ std::shared_ptr<Connection> Transaction::connect_to_cluster(std::uint32_t cluste
   // An unknown id may belong to a cluster that has not responded yet, but the caller must not wait for its
   // outage.
   session_ = core_.clusters().resolve(target, now + std::min(options_.timeout, core_.options().call_timeout),
-                                      options_.stop);
+                                      options_.stop, OnOutage::fail);
   if (session_ == nullptr) throw_unavailable(target);
 
   const auto is_foreign = [&] { return session_->cluster_id() != 0 && session_->cluster_id() != cluster_id; };
-  auto connection = is_foreign() ? nullptr : session_->connection(now + options_.timeout, options_.stop);
+  auto connection =
+      is_foreign() ? nullptr : session_->connection(now + options_.timeout, options_.stop, OnOutage::fail);
 
   // Reject the transaction of an unconfigured cluster, because no decision would reach its branches. A retry
   // may use another cluster.
   if (is_foreign()) throw cluster_not_configured(xid_, name_, cluster_id);
   if (!connection) throw_unavailable(target);
   return connection;
+}
+
+void Transaction::await_session() const {
+  if (session_->connection(deadline_, options_.stop, OnOutage::fail) != nullptr) return;
+
+  // Leave a deadline that has passed first to the caller, whose error names it.
+  if (core_.clock().now() >= deadline_ && !session_->is_unreachable()) return;
+  throw_unavailable({.cluster_id = session_->cluster_id()});
 }
 
 void Transaction::throw_unavailable(const Target& target) const {
@@ -350,6 +359,7 @@ void Transaction::enlist_barrier(resource& target, const MakeBranch& make) {
   // A try has a connection of its own, so its subject is unique.
   const Operation operation(*this, fmt::format("{} (branch {})", target.name(), name));
   try {
+    await_session();
     check_deadline(target);
     (void)enlist_as(target, name, access_mode::read_write, make);
   } catch (const error&) {

@@ -278,6 +278,11 @@ class Transaction {
   void end_branches_after_vote(const Enlisted* failed, bool is_rolled_back,
                                const std::vector<Enlisted*>& prepared);
   branch& enlist_as(resource& target, std::string name, access_mode mode, const MakeBranch& make);
+  // Waits for a connection to the transaction's cluster. Throws unavailable during an outage. Must precede the
+  // first vote and the commit request, after which this process may no longer roll back on its own.
+  void await_session() const;
+  // Returns whether the commit or the vote may prepare a branch of this process.
+  [[nodiscard]] bool may_prepare() const;
   [[noreturn]] void throw_unavailable(const Target& target) const;
   // Sets a participant's session, and returns its connection. Throws if the cluster is unconfigured or
   // unavailable.

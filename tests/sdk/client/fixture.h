@@ -23,6 +23,8 @@ class ClusterFixture : public ::testing::Test {
     client_options options;
     options.endpoints = cluster_.addresses();
     options.process = process;
+    options.coordinator_timeout =
+        std::chrono::minutes(2);  // Tests restart nodes, possibly on a busy machine.
     options.lease_ttl = std::chrono::minutes(10);
     options.recovery_interval = std::chrono::milliseconds(50);
     options.log = [](log_level level, std::string_view message) {

@@ -56,6 +56,7 @@ class ClustersTest : public ::testing::Test {
     for (const std::size_t index : indexes)
       options.endpoints.push_back(fmt::format("c{}={}", index, clusters_[index].addresses().front()));
     if (indexes.size() > 1) options.cluster_id = ids_[home];
+    options.coordinator_timeout = 2min;  // Tests restart nodes, possibly on a busy machine.
     options.recovery_interval = 50ms;
     options.log = [this](log_level level, std::string_view message) {
       const std::lock_guard lock(mutex_);

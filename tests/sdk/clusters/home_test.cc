@@ -118,6 +118,25 @@ TEST_F(HomeTest, ResolvesADeadlockWhileTheHomeIsDown) {
   expect_one_victim({1, 2});
 }
 
+TEST_F(HomeTest, OutageFailsOnlyTheWorkThatNeedsItsCluster) {
+  clusters_[home].stop(0);
+  client_options impatient = options({0, 1});
+  impatient.coordinator_timeout = 100ms;
+  client app(impatient);
+  const auto begin_anywhere = [&] { return app.begin("anywhere", {.timeout = 1h}); };
+  ASSERT_TRUE(eventually([&] { return code_of(begin_anywhere).empty(); }));
+
+  EXPECT_EQ(code_of([&] { return app.begin("home", {.timeout = 1h, .home = true}); }), "VOW-5001");
+  EXPECT_EQ(code_of([&] { return app.lock("report", {.wait = 1h}); }), "VOW-5001");
+  EXPECT_EQ(cluster_of(app.start_saga(nap, {}).id), 1u);
+
+  clusters_[1].stop(0);
+  EXPECT_TRUE(eventually([&] { return code_of(begin_anywhere) == "VOW-5001"; }));
+  const auto begun = std::chrono::steady_clock::now();
+  EXPECT_EQ(code_of([&] { return app.start_saga(nap, {}); }), "VOW-5001");
+  EXPECT_LT(std::chrono::steady_clock::now() - begun, 1min);
+}
+
 TEST_F(HomeTest, RunMovesToTheHomeForALock) {
   client app(options({0, 1, 2}));
   FakeStore store;

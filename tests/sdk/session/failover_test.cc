@@ -56,6 +56,7 @@ class Failover : public ::testing::Test {
     client_options result;
     for (const std::size_t node : nodes) result.endpoints.push_back(address_of(relays_[node]));
     result.call_timeout = 60s;
+    result.coordinator_timeout = 60s;
     result.lease_ttl = 10min;
     result.log = [this](log_level, std::string_view line) {
       if (line.starts_with("session ")) ++sessions_;

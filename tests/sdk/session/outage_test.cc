@@ -102,7 +102,7 @@ TEST_F(OutageTest, CallsResumeOrReportTruthfullyAfterOutage) {
 
   std::vector<std::jthread> threads;
   for (int i = 0; i < 10; ++i) {
-    threads.emplace_back([&] {  // outlasts the outage within one call of run()
+    threads.emplace_back([&] {  // outlasts the outage, as the coordinator_timeout of the fixture does
       while (!stopping) {
         try {
           move({.timeout = 90s, .retry = retry::exponential(50)});

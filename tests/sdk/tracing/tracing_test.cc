@@ -109,10 +109,11 @@ TEST_F(TracingTest, EachAttemptHasASpan) {
 }
 
 TEST_F(TracingTest, UnknownOutcomeIsNotReportedAsRollback) {
-  const auto result = shop_.try_run("order", {.timeout = 2s, .outcome_timeout = 1ms}, [&](tx& txn) {
-    orders_.enlist(txn).add("order", 1);
-    cluster_.stop();
+  order_store_.set_fault_hook([&](FakeStore::Step at, const std::string&) {
+    if (at == FakeStore::Step::prepare) cluster_.stop();
   });
+  const auto result = shop_.try_run("order", {.timeout = 2s, .outcome_timeout = 1ms},
+                                    [&](tx& txn) { orders_.enlist(txn).add("order", 1); });
   ASSERT_FALSE(result.ok());
   EXPECT_THAT(tracer_->finished(),
               UnorderedElementsAre("transaction: unknown (error)", "transaction/attempt: unknown (error)",

@@ -93,6 +93,10 @@ struct VOW_EXPORT client_options {
   pool_options serve_pool{};
   /// The timeout for one request to the coordinator, after which it is retried, possibly on another member.
   std::chrono::milliseconds call_timeout{2'000};
+  /// How long the client may be without a leader, from its start or from the loss of its session, before work
+  /// that needs one fails with unavailable (VOW-5001). Callers wait until then, and later ones fail immediately.
+  /// A transaction that may have sent its vote or commit request still waits for the outcome.
+  std::chrono::milliseconds coordinator_timeout{5'000};
   /// The interval between recovery scans of each resource for orphaned prepared branches.
   std::chrono::milliseconds recovery_interval{5'000};
   /// The minimum age of a prepared branch before recovery takes it over from the process that prepared it.
@@ -261,7 +265,8 @@ class VOW_EXPORT client {
   [[nodiscard]] saga_registration define_saga(const std::string& name, saga_function function);
   /// Starts a saga with a JSON input. `saga` is a JSON definition, or the name of a saga as code, which any
   /// process may define. Retries for up to five minutes. It then throws outcome_unknown, whose message has
-  /// the key, or unavailable if no attempt can have taken effect. Throws misuse if the saga is invalid or
+  /// the key, or unavailable if no attempt can have taken effect. In the latter case, an outage ends the retries
+  /// after client_options::coordinator_timeout. Throws misuse if the saga is invalid or
   /// forbidden, or if its key was used with other content.
   saga_status start_saga(const std::string& saga, const std::string& input = {},
                          const saga_options& options = saga_options{});
@@ -289,7 +294,8 @@ class VOW_EXPORT client {
   /// Opens a consistent snapshot of the readers' databases (see snapshot.h), runs `body(snapshot&)` once, and
   /// returns its result. Commits on these databases pause while the snapshot opens, but not while `body` runs.
   ///
-  /// Throws unavailable (VOW-5087) if no snapshot can be opened within the timeout, and misuse (VOW-5088) if
+  /// Throws unavailable if no snapshot can be opened within the timeout (VOW-5087) or the cluster is unreachable
+  /// (VOW-5001), and misuse (VOW-5088) if
   /// it could never be consistent, for example on a standby. Throws error (VOW-5089) if a database's
   /// transaction has ended before `body` returns; discard all that `body` has read in that case. An exception
   /// from `body` propagates. Do not call this in a transaction, whose own writes the snapshot would not show.
@@ -325,7 +331,7 @@ class VOW_EXPORT client {
   /// In a registered transaction (see run_options::registered), `share` is rejected, and so is a duplicate
   /// request. A request with only Seata's header `TX_XID` joins too, but its duplicates cannot be detected.
   ///
-  /// Only `stop`, `share`, `allow_unused` and `timeout` of `options` apply. `timeout` limits the wait for a
+  /// Only `stop`, `share`, `allow_unused` and `timeout` of `options` apply. `timeout` can shorten the wait for a
   /// coordinator; the work itself is bound by the transaction's deadline.
   template <blocking<tx&> Body>
   [[nodiscard]] reply serve(std::string_view name, const headers& request, Body&& body,

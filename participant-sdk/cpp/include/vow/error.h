@@ -7,7 +7,7 @@
 /// ├─ rolled_back       the transaction is definitely rolled back
 /// │  └─ conflict       another transaction changed a row that this one depends on
 /// ├─ outcome_unknown   the transaction may have committed; call client::wait_for_outcome(xid) before retrying
-/// ├─ unavailable       no coordinator or thread is available, and the transaction has not begun
+/// ├─ unavailable       no coordinator or thread is available, and the work had no effect
 /// └─ misuse            a bug or misconfiguration in the application
 /// @endverbatim
 #pragma once
@@ -84,7 +84,7 @@ class VOW_EXPORT outcome_unknown : public error {
   using error::error;
 };
 
-/// The transaction has not begun: no coordinator was reached, a stop was requested, or a queue is full.
+/// The work had no effect: no coordinator was reached, a stop was requested, or a queue is full.
 class VOW_EXPORT unavailable : public error {
   using error::error;
 };

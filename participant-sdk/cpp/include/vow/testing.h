@@ -94,6 +94,7 @@ class cluster {
   cluster& operator=(const cluster&) = delete;
 
   /// Returns the options for a client of this cluster. `process` identifies the client in faults and errors.
+  /// Their coordinator_timeout is unlimited; set it to test how the service handles an outage.
   [[nodiscard]] client_options options(const std::string& process = "test") const;
 
   /// Advances the clock of the coordinator and all clients, which affects deadlines, sessions, the timers of

@@ -7,7 +7,7 @@ var (
 		"the outcome of '%v' is unknown: timed out waiting for the coordinator (%v)",
 		"do not retry; call Client.WaitForOutcome to get the outcome once a coordinator is reachable")
 	NoCoordinator = define(5001, ErrUnavailable, retryable, RolledBack,
-		"cannot begin '%v': timed out waiting for the cluster's leader (%v)",
+		"cannot run '%v': timed out waiting for the cluster's leader (%v)",
 		"check that the cluster is running (`vow cluster status`) and that Config.Endpoints or VOW_ENDPOINTS lists its members")
 	SagaUnavailable = define(5001, ErrUnavailable, retryable, RolledBack,
 		"no coordinator accepted the saga request, so it had no effect: %v",

@@ -20,7 +20,7 @@ ERRORS = {
         "the outcome of '{}' is unknown: timed out waiting for the coordinator ({})",
         "do not retry; call Client.wait_for_outcome() to get the outcome once a coordinator is reachable"),
     "no_coordinator": Template("VOW-5001", "Unavailable", "rolled_back", True,
-        "cannot begin '{}': timed out waiting for the cluster's leader ({})",
+        "cannot run '{}': timed out waiting for the cluster's leader ({})",
         "check that the cluster is running (`vow cluster status`) and that Client(endpoints=...) or VOW_ENDPOINTS lists its members"),
     "saga_unavailable": Template("VOW-5001", "Unavailable", "rolled_back", True,
         "no coordinator accepted the saga request, so it had no effect: {}",
