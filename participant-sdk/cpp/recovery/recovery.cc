@@ -190,10 +190,17 @@ bool Recovery::try_agent_scan(const Resource& resource, State& state) {
 }
 
 void Recovery::scan(const Resource& resource, State& state) {
-  // List the prepared transactions, followed by the open barrier rows.
   const std::uint64_t finished_earlier = phase_two_.finished(runtime_.lock()).added();
   std::vector<database::prepared_branch> listed = resource.db.list_prepared();
+
+  // Finish the orphans before any table is read. A statement such as VACUUM FULL may be waiting for them, and a
+  // read of its table would wait behind it.
   record::store* const store = resource.db.records();
+  if (store != nullptr && reconcile_orphans(resource, state, listed, finished_earlier)) {
+    listed = resource.db.list_prepared();
+  }
+
+  // Append the open barrier rows to the prepared transactions.
   const std::size_t first_row = listed.size();
   const bool has_table = store != nullptr && (resource.has_actions || store->table_exists());
   if (has_table && resource.agent == nullptr) {
@@ -242,6 +249,23 @@ void Recovery::scan(const Resource& resource, State& state) {
   state.has_expiry_backlog |= store->remove_expired_inbox_rows();
 
   if (outbox_error) std::rethrow_exception(outbox_error);
+}
+
+bool Recovery::reconcile_orphans(const Resource& resource, State& state,
+                                 const std::vector<database::prepared_branch>& listed,
+                                 std::uint64_t finished_earlier) {
+  Found orphans;
+  for (const auto& [id, listed_age] : listed) {
+    const auto age = runtime_.clock().adjust_age(listed_age);
+    if (age < runtime_.options().recovery_age || phase_two_.is_busy(id)) continue;
+
+    phase_two_.finished(runtime_.lock()).remove_if_before(id.name(), finished_earlier);  // as in scan()
+    orphans.push_back(found_branch(id.name()));
+    orphans.back().age_ms = age.count();
+  }
+
+  if (!orphans.empty()) reconcile(resource, state, orphans, /*is_scan=*/false);
+  return !orphans.empty();
 }
 
 std::exception_ptr Recovery::read_outbox(record::store& store, State& state) {

@@ -53,6 +53,11 @@ class Recovery {
   // Returns false if the resource was not scanned.
   [[nodiscard]] bool try_agent_scan(const Resource& resource, State& state);
   void scan(const Resource& resource, State& state);
+  // Reconciles the listed branches that have reached the minimum age. Returns whether there are any.
+  // `finished_earlier` is the count of this process's finished branches before the listing.
+  [[nodiscard]] bool reconcile_orphans(const Resource& resource, State& state,
+                                       const std::vector<database::prepared_branch>& listed,
+                                       std::uint64_t finished_earlier);
   // Sets `state.outbox`. Returns its error instead of throwing it, because the branches must be finished
   // anyway.
   [[nodiscard]] static std::exception_ptr read_outbox(record::store& store, State& state);

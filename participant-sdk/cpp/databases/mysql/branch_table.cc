@@ -97,6 +97,25 @@ std::string RecordStore::create(const sql::TableSchema& schema) {
   return fmt::format("{}.{}", sql::sql_quote(location, '`'), schema.name);
 }
 
+// MySQL's NOWAIT covers only row locks, and its shortest timeout for a table lock is a second. Other errors, such as
+// a missing table or privilege, are left to the statement that uses the table.
+bool RecordStore::is_locked(const sql::TableSchema& schema) {
+  bool has_timed_out = false;
+  server_.with_session(fmt::format("looking up the locks of {}", schema.name), [&](Session& conn) {
+    const char* const query = conn.is_mariadb()
+                                  ? "SELECT 1 FROM {} WHERE 1 = 0 FOR UPDATE NOWAIT"
+                                  : "SELECT /*+ MAX_EXECUTION_TIME(200) */ 1 FROM {} WHERE 1 = 0 FOR UPDATE";
+    try {
+      conn.run(sql::substitute(query, schema.name));
+    } catch (const sql::failure& cause) {
+      if (Session::is_lost(cause.info())) throw;
+      has_timed_out =
+          cause.info().code == code::lock_wait_timeout || cause.info().code == code::query_timeout;
+    }
+  });
+  return has_timed_out;
+}
+
 void RecordStore::create_table() {
   create(sql::branch_schema);
   table_exists_ = true;

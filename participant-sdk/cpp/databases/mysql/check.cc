@@ -260,12 +260,12 @@ std::vector<finding> check(Session& conn, const options& opts) {
       check_settings(read_settings(conn), sql::text(conn.run("SELECT VERSION()").rows.at(0).at(0)), opts);
   check_proxy(conn, findings);
   check_privileges(conn, findings);
-  check_tables(conn, findings);
   return findings;
 }
 
 std::vector<finding> diagnose(Session& conn, const options& opts) {
   std::vector<finding> findings = check(conn, opts);
+  check_tables(conn, findings);
   for (const sql::TableSchema* schema : sql::table_schemas) {
     for (finding& item : check_own_table(conn, *schema)) findings.push_back(std::move(item));
   }

@@ -18,10 +18,10 @@ using Settings = std::map<std::string, std::string>;
 [[nodiscard]] std::vector<finding> check_settings(const Settings& variables, const std::string& version,
                                                   const options& opts = {});
 
-// Checks the settings, privileges and tables. `conn` must use the same database and user as the branches.
-// Throws if the server does not respond.
+// Checks the settings and privileges. It opens none of the database's tables, which may be locked. `conn` must use
+// the same database and user as the branches. Throws if the server does not respond.
 [[nodiscard]] std::vector<finding> check(Session& conn, const options& opts = {});
-// Runs check(), and also checks the vow_branch table and the version columns.
+// Runs check(), and also checks the storage engines, Vow's tables and the version columns.
 [[nodiscard]] std::vector<finding> diagnose(Session& conn, const options& opts = {});
 
 // Throws for the first error finding that is not in options::ignored_findings.

@@ -22,6 +22,7 @@ inline constexpr unsigned xa_unknown = 1397;         // XAER_NOTA
 inline constexpr unsigned xa_wrong_state = 1399;     // XAER_RMFAIL
 inline constexpr unsigned xa_rolled_back = 1402;     // XA_RBROLLBACK
 inline constexpr unsigned server_lost = 2013;        // CR_SERVER_LOST
+inline constexpr unsigned query_timeout = 3024;      // only in MySQL
 }  // namespace code
 
 // The catalog's entry for an error number.

@@ -80,6 +80,16 @@ std::string RecordStore::create(const sql::TableSchema& schema) {
   return fmt::format("{}.{}", sql::sql_quote(location), schema.name);
 }
 
+// A request that has not been granted counts too, because later statements queue behind it.
+bool RecordStore::is_locked(const sql::TableSchema& schema) {
+  const std::string query = fmt::format(
+      "select 1 from pg_catalog.pg_locks where relation = to_regclass('{}') "
+      "and database = (select oid from pg_catalog.pg_database where datname = current_database()) "
+      "and mode in ('ShareLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock')",
+      schema.name);
+  return !server_.read(fmt::format("looking up the locks of {}", schema.name), query).rows.empty();
+}
+
 void RecordStore::create_table() {
   create(sql::branch_schema);
   detect_table();

@@ -24,6 +24,7 @@ class RecordStore final : public sql::Store {
       : Store(dialect, retention), server_(owner) {}
 
   std::string create(const sql::TableSchema& schema) override;
+  [[nodiscard]] bool is_locked(const sql::TableSchema& schema) override;
   void create_table() override;
   void detect_table() override;
   [[nodiscard]] bool table_exists() const override { return !branch_table().empty(); }

@@ -85,7 +85,9 @@ class Store : public record::store {
   // Same as create(), but only the first call accesses the database.
   std::string table(const TableSchema& schema);
 
-  // Creates vow_xa and vow_expiry if they are missing. Throws unless this user may change them.
+  // Returns whether a write to the table would wait for a statement such as VACUUM FULL. Does not wait for it.
+  [[nodiscard]] virtual bool is_locked(const TableSchema& /*schema*/) { return false; }
+  // Creates vow_xa and vow_expiry if they are missing. Throws unless this user may change them. Skips a locked table.
   void require_marker_tables();
   // Returns the last statement of a branch. `nonce` is an expression.
   [[nodiscard]] std::string insert_marker_sql(const preparation& id, std::string_view nonce);

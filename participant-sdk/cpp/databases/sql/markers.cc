@@ -38,6 +38,9 @@ std::string Store::table(const TableSchema& schema) {
 // A missing privilege would otherwise go unnoticed until a failover needs the probe.
 void Store::require_marker_tables() {
   for (const TableSchema* schema : {&marker_schema, &expiry_schema}) {
+    // The statement that locks the table may be waiting for prepared branches, which this process has to finish.
+    if (is_locked(*schema)) continue;
+
     const std::string name = table(*schema);
     with_table("checking the table " + name, [&](const RunFunction& run) {
       run(substitute("insert into {0} select * from {0} where 1 = 0", name));

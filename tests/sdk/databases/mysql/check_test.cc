@@ -47,8 +47,9 @@ TEST_F(Check, FindsNothingOnValidServer) {
 
 TEST_F(Check, FindsNonTransactionalTables) {
   database_.sql("CREATE TABLE notes (k INT) ENGINE=MyISAM");
-  const auto found = findings_for(database_);
-  ASSERT_THAT(codes(found), ElementsAre("VOW-5144"));
+  Session conn = database_.connect();
+  const auto found = diagnose(conn);
+  ASSERT_THAT(codes(found), Contains("VOW-5144"));
   EXPECT_THAT(found[0].message, HasSubstr("notes (MyISAM)"));
   throw_if_unusable(found, {}, "shop");
 }
