@@ -313,10 +313,14 @@ branch* Transaction::find_branch(const resource& target, const std::string& name
 }
 
 branch& Transaction::begin_branch(resource& target, const std::string& name, access_mode mode) {
+  bool is_two_phase = false;
   {
     const std::lock_guard lock(mutex_);
     if (!branches_.empty()) require_coordinator();
     check_deadline(target);
+
+    const bool is_known_elsewhere = !is_initiator() || is_registered_ || (xid_exposed_ && has_coordinator_);
+    is_two_phase = is_known_elsewhere || !branches_.empty() || !calls_.empty();
 
     ++xa_branches_;
     if (!tracker_) tracker_ = std::make_shared<WaitTracker>(xid_, start_time_ms_, remote_resources_);
@@ -324,8 +328,11 @@ branch& Transaction::begin_branch(resource& target, const std::string& name, acc
   }
 
   const auto make = [&](const preparation& id) {
-    return target.database_->begin(
-        {.id = id, .deadline = deadline(), .mode = mode, .cancellation = tracker_->cancellation()});
+    return target.database_->begin({.id = id,
+                                    .deadline = deadline(),
+                                    .mode = mode,
+                                    .cancellation = tracker_->cancellation(),
+                                    .is_two_phase = is_two_phase});
   };
 
   // Tell the deadlock tracker while the branch begins, because the begin itself may wait.

@@ -89,7 +89,7 @@ TEST_F(ServerDoctor, PostgresRemediesWork) {
   const auto run = [this](const std::string& sql) { query_postgres(sql); };
   query_postgres("drop role if exists clerk; create role clerk login");
   query_postgres("revoke select on pg_catalog.pg_prepared_xacts from public");
-  expect_remedy_works(postgres_url("clerk"), "VOW-5138", "error",
+  expect_remedy_works(postgres_url("clerk"), "VOW-5138", "warning",
                       "grant select on pg_catalog.pg_prepared_xacts to",
                       [&](const std::string& sql) { run(sql + " public"); });
   query_postgres("alter role clerk set default_transaction_read_only = on");
@@ -110,7 +110,9 @@ TEST_F(ServerDoctor, ReportsPostgresSettings) {
     return check(postgres_url(), code);
   };
   Result found = check_with({.max_prepared = 0}, "VOW-5114");
-  EXPECT_EQ(found.result, "error");
+  EXPECT_EQ(found.result, "warning");
+  EXPECT_THAT(run_vow({"doctor", "--db", postgres_url()}).out,
+              AllOf(HasSubstr("xa branches are rejected"), HasSubstr(" 0 FAIL")));
   EXPECT_THAT(found.remedy, HasSubstr("alter system set max_prepared_transactions = 100;"));
   EXPECT_EQ(check_with({.max_prepared = 99}, "VOW-5114").result, "warning");
   found = check_with({.max_prepared = 100, .fsync = false}, "VOW-5132");

@@ -34,8 +34,7 @@ struct ServerSettings {
 };
 
 // Settings that the role may not read are returned as NULL.
-ServerSettings read_settings(sql::connection& conn) {
-  const auto row = conn.run(R"(
+constexpr const char* settings_query = R"(
     select current_setting('server_version_num'), current_setting('max_prepared_transactions'),
            current_setting('max_connections'), current_setting('superuser_reserved_connections'),
            current_setting('fsync'), current_setting('full_page_writes'),
@@ -46,9 +45,10 @@ ServerSettings read_settings(sql::connection& conn) {
            has_table_privilege('pg_catalog.pg_prepared_xacts', 'select'),
            (select string_agg(name || ' = ' || setting || 'ms', ', ' order by name)
               from pg_catalog.pg_settings where setting <> '0' and name in
-              ('idle_in_transaction_session_timeout', 'idle_session_timeout', 'transaction_timeout')))")
-                       .rows.at(0);
+              ('idle_in_transaction_session_timeout', 'idle_session_timeout', 'transaction_timeout')))";
 
+ServerSettings parse_settings(const sql::query_result& result) {
+  const auto& row = result.rows.at(0);
   using sql::is_true, sql::number, sql::text;
   return {.version = number(row[0]),
           .max_prepared = number(row[1]),
@@ -202,7 +202,7 @@ void check_own_table(sql::connection& conn, const sql::TableSchema& schema, std:
 }
 
 // session_id() comes from the handshake; behind a pooler it differs from the backend's PID.
-void check_pooler(sql::connection& conn, std::int64_t backend, const options& opts,
+void check_pooler(const sql::connection& conn, std::int64_t backend, const options& opts,
                   std::vector<finding>& findings) {
   if (conn.session_id() == backend || opts.phase_two_connect) return;
   findings.push_back(
@@ -213,16 +213,28 @@ void check_pooler(sql::connection& conn, std::int64_t backend, const options& op
        "the server, or make pool_size at least the sum of options::max_connections + 2 over all processes"});
 }
 
-}  // namespace
-
-std::vector<finding> check(sql::connection& conn, const options& opts) {
+std::vector<finding> check_all_settings(const ServerSettings& settings, const sql::connection& conn,
+                                        const options& opts) {
   std::vector<finding> found;
-  const ServerSettings settings = read_settings(conn);
   check_prepared_transactions(settings, found);
   check_durability(settings, opts, found);
   check_server(settings, opts, found);
   check_pooler(conn, settings.backend, opts, found);
   return found;
+}
+
+}  // namespace
+
+std::vector<finding> check(sql::connection& conn, const options& opts) {
+  return check_all_settings(parse_settings(conn.run(settings_query)), conn, opts);
+}
+
+std::vector<finding> check(Session& conn, const options& opts) {
+  return check_all_settings(parse_settings(conn.run(settings_query)), conn.driver(), opts);
+}
+
+bool prevents_only_prepare(const finding& item) {
+  return item.level == severity::error && (item.code == "VOW-5114" || item.code == "VOW-5138");
 }
 
 void throw_if_unusable(const std::vector<finding>& found) {
@@ -251,6 +263,12 @@ std::vector<finding> check(const sql::connect_function& connect, const options& 
 
 std::vector<finding> diagnose(const sql::connect_function& connect, const options& opts) {
   std::vector<finding> found = check(connect, opts);
+  for (finding& item : found) {
+    if (!prevents_only_prepare(item)) continue;
+    item.level = severity::warning;
+    item.message += "; xa branches are rejected, but messages, saga steps, TCC, fences and snapshots work";
+  }
+
   try {
     const auto conn = connect();
     conn->run("set session authorization default; reset role");

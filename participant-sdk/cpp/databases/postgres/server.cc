@@ -35,18 +35,44 @@ void throw_if_permanent(const sql::error_info& cause, const preparation& id, boo
 }  // namespace
 
 std::unique_ptr<database> open(sql::connect_function connect, options opts) {
-  throw_if_unusable(check(connect, opts));
   auto created = std::make_unique<Server>(std::move(connect), std::move(opts));
-  created->connections().require_one_database();
-  created->records()->require_marker_tables();
-  created->records()->detect_table();
+  created->set_up();
   return created;
 }
 
 Server::Server(sql::connect_function connect, options opts)
     : options_(std::move(opts)), connections_(std::move(connect), options_) {}
 
+void Server::set_up() {
+  // The error lists the problems of prepared transactions too, so that one restart of the server can fix them all.
+  const std::vector<finding> found = check(connections_.connect(), options_);
+  for (const finding& item : found) {
+    if (item.level == severity::error && !prevents_only_prepare(item)) throw_if_unusable(found);
+  }
+  can_prepare_ = std::ranges::none_of(found, prevents_only_prepare);
+
+  connections_.require_one_database();
+  records_.require_marker_tables();
+  if (can_prepare_) {
+    records_.detect_table();
+  } else {
+    records_.create_table();  // A branch can commit only in one phase, which needs the table.
+  }
+}
+
+void Server::require_prepared_transactions() {
+  if (can_prepare_) return;
+
+  // Check again each time, because the operator may have followed the remedy.
+  std::vector<finding> found;
+  with_session("checking the configuration", [&](Session& conn) { found = check(conn, options_); });
+  if (std::ranges::any_of(found, prevents_only_prepare)) throw_if_unusable(found);
+  can_prepare_ = true;
+}
+
 std::unique_ptr<branch> Server::begin(const begin_request& request) {
+  if (request.is_two_phase && request.mode == access_mode::read_write) require_prepared_transactions();
+
   Lease conn = connections_.acquire_for_branch(request.cancellation);
   begin_transaction(conn, request);
   return std::make_unique<XaBranch>(*this, request, std::move(conn));
@@ -142,6 +168,13 @@ sql::query_result Server::read(const std::string& operation, const std::string& 
 
 // Uses statement_timestamp() because clock_timestamp() would differ for each row.
 std::vector<database::prepared_branch> Server::list_prepared() {
+  // A process that has never been allowed to list branches prepares none, and its scans must still find barrier rows.
+  if (!can_prepare_) {
+    const sql::query_result allowed = read(
+        "checking the privileges", "select has_table_privilege('pg_catalog.pg_prepared_xacts', 'select')");
+    if (!sql::is_true(allowed.rows.at(0).at(0))) return {};
+  }
+
   const sql::query_result listed = read("listing prepared transactions", R"(
       select gid, greatest(0, extract(epoch from statement_timestamp() - prepared) * 1000)::bigint
         from pg_catalog.pg_prepared_xacts

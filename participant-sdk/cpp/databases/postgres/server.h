@@ -2,6 +2,7 @@
 // branches, regardless of which process prepared them.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -53,6 +54,10 @@ class Server final : public database {
 
   // The remaining methods are internal to the adapter.
 
+  // Implements open(). Throws if the database is unusable even for work that needs no prepare.
+  void set_up();
+  // Throws misuse if prepared transactions are disabled, or if this role cannot list them.
+  void require_prepared_transactions();
   [[nodiscard]] const options& config() const { return options_; }
   [[nodiscard]] sql::Connections<Session>& connections() { return connections_; }
   // Commits or rolls back a prepared branch of this resource. If it is missing, throws unless its marker
@@ -76,6 +81,7 @@ class Server final : public database {
 
   const options options_;
   sql::Connections<Session> connections_;
+  std::atomic<bool> can_prepare_{true};  // false from set_up() until the settings are corrected
   RecordStore records_{*this, options_.retention};
 };
 

@@ -90,6 +90,7 @@ prepare_result XaBranch::prepare() {
     return prepare_result::read_only;
   }
 
+  server_.require_prepared_transactions();
   Server::Lease conn = take_session();
   const std::string insert = server_.records()->insert_marker_sql(id_, Session::nonce_sql);
   try {

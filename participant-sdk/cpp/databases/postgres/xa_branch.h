@@ -2,7 +2,7 @@
 //
 //                prepare()                     commit(), rollback()
 //    active ───────────────▶ prepared ───────────────────────────────▶ finished
-//       │    read-only, prepare() failed, or rollback()                   ▲
+//       │    read-only, PREPARE failed, or rollback()                     ▲
 //       └─────────────────────────────────────────────────────────────────┘
 //
 //    active     A pooled session is inside the transaction. Losing the session loses the work.

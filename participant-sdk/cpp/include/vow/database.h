@@ -30,6 +30,9 @@ struct begin_request {
   /// Signaled when the transaction is chosen as a deadlock victim. begin() must then stop waiting for a
   /// connection or for the database, and may throw any exception.
   std::stop_token cancellation{};
+  /// True if the transaction can no longer commit in one phase. A database that cannot prepare the branch should
+  /// then throw, before the application does its work.
+  bool is_two_phase = false;
 };
 
 /// A database as used by this process. Thread-safe. Outlives its branches.

@@ -10,7 +10,8 @@
 /// });
 /// @endcode
 ///
-/// Set max_prepared_transactions on the server to at least max_connections.
+/// Set max_prepared_transactions on the server to at least max_connections. With its default of 0, a branch
+/// that cannot commit in one phase throws misuse (VOW-5110), and all other features work.
 ///
 /// A branch must not end its database transaction, run RESET ALL, or use temporary tables, NOTIFY, LISTEN or
 /// cursors WITH HOLD. A branch that cannot be prepared is rolled back with an error that gives the cause.
