@@ -48,6 +48,10 @@ resource::resource(client& owner, std::string name, std::unique_ptr<database> db
         "choose a short name, such as \"orders-db\"");
   }
 
+  for (const finding& item : database_->startup_warnings()) {
+    core_->warn_once(item.code + ": " + name_ + ": " + item.message + "; " + item.remedy);
+  }
+
   database_->attach(name_, [core = core_.get()] { core->on_connected(); });
   core_->add({name_, *database_, *actions_, has_actions_});
 }

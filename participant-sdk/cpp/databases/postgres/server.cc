@@ -48,6 +48,7 @@ void Server::set_up() {
   const std::vector<finding> found = check(connections_.connect(), options_);
   for (const finding& item : found) {
     if (item.level == severity::error && !prevents_only_prepare(item)) throw_if_unusable(found);
+    if (item.code == "VOW-5137") startup_warnings_.push_back(item);  // a pooler without phase_two_connect
   }
   can_prepare_ = std::ranges::none_of(found, prevents_only_prepare);
 

@@ -49,6 +49,7 @@ class Server final : public database {
   [[nodiscard]] bool is_blocked_by(std::int64_t session, const preparation& waiter,
                                    const std::vector<std::int64_t>& prepared_sessions) override;
   void interrupt(std::int64_t session) override;
+  [[nodiscard]] std::vector<finding> startup_warnings() const override { return startup_warnings_; }
   [[nodiscard]] std::vector<finding> diagnose() override;
   [[nodiscard]] std::shared_ptr<sql::Outbox> open_outbox(const std::stop_token& stop) override;
 
@@ -82,6 +83,7 @@ class Server final : public database {
   const options options_;
   sql::Connections<Session> connections_;
   std::atomic<bool> can_prepare_{true};  // false from set_up() until the settings are corrected
+  std::vector<finding> startup_warnings_;
   RecordStore records_{*this, options_.retention};
 };
 

@@ -109,6 +109,8 @@ class VOW_EXPORT database {
   /// Cancels the statement that the session is running, if any.
   virtual void interrupt(std::int64_t session) { (void)session; }
 
+  /// Returns the problems that the resource logs once, when it is created.
+  [[nodiscard]] virtual std::vector<finding> startup_warnings() const { return {}; }
   /// Returns the findings that doctor() reports for this database.
   [[nodiscard]] virtual std::vector<finding> diagnose() { return {}; }
 

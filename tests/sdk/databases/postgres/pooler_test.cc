@@ -1,8 +1,12 @@
 // Tests the adapter through PgBouncer in transaction mode.
+#include <atomic>
+
 #include "common/base/scope_exit.h"
 #include "participant-sdk/cpp/databases/postgres/check.h"
 #include "tests/sdk/databases/postgres/fixture.h"
 #include "tests/sdk/support/error_text.h"
+
+#include "vow/client.h"
 
 namespace vow::postgres {
 namespace {
@@ -94,6 +98,24 @@ TEST_F(ThroughPgBouncer, CheckWarnsUnlessPhaseTwoHasItsOwnPool) {
   };
   EXPECT_EQ(warnings({}), 1);
   EXPECT_EQ(warnings({.phase_two_connect = connecting()}), 0);
+}
+
+TEST_F(ThroughPgBouncer, ResourceWarnsOnceUnlessPhaseTwoHasItsOwnPool) {
+  std::atomic<int> warnings{0};
+  client_options settings;
+  settings.endpoints = {"127.0.0.1:1"};
+  settings.log = [&](log_level level, std::string_view line) {
+    const bool names_option = line.find("phase_two_connect") != line.npos;
+    if (level == log_level::warning && names_option && line.find("pooler") != line.npos) ++warnings;
+  };
+  client app(settings);
+
+  const vow::resource direct(app, "direct", open(connecting(), {.allow_non_durable = true}));
+  const vow::resource separate(
+      app, "separate", open(pooled(), {.allow_non_durable = true, .phase_two_connect = connecting()}));
+  EXPECT_EQ(warnings, 0);
+  const vow::resource shared(app, "shared", open(pooled(), {.allow_non_durable = true}));
+  EXPECT_EQ(warnings, 1);
 }
 
 TEST_F(ThroughPgBouncer, WaitsForStandbyDespiteAsynchronousBackends) {
