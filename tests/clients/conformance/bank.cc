@@ -409,6 +409,8 @@ vow::client_options client_options() {
   options.recovery_interval = milliseconds(std::stoi(Environment::get("BANK_RECOVERY_MS")));
   options.recovery_age = options.recovery_interval;
   options.lease_ttl = milliseconds(std::stoi(Environment::get("BANK_LEASE_MS")));
+  if (Environment::has("BANK_COORDINATOR_TIMEOUT_MS"))
+    options.coordinator_timeout = milliseconds(std::stoi(Environment::get("BANK_COORDINATOR_TIMEOUT_MS")));
   options.tracer = std::make_shared<Tracer>();
   options.log = [](vow::log_level, std::string_view message) { std::cerr << std::string(message) + '\n'; };
   return options;
@@ -425,6 +427,7 @@ Options database_options() {
 std::unique_ptr<Bank> open_bank(vow::client& client) {
   const std::string name = Environment::get("BANK_NAME");
   const std::string address = Environment::get("BANK_DATABASE");
+  const std::string control = Environment::get("BANK_CONTROL_DATABASE", "");
   const Poco::URI url(address);
   if (url.getScheme() == "sqlite") {
     const auto options = database_options<vow::sqlite::options>();
@@ -432,11 +435,13 @@ std::unique_ptr<Bank> open_bank(vow::client& client) {
         client, std::make_unique<vow::sqlite::resource>(client, name, url.getPath(), options));
   }
   if (url.getScheme() == "postgresql") {
-    const auto options = database_options<vow::postgres::options>();
+    auto options = database_options<vow::postgres::options>();
+    if (!control.empty()) options.phase_two_connect = vow::postgres::adapt(connect_to_postgres(control));
     return std::make_unique<Bank>(client, std::make_unique<vow::postgres::resource>(
                                               client, name, connect_to_postgres(address), options));
   }
-  const auto options = database_options<vow::mysql::options>();
+  auto options = database_options<vow::mysql::options>();
+  if (!control.empty()) options.phase_two_connect = vow::mysql::adapt(connect_to_mysql(Poco::URI(control)));
   return std::make_unique<Bank>(
       client, std::make_unique<vow::mysql::resource>(client, name, connect_to_mysql(url), options));
 }
