@@ -448,7 +448,7 @@ constexpr Explanation all_explanations[] = {
      "Connect all processes of this resource to that database with that role, and give each database its own resource name."},
     {"VOW-5114", "PostgreSQL max_prepared_transactions", "PostgreSQL allows too few prepared transactions.",
      "max_prepared_transactions is 0 (the default) or less than max_connections, or orphaned transactions have used it up. Every session may prepare a transaction while earlier ones still await their outcome.",
-     "Set max_prepared_transactions to at least max_connections with ALTER SYSTEM, and restart the server. Look for orphans with `vow doctor --orphans`. Run the transaction again only if its initiator received this error with the outcome `rolled_back`. If it is reported from phase two, recovery or a saga step, do not: Vow retries automatically."},
+     "Set max_prepared_transactions to at least max_connections with ALTER SYSTEM, or in the parameter group or flags of a managed service, and restart the server. Look for orphans with `vow doctor --orphans`. Run the transaction again only if its initiator received this error with the outcome `rolled_back`. If it is reported from phase two, recovery or a saga step, do not: Vow retries automatically."},
     {"VOW-5118", "PostgreSQL asynchronous commit", "Other PostgreSQL sessions use a non-default commit durability (informational).",
      "synchronous_commit is not `on`. Branches enable it for themselves.",
      "No action is needed."},

@@ -2,7 +2,10 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <utility>
+
+#include <fmt/format.h>
 
 #include "participant-sdk/cpp/databases/doctor/schema_check.h"
 #include "participant-sdk/cpp/databases/postgres/branch_table.h"
@@ -66,8 +69,19 @@ ServerSettings parse_settings(const sql::query_result& result) {
           .session_timeouts = text(row[13])};
 }
 
+constexpr std::string_view on_managed_service =
+    "or, on a managed service, set it in the parameter group or flags";
+
 std::string alter_system_remedy(const std::string& name, std::int64_t value) {
-  return "run: alter system set " + name + " = " + std::to_string(value) + "; and restart the server";
+  return fmt::format("run: alter system set {} = {}; {}; and restart the server", name, value,
+                     on_managed_service);
+}
+
+std::string durability_remedy(std::string_view name) {
+  return fmt::format(
+      "run: alter system set {} = on; select pg_reload_conf(); {}; or, for tests, allow it with "
+      "options::allow_non_durable",
+      name, on_managed_service);
 }
 
 void check_prepared_transactions(const ServerSettings& settings, std::vector<finding>& findings) {
@@ -94,18 +108,15 @@ void check_prepared_transactions(const ServerSettings& settings, std::vector<fin
 void check_durability(const ServerSettings& settings, const options& opts, std::vector<finding>& findings) {
   const auto level = opts.allow_non_durable ? severity::warning : severity::error;
   if (settings.fsync == "off") {
-    findings.push_back(
-        {level, "VOW-5132", "fsync is off: a power failure can lose prepared transactions",
-         "run: alter system set fsync = on; select pg_reload_conf(); or, for tests, allow it with "
-         "options::allow_non_durable"});
+    findings.push_back({level, "VOW-5132", "fsync is off: a power failure can lose prepared transactions",
+                        durability_remedy("fsync")});
   }
 
   if (settings.full_page_writes == "off") {
     findings.push_back(
         {level, "VOW-5143",
          "full_page_writes is off: a power failure can cause torn pages and lose prepared transactions",
-         "run: alter system set full_page_writes = on; select pg_reload_conf(); or, for tests, allow it "
-         "with options::allow_non_durable"});
+         durability_remedy("full_page_writes")});
   }
 
   if (settings.synchronous_commit != "on" && settings.synchronous_commit != "remote_apply") {

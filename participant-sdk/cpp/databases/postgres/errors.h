@@ -14,7 +14,7 @@ inline constexpr sdk::ErrorTemplate<vow::misuse, 2> misconfigured{
     "{}", {}};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 0> prepare_disabled{
     "VOW-5110", "preparing {name} failed: prepared transactions are disabled (max_prepared_transactions = 0)",
-    "set max_prepared_transactions to at least max_connections in postgresql.conf and restart the server", {}};
+    "set max_prepared_transactions to at least max_connections in postgresql.conf, or in the parameter group or flags of a managed service, and restart the server", {}};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 2> not_permitted{
     "VOW-5112", "{} {name} is not permitted: {}",
     "only the role that prepared a transaction, or a superuser, may finish it: connect all processes of this resource as the same role", {}};

@@ -187,10 +187,11 @@ func CheckPostgres(row []string, allowNonDurable bool) error {
 		}
 	}
 
-	const turnOn = " = on; select pg_reload_conf(); or, for tests, allow it with DBOptions.AllowNonDurable"
+	const orManaged = "; or, on a managed service, set it in the parameter group or flags"
+	const turnOn = " = on; select pg_reload_conf()" + orManaged + "; or, for tests, allow it with DBOptions.AllowNonDurable"
 	check(maxPrepared == "0",
 		"max_prepared_transactions is 0: prepared transactions are disabled",
-		"run: alter system set max_prepared_transactions = "+maxConnections+"; and restart the server")
+		"run: alter system set max_prepared_transactions = "+maxConnections+orManaged+"; and restart the server")
 	check(!canListPrepared,
 		"this role cannot read pg_prepared_xacts: branches cannot be recovered after a crash",
 		"run: grant select on pg_catalog.pg_prepared_xacts to the connecting role")

@@ -227,7 +227,7 @@ var (
 		"%v")
 	PgPrepareDisabled = define(5110, ErrMisuse, permanent, RolledBack,
 		"preparing %v failed: prepared transactions are disabled (max_prepared_transactions = 0)",
-		"set max_prepared_transactions to at least max_connections in postgresql.conf and restart the server")
+		"set max_prepared_transactions to at least max_connections in postgresql.conf, or in the parameter group or flags of a managed service, and restart the server")
 	PgNotPermitted = define(5112, ErrMisuse, permanent, RolledBack,
 		"%v %v is not permitted: %v",
 		"only the role that prepared a transaction, or a superuser, may finish it: connect all processes of this resource as the same role")

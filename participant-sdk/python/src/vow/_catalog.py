@@ -231,7 +231,7 @@ ERRORS = {
         "{}"),
     "postgres.prepare_disabled": Template("VOW-5110", "Misuse", "rolled_back", False,
         "preparing {name} failed: prepared transactions are disabled (max_prepared_transactions = 0)",
-        "set max_prepared_transactions to at least max_connections in postgresql.conf and restart the server"),
+        "set max_prepared_transactions to at least max_connections in postgresql.conf, or in the parameter group or flags of a managed service, and restart the server"),
     "postgres.not_permitted": Template("VOW-5112", "Misuse", "rolled_back", False,
         "{} {name} is not permitted: {}",
         "only the role that prepared a transaction, or a superuser, may finish it: connect all processes of this resource as the same role"),

@@ -83,6 +83,8 @@ _UNPREPARABLE = {
     "": "a branch must not use temporary tables, NOTIFY, LISTEN or cursors WITH HOLD, or export its snapshot",
 }
 
+_ON_MANAGED_SERVICE = "or, on a managed service, set it in the parameter group or flags"
+
 
 def check_settings(row: Sequence[str], allow_non_durable: bool) -> None:
     version, max_prepared, max_connections, fsync, full_page_writes, is_standby, is_read_only, can_list = row
@@ -91,7 +93,8 @@ def check_settings(row: Sequence[str], allow_non_durable: bool) -> None:
     problems = {}
     if max_prepared == "0":
         problems["max_prepared_transactions is 0: prepared transactions are disabled"] = (
-            f"run: alter system set max_prepared_transactions = {max_connections}; and restart the server"
+            f"run: alter system set max_prepared_transactions = {max_connections}; {_ON_MANAGED_SERVICE}; "
+            "and restart the server"
         )
     if can_list != "t":
         problems["this role cannot read pg_prepared_xacts: branches cannot be recovered after a crash"] = (
@@ -99,7 +102,8 @@ def check_settings(row: Sequence[str], allow_non_durable: bool) -> None:
         )
 
     turn_on = (
-        "run: alter system set {} = on; select pg_reload_conf(); or, for tests, allow it with allow_non_durable=True"
+        f"run: alter system set {{}} = on; select pg_reload_conf(); {_ON_MANAGED_SERVICE}; "
+        "or, for tests, allow it with allow_non_durable=True"
     )
     if fsync != "on" and not allow_non_durable:
         problems["fsync is off: a power failure can lose prepared transactions"] = turn_on.format("fsync")
