@@ -441,7 +441,7 @@ constexpr Explanation all_explanations[] = {
      "Requests arrive faster than their transactions finish. Each running body takes a thread, also while it waits for a lock, a connection or another service.",
      "Respond with a temporary failure such as HTTP 503, and look for slow statements and contended rows. If the database has spare capacity, raise workers in client_options::run_pool or serve_pool; for bursts, raise max_queued. Run the transaction again only if its initiator received this error with the outcome `rolled_back`. If it is reported from phase two, recovery or a saga step, do not: Vow retries automatically."},
     {"VOW-5110", "PostgreSQL misconfigured", "PostgreSQL is not configured to store prepared branches safely.",
-     "fsync or full_page_writes is off, or the server is read-only or older than version 12. If max_prepared_transactions is 0, which is the default, or the role cannot read pg_prepared_xacts, only xa branches are rejected.",
+     "fsync or full_page_writes is off, or the server is read-only or older than version 12. If max_prepared_transactions is 0, which is the default, or the role cannot read pg_prepared_xacts, only xa branches are rejected. `vow doctor` also reports Azure's adaptive_autovacuum.open_transaction_threshold above 0, which lets the server roll back prepared branches.",
      "Change the settings named in the message. `vow doctor` checks all of them."},
     {"VOW-5112", "PostgreSQL wrong role or database", "This connection cannot commit or roll back the prepared transaction.",
      "PostgreSQL finishes it only in the database where it was prepared, and only for the role that prepared it or a superuser.",

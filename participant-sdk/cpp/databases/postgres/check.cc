@@ -188,6 +188,19 @@ void check_owners(sql::connection& conn, std::vector<finding>& findings) {
        "connect all processes of this resource as the same role: " + owner + ", or a superuser"});
 }
 
+// Azure Database for PostgreSQL rolls back prepared transactions by their age, whatever the coordinator has decided.
+void check_automatic_rollback(sql::connection& conn, std::vector<finding>& findings) {
+  const auto setting =
+      conn.run("select current_setting('adaptive_autovacuum.open_transaction_threshold', true)");
+  const std::string threshold = sql::text(setting.rows.at(0).at(0));
+  if (threshold.empty() || threshold == "0") return;
+
+  findings.push_back({severity::error, "VOW-5110",
+                      "adaptive_autovacuum.open_transaction_threshold is " + threshold +
+                          ": the server can roll back a prepared branch whose transaction has committed",
+                      "set it to 0 in the server parameters of Azure Database for PostgreSQL"});
+}
+
 void check_own_table(sql::connection& conn, const sql::TableSchema& schema, std::vector<finding>& findings) {
   sdk::TableInfo table;
   table.schema = &schema;
@@ -283,6 +296,7 @@ std::vector<finding> diagnose(const sql::connect_function& connect, const option
   try {
     const auto conn = connect();
     conn->run("set session authorization default; reset role");
+    check_automatic_rollback(*conn, found);
     check_owners(*conn, found);
     for (const sql::TableSchema* schema : sql::table_schemas) check_own_table(*conn, *schema, found);
 

@@ -102,6 +102,20 @@ TEST_F(ExamineOnPostgres, ReportsMissingTable) {
   EXPECT_THAT(found_by(dsn_), IsEmpty());
 }
 
+TEST_F(ExamineOnPostgres, RejectsAutomaticRollbackOfPreparedTransactions) {
+  const auto errors_with = [&](const std::string& seconds) {
+    const std::string dsn =
+        dsn_ + " options='-c adaptive_autovacuum.open_transaction_threshold=" + seconds + "'";
+    std::vector<std::string> messages;
+    for (const finding& item : diagnose(connecting_to(dsn), {.allow_non_durable = true})) {
+      if (item.level == severity::error) messages.push_back(item.message);
+    }
+    return messages;
+  };
+  EXPECT_THAT(errors_with("0"), IsEmpty());
+  EXPECT_THAT(errors_with("3600"), ElementsAre(HasSubstr("open_transaction_threshold is 3600")));
+}
+
 TEST_F(ExamineOnPostgres, ChecksTablePrivileges) {
   query("drop role if exists clerk; create role clerk login");
   EXPECT_THAT(found_by(dsn_for("clerk")), ElementsAre("VOW-5122?")) << "no CREATE privilege";
