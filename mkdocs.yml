@@ -124,6 +124,7 @@ nav:
       - Connect:
           - operate/databases.md
           - operate/agent.md
+          - operate/managed-databases.md
           - operate/relay.md
           - operate/http-services.md
       - Monitor:
