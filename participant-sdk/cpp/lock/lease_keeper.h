@@ -41,7 +41,8 @@ class LeaseKeeper {
   void time_jumped();
 
   // Allocates a request number under the lease, opening one if necessary. On timeout or during an outage,
-  // returns the cause. `home` must be the same in all calls. Throws misuse if that cluster has another home, or denies access.
+  // returns the cause. `home` must be the same in all calls. Throws misuse if that cluster has another home,
+  // or denies access.
   [[nodiscard]] Result<LockRequest, std::string> begin(CoordinatorSession& home, Instant until,
                                                        const std::stop_token& stop);
   // Returns 0 if the request is lost.

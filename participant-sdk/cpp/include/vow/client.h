@@ -266,8 +266,8 @@ class VOW_EXPORT client {
   /// Starts a saga with a JSON input. `saga` is a JSON definition, or the name of a saga as code, which any
   /// process may define. Retries for up to five minutes. It then throws outcome_unknown, whose message has
   /// the key, or unavailable if no attempt can have taken effect. In the latter case, an outage ends the retries
-  /// after client_options::coordinator_timeout. Throws misuse if the saga is invalid or
-  /// forbidden, or if its key was used with other content.
+  /// after client_options::coordinator_timeout. Throws misuse if the saga is invalid or forbidden, or if its key
+  /// was used with other content.
   saga_status start_saga(const std::string& saga, const std::string& input = {},
                          const saga_options& options = saga_options{});
   /// Waits for a saga to finish and returns its outcome. After `timeout`, returns its current state.
@@ -295,10 +295,10 @@ class VOW_EXPORT client {
   /// returns its result. Commits on these databases pause while the snapshot opens, but not while `body` runs.
   ///
   /// Throws unavailable if no snapshot can be opened within the timeout (VOW-5087) or the cluster is unreachable
-  /// (VOW-5001), and misuse (VOW-5088) if
-  /// it could never be consistent, for example on a standby. Throws error (VOW-5089) if a database's
-  /// transaction has ended before `body` returns; discard all that `body` has read in that case. An exception
-  /// from `body` propagates. Do not call this in a transaction, whose own writes the snapshot would not show.
+  /// (VOW-5001), and misuse (VOW-5088) if it could never be consistent, for example on a standby. Throws error
+  /// (VOW-5089) if a database's transaction has ended before `body` returns; discard all that `body` has read in
+  /// that case. An exception from `body` propagates. Do not call this in a transaction, whose own writes the
+  /// snapshot would not show.
   template <blocking<vow::snapshot&> Body>
   auto snapshot(const reader_list& readers, const snapshot_options& options, Body&& body)
       -> std::invoke_result_t<Body&, vow::snapshot&> {
