@@ -15,9 +15,9 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ._errors import VERDICT_CODES, fail, misuse
-from ._http import Channel, Reply
+from ._http import REJECTIONS, Channel, Reply
 from ._names import MAX_SEQUENCE, Xid
-from ._threads import backoff, log, spawn
+from ._threads import backoff, log
 
 Body = Callable[["Session"], dict[str, Any]]
 _VERDICTS = {"committed", "rolled_back", "nothing_to_commit", "accepted", *VERDICT_CODES}
@@ -113,6 +113,9 @@ class Session:
         """Returns the deadline of the transaction on the clock of time.monotonic()."""
         return (xid.deadline_ms - self._clock_offset_ms) / 1000
 
+    def has_same_term(self, other: Session) -> bool:
+        return all(self.known_epoch[key] == other.known_epoch[key] for key in ("incarnation", "term"))
+
     def close(self) -> None:
         self.channel.request("DELETE", f"/v1/sessions/{self.id}", None, timeout=0.5)
 
@@ -137,6 +140,7 @@ class Coordinator:
         self.cluster_id = settings.cluster_id  # if 0, the first session pins it
         self._superseded: set[int] = set()
         self._known_epoch: dict[str, int] | None = None
+        self._unclosed: list[Session] = []  # the sessions that have ended here, but maybe not on the leader
 
         self._changed = threading.Condition()
         self._waiters = 0
@@ -251,6 +255,9 @@ class Coordinator:
                 log.warning("cannot open a session with the Vow cluster: %s", self.last_failure.message)
             self._back_off(next(delays))
 
+        for unclosed in reversed(self._unclosed):
+            unclosed.close()
+
     def _back_off(self, delay: float) -> None:
         """Sleeps for the delay, but for at most 100 ms while a caller waits for a session."""
         resume = time.monotonic() + delay
@@ -326,6 +333,7 @@ class Coordinator:
         worked = False
         try:
             self._on_session()
+            self._close_replaced(session)
             while session.is_current:
                 reply = session.poll()
                 if reply.code != "ok":
@@ -336,10 +344,21 @@ class Coordinator:
 
                 worked = True
                 self._on_commands(session, reply.body.get("commands", []))
+                self._close_replaced(session)  # repeats a request that the node has not accepted
         finally:
             self.replace(session)
-            if self.closed:
-                session.close()
-            else:
-                spawn("close-session", session.close)
+            self._unclosed.append(session)
         return worked
+
+    def _close_replaced(self, session: Session) -> None:
+        """Closes the earlier sessions through the new one, because their own nodes may have failed.
+
+        If they expired instead, the leader would roll back the transactions that began in them.
+        """
+        self._unclosed = [earlier for earlier in self._unclosed if earlier.has_same_term(session)]
+
+        while self._unclosed:
+            reply = session.request("DELETE", f"/v1/sessions/{self._unclosed[-1].id}")
+            if reply.code not in ("ok", "no_session", "denied", *REJECTIONS):
+                return
+            self._unclosed.pop()
