@@ -251,7 +251,10 @@ def main() -> None:
 
     recovery = int(os.environ["BANK_RECOVERY_MS"]) / 1000
     lease_ttl = int(os.environ["BANK_LEASE_MS"]) / 1000
-    client = vow.Client(recovery_interval=recovery, recovery_age=recovery, lease_ttl=lease_ttl)
+    options: Json = {}
+    if timeout_ms := os.environ.get("BANK_COORDINATOR_TIMEOUT_MS"):
+        options["coordinator_timeout"] = int(timeout_ms) / 1000
+    client = vow.Client(recovery_interval=recovery, recovery_age=recovery, lease_ttl=lease_ttl, **options)
 
     bank: Bank | vow.Error
     try:

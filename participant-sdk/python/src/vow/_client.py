@@ -63,7 +63,8 @@ class Client:
 
     The first seven arguments default to VOW_ENDPOINTS, VOW_TOKEN, VOW_CA_FILE, VOW_CERT_FILE, VOW_KEY_FILE,
     VOW_CLUSTER_ID and VOW_PROCESS. Durations are seconds. `step_threads` limits the concurrent saga steps of each
-    resource. The constructor neither connects nor starts a thread; see start().
+    resource. Once the client has had no session for `coordinator_timeout`, new work that needs the coordinator raises
+    Unavailable without waiting. The constructor neither connects nor starts a thread; see start().
     """
 
     def __init__(
@@ -77,6 +78,7 @@ class Client:
         cluster_id: int | None = None,
         process: str | None = None,
         call_timeout: float = 2,
+        coordinator_timeout: float = 5,
         recovery_interval: float = 5,
         recovery_age: float = 3,
         lease_ttl: float = 10,
@@ -84,6 +86,8 @@ class Client:
     ) -> None:
         if step_threads < 1:
             raise misuse(f"step_threads is {step_threads}", "use at least 1; without start(), a process runs no steps")
+        if coordinator_timeout <= 0:
+            raise misuse(f"coordinator_timeout is {coordinator_timeout}", "use a time that outlasts an election")
 
         text = endpoints if endpoints is None or isinstance(endpoints, str) else ",".join(endpoints)
         text = _setting(text, "ENDPOINTS") or "127.0.0.1"
@@ -114,6 +118,7 @@ class Client:
             cluster_id=int(cluster or 0),
             process=_setting(process, "PROCESS"),
             call_timeout=call_timeout,
+            coordinator_timeout=coordinator_timeout,
             recovery_interval=recovery_interval,
             recovery_age=recovery_age,
             lease_ttl=lease_ttl,
@@ -251,7 +256,7 @@ class Client:
 
         The block sees all or none of each transaction's xa branches. Its results are valid only if it ends without an
         error. Opening the snapshot pauses the commits on these databases for at most `pause_limit` (up to 1.5), and
-        raises Unavailable after `timeout`. `allow_unknown` accepts a name that no running service has.
+        raises Unavailable after `timeout`, or in an outage. `allow_unknown` accepts a name that no running service has.
         """
         return SnapshotScope(
             lambda: self._runtime.coordinator, self.loop, in_transaction, readers, timeout, pause_limit, allow_unknown

@@ -209,7 +209,7 @@ class Locks:
                     self._lease = Lease(self, reply.body, sent)
                     return self._lease
 
-            _pause(name, reply, until)
+            self._pause(name, reply, until)
 
     def _request(self, lock: Lock, request: dict[str, Any], until: float) -> str:
         """Returns the final state of the request: "held", "busy" or "ended"."""
@@ -225,7 +225,7 @@ class Locks:
             if reply.code == "not_found":
                 lease.end()
             elif reply.code != "ok":
-                _pause(lock.name, reply, until)
+                self._pause(lock.name, reply, until)
             elif reply.body["state"] == "deadlock":
                 cycle = reply.body.get("cycle") or [lock.name]
                 raise fail("lock_cycle", " -> ".join(cycle), cycle[0])
@@ -237,16 +237,15 @@ class Locks:
                 raise fail("lock_held", lock.name, holder or "another process")
         return "ended"
 
+    def _pause(self, name: str, reply: Reply, until: float) -> None:
+        """Waits before the retry of a failed request, or raises its error if there must be none."""
+        if reply.code == "invalid":
+            raise misuse(f"the request for the lock '{name}' is invalid: {reply.message}", "correct the request")
+        if reply.code == "wrong_cluster":
+            raise misuse(reply.message, "set the endpoints to the nodes of the home cluster")
+        if reply.code == "denied":
+            raise fail("access_denied", name, reply.message)
 
-def _pause(name: str, reply: Reply, until: float) -> None:
-    """Waits before the retry of a failed request, or raises its error if there must be none."""
-    if reply.code == "invalid":
-        raise misuse(f"the request for the lock '{name}' is invalid: {reply.message}", "correct the request")
-    if reply.code == "wrong_cluster":
-        raise misuse(reply.message, "set the endpoints to the nodes of the home cluster")
-    if reply.code == "denied":
-        raise fail("access_denied", name, reply.message)
-
-    if time.monotonic() >= until:
-        raise fail("lock_unavailable", name, reply.message)
-    time.sleep(0.05)
+        if time.monotonic() >= until or self.coordinator.is_in_outage:
+            raise fail("lock_unavailable", name, reply.message)
+        time.sleep(0.05)

@@ -74,7 +74,7 @@ def _send(coordinator: Coordinator, path: str, body: object, in_doubt: Callable[
 
     while True:
         coordinator.check_open()
-        reply = coordinator.request("POST", path, body, timeout=1)
+        reply = coordinator.request("POST", path, body, timeout=until - time.monotonic())
         if reply.code == "ok":
             return reply, uncertain
         if reply.code in REJECTIONS or (reply.code == "denied" and not uncertain):
@@ -83,7 +83,8 @@ def _send(coordinator: Coordinator, path: str, body: object, in_doubt: Callable[
         # Remember that the request may have taken effect. The failure of a later attempt would otherwise look
         # definite.
         uncertain |= reply.code in ("lost", "unknown")
-        if reply.code == "denied" or time.monotonic() >= until:
+        fails_promptly = coordinator.is_in_outage and not uncertain
+        if reply.code == "denied" or fails_promptly or time.monotonic() >= until:
             raise in_doubt(reply.message) if uncertain else fail("saga_unavailable", reply.message)
         time.sleep(next(delays))
 

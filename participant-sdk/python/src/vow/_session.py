@@ -14,7 +14,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
-from ._errors import VERDICT_CODES, fail, misuse
+from ._errors import VERDICT_CODES, Error, fail, misuse
 from ._http import REJECTIONS, Channel, Reply
 from ._names import MAX_SEQUENCE, Xid
 from ._threads import backoff, log
@@ -22,6 +22,7 @@ from ._threads import backoff, log
 Body = Callable[["Session"], dict[str, Any]]
 _VERDICTS = {"committed", "rolled_back", "nothing_to_commit", "accepted", *VERDICT_CODES}
 _POLL_MS = 2000
+_AWAITED_BACKOFF = 0.1  # the longest backoff while callers need a session
 _FIRST_WARNING_DELAY = 2  # without a session
 _WARNING_INTERVAL = 30
 
@@ -37,6 +38,7 @@ class Settings:
     cluster_id: int
     process: str | None
     call_timeout: float
+    coordinator_timeout: float
     recovery_interval: float
     recovery_age: float
     lease_ttl: float
@@ -143,7 +145,8 @@ class Coordinator:
         self._unclosed: list[Session] = []  # the sessions that have ended here, but maybe not on the leader
 
         self._changed = threading.Condition()
-        self._waiters = 0
+        self._is_awaited = False  # true if a caller has found no session since the last backoff
+        self._outage_begins = time.monotonic() + settings.coordinator_timeout  # unless there is a session by then
         self._thread = threading.Thread(target=self._run, name="vow-session", daemon=True)
 
     def start(
@@ -157,17 +160,24 @@ class Coordinator:
         self._on_commands = on_commands
         self._thread.start()
 
+    @property
+    def is_in_outage(self) -> bool:
+        """True once the client has had no session for the coordinator timeout, and until it has one again."""
+        return self.current is None and time.monotonic() >= self._outage_begins
+
     def wait(self, timeout: float) -> Session | None:
-        """Returns the current session, or None if there is none within the timeout."""
+        """Returns the current session, or None if there is none within the timeout. Does not wait in an outage."""
         if session := self.current:
             return session
 
+        until = time.monotonic() + timeout
         with self._changed:
-            self._waiters += 1
-            try:
-                self._changed.wait_for(lambda: self.current or self.closed, min(timeout, threading.TIMEOUT_MAX))
-            finally:
-                self._waiters -= 1
+            while self.current is None and not self.closed:
+                self._is_awaited = True
+                time_left = min(until, self._outage_begins) - time.monotonic()
+                if time_left <= 0:
+                    break
+                self._changed.wait(min(time_left, _AWAITED_BACKOFF / 2))
             return self.current
 
     def require(self, name: str, timeout: float) -> Session:
@@ -176,8 +186,11 @@ class Coordinator:
             return session
 
         self.check_open()
+        raise self.no_session_error(name)
+
+    def no_session_error(self, name: str) -> Error:
         key = "access_denied" if self.last_failure.code == "denied" else "no_coordinator"
-        raise fail(key, name, self.last_failure.message)
+        return fail(key, name, self.last_failure.message)
 
     def request(self, method: str, path: str, body: object, timeout: float, wait_ms: int = 0) -> Reply:
         """Sends one request, after waiting up to `timeout` seconds for a session."""
@@ -185,8 +198,13 @@ class Coordinator:
             return session.request(method, path, body, wait_ms)
         return Reply("denied" if self.last_failure.code == "denied" else "unsent", self.last_failure.body)
 
-    def request_verdict(self, name: str, path: str, body: Body, until: Callable[[], float]) -> dict[str, Any]:
-        """Repeats a request until it has a verdict. Raises VOW-2008 if it has none by the time that `until` returns."""
+    def request_verdict(
+        self, name: str, path: str, body: Body, until: Callable[[], float], *, fails_in_outage: bool = False
+    ) -> dict[str, Any]:
+        """Repeats a request until it has a verdict. Raises VOW-2008 if it has none by the time that `until` returns.
+
+        `fails_in_outage` is for a request that cannot lead to a commit, and raises the errors of require().
+        """
         cause = None
         while True:
             if session := self.wait(0.1):
@@ -201,10 +219,12 @@ class Coordinator:
                 if verdict == "not_leader":
                     self.replace(session)
                 cause = verdict or reply.message
-                time.sleep(0.02)
 
+            if fails_in_outage and self.is_in_outage:
+                raise self.no_session_error(name)
             if time.monotonic() >= until() or self.closed:
                 raise fail("in_doubt", name, cause or self.last_failure.message)
+            time.sleep(0.02)
 
     def check_open(self) -> None:
         if self.closed:
@@ -215,6 +235,9 @@ class Coordinator:
         with self._changed:
             if session is None or self.current is not session:
                 return
+
+            # Set the time first, because is_in_outage reads both members without the lock.
+            self._outage_begins = time.monotonic() + self.settings.coordinator_timeout
             self.current = None
             if cause:
                 self.last_failure = cause
@@ -259,11 +282,12 @@ class Coordinator:
             unclosed.close()
 
     def _back_off(self, delay: float) -> None:
-        """Sleeps for the delay, but for at most 100 ms while a caller waits for a session."""
+        """Sleeps for the delay, but only briefly if a caller needs a session."""
         resume = time.monotonic() + delay
+        self._is_awaited = False
         while not self.closed and (left := resume - time.monotonic()) > 0:
-            time.sleep(min(left, 0.1))
-            if self._waiters:
+            time.sleep(min(left, _AWAITED_BACKOFF))
+            if self._is_awaited:
                 break
 
     def _open(self) -> Session | None:

@@ -14,6 +14,7 @@ a call whose response has not reached the initiator.
 
 from __future__ import annotations
 
+import math
 import secrets
 import threading
 import time
@@ -138,9 +139,10 @@ class SharedBranches:
         if branch.work is None:
             return
 
-        span = Span.start("prepare", traceparent, xid=branch.preparation.xid, resource=branch.database.name)
+        xid = branch.preparation.xid
         try:
-            branch.prepare(span)
+            self._coordinator.require(xid, math.inf)  # no branch is prepared in an outage
+            branch.prepare(Span.start("prepare", traceparent, xid=xid, resource=branch.database.name))
         except Exception as error:
             log.warning("the shared branch %s cannot be prepared: %s", branch.preparation, error)
 

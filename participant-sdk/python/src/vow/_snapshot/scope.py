@@ -223,8 +223,8 @@ class SnapshotScope:
             return session
 
         coordinator.check_open()
-        if coordinator.last_failure.code == "denied":
-            raise _refusal(coordinator.last_failure)
+        if coordinator.is_in_outage or coordinator.last_failure.code == "denied":
+            raise coordinator.no_session_error("snapshot")
         raise Retry(f"no leader was reached: {coordinator.last_failure.message}")
 
     def _acquire(self, session: Session, until: float) -> dict[str, Any]:

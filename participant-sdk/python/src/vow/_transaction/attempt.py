@@ -83,6 +83,11 @@ class Attempt(Transaction):
         """True if the attempt has a branch or a call."""
         return bool(self._branches or self.calls.begun)
 
+    @property
+    def _needs_verdict(self) -> bool:
+        """True if the attempt ends with a request to the coordinator."""
+        return bool(self._branches)
+
     @abstractmethod
     def start_saga(self, request: dict[str, Any], key: str | None) -> str:
         """Adds a saga that starts if and only if the transaction commits, and returns its ID."""
@@ -171,6 +176,7 @@ class Attempt(Transaction):
             # A failed try prevents the commit even if the application catches its error.
             try:
                 self._add(branch)
+                self._require_session()
                 self._check_deadline(database, "begin")
                 yield branch
             except BaseException as error:
@@ -196,6 +202,10 @@ class Attempt(Transaction):
     def _check_deadline(self, database: Resource[Any], operation: str) -> None:
         if self.time_left <= 0:
             raise fail("deadline_passed", database.name, operation)
+
+    def _require_session(self) -> None:
+        """Raises VOW-5001 in an outage, which a prepared branch would have to outlast with its locks."""
+        self.runtime.coordinator.require(self.name, self.time_left)
 
     def cancel(self) -> None:
         """Prevents a vote that has not been sent, and limits the wait for the verdict of one that has."""
@@ -254,9 +264,13 @@ class Attempt(Transaction):
         for branch in self._branches:
             if branch.work:
                 branch.work.revoke()
+                self._require_session()
                 self._check_deadline(branch.database, "prepare")
                 branch.prepare(self.span.child("prepare", xid=self.xid, resource=branch.database.name))
 
+        # This is the last moment at which an outage can fail the attempt with a known outcome.
+        if self._needs_verdict:
+            self._require_session()
         self._check_cancelled()
 
     def _check_cancelled(self) -> None:
@@ -365,11 +379,12 @@ class Attempt(Transaction):
         resource = branch.database.name
         return {"branch": name, "nonce": nonce, "resource": resource, "vote_kind": "prepared", "session": session.id}
 
-    def _request(self, operation: str, body: Body, until: float) -> dict[str, Any]:
-        """Repeats a request until it has a verdict. Raises VOW-2008 if there is none in time."""
+    def _request(self, operation: str, body: Body, until: float, *, fails_in_outage: bool = False) -> dict[str, Any]:
+        """Repeats a request until it has a verdict. Coordinator.request_verdict() has the errors."""
         path = f"{self.xid}/{operation}"
-        coordinator = self.runtime.coordinator
-        return coordinator.request_verdict(self.name, path, body, lambda: min(until, self._cancelled_until))
+        return self.runtime.coordinator.request_verdict(
+            self.name, path, body, lambda: min(until, self._cancelled_until), fails_in_outage=fails_in_outage
+        )
 
 
 CURRENT: ContextVar[Attempt | None] = ambient_variable("vow.transaction", None)

@@ -24,6 +24,11 @@ _ROLLBACK_PAUSE = 0.05  # between those requests, which return immediately if a 
 _UNDECIDED = ("unknown", "overloaded")
 
 
+def is_retried(error: BaseException) -> bool:
+    """Returns true if a retry loop makes another attempt. Retries of VOW-5001 would occupy the caller in an outage."""
+    return isinstance(error, Error) and error.retryable and error.code != "VOW-5001"
+
+
 def _begin_native(coordinator: Coordinator, name: str, timeout: float) -> tuple[Session, Xid]:
     while True:
         session = coordinator.require(name, timeout)
@@ -59,6 +64,11 @@ class Initiator(Attempt):
     @property
     def is_used(self) -> bool:
         return super().is_used or bool(self._sagas)
+
+    @property
+    def _needs_verdict(self) -> bool:
+        # A registered transaction may have branches that this process does not know.
+        return bool(self.is_registered or self._preparations() or self._sagas)
 
     def start_saga(self, request: dict[str, Any], key: str | None) -> str:
         if self.is_registered:
@@ -105,8 +115,7 @@ class Initiator(Attempt):
         return request
 
     def _decide(self) -> None:
-        # A registered transaction may have branches that this process does not know.
-        if not (self.is_registered or self._preparations() or self._sagas):
+        if not self._needs_verdict:
             self._record_verdict(committed=True)
             return
 
@@ -152,7 +161,7 @@ class Initiator(Attempt):
         request = {**self._description, "reason": reason, "wait_finished_ms": math.ceil(wait * 1000)}
         until = time.monotonic() + self.runtime.coordinator.settings.call_timeout
         try:
-            return self._request("rollback", lambda _: request, until)
+            return self._request("rollback", lambda _: request, until, fails_in_outage=self._state is State.ABORTED)
         except Error:
             return {"verdict": "unknown"}
 
@@ -182,7 +191,7 @@ class Initiator(Attempt):
             return error
 
         # AT writes stay visible and locked until they are undone, so another attempt must not begin earlier.
-        will_retry = self.may_retry and isinstance(error, Error) and error.retryable
+        will_retry = self.may_retry and is_retried(error)
         response = self._await_rollback(describe(error), self._timeout if will_retry else self._completion_timeout)
         is_undone = response["verdict"] == "rolled_back" and not response.get("unfinished")
 
@@ -211,7 +220,7 @@ class Initiator(Attempt):
             verdict = response["verdict"]
             is_pending = response.get("unfinished") if verdict == "rolled_back" else verdict in _UNDECIDED
             is_over = time.monotonic() >= min(until, self._cancelled_until) or self.runtime.scheduler.closing
-            if not is_pending or is_over:
+            if not is_pending or is_over or self.runtime.coordinator.is_in_outage:
                 return response
             time.sleep(_ROLLBACK_PAUSE)
 

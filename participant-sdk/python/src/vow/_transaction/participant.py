@@ -98,7 +98,7 @@ class Participant(Attempt):
         def body(session: Session) -> dict[str, Any]:
             return {"branch": name, "resource": database.name, "session": session.id, "enlistment": str(enlistment)}
 
-        response = self._request("enlistments", body, self.deadline)
+        response = self._request("enlistments", body, self.deadline, fails_in_outage=True)
         if response["verdict"] != "accepted":
             raise verdict_error(self.name, response, "rolled_back")
 

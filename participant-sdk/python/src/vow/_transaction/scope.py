@@ -17,14 +17,13 @@ from .._threads import backoff, log, outlast_cancellation
 from .._tracing import Span
 from .attempt import CURRENT, Attempt
 from .context import reject_in_local, reject_in_snapshot
-from .initiator import Initiator
+from .initiator import Initiator, is_retried
 from .interface import Options, Transaction
 from .participant import Participant
 
 T = TypeVar("T")
 Mode = Literal["supports", "required", "mandatory"]
 _ASYNC_THREADS = 64  # for the begins of asyncio tasks, and as many for their commits
-_MAX_SESSION_WAIT = 10  # the seconds that a called service waits for a session
 
 
 class Scope:
@@ -242,9 +241,8 @@ class Attempts:
         """Returns the backoff before the next attempt, or raises the error if there must be none."""
         self._left -= 1
 
-        # An attempt that could not begin has already waited for its whole timeout.
         rolled_back = self._last is not None and self._last.outcome == error.outcome == "rolled_back"
-        if self._left <= 0 or not error.retryable or not rolled_back:
+        if self._left <= 0 or not is_retried(error) or not rolled_back:
             raise error
 
         log.info("retrying '%s' after %s", self._name, error)
@@ -263,7 +261,7 @@ def serve(runtime: Runtime, name: str, headers: Mapping[str, str], share: bool) 
             raise fail("registered_share", name)
 
         # The session identifies the cluster, and converts the xid's deadline to the local clock.
-        session = runtime.coordinator.require(name, min(xid.timeout_s, _MAX_SESSION_WAIT))
+        session = runtime.coordinator.require(name, xid.timeout_s)
         if xid.cluster_id != session.cluster_id:
             raise verdict_error(name, {"verdict": "wrong_cluster"}, "rolled_back")
 
