@@ -8,7 +8,6 @@ import functools
 import inspect
 import os
 import re
-import threading
 import time
 import weakref
 from collections.abc import Callable, Mapping, Sequence
@@ -26,7 +25,7 @@ from ._session import Settings
 from ._snapshot.reader import Reader
 from ._snapshot.scope import SnapshotScope
 from ._steps import Step, finished
-from ._threads import EventLoop, log
+from ._threads import EventLoop, Lazy, log, new_lock
 from ._transaction.attempt import CURRENT
 from ._transaction.context import in_transaction, reject_in_local
 from ._transaction.dependencies import guard_dependencies
@@ -134,7 +133,7 @@ class Client:
         self.loop = EventLoop()
         self.registry = Registry(self._announce)
         self._first_attempt: Callable[..., Initiator] = Initiator  # of several; vow.testing replaces it
-        self._mutex = threading.Lock()  # held while the runtime starts or ends
+        self._mutex = Lazy(new_lock)  # held while the runtime starts or ends
         self._started: Runtime | None = None
         self._warns_of_steps = True
         _clients.add(self)
@@ -161,7 +160,7 @@ class Client:
         `async def` steps and sagas run on that loop.
         """
         self.loop.adopt_running()
-        with self._mutex:
+        with self._mutex.get():
             self._warns_of_steps = False
             runtime = self._ensure_runtime(serves_steps=True)
             if not runtime.serves_steps:
@@ -173,7 +172,7 @@ class Client:
 
         Afterwards, the client is as it was before start(), so that a test can start an application repeatedly.
         """
-        with self._mutex:
+        with self._mutex.get():
             if self._started:
                 self._started.close(timeout)
             for database in self.registry.databases.values():
@@ -361,7 +360,7 @@ class Client:
         if runtime := self._started:
             return runtime
 
-        with self._mutex:
+        with self._mutex.get():
             if self._started is None:
                 log.info("connecting on first use; call Client.start() in each worker to recover branches at startup")
             runtime = self._ensure_runtime(serves_steps=False)
@@ -386,7 +385,7 @@ class Client:
             )
 
     def _announce(self) -> None:
-        with self._mutex:
+        with self._mutex.get():
             if self._started:
                 self._started.coordinator.announce_again()
                 self._warn_of_unserved_steps()
@@ -401,7 +400,7 @@ def _restart_in_child() -> None:
             client._started.locks.inherited = True
 
         # Replace the mutex, because a thread of the parent may have held it at the fork.
-        client._mutex = threading.Lock()
+        client._mutex = Lazy(new_lock)
         client.loop.reset()
         client._started = None
         client._warns_of_steps = True

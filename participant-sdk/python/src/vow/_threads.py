@@ -12,7 +12,7 @@ import queue
 import random
 import threading
 from collections.abc import Callable, Coroutine, Iterator
-from typing import Any, TypeVar
+from typing import Any, Generic, TypeVar
 
 T = TypeVar("T")
 Tasks = queue.SimpleQueue[Callable[[], object] | None]  # None ends the queue
@@ -24,6 +24,28 @@ def spawn(name: str, function: Callable[[], object]) -> threading.Thread:
     thread = threading.Thread(target=function, name=f"vow-{name}", daemon=True)
     thread.start()
     return thread
+
+
+def new_lock() -> threading.Lock:
+    """Returns a lock of the class that `threading` has now, which gevent may have replaced since the import."""
+    return threading.Lock()
+
+
+class Lazy(Generic[T]):
+    """A value that is created at its first use. Threads that race may each create one, but all get the same.
+
+    It holds the locks and queues of an object that exists before a worker starts. Gunicorn lets gevent patch a worker
+    only after the fork, and a lock from before the patching blocks all greenlets, including the one that holds it.
+    """
+
+    def __init__(self, create: Callable[[], T]) -> None:
+        self._create = create
+        self._created: list[T] = []
+
+    def get(self) -> T:
+        if not self._created:
+            self._created.append(self._create())
+        return self._created[0]
 
 
 def backoff(initial: float, limit: float) -> Iterator[float]:
@@ -109,7 +131,7 @@ class EventLoop:
 
     def reset(self) -> None:
         """Forgets both loops, which do not run in a forked child."""
-        self._mutex = threading.Lock()
+        self._mutex = Lazy(new_lock)
         self._adopted: asyncio.AbstractEventLoop | None = None
         self._own: asyncio.AbstractEventLoop | None = None
 
@@ -149,7 +171,7 @@ class EventLoop:
         if self._adopted and not self._adopted.is_closed():
             return self._adopted
 
-        with self._mutex:
+        with self._mutex.get():
             if self._own is None:
                 self._own = asyncio.new_event_loop()
                 spawn("event-loop", self._own.run_forever)

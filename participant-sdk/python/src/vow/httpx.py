@@ -12,6 +12,7 @@ from typing import cast
 import httpx
 
 from ._propagation.outgoing import Caller, Outgoing, StickyPools, TransportMode
+from ._threads import new_lock
 
 __all__ = ["AsyncTransport", "Transport"]
 
@@ -66,7 +67,7 @@ class Transport(httpx.BaseTransport):
         self._caller = Caller(hosts, sticky_hosts, seata_hosts, mode)
         self._factory = factory or functools.partial(httpx.HTTPTransport, verify=httpx.create_ssl_context())
         self._transport = self._factory()
-        self._sticky = StickyPools[httpx.BaseTransport, threading.Lock](threading.Lock)
+        self._sticky = StickyPools[httpx.BaseTransport, threading.Lock](new_lock)
 
     def handle_request(self, request: httpx.Request) -> httpx.Response:
         outgoing = self._caller.begin(request.method, request.url)

@@ -11,6 +11,7 @@ import requests
 from requests.adapters import BaseAdapter, HTTPAdapter, Retry
 
 from ._propagation.outgoing import Caller, Outgoing, StickyPools, TransportMode
+from ._threads import new_lock
 
 __all__ = ["Session"]
 
@@ -34,7 +35,7 @@ class Session(requests.Session):
     ) -> None:
         super().__init__()
         self._caller = Caller(hosts, sticky_hosts, seata_hosts, mode)
-        self._sticky = StickyPools[BaseAdapter, threading.Lock](threading.Lock)
+        self._sticky = StickyPools[BaseAdapter, threading.Lock](new_lock)
 
     def get_adapter(self, url: str) -> BaseAdapter:
         # Wrap the adapter here, so that one that the application mounts cannot bypass the transaction.

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
 from typing import Generic, TypeVar, cast
@@ -14,7 +13,7 @@ from .._drivers.bridge import wait_for
 from .._drivers.link import REQUEST_TIMEOUT, C
 from .._errors import fail, misuse, transaction_finished
 from .._names import Preparation, Xid, checked_name
-from .._threads import Workers
+from .._threads import Lazy, Workers, new_lock
 from .barrier import FINISHED, Row, Rows, decode
 from .connector import Connector
 from .markers import Markers
@@ -52,19 +51,27 @@ class Resource(Generic[C]):
         self.actions: dict[str, Completion] = {}
 
         # The pools are replaced after close() and in a forked child, so the tables get the current one.
-        self.pools = self._new_pools()
+        self._pools = Lazy(self._new_pools)
         self.tables = Tables(connector.link_type, lambda: self.pools.control)
         self.rows = Rows(self.tables)
         self.messages = Messages(connector, self.tables, self.without_stalling)
-        self.workers = _new_workers()
+        self._workers = Lazy(_new_workers)
 
         self._first_seen: dict[str, float] = {}
         self._inherited: list[Pools[C]] = []
-        self._mutex = threading.Lock()  # held by open()
+        self._mutex = Lazy(new_lock)  # held by open()
         self._checked: Pools[C] | None = None  # the pools for which open() has succeeded
 
     def _new_pools(self) -> Pools[C]:
         return Pools(self.connector, lambda: self.on_failover())
+
+    @property
+    def pools(self) -> Pools[C]:
+        return self._pools.get()
+
+    @property
+    def workers(self) -> dict[str, Workers]:
+        return self._workers.get()
 
     @property
     def is_open(self) -> bool:
@@ -75,9 +82,9 @@ class Resource(Generic[C]):
         if self.is_open and not self.rows.lacks_id:
             return
 
-        with self._mutex, without_transaction():
+        with self._mutex.get(), without_transaction():
             if self.pools.closed.is_set():
-                self.pools = self._new_pools()
+                self._pools = Lazy(self._new_pools)
 
             pools = self.pools
             if self._checked is not pools:
@@ -116,11 +123,11 @@ class Resource(Generic[C]):
 
     def restart_in_child(self) -> None:
         LOCAL.set(())
-        self._mutex = threading.Lock()
-        self.workers = _new_workers()
+        self._mutex = Lazy(new_lock)
+        self._workers = Lazy(_new_workers)
         self.pools.disown()
         self._inherited.append(self.pools)  # keeps the drivers' finalizers from running
-        self.pools = self._new_pools()
+        self._pools = Lazy(self._new_pools)
 
     def find_local(self) -> Work[C] | None:
         for work in reversed(LOCAL.get()):

@@ -18,6 +18,7 @@ from django.utils.module_loading import import_string
 from .._client import Client
 from .._local import LocalScope
 from .._messages import Headers, Key, Payload
+from .._threads import Lazy
 from ..adapter import (
     Adapter,
     EnlistedDatabase,
@@ -29,7 +30,7 @@ from ..adapter import (
     reject_unenlisted,
 )
 
-_mutex = threading.RLock()  # guards the two members below
+_mutex = Lazy(lambda: threading.RLock())  # guards the two members below
 _client: Client | None = None
 _databases: dict[str, DjangoDatabase] = {}
 
@@ -45,7 +46,7 @@ def client() -> Client:
     configured = import_string(path) if path else None
     backends = {alias: load_backend(values["ENGINE"]).DatabaseWrapper for alias, values in connections.settings.items()}
 
-    with _mutex:
+    with _mutex.get():
         if _client is None:
             chosen = configured or Client()
             for alias, backend in backends.items():
