@@ -166,7 +166,7 @@ def assert_finding(errors, case):
 def test_postgres_settings(case):
     errors = []
     try:
-        postgres.check_settings(list(case["settings"].values()), allow_non_durable=False)
+        postgres.check_settings(list(case["settings"].values()), allow_non_durable=False, needs_xa=True)
     except vow.Misuse as error:
         errors.append(error)
     assert_finding(errors, case)

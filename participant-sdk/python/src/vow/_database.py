@@ -39,7 +39,10 @@ class Database(Generic[C]):
         client.registry.add(client.registry.databases, self.name, self._resource)
 
     def check(self) -> None:
-        """Connects now instead of on first use, creates Vow's tables, and raises Misuse if a setting is unsuitable."""
+        """Connects now instead of on first use, creates Vow's tables, and raises Misuse if a setting is unsuitable.
+
+        A server without prepared transactions passes, because only xa branches need them.
+        """
         self._resource.open()
 
     def close(self) -> None:

@@ -305,6 +305,9 @@ class Link(ABC, Generic[C]):
     def check_settings(self) -> None:
         """Raises an error if the server's settings are unsuitable."""
 
+    def check_xa_settings(self) -> None:
+        """Raises Misuse if the server's settings rule out xa branches, although they suit all other work."""
+
     def send(self, sql: str) -> None:
         """Executes a statement that has no parameters and no result."""
         self.query(sql)

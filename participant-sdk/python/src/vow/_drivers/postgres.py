@@ -86,17 +86,17 @@ _UNPREPARABLE = {
 _ON_MANAGED_SERVICE = "or, on a managed service, set it in the parameter group or flags"
 
 
-def check_settings(row: Sequence[str], allow_non_durable: bool) -> None:
+def check_settings(row: Sequence[str], allow_non_durable: bool, needs_xa: bool) -> None:
     version, max_prepared, max_connections, fsync, full_page_writes, is_standby, is_read_only, can_list = row
 
     # One error lists all problems with their remedies, so that a single restart can fix them.
     problems = {}
-    if max_prepared == "0":
+    if needs_xa and max_prepared == "0":
         problems["max_prepared_transactions is 0: prepared transactions are disabled"] = (
             f"run: alter system set max_prepared_transactions = {max_connections}; {_ON_MANAGED_SERVICE}; "
             "and restart the server"
         )
-    if can_list != "t":
+    if needs_xa and can_list != "t":
         problems["this role cannot read pg_prepared_xacts: branches cannot be recovered after a crash"] = (
             "run: grant select on pg_catalog.pg_prepared_xacts to the connecting role"
         )
@@ -191,7 +191,10 @@ class PostgresLink(Link[C]):
             self.send(_CONTROL_SETTINGS.format(self.facts["durable"]))
 
     def check_settings(self) -> None:
-        check_settings(self.query(_SETTINGS)[0], self.options.allow_non_durable)
+        check_settings(self.query(_SETTINGS)[0], self.options.allow_non_durable, needs_xa=False)
+
+    def check_xa_settings(self) -> None:
+        check_settings(self.query(_SETTINGS)[0], self.options.allow_non_durable, needs_xa=True)
 
     def check_writable(self) -> None:
         if not self.query(_IS_WRITABLE)[0][0]:

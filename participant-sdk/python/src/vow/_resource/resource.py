@@ -11,7 +11,7 @@ from typing import Generic, TypeVar, cast
 from .._ambient import without_transaction
 from .._drivers.bridge import wait_for
 from .._drivers.link import REQUEST_TIMEOUT, C
-from .._errors import fail, misuse, transaction_finished
+from .._errors import Error, Misuse, fail, misuse, transaction_finished
 from .._names import Preparation, Xid, checked_name
 from .._threads import Lazy, Workers, new_lock
 from .barrier import FINISHED, Row, Rows, decode
@@ -60,6 +60,7 @@ class Resource(Generic[C]):
         self._first_seen: dict[str, float] = {}
         self._inherited: list[Pools[C]] = []
         self._mutex = Lazy(new_lock)  # held by open()
+        self._can_prepare = False  # true once the settings have been found to allow xa branches
         self._checked: Pools[C] | None = None  # the pools for which open() has succeeded
 
     def _new_pools(self) -> Pools[C]:
@@ -101,6 +102,11 @@ class Resource(Generic[C]):
             link.set_timeout(REQUEST_TIMEOUT)
             link.check_settings()
             self.without_xa = link.without_xa
+
+            self._can_prepare = False
+            with contextlib.suppress(Misuse):
+                link.check_xa_settings()
+                self._can_prepare = True
         except link.DRIVER_ERROR as error:
             raise link.translate(error, "checking the settings") from error
         finally:
@@ -115,6 +121,15 @@ class Resource(Generic[C]):
         if not self.connector.link_type.IS_SERVER:  # a later creation would need a second connection
             for table in _SQLITE_TABLES:
                 self.tables.require(table)
+
+    def require_xa(self) -> None:
+        """Raises Misuse unless the open database can have xa branches. Notices when a setting has been corrected."""
+        if self.without_xa:
+            raise fail("xa_unsupported", self.name, self.without_xa)
+
+        if not self._can_prepare:
+            self.pools.control.run("checking the settings", lambda link: link.check_xa_settings())
+            self._can_prepare = True
 
     def close(self) -> None:
         self.pools.close()
@@ -233,7 +248,13 @@ class Resource(Generic[C]):
 
     def list_open(self, cluster_id: int) -> list[tuple[str, int, bool]]:
         """Returns the name and age of each prepared branch, and whether this process can finish it."""
-        prepared = self.pools.control.run("listing the prepared branches", lambda link: link.list_prepared())
+        try:
+            prepared = self.pools.control.run("listing the prepared branches", lambda link: link.list_prepared())
+        except Error as error:
+            # A role that may not list prepared branches has none, and its tcc branches still need recovery.
+            if self._can_prepare or error.retryable:
+                raise
+            prepared = []
 
         # If the database reports no age, it counts from the first scan that saw the branch.
         now = time.monotonic()

@@ -45,8 +45,7 @@ def _enlist(resource: Resource[C], attempt: Attempt) -> Work[C]:
     def enlist() -> Work[C]:
         attempt.check_client(resource)
         resource.open()
-        if resource.without_xa:
-            raise fail("xa_unsupported", resource.name, resource.without_xa)
+        resource.require_xa()
         return attempt.enlist(resource)
 
     try:
