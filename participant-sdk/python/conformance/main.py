@@ -91,7 +91,14 @@ class Bank:
         register_step = self.database.step("apply", compensate=self.compensate_step)
         register_step(self.execute_step)
         client.saga(name)(run_saga)
-        self.database.check()
+
+        # Start first, because the check may wait for a table whose lock waits for a prepared branch.
+        client.start()
+        try:
+            self.database.check()
+        except vow.Error as error:
+            if not error.retryable:  # the first use repeats the check
+                raise
 
     def execute(self, connection: Any, statements: list[str]) -> None:
         span = trace.get_current_span().get_span_context()
@@ -261,7 +268,6 @@ def main() -> None:
         bank = Bank(client, os.environ["BANK_NAME"], os.environ["BANK_DATABASE"])
     except vow.Error as error:
         bank = error
-    client.start()
 
     def application(environ: Json, start_response: Callable[..., Any]) -> Iterable[bytes]:
         request = json.loads(environ["wsgi.input"].read(int(environ["CONTENT_LENGTH"])))

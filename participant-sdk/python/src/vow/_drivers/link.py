@@ -308,6 +308,9 @@ class Link(ABC, Generic[C]):
     def check_xa_settings(self) -> None:
         """Raises Misuse if the server's settings rule out xa branches, although they suit all other work."""
 
+    def check_tables(self) -> None:
+        """Raises an error if an existing table of the SDK is unsuitable."""
+
     def send(self, sql: str) -> None:
         """Executes a statement that has no parameters and no result."""
         self.query(sql)

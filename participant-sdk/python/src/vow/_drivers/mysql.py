@@ -183,6 +183,7 @@ class MySQLLink(Link[C]):
         except self.DRIVER_ERROR as error:
             yield fail("mysql.cannot_recover", self._database, error)
 
+    def check_tables(self) -> None:
         # The lookup rejects a table with the wrong engine.
         for table in _TABLES:
             self.find_table(table)

@@ -24,6 +24,7 @@ from .work import LOCAL, Enclosing, LocalWork, Work
 
 T = TypeVar("T")
 Completion = Mapping[str, Callable[..., object] | None]  # the callbacks of a tcc action, for "commit" and "rollback"
+Listed = tuple[str, int, bool]  # the name and age of an open branch, and whether this process can finish it
 _MIN_RETENTION = 60
 _ASYNC_THREADS = 64
 _SQLITE_TABLES = ("vow_branch", "vow_fence", "vow_inbox")
@@ -37,8 +38,8 @@ def _new_workers() -> dict[str, Workers]:
 class Resource(Generic[C]):
     """A database of a client. It connects on first use."""
 
-    markers: Markers  # set by open(), as is `without_xa`
-    without_xa = ""
+    markers: Markers  # set by open()
+    without_xa = ""  # set by open_for_phase_two()
 
     def __init__(self, connector: Connector[C], retention: float) -> None:
         if retention < _MIN_RETENTION:
@@ -59,9 +60,11 @@ class Resource(Generic[C]):
 
         self._first_seen: dict[str, float] = {}
         self._inherited: list[Pools[C]] = []
-        self._mutex = Lazy(new_lock)  # held by open()
+        self._settings_mutex = Lazy(new_lock)  # held by open_for_phase_two()
+        self._tables_mutex = Lazy(new_lock)  # held by open()
         self._can_prepare = False  # true once the settings have been found to allow xa branches
-        self._checked: Pools[C] | None = None  # the pools for which open() has succeeded
+        self._inspected: Pools[C] | None = None  # the pools for which open_for_phase_two() has succeeded
+        self._with_tables: Pools[C] | None = None  # the same for open()
 
     def _new_pools(self) -> Pools[C]:
         return Pools(self.connector, lambda: self.on_failover())
@@ -76,22 +79,38 @@ class Resource(Generic[C]):
 
     @property
     def is_open(self) -> bool:
-        return self._checked is self.pools and not self.pools.closed.is_set()
+        """True if the database may have connections, although its tables may still be missing."""
+        pools = self.pools
+        return self._inspected is pools and not pools.closed.is_set()
 
-    def open(self) -> None:
-        """Checks the settings, and creates the tables. Idempotent. Also reverts close()."""
-        if self.is_open and not self.rows.lacks_id:
+    def open_for_phase_two(self) -> None:
+        """Checks the settings. Idempotent. Also reverts close().
+
+        It must not wait for a table, because the holder of a table's lock may be waiting for a prepared branch.
+        """
+        if self.is_open:
             return
 
-        with self._mutex.get(), without_transaction():
+        with self._settings_mutex.get(), without_transaction():
             if self.pools.closed.is_set():
                 self._pools = Lazy(self._new_pools)
 
             pools = self.pools
-            if self._checked is not pools:
+            if self._inspected is not pools:
                 self._inspect()
+                self._inspected = pools
+
+    def open(self) -> None:
+        """Checks the settings, and creates the tables. Idempotent. Also reverts close()."""
+        self.open_for_phase_two()
+        if self._with_tables is self.pools and not self.rows.lacks_id:
+            return
+
+        with self._tables_mutex.get(), without_transaction():
+            pools = self.pools
+            if self._with_tables is not pools:
                 self._create_tables()
-                self._checked = pools
+                self._with_tables = pools
             if self.rows.lacks_id:
                 self.rows.ensure_table_id()
 
@@ -113,6 +132,8 @@ class Resource(Generic[C]):
             self.pools.discard(link)
 
     def _create_tables(self) -> None:
+        self.tables.run("checking the tables", lambda link: link.check_tables())
+
         # Look the tables up again after close(), because a test may have created a new database.
         self.tables.known.clear()
         self.rows.has_id = False
@@ -138,7 +159,8 @@ class Resource(Generic[C]):
 
     def restart_in_child(self) -> None:
         LOCAL.set(())
-        self._mutex = Lazy(new_lock)
+        self._settings_mutex = Lazy(new_lock)
+        self._tables_mutex = Lazy(new_lock)
         self._workers = Lazy(_new_workers)
         self.pools.disown()
         self._inherited.append(self.pools)  # keeps the drivers' finalizers from running
@@ -190,13 +212,14 @@ class Resource(Generic[C]):
             self._finish_action(preparation, action)
             return True
 
-        self.open()
+        self.open_for_phase_two()
         is_proven = self.pools.control.run(action, lambda link: link.finish(preparation, action))
         if is_proven:
             return True
 
         # Probe the marker, because only it can show the outcome (proof by update).
         if may_probe:
+            self.open()
             self.pools.control.run(action, lambda link: self.markers.verify(link, preparation, action))
         return may_probe
 
@@ -246,8 +269,8 @@ class Resource(Generic[C]):
             raise fail("cannot_commit", "it is cancelled", name=preparation)
         raise fail("cannot_roll_back", name=preparation)
 
-    def list_open(self, cluster_id: int) -> list[tuple[str, int, bool]]:
-        """Returns the name and age of each prepared branch, and whether this process can finish it."""
+    def list_prepared(self) -> list[Listed]:
+        """Returns the prepared xa branches, without waiting for any table."""
         try:
             prepared = self.pools.control.run("listing the prepared branches", lambda link: link.list_prepared())
         except Error as error:
@@ -264,5 +287,8 @@ class Resource(Generic[C]):
             if age_ms is None:
                 age_ms = round((now - self._first_seen[name]) * 1000)
             branches.append((name, age_ms, not self.without_xa))
+        return branches
 
-        return branches + self.rows.list_open(cluster_id, self.actions)
+    def list_tried(self, cluster_id: int) -> list[Listed]:
+        """Returns the branches that have an open barrier row."""
+        return self.rows.list_open(cluster_id, self.actions)

@@ -13,7 +13,7 @@ from typing import Any
 from .._errors import Error, describe
 from .._http import REJECTIONS
 from .._names import Preparation
-from .._resource.resource import Resource
+from .._resource.resource import Listed, Resource
 from .._session import Coordinator
 from .._threads import log, spawn
 from .scheduler import Scheduler
@@ -26,6 +26,12 @@ _MAX_EXPIRY_BATCHES = 20
 def _in_batches(expire: Callable[[], bool]) -> bool:
     """Calls the function for as long as its batch is full. Returns true if it reached its limit."""
     return all(expire() for _ in range(_MAX_EXPIRY_BATCHES))
+
+
+def _warn_of_stuck_branches(page: list[dict[str, Any]], resolutions: list[dict[str, Any]]) -> None:
+    for branch, resolution in zip(page, resolutions, strict=True):
+        if resolution["action"] == "needs_operator":
+            log.warning("%s needs an operator: %s", branch["name"], resolution.get("message"))
 
 
 class Recovery:
@@ -99,15 +105,24 @@ class Recovery:
 
     def _scan(self) -> bool:
         """Returns true after a repair or a new error, and while expired rows remain."""
-        self._database.open()
-        table_id = self._database.rows.table_id()
-        found = self._list_branches()
+        database = self._database
+        errors: dict[str, str] = {}
+
+        # Finish the prepared branches before any access to a table. A statement such as VACUUM FULL waits for
+        # their locks, and every later statement on its table waits behind it.
+        database.open_for_phase_two()
+        prepared = database.list_prepared()
+        repaired = self._finish_old_branches(prepared, errors)
+        if repaired:
+            prepared = database.list_prepared()
+
+        database.open()
+        table_id = database.rows.table_id()
+        found = self._describe(prepared + database.list_tried(self._coordinator.cluster_id))
         outbox, outbox_error = self._report_outbox()
 
         # Send the listing in pages, at least one, and execute the leader's resolutions.
-        errors: dict[str, str] = {}
         bounds: list[int] = []
-        repaired = False
         keep_rows = False
         for number, start in enumerate(range(0, len(found) or 1, _PAGE_SIZE), start=1):
             end = start + _PAGE_SIZE
@@ -120,6 +135,7 @@ class Recovery:
             keep_rows |= response["keep_rows"]
             bounds.append(response["finished_before"])
             repaired |= self._resolve(page, response["resolutions"], errors)
+            _warn_of_stuck_branches(page, response["resolutions"])
 
         has_new_error = not errors.keys() <= self._errors.keys()
         self._errors = errors
@@ -129,6 +145,22 @@ class Recovery:
             raise outbox_error
         return repaired or has_new_error or has_backlog
 
+    def _finish_old_branches(self, prepared: list[Listed], errors: dict[str, str]) -> bool:
+        """Returns true if it has finished a branch. It sends no request while all branches are young or in use."""
+        min_age_ms = round(self._coordinator.settings.recovery_age * 1000)
+        described = self._describe(prepared)
+        old = [branch for branch in described if branch["state"] == "prepared" and branch["age_ms"] >= min_age_ms]
+
+        # The page 0 is no part of a scan, so it clears none of the leader's findings.
+        repaired = False
+        for start in range(0, len(old), _PAGE_SIZE):
+            page = old[start : start + _PAGE_SIZE]
+            response = self._reconcile(branches=page, page=0)
+            if response is None:
+                break
+            repaired |= self._resolve(page, response["resolutions"], errors)
+        return repaired
+
     def _report_outbox(self) -> tuple[dict[str, Any], Error | None]:
         """Returns the fields for the first page. An error is returned too, because it must not delay the branches."""
         try:
@@ -137,10 +169,10 @@ class Recovery:
             return {}, error
         return {"outbox": report} if report else {}, None
 
-    def _list_branches(self) -> list[dict[str, Any]]:
-        """Returns the open branches with valid names, in the form of a reconcile request."""
+    def _describe(self, branches: list[Listed]) -> list[dict[str, Any]]:
+        """Returns the branches with valid names, in the form of a reconcile request."""
         found = []
-        for name, age_ms, can_finish in self._database.list_open(self._coordinator.cluster_id):
+        for name, age_ms, can_finish in branches:
             try:
                 in_use = self._scheduler.is_in_use(Preparation.parse(name))
             except ValueError:
@@ -156,11 +188,9 @@ class Recovery:
         """Executes the leader's resolutions, and returns true if it has finished a branch."""
         repaired = False
         for branch, resolution in zip(page, resolutions, strict=True):
-            action = resolution["action"]
-            if action == "needs_operator":
-                log.warning("%s needs an operator: %s", branch["name"], resolution.get("message"))
-            elif action in ("commit", "rollback") and branch["state"] == "prepared":
-                repaired |= self._finish(branch["name"], action, errors)
+            name, action = branch["name"], resolution["action"]
+            if action in ("commit", "rollback") and branch["state"] == "prepared" and name not in errors:
+                repaired |= self._finish(name, action, errors)
         return repaired
 
     def _finish(self, name: str, action: str, errors: dict[str, str]) -> bool:

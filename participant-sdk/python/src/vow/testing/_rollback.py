@@ -10,11 +10,16 @@ from typing import Any
 from .._client import Client
 from .._errors import RolledBack
 from .._names import Preparation, Xid
+from .._resource.resource import Resource
 from .._transaction.initiator import Initiator
 from ..alembic import include_name
 
 Snapshot = dict[str, Counter[str]]  # the rows of each table
 _FINISH_TIMEOUT = 30
+
+
+def _open_branches(database: Resource[Any], cluster_id: int) -> list[str]:
+    return [name for name, _, _ in database.list_prepared() + database.list_tried(cluster_id)]
 
 
 def wait_until_finished(client: Client, cluster_id: int, xid: str | None = None) -> None:
@@ -30,7 +35,7 @@ def wait_until_finished(client: Client, cluster_id: int, xid: str | None = None)
     until = time.monotonic() + _FINISH_TIMEOUT
     for database in list(client.registry.databases.values()):
         database.open()
-        while names := [name for name, _, _ in database.list_open(cluster_id) if matches(name)]:
+        while names := [name for name in _open_branches(database, cluster_id) if matches(name)]:
             if time.monotonic() >= until:
                 raise AssertionError(f"{database.name} still has the unfinished branches {names}")
             time.sleep(0.02)
